@@ -12,7 +12,14 @@ import {
   storeHostOf,
   storeOptions,
 } from './broker-options.ts'
-import { loadDeletedTopics, loadTables, type TableOwners } from './broker-tables.ts'
+import {
+  flushTables,
+  loadTable,
+  loadTables,
+  type TableDeps,
+  type TableFiles,
+  type TableOwners,
+} from './broker-tables.ts'
 import { ConsumerManager } from './clients/consumer-manager.ts'
 import { FilterCompiler } from './clients/filter-compiler.ts'
 import { ProducerManager } from './clients/producer-manager.ts'
@@ -26,7 +33,6 @@ import { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
 import { boundOffsets } from './offset/bound-offsets.ts'
 import { ConsumerOffsetManager } from './offset/consumer-offset-manager.ts'
 import type { Ready, TableFile } from './persist/table-file.ts'
-import type { TableFiles } from './persist/table-files.ts'
 import { PopService } from './pop/pop-service.ts'
 import { LongPolling } from './pull/long-polling.ts'
 import { GroupMember } from './replication/group/group-member.ts'
@@ -220,6 +226,7 @@ interface OpenedStore {
   report: RecoveryReport
   levels: DelayLevels
   deletedFile: TableFile
+  tableDeps: TableDeps
   /** Null unless the broker belongs to a Raft group. */
   groupTables: GroupTables | null
   /** Calls back when the Raft group has committed what the tables say; outside of a group, at once. */
@@ -241,18 +248,20 @@ function openStore(memory: MemoryServices, deps: BrokerDeps, storePort: number):
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),
   }
   const store = new MessageStore(options, { disk, clock, log, ...ofGroup })
+  const committed: { ready: Ready } = { ready: (done) => done(true) }
+  const ready: Ready = (done) => committed.ready(done)
+  const tableDeps = { config, clock, log, store, committed: ready }
   // Load deleted topics before the store opens: its recovery must not take their records for those of new topics.
-  const deletedFile = loadDeletedTopics(memory, store, deps)
+  const deletedFile = loadTable('deleted', memory.deleted, tableDeps)
   const report = store.open(memory.deleted.entries())
   log.info({ event: 'store_open', ...report })
-  const committed = { ready: (done: (isReady: boolean) => void) => done(true) }
-  return { store, report, levels, deletedFile, groupTables, committed }
+  return { store, report, levels, deletedFile, tableDeps, groupTables, committed }
 }
 
 function loadAll(
   memory: MemoryServices,
   deps: BrokerDeps,
-  { committed, deletedFile, levels, store }: OpenedStore,
+  { deletedFile, levels, store, tableDeps }: OpenedStore,
 ): Pick<BrokerServices, 'files' | 'schedule' | 'timers'> {
   const { config, deleted, stats, topics } = memory
   const { env, log } = deps
@@ -261,9 +270,7 @@ function loadAll(
   const schedule = new ScheduleMessageService(config, { ...common, levels })
   const timers = new TimerMessageService(config, { ...common, disk: env.disk })
   store.releaseBy((end) => timers.release(end))
-  const ready: Ready = (done) => committed.ready(done)
-  const owners = { ...memory, schedule, timers }
-  const files = loadTables(owners, { deletedFile, store, committed: ready }, deps)
+  const files = loadTables({ ...memory, schedule, timers }, { deleted: deletedFile }, tableDeps)
   return { schedule, timers, files }
 }
 
@@ -295,7 +302,7 @@ async function settleTables(
     boundOffsets(memory.offsets, store, { clock: env.clock, crashed: report.crashed })
   }
   await recoverTopics({ ...memory, store, log })
-  await files.deletedTopics.saveSoon()
+  await files.deleted.saveSoon()
   await files.topics.saveSoon()
   timers.addApacheProgress()
   // Apache's checkpoint is replaced, so what it says must be in a file of this broker.
@@ -361,11 +368,7 @@ function joinGroup(
     refusal: () => node.refusal(),
     handover: new OffsetHandover(config, { ...common, node, applied }),
     save: async () => {
-      const { delays, deletedTopics, groups, lockOwners, modes, offsets, timers, topics } = files
-      const owned = [lockOwners, files.offsetResets]
-      const all = [delays, timers, deletedTopics, groups, ...owned, modes, offsets, topics]
-      const errors = await Promise.all(all.map((file) => file.flush()))
-      const failed = errors.find((error) => error !== null)
+      const [failed] = await flushTables(files)
       if (failed) throw failed
     },
   })

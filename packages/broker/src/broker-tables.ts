@@ -1,11 +1,10 @@
 // The tables of the broker, which are files in the folder config/ of the store. This file says when each of them is saved.
-import type { Env } from '@apogee/env'
+import type { Clock } from '@apogee/env'
 import type { Logger } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { ConsumerOffsetManager } from './offset/consumer-offset-manager.ts'
 import { type Ready, TableFile } from './persist/table-file.ts'
-import type { TableFiles } from './persist/table-files.ts'
 import {
   delayTable,
   deletedTopicTable,
@@ -47,99 +46,104 @@ export interface TableOwners {
 }
 
 interface AllOwners extends TableOwners {
-  config: BrokerConfig
   schedule: ScheduleMessageService
   timers: TimerMessageService
 }
 
-interface TableDeps {
-  env: Pick<Env, 'clock'>
+/** The file of each table, under the name of the table's owner. */
+export type TableFiles = Readonly<Record<keyof AllOwners, TableFile>>
+
+/** How the content of one owner is saved. */
+interface Table<Owner> {
+  /** The name and the format of the file. */
+  readonly format: (owner: Owner) => PersistedTable
+  /** Makes the owner call `changed` after each change. */
+  readonly watch: (owner: Owner, changed: () => void) => void
+  /** The key that says how long a change may stay unsaved. Without one, each change is saved at once. */
+  readonly delayKey?: 'flushConsumerOffsetInterval' | 'flushDelayOffsetInterval'
+  /**
+   * The state that the log must reach before the table is saved. `durable` is for progress: a power cut must not leave it
+   * ahead of the messages that it counts. `committed` is for changes that a Raft group replicates.
+   */
+  readonly after?: 'durable' | 'committed'
+}
+
+const byListener = (owner: { onChange(listener: () => void): void }, changed: () => void): void =>
+  owner.onChange(changed)
+
+const byProperty = (owner: { onChange: () => void }, changed: () => void): void => {
+  owner.onChange = changed
+}
+
+const OFFSETS = { watch: byProperty, delayKey: 'flushConsumerOffsetInterval' } as const
+const DELAYS = { watch: byProperty, delayKey: 'flushDelayOffsetInterval' } as const
+
+/**
+ * All tables, in the order in which a stopping broker writes them. Topics come last: when a crash interrupts the writing, a
+ * deleted topic that topics.json has dropped is already in deletedTopics.json, and recovery does not make it again.
+ */
+const TABLES: { readonly [Name in keyof AllOwners]: Table<AllOwners[Name]> } = {
+  schedule: { format: delayTable, ...DELAYS, after: 'durable' },
+  timers: { format: timerTable, ...DELAYS, after: 'durable' },
+  slaveOffsets: { format: slaveOffsetTable, ...OFFSETS },
+  offsets: { format: offsetTable, ...OFFSETS, after: 'durable' },
+  lockOwners: { format: lockOwnerTable, ...OFFSETS },
+  offsetResets: { format: offsetResetTable, ...OFFSETS },
+  replicaState: { format: replicaStateTable, watch: byProperty },
+  modes: { format: modeTable, watch: byListener, after: 'committed' },
+  groups: { format: groupTable, watch: byListener, after: 'committed' },
+  deleted: { format: deletedTopicTable, watch: byProperty },
+  topics: { format: topicTable, watch: byListener, after: 'committed' },
+}
+
+const NAMES = Object.keys(TABLES) as (keyof AllOwners)[]
+
+export interface TableDeps {
+  config: BrokerConfig
+  clock: Clock
   log: Logger
-}
-
-const atOnce = (): number => 0
-
-function loadTable(
-  store: MessageStore,
-  table: PersistedTable,
-  delayMs: () => number,
-  { env, log }: TableDeps,
-  ready?: Ready,
-): TableFile {
-  const file = store.configFile(table.name, (error) => {
-    log.error({ event: 'config_file_failed', table: table.name, err: error })
-  })
-  const given = ready && { ready }
-  const tableFile = new TableFile(table, file, delayMs, { clock: env.clock, log, ...given })
-  tableFile.load()
-  return tableFile
-}
-
-/** Loads the table of deleted topics alone, because the store needs it when it opens. */
-export function loadDeletedTopics(
-  { deleted }: TableOwners,
-  store: MessageStore,
-  deps: TableDeps,
-): TableFile {
-  return loadTable(store, deletedTopicTable(deleted), atOnce, deps)
-}
-
-interface OpenStore {
   store: MessageStore
-  /** The result of `loadDeletedTopics`. */
-  deletedFile: TableFile
   /** Calls back when the Raft group has committed what the tables say; outside of a group, at once. */
   committed: Ready
 }
 
-/** Loads all other tables. From then on, each table is saved after a change. */
+/** Loads one table into its owner. From then on, the table is saved after each change. */
+export function loadTable<Name extends keyof AllOwners>(
+  name: Name,
+  owner: AllOwners[Name],
+  { clock, committed, config, log, store }: TableDeps,
+): TableFile {
+  const { after, delayKey, format, watch } = TABLES[name]
+  const table = format(owner)
+  const file = store.configFile(table.name, (error) => {
+    log.error({ event: 'config_file_failed', table: table.name, err: error })
+  })
+  const durable: Ready = (done) => store.whenDurable(done)
+  const ready = after && { ready: { committed, durable }[after] }
+  const delayMs = (): number => (delayKey === undefined ? 0 : config.values[delayKey])
+  const tableFile = new TableFile(table, file, delayMs, { clock, log, ...ready })
+  tableFile.load()
+  watch(owner, tableFile.changed)
+  return tableFile
+}
+
+/** Loads all tables but those in `loaded`, which the store has needed when it opened. */
 export function loadTables(
   owners: AllOwners,
-  { committed, deletedFile, store }: OpenStore,
+  loaded: Partial<TableFiles>,
   deps: TableDeps,
 ): TableFiles {
-  const { deleted, groups, lockOwners, modes, offsetResets, offsets, replicaState } = owners
-  const { schedule, slaveOffsets, timers, topics } = owners
-  const { values } = owners.config
-  const offsetsMs = (): number => values.flushConsumerOffsetInterval
-  const delaysMs = (): number => values.flushDelayOffsetInterval
-  // Save tables of progress only after the messages that they refer to: a power cut must not leave them ahead of the log.
-  const logged: Ready = (done) => store.whenDurable(done)
-  const open = (table: PersistedTable, delayMs: () => number, ready?: Ready): TableFile =>
-    loadTable(store, table, delayMs, deps, ready)
-  const topicFile = open(topicTable(topics), atOnce, committed)
-  const groupFile = open(groupTable(groups), atOnce, committed)
-  const modeFile = open(modeTable(modes), atOnce, committed)
-  const offsetFile = open(offsetTable(offsets), offsetsMs, logged)
-  const slaveOffsetFile = open(slaveOffsetTable(slaveOffsets), offsetsMs)
-  const lockOwnerFile = open(lockOwnerTable(lockOwners), offsetsMs)
-  const offsetResetFile = open(offsetResetTable(offsetResets), offsetsMs)
-  const delayFile = open(delayTable(schedule), delaysMs, logged)
-  const timerFile = open(timerTable(timers), delaysMs, logged)
-  const replicaStateFile = open(replicaStateTable(replicaState), atOnce)
-  replicaState.onChange = replicaStateFile.changed
-  topics.onChange(topicFile.changed)
-  deleted.onChange = deletedFile.changed
-  groups.onChange(groupFile.changed)
-  modes.onChange(modeFile.changed)
-  topics.onChange(({ deleted: gone }) => modes.forget(gone))
-  offsets.onChange = offsetFile.changed
-  slaveOffsets.onChange = slaveOffsetFile.changed
-  lockOwners.onChange = lockOwnerFile.changed
-  offsetResets.onChange = offsetResetFile.changed
-  schedule.onChange = delayFile.changed
-  timers.onChange = timerFile.changed
-  return {
-    topics: topicFile,
-    deletedTopics: deletedFile,
-    groups: groupFile,
-    offsets: offsetFile,
-    delays: delayFile,
-    timers: timerFile,
-    modes: modeFile,
-    slaveOffsets: slaveOffsetFile,
-    lockOwners: lockOwnerFile,
-    offsetResets: offsetResetFile,
-    replicaState: replicaStateFile,
+  const files = NAMES.map((name) => [name, loaded[name] ?? loadTable(name, owners[name], deps)])
+  owners.topics.onChange(({ deleted }) => owners.modes.forget(deleted))
+  return Object.fromEntries(files) as TableFiles
+}
+
+/** Writes the unsaved changes of one table after the other. Returns an error for each table that could not be written. */
+export async function flushTables(files: TableFiles): Promise<Error[]> {
+  const errors: Error[] = []
+  for (const name of NAMES) {
+    const cause = await files[name].flush()
+    if (cause !== null) errors.push(new Error(`${files[name].name}: ${cause.message}`, { cause }))
   }
+  return errors
 }

@@ -17,6 +17,7 @@ import {
   memoryServices,
   storeServices,
 } from './broker-services.ts'
+import { flushTables } from './broker-tables.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { Metric } from './metrics/broker-metrics.ts'
 import { RequestForwarder } from './replication/group/request-forwarder.ts'
@@ -405,20 +406,9 @@ export class Broker {
 }
 
 /** Writes all tables, then closes the store. Returns an error for each part that could not be written. */
-async function writeAll({ files, ha, store, timers: service }: BrokerServices): Promise<Error[]> {
-  const unwritten: Error[] = []
-  // One table after the other, topics last: when a crash interrupts this, a deleted topic that topics.json has dropped is
-  // already in deletedTopics.json, and recovery does not make it again.
-  const { delays, deletedTopics, groups, lockOwners, modes, offsets, slaveOffsets } = files
-  const { offsetResets, timers, topics } = files
-  const progress = [delays, timers, slaveOffsets, offsets, lockOwners, offsetResets]
-  const first = [...progress, modes, groups, deletedTopics]
-  for (const table of [...first, topics]) {
-    const error = await table.flush()
-    if (error !== null)
-      unwritten.push(new Error(`${table.name}: ${error.message}`, { cause: error }))
-  }
-  await service.saveForApache().catch((error: Error) => unwritten.push(error))
+async function writeAll({ files, ha, store, timers }: BrokerServices): Promise<Error[]> {
+  const unwritten = await flushTables(files)
+  await timers.saveForApache().catch((error: Error) => unwritten.push(error))
   if (unwritten.length === 0) ha.group?.tables.stop()
   await store.close().catch((error: Error) => unwritten.push(error))
   return unwritten

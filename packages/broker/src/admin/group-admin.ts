@@ -19,7 +19,7 @@ import { type Answer, type Handler, handler, type Request, refuse, success } fro
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
-import type { TableFiles } from '../persist/table-files.ts'
+import type { TableFile } from '../persist/table-file.ts'
 import { groupWrapper } from '../persist/tables.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import {
@@ -34,7 +34,7 @@ export interface GroupAdminDeps {
   config: BrokerConfig
   groups: SubscriptionGroupManager
   offsets: ConsumerOffsetManager
-  files: Pick<TableFiles, 'groups' | 'offsets'>
+  files: Record<'groups' | 'offsets', TableFile>
   stats: BrokerStats
   store: Pick<MessageStore, 'maxPhysicalOffset'>
 }

@@ -8,7 +8,7 @@ import {
 } from '@apogee/protocol'
 import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
-import type { TableFiles } from '../persist/table-files.ts'
+import type { TableFile } from '../persist/table-file.ts'
 import type { MessageRequestModes } from '../subscription/message-request-modes.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
@@ -19,7 +19,7 @@ export interface RequestModeAdminDeps {
   topics: TopicConfigManager
   groups: SubscriptionGroupManager
   modes: MessageRequestModes
-  files: Pick<TableFiles, 'modes'>
+  files: Record<'modes', TableFile>
   store: Pick<MessageStore, 'maxPhysicalOffset'>
 }
 

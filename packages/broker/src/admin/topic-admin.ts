@@ -26,7 +26,7 @@ import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
-import type { TableFiles } from '../persist/table-files.ts'
+import type { TableFile } from '../persist/table-file.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { parseAttributeChanges } from '../topic/attributes.ts'
@@ -45,7 +45,7 @@ export interface TopicAdminDeps {
   stats: BrokerStats
   deleted: DeletedTopics
   ha: HaServices
-  files: Pick<TableFiles, 'topics' | 'offsets' | 'deletedTopics'>
+  files: Record<'topics' | 'offsets' | 'deleted', TableFile>
   outer: Pick<BrokerOuterApi, 'waitUntilTold'>
 }
 
@@ -116,7 +116,7 @@ function cleanUnused(deps: TopicAdminDeps): Promise<Answer> {
     deps.deleted.add(topic, deps.store.maxPhysicalOffset)
     deps.store.deleteTopic(topic)
   }
-  return whenSaved([deps.files.deletedTopics], success())
+  return whenSaved([deps.files.deleted], success())
 }
 
 function topicConfig(deps: TopicAdminDeps, topic: string): Answer {
@@ -246,8 +246,8 @@ function deleteTopic(deps: TopicAdminDeps, topic: string): Answer | Promise<Answ
       }
     }
   }
-  const { deletedTopics, offsets, topics } = deps.files
-  const known = (): Promise<Answer> => whenKnown(deps, [deletedTopics, topics, offsets])
+  const { deleted, offsets, topics } = deps.files
+  const known = (): Promise<Answer> => whenKnown(deps, [deleted, topics, offsets])
   if (deps.ha.group !== null) {
     const text = `no majority of the group has confirmed that ${topic} is deleted: it may be, or not`
     const done = deps.ha.group.tables.deleteTopics(doomed)
