@@ -41,6 +41,7 @@ import { LockOwners } from './replication/group/lock-owners.ts'
 import { OffsetHandover, type OffsetHandoverDeps } from './replication/group/offset-handover.ts'
 import { OffsetResets } from './replication/group/offset-resets.ts'
 import { type HaServices, haServices } from './replication/ha-services.ts'
+import { MasterServices } from './replication/master-services.ts'
 import { MasterWatch } from './replication/master-watch.ts'
 import type { LogCut } from './replication/mend-log.ts'
 import { RecordCopies } from './replication/record-copies.ts'
@@ -102,6 +103,7 @@ export interface BrokerServices extends MemoryServices {
   timers: TimerMessageService
   transactions: TransactionalMessageService
   pop: PopService
+  masterServices: MasterServices
   metrics: BrokerMetrics
   outer: BrokerOuterApi
   client: RemotingClient
@@ -201,6 +203,7 @@ export async function storeServices(
       timers,
       transactions,
       pop,
+      masterServices: new MasterServices([schedule, timers, transactions, pop]),
       client,
       ha,
       masterWatch,

@@ -244,10 +244,7 @@ export class Broker {
       'another broker is the master of this name: this one takes no messages any more; make it a slave, or give it a name of its own'
     this.deps.log.error({ event: 'master_replaced', code: 'BROKER_REPLACED', brokerName, by }, text)
     for (const registry of registries) giveWay(registry, this.config, by)
-    services.schedule.stop()
-    services.timers.stop()
-    void services.transactions.stop()
-    void services.pop.stop()
+    services.masterServices.stepDown()
   }
 
   private run(services: BrokerServices): void {
@@ -261,13 +258,7 @@ export class Broker {
       if (keys.includes('brokerPermission')) services.topics.touch()
     })
     services.stats.start()
-    // These append to the log. On a slave only replication does that.
-    if (this.config.values.brokerRole !== 'SLAVE') {
-      services.schedule.start()
-      services.timers.start()
-      services.transactions.start()
-      services.pop.start()
-    }
+    if (this.config.values.brokerRole !== 'SLAVE') services.masterServices.start()
     services.slave?.start()
     this.housekeep(services)
   }
@@ -378,12 +369,10 @@ export class Broker {
     if (graceMs > 0) await this.seeClientsOff(services, untilMs)
     // Unregister even when the grace period is over; do not wait for the NameServers' replies.
     void services.outer.stop()
-    services.schedule.stop()
-    services.timers.stop()
+    services.masterServices.drain()
     // Answer parked pulls before the servers stop: a server does not count them as work in flight, and would close their
     // connections unanswered.
     services.longPolling.stop()
-    services.pop.polling.stop()
     await new Promise<void>((resolve) => clock.soon(resolve))
     const leftMs = Math.max(0, untilMs - clock.monotonicMs())
     await Promise.all(this.servers.map((server) => server.stop(leftMs)))
@@ -391,8 +380,7 @@ export class Broker {
     services.slave?.stop()
     this.roles?.stop()
     services.spreader.stop()
-    await services.transactions.stop()
-    await services.pop.stop()
+    await services.masterServices.stop()
     // Replication ends after the clients and everything that appends for them: their acknowledgements may need replicas.
     const { ha } = services
     if (ha.group === null) await stopReplication(ha, this.config, clock, untilMs)

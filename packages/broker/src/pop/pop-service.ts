@@ -131,6 +131,11 @@ export class PopService {
     if (this.phase === 'ready') this.current.doneWriter.flushAll()
   }
 
+  /** Answers the requests that wait for messages. */
+  drain(): void {
+    this.polling.stop()
+  }
+
   /** Stops everything, after writing the acknowledgements that wait. Works before `start`, too. */
   async stop(): Promise<void> {
     const { doneWriter, mover, reviveLog, reviver, state } = this.current

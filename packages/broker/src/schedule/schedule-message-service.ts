@@ -97,8 +97,13 @@ export class ScheduleMessageService {
     for (const delivery of this.deliveries) delivery.stop()
   }
 
+  /** Begins no further copy, so that those in flight are acknowledged before the broker saves the progress. */
+  drain(): void {
+    this.stop()
+  }
+
   /** Stops all deliveries, because another broker is the master now. Its progress arrives through `load`. */
-  rest(): void {
+  stepDown(): void {
     this.stop()
     for (const { level, offset } of this.deliveries.splice(0)) this.loaded.set(level, offset)
   }

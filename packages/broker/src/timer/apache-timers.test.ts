@@ -89,7 +89,7 @@ test('a message that was written anew comes once, although its old record cannot
 
   await node.start({ timerWheelEnable: true })
   const { store, timers } = node.services
-  timers.rest()
+  timers.stepDown()
   const old = store.positionOf(SystemTopic.TIMER, 0, 0)
   const readRecord = store.readRecord.bind(store)
   let failures = 2

@@ -95,7 +95,7 @@ test('a recall on a bad place does not hold up the messages after a change of ma
   await world.timed('good', 3 * MINUTE_MS)
   await world.restartWithout()
   const { store, timers } = world.broker!.services!
-  timers.rest()
+  timers.stepDown()
   await spoilRecord(world, store.positionOf(SystemTopic.TIMER, 0, 1))
   timers.start()
   await world.pass(20_000)
@@ -117,7 +117,7 @@ test('two recalls that cannot be read for less than a minute each are not lost',
   await world.timed('good', 5 * MINUTE_MS)
   await world.restartWithout()
   const { store, timers } = world.broker!.services!
-  timers.rest()
+  timers.stepDown()
   const [first, second] = [1, 3].map((offset) => store.positionOf(SystemTopic.TIMER, 0, offset))
   await spoilRecord(world, first!)
   await spoilRecord(world, second!)

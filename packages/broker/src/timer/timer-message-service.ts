@@ -123,8 +123,13 @@ export class TimerMessageService {
     this.delivery?.stop()
   }
 
+  /** Begins no further copy, so that those in flight are acknowledged before the broker saves the progress. */
+  drain(): void {
+    this.stop()
+  }
+
   /** Stops the delivery, because another broker is the master now. Its progress arrives in `progress`. */
-  rest(): void {
+  stepDown(): void {
     this.stop()
     this.delivery = null
   }

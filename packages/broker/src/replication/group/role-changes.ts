@@ -3,10 +3,9 @@ import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followerId } from '../../config/raft-group.ts'
 import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
 import type { BrokerAddresses } from '../../name-servers/registration.ts'
-import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
-import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import { recoverTopics, type TopicRecoveryDeps } from '../../topic/topic-recovery.ts'
 import { forNobody, forRole } from '../master-only.ts'
+import type { MasterServices } from '../master-services.ts'
 import type { GroupMember } from './group-member.ts'
 import type { RequestForwarder } from './request-forwarder.ts'
 
@@ -23,10 +22,8 @@ export type GroupRole = 'joining' | 'follower' | 'leader'
 export interface RoleServices extends Omit<TopicRecoveryDeps, 'log'> {
   config: BrokerConfig
   outer: BrokerOuterApi
-  schedule: ScheduleMessageService
-  timers: TimerMessageService
-  transactions: { start(): void; stop(): Promise<void> }
-  pop: { start(): void; stop(): Promise<void>; writeAcks(): void }
+  masterServices: MasterServices
+  pop: { writeAcks(): void }
 }
 
 export interface RoleChangesDeps {
@@ -100,7 +97,7 @@ export class RoleChanges {
    */
   private async beginTerm(): Promise<void> {
     const { log, member, services } = this.deps
-    const { config, pop, schedule, timers, topics, transactions } = services
+    const { config, masterServices, topics } = services
     const { term } = member.node
     try {
       await recoverTopics({ ...services, log })
@@ -113,10 +110,7 @@ export class RoleChanges {
     topics.dataVersion.stateVersion = Math.max(topics.dataVersion.stateVersion, term)
     topics.dataVersion.next()
     member.tables.beginTerm()
-    schedule.start()
-    timers.start()
-    transactions.start()
-    pop.start()
+    masterServices.start()
     this.hasBegun = true
     this.serve()
     this.register()
@@ -125,12 +119,9 @@ export class RoleChanges {
   private endTerm(): void {
     this.hasBegun = false
     const { member, services } = this.deps
-    const { config, pop, schedule, timers, transactions } = services
+    const { config, masterServices } = services
     member.tables.endTerm()
-    schedule.rest()
-    timers.rest()
-    void transactions.stop()
-    void pop.stop()
+    masterServices.stepDown()
     config.takeRole('SLAVE', followerId(config.values.dLegerSelfId))
   }
 
