@@ -2,10 +2,9 @@ import { deepEqual, match, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { compatibilityPage } from './compatibility/page.ts'
 import type { ServedCode } from './compatibility/registries.ts'
-import { mainPortOnly, sendingFiles, servingFiles, testingFiles } from './compatibility/sources.ts'
+import { sendingFiles, servingFiles, testingFiles } from './compatibility/sources.ts'
 
 const sources = new Map([
-  ['packages/broker/src/broker.ts', 'const MAIN_PORT_ONLY: number[] = [RequestCode.PULL_MESSAGE]'],
   ['packages/broker/src/handlers/pull.ts', 'handler({ code: RequestCode.PULL_MESSAGE })'],
   ['packages/broker/src/handlers/other.ts', 'if (code === RequestCode.PULL_MESSAGE) stop()'],
   ['packages/broker/src/handlers/send.ts', 'for (const code of [RequestCode.SEND_MESSAGE]) x()'],
@@ -30,6 +29,7 @@ const served = (name: 'PULL_MESSAGE' | 'SEND_MESSAGE', code: number): ServedCode
   code,
   lane: 'pull',
   permission: 'client',
+  mainPortOnly: name === 'PULL_MESSAGE',
 })
 
 test('the file that declares a code serves it; one that lists it does when none declares it', () => {
@@ -40,7 +40,7 @@ test('the file that declares a code serves it; one that lists it does when none 
   deepEqual(servingFiles(sources, 'namesrv', 'SEND_MESSAGE'), [])
 })
 
-test('requests that are sent, tested and kept to the main port are found by name', () => {
+test('requests that are sent and tested are found by name', () => {
   const sending = sendingFiles(sources, 'broker', 'NOTIFY_CONSUMER_IDS_CHANGED')
   deepEqual(sending, ['packages/broker/src/notify.ts'])
   for (const name of ['GET_BROKER_RUNTIME_INFO', 'GET_TOPIC_CONFIG']) {
@@ -50,8 +50,6 @@ test('requests that are sent, tested and kept to the main port are found by name
   const tests = ['packages/broker/src/handlers/send.test.ts', 'e2e/interop/java.test.ts']
   deepEqual(testingFiles(sources, 'broker', 'SEND_MESSAGE'), tests)
   deepEqual(testingFiles(sources, 'broker', 'SEND_MESSAGE_V2'), [])
-  deepEqual([...mainPortOnly(sources)], ['PULL_MESSAGE'])
-  throws(() => mainPortOnly(new Map()), /MAIN_PORT_ONLY/)
 })
 
 test('the page has a row for what is served, what is sent and what is not yet', () => {

@@ -1,7 +1,7 @@
 // Creates the text of docs/COMPATIBILITY.md.
 import { RequestCode } from '@apogee/protocol'
 import type { ServedCode, ServerName } from './registries.ts'
-import { mainPortOnly, type Sources, sendingFiles, servingFiles, testingFiles } from './sources.ts'
+import { type Sources, sendingFiles, servingFiles, testingFiles } from './sources.ts'
 
 interface PageInput {
   served: readonly ServedCode[]
@@ -47,16 +47,15 @@ function summary({ served }: PageInput): string {
 }
 
 function servedSection({ served, sources, recorded }: PageInput, server: ServerName): string {
-  const mainOnly = mainPortOnly(sources)
   const rows = served
     .filter((one) => one.server === server)
     .toSorted((a, b) => a.code - b.code)
-    .map(({ code, name, lane, permission }) => {
+    .map(({ code, name, lane, permission, mainPortOnly }) => {
       const files = servingFiles(sources, server, name)
       if (files.length === 0) throw new Error(`no handler file of ${server} names ${name}`)
       const tests = links(testingFiles(sources, server, name))
       const from = recorded.get(code)?.join(', ') ?? '-'
-      const ports = mainOnly.has(name) ? 'main' : 'main, fast'
+      const ports = mainPortOnly ? 'main' : 'main, fast'
       const place = server === 'broker' ? [ports] : []
       return row([String(code), name, links(files), ...place, lane, permission, tests, from])
     })

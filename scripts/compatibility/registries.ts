@@ -16,6 +16,7 @@ export interface ServedCode {
   code: number
   lane: Lane
   permission: Permission
+  mainPortOnly: boolean
 }
 
 const nameOfCode = new Map<number, RequestCodeName>(
@@ -23,10 +24,10 @@ const nameOfCode = new Map<number, RequestCodeName>(
 )
 
 function served(server: ServerName, handlers: readonly Handler[]): ServedCode[] {
-  return handlers.map(({ code, lane, permission }) => {
+  return handlers.map(({ code, lane, permission, mainPortOnly = false }) => {
     const name = nameOfCode.get(code)
     if (name === undefined) throw new Error(`${server} serves ${code}, which RequestCode lacks`)
-    return { server, name, code, lane, permission }
+    return { server, name, code, lane, permission, mainPortOnly }
   })
 }
 

@@ -63,14 +63,6 @@ export function sendingFiles(sources: Sources, server: string, name: string): st
     .map(([path]) => path)
 }
 
-/** Returns the codes that the broker serves only on its main port, from the list in broker.ts. */
-export function mainPortOnly(sources: Sources): Set<string> {
-  const text = sources.get('packages/broker/src/broker.ts') ?? ''
-  const list = /const MAIN_PORT_ONLY[^=]*= \[([^\]]*)\]/.exec(text)?.[1]
-  if (list === undefined) throw new Error('broker.ts: no list MAIN_PORT_ONLY')
-  return new Set([...list.matchAll(/RequestCode\.(\w+)/g)].map(([, name = '']) => name))
-}
-
 /**
  * Returns the tests that name a code, out of those of the server and of whole processes. Other packages use codes only as
  * examples.

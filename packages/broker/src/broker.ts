@@ -1,6 +1,5 @@
 import { ApogeeError } from '@apogee/base'
 import type { Timer } from '@apogee/env'
-import { RequestCode } from '@apogee/protocol'
 import { HandlerRegistry, hostAndPort, PeerMemory, RemotingServer } from '@apogee/remoting'
 import { allHandlers } from './broker-handlers.ts'
 import {
@@ -35,32 +34,12 @@ export interface BrokerPorts {
   readonly haPort: number
 }
 
-/** Requests that only the main port serves: pulls, and their counterparts of POP. */
-const MAIN_PORT_ONLY: number[] = [
-  RequestCode.PULL_MESSAGE,
-  RequestCode.LITE_PULL_MESSAGE,
-  RequestCode.POP_MESSAGE,
-  RequestCode.PEEK_MESSAGE,
-  RequestCode.NOTIFICATION,
-  RequestCode.POLLING_INFO,
-]
-
 /** A leaving broker looks for new requests this often, and stops waiting after so many looks in a row without one. */
 const LINGER_LOOK_MS = 50
 const LINGER_QUIET_LOOKS = 5
 
 /** Grace period for requests in flight when a broker stops itself in order to cut its log. */
 const MEND_GRACE_MS = 2000
-
-/** Requests that slaves repeat all the time. `linger` does not count them: the broker need not stay for its slaves. */
-const OF_SLAVES: ReadonlySet<number> = new Set([
-  RequestCode.GET_ALL_TOPIC_CONFIG,
-  RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG,
-  RequestCode.GET_ALL_CONSUMER_OFFSET,
-  RequestCode.GET_ALL_DELAY_OFFSET,
-  RequestCode.GET_ALL_MESSAGE_REQUEST_MODE,
-  RequestCode.GET_BROKER_RUNTIME_INFO,
-])
 
 /** How often expired clients, subscriptions and locks are dropped (Java: ClientHousekeepingService). */
 const HOUSEKEEPING_MS = 10_000
@@ -148,7 +127,8 @@ export class Broker {
       const handlers = allHandlers(services, handlerDeps)
       this.registry.add(...forRole(handlers, this.config))
       if (early === 0) await this.listen(asked, this.registry)
-      const fastRegistry = this.registry.without(MAIN_PORT_ONLY)
+      const mainPortOnly = handlers.filter((one) => one.mainPortOnly).map(({ code }) => code)
+      const fastRegistry = this.registry.without(mainPortOnly)
       services.outer.onReplaced = (by) => this.replaced(services, [this.registry, fastRegistry], by)
       this.openFastPort = await this.listen(fastPort(port, asked), fastRegistry)
       const haServerAddr = hostAndPort(
@@ -160,7 +140,7 @@ export class Broker {
       if (ha.group === null) services.outer.start(addresses)
       else {
         const { client, requests } = services
-        const forwarding = { clock: env.clock, log, client, member: ha, requests }
+        const forwarding = { clock: env.clock, log, client, member: ha, requests, handlers }
         const forwarder = new RequestForwarder(this.config, forwarding)
         this.registry.add(forwarder.handler)
         const registries = [this.registry, fastRegistry]
@@ -317,7 +297,7 @@ export class Broker {
     await ha.group?.retire()
     if (this.config.values.brokerId === 0 && outer.nameServerCount > 0) {
       await outer.retire()
-      await this.linger(() => requestCount(services, true))
+      await this.linger(() => this.requestCount(true))
     }
     await outer.stop()
   }
@@ -340,6 +320,15 @@ export class Broker {
     }
   }
 
+  private requestCount(sendsOnly: boolean): number {
+    let count = 0
+    for (const { histogram, isSend, requestCode } of this.memory.requests.latencies()) {
+      const isOfClient = !this.registry.get(requestCode)?.polledBySlaves
+      if (isSend || (!sendsOnly && isOfClient)) count += histogram.count
+    }
+    return count
+  }
+
   /** Waits for `leave`, but not beyond `untilMs` when NameServers do not answer, and then for the last requests. */
   private async seeClientsOff(services: BrokerServices, untilMs: number): Promise<void> {
     const { clock } = this.deps.env
@@ -353,7 +342,7 @@ export class Broker {
         resolve()
       })
     })
-    if (hasNameServers) await this.linger(() => requestCount(services, false))
+    if (hasNameServers) await this.linger(() => this.requestCount(false))
   }
 
   private async shutDown(graceMs: number): Promise<void> {
@@ -400,12 +389,4 @@ async function writeAll({ files, ha, store, timers }: BrokerServices): Promise<E
   if (unwritten.length === 0) ha.group?.tables.stop()
   await store.close().catch((error: Error) => unwritten.push(error))
   return unwritten
-}
-
-function requestCount({ requests }: BrokerServices, sendsOnly: boolean): number {
-  let count = 0
-  for (const { histogram, isSend, requestCode } of requests.latencies()) {
-    if (isSend || (!sendsOnly && !OF_SLAVES.has(requestCode))) count += histogram.count
-  }
-  return count
 }

@@ -32,10 +32,12 @@ export type { RequestObserver } from './requests/dispatcher.ts'
 export {
   type AnyTypedHandler,
   type FrameHandler,
+  factsOf,
   type Handler,
   HandlerRegistry,
   handler,
   type Permission,
   type Request,
+  type RequestFacts,
 } from './requests/handler.ts'
 export { ReloadableTlsIdentity, type TlsFiles, tlsIdentityFromFiles } from './tls-identity.ts'

@@ -29,6 +29,7 @@ export function brokerStatsHandlers(deps: BrokerStatsAdminDeps): Handler[] {
     handler({
       ...ADMIN,
       code: RequestCode.GET_BROKER_RUNTIME_INFO,
+      polledBySlaves: true,
       header: HeartbeatRequestHeader,
       handle: async () => success(encodeBody(KVTable, { table: await deps.runtimeInfo() })),
     }),

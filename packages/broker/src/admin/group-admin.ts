@@ -17,6 +17,7 @@ import {
 } from '@apogee/protocol'
 import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { TableFile } from '../persist/table-file.ts'
@@ -49,6 +50,7 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
     handler({
       ...ADMIN,
       code: RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
+      masterOnly: AT_MASTER.tables,
       header: HeartbeatRequestHeader,
       handle: ({ body }) => {
         const group = bodyOf(SubscriptionGroupConfig, body)
@@ -58,6 +60,7 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
     handler({
       ...ADMIN,
       code: RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST,
+      masterOnly: AT_MASTER.tables,
       header: HeartbeatRequestHeader,
       handle: ({ body }) => {
         const list = bodyOf(SubscriptionGroupList, body)
@@ -67,12 +70,14 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
     handler({
       ...ADMIN,
       code: RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG,
+      polledBySlaves: true,
       header: GetAllSubscriptionGroupRequestHeader,
       handle: (request) => versionedGroups(deps, request),
     }),
     handler({
       ...ADMIN,
       code: RequestCode.DELETE_SUBSCRIPTIONGROUP,
+      masterOnly: AT_MASTER.tables,
       header: DeleteSubscriptionGroupRequestHeader,
       handle: ({ header }) => deleteGroup(deps, header.groupName, header.cleanOffset),
     }),
@@ -89,6 +94,7 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
     handler({
       ...ADMIN,
       code: RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN,
+      masterOnly: AT_MASTER.tables,
       header: UpdateGroupForbiddenRequestHeader,
       handle: ({ header }) => forbid(deps, header),
     }),

@@ -22,6 +22,7 @@ import { type Answer, type Handler, handler, type Request, refuse, success } fro
 import type { MessageStore } from '@apogee/store'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { inSlices } from '../persist/in-slices.ts'
@@ -56,18 +57,21 @@ export function offsetAdminHandlers(deps: OffsetAdminDeps): Handler[] {
     handler({
       ...ADMIN,
       code: RequestCode.GET_ALL_CONSUMER_OFFSET,
+      polledBySlaves: true,
       header: HeartbeatRequestHeader,
       handle: ({ fields }) => allOffsets(deps, fields),
     }),
     handler({
       ...ADMIN,
       code: RequestCode.GET_ALL_DELAY_OFFSET,
+      polledBySlaves: true,
       header: HeartbeatRequestHeader,
       handle: ({ fields }) => allDelays(deps, fields),
     }),
     handler({
       ...ADMIN,
       code: RequestCode.INVOKE_BROKER_TO_RESET_OFFSET,
+      masterOnly: AT_MASTER.offsets,
       header: ResetOffsetRequestHeader,
       handle: (request) =>
         deps.config.values.useServerSideResetOffset
@@ -89,6 +93,7 @@ export function offsetAdminHandlers(deps: OffsetAdminDeps): Handler[] {
     handler({
       ...ADMIN,
       code: RequestCode.CLONE_GROUP_OFFSET,
+      masterOnly: AT_MASTER.offsets,
       header: CloneGroupOffsetRequestHeader,
       handle: ({ header }) => cloneOffsets(deps, header),
     }),

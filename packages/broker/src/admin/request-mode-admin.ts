@@ -42,6 +42,7 @@ export function requestModeAdminHandlers(deps: RequestModeAdminDeps): Handler[] 
     handler({
       ...ADMIN,
       code: RequestCode.GET_ALL_MESSAGE_REQUEST_MODE,
+      polledBySlaves: true,
       header: {},
       handle: ({ fields }) =>
         answerTable(fields, {

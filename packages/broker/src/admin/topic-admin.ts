@@ -23,6 +23,7 @@ import {
 } from '@apogee/protocol'
 import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
@@ -62,24 +63,28 @@ export function topicAdminHandlers(deps: TopicAdminDeps): Handler[] {
     handler({
       ...ADMIN,
       code: RequestCode.UPDATE_AND_CREATE_TOPIC,
+      masterOnly: AT_MASTER.tables,
       header: CreateTopicRequestHeader,
       handle: ({ header }) => updateTopic(deps, header),
     }),
     handler({
       ...ADMIN,
       code: RequestCode.UPDATE_AND_CREATE_TOPIC_LIST,
+      masterOnly: AT_MASTER.tables,
       header: CreateTopicListRequestHeader,
       handle: ({ body }) => updateTopics(deps, body),
     }),
     handler({
       ...ADMIN,
       code: RequestCode.GET_ALL_TOPIC_CONFIG,
+      polledBySlaves: true,
       header: GetAllTopicConfigRequestHeader,
       handle: (request) => versionedTopics(deps, request),
     }),
     handler({
       ...ADMIN,
       code: RequestCode.DELETE_TOPIC_IN_BROKER,
+      masterOnly: AT_MASTER.tables,
       header: DeleteTopicRequestHeader,
       handle: ({ header }) => deleteTopic(deps, header.topic),
     }),
@@ -95,6 +100,7 @@ export function topicAdminHandlers(deps: TopicAdminDeps): Handler[] {
     handler({
       ...ADMIN,
       code: RequestCode.CLEAN_UNUSED_TOPIC,
+      masterOnly: AT_MASTER.tables,
       header: HeartbeatRequestHeader,
       handle: () => cleanUnused(deps),
     }),

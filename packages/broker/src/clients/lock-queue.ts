@@ -11,6 +11,7 @@ import {
   UnlockBatchRequestBody,
 } from '@apogee/protocol'
 import { type Handler, handler, refuse, success } from '@apogee/remoting'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { RebalanceLockManager } from './rebalance-lock-manager.ts'
 
 const LOST_ROLE = refuse(
@@ -25,6 +26,8 @@ export function lockQueueHandlers({ locks }: { locks: RebalanceLockManager }): H
     handler({
       ...common,
       code: RequestCode.LOCK_BATCH_MQ,
+      masterOnly: AT_MASTER.lock,
+      forwarded: true,
       header: LockBatchMqRequestHeader,
       handle: ({ body }) => {
         const data = decodeBody(LockBatchRequestBody, body)
@@ -43,6 +46,8 @@ export function lockQueueHandlers({ locks }: { locks: RebalanceLockManager }): H
     handler({
       ...common,
       code: RequestCode.UNLOCK_BATCH_MQ,
+      masterOnly: AT_MASTER.lock,
+      forwarded: true,
       header: UnlockBatchMqRequestHeader,
       handle: ({ body }) => {
         const data = decodeBody(UnlockBatchRequestBody, body)

@@ -12,6 +12,7 @@ import {
   writeEmptyReply,
 } from '@apogee/protocol'
 import { type Answer, type Connection, type FrameHandler, refuse } from '@apogee/remoting'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
 import type { PopParts, PopService } from './pop-service.ts'
 
@@ -30,6 +31,8 @@ export function ackHandler(deps: AckHandlerDeps): FrameHandler {
     code: RequestCode.ACK_MESSAGE,
     lane: 'ack',
     permission: 'client',
+    masterOnly: AT_MASTER.pop,
+    forwarded: true,
     handleFrame: (frame, connection) => acks.handle(frame, connection),
   }
 }

@@ -12,6 +12,7 @@ import {
   ResponseCode,
 } from '@apogee/protocol'
 import { type Answer, type Handler, handler, refuse, succeedWith, success } from '@apogee/remoting'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
 import { ackHandler } from './ack-handler.ts'
 import { refusalToRead } from './pop-checks.ts'
@@ -36,6 +37,8 @@ export function popHandlers({ clock, pop, requests }: PopHandlerDeps): Handler[]
       code: RequestCode.PEEK_MESSAGE,
       lane: 'pull',
       permission: 'client',
+      masterOnly: AT_MASTER.pop,
+      mainPortOnly: true,
       header: PeekMessageRequestHeader,
       handle: ({ header }) => ready(pop, ({ source }) => peek(source, header)),
     }),
@@ -43,6 +46,8 @@ export function popHandlers({ clock, pop, requests }: PopHandlerDeps): Handler[]
       code: RequestCode.POLLING_INFO,
       lane: 'pull',
       permission: 'client',
+      masterOnly: AT_MASTER.pop,
+      mainPortOnly: true,
       header: PollingInfoRequestHeader,
       handle: ({ header }) => ready(pop, ({ source }) => pollingInfo(source, header)),
     }),
@@ -51,6 +56,8 @@ export function popHandlers({ clock, pop, requests }: PopHandlerDeps): Handler[]
       code: RequestCode.BATCH_ACK_MESSAGE,
       lane: 'ack',
       permission: 'client',
+      masterOnly: AT_MASTER.pop,
+      forwarded: true,
       header: {},
       handle: ({ body }) => ready(pop, (parts) => ackBatch(parts, body)),
     }),
@@ -58,6 +65,8 @@ export function popHandlers({ clock, pop, requests }: PopHandlerDeps): Handler[]
       code: RequestCode.CHANGE_MESSAGE_INVISIBLETIME,
       lane: 'ack',
       permission: 'client',
+      masterOnly: AT_MASTER.pop,
+      forwarded: true,
       header: ChangeInvisibleTimeRequestHeader,
       handle: ({ fields, header }) => {
         // Apache's proxy sends an empty name for messages of other topics.

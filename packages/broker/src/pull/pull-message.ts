@@ -44,6 +44,7 @@ export function pullHandlers(deps: PullDeps): FrameHandler[] {
     code,
     lane: 'pull',
     permission: 'client',
+    mainPortOnly: true,
     handleFrame: (frame, connection) => puller.handle(frame, connection),
   }))
 }

@@ -18,6 +18,7 @@ import {
   succeedWith,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { replicaShortage } from '../replication/replica-shortage.ts'
@@ -55,6 +56,8 @@ export function recallHandlers(deps: RecallDeps): Handler[] {
       code: RequestCode.RECALL_MESSAGE,
       lane: 'send',
       permission: 'client',
+      masterOnly: AT_MASTER.recall,
+      forwarded: true,
       header: RecallMessageRequestHeader,
       handle: (request) => recall(request, deps),
     }),

@@ -16,6 +16,7 @@ import {
 } from '@apogee/protocol'
 import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
 import { APPEND_OK, type MessageStore } from '@apogee/store'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { replicaShortage } from '../replication/replica-shortage.ts'
@@ -61,6 +62,8 @@ export function sendBackHandlers(deps: SendBackDeps): Handler[] {
       code: RequestCode.CONSUMER_SEND_MSG_BACK,
       lane: 'send',
       permission: 'client',
+      masterOnly: AT_MASTER.send,
+      forwarded: true,
       header: ConsumerSendMsgBackRequestHeader,
       handle: (request) => sender.handle(request),
     }),

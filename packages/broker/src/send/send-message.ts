@@ -27,6 +27,7 @@ import {
   type MessageStore,
   type RecordDraft,
 } from '@apogee/store'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { EventTime } from '../stats/event-time.ts'
@@ -73,6 +74,8 @@ export function sendHandlers(deps: SendDeps): FrameHandler[] {
     code,
     lane: 'send',
     permission: 'client',
+    masterOnly: AT_MASTER.send,
+    forwarded: true,
     handleFrame: (frame, connection) => sender.handle(frame, connection),
   }))
 }

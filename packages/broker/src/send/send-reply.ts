@@ -19,6 +19,7 @@ import {
 import { type Answer, type Connection, type Handler, handler, type Request } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { ProducerManager } from '../clients/producer-manager.ts'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { SendRequest, type SendServices } from './send-request.ts'
 import { appendDraft } from './stored-appends.ts'
@@ -49,12 +50,16 @@ export function sendReplyHandlers(deps: SendReplyDeps): Handler[] {
     handler({
       ...common,
       code: RequestCode.SEND_REPLY_MESSAGE,
+      masterOnly: AT_MASTER.send,
+      forwarded: true,
       header: SendMessageRequestHeader,
       handle: (request) => sender.handle(request, request.header),
     }),
     handler({
       ...common,
       code: RequestCode.SEND_REPLY_MESSAGE_V2,
+      masterOnly: AT_MASTER.send,
+      forwarded: true,
       header: SendMessageRequestHeaderV2,
       handle: (request) => sender.handle(request, request.header),
     }),

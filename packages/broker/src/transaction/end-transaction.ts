@@ -7,6 +7,7 @@ import {
   ResumeCheckHalfMessageRequestHeader,
 } from '@apogee/protocol'
 import { type Handler, handler, refuse } from '@apogee/remoting'
+import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { replicaShortage } from '../replication/replica-shortage.ts'
@@ -31,6 +32,8 @@ export function endTransactionHandlers({
       code: RequestCode.END_TRANSACTION,
       lane: 'ack',
       permission: 'client',
+      masterOnly: AT_MASTER.transaction,
+      forwarded: true,
       header: EndTransactionRequestHeader,
       handle: ({ header }) => {
         return replicaShortage(config, ha) ?? transactions.end(header)
@@ -40,6 +43,7 @@ export function endTransactionHandlers({
       code: RequestCode.RESUME_CHECK_HALF_MESSAGE,
       lane: 'admin',
       permission: 'admin',
+      masterOnly: AT_MASTER.transaction,
       header: ResumeCheckHalfMessageRequestHeader,
       handle: ({ header }) => {
         const id = parseOffsetMsgId(header.msgId ?? '')

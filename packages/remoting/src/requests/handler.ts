@@ -10,6 +10,22 @@ import type { Lane } from '../options.ts'
  */
 export type Permission = 'client' | 'admin'
 
+/** Everything that a handler declares about its request code. */
+export interface RequestFacts {
+  /** RequestCode. */
+  readonly code: number
+  readonly lane: Lane
+  readonly permission: Permission
+  /** Set when only a master serves the request: the response code and the explanation that other brokers give. */
+  readonly masterOnly?: { readonly code: number; readonly explanation: string }
+  /** Whether a follower of a Raft group passes the request on to its leader. It needs `masterOnly`. */
+  readonly forwarded?: boolean
+  /** Whether a broker serves the request on its main port, but not on its fast port. */
+  readonly mainPortOnly?: boolean
+  /** Whether slaves repeat the request all the time. A broker that stops does not wait until such requests end. */
+  readonly polledBySlaves?: boolean
+}
+
 /** One request of a typed handler. */
 export interface Request<H> {
   readonly code: number
@@ -32,11 +48,7 @@ export interface Request<H> {
  * A handler that gets its header decoded. It returns the answer or a promise of it, or it returns null and calls
  * `request.reply()` later. Until then the request counts among the unanswered ones of its connection.
  */
-interface TypedHandler<T extends HeaderTable> {
-  /** RequestCode. */
-  code: number
-  lane: Lane
-  permission: Permission
+interface TypedHandler<T extends HeaderTable> extends RequestFacts {
   header: T
   handle(request: Request<HeaderOf<T>>): Answer | Promise<Answer> | null
 }
@@ -49,19 +61,12 @@ interface TypedHandler<T extends HeaderTable> {
  * - A one-way frame must get no reply.
  * - The handler reports to the RequestObserver itself, since only the handler knows when and with which code it answered.
  */
-export interface FrameHandler {
-  /** RequestCode. */
-  code: number
-  lane: Lane
-  permission: Permission
+export interface FrameHandler extends RequestFacts {
   handleFrame(frame: Frame, connection: Connection): void
 }
 
 /** A TypedHandler whose header type has been erased by `handler()`. */
-export interface AnyTypedHandler {
-  readonly code: number
-  readonly lane: Lane
-  readonly permission: Permission
+export interface AnyTypedHandler extends RequestFacts {
   readonly header: HeaderTable
   handle(request: Request<unknown>): Answer | Promise<Answer> | null
 }
@@ -72,6 +77,13 @@ export type Handler = AnyTypedHandler | FrameHandler
 export function handler<T extends HeaderTable>(typed: TypedHandler<T>): Handler {
   // The dispatcher decodes with `typed.header` before it calls `handle`, so the value has the type that was erased.
   return typed as unknown as AnyTypedHandler
+}
+
+/** Returns the facts of a handler without its functions, for another handler of the same request. */
+export function factsOf(one: Handler): RequestFacts {
+  const all = one as RequestFacts & Partial<Record<'handle' | 'handleFrame' | 'header', unknown>>
+  const { handle: _handle, handleFrame: _handleFrame, header: _header, ...facts } = all
+  return facts
 }
 
 const DENSE_CODES = 4096

@@ -23,6 +23,7 @@ import {
   success,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
+import { AT_MASTER } from '../../config/at-master.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { isLite } from '../../send/lite-message.ts'
 import type { SubscriptionGroupManager } from '../../subscription/subscription-group-manager.ts'
@@ -53,12 +54,14 @@ export function liteHandlers(deps: LiteHandlerDeps): Handler[] {
       code: RequestCode.POP_LITE_MESSAGE,
       lane: 'pull',
       permission: 'client',
+      masterOnly: AT_MASTER.pop,
       handleFrame: (frame, connection) => receive(deps, frame, connection),
     },
     handler({
       code: RequestCode.LITE_SUBSCRIPTION_CTL,
       lane: 'heartbeat',
       permission: 'client',
+      masterOnly: AT_MASTER.pop,
       header: {},
       handle: ({ body }) => changeSubscriptions(deps, body),
     }),

@@ -6,6 +6,7 @@ import {
   RequestCode,
 } from '@apogee/protocol'
 import { type Answer, type Connection, type FrameHandler, succeedWith } from '@apogee/remoting'
+import { AT_MASTER } from '../../config/at-master.ts'
 import { headerOf, refusalToRead } from '../pop-checks.ts'
 import type { PopWaiter } from './pop-polling.ts'
 import type { PopSource } from './pop-source.ts'
@@ -74,6 +75,8 @@ export function notificationHandler(
     code: RequestCode.NOTIFICATION,
     lane: 'pull',
     permission: 'client',
+    masterOnly: AT_MASTER.pop,
+    mainPortOnly: true,
     handleFrame: (frame: Frame, connection: Connection) => {
       if (frame.isOneway) return
       const { opaque, serializeType } = frame

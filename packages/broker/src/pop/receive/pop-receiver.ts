@@ -1,6 +1,7 @@
 import type { Clock } from '@apogee/env'
 import { type Frame, PopMessageRequestHeader, RequestCode, ResponseCode } from '@apogee/protocol'
 import { type Answer, type Connection, type FrameHandler, refuse } from '@apogee/remoting'
+import { AT_MASTER } from '../../config/at-master.ts'
 import { POINT_MESSAGES_MAX } from '../core/check-point.ts'
 import { headerOf, illegalInvisibleTime, isInvisibleTime, refusalToRead } from '../pop-checks.ts'
 import type { PopSource } from './pop-source.ts'
@@ -69,6 +70,8 @@ export function popHandler(pop: Receiving, clock: Clock): FrameHandler {
     code: RequestCode.POP_MESSAGE,
     lane: 'pull',
     permission: 'client',
+    masterOnly: AT_MASTER.pop,
+    mainPortOnly: true,
     handleFrame: (frame: Frame, connection: Connection) => {
       if (frame.isOneway) return
       const { opaque, serializeType: type } = frame

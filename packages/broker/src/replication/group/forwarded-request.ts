@@ -1,5 +1,5 @@
 import { isMalformed } from '@apogee/base'
-import { type ExtFields, type Frame, FrameScanner, RequestCode } from '@apogee/protocol'
+import { type ExtFields, type Frame, FrameScanner } from '@apogee/protocol'
 import type { Connection } from '@apogee/remoting'
 
 /**
@@ -7,26 +7,6 @@ import type { Connection } from '@apogee/remoting'
  * is the frame of that request, as the client has sent it.
  */
 export const FORWARD_REQUEST = 0x4150
-
-/**
- * The requests that a follower passes on. Those that receive messages by POP are not among them, because they can wait for
- * messages for longer than the master may take to answer.
- */
-export const FORWARDED_CODES: ReadonlySet<number> = new Set([
-  RequestCode.SEND_MESSAGE,
-  RequestCode.SEND_MESSAGE_V2,
-  RequestCode.SEND_BATCH_MESSAGE,
-  RequestCode.SEND_REPLY_MESSAGE,
-  RequestCode.SEND_REPLY_MESSAGE_V2,
-  RequestCode.CONSUMER_SEND_MSG_BACK,
-  RequestCode.END_TRANSACTION,
-  RequestCode.RECALL_MESSAGE,
-  RequestCode.LOCK_BATCH_MQ,
-  RequestCode.UNLOCK_BATCH_MQ,
-  RequestCode.ACK_MESSAGE,
-  RequestCode.BATCH_ACK_MESSAGE,
-  RequestCode.CHANGE_MESSAGE_INVISIBLETIME,
-])
 
 /** Field of FORWARD_REQUEST: host:port of the client. */
 const CLIENT = 'client'
@@ -49,12 +29,12 @@ export function clientOf(frame: Frame): string | null {
   return isMalformed(fields) ? null : (fields.get(CLIENT) ?? null)
 }
 
-/** Reads the frame of a request that was kept or passed on. Returns false when the bytes are no such request. */
+/** Reads the frame of a request that was kept or passed on. Returns false when the bytes are no request. */
 export function readRequest(bytes: Buffer, into: Frame): boolean {
   const limits = { frameMax: Math.max(bytes.length, 8), headerMax: Math.max(bytes.length, 1) }
   const scanner = new FrameScanner(limits)
   scanner.push(bytes)
-  return scanner.next(into) === true && !into.isResponse && FORWARDED_CODES.has(into.code)
+  return scanner.next(into) === true && !into.isResponse
 }
 
 /** A request that waits for the master, or for its answer. */

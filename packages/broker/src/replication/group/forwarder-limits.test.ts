@@ -13,6 +13,7 @@ import {
   type Response,
   success,
 } from '@apogee/remoting'
+import { AT_MASTER } from '../../config/at-master.ts'
 import { BrokerConfig } from '../../config/broker-config.ts'
 import { RequestMetrics } from '../../stats/request-metrics.ts'
 import { sendRequest } from '../../testing/requests.ts'
@@ -45,6 +46,8 @@ class Member {
     code: SEND,
     lane: 'send',
     permission: 'client',
+    masterOnly: AT_MASTER.send,
+    forwarded: true,
     header: {},
     handle: (request) => {
       const from = request.connection.remoteAddress
@@ -60,7 +63,7 @@ class Member {
     const client = new RemotingClient({}, { env, log })
     const member = this.group as never
     const requests = new RequestMetrics()
-    const deps = { clock, log, client, member, requests, limits }
+    const deps = { clock, log, client, member, requests, limits, handlers: [this.send] }
     this.forwarder = new RequestForwarder(BrokerConfig.of({}), deps)
     this.registry.add(this.forwarder.handler, this.forwarder.insteadOf(this.send))
     const server = new RemotingServer({ host, port: PORT }, { env, log, registry: this.registry })

@@ -5,6 +5,7 @@ import {
   type Answer,
   type Connection,
   type FrameHandler,
+  factsOf,
   type Handler,
   type Logger,
   type RemotingClient,
@@ -20,7 +21,6 @@ import { masterOnlyRefusal } from '../master-only.ts'
 import {
   clientOf,
   FORWARD_REQUEST,
-  FORWARDED_CODES,
   forwardFields,
   isFromNoMaster,
   KeptRequest,
@@ -73,6 +73,8 @@ interface ForwarderDeps {
   client: Pick<RemotingClient, 'connection'>
   member: Pick<GroupMember, 'forwardedRequests' | 'node'>
   requests: Pick<RequestObserver, 'requestDone'>
+  /** The handlers of a master. Each declares whether its request is `forwarded`. */
+  handlers: readonly Handler[]
   limits?: Partial<ForwarderLimits>
 }
 
@@ -83,7 +85,8 @@ interface ForwarderDeps {
  *
  * Requests leave in the order in which they have come. They wait while the group elects a master, or while this broker
  * hands over or begins to lead; when it leads, it serves them itself. A request that was passed on is never passed on
- * again: a broker that is not the master returns it with a mark, and the first broker tries the next master.
+ * again: a broker that is not the master returns it with a mark, and the first broker tries the next master. Requests that
+ * receive messages by POP are not passed on, because they can wait for longer than the master may take to answer.
  */
 export class RequestForwarder {
   /** For requests of other brokers of the group. */
@@ -119,6 +122,12 @@ export class RequestForwarder {
     this.deps = deps
     this.limits = { ...forwarderDefaults, ...deps.limits }
     this.lostSinceMs = deps.clock.monotonicMs()
+    const handleFrame = (frame: Frame, connection: Connection): void => {
+      this.keep(new KeptRequest(frame, connection, this.nextPlace()))
+    }
+    for (const one of deps.handlers) {
+      if (one.forwarded) this.passing.set(one.code, { ...factsOf(one), handleFrame })
+    }
     this.handler = {
       code: FORWARD_REQUEST,
       lane: 'send',
@@ -137,16 +146,7 @@ export class RequestForwarder {
 
   /** Returns the handler that passes a request on, if this class does that; else `one`. */
   insteadOf(one: Handler): Handler {
-    const { code, lane, permission } = one
-    if (!FORWARDED_CODES.has(code)) return one
-    const known = this.passing.get(code)
-    if (known !== undefined) return known
-    const handleFrame = (frame: Frame, connection: Connection): void => {
-      this.keep(new KeptRequest(frame, connection, this.nextPlace()))
-    }
-    const passing: FrameHandler = { code, lane, permission, handleFrame }
-    this.passing.set(code, passing)
-    return passing
+    return this.passing.get(one.code) ?? one
   }
 
   /**
@@ -190,7 +190,7 @@ export class RequestForwarder {
   /** Serves a request that another broker has passed on. */
   private receive(outer: Frame, connection: Connection): void {
     const { frame } = this
-    if (!readRequest(outer.body(), frame)) {
+    if (!readRequest(outer.body(), frame) || !this.passing.has(frame.code)) {
       const remark = 'the body is no request that a follower passes on'
       connection.answer(outer.opaque, outer.serializeType, refuse(INVALID, remark))
       return
@@ -334,7 +334,7 @@ export class RequestForwarder {
   /** Answers as a broker does that is no master, and passes nothing on. */
   private refuse(one: KeptRequest, reason = 'reaches no master of its group'): void {
     const who = `broker ${this.config.values.brokerName} ${reason}`
-    const refusal = masterOnlyRefusal(one.code, who)!
+    const refusal = masterOnlyRefusal(this.passing.get(one.code)!, who)!
     this.finish(one, one.isPassedOn ? { ...refusal, fields: NOT_MASTER_FIELDS } : refusal)
   }
 
