@@ -60,6 +60,7 @@ import { TopicConfigManager } from './topic/topic-config-manager.ts'
 import { recoverTopics } from './topic/topic-recovery.ts'
 import { TopicSpreader } from './topic/topic-spreader.ts'
 import { TransactionalMessageService } from './transaction/transactional-message-service.ts'
+import { StoreIdentity } from './versions/store-identity.ts'
 
 /** Pause before the master saves again which slaves follow it. */
 const SAVE_AGAIN_MS = 1000
@@ -139,6 +140,7 @@ export function memoryServices(
     lockOwners: new LockOwners(),
     offsetResets: new OffsetResets(),
     replicaState: new ReplicaState(),
+    identity: new StoreIdentity(env.random),
     consumers,
     producers: new ProducerManager(config, common),
     proxied: new ProxiedClients(),
@@ -295,7 +297,8 @@ async function settleTables(
     Pick<BrokerServices, 'files' | 'outer' | 'timers'> &
     Pick<ServiceHooks, 'answer'>,
 ): Promise<void> {
-  const { config, replicaState, slaveOffsets, topics } = memory
+  const { config, identity, replicaState, slaveOffsets, topics } = memory
+  identity.open()
   const isMaster = config.values.brokerRole !== 'SLAVE'
   if (isMaster) {
     if (replicaState.wasSlave) topics.takeOver()
@@ -315,7 +318,8 @@ async function settleTables(
     await files.slaveOffsets.saveSoon()
   }
   replicaState.started(!isMaster)
-  await files.replicaState.saveSoon()
+  if (isMaster) identity.found()
+  await Promise.all([files.replicaState.saveSoon(), files.identity.saveSoon()])
 }
 
 function replicationOf(

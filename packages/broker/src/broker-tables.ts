@@ -1,4 +1,5 @@
 // The tables of the broker, which are files in the folder config/ of the store. This file says when each of them is saved.
+
 import type { Clock } from '@apogee/env'
 import type { Logger } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
@@ -19,6 +20,7 @@ import type { LockOwners } from './replication/group/lock-owners.ts'
 import type { OffsetResets } from './replication/group/offset-resets.ts'
 import type { ReplicaState } from './replication/replica-state.ts'
 import {
+  identityTable,
   lockOwnerTable,
   offsetResetTable,
   replicaStateTable,
@@ -31,6 +33,7 @@ import type { SubscriptionGroupManager } from './subscription/subscription-group
 import type { TimerMessageService } from './timer/timer-message-service.ts'
 import type { DeletedTopics } from './topic/deleted-topics.ts'
 import type { TopicConfigManager } from './topic/topic-config-manager.ts'
+import type { StoreIdentity } from './versions/store-identity.ts'
 
 /** The parts of a broker whose content is saved in a table each, and that need no store. */
 export interface TableOwners {
@@ -43,6 +46,7 @@ export interface TableOwners {
   lockOwners: LockOwners
   offsetResets: OffsetResets
   replicaState: ReplicaState
+  identity: StoreIdentity
 }
 
 interface AllOwners extends TableOwners {
@@ -90,6 +94,7 @@ const TABLES: { readonly [Name in keyof AllOwners]: Table<AllOwners[Name]> } = {
   lockOwners: { format: lockOwnerTable, ...OFFSETS },
   offsetResets: { format: offsetResetTable, ...OFFSETS },
   replicaState: { format: replicaStateTable, watch: byProperty },
+  identity: { format: identityTable, watch: byProperty },
   modes: { format: modeTable, watch: byListener, after: 'committed' },
   groups: { format: groupTable, watch: byListener, after: 'committed' },
   deleted: { format: deletedTopicTable, watch: byProperty },

@@ -1,4 +1,5 @@
 // The tables that only replication needs, in the form of their files. Apache has none of them.
+import { ApogeeError } from '@apogee/base'
 import { ConsumerOffsetSerializeWrapper, type JsonOutput } from '@apogee/protocol'
 import { prettyFastjson } from '../persist/pretty-json.ts'
 import {
@@ -8,6 +9,7 @@ import {
   type PersistedTable,
   putOffset,
 } from '../persist/tables.ts'
+import { isIdentityId, type StoreIdentity } from '../versions/store-identity.ts'
 import type { LockOwners } from './group/lock-owners.ts'
 import type { OffsetResets } from './group/offset-resets.ts'
 import type { ReplicaState } from './replica-state.ts'
@@ -85,6 +87,27 @@ export function replicaStateTable(state: ReplicaState): PersistedTable {
       const { slaves, wasSlave } = JSON.parse(text) as { slaves?: unknown; wasSlave?: unknown }
       const ids = Array.isArray(slaves) ? slaves.filter((id) => Number.isSafeInteger(id)) : null
       state.load(wasSlave === true, ids as number[] | null)
+    },
+  }
+}
+
+/** config/identity.json, which Apache does not have: `{"storeId":"…","replicaSetId":"…"}`. */
+export function identityTable(identity: StoreIdentity): PersistedTable {
+  return {
+    name: 'identity',
+    encode: () => {
+      const { replicaSetId, storeId } = identity
+      const fields = new Map<string, JsonOutput>([['storeId', storeId]])
+      return prettyFastjson(
+        replicaSetId === null ? fields : fields.set('replicaSetId', replicaSetId),
+      )
+    },
+    decode: (text) => {
+      const { replicaSetId = null, storeId } = JSON.parse(text) as Record<string, unknown>
+      if (!isIdentityId(storeId) || (replicaSetId !== null && !isIdentityId(replicaSetId))) {
+        throw new ApogeeError('STORE_IDENTITY_MALFORMED', 'an id must have 24 hexadecimal digits')
+      }
+      identity.load(storeId, replicaSetId)
     },
   }
 }

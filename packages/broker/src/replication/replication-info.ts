@@ -3,6 +3,7 @@ import { HA_VERSION } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { peersText } from '../config/raft-group.ts'
+import type { StoreIdentity } from '../versions/store-identity.ts'
 import type { GroupMember } from './group/group-member.ts'
 import type { HaServices } from './ha-services.ts'
 import type { MasterWatch } from './master-watch.ts'
@@ -11,6 +12,7 @@ export interface ReplicationInfoDeps {
   config: BrokerConfig
   store: MessageStore
   ha: HaServices
+  identity: StoreIdentity
   masterWatch: MasterWatch
   /** The service of a slave, which knows of problems that keep replication from starting. */
   slave: { readonly problem: HaSlaveStatus['problem'] } | null
@@ -29,6 +31,7 @@ export const APOGEE_HA_VERSION = 'apogeeHaVersion'
 export function replicationInfo({
   config,
   ha,
+  identity,
   masterWatch,
   slave: service,
   store,
@@ -40,7 +43,9 @@ export function replicationInfo({
     ['brokerRole', brokerRole],
     ['brokerId', String(brokerId)],
     ['confirmedOffset', String(confirmed)],
+    ['storeId', identity.storeId],
   ]
+  if (identity.replicaSetId !== null) both.push(['replicaSetId', identity.replicaSetId])
   if (ha.group !== null) both.push(...groupInfo(ha.group))
   const { master, slave } = ha
   if (slave !== null) both.push(...slaveInfo(slave.status, service?.problem ?? null, masterWatch))
