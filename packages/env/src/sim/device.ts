@@ -2,6 +2,8 @@
 export class Device {
   capacity: number
   used = 0
+  /** Bytes that other programs have taken on the device. They are in addition to `capacity`. */
+  foreign = 0
   /** How often the machine has started. A power cut adds one. */
   boots = 1
   private writes = 0
@@ -33,6 +35,7 @@ export class Device {
   /** Returns a device with the same capacity and counters, and no space taken. */
   emptyCopy(): Device {
     const copy = new Device(this.capacity)
+    copy.foreign = this.foreign
     copy.writes = this.writes
     copy.boots = this.boots
     return copy

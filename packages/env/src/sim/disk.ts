@@ -140,8 +140,8 @@ export class SimDisk implements Disk {
 
   space(path: string): { total: number; free: number } {
     this.engine.checkOn('space', path)
-    const { capacity, used } = this.engine.state.device
-    return { total: capacity, free: Math.max(0, capacity - used) }
+    const { capacity, foreign, used } = this.engine.state.device
+    return { total: capacity + foreign, free: Math.max(0, capacity - used) }
   }
 
   writeMany(pieces: readonly DiskPiece[], options: { sync: boolean }, done: Done): void {
@@ -197,8 +197,10 @@ export class SimDisk implements Disk {
     return this.engine.state.device.used
   }
 
-  setCapacity(bytes: number): void {
+  /** `foreign`: bytes that other programs have taken on the device, in addition. */
+  setCapacity(bytes: number, foreign = 0): void {
     this.engine.state.device.capacity = bytes
+    this.engine.state.device.foreign = foreign
   }
 
   /** Flips the bits of `mask` in one byte. The change is durable and no call reports it. */

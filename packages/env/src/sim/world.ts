@@ -97,6 +97,17 @@ export class SimHost {
     this.current = this.newDisk()
   }
 
+  /** Returns a snapshot of the disk, as a backup of a running machine has it. */
+  backUp(): SimDisk {
+    return this.current.crash(processKill(this.prng.fork()), this.world.clock)
+  }
+
+  /** Kills the process. The next one finds the disk as it was at `backUp`, and the boot id of that time. */
+  restore(backup: SimDisk): void {
+    this.kill()
+    this.current = backup.crash(processKill(this.prng.fork()), this.world.clock)
+  }
+
   /**
    * Pauses the process as SIGSTOP does. Its events wait for `resume`, while the kernel still accepts data and
    * connections.
