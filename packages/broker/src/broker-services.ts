@@ -323,7 +323,7 @@ async function settleTables(
 }
 
 function replicationOf(
-  { config, files, replicaState, topics }: MemoryServices & Pick<BrokerServices, 'files'>,
+  { config, files, identity, replicaState, topics }: MemoryServices & Pick<BrokerServices, 'files'>,
   { env, keepConfig, log }: BrokerDeps,
   { committed, groupTables: tables, store }: OpenedStore,
   port: number,
@@ -338,7 +338,7 @@ function replicationOf(
         await new Promise<void>((resolve) => clock.after(SAVE_AGAIN_MS, resolve))
       }
     }
-    return haServices(config, { ...common, replication: store.replication, follows })
+    return haServices(config, { ...common, replication: store.replication, identity, follows })
   }
   const firstTerm = topics.dataVersion.stateVersion
   const deps = { ...common, keepConfig, store, port, tables, firstTerm, failed }

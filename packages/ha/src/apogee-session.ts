@@ -5,9 +5,11 @@ import {
   decodeHaGreeting,
   decodeHaLogEnd,
   decodeHaRefusal,
+  decodeHaStoreNote,
   encodeHaCheck,
   encodeHaFrame,
   encodeHaGreeting,
+  encodeHaNote,
   HA_DATA_HEAD_SIZE,
   HA_HEADER_SIZE,
   HA_LOST_TAIL_MAGIC,
@@ -15,6 +17,7 @@ import {
   HA_MASTER_MAGIC,
   HA_SLAVE_MAGIC,
   HA_VERSION,
+  HA_WITH_NOTES,
   HaFrameReader,
   HaFrameType,
   sealHaFrame,
@@ -53,7 +56,7 @@ export class ApogeeSession extends SlaveSession {
 
   /** Sends HELLO: who this slave is, and which part of the log it holds. */
   sendHello(minOffset: number, endOffset: number): void {
-    const { env, options, replication } = this.host
+    const { env, options, replication, storeNote } = this.host
     this.hello = encodeHaGreeting({
       version: HA_VERSION,
       ...options.identity,
@@ -62,7 +65,8 @@ export class ApogeeSession extends SlaveSession {
       endOffset,
       nonce: newNonce(env.random),
     })
-    this.write(encodeHaFrame(HaFrameType.HELLO, 0, this.hello))
+    const features = storeNote === undefined ? 0 : HA_WITH_NOTES
+    this.write(encodeHaFrame(HaFrameType.HELLO, features, this.hello))
   }
 
   /** Sends PROOF. The core asks for it once the master's WELCOME has proven that the master knows the secret. */
@@ -70,6 +74,9 @@ export class ApogeeSession extends SlaveSession {
     const { sharedSecret } = this.host.options
     const proof = haProof(sharedSecret, 'slave', this.greetings!)
     this.write(encodeHaFrame(HaFrameType.PROOF, 0, proof))
+    const { core, storeNote } = this.host
+    if (core.masterStore === null || storeNote === undefined) return
+    this.write(encodeHaFrame(HaFrameType.STORE, 0, encodeHaNote(storeNote())))
   }
 
   /** Sends CHECK for a range of the log, and hashes the same range of this slave's log in the meantime. */
@@ -151,6 +158,9 @@ export class ApogeeSession extends SlaveSession {
       case HaFrameType.WELCOME:
         this.welcomeRead(payload)
         break
+      case HaFrameType.STORE:
+        this.storeRead(payload)
+        break
       case HaFrameType.CHECKED:
         this.checkedRead(offset, payload)
         break
@@ -176,6 +186,13 @@ export class ApogeeSession extends SlaveSession {
     const isNew = core.state !== 'following'
     core.followed(masterOffset)
     if (isNew) this.host.run()
+  }
+
+  private storeRead(payload: Buffer): void {
+    const store = decodeHaStoreNote(payload)
+    if (isMalformed(store)) this.failMalformed(store)
+    else if (this.greetings !== null) this.refuseOutOfTurn('STORE')
+    else this.host.core.masterStore = store
   }
 
   private welcomeRead(payload: Buffer): void {

@@ -1,5 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
+import type { HaStoreNote } from '@apogee/protocol'
 import type { LogReplication } from '@apogee/store'
 
 /** The dependencies of masters and slaves: the ports to the outside world, a logger, and the store's commit log. */
@@ -7,6 +8,8 @@ export interface HaDeps {
   readonly env: Env
   readonly log: Logger
   readonly replication: LogReplication
+  /** Describes this broker's store to the other side. Without it, a connection has no STORE and VERDICT frames. */
+  readonly storeNote?: (() => HaStoreNote) | undefined
 }
 
 /**

@@ -1,6 +1,6 @@
 import { unreachable } from '@apogee/base'
 import type { Timer } from '@apogee/env'
-import type { HaRefusal } from '@apogee/protocol'
+import type { HaRefusal, HaStoreNote } from '@apogee/protocol'
 import { ApacheSession } from './apache-session.ts'
 import { ApogeeSession } from './apogee-session.ts'
 import { RateMeter } from './core/flow-control.ts'
@@ -19,6 +19,8 @@ interface HaSlaveDeps extends HaDeps {
    * `cutClosedLog` of the store, and starts again.
    */
   onDiverged(cut: { at: number; end: number }): void
+  /** This log is proved to be a prefix of the master's. Called before `onChange` tells that the slave follows. */
+  onVerified?(master: HaStoreNote | null): void
   /** The state, the target or the problem has changed. */
   onChange?(status: HaSlaveStatus): void
 }
@@ -61,6 +63,7 @@ export class HaSlave {
       core: this.core,
       env,
       replication,
+      storeNote: deps.storeNote,
       run: () => this.run(),
       received: (bytes) => {
         this.hasReceived = true
@@ -92,11 +95,12 @@ export class HaSlave {
   }
 
   get status(): HaSlaveStatus {
-    const { state, target, masterOffset, problem } = this.core
+    const { state, target, masterOffset, masterStore, problem } = this.core
     return {
       state,
       masterAddress: target?.address ?? '',
       protocol: target?.protocol ?? 'apogee',
+      masterStoreId: state === 'following' ? (masterStore?.storeId ?? null) : null,
       masterOffset,
       maxOffset: this.deps.replication.appended,
       bytesPerSecond: this.rate.perSecond(this.nowMs),
@@ -312,6 +316,7 @@ export class HaSlave {
       isSameProblem(problem, this.toldProblem)
     if (isSame) return
     this.log(state, problem)
+    if (state === 'following') this.deps.onVerified?.(this.core.masterStore)
     this.toldState = state
     this.toldTarget = target
     this.toldProblem = problem

@@ -7,6 +7,8 @@ export interface HaPeerStatus {
   protocol: HaProtocol
   /** Null for Apache's slaves, which do not say who they are. */
   identity: HaIdentity | null
+  /** Null for slaves that do not tell it: Apache's, and earlier versions. */
+  storeId: string | null
   /** Offset up to which the slave has acknowledged the log. */
   ackOffset: number
   /** Offset up to which the log was sent to the slave. */
@@ -42,6 +44,11 @@ export interface HaSlaveStatus {
   /** host:port of the master's replication port; empty when none is known. */
   masterAddress: string
   protocol: HaProtocol
+  /**
+   * The store whose log was verified on the current connection. Null unless the slave follows, and for masters that do not
+   * tell it: Apache's, and earlier versions.
+   */
+  masterStoreId: string | null
   /** End of the master's log, as last heard. */
   masterOffset: number
   /** End of the slave's log. */

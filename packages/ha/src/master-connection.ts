@@ -5,15 +5,18 @@ import {
   ApacheReportReader,
   decodeHaCheck,
   decodeHaGreeting,
+  decodeHaStoreNote,
   encodeHaChecked,
   encodeHaFrame,
   encodeHaGreeting,
+  encodeHaNote,
   encodeHaRefusal,
   HA_HASH_SIZE,
   HA_MAGIC_SIZE,
   HA_MASTER_MAGIC,
   HA_SLAVE_MAGIC,
   HA_VERSION,
+  HA_WITH_NOTES,
   HaFrameReader,
   HaFrameType,
   type HaRefusal,
@@ -22,7 +25,7 @@ import {
 import type { LogReplication } from '@apogee/store'
 import type { MasterCore } from './core/master-core.ts'
 import type { Peer } from './core/peer.ts'
-import type { HaMasterOptions } from './ha-options.ts'
+import type { HaDeps, HaMasterOptions } from './ha-options.ts'
 import { LogSender } from './log-sender.ts'
 import { type Greetings, haProof, isSameProof, newNonce } from './proof.ts'
 import { RangeHasher } from './range-hasher.ts'
@@ -35,6 +38,7 @@ export interface MasterConnectionHost {
   readonly core: MasterCore
   readonly env: Env
   readonly replication: LogReplication
+  readonly storeNote: HaDeps['storeNote']
   /** The connection is being closed for this reason: logs it. */
   refused(peer: Peer, refusal: HaRefusal): void
   /** The peer begins to follow. */
@@ -188,7 +192,10 @@ export class MasterConnection {
         this.ackRead(offset)
         break
       case HaFrameType.HELLO:
-        this.helloRead(payload)
+        this.helloRead(payload, offset >= HA_WITH_NOTES)
+        break
+      case HaFrameType.STORE:
+        this.storeRead(payload)
         break
       case HaFrameType.PROOF:
         this.proofRead(payload)
@@ -196,8 +203,11 @@ export class MasterConnection {
       case HaFrameType.CHECK:
         this.checkRead(offset, payload)
         break
-      default:
+      case HaFrameType.FOLLOW:
         this.followRead(offset)
+        break
+      default:
+        this.refuse({ code: 'HA_FRAME_MALFORMED', message: 'VERDICT out of turn' })
     }
   }
 
@@ -207,8 +217,8 @@ export class MasterConnection {
     if (refusal !== null) this.refuse(refusal)
   }
 
-  private helloRead(payload: Buffer): void {
-    const { core, env, options, replication } = this.host
+  private helloRead(payload: Buffer, readsNotes: boolean): void {
+    const { core, env, options, replication, storeNote } = this.host
     const hello = decodeHaGreeting(payload)
     if (isMalformed(hello)) {
       this.refuseMalformed(hello)
@@ -218,6 +228,9 @@ export class MasterConnection {
     if (refusal !== null) {
       this.refuse(refusal)
       return
+    }
+    if (readsNotes && storeNote !== undefined) {
+      this.write(encodeHaFrame(HaFrameType.STORE, 0, encodeHaNote(storeNote())))
     }
     const welcome = encodeHaGreeting({
       version: HA_VERSION,
@@ -240,6 +253,16 @@ export class MasterConnection {
     const { refusal, older } = core.proofRead(this.peer, isRight)
     if (refusal !== null) this.refuse(refusal)
     else if (older !== null) this.host.superseded(older)
+  }
+
+  private storeRead(payload: Buffer): void {
+    const store = decodeHaStoreNote(payload)
+    if (isMalformed(store)) {
+      this.refuseMalformed(store)
+      return
+    }
+    const refusal = this.host.core.storeRead(this.peer, store)
+    if (refusal !== null) this.refuse(refusal)
   }
 
   private checkRead(from: number, payload: Buffer): void {

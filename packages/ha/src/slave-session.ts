@@ -9,7 +9,7 @@ import {
   type ReplicaStatus,
 } from '@apogee/store'
 import type { SlaveCore } from './core/slave-core.ts'
-import type { HaSlaveOptions } from './ha-options.ts'
+import type { HaDeps, HaSlaveOptions } from './ha-options.ts'
 
 /** The parts of HaSlave that a SlaveSession uses. */
 export interface SlaveSessionHost {
@@ -17,6 +17,7 @@ export interface SlaveSessionHost {
   readonly core: SlaveCore
   readonly env: Env
   readonly replication: LogReplication
+  readonly storeNote: HaDeps['storeNote']
   /** Performs the actions that the core has queued. Sessions call this after each input to the core. */
   run(): void
   /** The store has taken this many bytes of the log. */

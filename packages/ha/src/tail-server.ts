@@ -22,13 +22,13 @@ export class TailServer {
   constructor(
     socket: Socket,
     options: HaSlaveOptions,
-    { env, log, replication }: HaDeps,
+    { env, log, replication, storeNote }: HaDeps,
     closed: (error: Error | null) => void,
   ) {
     this.socket = socket
     const accepting = new OneSocket(env.net)
     const own: Env = { clock: env.clock, disk: env.disk, random: env.random, net: accepting }
-    const deps = { env: own, log: quietLogger(log), replication }
+    const deps = { env: own, log: quietLogger(log), replication, storeNote }
     this.master = new HaMaster(masterOptions(socket, options), deps)
     void this.master.start()
     accepting.accept(socket)

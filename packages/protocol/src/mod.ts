@@ -84,6 +84,15 @@ export {
   type HaRefusal,
   splitHaWelcome,
 } from './ha/ha-messages.ts'
+export {
+  decodeHaStoreNote,
+  decodeHaVerdict,
+  encodeHaNote,
+  HA_WITH_NOTES,
+  type HaLogPart,
+  type HaStoreNote,
+  type HaVerdict,
+} from './ha/ha-notes.ts'
 export * from './header/broker.ts'
 export * from './header/client.ts'
 export * from './header/group.ts'

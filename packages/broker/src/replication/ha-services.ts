@@ -1,9 +1,11 @@
 import { ApogeeError } from '@apogee/base'
 import type { Clock, Env } from '@apogee/env'
 import { HaMaster, type HaPeerStatus, HaSlave } from '@apogee/ha'
+import type { HaStoreNote } from '@apogee/protocol'
 import { hostAndPort, type Logger, RemotingError } from '@apogee/remoting'
 import type { LogReplication } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { StoreIdentity } from '../versions/store-identity.ts'
 import type { GroupMember } from './group/group-member.ts'
 import { haMasterOptions, haSlaveOptions } from './ha-options.ts'
 import type { LogCut } from './mend-log.ts'
@@ -24,6 +26,7 @@ export interface HaServiceDeps {
   env: Env
   log: Logger
   replication: LogReplication
+  identity: StoreIdentity
   /** Called when the slave's log differs from its master's. The log must then be cut while the store is closed. */
   diverged: (cut: LogCut) => void
   /**
@@ -35,17 +38,31 @@ export interface HaServiceDeps {
 
 /** Creates the replication for this broker's role. Nothing listens or connects yet. */
 export function haServices({ values }: BrokerConfig, deps: HaServiceDeps): ReplicationPair {
-  const { env, log, replication } = deps
+  const { env, identity, log, replication } = deps
+  const storeNote = (): HaStoreNote => {
+    const { replicaSetId, storeId } = identity
+    return { storeId, replicaSetId, takesBack: false }
+  }
   if (values.brokerRole !== 'SLAVE') {
     const { follows: onFollows } = deps
-    const master = new HaMaster(haMasterOptions(values), { env, log, replication, onFollows })
+    const master = new HaMaster(haMasterOptions(values), {
+      env,
+      log,
+      replication,
+      storeNote,
+      onFollows,
+    })
     return { master, slave: null, group: null, changed: () => {} }
   }
   const slave = new HaSlave(haSlaveOptions(values), {
     env,
     log,
     replication,
+    storeNote,
     onDiverged: deps.diverged,
+    onVerified: (master) => {
+      if (master?.replicaSetId) identity.join(master.replicaSetId)
+    },
     // Replication logs its own state changes; nothing to log here.
     onChange: () => services.changed(),
   })

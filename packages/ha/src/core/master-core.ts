@@ -1,5 +1,5 @@
 import { assert } from '@apogee/base'
-import type { HaGreeting, HaRefusal } from '@apogee/protocol'
+import type { HaGreeting, HaRefusal, HaStoreNote } from '@apogee/protocol'
 import type { HaMasterOptions } from '../ha-options.ts'
 import { checkIdentity } from './identity-check.ts'
 import { Peer } from './peer.ts'
@@ -132,6 +132,12 @@ export class MasterCore {
       if (older !== peer && isSame && older.protocol === 'apogee') return { refusal: null, older }
     }
     return { refusal: null, older: null }
+  }
+
+  storeRead(peer: Peer, store: HaStoreNote): HaRefusal | null {
+    if (peer.phase !== 'known' || peer.store !== null) return outOfTurn('STORE')
+    peer.store = store
+    return null
   }
 
   /**

@@ -1,3 +1,4 @@
+import type { HaStoreNote } from '@apogee/protocol'
 import type { HaIdentity, HaProtocol } from '../ha-options.ts'
 import { FlowControl, RateMeter } from './flow-control.ts'
 
@@ -21,6 +22,7 @@ export class Peer {
   phase: PeerPhase = 'opening'
   protocol: HaProtocol = 'apogee'
   identity: HaIdentity | null = null
+  store: HaStoreNote | null = null
   /**
    * The slave holds the log up to here: the offset that it has acknowledged last, or from
    * which it follows. Never beyond `sent`.

@@ -1,5 +1,5 @@
 import { assert } from '@apogee/base'
-import { HA_CHECK_MAX, type HaGreeting, type HaRefusal } from '@apogee/protocol'
+import { HA_CHECK_MAX, type HaGreeting, type HaRefusal, type HaStoreNote } from '@apogee/protocol'
 import type { HaProtocol, HaSlaveOptions } from '../ha-options.ts'
 import type { HaSlaveState } from '../ha-status.ts'
 import { checkIdentity } from './identity-check.ts'
@@ -63,6 +63,8 @@ export class SlaveCore {
   masterOffset = 0
   /** brokerId of the last peer that proved its identity; −1 before the first. */
   masterId = -1
+  /** The store of the master on the last connection; null when that master has not told it. */
+  masterStore: HaStoreNote | null = null
   /** Offset up to which the master knows that this log is stored. */
   acked = 0
   lastReadMs = 0
@@ -119,6 +121,7 @@ export class SlaveCore {
   connect(log: SlaveLog): void {
     assert(this.target !== null && !this.isConnected, 'a second connection', this.state)
     this.log = log
+    this.masterStore = null
     this.connecting = true
     this.connectAtMs = Number.POSITIVE_INFINITY
     this.actions.push({ kind: 'connect', target: this.target })

@@ -11,6 +11,7 @@ import {
   readOffset,
 } from './ha-frame.ts'
 import { GREETING_MAX, GREETING_MIN, REFUSAL_MAX, REFUSAL_MIN } from './ha-messages.ts'
+import { HA_NOTE_MAX } from './ha-notes.ts'
 
 const EMPTY: Buffer = Buffer.alloc(0)
 /**
@@ -25,6 +26,7 @@ interface PayloadLimits {
 }
 
 const ONLY_HEADER: PayloadLimits = { min: 0, max: 0 }
+const NOTE: PayloadLimits = { min: 2, max: HA_NOTE_MAX }
 
 /** Frames that a slave may send to its master. */
 const FROM_SLAVE: ReadonlyMap<number, PayloadLimits> = new Map<number, PayloadLimits>([
@@ -33,6 +35,8 @@ const FROM_SLAVE: ReadonlyMap<number, PayloadLimits> = new Map<number, PayloadLi
   [HaFrameType.CHECK, { min: 4, max: 4 }],
   [HaFrameType.FOLLOW, ONLY_HEADER],
   [HaFrameType.ACK, ONLY_HEADER],
+  [HaFrameType.STORE, NOTE],
+  [HaFrameType.VERDICT, NOTE],
 ])
 
 /** Frames that a master may send to its slave. */
@@ -42,6 +46,8 @@ const FROM_MASTER: ReadonlyMap<number, PayloadLimits> = new Map<number, PayloadL
   [HaFrameType.DATA, { min: HA_DATA_HEAD_SIZE + 1, max: HA_DATA_HEAD_SIZE + HA_DATA_MAX }],
   [HaFrameType.HEARTBEAT, ONLY_HEADER],
   [HaFrameType.REFUSED, { min: REFUSAL_MIN, max: REFUSAL_MAX }],
+  [HaFrameType.STORE, NOTE],
+  [HaFrameType.VERDICT, NOTE],
 ])
 
 const NODE_GREETING_MAX = 4096

@@ -14,8 +14,10 @@ import { readInt64, writeInt32, writeInt64 } from '@apogee/base'
 //   HA_SLAVE_MAGIC                         →
 //                                          ←   HA_MASTER_MAGIC
 //   HELLO     who I am, my log, my nonce   →
+//                                          ←   STORE     my store and my replica set
 //                                          ←   WELCOME   who I am, my log, my nonce, my proof
 //   PROOF     my proof                     →
+//   STORE     my store and my replica set  →
 //   CHECK     a range of the log           →                                              (any number of times)
 //                                          ←   CHECKED   its SHA-256 here
 //   FOLLOW    send from here               →
@@ -23,6 +25,10 @@ import { readInt64, writeInt32, writeInt64 } from '@apogee/base'
 //   ACK       stored up to here            →                                              (also the sign of life)
 //                                          ←   HEARTBEAT the log's end
 //                                          ←   REFUSED   in place of any of these: why, and the end
+//
+// A slave whose log is no prefix of the master's sends a VERDICT in place of FOLLOW, and the master answers with its own.
+// Earlier versions know neither STORE nor VERDICT: the master sends them only after a HELLO with the offset HA_WITH_NOTES,
+// and the slave only after the master's STORE.
 //
 // The nodes of a Raft group use the same frames without the magic bytes, on one connection for each direction.
 // NODE_HELLO, NODE_WELCOME and NODE_PROOF identify and authenticate the two nodes; then any number of NODE_MESSAGEs
@@ -33,7 +39,7 @@ import { readInt64, writeInt32, writeInt64 } from '@apogee/base'
 // the highest offset reported. The slave's magic therefore has its high bit set, which makes it a negative offset for
 // such a master, and the slave sends nothing more until an Apogee master has answered.
 //
-// A master whose machine has lost power may lack the end of its log. It answers HA_SLAVE_MAGIC with HA_LOST_TAIL_MAGIC,
+// A master that starts may lack the end of its log. It answers HA_SLAVE_MAGIC with HA_LOST_TAIL_MAGIC,
 // and the two sides swap their roles on the same connection: the master sends what a slave sends, beginning with
 // HA_SLAVE_MAGIC, and copies the missing end from its slave.
 
@@ -82,6 +88,8 @@ export const HaFrameType = {
   ACK: 8,
   HEARTBEAT: 9,
   REFUSED: 10,
+  STORE: 11,
+  VERDICT: 12,
   NODE_HELLO: 16,
   NODE_WELCOME: 17,
   NODE_PROOF: 18,

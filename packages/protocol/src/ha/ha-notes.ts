@@ -1,0 +1,81 @@
+import { type Decoded, Malformed } from '@apogee/base'
+
+// The payloads of STORE and VERDICT frames. They are JSON objects, so that a later version can add members.
+
+export const HA_NOTE_MAX = 4096
+
+/** The offset of a HELLO whose sender understands STORE and VERDICT frames. Earlier versions send 0, and ignore it. */
+export const HA_WITH_NOTES = 1
+
+/** The content of a STORE frame: the store behind one side of a connection. */
+export interface HaStoreNote {
+  readonly storeId: string
+  /** Null while the store belongs to no replica set. */
+  readonly replicaSetId: string | null
+  /** Whether this side is a master that copies from a slave whose log continues its own. */
+  readonly takesBack: boolean
+}
+
+/** The end of a log, from an offset on. */
+export interface HaLogPart {
+  readonly from: number
+  readonly end: number
+  /** The messages in [from, countedTo). A long part is counted in several steps. */
+  readonly messages: number
+  readonly countedTo: number
+  /** Store times of the first and the last counted message, ms; 0 without messages. */
+  readonly firstMs: number
+  readonly lastMs: number
+}
+
+/**
+ * The content of a VERDICT frame. A slave that cannot follow tells why, and the master answers with the same `kind` and
+ * its own part.
+ *
+ * - `ahead`: the slave's log continues the master's.
+ * - `diverged`: the logs are the same up to the start of `part`, and differ from there on.
+ * - `unrelated`: the logs have no common part, so that `part` is the whole log.
+ */
+export interface HaVerdict {
+  readonly kind: 'ahead' | 'diverged' | 'unrelated'
+  readonly part: HaLogPart
+}
+
+const ID = /^[0-9a-f]{24}$/
+const KINDS: readonly unknown[] = ['ahead', 'diverged', 'unrelated']
+
+export function encodeHaNote(note: HaStoreNote | HaVerdict): Buffer {
+  return Buffer.from(JSON.stringify(note))
+}
+
+export function decodeHaStoreNote(payload: Buffer): Decoded<HaStoreNote> {
+  const { replicaSetId = null, storeId, takesBack } = membersOf(payload)
+  if (!isId(storeId) || (replicaSetId !== null && !isId(replicaSetId))) return malformed('STORE')
+  return { storeId, replicaSetId, takesBack: takesBack === true }
+}
+
+export function decodeHaVerdict(payload: Buffer): Decoded<HaVerdict> {
+  const { kind, part: members } = membersOf(payload)
+  const { from, end, messages, countedTo, firstMs, lastMs } = (members ?? {}) as HaLogPart
+  const part = { from, end, messages, countedTo, firstMs, lastMs }
+  const isPart = Object.values(part).every((value) => Number.isSafeInteger(value) && value >= 0)
+  if (!KINDS.includes(kind) || !isPart || end < from) return malformed('VERDICT')
+  return { kind: kind as HaVerdict['kind'], part }
+}
+
+/** Returns no members for anything but a JSON object, so that the caller finds the required ones missing. */
+function membersOf(payload: Buffer): Record<string, unknown> {
+  try {
+    return Object(JSON.parse(payload.toString())) as Record<string, unknown>
+  } catch {
+    return {}
+  }
+}
+
+function isId(value: unknown): value is string {
+  return typeof value === 'string' && ID.test(value)
+}
+
+function malformed(frame: string): Malformed {
+  return new Malformed('HA_FRAME_MALFORMED', `payload of ${frame}`)
+}
