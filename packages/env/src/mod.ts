@@ -12,6 +12,7 @@ export type {
   Env,
   Listener,
   ListenOptions,
+  LookupDone,
   Net,
   OpenOptions,
   Random,
@@ -20,3 +21,4 @@ export type {
   Timer,
   TlsIdentity,
 } from './ports.ts'
+export { isHostName, LOOKUP_TIMEOUT_MS } from './resolver.ts'

@@ -143,7 +143,18 @@ export interface Net {
    * Connects. The caller must set `socket.events` before the current turn ends. A failure is reported by `closed(error)`.
    */
   connect(options: ConnectOptions): Socket
+  /**
+   * Resolves a host name to all its addresses; an IP address resolves to itself. `done` is called once, in a later turn,
+   * and after LOOKUP_TIMEOUT_MS at the latest. While DNS is slow or down, it gets the last known addresses.
+   */
+  lookup(host: string, done: LookupDone): void
 }
+
+/**
+ * Gets at least one address, or an error whose `code` is ENOTFOUND (no such name), ELOOKUPTIMEOUT (no answer in time), or
+ * another code of the system's resolver, such as EAI_AGAIN.
+ */
+export type LookupDone = (error: Error | null, addresses: readonly string[]) => void
 
 export interface ListenOptions {
   host: string
@@ -164,6 +175,8 @@ export interface ListenOptions {
    * `remoteAddress` and `remotePort` are then those of the header, from the first data on.
    */
   proxyHeader?: boolean
+  /** Turns on TCP keep-alive for accepted connections: see ConnectOptions. */
+  keepAliveMs?: number
 }
 
 export interface TlsIdentity {
@@ -175,9 +188,16 @@ export interface TlsIdentity {
 }
 
 export interface ConnectOptions {
+  /** An address, or a name. A name is resolved for each connection, as by `lookup`, and all its addresses are tried. */
   host: string
   port: number
+  /** Time to connect, from the end of the lookup on. Default 3,000. */
   timeoutMs?: number
+  /**
+   * Turns on TCP keep-alive: after this long without traffic the kernel probes the peer's machine each second, and closes
+   * the connection with ETIMEDOUT after ten probes without an answer. A peer that is only paused or busy stays connected.
+   */
+  keepAliveMs?: number
   tls?: {
     ca?: string | Uint8Array
     cert?: string | Uint8Array

@@ -334,6 +334,8 @@ class MadeConnection implements Net {
     this.listen = (options, accept, ready) => env.net.listen(options, accept, ready)
   }
 
+  readonly lookup: Net['lookup'] = (host, done) => this.env.net.lookup(host, done)
+
   readonly connect: Net['connect'] = () => {
     const { socket } = this
     this.env.clock.soon(() => socket.events.connected?.())

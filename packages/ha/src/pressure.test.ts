@@ -69,7 +69,10 @@ test('bytes that still come after the socket was paused wait, and keep their pla
     socket.pause = () => {}
     return socket
   }
-  it.s.env = { ...it.s.env, net: { connect, listen: net.listen.bind(net) } }
+  it.s.env = {
+    ...it.s.env,
+    net: { connect, listen: net.listen.bind(net), lookup: net.lookup.bind(net) },
+  }
   it.m.master()
   it.s.slave()
   ok(it.until(() => it.m.log.available))

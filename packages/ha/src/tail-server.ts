@@ -59,9 +59,11 @@ export class TailServer {
 class OneSocket implements Net {
   accept: (socket: Socket) => void = () => {}
   readonly connect: Net['connect']
+  readonly lookup: Net['lookup']
 
   constructor(net: Net) {
     this.connect = (options) => net.connect(options)
+    this.lookup = (host, done) => net.lookup(host, done)
   }
 
   readonly listen: Net['listen'] = (_options, accept, ready) => {

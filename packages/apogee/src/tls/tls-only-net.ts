@@ -14,6 +14,7 @@ export function tlsOnlyNet(net: Net, refused: (remoteAddress: string) => void): 
       return net.listen(options, acceptTls, ready)
     },
     connect: (options) => net.connect(options),
+    lookup: (host, done) => net.lookup(host, done),
   }
 }
 

@@ -1,4 +1,12 @@
-import type { Clock, ConnectOptions, Listener, ListenOptions, Net, Socket } from '../ports.ts'
+import type {
+  Clock,
+  ConnectOptions,
+  Listener,
+  ListenOptions,
+  LookupDone,
+  Net,
+  Socket,
+} from '../ports.ts'
 import { LocalSocket } from './local-socket.ts'
 
 interface LocalNetDeps {
@@ -35,6 +43,7 @@ export class LocalNet implements Net {
     this.listening = {
       listen: (options, accept, ready) => this.listen(options, accept, ready),
       connect: (options) => deps.net.connect(options),
+      lookup: (host, done) => deps.net.lookup(host, done),
     }
   }
 
@@ -67,6 +76,10 @@ export class LocalNet implements Net {
         below.close(done)
       },
     }
+  }
+
+  lookup(host: string, done: LookupDone): void {
+    this.deps.net.lookup(host, done)
   }
 
   connect(options: ConnectOptions): Socket {

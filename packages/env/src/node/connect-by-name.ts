@@ -1,5 +1,6 @@
-import { type LookupAddress, lookup } from 'node:dns'
-import type { Socket as StreamSocket } from 'node:net'
+import { lookup } from 'node:dns'
+import { isIP, type Socket as StreamSocket } from 'node:net'
+import type { LookupDone } from '../ports.ts'
 
 interface NamedTarget {
   readonly host: string
@@ -7,40 +8,37 @@ interface NamedTarget {
   readonly timeoutMs: number
 }
 
-/** Resolves a host name to all its addresses. `lookup` of node:dns by default; tests replace it. */
-export type FindAddresses = (
-  host: string,
-  done: (error: Error | null, addresses: LookupAddress[]) => void,
-) => void
+/** Asks the system's resolver. The call blocks a thread of libuv's pool until DNS answers. */
+export function querySystem(host: string, done: LookupDone): void {
+  lookup(host, { all: true }, (error, found) => {
+    done(error, error === null ? found.map(({ address }) => address) : [])
+  })
+}
 
-const findAddresses: FindAddresses = (host, done) => {
-  lookup(host, { all: true }, (error, addresses) => done(error, addresses))
+/** Returns how many threads of libuv's pool may wait for DNS. The others remain for the disk. */
+export function systemQueriesMax(): number {
+  const threads = Number(process.env.UV_THREADPOOL_SIZE) || 4
+  return Math.max(1, Math.floor(threads / 2))
 }
 
 /**
- * Connects an unused socket to a host name, with an equal part of the timeout for each of its addresses.
+ * Connects an unused socket to the addresses of a host name, with an equal part of the timeout for each of them.
  *
  * Node tries the addresses one after the other, but gives each of them except the last only 250 or 500 ms. If the last
  * address cannot be reached from this machine, as is common with IPv6, a server with a longer round trip is never
- * connected to. Node needs the time per address before it resolves the name, so the name is resolved here first.
+ * connected to. Node needs the time per address before it resolves the name, so the caller resolves the name first.
  */
 export function connectByName(
   socket: StreamSocket,
   { host, port, timeoutMs }: NamedTarget,
-  find: FindAddresses = findAddresses,
+  addresses: readonly string[],
 ): void {
-  find(host, (error, addresses) => {
-    if (socket.destroyed) return
-    if (error !== null || socket.writableEnded) {
-      socket.destroy(error ?? undefined)
-      return
-    }
-    socket.connect({
-      host,
-      port,
-      lookup: (_host, _options, done) => done(null, addresses),
-      autoSelectFamily: true,
-      autoSelectFamilyAttemptTimeout: Math.ceil(timeoutMs / addresses.length),
-    })
+  const found = addresses.map((address) => ({ address, family: isIP(address) }))
+  socket.connect({
+    host,
+    port,
+    lookup: (_host, _options, done) => done(null, found),
+    autoSelectFamily: true,
+    autoSelectFamilyAttemptTimeout: Math.ceil(timeoutMs / found.length),
   })
 }

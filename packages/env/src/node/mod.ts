@@ -5,6 +5,7 @@ import { NodeNet, type NodeNetOptions } from './net.ts'
 import { NodeRandom } from './random.ts'
 import type { WriteManyOptions } from './write-many.ts'
 
+export type { LookupProblem } from '../resolver.ts'
 export { NodeClock } from './clock.ts'
 export { NodeDisk } from './disk.ts'
 export { NodeNet, type NodeNetOptions } from './net.ts'

@@ -7,8 +7,10 @@ import {
 } from 'node:net'
 import { type ConnectionOptions, connect as connectTls, createSecureContext } from 'node:tls'
 import { NetFailure } from '../failures.ts'
-import type { ConnectOptions, Listener, ListenOptions, Net, Socket } from '../ports.ts'
-import { connectByName } from './connect-by-name.ts'
+import type { ConnectOptions, Listener, ListenOptions, LookupDone, Net, Socket } from '../ports.ts'
+import { type LookupProblem, Resolver } from '../resolver.ts'
+import { NodeClock } from './clock.ts'
+import { connectByName, querySystem, systemQueriesMax } from './connect-by-name.ts'
 import { LentReads } from './lent-reads.ts'
 import { NodeSocket, type NodeSocketOptions } from './net-socket.ts'
 import { readProxyHeader } from './proxy-header.ts'
@@ -23,6 +25,10 @@ export interface NodeNetOptions {
   lingerMs?: number
   /** Called when an accept fails, for example because of too many open files. The listener goes on. */
   acceptFailed?: (error: Error) => void
+  /** Called for each DNS query that has failed or was slow. */
+  onLookupProblem?: (problem: LookupProblem) => void
+  /** Asks DNS. Default: the system's resolver. */
+  query?: Net['lookup']
 }
 
 const TLS_HANDSHAKE_TIMEOUT_MS = 10_000
@@ -35,6 +41,7 @@ export class NodeNet implements Net {
   private readonly gate: HandshakeGate
   private readonly acceptFailed: (error: Error) => void
   private readonly reads = new LentReads()
+  private readonly resolver: Resolver
 
   constructor(options: NodeNetOptions = {}) {
     this.socketOptions = {
@@ -43,6 +50,16 @@ export class NodeNet implements Net {
     }
     this.gate = new HandshakeGate(options.tlsHandshakesMax ?? 200)
     this.acceptFailed = options.acceptFailed ?? (() => {})
+    this.resolver = new Resolver({
+      clock: new NodeClock(),
+      query: options.query ?? querySystem,
+      queriesMax: systemQueriesMax(),
+      onProblem: options.onLookupProblem,
+    })
+  }
+
+  lookup(host: string, done: LookupDone): void {
+    this.resolver.lookup(host, done)
   }
 
   listen(
@@ -50,7 +67,9 @@ export class NodeNet implements Net {
     accept: (socket: Socket) => void,
     ready: (error: Error | null, port: number) => void,
   ): Listener {
-    const server = createServer({ noDelay: true })
+    const { keepAliveMs: keepAliveInitialDelay = 0 } = options
+    const keepAlive = keepAliveInitialDelay > 0
+    const server = createServer({ noDelay: true, keepAlive, keepAliveInitialDelay })
     const listener = new NodeListener(server)
     const { proxyHeader = false, tls = () => null } = options
     if (options.tls === undefined && !proxyHeader) {
@@ -88,17 +107,16 @@ export class NodeNet implements Net {
 
   connect(options: ConnectOptions): Socket {
     const { host, port, tls, timeoutMs = CONNECT_TIMEOUT_MS } = options
+    const target = { host, port, timeoutMs }
     const isName = isIP(host) === 0
     const stream = isName ? new StreamSocket() : connectStream(options)
     stream.setNoDelay(true)
     const socket = new NodeSocket(stream, this.socketOptions)
-    const timer = setTimeout(() => {
-      const where = `${host}:${port}`
-      socket.destroy(new NetFailure('ETIMEDOUT', `no connection to ${where} in ${timeoutMs} ms`))
-    }, timeoutMs).unref()
+    let timer = isName ? undefined : limitConnect(socket, target)
     stream.once('close', () => clearTimeout(timer))
     const connected = (): void => {
       clearTimeout(timer)
+      if (options.keepAliveMs !== undefined) stream.setKeepAlive(true, options.keepAliveMs)
       socket.readAddresses()
       socket.events.connected?.()
     }
@@ -126,10 +144,20 @@ export class NodeNet implements Net {
     if (isName) {
       // The stream does not accept data before it connects. Hold back what is written until then.
       socket.startHandshake()
-      connectByName(stream, { host, port, timeoutMs })
+      this.lookup(host, (error, addresses) => {
+        if (stream.destroyed) return
+        if (error !== null) return socket.destroy(error)
+        timer = limitConnect(socket, target)
+        connectByName(stream, target, addresses)
+      })
     }
     return socket
   }
+}
+
+function limitConnect(socket: Socket, { host, port, timeoutMs }: ConnectOptions): NodeJS.Timeout {
+  const text = `no connection to ${host}:${port} in ${timeoutMs} ms`
+  return setTimeout(() => socket.destroy(new NetFailure('ETIMEDOUT', text)), timeoutMs).unref()
 }
 
 function connectStream({ host, port, tls }: ConnectOptions): StreamSocket {

@@ -1,6 +1,16 @@
 import type { Prng } from '@apogee/base'
 import { NetFailure } from '../failures.ts'
-import type { Clock, ConnectOptions, Listener, ListenOptions, Net, Socket } from '../ports.ts'
+import type {
+  Clock,
+  ConnectOptions,
+  Listener,
+  ListenOptions,
+  LookupDone,
+  Net,
+  Socket,
+} from '../ports.ts'
+import { isHostName, Resolver } from '../resolver.ts'
+import { SimDns } from './dns.ts'
 import { SimSocket } from './socket.ts'
 import { Wire } from './wire.ts'
 
@@ -8,6 +18,8 @@ const LOOPBACK = new Set(['127.0.0.1', '::1', 'localhost'])
 const ANY = new Set(['0.0.0.0', '::'])
 const CONNECT_TIMEOUT_MS = 3_000
 const FIRST_FREE_PORT = 40_000
+/** As many as a real process has with libuv's default pool. */
+const QUERIES_MAX = 2
 
 export interface SimNetworkOptions {
   clock: Clock
@@ -34,6 +46,7 @@ export class SimNetwork {
   readonly windowBytes: number
   readonly highWaterMark: number
   readonly lingerMs: number
+  readonly dns: SimDns = new SimDns()
   private readonly prng: Prng
   private readonly latencyMs: readonly [number, number]
   private readonly fragmentMax: number
@@ -78,6 +91,21 @@ export class SimNetwork {
     if (host === undefined) return
     this.hosts.delete(address)
     for (const socket of this.sockets) if (socket.host === host) socket.vanish(how)
+  }
+
+  /** Gives a name these addresses from now on. With none, the name does not exist. */
+  setName(name: string, addresses: readonly string[]): void {
+    this.dns.setName(name, addresses)
+  }
+
+  /** Makes DNS take `delayMs` for the host at the address `from`, or for all hosts. 0 ends the delay. */
+  delayLookups(delayMs: number, from?: string): void {
+    this.dns.delay(delayMs, from)
+  }
+
+  /** Makes DNS answer EAI_AGAIN to the host at the address `from`, or to all hosts; false ends that. */
+  failLookups(isFailing: boolean, from?: string): void {
+    this.dns.fail(isFailing, from)
   }
 
   /** Blocks one direction between two hosts. `partition` blocks both directions between two groups. */
@@ -166,12 +194,19 @@ export class SimNet implements Net {
   readonly clock: Clock
   private readonly network: SimNetwork
   private readonly listeners = new Map<number, SimListener>()
+  private readonly resolver: Resolver
   private nextPort = FIRST_FREE_PORT
 
   constructor(network: SimNetwork, address: string, clock: Clock) {
     this.network = network
     this.address = address
     this.clock = clock
+    const query: Net['lookup'] = (name, done) => network.dns.query(name, address, clock, done)
+    this.resolver = new Resolver({ clock, query, queriesMax: QUERIES_MAX })
+  }
+
+  lookup(host: string, done: LookupDone): void {
+    this.resolver.lookup(host, done)
   }
 
   listen(
@@ -198,17 +233,39 @@ export class SimNet implements Net {
   }
 
   connect(options: ConnectOptions): Socket {
-    const isLoopback = LOOPBACK.has(options.host)
-    const target = isLoopback ? this.address : options.host
-    const socket = new SimSocket(this.network, this, target)
-    const shown = isLoopback ? '127.0.0.1' : this.address
-    socket.remoteAddress = isLoopback ? '127.0.0.1' : target
+    const { host } = options
+    const socket = new SimSocket(this.network, this, host)
     socket.remotePort = options.port
-    socket.localAddress = shown
     socket.localPort = this.freePort()
-    socket.limitConnect(options.timeoutMs ?? CONNECT_TIMEOUT_MS)
-    socket.wire.send(() => arrive(this.network, socket, options, isLoopback))
+    if (!isHostName(host) || LOOPBACK.has(host) || this.network.findHost(host) !== undefined) {
+      this.dial(socket, options, [host], 0)
+      return socket
+    }
+    this.lookup(host, (error, addresses) => {
+      if (error !== null) socket.destroy(error)
+      else if (!socket.isClosed) this.dial(socket, options, addresses, 0)
+    })
     return socket
+  }
+
+  /** Tries the addresses from `index` on, each for an equal part of the timeout. */
+  private dial(
+    socket: SimSocket,
+    options: ConnectOptions,
+    addresses: readonly string[],
+    index: number,
+  ): void {
+    const address = addresses[index]!
+    const isLoopback = LOOPBACK.has(address)
+    socket.remoteAddress = isLoopback ? '127.0.0.1' : address
+    socket.localAddress = isLoopback ? '127.0.0.1' : this.address
+    const timeoutMs = (options.timeoutMs ?? CONNECT_TIMEOUT_MS) / addresses.length
+    const isLast = index === addresses.length - 1
+    const next = isLast ? null : () => this.dial(socket, options, addresses, index + 1)
+    const wire = socket.attempt(isLoopback ? this.address : address, timeoutMs, next)
+    wire.send(() => {
+      if (socket.wire === wire) arrive(this.network, socket, options, isLoopback)
+    })
   }
 
   listener(port: number, overLoopback: boolean): SimListener | undefined {
@@ -261,13 +318,17 @@ function arrive(
   if (host === undefined || socket.isClosed) return
   const listener = host.listener(options.port, isLoopback)
   const back = network.wire(host.address, socket.host.address)
+  const { wire } = socket
+  const refuse = (code: string): void => {
+    if (socket.wire === wire) socket.refused(code)
+  }
   if (listener === undefined) {
-    back.send(() => socket.refused('ECONNREFUSED'))
+    back.send(() => refuse('ECONNREFUSED'))
     return
   }
   const encrypted = options.tls !== undefined
   if (encrypted && (listener.options.tls?.() ?? null) === null) {
-    back.send(() => socket.refused('EPROTO'))
+    back.send(() => refuse('EPROTO'))
     return
   }
   const accepted = new SimSocket(network, host, socket.host.address, back)
@@ -277,8 +338,13 @@ function arrive(
   accepted.localPort = options.port
   accepted.encrypted = encrypted
   accepted.join(socket)
+  accepted.keepAlive(listener.options.keepAliveMs)
   host.clock.soon(() => {
     if (!accepted.isClosed) listener.accept(accepted)
   })
-  back.send(() => socket.established(accepted, encrypted))
+  back.send(() => {
+    if (socket.wire !== wire) return wire.send(() => accepted.receiveReset())
+    socket.established(accepted, encrypted)
+    socket.keepAlive(options.keepAliveMs)
+  })
 }

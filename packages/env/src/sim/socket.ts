@@ -12,16 +12,22 @@ interface SocketHost {
 
 /** The parts of the simulated network that a socket uses. */
 interface SocketNetwork {
+  readonly clock: Clock
   readonly windowBytes: number
   readonly highWaterMark: number
   readonly lingerMs: number
   /** Returns undefined when no process runs on this address. */
   findHost(address: string): SocketHost | undefined
+  isBlocked(from: string, to: string): boolean
   drawFragment(): number
   wire(from: string, to: string): Wire
   opened(socket: SimSocket): void
   closed(socket: SimSocket): void
 }
+
+/** TCP keep-alive sends a probe each second, and gives up after ten. */
+const PROBE_MS = 1_000
+const PROBES_MAX = 10
 
 interface Waiting {
   bytes: Uint8Array
@@ -40,15 +46,18 @@ export class SimSocket implements Socket {
   localPort = 0
   encrypted = false
   readonly host: SocketHost
-  readonly peerAddress: string
-  /** The direction to the peer. */
-  readonly wire: Wire
+  peerAddress: string
+  /** The direction to the peer. Each attempt to connect has its own. */
+  wire: Wire
   private readonly network: SocketNetwork
   private peer: SimSocket | null = null
   private isConnected = false
   private closed = false
   /** Limits the time of a connect, or of an `end`. */
   private timer: Timer | null = null
+  /** Tries the next address of a name when this attempt to connect fails. */
+  private nextAttempt: (() => void) | null = null
+  private probeTimer: Timer | null = null
 
   /** Writes the kernel has not taken completely. `headAt` bytes of the first one are already sent. */
   private readonly waiting = new RingQueue<Waiting>()
@@ -146,14 +155,44 @@ export class SimSocket implements Socket {
 
   refused(code: string): void {
     const where = `${this.remoteAddress}:${this.remotePort}`
-    if (!this.closed) this.finish(new NetFailure(code, `connect ${where}`))
+    this.attemptFailed(new NetFailure(code, `connect ${where}`))
   }
 
-  limitConnect(timeoutMs: number): void {
+  /** Begins an attempt to connect, and returns its wire. `next` is called instead of closing when the attempt fails. */
+  attempt(peerAddress: string, timeoutMs: number, next: (() => void) | null): Wire {
+    this.peerAddress = peerAddress
+    this.wire = this.network.wire(this.host.address, peerAddress)
+    this.nextAttempt = next
     this.limit(timeoutMs, () => {
       const where = `${this.remoteAddress}:${this.remotePort}`
-      this.finish(new NetFailure('ETIMEDOUT', `no connection to ${where} in ${timeoutMs} ms`))
+      const text = `no connection to ${where} in ${timeoutMs} ms`
+      this.attemptFailed(new NetFailure('ETIMEDOUT', text))
     })
+    return this.wire
+  }
+
+  /** Plays TCP keep-alive. As in TCP, no probe is sent while data that was written waits for the peer. */
+  keepAlive(idleMs: number | undefined, failedProbes = 0): void {
+    if (idleMs === undefined || this.closed) return
+    const { network, peerAddress } = this
+    const { address } = this.host
+    this.probeTimer = network.clock.after(failedProbes === 0 ? idleMs : PROBE_MS, () => {
+      const isCut =
+        network.isBlocked(address, peerAddress) || network.isBlocked(peerAddress, address)
+      const isReached = !isCut && network.findHost(peerAddress) !== undefined
+      if (this.unreadBytes > 0 || (isReached && !this.peer!.closed)) this.keepAlive(idleMs)
+      else if (failedProbes === PROBES_MAX) {
+        this.finish(new NetFailure('ETIMEDOUT', `${peerAddress} answers no keep-alive probe`))
+      } else {
+        if (isReached && !this.finArrived) this.peer!.wire.send(() => this.receiveReset())
+        this.keepAlive(idleMs, failedProbes + 1)
+      }
+    })
+  }
+
+  private attemptFailed(error: Error): void {
+    if (this.nextAttempt === null || this.closed) this.finish(error)
+    else this.nextAttempt()
   }
 
   receive(bytes: Buffer): void {
@@ -179,6 +218,7 @@ export class SimSocket implements Socket {
     const peer = this.peer
     if (how === 'reset' && peer !== null) this.wire.send(() => peer.receiveReset())
     this.closed = true
+    this.probeTimer?.cancel()
     this.network.closed(this)
   }
 
@@ -272,6 +312,7 @@ export class SimSocket implements Socket {
     if (this.closed) return
     this.closed = true
     this.timer?.cancel()
+    this.probeTimer?.cancel()
     this.network.closed(this)
     for (;;) {
       const dropped = this.waiting.shift()

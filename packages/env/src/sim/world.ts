@@ -1,4 +1,4 @@
-import { Prng } from '@apogee/base'
+import { assert, Prng } from '@apogee/base'
 import type { Env } from '../ports.ts'
 import { SimClock } from './clock.ts'
 import { type CrashChoice, powerCut, processKill } from './crash.ts'
@@ -35,11 +35,29 @@ export class SimWorld {
     }
     return host
   }
+
+  /**
+   * Moves the host at `from`, with its disk, to the address `to`. A host that is at `to` gets `from`, so that the two swap
+   * their addresses. Neither may run. After `cutPower`, the peers of a host are left with half-open connections.
+   */
+  moveHost(from: string, to: string): void {
+    const moved = this.host(from)
+    const other = this.hosts.get(to)
+    assert(!moved.isRunning && other?.isRunning !== true, 'a running host is moved', from, to)
+    this.hosts.delete(from)
+    if (other !== undefined) {
+      other.address = from
+      this.hosts.set(from, other)
+    }
+    moved.address = to
+    this.hosts.set(to, moved)
+  }
 }
 
 /** A machine with a disk. It runs one process at a time. */
 export class SimHost {
-  readonly address: string
+  /** Changed only by `SimWorld.moveHost`. */
+  address: string
   private readonly world: SimWorld
   private readonly prng: Prng
   private readonly diskOptions: Omit<SimDiskOptions, 'clock' | 'prng'>

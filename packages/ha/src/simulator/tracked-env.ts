@@ -116,6 +116,8 @@ class TrackedNet implements Net {
     }
   }
 
+  readonly lookup: Net['lookup'] = (host, done) => this.net.lookup(host, done)
+
   connect(options: ConnectOptions): Socket {
     const socket = this.net.connect(options)
     this.all.add(socket as SimulatedSocket)

@@ -121,6 +121,8 @@ export class FakeNet implements Net {
     return { port, close: (done) => done?.() }
   }
 
+  readonly lookup: Net['lookup'] = (host, done) => queueMicrotask(() => done(null, [host]))
+
   connect(options: ConnectOptions): Socket {
     const socket = new FakeSocket()
     this.connecting.push({ options, socket })

@@ -1,4 +1,12 @@
-import type { Clock, ConnectOptions, Listener, ListenOptions, Net, Socket } from '@apogee/env'
+import type {
+  Clock,
+  ConnectOptions,
+  Listener,
+  ListenOptions,
+  LookupDone,
+  Net,
+  Socket,
+} from '@apogee/env'
 import { type Cable, CableSocket } from './cable-socket.ts'
 import { type Cables, CLIENTS } from './cables.ts'
 import type { FaultRules } from './fault-rules.ts'
@@ -51,6 +59,10 @@ export class FaultNet implements Net {
       if (error === null) cables.listens(this.node, port)
       ready(error, port)
     })
+  }
+
+  lookup(host: string, done: LookupDone): void {
+    this.net.lookup(host, done)
   }
 
   connect(options: ConnectOptions): Socket {

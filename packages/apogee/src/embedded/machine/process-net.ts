@@ -3,6 +3,7 @@ import {
   discardSocket,
   type Listener,
   type ListenOptions,
+  type LookupDone,
   type Net,
   type Socket,
 } from '@apogee/env'
@@ -49,6 +50,14 @@ export class ProcessNet implements Net {
     )
     this.listeners.add(listener)
     return listener
+  }
+
+  lookup(host: string, done: LookupDone): void {
+    this.activity.begin()
+    this.net.lookup(host, (error, addresses) => {
+      this.activity.end()
+      this.gate.run(() => done(error, addresses))
+    })
   }
 
   connect(options: ConnectOptions): Socket {
