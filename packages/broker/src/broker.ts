@@ -23,7 +23,7 @@ import { RequestForwarder } from './replication/group/request-forwarder.ts'
 import { RoleChanges } from './replication/group/role-changes.ts'
 import { startReplication, stopReplication } from './replication/ha-services.ts'
 import { forRole, giveWay } from './replication/master-only.ts'
-import { keptTailPath, type LogCut, mendLog } from './replication/mend-log.ts'
+import { keptTailPath, type LogCut, logCut, mendLog } from './replication/mend-log.ts'
 
 /** The ports that a started broker listens on. */
 export interface BrokerPorts {
@@ -256,15 +256,12 @@ export class Broker {
   private async mend(cut: LogCut): Promise<void> {
     const { copies, store } = this.open!
     const isGroup = this.config.values.enableDLegerCommitLog
-    const isWhole = !isGroup && (await copies.isWholeAgain(store, cut.at))
+    const mayBeDamage = !isGroup && cut.keeps === undefined
+    const isWhole = mayBeDamage && (await copies.isWholeAgain(store, cut.at))
     if (this.stopping !== null) return
     const { clock } = this.deps.env
     const keep = keptTailPath(this.config.values.storePathRootDir, cut, clock.wallMs())
-    if (!isWhole) {
-      const bytes = cut.end - cut.at
-      const text = 'the log is not as the master has it: it is cut there, what was behind is kept'
-      this.deps.log.error({ event: 'log_diverged', ...cut, bytes, keep }, text)
-    }
+    if (!isWhole) logCut(this.deps.log, cut, keep)
     await this.stop(MEND_GRACE_MS).catch((err: unknown) => {
       this.deps.log.error({ event: 'stop_failed', err })
     })

@@ -33,7 +33,7 @@ export {
 } from './dispatch/timer-code.ts'
 export type { GroupLog } from './group-log.ts'
 export { closedLogRange } from './lifecycle/closed-log-range.ts'
-export { cutClosedLog, type LogCut } from './lifecycle/cut-closed-log.ts'
+export { cutClosedLog, discardClosedLog, type LogCut } from './lifecycle/cut-closed-log.ts'
 export type { RecoveryReport } from './lifecycle/recover-store.ts'
 export type { StoreDeps } from './lifecycle/store-parts.ts'
 export { MessageStore } from './message-store.ts'

@@ -1,21 +1,54 @@
 import { ApogeeError } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import type { Logger } from '@apogee/remoting'
-import { cutClosedLog, type MessageStore } from '@apogee/store'
+import {
+  cutClosedLog,
+  discardClosedLog,
+  type LogReplication,
+  type MessageStore,
+} from '@apogee/store'
 
 /** The part of a slave's log that differs from its master's: it begins at `at`, and the log ends at `end`. */
 export interface LogCut {
   readonly at: number
   readonly end: number
+  /** The whole log goes, with its queues and its index: the broker then copies the other log from its start. */
+  readonly isReseed?: boolean
+  /**
+   * How the part is kept in diverged/. Without this member, it stays until newer parts exceed the limits below. `nothing`
+   * is only for a reseed.
+   */
+  readonly keeps?: 'nothing' | 'for-good'
+}
+
+/** Returns the cut that empties a log. `keeps`: `nothing` when the log is known to have no message of its own. */
+export function reseedOf(
+  { appended, minOffset }: Pick<LogReplication, 'appended' | 'minOffset'>,
+  keeps: 'nothing' | 'for-good',
+): LogCut {
+  return { at: minOffset, end: appended, isReseed: true, keeps }
 }
 
 /** Parts that were cut off are kept for operators who look for a message, up to so many files and so many bytes in all. */
 const KEPT_FILES_MAX = 16
 const KEPT_BYTES_MAX = 2 ** 31
 
-/** Returns the path of the file in which a slave keeps what is cut off its log. */
-export function keptTailPath(root: string, { at }: LogCut, wallMs: number): string {
-  return `${folderOf(root)}/${at}-${wallMs}.log`
+/** Returns the path of the file in which a broker keeps what is cut off its log. */
+export function keptTailPath(root: string, { at, keeps }: LogCut, wallMs: number): string {
+  return `${folderOf(root)}/${at}-${wallMs}${keeps === 'for-good' ? '-kept' : ''}.log`
+}
+
+/** Tells the operator which part of the log goes, and where it is kept. */
+export function logCut(log: Logger, cut: LogCut, keep: string): void {
+  const { at, end, keeps } = cut
+  const fields = { at, end, bytes: end - at }
+  if (keeps === 'nothing') {
+    const text = 'the next part of the log has expired at the master: this broker reseeds from it'
+    log.warn({ event: 'log_reseed', ...fields }, text)
+    return
+  }
+  const text = 'the log is not as the master has it: it is cut there, what was behind is kept'
+  log.error({ event: 'log_diverged', ...fields, keep }, text)
 }
 
 const folderOf = (root: string): string => `${root}/diverged`
@@ -57,8 +90,11 @@ export async function mendLog(
   keep: string,
 ): Promise<void> {
   try {
-    await cutClosedLog(store.options, { disk: env.disk, clock: env.clock, log }, { ...cut, keep })
-    forgetOldest(store.options.root, { disk: env.disk, log }, keep)
+    const deps = { disk: env.disk, clock: env.clock, log }
+    const kept = { at: cut.at, end: cut.end, keep }
+    if (!cut.isReseed) await cutClosedLog(store.options, deps, kept)
+    else await discardClosedLog(store.options, deps, cut.keeps === 'nothing' ? null : kept)
+    if (cut.keeps === undefined) forgetOldest(store.options.root, deps, keep)
   } catch (cause) {
     const reason = (cause as Error).message
     const message = `the log could not be cut to what the master has: ${reason}`

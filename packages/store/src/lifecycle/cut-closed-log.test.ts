@@ -14,7 +14,7 @@ import {
   testOptions,
   type World,
 } from '../testing/store-fixture.ts'
-import { cutClosedLog } from './cut-closed-log.ts'
+import { cutClosedLog, discardClosedLog } from './cut-closed-log.ts'
 
 const KEEP = `${ROOT}/diverged/123-456.log`
 const options = crashOptions('SYNC_FLUSH')
@@ -236,4 +236,29 @@ test('a crash of a cut leaves a store that opens, with what was cut kept aside',
   }
   t.diagnostic(`${images} images: ${JSON.stringify([...ends])}`)
   ok((ends.get('cut') ?? 0) > 20 && (ends.get('whole') ?? 0) > 50)
+})
+
+test('a crash of a reseed leaves the last files of the log with their queues, or an empty store', async () => {
+  const before = await madeStore(40, true)
+  const { clock, disk } = before.world
+  const deps = { clock, disk, log: recordingLogger([]) }
+  disk.startRecording()
+  const kept = { at: 0, end: before.end, keep: KEEP }
+  await run(before.world, discardClosedLog(testOptions(options), deps, kept))
+  const last = disk.steps.length - 1
+  for (let step = last % CRASH_EVERY; step <= last; step += CRASH_EVERY) {
+    const prng = new TearingPrng(step)
+    for (const image of disk.crashImages(step, prng, 1)) {
+      const clock = new SimClock({ wallStartMs: 1_704_067_200_000 + 1e9 })
+      const world = { ...before.world, clock, disk: image.crash(processKill(prng), clock) }
+      const it = new TestStore(world, options)
+      it.store.open()
+      const { maxPhysicalOffset: end, minPhysicalOffset: min } = it.store
+      if (step === last) equal(end, 0)
+      if (min > 0 || end === 0) deepEqual(bytesOf(world.disk, KEEP), before.log, `step ${step}`)
+      const left = Object.values(contentNow(it)).flat()
+      const expected = before.keys.filter(({ at }) => at >= min && at < end)
+      equal(left.length, expected.length, `step ${step}`)
+    }
+  }
 })

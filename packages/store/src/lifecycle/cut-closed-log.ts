@@ -45,6 +45,56 @@ export async function cutClosedLog(
   }
 }
 
+/**
+ * Discards the log of a closed store, with its queues, index and checkpoints, so that a replica can copy another log from
+ * its start. The tables in config/ stay. With `kept`, the log is first synced to the file `kept.keep`.
+ *
+ * After a crash in between, the store opens with the last files of its old log or with none, and builds its queues from
+ * these. Throws STORE_LOCKED, or a DiskError when the disk fails.
+ */
+export async function discardClosedLog(
+  options: MessageStoreOptions,
+  deps: StoreDeps,
+  kept: LogCut | null,
+): Promise<void> {
+  const { disk, log } = deps
+  const { root } = options
+  const lock = lockStore(disk, root)
+  try {
+    const { abort, files } = createStoredParts(options, deps, lock)
+    if (kept !== null) await keepTail(disk, files, kept).finally(() => files.closeAll())
+    if (!abort.read().crashed) abort.write(options.processId, false)
+    for (const name of ['apogee.checkpoint', 'checkpoint']) disk.remove(`${root}/${name}`)
+    disk.syncDirectory(root)
+    for (const name of ['index', 'consumequeue']) discardFolder(disk, `${root}/${name}`)
+    for (const start of files.fileStarts()) {
+      disk.remove(files.pathOf(start))
+      // A power cut may bring removed files back, but must not leave a gap between files.
+      disk.syncDirectory(files.folder)
+    }
+    log.warn({ event: 'log_discarded', keep: kept?.keep ?? null }, 'the store begins a new log')
+  } finally {
+    lock.release()
+  }
+}
+
+/** Renames the folder first, so that a crash leaves all of it in its place, or nothing. */
+function discardFolder(disk: Disk, folder: string): void {
+  const discarded = `${folder}.discarded`
+  removeTree(disk, discarded)
+  if (!disk.exists(folder)) return
+  disk.rename(folder, discarded)
+  disk.syncDirectory(folderOf(folder))
+  removeTree(disk, discarded)
+}
+
+function removeTree(disk: Disk, path: string): void {
+  if (disk.stat(path)?.isFolder) {
+    for (const name of disk.list(path)) removeTree(disk, `${path}/${name}`)
+  }
+  disk.remove(path)
+}
+
 async function cutLog(parts: StoredParts, cut: LogCut): Promise<void> {
   const { deps, files } = parts
   try {
