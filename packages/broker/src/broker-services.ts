@@ -35,6 +35,7 @@ import { ConsumerOffsetManager } from './offset/consumer-offset-manager.ts'
 import type { Ready, TableFile } from './persist/table-file.ts'
 import { PopService } from './pop/pop-service.ts'
 import { LongPolling } from './pull/long-polling.ts'
+import { advanceToProgress } from './replication/emptied-queues.ts'
 import { GroupMember } from './replication/group/group-member.ts'
 import { GroupTables } from './replication/group/group-tables.ts'
 import { LockOwners } from './replication/group/lock-owners.ts'
@@ -186,7 +187,14 @@ export async function storeServices(
     const { files, schedule, timers } = loadAll(memory, deps, opened)
     const client = new RemotingClient(clientOptions(config.values, deps.clientTls), { env, log })
     const outer = new BrokerOuterApi(config, { client, clock, log, topics })
-    await settleTables(memory, deps, { ...opened, files, timers, outer, answer: hooks.answer })
+    await settleTables(memory, deps, {
+      ...opened,
+      files,
+      schedule,
+      timers,
+      outer,
+      answer: hooks.answer,
+    })
     const transactions = transactionService(memory, { store, timers }, deps, storePort)
     const pop = popService(memory, store, deps, storePort)
     const ha = replicationOf({ ...memory, files }, deps, opened, storePort, hooks)
@@ -198,6 +206,10 @@ export async function storeServices(
     const { group } = ha
     const copies = new RecordCopies(config, { client, outer, group })
     store.mendFrom(copies.fetch, () => group?.node.commit ?? Number.POSITIVE_INFINITY)
+    const queueStarter = {
+      start: () => advanceToProgress({ ...memory, schedule, store, timers }, log),
+      stop: () => {},
+    }
     const parts = {
       ...memory,
       store,
@@ -205,7 +217,7 @@ export async function storeServices(
       timers,
       transactions,
       pop,
-      masterServices: new MasterServices([schedule, timers, transactions, pop]),
+      masterServices: new MasterServices([queueStarter, schedule, timers, transactions, pop]),
       client,
       ha,
       masterWatch,
@@ -291,10 +303,11 @@ async function settleTables(
     files,
     outer,
     report,
+    schedule,
     store,
     timers,
   }: OpenedStore &
-    Pick<BrokerServices, 'files' | 'outer' | 'timers'> &
+    Pick<BrokerServices, 'files' | 'outer' | 'schedule' | 'timers'> &
     Pick<ServiceHooks, 'answer'>,
 ): Promise<void> {
   const { config, identity, replicaState, slaveOffsets, topics } = memory
@@ -305,6 +318,7 @@ async function settleTables(
     const stateFile = files.replicaState
     const takeBack = { env, log, store, state: replicaState, stateFile, answer, outer }
     if (report.endMissing) await takeBackTail(config, takeBack)
+    advanceToProgress({ ...memory, schedule, store, timers }, log)
     boundOffsets(memory.offsets, store, { clock: env.clock, crashed: report.crashed })
   }
   await recoverTopics({ ...memory, store, log })

@@ -410,6 +410,14 @@ export class MessageStore {
     this.openParts.queues.emptyQueue(topic, queueId)
   }
 
+  /**
+   * Makes a queue that has no record in the log continue at `offset`, if that is above its end. Other copies of the log
+   * have had its earlier records. Throws a DiskError.
+   */
+  advanceQueue(topic: string, queueId: number, offset: number): void {
+    this.openParts.queues.advance(topic, queueId, offset)
+  }
+
   /** Removes queue and index files whose records are no longer in the log (request code 306). */
   cleanExpiredQueues(): number {
     return this.openParts.maintenance.cleanDerived()

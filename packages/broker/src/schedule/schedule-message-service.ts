@@ -50,11 +50,12 @@ export class ScheduleMessageService {
     return levels
   }
 
-  /** Takes over progress from a file or a master. Call it only before `start` or after `rest`. */
+  /** Replaces the progress with that of a file or a master. Call it only before `start` or after `rest`. */
   load(
     offsets: Iterable<readonly [level: number, offset: number]>,
     version: DataVersionFields | null,
   ): void {
+    this.loaded.clear()
     for (const [level, offset] of offsets) this.loaded.set(level, offset)
     if (version !== null) this.dataVersion.assign(version)
   }

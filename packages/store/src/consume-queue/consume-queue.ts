@@ -216,6 +216,12 @@ export class ConsumeQueue {
     this.minVersion = context.logMinVersion
   }
 
+  /** @internal Notes that no unit up to the end refers to a record. */
+  expireAll(): void {
+    this.min = this.end
+    this.openedEnd = this.end
+  }
+
   /** @internal Removes units from `offset` on, in memory only. */
   cutTo(offset: number): void {
     const context = this.context

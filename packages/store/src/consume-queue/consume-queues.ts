@@ -1,5 +1,6 @@
 import { assert } from '@apogee/base'
 import type { Done } from '@apogee/env'
+import { advanceQueue } from './advance-queue.ts'
 import { ConsumeQueue } from './consume-queue.ts'
 import { FlushRun, settle } from './flush-run.ts'
 import { checkTopic, queueOfName, UNIT_SIZE } from './layout.ts'
@@ -28,6 +29,8 @@ export class ConsumeQueues {
   private readonly deletedInRun = new Set<string>()
   /** End of the log at the deletion of each topic, kept as long as records from before that may still be dispatched. */
   private deletedEnds = new Map<string, number>()
+  /** Queues that are advanced when the flush under way has ended, with their new ends. */
+  private readonly advancing = new Map<ConsumeQueue, number>()
   private closing: Done | null = null
   private closed = false
   private synced = 0
@@ -245,6 +248,12 @@ export class ConsumeQueues {
     settle(this.context, queue)
   }
 
+  /** See advanceQueue. Throws as `queue` does. */
+  advance(topic: string, queueId: number, offset: number): void {
+    const queue = this.queue(topic, queueId)
+    if (!advanceQueue(queue, offset)) this.advancing.set(queue, offset)
+  }
+
   /**
    * Deletes the files whose last unit points below `logMin`. Returns how many were deleted in this turn; the rest follows
    * in later turns. Throws a DiskError when the folder cannot be listed.
@@ -320,6 +329,14 @@ export class ConsumeQueues {
       }
     }
     this.deletedInRun.clear()
+    for (const [queue, offset] of this.advancing) {
+      try {
+        advanceQueue(queue, offset)
+      } catch (err) {
+        this.context.log.warn({ event: 'consume-queue-not-advanced', topic: queue.topic, err })
+      }
+    }
+    this.advancing.clear()
     const bytesMax = this.context.options.cacheBytesMax
     if (this.context.buffers.bytes <= bytesMax) return
     // First drop buffers of queues that were not used lately, down to three quarters of the limit. If that is not enough,

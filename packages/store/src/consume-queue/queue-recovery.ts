@@ -120,11 +120,15 @@ function prepareAsMaster(
   return true
 }
 
+/** Whether the flush under way would create the files of the queue again after a removal, or may be creating the first. */
+export function isBeingWritten({ context, firstFile, unsyncedIndex }: ConsumeQueue): boolean {
+  return context.flushing && (firstFile !== -1 || unsyncedIndex !== -1)
+}
+
 /** Removes all units of a queue, which then begins at `queueOffset`. Throws as `prepareAsMaster` does. */
 export function beginAnew(queue: ConsumeQueue, queueOffset: number): void {
   const context = queue.context
-  // The flush under way would create the files again that are removed here, or may be creating the first one.
-  if (context.flushing && (queue.firstFile !== -1 || queue.unsyncedIndex !== -1)) {
+  if (isBeingWritten(queue)) {
     throw new ApogeeError('CONSUME_QUEUE_BUSY', 'a queue that begins anew is being written')
   }
   const hadFiles = startMidway(queue, queueOffset)

@@ -12,6 +12,7 @@ import {
   SubscriptionGroupWrapper,
   type TopicConfig,
   TopicConfigAndMappingSerializeWrapper,
+  TopicStatsTable,
 } from '@apogee/protocol'
 import type { RemotingClient, Response } from '@apogee/remoting'
 import { decodeCheckpoint, type TimerCheckpoint } from '../../timer/timer-checkpoint.ts'
@@ -122,7 +123,7 @@ export class MasterTables {
   /** Time spent on decoding responses and taking them over, ms. SlaveSynchronize resets it before each round. */
   busyMs = 0
   /** The end of the master's log when it sent its topics last; 0 before that. */
-  private topicsEnd = 0
+  topicsEnd = 0
   private offsetVersion = ''
   private delayVersion = ''
   private timerVersion = ''
@@ -195,6 +196,13 @@ export class MasterTables {
     )
     this.modeVersion = response.fields.get(TABLE_VERSION_FIELD) ?? ''
     return table
+  }
+
+  /** Fetches where the queues of a topic begin and end; null when the master does not have the topic. */
+  async stats(topic: string): Promise<TopicStatsTable | null> {
+    const fields = new Map([['topic', topic]])
+    const response = await this.askIfKnown(RequestCode.GET_TOPIC_STATS_INFO, fields)
+    return response && this.read(() => decodeBody(TopicStatsTable, response.body, LIMITS))
   }
 
   /** Runs `work`, which takes over fetched data, and adds its duration to `busyMs`. */

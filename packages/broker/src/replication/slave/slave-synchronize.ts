@@ -14,6 +14,7 @@ import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import type { DeletedTopics } from '../../topic/deleted-topics.ts'
 import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
 import { versionText } from '../../versions/table-version.ts'
+import { QueueStarts } from '../queue-starts.ts'
 import { mergedOffsets, offsetsToTell } from './core/offset-merge.ts'
 import { isProgress } from './core/progress-offsets.ts'
 import { nextRoundMs } from './core/round-plan.ts'
@@ -52,6 +53,7 @@ export class SlaveSynchronize {
   private readonly config: BrokerConfig
   private readonly deps: SlaveSynchronizeDeps
   private readonly cleaning: QueueCleaning
+  private readonly queueStarts: QueueStarts
   private tables: MasterTables | null = null
   private timer: Timer | null = null
   private isRunning = false
@@ -70,6 +72,7 @@ export class SlaveSynchronize {
     this.config = config
     this.deps = deps
     this.cleaning = new QueueCleaning(deps)
+    this.queueStarts = new QueueStarts(deps)
     this.teller = new OffsetTeller(config, { ...deps, stopped: () => this.isStopped })
     const logEnd = (): number => deps.store.commitLog.confirmed
     this.delays = new HeldProgress(logEnd)
@@ -114,7 +117,7 @@ export class SlaveSynchronize {
   private async round(tables: MasterTables): Promise<boolean> {
     let failure = ''
     const parts = [
-      () => this.takeTopics(tables),
+      () => this.takeTopics(tables).then(() => this.copyQueueStarts(tables)),
       () => this.takeGroups(tables),
       () => this.takeOffsets(tables),
       () => this.takeDelays(tables),
@@ -140,6 +143,14 @@ export class SlaveSynchronize {
   /** Whether this slave has stopped, or follows another master by now. */
   private isOver(tables: MasterTables): boolean {
     return this.isStopped || this.tables !== tables
+  }
+
+  private async copyQueueStarts(tables: MasterTables): Promise<void> {
+    if (this.isOver(tables)) return
+    await this.queueStarts.copy(async (topic) => {
+      const stats = await tables.stats(topic)
+      return this.isOver(tables) ? null : stats
+    }, tables.topicsEnd)
   }
 
   private async takeDelays(tables: MasterTables): Promise<void> {
