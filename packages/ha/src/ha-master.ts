@@ -1,12 +1,12 @@
-import { ApogeeError, isMalformed, LimitedLog } from '@apogee/base'
+import { LimitedLog } from '@apogee/base'
 import { discardSocket, type Listener, type Socket, type Timer } from '@apogee/env'
 import { HA_DATA_MAX, type HaRefusal } from '@apogee/protocol'
-import { type AllowedPeers, parseAllowedPeers } from './core/allowed-peers.ts'
 import { MasterCore } from './core/master-core.ts'
 import type { Peer } from './core/peer.ts'
 import type { HaDeps, HaMasterOptions } from './ha-options.ts'
 import type { HaPeerStatus } from './ha-status.ts'
 import { MasterConnection, type MasterConnectionHost } from './master-connection.ts'
+import { PeerFilter } from './peer-filter.ts'
 
 interface HaMasterDeps extends HaDeps {
   /**
@@ -25,7 +25,7 @@ export class HaMaster {
   private readonly options: HaMasterOptions
   private readonly deps: HaMasterDeps
   private readonly core: MasterCore
-  private readonly allowed: AllowedPeers
+  private readonly allowed: PeerFilter
   private readonly limited: LimitedLog
   private readonly host: MasterConnectionHost
   private readonly connections = new Map<Peer, MasterConnection>()
@@ -46,13 +46,9 @@ export class HaMaster {
 
   /** Throws HA_ALLOWED_PEERS_INVALID. */
   constructor(options: HaMasterOptions, deps: HaMasterDeps) {
-    const allowed = parseAllowedPeers(options.allowedPeers)
-    if (isMalformed(allowed)) {
-      throw new ApogeeError(allowed.code, `haAllowedPeers: ${allowed.detail}`)
-    }
     this.options = { ...options, frameBytes: Math.min(options.frameBytes, HA_DATA_MAX) }
     this.deps = deps
-    this.allowed = allowed
+    this.allowed = new PeerFilter(options.allowedPeers, deps.env)
     this.limited = new LimitedLog(deps.log, () => deps.env.clock.monotonicMs())
     this.core = new MasterCore(this.options, deps.replication.fileSize, deps.replication)
     this.host = {
@@ -130,7 +126,7 @@ export class HaMaster {
   private accept(socket: Socket): void {
     const address = formatAddress(socket)
     if (!this.allowed.allows(socket.remoteAddress)) {
-      const hint = 'haAllowedPeers names the addresses and networks that may connect'
+      const hint = 'haAllowedPeers lists the addresses, networks and names that may connect'
       this.limited.warn('ha_peer_not_allowed', { code: 'HA_PEER_NOT_ALLOWED', address, hint })
       discardSocket(socket)
       return

@@ -1,4 +1,4 @@
-import { ApogeeError, isMalformed, LimitedLog } from '@apogee/base'
+import { LimitedLog } from '@apogee/base'
 import {
   discardSocket,
   type Env,
@@ -8,7 +8,6 @@ import {
   type Timer,
 } from '@apogee/env'
 import { HA_LOST_TAIL_MAGIC, HA_MAGIC_SIZE, HA_SLAVE_MAGIC } from '@apogee/protocol'
-import { type AllowedPeers, parseAllowedPeers } from './core/allowed-peers.ts'
 import { type TailOutcome, TailSearch, type TailSearchOptions } from './core/tail-search.ts'
 import {
   type HaCommonOptions,
@@ -20,6 +19,7 @@ import {
 import { HaSlave } from './ha-slave.ts'
 import type { HaSlaveStatus } from './ha-status.ts'
 import { NextRecord } from './next-record.ts'
+import { PeerFilter } from './peer-filter.ts'
 import { RepairedLog } from './repaired-log.ts'
 
 export interface LostTailOptions extends HaCommonOptions, TailSearchOptions {
@@ -73,7 +73,7 @@ export class LostTail {
   private readonly options: LostTailOptions
   private readonly deps: LostTailDeps
   private readonly log: RepairedLog
-  private readonly allowed: AllowedPeers
+  private readonly allowed: PeerFilter
   private readonly limited: LimitedLog
   private readonly search: TailSearch
   private readonly startEnd: number
@@ -93,14 +93,10 @@ export class LostTail {
 
   /** Throws HA_ALLOWED_PEERS_INVALID. */
   constructor(options: LostTailOptions, deps: LostTailDeps) {
-    const allowed = parseAllowedPeers(options.allowedPeers)
-    if (isMalformed(allowed)) {
-      throw new ApogeeError(allowed.code, `haAllowedPeers: ${allowed.detail}`)
-    }
     this.options = options
     this.deps = deps
     this.log = new RepairedLog(deps.replication)
-    this.allowed = allowed
+    this.allowed = new PeerFilter(options.allowedPeers, deps.env)
     this.limited = new LimitedLog(deps.log, () => deps.env.clock.monotonicMs())
     this.search = new TailSearch(options)
     this.startEnd = deps.replication.appended

@@ -8,7 +8,8 @@ import {
 } from '@apogee/remoting'
 import { type BrokerConfigValues, brokerConfigTable } from './config-table.ts'
 import { contradictions } from './contradictions.ts'
-import { followerId, groupProblem } from './raft-group.ts'
+import { followerId, groupProblem, ownGroupHost } from './raft-group.ts'
+import { replicationKeys } from './replication-keys.ts'
 
 /** Facts about the machine. The caller finds them out, since this package must not. */
 export interface MachineFacts {
@@ -161,6 +162,7 @@ function joinGroup(values: BrokerConfigValues): void {
   values.flushDiskType = 'SYNC_FLUSH'
 }
 
+const HEARTBEAT_DEFAULT_MS = replicationKeys.haSendHeartbeatInterval.default
 const ANYWHERE = '0.0.0.0'
 const WILDCARDS = new Set(['', ANYWHERE, '::'])
 /** Size of a queue entry. Files of queues contain only whole entries. */
@@ -173,8 +175,10 @@ function derive(
   facts: MachineFacts,
 ): void {
   const advertised = given.get('brokerIP1') ?? ''
-  // An operator who sets an address for clients wants the broker to be reachable there: listen on all interfaces.
-  if (advertised !== '' && !isLoopbackHost(advertised) && !given.has('bindAddress')) {
+  // An operator who sets an address for clients or for other brokers wants the broker to be reachable there: listen on
+  // all interfaces.
+  const named = [advertised, given.get('brokerIP2') ?? '', ownGroupHost(values) ?? '']
+  if (named.some((host) => host !== '' && !isLoopbackHost(host)) && !given.has('bindAddress')) {
     values.bindAddress = ANYWHERE
   }
   if (advertised === '') {
@@ -188,6 +192,10 @@ function derive(
   }
   if (!given.get('haListenPort')) {
     values.haListenPort = values.listenPort === 0 ? 0 : values.listenPort + 1
+  }
+  const heartbeatMs = values.haSendHeartbeatInterval
+  if (!given.get('haHousekeepingInterval') && heartbeatMs > HEARTBEAT_DEFAULT_MS) {
+    values.haHousekeepingInterval = 4 * heartbeatMs
   }
   const units = Math.ceil(values.mappedFileSizeConsumeQueue / QUEUE_UNIT_BYTES)
   values.mappedFileSizeConsumeQueue = units * QUEUE_UNIT_BYTES

@@ -70,8 +70,8 @@ export const identityKeys = {
     default: '127.0.0.1',
     emptyIsValue: true,
     apache: '0.0.0.0',
-    why: 'A broker without access control is reached from other machines only when somebody has said so, by this key or by brokerIP1.',
-    help: 'The broker listens on this address only. With 0.0.0.0, or an empty value, it listens on all interfaces. Without the key it does so, too, when brokerIP1 names an address that other machines reach.',
+    why: 'A broker without access control is reached from other machines only when somebody has said so, by this key or by an address at which others shall reach it.',
+    help: 'The broker listens on this address, and on its address for replication if that is another one of its machine. With 0.0.0.0, or an empty value, it listens on all interfaces. Without the key it does so, too, when brokerIP1, brokerIP2 or its own entry of dLegerPeers names an address that other machines reach.',
   },
   brokerIP1: {
     type: 'string',

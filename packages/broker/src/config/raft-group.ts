@@ -32,6 +32,12 @@ export function peerAddresses(text: string): Record<string, string> | null {
   return Object.fromEntries([...peers].map(([id, { host, port }]) => [id, hostAndPort(host, port)]))
 }
 
+/** The host of this broker's own entry in dLegerPeers; undefined when the broker is in no Raft group. */
+export function ownGroupHost(values: BrokerConfigValues): string | undefined {
+  if (!values.enableDLegerCommitLog) return undefined
+  return groupPeers(values.dLegerPeers)?.get(values.dLegerSelfId)?.host
+}
+
 /** Formats addresses by node id as the text of dLegerPeers. */
 export function peersText(addresses: Readonly<Record<string, string>>): string {
   return Object.entries(addresses)

@@ -59,7 +59,7 @@ export const replicationKeys = {
     emptyIsValue: true,
     own: true,
     why: 'Slaves on other machines have to be named, since a slave gets every message.',
-    help: 'Slaves may connect from these addresses and networks, which are separated by commas. An empty value allows none.',
+    help: 'Slaves may connect from these addresses, networks and host names, which are separated by commas. An empty value allows none.',
   },
   haSharedSecret: {
     type: 'string',
@@ -90,10 +90,12 @@ export const replicationKeys = {
   },
   haHousekeepingInterval: {
     type: 'int',
-    default: 20_000,
+    default: 8000,
     min: 20,
     unit: 'ms',
-    help: 'A replication connection is closed after this time without a byte.',
+    apache: 20_000,
+    why: 'A slave notices within seconds that the machine of its master has vanished.',
+    help: 'A replication connection is closed after this time without a byte. Without the key it is four times haSendHeartbeatInterval if that is above its default.',
   },
   haTransferBatchSize: {
     type: 'int',

@@ -41,8 +41,17 @@ test('addresses and networks, IPv4 and IPv6', () => {
   ok(!allowed().allows('127.0.0.1'))
 })
 
-test('an entry that is neither an address nor a network is malformed', () => {
-  const wrong = ['10.0.0.0/33', '10.0.0', '1.2.3.256', 'host', '::1/129', '1::2::3', '1:2:3', '/8']
+test('an entry that is no address, network or name is malformed', () => {
+  const wrong = [
+    '10.0.0.0/33',
+    '10.0.0',
+    '1.2.3.256',
+    'host/8',
+    '::1/129',
+    '1::2::3',
+    '1:2:3',
+    '/8',
+  ]
   for (const entry of [...wrong, '1.2.3.4/8/8', '1.2.3.4/', '1.2.3.4/-1', '12345::', ':::']) {
     const peers = parseAllowedPeers([entry])
     ok(isMalformed(peers) && peers.code === 'HA_ALLOWED_PEERS_INVALID', entry)

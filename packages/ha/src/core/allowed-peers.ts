@@ -1,5 +1,8 @@
 import { type Decoded, Malformed } from '@apogee/base'
 
+/** The last label of a name is no number, so that a mistyped address is not taken for a name. */
+const HOST_NAME = /^(?:[\w-]+\.)*(?!\d+\.?$)[\w-]+\.?$/
+
 /** One network of haAllowedPeers. It contains the addresses whose first `bits` bits are the same. */
 interface AllowedNetwork {
   readonly address: Uint8Array
@@ -8,9 +11,12 @@ interface AllowedNetwork {
 
 /** haAllowedPeers: the addresses and networks that may connect to the replication port. */
 export class AllowedPeers {
+  /** The entries that are host names. `allows` ignores them: PeerFilter resolves them. */
+  readonly names: readonly string[]
   private readonly networks: readonly AllowedNetwork[]
 
-  constructor(networks: readonly AllowedNetwork[]) {
+  constructor(networks: readonly AllowedNetwork[], names: readonly string[]) {
+    this.names = names
     this.networks = networks
   }
 
@@ -22,23 +28,27 @@ export class AllowedPeers {
   }
 }
 
-/** Reads addresses and networks (`10.1.2.3`, `10.0.0.0/8`, `::1`, `fd00::/8`). Malformed: HA_ALLOWED_PEERS_INVALID. */
+/**
+ * Reads addresses, networks and host names (`10.1.2.3`, `10.0.0.0/8`, `::1`, `fd00::/8`, `broker-1.example`). Malformed:
+ * HA_ALLOWED_PEERS_INVALID.
+ */
 export function parseAllowedPeers(entries: readonly string[]): Decoded<AllowedPeers> {
   const networks: AllowedNetwork[] = []
-  for (const entry of entries) {
-    const text = entry.trim()
-    if (text === '') continue
+  const texts = [...new Set(entries.map((entry) => entry.trim()))]
+  const names = texts.filter((text) => HOST_NAME.test(text))
+  for (const text of texts) {
+    if (text === '' || names.includes(text)) continue
     const [host = '', prefix, rest] = text.split('/')
     const address = parseAddress(host)
     const bitsMax = (address?.length ?? 0) * 8
     const bits = prefix === undefined ? bitsMax : wholeNumber(prefix, bitsMax)
     if (address === null || bits < 0 || rest !== undefined) {
-      const detail = `${text} is no address and no network (a.b.c.d/n)`
+      const detail = `${text} is no address, no network (a.b.c.d/n) and no host name`
       return new Malformed('HA_ALLOWED_PEERS_INVALID', detail)
     }
     networks.push({ address, bits })
   }
-  return new AllowedPeers(networks)
+  return new AllowedPeers(networks, names)
 }
 
 function contains({ address, bits }: AllowedNetwork, other: Uint8Array): boolean {

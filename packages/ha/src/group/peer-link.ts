@@ -23,7 +23,9 @@ import { OTHER_LOG } from './old-log.ts'
 import { encodeMessage, isAppend, logBytesAt, seal } from './wire.ts'
 
 const CONNECT_TIMEOUT_MS = 1000
-const GREETING_TIMEOUT_MS = 2000
+/** Followers send each other nothing between elections, so that only TCP keep-alive finds a machine that has vanished. */
+export const KEEP_ALIVE_MS = 1000
+const GREETING_TIMEOUT_MS = 3000
 /** A node that has not shown for this long that messages arrive is gone, or hangs: see SIGN_MS. */
 const SILENT_MS = 1500
 /** Delay after a connection was refused or lost. It is short, since an election may wait for the next one. */
@@ -94,17 +96,22 @@ export class PeerLink {
     const hello = encodeGreeting(greeting)
     const endpoints = this.endpoints()
     const endpoint = endpoints[this.failures % endpoints.length]!
-    const socket = env.net.connect({ ...endpoint, timeoutMs: CONNECT_TIMEOUT_MS })
+    const socket = env.net.connect({
+      ...endpoint,
+      timeoutMs: CONNECT_TIMEOUT_MS,
+      keepAliveMs: KEEP_ALIVE_MS,
+    })
     const reader = new HaFrameReader('node')
     this.socket = socket
     this.isConnected = false
     this.waitingSinceMs = -1
-    this.timer = env.clock.after(CONNECT_TIMEOUT_MS + GREETING_TIMEOUT_MS, () => {
-      if (!this.isReady) this.fail('RAFT_GREETING_LATE', 'it has not shown who it is')
-    })
     socket.events = {
       connected: () => {
+        if (socket !== this.socket) return
         this.isConnected = true
+        this.timer = env.clock.after(GREETING_TIMEOUT_MS, () => {
+          if (!this.isReady) this.fail('RAFT_GREETING_LATE', 'it has not shown who it is')
+        })
         socket.write(encodeHaFrame(HaFrameType.NODE_HELLO, 0, hello))
       },
       data: (bytes) => this.read(reader, bytes, { greeting, hello, logVersion }),
@@ -129,6 +136,14 @@ export class PeerLink {
     this.timer?.cancel()
     socket?.destroy()
     this.connect()
+  }
+
+  /**
+   * The other node has connected from another machine than before. A connection to its former machine is half-open, and
+   * would swallow the next messages.
+   */
+  moved(): void {
+    if (this.isReady) this.socket?.destroy()
   }
 
   /** Connects anew, so that both nodes compare their logs again. */

@@ -12,6 +12,7 @@ import {
 } from './greeting.ts'
 import type { NodeHost } from './node-host.ts'
 import { OTHER_LOG } from './old-log.ts'
+import { KEEP_ALIVE_MS } from './peer-link.ts'
 import { decodeMessage } from './wire.ts'
 
 /** A group has few nodes, but a broken connection can stay open for a moment beside the one that replaces it. */
@@ -26,6 +27,8 @@ interface PeerPortOptions {
   readonly isAllowed: (address: string) => boolean
   /** Whether this is another node of the group. */
   readonly isPeer: (id: NodeId) => boolean
+  /** A node has connected from another IP address than the last time. */
+  readonly onMoved: (id: NodeId) => void
 }
 
 /** The port on which the other nodes connect to send messages to this one. */
@@ -54,7 +57,8 @@ export class PeerPort {
         if (error === null) resolve(realPort)
         else reject(error)
       }
-      this.listener = this.host.env.net.listen({ host, port }, (one) => this.accept(one), ready)
+      const options = { host, port, keepAliveMs: KEEP_ALIVE_MS }
+      this.listener = this.host.env.net.listen(options, (one) => this.accept(one), ready)
     })
   }
 
@@ -88,7 +92,8 @@ export class PeerPort {
     const { remoteAddress: address } = socket
     const isAllowed = this.options.isAllowed(address)
     if (!isAllowed || this.sockets.size >= CONNECTIONS_MAX) {
-      const hint = 'dLegerPeers and haAllowedPeers name the addresses that may connect'
+      const hint =
+        'dLegerPeers and haAllowedPeers say who may connect; their names are resolved again now'
       const code = isAllowed ? 'RAFT_TOO_MANY_CONNECTIONS' : 'RAFT_PEER_NOT_ALLOWED'
       this.limited.warn('raft_peer_refused', { code, address, hint })
       discardSocket(socket)
@@ -99,7 +104,9 @@ export class PeerPort {
       refused: (code, reason) => this.limited.warn('raft_peer_refused', { code, address, reason }),
       known: ({ clientAddress, id, store }) => {
         this.lookForDouble(id, clientAddress)
-        this.current.get(id)?.destroy()
+        const before = this.current.get(id)
+        if (before !== undefined && before.remoteAddress !== address) this.options.onMoved(id)
+        before?.destroy()
         this.current.set(id, socket)
         this.host.stores.met(id, store)
         this.host.cameFrom(id)

@@ -1,6 +1,5 @@
-import { isMalformed } from '@apogee/base'
 import type { Addresses, Members, NodeId, RaftMessage } from '@apogee/raft'
-import { AllowedPeers, parseAllowedPeers } from '../core/allowed-peers.ts'
+import { isFilterEntry, PeerFilter } from '../peer-filter.ts'
 import type { NodeGreeting } from './greeting.ts'
 import type { NodeHost } from './node-host.ts'
 import { type Endpoint, PeerLink } from './peer-link.ts'
@@ -50,7 +49,7 @@ export class Peers {
   private readonly refusing = new Set<NodeId>()
   private addresses: Addresses = {}
   private learners: readonly NodeId[] = []
-  private allowed = new AllowedPeers([])
+  private readonly allowed: PeerFilter
   private isStarted = false
   /** When a stranger came first since there is no leader, or since the others were asked; −1: none came. */
   private strangeMs = -1
@@ -59,6 +58,7 @@ export class Peers {
     const { bindAddress, id, port } = options
     this.options = options
     this.host = host
+    this.allowed = new PeerFilter(options.allowed, host.env)
     const isPeer = (other: NodeId): boolean => {
       const mayHaveJoined = host.leader === null && Object.hasOwn(this.newcomers, other)
       const isKnown = Object.hasOwn(this.addresses, other) || mayHaveJoined
@@ -70,7 +70,8 @@ export class Peers {
       if (!isKnown) this.strangerCame()
       return isKnown
     }
-    this.port = new PeerPort({ host: bindAddress, port, isAllowed, isPeer }, host)
+    const onMoved = (other: NodeId): void => this.links.get(other)?.moved()
+    this.port = new PeerPort({ host: bindAddress, port, isAllowed, isPeer, onMoved }, host)
   }
 
   /** Rejects when the port cannot be listened on. */
@@ -130,8 +131,10 @@ export class Peers {
   }
 
   private allow(): void {
-    const members = [...Object.values(this.addresses), ...Object.values(this.newcomers)]
-    this.allowed = allowedOf(this.options.allowed, members)
+    const members = [...Object.entries(this.addresses), ...Object.entries(this.newcomers)]
+    const others = members.filter(([id]) => id !== this.options.id)
+    const hosts = others.map(([, address]) => endpointOf(address).host)
+    this.allowed.replace([...this.options.allowed, ...hosts.filter(isFilterEntry)])
   }
 
   private link(id: NodeId, address: string): void {
@@ -243,16 +246,8 @@ export class Peers {
   }
 }
 
-/** Returns who may connect: `networks`, and those members that are given by IP address and not by name. */
-function allowedOf(networks: readonly string[], members: readonly string[]): AllowedPeers {
-  const hosts = members.map((address) => endpointOf(address).host)
-  const known = hosts.filter((host) => !isMalformed(parseAllowedPeers([host])))
-  const allowed = parseAllowedPeers([...networks, ...known])
-  if (isMalformed(allowed)) throw new Error(allowed.detail)
-  return allowed
-}
-
 function endpointOf(address: string): Endpoint {
   const colon = address.lastIndexOf(':')
-  return { host: address.slice(0, colon), port: Number(address.slice(colon + 1)) }
+  const host = address.slice(0, colon).replace(/^\[(.*)\]$/, '$1')
+  return { host, port: Number(address.slice(colon + 1)) }
 }

@@ -48,10 +48,10 @@ const FORMS: Readonly<Record<TextForm, FormRule>> = {
       'host:port, several of them separated by semicolons, such as 10.0.0.7:9876;10.0.0.8:9876',
   },
   networks: {
-    kind: 'addresses and networks',
-    accepts: (text) => listOf(text, /[;,]/).every((one) => NETWORK.test(one)),
+    kind: 'addresses, networks and names',
+    accepts: (text) => listOf(text, /[;,]/).every((one) => NETWORK.test(one) || HOST.test(one)),
     expected:
-      'addresses and networks separated by commas, such as 127.0.0.0/8,10.0.0.7; host names are not taken',
+      'addresses, networks and host names separated by commas, such as 127.0.0.0/8,10.0.0.7,broker-1',
   },
   path: {
     kind: 'a path',

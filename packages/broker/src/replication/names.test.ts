@@ -1,0 +1,83 @@
+import { deepEqual, equal, ok } from 'node:assert/strict'
+import { test } from 'node:test'
+import { ResponseCode } from '@apogee/protocol'
+import { BrokerGroup } from './group/testing/broker-group.ts'
+import { type BrokerNode, ClusterWorld } from './slave/testing/cluster-world.ts'
+
+const SEED = 39_100
+const BY_NAME = { haAllowedPeers: '', dLegerPeers: 'n0-b0:40911;n1-b1:40911;n2-b2:40911' }
+
+function groupByName(): BrokerGroup {
+  const group = new BrokerGroup(SEED, 3, BY_NAME)
+  for (const [i, { host }] of group.nodes.entries()) {
+    group.cluster.world.network.setName(`b${i}`, [host])
+  }
+  return group
+}
+
+/** Lets the machine of `node` vanish, and starts its broker with the same disk and `name` at the address `to`. */
+async function move(cluster: ClusterWorld, node: BrokerNode, name: string, to: string) {
+  node.simHost.cutPower()
+  cluster.world.moveHost(node.host, to)
+  cluster.world.network.setName(name, [to])
+  const moved = cluster.node(to, { ...node.values, bindAddress: to })
+  await moved.start()
+  return moved
+}
+
+for (const delayMs of [1_500, 5_000]) {
+  test(`a group of host names elects and fails over while DNS takes ${delayMs} ms`, async () => {
+    const group = groupByName()
+    const { network, clock } = group.cluster.world
+    network.delayLookups(delayMs)
+    await group.start()
+    ok(clock.monotonicMs() < delayMs + 4_000)
+    const first = await group.leader()
+    await group.cluster.pass(1_000)
+    first.simHost.cutPower()
+    const lostMs = clock.monotonicMs()
+    await group.leader(group.nodes.filter((node) => node !== first))
+    ok(clock.monotonicMs() - lostMs < 4_000)
+  })
+}
+
+test('a member is admitted when its name resolves late, and when the name has moved', async () => {
+  const group = groupByName()
+  const { cluster, nodes } = group
+  const { network } = cluster.world
+  network.setName('b2', [])
+  await cluster.startNameServers()
+  for (const node of nodes) await node.start()
+  await cluster.pass(2_000)
+  network.setName('b2', [nodes[2]!.host])
+  await group.lead(nodes[2]!)
+  const moved = await move(cluster, nodes[1]!, 'b1', '10.0.0.11')
+  ok((await cluster.until(() => moved.services.ha.group!.node.leader === 'n2')) < 4_000)
+  nodes[2]!.kill()
+  const leader = await group.leader([nodes[0]!, moved])
+  equal((await cluster.createTopic(leader, 'orders')).code, ResponseCode.SUCCESS)
+  ok(!nodes[0]!.services.ha.group!.node.isAllowed(nodes[1]!.host))
+})
+
+test('a master and a slave that know each other by name follow each other to new addresses', async () => {
+  const cluster = new ClusterWorld(SEED)
+  cluster.world.network.setName('master', ['10.0.0.1'])
+  cluster.world.network.setName('slave', ['10.0.0.2'])
+  await cluster.startNameServers()
+  const values = { brokerIP1: 'master', haAllowedPeers: 'slave', haTakeBackTimeout: 0 }
+  const first = cluster.node('10.0.0.1', { ...values, flushDiskType: 'SYNC_FLUSH' })
+  const slave = cluster.slave('10.0.0.2')
+  for (const node of [first, slave]) await node.start()
+  await cluster.until(() => first.services.ha.master!.connected === 1)
+  const master = await move(cluster, first, 'master', '10.0.0.11')
+  await cluster.createTopic(master, 'orders')
+  await cluster.send(master, 'orders', 'one')
+  const hasCopied = ({ services }: BrokerNode): boolean =>
+    [...services.topics.all()].some(({ topicName }) => topicName === 'orders') &&
+    services.store.watermarks.dispatched > 0
+  await cluster.until(() => hasCopied(slave), 12_000)
+  const moved = await move(cluster, slave, 'slave', '10.0.0.12')
+  await cluster.send(master, 'orders', 'two')
+  await cluster.pass(3_000)
+  deepEqual(await cluster.texts(moved, 'orders'), ['one', 'two'])
+})
