@@ -422,6 +422,9 @@ export class RaftNode implements NodeHost {
       case 'change':
         this.records.appendMembers(action.members)
         break
+      case 'refuse':
+        this.log.warn({ event: 'raft_peer_refused', code: action.code, reason: action.message })
+        break
       case 'committed':
         this.deps.groupLog.commit(action.offset)
         this.measure(action.offset)

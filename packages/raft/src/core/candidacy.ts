@@ -36,10 +36,14 @@ export class Candidacy {
   }
 
   get isWon(): boolean {
+    return this.hasQuorum || this.countOf(this.granted) === this.state.members.current.voters.length
+  }
+
+  /** Whether the votes of nodes that are not doubtful are a majority. */
+  get hasQuorum(): boolean {
     const { current } = this.state.members
-    const granted = current.voters.filter((id) => this.granted.has(id))
-    const firm = granted.filter((id) => !this.doubtful.has(id))
-    return firm.length >= quorumOf(current) || granted.length === current.voters.length
+    const firm = current.voters.filter((id) => this.granted.has(id) && !this.doubtful.has(id))
+    return firm.length >= quorumOf(current)
   }
 
   get isLost(): boolean {

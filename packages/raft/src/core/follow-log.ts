@@ -6,10 +6,16 @@ import type { RaftState } from './state.ts'
 export function followLog(state: RaftState, message: Append): AppendAnswer {
   const { from, length } = message
   if (!agreesAt(state, message)) return refusal(state, message)
+  // The driver has not said yet which records the new bytes complete.
+  const incomplete = incompleteBytes(state)
   if (length > 0) take(state, message)
   state.matched = Math.max(state.matched, from + length)
   state.heardOfCommit(message.commit)
-  return stored(state, message)
+  return stored(state, message, incomplete)
+}
+
+function incompleteBytes({ end, whole }: RaftState): number {
+  return Math.max(0, end - whole)
 }
 
 /**
@@ -21,6 +27,7 @@ export function contradicts(
   { entryTerm, from, length, prevTerm }: Append,
 ): boolean {
   if (from > commit) return false
+  if (from + length > commit && length > 0 && entryTerm < terms.termBefore(commit)) return true
   if (from <= min) {
     // Terms only rise along a log. 0: this node does not know the terms of its first part.
     const oldest = terms.termAt(min)
@@ -38,8 +45,7 @@ export function restartLog(state: RaftState, message: Restart): AppendAnswer {
   const { from, members, prevTerm } = message
   if (!agreesAt(state, message)) {
     state.terms.restart(prevTerm, from)
-    state.members.cut(0)
-    state.members.change({ from, members })
+    state.members.restart({ from: from - 1, members })
     state.min = state.end = state.whole = state.stored = state.matched = from
     state.actions.push({ kind: 'restart', offset: from })
     state.commitTo(from)
@@ -65,6 +71,7 @@ function agreesAt(
 export function stored(
   state: RaftState,
   { from, sentMs }: Pick<Append, 'from' | 'sentMs'>,
+  incomplete: number = incompleteBytes(state),
 ): AppendAnswer {
   const { counts, heardCommit, matched } = state
   return {
@@ -74,7 +81,7 @@ export function stored(
     isAccepted: true,
     from,
     stored: Math.min(state.stored, counts ? matched : Math.min(matched, heardCommit)),
-    hintTerm: 0,
+    hintTerm: incomplete,
     hintEnd: state.isFit ? 0 : UNFIT,
   }
 }
@@ -115,7 +122,10 @@ function take(state: RaftState, { entryTerm, from, length, members }: Append): v
     state.actions.push({ kind: 'truncate', to: agreed })
   }
   terms.begin(entryTerm, agreed)
-  if (members !== null && agreed === from) state.members.change({ from, members })
+  if (members !== null && agreed === from) {
+    if (from === 0) state.members.foundedBy(members)
+    else state.members.change({ from, members })
+  }
   state.end = to
   state.actions.push({ kind: 'append', offset: agreed, skip: agreed - from })
 }

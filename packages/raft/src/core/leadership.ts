@@ -99,8 +99,11 @@ export class Leadership {
     if (reached > this.from) this.state.commitTo(reached)
     const isNews = this.state.commit > before
     if (isNews) this.state.endDoubt()
-    const { noticeMs } = this.state.options
+    const { acknowledged, commit, options } = this.state
+    const { noticeMs } = options
     for (const [id, peer] of this.peers) {
+      const mark = Math.min(peer.match, commit)
+      if (mark > (acknowledged.get(id) ?? 0)) acknowledged.set(id, mark)
       if (isNews) peer.noticeAtMs = Math.min(peer.noticeAtMs, nowMs + noticeMs)
       this.sendTo(id, peer, nowMs, this.takeNotice(peer, nowMs))
     }
@@ -145,6 +148,7 @@ export class Leadership {
     peer.answeredMs = Math.max(peer.answeredMs, answer.sentMs)
     if (answer.isAccepted) {
       peer.accepted(answer.from, answer.stored)
+      peer.incomplete = answer.hintTerm
       peer.isFit = answer.hintEnd !== UNFIT
     } else peer.refused(answer.from, this.agreementAt(answer))
     this.advance(nowMs)

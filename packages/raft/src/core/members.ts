@@ -150,6 +150,8 @@ export class MembersTable {
 
   /** Returns the members that begin to apply with the byte at `offset`; null: they do not change there. */
   beginningAt(offset: number): Members | null {
+    // No record names the founders, and the configuration of an empty node may name others.
+    if (offset === 0 && this.changedAt < 0) return this.current
     return this.changes.find(({ from }) => from === offset)?.members ?? null
   }
 
@@ -160,6 +162,19 @@ export class MembersTable {
 
   change(next: MembersAt): void {
     this.changes = [...this.changes, next]
+  }
+
+  /** Replaces the whole table: the log begins anew. */
+  restart(first: MembersAt): void {
+    this.changes = [first]
+  }
+
+  /** The leader names the founders of the group. A node that knows them already keeps its own addresses for them. */
+  foundedBy(members: Members): void {
+    const { voters } = this.current
+    const isKnown =
+      voters.length === members.voters.length && voters.every((id) => members.voters.includes(id))
+    if (!isKnown) this.restart({ from: -1, members })
   }
 
   cut(to: number): void {

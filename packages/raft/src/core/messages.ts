@@ -36,7 +36,10 @@ export interface Append {
   /** The term that the bytes were written in. */
   readonly entryTerm: number
   readonly length: number
-  /** The members from the first of these bytes on, if they change there; null: they do not. */
+  /**
+   * The members from the first of these bytes on, if they change there; null: they do not. At offset 0 these are the
+   * founders of a group whose members have never changed.
+   */
   readonly members: Members | null
   readonly commit: number
   /** Time on the leader's monotonic clock, ms. The answer repeats it, and the leader measures its lease from there. */
@@ -63,8 +66,9 @@ export interface AppendAnswer {
   /** Accepted: the follower has stored the leader's log up to here. */
   readonly stored: number
   /**
-   * Refused: a term in the follower's log, and the end of its bytes, where the two logs may agree. Accepted: `hintEnd` is
-   * UNFIT when the follower cannot lead at the moment, and otherwise 0.
+   * Refused: a term in the follower's log, and the end of its bytes, where the two logs may agree. Accepted: `hintTerm`
+   * is the number of bytes that the follower holds of an incomplete record, and `hintEnd` is UNFIT when the follower cannot
+   * lead at the moment, and otherwise 0.
    */
   readonly hintTerm: number
   readonly hintEnd: number

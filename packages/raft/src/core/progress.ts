@@ -10,6 +10,11 @@ export class Progress {
   match = 0
   /** Offset of the next bytes to send. */
   next: number
+  /**
+   * Bytes that the node holds of an incomplete record. It can store only whole records, so these bytes do not count against
+   * the window: a record that is larger than the window would never be completed otherwise.
+   */
+  incomplete = 0
   /** Whether the node could lead, as far as it has told. */
   isFit = true
   lastHeardMs: number
@@ -53,6 +58,7 @@ export class Progress {
   lost(): void {
     this.next = this.match
     this.match = 0
+    this.incomplete = 0
     this.isProbing = true
     this.probeAt = -1
   }
@@ -72,7 +78,7 @@ export class Progress {
   /** How many bytes the next message has, all of one term and of the same members. */
   sendSize({ end, members, options, terms }: RaftState): number {
     const { next } = this
-    const inWindow = options.windowBytes - (next - this.match)
+    const inWindow = options.windowBytes + this.incomplete - (next - this.match)
     const inTerm = terms.endOf(terms.termAt(next), end) - next
     const unchanged = members.changeAfter(next, end) - next
     return Math.max(0, Math.min(end - next, inTerm, unchanged, options.frameBytes, inWindow))

@@ -4,6 +4,7 @@ import { contradicts, followLog, restartLog, stored } from './follow-log.ts'
 import { Leadership, type Refusal } from './leadership.ts'
 import { type Addresses, isOneStep, type Members, type MembersAt, type NodeId } from './members.ts'
 import type { Append, RaftMessage, Restart, Vote, VoteRequest } from './messages.ts'
+import { refusalOf } from './peer-checks.ts'
 import {
   type RaftAction,
   type RaftOptions,
@@ -38,6 +39,8 @@ export class RaftCore {
   private answeredMs = Number.NEGATIVE_INFINITY
   /** The latest term whose leader this node has refused to follow. */
   private refusedTerm = -1
+  /** Whether this node won its last election only because all voters agreed: most of them were doubtful. */
+  wasElectedInDoubt = false
 
   /** `random`: a number in [0, 1). */
   constructor(options: RaftOptions, restored: Restored, nowMs: number, random: () => number) {
@@ -137,6 +140,15 @@ export class RaftCore {
   /** Offset up to which each other node has stored the log; empty unless this node leads. */
   get matches(): ReadonlyMap<NodeId, number> {
     return this.leadership?.matches() ?? new Map()
+  }
+
+  /**
+   * Returns how much of the committed log another node has acknowledged to this one since this one started. No leader cuts
+   * that part, so a node that lacks it has an older store than it had.
+   */
+  acknowledgedBy(id: NodeId): { readonly term: number; readonly end: number } {
+    const end = this.state.acknowledged.get(id) ?? 0
+    return { term: this.state.terms.termBefore(end), end }
   }
 
   /** Whether another node could take over from this one, which leads: it has not said that it is unfit. */
@@ -289,9 +301,30 @@ export class RaftCore {
    */
   hasLostStore(): void {
     const { state } = this
-    if (!state.isNew || state.isDoubtful) return
-    state.isDoubtful = true
-    state.actions.push({ kind: 'save', term: state.term, vote: state.vote })
+    if (state.isNew && !state.isDoubtful) state.setDoubtful(true)
+  }
+
+  /**
+   * Another node has seen a later state of this store, which was restored from a backup or has lost synced writes. The node
+   * has forgotten acknowledgements and votes, and is treated like one that has lost its store.
+   */
+  hasOlderStore(nowMs: number): void {
+    const { state } = this
+    state.isNew = true
+    state.heardCommit = 0
+    // The restored vote may not be the last one: it must neither make this node count for a leader, nor be given again.
+    state.vote = state.options.id
+    state.setDoubtful(true)
+    if (this.role !== 'follower') this.follow(state.term, null, nowMs, 'its store is an older one')
+  }
+
+  /**
+   * The group is new: since this node started, every member has said that its log is empty. A node with an empty log starts
+   * doubtful, because it cannot tell a new group from a lost disk. This call ends that doubt.
+   */
+  bootstrap(): void {
+    const { state } = this
+    if (state.isDoubtful && state.end === 0) state.setDoubtful(false)
   }
 
   disconnected(id: NodeId): void {
@@ -301,6 +334,11 @@ export class RaftCore {
   receive(from: NodeId, message: RaftMessage, nowMs: number): void {
     if (message.kind === 'vote-request') {
       this.voteRequested(from, message, nowMs)
+      return
+    }
+    const refusal = refusalOf(this.state, from, message)
+    if (refusal !== null) {
+      this.state.actions.push({ kind: 'refuse', peer: from, ...refusal })
       return
     }
     if (message.term > this.state.term) {
@@ -324,7 +362,6 @@ export class RaftCore {
         this.leadership?.answered(from, message, nowMs)
         break
       case 'take-over':
-        assert(this.leadership === null, 'two leaders in one term', from, this.state.term)
         if (this.state.isVoter && this.state.isFit) this.campaign(nowMs, false, true)
         break
       default:
@@ -342,7 +379,6 @@ export class RaftCore {
 
   private leaderSpoke(from: NodeId, message: Append | Restart, nowMs: number): void {
     const { state } = this
-    assert(this.leadership === null, 'two leaders in one term', from, state.term)
     if (message.kind === 'append' && contradicts(state, message)) {
       this.refuseLeader(from, nowMs)
       return
@@ -421,13 +457,14 @@ export class RaftCore {
     if (this.candidacy.isWon) this.won(this.candidacy, nowMs)
   }
 
-  private won({ isPre }: Candidacy, nowMs: number): void {
+  private won({ hasQuorum, isPre }: Candidacy, nowMs: number): void {
     if (isPre) {
       this.campaign(nowMs, false, false)
       return
     }
     const { state } = this
     this.candidacy = null
+    this.wasElectedInDoubt = !hasQuorum
     state.leader = state.options.id
     state.matched = state.end
     this.leadership = new Leadership(state, nowMs)

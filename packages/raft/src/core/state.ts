@@ -22,7 +22,7 @@ export interface RaftOptions {
   readonly driftMs: number
   /** Most bytes of one message. */
   readonly frameBytes: number
-  /** Most bytes that are sent to one node before it has stored them. */
+  /** Most bytes that are sent to one node before it has stored them, besides those of an incomplete record. */
   readonly windowBytes: number
   /** The first value of `preferredLeaders` in the state. */
   readonly preferredLeaders: readonly NodeId[]
@@ -66,6 +66,13 @@ export type RaftAction =
   | { readonly kind: 'lead'; readonly term: number }
   /** If this node still leads, append the record that names other members, and report it with `appended`. */
   | { readonly kind: 'change'; readonly members: Members }
+  /** The message that was received last cannot come from a member of this group, and was dropped: refuse its sender. */
+  | {
+      readonly kind: 'refuse'
+      readonly peer: NodeId
+      readonly code: string
+      readonly message: string
+    }
   | { readonly kind: 'committed'; readonly offset: number }
   | {
       readonly kind: 'role'
@@ -81,6 +88,8 @@ export class RaftState {
   readonly terms: TermTable
   readonly members: MembersTable
   readonly actions: RaftAction[] = []
+  /** See RaftCore.acknowledgedBy. */
+  readonly acknowledged: Map<NodeId, number> = new Map()
   term: number
   vote: NodeId | null
   leader: NodeId | null = null
@@ -203,8 +212,12 @@ export class RaftState {
   endDoubt(): void {
     const isOpen = this.isDoubtful || this.isNew
     if (!isOpen || this.terms.termBefore(this.commit) !== this.term) return
-    this.isDoubtful = false
     this.isNew = false
+    this.setDoubtful(false)
+  }
+
+  setDoubtful(isDoubtful: boolean): void {
+    this.isDoubtful = isDoubtful
     this.actions.push({ kind: 'save', term: this.term, vote: this.vote })
   }
 }

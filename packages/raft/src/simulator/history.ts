@@ -90,7 +90,7 @@ function transfer({ other, world }: Where): boolean {
 function changeMembers({ prng, world }: Where): boolean {
   const leader = world.serving
   const goal = world.nodes.map(({ id }) => id).filter(() => prng.chance(0.7))
-  if (leader === null || goal.length < 2) return false
+  if (leader === null || goal.length < 2 || world.counts.has('lost majorities')) return false
   const isPair = Math.min(goal.length, leader.core!.members.voters.length) === 2
   if (isPair && world.counts.has('damages')) return false
   const isBegun = leader.aimAt(Object.fromEntries(goal.map((id) => [id, `${id}:1`])))
@@ -112,12 +112,43 @@ function damage({ node, prng, world }: Where): boolean {
   if (node.core === null || world.counts.has('damages') || world.counts.has('changed pairs')) {
     return false
   }
-  if (prng.chance(0.5)) node.crashDamaged()
+  if (prng.chance(0.4) && node.restore()) world.count('restored stores')
+  else if (prng.chance(0.4)) node.crashDamaged()
+  else if (prng.chance(0.4) && isSurvivor(node, world)) return loseOtherDisks(node, world)
   else {
     node.replaceDisk()
     world.count('new disks')
   }
   for (const other of world.nodes) other.disconnected(node.id)
+  return true
+}
+
+/** Whether the node alone could restore the group: its disk has the latest term and everything that any log has. */
+function isSurvivor({ core, id, storedEnd }: SimRaftNode, world: RaftWorld): boolean {
+  const lastTerm = core!.terms.at(-1)?.term
+  if (world.counts.has('changes') || !core!.members.voters.includes(id)) return false
+  return world.nodes.every(
+    (other) =>
+      other.core !== null &&
+      other.core.term <= core!.term &&
+      other.end <= storedEnd &&
+      lastTerm === core!.term,
+  )
+}
+
+/** All disks but one are lost at once. The group must go on with the log of the survivor, and never with an empty one. */
+function loseOtherDisks(survivor: SimRaftNode, world: RaftWorld): boolean {
+  for (const node of world.nodes) {
+    if (node === survivor) continue
+    node.replaceDisk()
+    survivor.disconnected(node.id)
+  }
+  world.count('lost majorities')
+  return true
+}
+
+function backUp({ world }: Where): boolean {
+  for (const node of world.nodes) node.backUp()
   return true
 }
 
@@ -138,6 +169,7 @@ const TROUBLES: readonly (readonly [name: string, trouble: Trouble])[] = [
   ['transfers', transfer],
   ['changes', changeMembers],
   ['slow disks', slowDisk],
+  ['backups', backUp],
   ['damages', damage],
 ]
 
@@ -172,6 +204,8 @@ export function runHistory(
   // A planted fault is proved by histories in which no disk is damaged in addition.
   const troubles = Object.keys(sabotage).length > 0 ? TROUBLES.slice(0, -1) : TROUBLES
   for (let step = 0; step < STEPS; step++) {
+    // In some histories the first troubles fall into the bootstrap.
+    if (step > 0 || prng.chance(0.8)) world.greet()
     for (let i = prng.below(4); i > 0; i--) if (world.propose()) world.count('proposals')
     const [name, trouble] = troubles[prng.below(troubles.length)]!
     if (trouble({ world, prng, node: some(), other: any() })) world.count(name)

@@ -139,6 +139,16 @@ export class RaftWorld implements NodeHost {
     this.cuts.add(`${from}>${to}`)
   }
 
+  /** The nodes that reach each other exchange their greetings. */
+  greet(): void {
+    for (const node of this.nodes) {
+      if (node.end > 0) continue
+      for (const other of this.nodes) {
+        if (!this.cuts.has(`${other.id}>${node.id}`)) node.greetedBy(other)
+      }
+    }
+  }
+
   connectAll(): void {
     this.cuts.clear()
   }

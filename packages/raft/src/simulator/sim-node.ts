@@ -16,6 +16,14 @@ export interface Entry {
   readonly previous: Entry | null
 }
 
+/** A copy of a node's disk. */
+type Backup = Pick<SimRaftNode, 'agreedEnd' | 'log' | 'min'> & {
+  readonly term: number
+  readonly vote: NodeId | null
+  readonly termBelow: number
+  readonly membersBelow: MembersAt
+}
+
 const NO_ENTRIES: readonly Entry[] = []
 
 /** Faults that a test plants in the driver, to prove that the simulation finds them. */
@@ -67,6 +75,11 @@ export class SimRaftNode {
   private isDoubtful = false
   /** The disk was replaced, and has not had everything that is committed yet. */
   private isNew = false
+  private backup: Backup | null = null
+  /** The disk has the content of the backup, and no other node has said so yet. */
+  private isOlder = false
+  /** The nodes that have told this process that their logs are empty. */
+  private readonly agreed = new Set<NodeId>()
   /** How often the disk was damaged or lost. Messages from before are dropped, since connections end with the machine. */
   damages = 0
   /** The term of the entry before `min`. */
@@ -156,13 +169,52 @@ export class SimRaftNode {
       if (entry.members !== null) members.push({ from: this.min + place, members: entry.members })
     }
     const { end, min, term, vote } = this
-    const { isDoubtful, isNew } = this
+    // An empty log may be that of a new group, or of a lost disk.
+    const isDoubtful = this.isDoubtful || end === 0
+    const isNew = this.isNew || end === 0
     const restored = { term, vote, terms, members, min, end, commit: min, isDoubtful, isNew }
     const options = { ...this.options, id: this.id }
     this.core = new RaftCore(options, restored, this.nowMs, () => this.random())
-    if (isNew) this.core.hasLostStore()
-    this.dueMs = -1
+    this.isDoubtful = isDoubtful
+    this.isNew = isNew
+    this.agreed.clear()
+    if (this.isOlder) this.core.hasOlderStore(this.nowMs)
+    this.isOlder = false
     this.host.note(this, 'starts', restored)
+    this.act(NO_ENTRIES)
+  }
+
+  /** Another node greets this one. The group is new when all its voters have greeted with an empty log. */
+  greetedBy(other: SimRaftNode): void {
+    const { agreed, core, id } = this
+    if (core === null || this.isPaused || !core.isDoubtful || this.end > 0) return
+    if (other.core !== null && other.end === 0) agreed.add(other.id)
+    if (!core.members.voters.every((voter) => voter === id || agreed.has(voter))) return
+    core.bootstrap()
+    this.host.count('bootstraps')
+    this.act(NO_ENTRIES)
+  }
+
+  /** Copies what the disk has. */
+  backUp(): void {
+    const { membersBelow, min, storedEnd, term, termBelow, vote } = this
+    const log = this.log.slice(0, storedEnd - min)
+    const agreedEnd = Math.min(this.agreedEnd, storedEnd)
+    this.backup = { agreedEnd, log, membersBelow, min, term, termBelow, vote }
+  }
+
+  /** The machine gets its last backup. Another node has seen the later state, and tells so before any other message. */
+  restore(): boolean {
+    if (this.backup === null) return false
+    this.crash()
+    Object.assign(this, this.backup)
+    this.backup = null
+    this.storedEnd = this.end
+    this.votes.clear()
+    this.isOlder = true
+    this.damages++
+    this.host.note(this, 'is restored', { end: this.end })
+    return true
   }
 
   /** Ends the process. Some or all of the entries that no sync has reached are lost. */
@@ -185,9 +237,7 @@ export class SimRaftNode {
     this.host.note(this, 'loses stored entries', { end: this.end })
   }
 
-  /**
-   * The machine gets an empty disk. The other nodes know this one with its old store, and tell so before any other message.
-   */
+  /** The machine gets an empty disk. */
   replaceDisk(): void {
     this.crash()
     this.log = []
@@ -195,8 +245,6 @@ export class SimRaftNode {
     this.vote = null
     this.votes.clear()
     this.membersBelow = this.first
-    this.isDoubtful = false
-    this.isNew = true
     this.damages++
     this.host.note(this, 'gets an empty disk')
   }
@@ -358,6 +406,9 @@ export class SimRaftNode {
         // The term may have ended since the core asked for this record.
         if (this.core!.role !== 'leader') break
         this.write(0, action.members)
+        break
+      case 'refuse':
+        demand(false, 'a member is refused', this.id, action.code)
         break
       case 'committed':
         this.host.committed(this, action.offset)

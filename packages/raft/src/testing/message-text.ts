@@ -44,7 +44,7 @@ export function messageText(message: RaftMessage, bytes: string): string {
     case 'append-answer': {
       const { from, hintEnd, hintTerm, isAccepted, sentMs, stored } = message
       const answer = isAccepted
-        ? `stored=${stored}`
+        ? `stored=${stored}${flag(`incomplete=${hintTerm}`, hintTerm > 0)}`
         : `refused hintTerm=${hintTerm} hintEnd=${hintEnd}`
       return `${start} from=${from} ${answer} sent=${sentMs}`
     }

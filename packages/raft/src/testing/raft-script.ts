@@ -32,6 +32,7 @@ const ROUTINE = /^\w>\w |^\w (?:saves|appends|commits) /
  *     append a 3                    a client's message of 3 bytes
  *     disk a slow                   see DiskSpeed; then `stored a 5`, `received a 5`, `dropped a 5`
  *     deleted a 5, keeps a 5        retention
+ *     bootstrap a, older a          all members have said that they are new; a peer has seen a later state of the store
  *     aim a b,c    transfer a b     prefer a b,c    unfit a    fit a    disconnected a b
  */
 export class RaftScript implements Script {
@@ -160,6 +161,12 @@ export class RaftScript implements Script {
       case 'fit':
       case 'unfit':
         core.setFit(name === 'fit', nowMs, 'its disk is full')
+        break
+      case 'bootstrap':
+        core.bootstrap()
+        break
+      case 'older':
+        core.hasOlderStore(nowMs)
         break
       case 'disconnected':
         core.disconnected(word)

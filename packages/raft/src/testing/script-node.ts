@@ -68,7 +68,7 @@ export class ScriptNode {
     if (storedEnd < end) parts.push(`stored=${storedEnd}`)
     if (core.vote !== null) parts.push(`vote=${core.vote}`)
     if (core.leader !== null && core.leader !== id) parts.push(`leader=${core.leader}`)
-    if (core.memberChanges.length > 1) parts.push(`members=${membersText(core.members)}`)
+    if (core.memberChanges.at(-1)!.from >= 0) parts.push(`members=${membersText(core.members)}`)
     if (core.isDoubtful) parts.push('doubtful')
     if (core.mayServe(nowMs)) parts.push(core.mayAppend(nowMs) ? 'serves' : 'serves-reads')
     return parts.join(' ')
@@ -154,6 +154,8 @@ export class ScriptNode {
         const line = `${id} changes the members to ${membersText(action.members)}`
         return [line, ...this.append(1, nowMs, action.members)]
       }
+      case 'refuse':
+        return [`${id} refuses ${action.peer}: ${action.code}`]
       case 'committed':
         return [`${id} commits up to ${action.offset}`]
       case 'role': {
