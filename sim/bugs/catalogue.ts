@@ -166,8 +166,8 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 1,
     what: 'offsets that consumers have committed do not reach the next leader (rocketmq#4771)',
     file: `${BROKER}/replication/group/group-offsets.ts`,
-    find: "for (const [key, queues] of this.write('offsets', rows)) commits.set(key, queues)",
-    replace: 'void rows',
+    find: "this.drain('offsets', commits)",
+    replace: 'commits.clear()',
   },
   {
     name: 'delays-stay-behind',

@@ -381,11 +381,6 @@ function joinGroup(
     schedule,
     timers,
     append: (body) => node.append(body),
-    logEnd: () => store.replication.appended,
-    logFile: () => {
-      const { appended, fileSize } = store.replication
-      return Math.floor(appended / fileSize)
-    },
     refusal: () => node.refusal(),
     handover: new OffsetHandover(config, { ...common, node, applied }),
     save: async () => {

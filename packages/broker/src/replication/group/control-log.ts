@@ -1,7 +1,16 @@
+import { isMalformed } from '@apogee/base'
+import { type BodyCodec, decodeBody, encodeBody } from '@apogee/protocol'
+
 /** The log of a Raft group, as the tables of its master are written to it. */
 export interface ControlLog {
+  /** Whether a change of a table must be written: this broker is the master, and the change does not come from the log. */
+  isRecording(): boolean
   /** Appends a control record. False: this is not possible at the moment. */
   write(kind: string, json: string): boolean
+  /** Appends a change that is answered only when the group has it. If that fails, the master writes a snapshot. */
+  writeChange(kind: string, json: string): void
+  /** The size that the JSON of a record should not exceed, bytes. */
+  bytesMax(): number
   /** The log offset at which the last record ends. */
   end(): number
   /** Whether the group has committed the record that ends there. */
@@ -10,10 +19,109 @@ export interface ControlLog {
   whenKept(end: number, done: (isKept: boolean) => void): void
 }
 
-/** Entries of a table in one control record, at most: this keeps a record below a few hundred KiB. */
+/** A committed control record. */
+export interface ControlRecord {
+  readonly json: Buffer
+  /** The log offset at which the record ends. */
+  readonly end: number
+  /** False for a record found at the start: the queues already contain the messages behind it. */
+  readonly isLive: boolean
+}
+
+/** What a node does when a record of one kind is committed. */
+export interface RecordKind {
+  /** Changes the table of a node that is not the master. */
+  readonly apply: (record: ControlRecord) => void
+  /** Runs on the master in place of `apply`. Most kinds need none: the master has made the change before it wrote it. */
+  readonly confirm?: (record: ControlRecord) => void
+}
+
+/** A kind that the master applies like all others, so that every node makes the change at the same place of the log. */
+export function forAll(apply: RecordKind['apply']): RecordKind {
+  return { apply, confirm: apply }
+}
+
+/** A table that a Raft group replicates through its log. GroupTables lists all of them. */
+export interface ReplicatedTable {
+  /** The kinds of its control records, by name. */
+  readonly kinds: Readonly<Record<string, RecordKind>>
+  /** On the master: writes the whole table. The table may change at each `yield`, where the master's other work runs. */
+  snapshot(): Iterable<void>
+  /** On the master, once a second and before a handover: writes the changes that are not written at once. */
+  flush?(): void
+  /** Called when this broker becomes the master, and when it is not the master any more. */
+  lead?(): void
+  follow?(): void
+  /** Called when the records that were found at the start have been applied. */
+  settled?(): void
+  /** On the other nodes: a snapshot begins. `keeps` names those optional kinds that its master writes. */
+  snapshotBegan?(keeps: readonly string[]): void
+  /** On the other nodes: the snapshot is complete, so an entry that it has not named does not exist. */
+  snapshotEnded?(): void
+}
+
+/** Entries of a table in one control record, at most. */
 export const ROWS_MAX = 500
 
-export function parts<T>(rows: readonly T[]): T[][] {
-  const count = Math.ceil(rows.length / ROWS_MAX)
-  return Array.from({ length: count }, (_, i) => rows.slice(i * ROWS_MAX, (i + 1) * ROWS_MAX))
+/** Yields the rows in lists of at most ROWS_MAX. No row is read before the list in front of it has been used. */
+export function* batches<T>(rows: Iterable<T>): Generator<T[]> {
+  let batch: T[] = []
+  for (const row of rows) {
+    if (batch.push(row) < ROWS_MAX) continue
+    yield batch
+    batch = []
+  }
+  if (batch.length > 0) yield batch
+}
+
+/** Yields the JSON of one record after the other, with its rows. Only a single row can exceed `log.bytesMax`. */
+export function* recordsOf<T>(
+  log: Pick<ControlLog, 'bytesMax'>,
+  rows: Iterable<T>,
+  encode: (rows: readonly T[]) => string,
+): Generator<{ json: string; rows: readonly T[] }> {
+  for (const batch of batches(rows)) {
+    const json = encode(batch)
+    const count = Math.ceil(Buffer.byteLength(json) / log.bytesMax())
+    if (count <= 1 || batch.length === 1) yield { json, rows: batch }
+    else {
+      const step = Math.ceil(batch.length / (count + 1))
+      for (let i = 0; i < batch.length; i += step) {
+        yield* recordsOf(log, batch.slice(i, i + step), encode)
+      }
+    }
+  }
+}
+
+/** Writes changed rows in as many records as they need: see ControlLog.writeChange. */
+export function writeChanges<T>(
+  log: ControlLog,
+  kind: string,
+  rows: Iterable<T>,
+  encode: (rows: readonly T[]) => string = JSON.stringify,
+): void {
+  for (const { json } of recordsOf(log, rows, encode)) log.writeChange(kind, json)
+}
+
+/** The snapshot of a table with these rows. */
+export function* inBatches<T>(rows: Iterable<T>, write: (rows: T[]) => void): Generator<void> {
+  for (const batch of batches(rows)) {
+    write(batch)
+    if (batch.length === ROWS_MAX) yield
+  }
+}
+
+export function textOf<T>(codec: BodyCodec<T>, value: T): string {
+  return encodeBody(codec, value).toString()
+}
+
+/** Throws when the record is damaged. */
+export function decode<T>(codec: BodyCodec<T>, json: Buffer): T {
+  const value = decodeBody(codec, json)
+  if (isMalformed(value)) throw new Error(`${value.code}: ${value.detail}`)
+  return value
+}
+
+export function namesOf(json: Buffer): string[] {
+  return JSON.parse(json.toString())
 }

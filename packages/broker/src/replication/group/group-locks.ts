@@ -1,6 +1,5 @@
-import type { Clock } from '@apogee/env'
 import type { LockLog, RebalanceLockManager } from '../../clients/rebalance-lock-manager.ts'
-import type { ControlLog } from './control-log.ts'
+import { type ControlLog, forAll, type ReplicatedTable, ROWS_MAX } from './control-log.ts'
 import type { LockOwners } from './lock-owners.ts'
 
 /**
@@ -10,7 +9,6 @@ import type { LockOwners } from './lock-owners.ts'
 const RECORD_MAX = 16_384
 
 interface GroupLocksDeps {
-  clock: Clock
   log: ControlLog
   /** Why this broker does not act as the master at the moment; null when it does. */
   refusal: () => string | null
@@ -26,13 +24,14 @@ interface LockRecord {
 /**
  * The locks of ordered queues in a Raft group. The master writes each change of an owner to the log, and all brokers follow
  * these records. Renewals are not written, so a new master treats all locks that it finds as renewed when it took over.
+ *
+ *     locks    the new owner of some queues: {"group":"…","clientId":"…","queues":["…"]}
  */
-export class GroupLocks implements LockLog {
+export class GroupLocks implements LockLog, ReplicatedTable {
+  readonly kinds: ReplicatedTable['kinds'] = { locks: forAll(({ json }) => this.committed(json)) }
   private readonly locks: RebalanceLockManager
   private readonly owners: LockOwners
   private readonly deps: GroupLocksDeps
-  /** The groups whose locks are still to be written, while the master writes all of them. */
-  private left: Iterator<string> | null = null
 
   constructor(
     { lockOwners, locks }: { lockOwners: LockOwners; locks: RebalanceLockManager },
@@ -50,26 +49,28 @@ export class GroupLocks implements LockLog {
 
   /** Called when this broker is not the master any more. Its locks may differ from those in the log. */
   follow(): void {
-    this.left = null
     this.locks.follow()
   }
 
-  /** Writes all locks to the log. The master's other work runs between the groups. */
-  writeAll(): void {
-    const isWriting = this.left !== null
-    this.left = [...this.locks.groupNames()][Symbol.iterator]()
-    if (!isWriting) this.writeNext()
+  *snapshot(): Generator<void> {
+    let rows = 0
+    for (const group of [...this.locks.groupNames()]) {
+      rows += this.writeGroup(group)
+      if (rows < ROWS_MAX) continue
+      rows = 0
+      yield
+    }
   }
 
   /** The group has committed a record of locks. Throws when the record is damaged. */
-  committed(json: Buffer): void {
+  private committed(json: Buffer): void {
     const { clientId, group, queues } = JSON.parse(json.toString()) as LockRecord
     this.owners.set(group, queues, clientId)
   }
 
-  /** A master has led that wrote no locks to the log: its clients hold other queues than those that are known here. */
-  forgetOwners(): void {
-    this.owners.clear()
+  /** The clients of a master that writes no locks to the log hold other queues than those that are known here. */
+  snapshotBegan(keeps: readonly string[]): void {
+    if (!keeps.includes('locks')) this.owners.clear()
   }
 
   refusal(): string | null {
@@ -107,12 +108,8 @@ export class GroupLocks implements LockLog {
     return this.deps.log.write('locks', JSON.stringify(record))
   }
 
-  private writeNext(): void {
-    const { done, value: group } = this.left!.next()
-    if (done) {
-      this.left = null
-      return
-    }
+  /** Returns the number of locks. */
+  private writeGroup(group: string): number {
     const byClient = new Map<string, string[]>()
     for (const [queue, clientId] of this.locks.ownersOf(group)) {
       const queues = byClient.get(clientId)
@@ -120,9 +117,7 @@ export class GroupLocks implements LockLog {
       else queues.push(queue)
     }
     for (const [clientId, queues] of byClient) this.write(group, queues, clientId)
-    this.deps.clock.soon(() => {
-      if (this.left !== null) this.writeNext()
-    })
+    return [...byClient.values()].reduce((sum, { length }) => sum + length, 0)
   }
 }
 

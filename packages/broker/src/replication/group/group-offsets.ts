@@ -1,27 +1,30 @@
 import type { Clock } from '@apogee/env'
-import { ConsumerOffsetSerializeWrapper, encodeBody, isSystemGroup } from '@apogee/protocol'
+import { ConsumerOffsetSerializeWrapper, isSystemGroup } from '@apogee/protocol'
 import type { BrokerConfig } from '../../config/broker-config.ts'
-import type {
-  ConsumerOffsetManager,
-  GroupTopicOffsets,
-  LoadedOffsets,
-} from '../../offset/consumer-offset-manager.ts'
+import type { ConsumerOffsetManager, LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
 import { offsetEntries, putOffset } from '../../persist/tables.ts'
 import { type MasterOffsets, mergedOffsets, offsetsToTell } from '../slave/core/offset-merge.ts'
 import { isProgress } from '../slave/core/progress-offsets.ts'
 import type { SlaveOffsets } from '../slave/slave-offsets.ts'
-import { type ControlLog, parts, ROWS_MAX } from './control-log.ts'
+import {
+  type ControlLog,
+  decode,
+  forAll,
+  namesOf,
+  type ReplicatedTable,
+  ROWS_MAX,
+  recordsOf,
+  textOf,
+} from './control-log.ts'
 import type { OffsetResets } from './offset-resets.ts'
 
-/** `topic@group`, and the offsets of its queues by queue id. */
-type OffsetRow = readonly [string, Map<number, number>]
+type OffsetRow = readonly [key: string, queueId: number, offset: number]
+/** Offsets by `topic@group` and queue id. */
 type OffsetRows = Map<string, Map<number, number>>
 
 interface GroupOffsetsDeps {
   clock: Clock
   log: ControlLog
-  /** Whether a record of the log is being applied: its changes are in the log already. */
-  isApplying: () => boolean
   /** Called when this broker has an offset that it must hand over to the master. */
   kept: () => void
 }
@@ -42,8 +45,31 @@ interface Memory {
  *
  * Resets that no consumer has picked up are in the log, too. Otherwise a consumer that still runs would commit its old
  * offset to the next master, and so undo the reset.
+ *
+ *     offsets         offsets that are new or have a new value, in the form of consumerOffset.json
+ *     offsets-back    offsets that are lower than before, at once; they come again in `offsets`
+ *     offsets-gone    `topic@group` of removed entries
+ *     resets          offsets that were reset; −1 when a consumer has picked up the reset
  */
-export class GroupOffsets {
+export class GroupOffsets implements ReplicatedTable {
+  readonly kinds: ReplicatedTable['kinds'] = {
+    offsets: {
+      apply: ({ json }) => this.take(tableOf(json)),
+      confirm: ({ end, json }) => this.committed(end, json),
+    },
+    // What consumers have committed here does not count in queues whose offsets were moved back at the master later.
+    'offsets-back': forAll(({ json }) => this.forget(offsetEntries(tableOf(json)))),
+    'offsets-gone': {
+      apply: ({ json }) => {
+        const table = new Map(namesOf(json).map((key) => [key, new Map<number, number>()]))
+        for (const { group, topic } of offsetEntries(table)) this.offsets.removeTable(topic, group)
+      },
+      confirm: ({ json }) => {
+        for (const key of namesOf(json)) this.resets.forget(key)
+      },
+    },
+    resets: forAll(({ json }) => this.resets.take(tableOf(json))),
+  }
   private readonly offsets: ConsumerOffsetManager
   private readonly resets: OffsetResets
   private readonly slaveOffsets: SlaveOffsets
@@ -67,8 +93,6 @@ export class GroupOffsets {
       return this.offsets.queryOffsets(key.slice(at + 1), key.slice(0, at)) !== undefined
     },
   }
-  /** The offsets that are still to be written, while the master writes all of them. */
-  private left: Iterator<GroupTopicOffsets> | null = null
 
   constructor(memory: Memory, deps: GroupOffsetsDeps) {
     this.config = memory.config
@@ -100,7 +124,7 @@ export class GroupOffsets {
       this.removed(group, topic, removed.entries())
       const key = `${topic}@${group}`
       for (const changes of [this.sent, commits, this.back, pending]) changes.delete(key)
-      if (!this.deps.isApplying()) gone.add(key)
+      if (this.deps.log.isRecording()) gone.add(key)
     }
     offsets.onPending = (group, topic, queueId, offset) => {
       const key = `${topic}@${group}`
@@ -118,7 +142,7 @@ export class GroupOffsets {
 
   /** A follower that was cut off may hand over an older commit at any moment, and must know of this offset before. */
   private movedBack(key: string, queueId: number, offset: number): void {
-    if (this.back.size === 0) this.deps.clock.soon(() => this.tellBack())
+    if (this.back.size === 0) this.deps.clock.soon(() => this.drain('offsets-back', this.back))
     putOffset(this.back, key, queueId, offset)
   }
 
@@ -138,8 +162,8 @@ export class GroupOffsets {
   follow(): void {
     const { back, commits, gone, offsets, pending, sent } = this
     const unsure = [...sent, ...commits]
-    this.left = null
     for (const changes of [sent, commits, back, gone, pending]) changes.clear()
+    this.writtenEnd = 0
     // Consumers pick up a reset at the next master. `resets` follows that.
     offsets.forgetResets()
     offsets.onPending = null
@@ -154,81 +178,63 @@ export class GroupOffsets {
     }
   }
 
-  /** Writes all offsets to the log. There may be very many, so the master's other work runs between the records. */
-  writeAll(): void {
-    const isWriting = this.left !== null
-    this.left = this.offsets.all()[Symbol.iterator]()
-    for (const { group, offsets, topic } of this.offsets.allResets()) {
-      for (const [queueId, offset] of offsets.entries()) {
-        putOffset(this.pending, `${topic}@${group}`, queueId, offset)
+  *snapshot(): Generator<void> {
+    const { offsets, pending } = this
+    for (const { group, offsets: queues, topic } of offsets.allResets()) {
+      for (const [queueId, offset] of queues.entries()) {
+        putOffset(pending, `${topic}@${group}`, queueId, offset)
       }
     }
-    if (!isWriting) this.writeSome()
+    let rows: OffsetRow[] = []
+    this.flush()
+    for (const { group, offsets: queues, topic } of offsets.all()) {
+      const key = `${topic}@${group}`
+      for (const [queueId, offset] of queues.entries()) rows.push([key, queueId, offset])
+      if (rows.length < ROWS_MAX) continue
+      this.write('offsets', rows)
+      rows = []
+      yield
+    }
+    this.write('offsets', rows)
   }
 
   /** Writes to the log what has changed since the last call. */
-  tell(): void {
-    const { commits, deps, gone, pending } = this
-    if (gone.size > 0 && !deps.log.write('offsets-gone', JSON.stringify([...gone]))) return
-    gone.clear()
-    this.tellBack()
-    const resets = [...pending]
-    pending.clear()
-    for (const [key, queues] of this.write('resets', resets)) pending.set(key, queues)
-    if (commits.size === 0) return
-    const rows = [...commits]
-    commits.clear()
-    for (const [key, queues] of this.write('offsets', rows)) commits.set(key, queues)
-    for (const [key, queues] of rows) {
-      for (const [queueId, offset] of queues) putOffset(this.sent, key, queueId, offset)
+  flush(): void {
+    const { back, commits, deps, gone, pending } = this
+    for (const { json, rows } of recordsOf(deps.log, [...gone], JSON.stringify)) {
+      if (!this.writeRecord('offsets-gone', json)) return
+      for (const key of rows) gone.delete(key)
     }
+    this.drain('offsets-back', back)
+    this.drain('resets', pending)
+    if (commits.size === 0) return
+    for (const row of rowsOf(commits)) putOffset(this.sent, ...row)
+    this.drain('offsets', commits)
     this.sentEnd = deps.log.end()
   }
 
-  private tellBack(): void {
-    const { back } = this
-    const lower = [...back]
-    back.clear()
-    for (const [key, queues] of this.write('offsets-back', lower)) back.set(key, queues)
-  }
-
   private whenKept(): Promise<boolean> {
-    this.tell()
+    this.flush()
     const { back, commits, deps, gone, pending, writtenEnd: end } = this
     const isWritten = [back, commits, gone, pending].every(({ size }) => size === 0)
     if (!isWritten || deps.log.isKept(end)) return Promise.resolve(isWritten)
     return new Promise((done) => deps.log.whenKept(end, done))
   }
 
-  /** The group has committed a record of resets. */
-  takeResets(table: MasterOffsets): void {
-    this.resets.take(table)
-  }
-
-  /** On the master: the group has committed that these keys have no offsets. */
-  removedAll(keys: readonly string[]): void {
-    for (const key of keys) this.resets.forget(key)
-  }
-
-  /** A master has led that wrote no resets to the log: consumers may have picked up those that are known here. */
-  forgetResets(): void {
-    this.resets.clear()
+  /** Under a master that writes no resets to the log, consumers may pick up those that are known here. */
+  snapshotBegan(keeps: readonly string[]): void {
+    if (!keeps.includes('resets')) this.resets.clear()
   }
 
   /** On the master: the group has committed a record of offsets that ends there. */
-  committed(end: number, table: () => MasterOffsets): void {
+  private committed(end: number, json: Buffer): void {
     if (end >= this.sentEnd) this.sent.clear()
-    if (this.slaveOffsets.size > 0) this.settle(table())
+    if (this.slaveOffsets.size > 0) this.settle(tableOf(json))
   }
 
   /** On the other brokers: takes over offsets of the log, but none below what a consumer has committed here. */
-  take(table: MasterOffsets): void {
+  private take(table: MasterOffsets): void {
     this.offsets.merge(offsetEntries(mergedOffsets(table, this.settle(table))))
-  }
-
-  /** Forgets what consumers have committed here to queues whose offsets were moved back at the master later. */
-  takeBack(table: MasterOffsets): void {
-    this.forget(offsetEntries(table))
   }
 
   private forget(entries: readonly LoadedOffsets[]): void {
@@ -257,32 +263,37 @@ export class GroupOffsets {
     this.deps.kept()
   }
 
-  private writeSome(): void {
-    const rows: OffsetRow[] = []
-    while (rows.length < ROWS_MAX && this.left !== null) {
-      const { done, value } = this.left.next()
-      if (done) this.left = null
-      else rows.push([`${value.topic}@${value.group}`, new Map(value.offsets.entries())])
-    }
-    // Write these again with the next commits. A commit that has come since then replaces the older offset.
-    for (const [key, queues] of this.write('offsets', rows)) {
-      this.commits.set(key, new Map([...queues, ...(this.commits.get(key) ?? [])]))
-    }
-    if (this.left !== null) this.deps.clock.soon(() => this.writeSome())
+  /** Writes the changes, and leaves those in `changes` that could not be written. */
+  private drain(kind: string, changes: OffsetRows): void {
+    const rows = rowsOf(changes)
+    changes.clear()
+    for (const row of this.write(kind, rows)) putOffset(changes, ...row)
   }
 
   /** Returns the rows that could not be written. */
-  private write(
-    kind: 'offsets' | 'offsets-back' | 'resets',
-    rows: readonly OffsetRow[],
-  ): OffsetRow[] {
-    const { log } = this.deps
-    return parts(rows).flatMap((part) => {
-      const body = { offsetTable: new Map(part), dataVersion: null }
-      const json = encodeBody(ConsumerOffsetSerializeWrapper, body).toString()
-      if (!log.write(kind, json)) return part
-      this.writtenEnd = log.end()
-      return []
-    })
+  private write(kind: string, all: readonly OffsetRow[]): OffsetRow[] {
+    const records = [...recordsOf(this.deps.log, all, encodeRows)]
+    return records.flatMap(({ json, rows }) => (this.writeRecord(kind, json) ? [] : rows))
   }
+
+  private writeRecord(kind: string, json: string): boolean {
+    const { log } = this.deps
+    const isWritten = log.write(kind, json)
+    if (isWritten) this.writtenEnd = log.end()
+    return isWritten
+  }
+}
+
+function rowsOf(table: OffsetRows): OffsetRow[] {
+  return [...table].flatMap(([key, queues]) => [...queues].map((one): OffsetRow => [key, ...one]))
+}
+
+function encodeRows(rows: readonly OffsetRow[]): string {
+  const offsetTable: OffsetRows = new Map()
+  for (const row of rows) putOffset(offsetTable, ...row)
+  return textOf(ConsumerOffsetSerializeWrapper, { offsetTable, dataVersion: null })
+}
+
+function tableOf(json: Buffer): MasterOffsets {
+  return decode(ConsumerOffsetSerializeWrapper, json).offsetTable
 }

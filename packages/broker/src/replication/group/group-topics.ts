@@ -1,0 +1,94 @@
+import { type TopicConfig, TopicConfigSerializeWrapper } from '@apogee/protocol'
+import { removeTopics, type TopicRemoval } from '../../topic/remove-topics.ts'
+import {
+  type ControlLog,
+  type ControlRecord,
+  decode,
+  forAll,
+  inBatches,
+  namesOf,
+  type ReplicatedTable,
+  recordsOf,
+  textOf,
+  writeChanges,
+} from './control-log.ts'
+
+/**
+ * The topics of a Raft group.
+ *
+ *     topics         topics that are new or have new settings, in the form of topics.json
+ *     topics-gone    names of deleted topics
+ */
+export class GroupTopics implements ReplicatedTable {
+  readonly kinds: ReplicatedTable['kinds'] = {
+    topics: { apply: ({ json }) => this.take(json) },
+    'topics-gone': forAll((record) => this.remove(record)),
+  }
+  /** The end of the last record that deletes topics. Until it is committed, the master's tables still have them. */
+  deletionsEnd = 0
+  private readonly owners: TopicRemoval
+  private readonly log: ControlLog
+  /** The topics that the snapshot under way has named; null outside of a snapshot. */
+  private named: Set<string> | null = null
+
+  constructor(owners: TopicRemoval, log: ControlLog) {
+    this.owners = owners
+    this.log = log
+    owners.topics.onChange(({ changed }) => {
+      if (log.isRecording()) this.write(changed)
+    })
+  }
+
+  snapshot(): Iterable<void> {
+    return inBatches(this.owners.topics.all(), (topics) => this.write(topics))
+  }
+
+  follow(): void {
+    this.deletionsEnd = 0
+  }
+
+  snapshotBegan(): void {
+    this.named = new Set()
+  }
+
+  /** Deletes topics that an earlier master had made, but that were never committed. */
+  snapshotEnded(): void {
+    const { named } = this
+    const { topics } = this.owners
+    this.named = null
+    const isExtra = (name: string): boolean => !named!.has(name) && !topics.isSystemTopic(name)
+    topics.delete([...topics.all()].map(({ topicName }) => topicName).filter(isExtra))
+  }
+
+  /** See GroupTables.deleteTopics. */
+  delete(names: readonly string[]): Promise<boolean> {
+    const { log } = this
+    for (const { json } of recordsOf(log, names, JSON.stringify)) {
+      if (!log.write('topics-gone', json)) return Promise.resolve(false)
+      this.deletionsEnd = log.end()
+    }
+    if (log.isKept(this.deletionsEnd)) return Promise.resolve(true)
+    return new Promise((done) => log.whenKept(this.deletionsEnd, done))
+  }
+
+  private write(changed: readonly TopicConfig[]): void {
+    const { dataVersion } = this.owners.topics
+    writeChanges(this.log, 'topics', changed, (rows) => {
+      const topicConfigTable = new Map(rows.map((topic) => [topic.topicName, topic]))
+      return textOf(TopicConfigSerializeWrapper, { topicConfigTable, dataVersion })
+    })
+  }
+
+  private take(json: Buffer): void {
+    const rows = decode(TopicConfigSerializeWrapper, json).topicConfigTable
+    for (const name of rows.keys()) this.named?.add(name)
+    this.owners.topics.take(rows.values())
+  }
+
+  private remove({ end, isLive, json }: ControlRecord): void {
+    // At the start the queues may already contain messages of a later topic of the same name. Keep the queues then:
+    // recoverTopics finds out whether they are still in use.
+    const store = isLive ? this.owners.store : { deleteTopic: () => end }
+    removeTopics({ ...this.owners, store }, namesOf(json), end)
+  }
+}
