@@ -46,12 +46,12 @@ test('a topic that only the NameServer still knows can be deleted', async () => 
   await rejects(world.settle(world.admin.topics.route('orders')), { responseCode: 17 })
 })
 
-test('when one broker of two is down its part is missing, and is named', async () => {
+test('when one broker of two cannot be reached its part is missing, and is named', async () => {
   const world = await AdminWorld.start(3, 2)
   await world.topic('orders', 1)
   await world.settle(world.admin.groups.create('billing'))
   await world.settle(world.admin.groups.resetOffset('billing', 'orders', 'earliest'))
-  world.machine('10.0.0.2').cutPower()
+  world.world.network.partition(['10.0.2.1'], ['10.0.0.2'])
   const missing = [[BROKER_2, 'ADMIN_BROKER_UNREACHABLE']]
   const failed = (problems: readonly { target: string; code: string }[]): string[][] =>
     problems.map(({ target, code }) => [target, code])
@@ -138,6 +138,7 @@ test('requests are signed by the hook that is given', async () => {
       sent.push(request.fields?.get('Signature'))
       return inner.invoke(address, request, timeoutMs)
     },
+    expand: (addresses: readonly string[]) => inner.expand(addresses),
     close: () => inner.close(),
   }
   const sign = ({ code }: { code: number }): Map<string, string> => {
@@ -208,4 +209,15 @@ test('a time limit that the caller gives counts for slow requests, too', async (
     [BROKER_2],
   )
   ok(world.world.clock.monotonicMs() - startedMs < 2_000)
+})
+
+test('a request to each NameServer reaches all addresses of a name', async () => {
+  const world = new AdminWorld(39, {}, ['ns:9876'])
+  world.world.network.setName('ns', ['10.0.1.2', '10.0.1.1'])
+  await world.startNameServers('10.0.1.1', '10.0.1.2')
+  const { results } = await world.settle(world.admin.namesrv.config())
+  deepEqual(
+    results.map(({ namesrvAddr }) => namesrvAddr),
+    ['10.0.1.1:9876', '10.0.1.2:9876'],
+  )
 })

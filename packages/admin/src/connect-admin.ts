@@ -21,6 +21,7 @@ export async function connectAdmin(options: RocketMQOptions = {}): Promise<Admin
         throw remotingError(error)
       }
     },
+    expand: (addresses) => client.remote.client.expand(addresses),
     close: () => client.close(),
   }
   const { addresses: namesrvAddrs } = client.nameServers

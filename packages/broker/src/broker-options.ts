@@ -180,6 +180,10 @@ export function clientOptions(
   const tls = given ?? (values.useTLS ? {} : undefined)
   return {
     connectTimeoutMs: values.connectTimeoutMillis,
+    liveness: {
+      idleMs: 2 * values.brokerHeartbeatInterval,
+      timeoutMs: values.brokerNotActiveTimeoutMillis / 2,
+    },
     idleMs: Math.max(values.clientChannelMaxIdleTimeSeconds, NAMESRV_IDLE_MIN_S) * 1000,
     ...(tls === undefined ? {} : { tls }),
   }

@@ -30,6 +30,12 @@ const FIRST_SCAN_MS = 5_000
 /** A search that is later than this waits for as long once more, so that registrations are read first. */
 const SCAN_LATE_MS = 1_000
 
+/**
+ * Apache's brokers send only every 30 s and stay registered for 120 s. TCP keep-alive finds within about 15 s that the
+ * machine of such a broker has vanished, and leaves a broker alone that is only paused.
+ */
+const KEEP_ALIVE_MS = 3_000
+
 interface NameServerDeps {
   env: Env
   log: Logger
@@ -97,6 +103,7 @@ export class NameServer {
       {
         ...runtimeServerOptions(this.settings.values),
         ...(tls === undefined ? {} : { tls }),
+        keepAliveMs: KEEP_ALIVE_MS,
         ...remoting,
         host: bindAddress,
         port: listenPort,

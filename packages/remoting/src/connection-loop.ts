@@ -5,6 +5,7 @@ import { afterReads } from './after-reads.ts'
 import { Connection, type ConnectionHost, Pause } from './connection/connection.ts'
 import { OutputPool } from './connection/output-pool.ts'
 import { PeerMemory } from './connection/peer-memory.ts'
+import type { Liveness } from './liveness.ts'
 import type { ConnectionLimits } from './options.ts'
 import { Dispatcher, type RequestObserver } from './requests/dispatcher.ts'
 import type { HandlerRegistry } from './requests/handler.ts'
@@ -25,6 +26,7 @@ interface ConnectionLoopDeps {
   observe?: RequestObserver | undefined
   /** Servers with the same `PeerMemory` share one bound. By default each has its own. */
   memory?: PeerMemory | undefined
+  liveness?: Liveness | undefined
 }
 
 interface ConnectionLoopOptions {
@@ -59,6 +61,7 @@ export class ConnectionLoop implements ConnectionHost {
   private readonly inbound: Inbound
   private readonly dispatcher: Dispatcher
   private readonly memory: PeerMemory
+  private readonly liveness: Liveness | undefined
   private readonly flushList: Connection[] = []
   /** Whether `flushAll` is sure to run by the end of the current event, so that nobody has to schedule it. */
   private flushComes = false
@@ -80,6 +83,7 @@ export class ConnectionLoop implements ConnectionHost {
     this.language = options.language
     this.log = new LimitedLog(deps.log, () => this.clock.monotonicMs())
     this.errorLog = deps.log
+    this.liveness = deps.liveness
     this.memory = deps.memory ?? new PeerMemory()
     this.memory.join(this.connections)
     this.dispatcher = new Dispatcher(this, deps)
@@ -193,6 +197,7 @@ export class ConnectionLoop implements ConnectionHost {
       connection.observeOutput(nowMs)
       connection.requests.expire(nowMs, connection.remoteAddress)
       this.inbound.sweep(connection, nowMs)
+      this.liveness?.check(connection, nowMs)
       const reason = connection.open ? this.overdue(connection, nowMs) : null
       if (reason !== null) {
         this.log.warn('connection_closed', { reason, peer: connection.remoteAddress })
@@ -208,7 +213,8 @@ export class ConnectionLoop implements ConnectionHost {
     const { input, openedMs } = connection
     const { frameAssemblyMs, idleMs, outputStalledMs } = this.limits
     if (!connection.established) {
-      return nowMs - openedMs > this.options.connectTimeoutMs ? 'connect_timeout' : null
+      const limitMs = this.options.connectTimeoutMs + connection.lookupTimeoutMs
+      return nowMs - openedMs > limitMs ? 'connect_timeout' : null
     }
     if (nowMs - connection.takesMs > outputStalledMs && connection.pendingOutput > 0) {
       return 'output_stalled'

@@ -20,6 +20,7 @@ export { Connection } from './connection/connection.ts'
 export { PeerMemory } from './connection/peer-memory.ts'
 export { RemotingError, type RequestSink, type Response } from './connection/requests-in-flight.ts'
 export { hostAndPort, isLoopbackHost, parseAddress } from './host-address.ts'
+export { routePing } from './liveness.ts'
 export {
   type Lane,
   type RemotingClientOptions,

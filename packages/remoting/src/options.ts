@@ -60,6 +60,8 @@ export interface RemotingServerOptions extends ConnectionLimits {
   connectionsPerAddressMax: number
   /** A new connection is closed when it has not sent a whole frame within this time. */
   firstFrameMs: number
+  /** Turns on TCP keep-alive after this long without traffic, which finds peers whose machine has vanished. */
+  keepAliveMs?: number
   /**
    * Turns on TLS. Clients may use it or not, on the same port: the first byte tells which. Called for each TLS handshake;
    * when it returns null, the bytes are read as plain frames.
@@ -106,8 +108,18 @@ export const remotingServerDefaults: Omit<RemotingServerOptions, 'host' | 'port'
   firstFrameMs: 10_000,
 }
 
+export interface LivenessOptions {
+  /** Time without incoming data after which a connection is pinged. */
+  idleMs: number
+  /** Time without incoming data after a ping until the connection is closed. */
+  timeoutMs: number
+}
+
 export interface RemotingClientOptions extends ConnectionLimits {
+  /** Time to connect. The DNS lookup of a name has its own timeout. */
   connectTimeoutMs: number
+  /** Turns on the search for half-open connections. */
+  liveness?: LivenessOptions
   /** Header format of the frames that we send: 0 = JSON, 1 = ROCKETMQ. A request code above 16 bits always goes as JSON. */
   serializeType: 0 | 1
   /** LanguageCode in the frames that we send. */
@@ -116,7 +128,7 @@ export interface RemotingClientOptions extends ConnectionLimits {
 }
 
 /** Every option with its default. */
-export const remotingClientDefaults: Omit<RemotingClientOptions, 'tls'> = {
+export const remotingClientDefaults: Omit<RemotingClientOptions, 'tls' | 'liveness'> = {
   ...connectionLimits,
   requestsPerConnectionMax: 65_536,
   outputPauseBytes: 32 * MIB,

@@ -1,16 +1,19 @@
 import { ApogeeError, type Logger } from '@apogee/base'
-import type { ConnectOptions, Env } from '@apogee/env'
+import { type ConnectOptions, type Env, isHostName, LOOKUP_TIMEOUT_MS } from '@apogee/env'
 import type { ExtFields } from '@apogee/protocol'
 import { CLIENT_CLOSED, type Connection } from './connection/connection.ts'
 import { RemotingError, type Response } from './connection/requests-in-flight.ts'
 import { ConnectionLoop } from './connection-loop.ts'
-import { parseAddress } from './host-address.ts'
+import { hostAndPort, isLoopbackHost, parseAddress } from './host-address.ts'
+import { Liveness, type MakePing, routePing } from './liveness.ts'
 import { type RemotingClientOptions, remotingClientDefaults } from './options.ts'
 import type { RequestObserver } from './requests/dispatcher.ts'
 import { HandlerRegistry } from './requests/handler.ts'
 
 /** How long `close` waits for servers to close their side. */
 const CLOSE_GRACE_MS = 1_000
+/** Addresses from `resolve` whose names are remembered for TLS. */
+const SERVER_NAMES_MAX = 1_024
 
 interface RemotingClientDeps {
   env: Pick<Env, 'clock' | 'net'>
@@ -20,6 +23,8 @@ interface RemotingClientDeps {
   observe?: RequestObserver
   /** Called with each new connection before anything is sent over it, so that requests of this callback go first. */
   opened?: (connection: Connection) => void
+  /** The request with which the option `liveness` pings. By default one that NameServers and brokers both answer. */
+  ping?: MakePing
 }
 
 export interface ClientRequest {
@@ -38,6 +43,8 @@ export class RemotingClient {
   private readonly deps: RemotingClientDeps
   private readonly loop: ConnectionLoop
   private readonly byAddress = new Map<string, Connection>()
+  /** The host name from which `resolve` has got an address. The server's certificate is checked against that name. */
+  private readonly serverNames = new Map<string, string>()
   private isClosed = false
   private closing: Promise<void> | null = null
   private allGone: (() => void) | null = null
@@ -46,6 +53,8 @@ export class RemotingClient {
     this.options = { ...remotingClientDefaults, ...options }
     this.deps = deps
     const { serializeType, language, connectTimeoutMs } = this.options
+    const liveness =
+      options.liveness && new Liveness(options.liveness, deps.ping ?? routePing, deps.log)
     this.loop = new ConnectionLoop(
       this.options,
       {
@@ -55,7 +64,7 @@ export class RemotingClient {
         firstFrameMs: Number.POSITIVE_INFINITY,
         connectTimeoutMs,
       },
-      { ...deps, registry: deps.registry ?? new HandlerRegistry() },
+      { ...deps, liveness, registry: deps.registry ?? new HandlerRegistry() },
     )
     this.loop.onGone = () => {
       if (this.loop.connections.size === 0) this.allGone?.()
@@ -86,15 +95,58 @@ export class RemotingClient {
     }
     const { connectTimeoutMs, tls } = this.options
     const connect: ConnectOptions = { ...target, timeoutMs: connectTimeoutMs }
-    if (tls !== undefined) connect.tls = tls
+    const servername = this.serverNames.get(address)
+    if (tls !== undefined) connect.tls = servername === undefined ? tls : { servername, ...tls }
     const connection = this.loop.add(this.deps.env.net.connect(connect), false)
     connection.name = address
+    if (isHostName(target.host)) connection.lookupTimeoutMs = LOOKUP_TIMEOUT_MS
     this.byAddress.set(address, connection)
     connection.onClose(() => {
       if (this.byAddress.get(address) === connection) this.byAddress.delete(address)
     })
     this.deps.opened?.(connection)
     return connection
+  }
+
+  /**
+   * Finds the servers for which "host:port" stands, and passes an address for each of them to `done`. Calls `done` at
+   * once when there is nothing to look up. A server with both kinds of address must count once: IPv4 addresses go before
+   * IPv6 addresses, and a name with one of each stays as it is, so that a connection tries both.
+   */
+  resolve(address: string, done: (error: Error | null, servers: string[]) => void): void {
+    const target = parseAddress(address)
+    if (target === null || !isHostName(target.host) || isLoopbackHost(target.host)) {
+      return done(null, [address])
+    }
+    this.deps.env.net.lookup(target.host, (error, found) => {
+      const ipv4 = found.filter((host) => !host.includes(':'))
+      if (ipv4.length === 1 && found.length === 2) return done(null, [address])
+      const hosts = ipv4.length > 0 ? ipv4 : found
+      const servers = hosts.map((host) => hostAndPort(host, target.port)).sort()
+      for (const server of servers) {
+        this.serverNames.delete(server)
+        this.serverNames.set(server, target.host)
+      }
+      for (const oldest of this.serverNames.keys()) {
+        if (this.serverNames.size <= SERVER_NAMES_MAX) break
+        this.serverNames.delete(oldest)
+      }
+      done(error, servers)
+    })
+  }
+
+  /**
+   * Replaces each name that stands for several servers with their addresses. Other entries stay as they are, so that a
+   * name which does not resolve fails when it is connected to.
+   */
+  async expand(addresses: readonly string[]): Promise<string[]> {
+    const expanded = addresses.map(
+      (address) =>
+        new Promise<string[]>((done) => {
+          this.resolve(address, (_error, servers) => done(servers.length > 1 ? servers : [address]))
+        }),
+    )
+    return [...new Set((await Promise.all(expanded)).flat())]
   }
 
   /**

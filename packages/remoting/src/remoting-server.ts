@@ -82,8 +82,9 @@ export class RemotingServer {
 
   /** Starts to listen. Resolves to the real port; rejects with REMOTING_BIND_FAILED. */
   start(): Promise<number> {
-    const { host, port, tls } = this.options
+    const { host, keepAliveMs, port, tls } = this.options
     const options: ListenOptions = tls === undefined ? { host, port } : { host, port, tls }
+    if (keepAliveMs !== undefined) options.keepAliveMs = keepAliveMs
     return new Promise((resolve, reject) => {
       const accept = (socket: Socket): void => this.accept(socket)
       this.listener = this.deps.env.net.listen(options, accept, (error, realPort) => {

@@ -131,7 +131,7 @@ export class NamesrvOperations {
     })
   }
 
-  private each<T>(ask: (address: string) => Promise<T>): Promise<Answers<OfNamesrv<T>>> {
+  private async each<T>(ask: (address: string) => Promise<T>): Promise<Answers<OfNamesrv<T>>> {
     if (this.transport.namesrvAddrs.length === 0) {
       const hint = 'name one with -n host:port'
       const error = new AdminError(AdminErrorCode.NAMESRV_UNREACHABLE, 'no NameServer is named', {
@@ -140,7 +140,7 @@ export class NamesrvOperations {
       return Promise.reject(error)
     }
     return askEach(
-      this.transport.namesrvAddrs,
+      await this.transport.allNamesrvs(),
       (address) => address,
       async (namesrvAddr) => ({ namesrvAddr, value: await ask(namesrvAddr) }),
     )

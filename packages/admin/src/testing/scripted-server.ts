@@ -32,6 +32,7 @@ export class ScriptedServer {
         this.asked.push(asked)
         return responseOf(answer(asked))
       },
+      expand: async (addresses) => [...addresses],
       close: async () => undefined,
     }
     this.admin = new Admin(new AdminTransport({ namesrvAddrs }, env, connections))

@@ -112,6 +112,11 @@ export class AdminTransport {
     return bodyOf(codec, body, address)
   }
 
+  /** Returns an address for each NameServer. One name in the list may stand for several of them. */
+  allNamesrvs(addresses: readonly string[] = this.namesrvAddrs): Promise<string[]> {
+    return this.connections.expand(addresses)
+  }
+
   /**
    * Asks the NameServer that answered last, and the others in turn while one cannot be reached or is busy. Rejects with
    * ADMIN_NAMESRV_UNREACHABLE when none can be reached, otherwise like `call`.

@@ -4,6 +4,8 @@ import type { ClientRequest, Response } from '@apogee/remoting'
 export interface AdminConnections {
   /** Rejects with an error of remoting: no connection, no answer within `timeoutMs`, which includes connecting. */
   invoke(address: string, request: ClientRequest, timeoutMs: number): Promise<Response>
+  /** Replaces each name that stands for several servers with their addresses. */
+  expand(addresses: readonly string[]): Promise<string[]>
   close(): Promise<void>
 }
 
@@ -43,6 +45,10 @@ export class SparingConnections implements AdminConnections {
         },
       )
     })
+  }
+
+  expand(addresses: readonly string[]): Promise<string[]> {
+    return this.connections.expand(addresses)
   }
 
   /** Closes nothing, because the connections belong to another transport. */

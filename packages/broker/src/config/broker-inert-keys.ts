@@ -199,8 +199,6 @@ export const brokerInertKeys: readonly ConfigKey[] = [
   ]),
   ...inertKeys('later', 'Slaves that act as masters, and the controller, are not there yet.', [
     ['sendHeartbeatTimeoutMillis', 'int', 1000],
-    ['brokerHeartbeatInterval', 'int', 1000],
-    ['brokerNotActiveTimeoutMillis', 'long', 10000],
     ['syncBrokerMemberGroupPeriod', 'int', 1000],
     ['forwardTimeout', 'long', 3000],
     ['enableRemoteEscape', 'bool', false],
@@ -229,10 +227,14 @@ export const brokerInertKeys: readonly ConfigKey[] = [
     ],
   ),
   ...inertKeys(
+    'ignored',
+    'A name in namesrvAddr always stands for all its addresses, and is resolved again every two seconds.',
+    [['fetchNameSrvAddrByDnsLookup', 'bool', false]],
+  ),
+  ...inertKeys(
     'later',
-    'NameServers are not looked up by DNS or HTTP yet: namesrvAddr has to list them.',
+    'NameServers are not looked up by HTTP yet: namesrvAddr has to name them.',
     [
-      ['fetchNameSrvAddrByDnsLookup', 'bool', false],
       ['fetchNamesrvAddrByAddressServer', 'bool', false],
       ['updateNameServerAddrPeriod', 'int', 120000],
       ['fetchNamesrvAddrInterval', 'long', 10000],

@@ -74,6 +74,20 @@ export const registrationKeys = {
     reloadable: true,
     help: 'The broker registers again this often. Less than 10,000 counts as 10,000, and more than 60,000 as 60,000.',
   },
+  brokerHeartbeatInterval: {
+    type: 'int',
+    default: 1000,
+    min: 10,
+    unit: 'ms',
+    help: 'The broker sends each NameServer a heartbeat this often. It pings any other server that has been silent for twice as long.',
+  },
+  brokerNotActiveTimeoutMillis: {
+    type: 'long',
+    default: 10_000,
+    min: 100,
+    unit: 'ms',
+    help: 'NameServers drop the broker from their routes after this time without a heartbeat, but not before three heartbeats were due. The broker closes a connection whose ping has no answer in half this time.',
+  },
   registerBrokerTimeoutMills: {
     type: 'int',
     default: 24_000,

@@ -47,7 +47,8 @@ export const identityKeys = {
     type: 'string',
     form: 'addresses',
     default: '',
-    help: 'The broker registers with these NameServers: host:port, several of them separated by semicolons. The environment variable NAMESRV_ADDR says the same.',
+    reloadable: true,
+    help: 'The broker registers with these NameServers: host:port, several of them separated by semicolons. A name stands for all its addresses. The environment variable NAMESRV_ADDR says the same.',
   },
   listenPort: {
     type: 'int',

@@ -24,6 +24,7 @@ class FakeNameServer {
   isAway = false
   remoteAddress = '10.0.0.9:9876'
   orderTopics: string[] = []
+  private open: Connection | null = null
   private listeners: (() => void)[] = []
   private readonly clock: ManualClock
 
@@ -32,7 +33,14 @@ class FakeNameServer {
   }
 
   connection(): Connection {
+    this.open ??= this.connect()
+    return this.open
+  }
+
+  private connect(): Connection {
     const fake = {
+      established: true,
+      onEstablished: (listener: (error: null) => void) => listener(null),
       localAddress: '10.0.0.1:50000',
       remoteAddress: this.remoteAddress,
       onClose: (listener: () => void) => this.listeners.push(listener),
@@ -55,6 +63,7 @@ class FakeNameServer {
   dropConnection(): void {
     const listeners = this.listeners
     this.listeners = []
+    this.open = null
     for (const listener of listeners) listener()
   }
 
@@ -96,7 +105,10 @@ function setUp(values: Partial<BrokerConfigValues> = {}, log: Logger = silentLog
   const topics = new TopicConfigManager(config, { clock, log: silentLogger })
   const servers = new Map(['a:1', 'b:2'].map((name) => [name, new FakeNameServer(clock)]))
   const outer = new BrokerOuterApi(config, {
-    client: { connection: (address) => servers.get(address)!.connection() },
+    client: {
+      connection: (address) => servers.get(address)!.connection(),
+      resolve: (address, done) => done(null, [address]),
+    },
     clock,
     log,
     topics,
@@ -254,7 +266,7 @@ test('nobody waits for a NameServer that is away, nor longer than 3 s, nor witho
   const mute = setUp()
   mute.start()
   mute.clock.advance(20)
-  mute.servers.get('a:1')!.connection = () => ({ onClose: () => {}, request: () => {} }) as never
+  mute.servers.get('a:1')!.connection().request = () => {}
   mute.topics.createInSend('one', 'TBW102', 4, 0, 'x')
   deepEqual(await toldAfter(mute, 2990, 20), [false, true])
 

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@apogee/env'
-import { encodeHeader, UnRegisterBrokerRequestHeader } from '@apogee/protocol'
+import { type ExtFields, encodeHeader, UnRegisterBrokerRequestHeader } from '@apogee/protocol'
 import type { Logger, RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
@@ -7,6 +7,7 @@ import type { TopicConfig } from '../topic/topic-config.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { KnownMaster } from './known-master.ts'
 import { NameServerLink } from './name-server-link.ts'
+import { NameServerList } from './name-server-list.ts'
 import { type BrokerAddresses, RegistrationBuilder } from './registration.ts'
 
 const PERIOD_MIN_MS = 10_000
@@ -39,7 +40,12 @@ export class BrokerOuterApi {
   replacedBy: string | null = null
   private readonly config: BrokerConfig
   private readonly deps: OuterDeps
+  private readonly list: NameServerList
   private links: NameServerLink[] = []
+  /** Whether the broker is to be registered: from `announce` or `start` until `stop`. */
+  private isOpen = false
+  /** Callers of `waitUntilTold` that wait for the first lookups of names. */
+  private readonly awaitingLookups = new Set<() => void>()
   private addresses: BrokerAddresses | null = null
   private builder: RegistrationBuilder | null = null
   private timer: Timer | null = null
@@ -48,6 +54,15 @@ export class BrokerOuterApi {
   constructor(config: BrokerConfig, deps: OuterDeps) {
     this.config = config
     this.deps = deps
+    this.list = new NameServerList({
+      ...deps,
+      isReached: (server) => this.links.some((link) => link.address === server && link.registered),
+      onChange: () => this.followList(),
+    })
+    config.onChange((keys) => {
+      if (!this.isOpen || !keys.includes('namesrvAddr')) return
+      this.list.replace(nameServers(config.values.namesrvAddr))
+    })
   }
 
   /**
@@ -60,7 +75,7 @@ export class BrokerOuterApi {
 
   /** Registers this broker, and keeps it registered until `stop`. Needs open ports, because `addresses` contain them. */
   start(addresses: BrokerAddresses): void {
-    if (this.builder === null || this.links.length === 0) this.open(addresses, false)
+    if (this.builder === null || !this.isOpen) this.open(addresses, false)
     else {
       this.builder.isRetired = false
       // A new version makes the NameServers replace all topics of this broker.
@@ -74,10 +89,7 @@ export class BrokerOuterApi {
     const isFirst = this.builder === null
     this.builder = new RegistrationBuilder(this.config, topics, addresses)
     this.builder.isRetired = isRetired
-    const { builder } = this
-    this.links = nameServers(this.config.values.namesrvAddr).map((address) =>
-      this.link(address, addresses.brokerAddr, builder),
-    )
+    this.isOpen = true
     // A NameServer may still hold the topics from before the last stop. It takes the new ones only with a new version.
     if (!this.isSlave) topics.dataVersion.next()
     if (isFirst) {
@@ -85,7 +97,35 @@ export class BrokerOuterApi {
         if (!this.isSlave) this.topicsChanged(changed, deleted)
       })
     }
-    this.registerAll()
+    this.list.replace(nameServers(this.config.values.namesrvAddr))
+    this.registerLater()
+  }
+
+  /** Registers with the NameServers that are new in the list, and unregisters from those that have left it. */
+  private followList(): void {
+    const { servers, isResolving } = this.list
+    if (this.isOpen && this.replacedBy === null) {
+      // A name that is being resolved may stand for a NameServer that was listed by its address before.
+      const dropped = this.links.filter(({ address }) => !servers.delete(address) && !isResolving)
+      this.links = this.links.filter((link) => !dropped.includes(link))
+      for (const link of dropped) this.drop(link)
+      const added = [...servers].map((address) => this.link(address))
+      this.links.push(...added)
+      for (const link of added) link.registerAll()
+    }
+    if (isResolving) return
+    const waiting = [...this.awaitingLookups]
+    this.awaitingLookups.clear()
+    for (const goOn of waiting) goOn()
+  }
+
+  private drop(link: NameServerLink): void {
+    const { address } = link
+    this.deps.log.info({ event: 'name_server_dropped', nameServer: address })
+    link.unregister(this.goodbye(), () => {
+      if (!this.list.servers.has(address)) link.disconnect()
+    })
+    if (this.isSlave && this.master.answered(address, null, null)) this.onMaster()
   }
 
   /** Registers this broker at once, after its Raft group has given it another role. */
@@ -108,20 +148,28 @@ export class BrokerOuterApi {
     return this.links.filter((link) => link.registered).length
   }
 
+  /** A name that has no address yet counts as one NameServer. 0 after `stop`. */
   get nameServerCount(): number {
-    return this.links.length
+    return this.links.length + this.list.unknownCount
   }
 
   /** Resolves when every NameServer that can be reached has taken all changes made so far, after 3 s in any case. */
   waitUntilTold(): Promise<void> {
-    if (this.links.length === 0) return Promise.resolve()
-    const answers = this.links.map((link) => new Promise<void>((done) => link.whenTold(done)))
+    if (this.nameServerCount === 0) return Promise.resolve()
     return new Promise((resolve) => {
-      const timer = this.deps.clock.after(TOLD_MAX_MS, resolve)
-      void Promise.all(answers).then(() => {
-        timer.cancel()
+      const timer = this.deps.clock.after(TOLD_MAX_MS, () => {
+        this.awaitingLookups.delete(awaitAnswers)
         resolve()
       })
+      const awaitAnswers = (): void => {
+        const answers = this.links.map((link) => new Promise<void>((done) => link.whenTold(done)))
+        void Promise.all(answers).then(() => {
+          timer.cancel()
+          resolve()
+        })
+      }
+      if (this.list.isResolving) this.awaitingLookups.add(awaitAnswers)
+      else awaitAnswers()
     })
   }
 
@@ -130,7 +178,7 @@ export class BrokerOuterApi {
    * consumers read on. Resolves as `waitUntilTold` does. Does nothing on a slave, whose topics are never writable.
    */
   retire(): Promise<void> {
-    if (this.isSlave || this.builder === null || this.links.length === 0) return Promise.resolve()
+    if (this.isSlave || this.builder === null || !this.isOpen) return Promise.resolve()
     this.builder.isRetired = true
     // A new version makes the NameServers replace all topics of this broker.
     this.deps.topics.touch()
@@ -141,28 +189,30 @@ export class BrokerOuterApi {
   stop(): Promise<void> {
     this.timer?.cancel()
     this.timer = null
-    const { brokerName, brokerClusterName, brokerId } = this.config.values
     const links = this.links
     this.links = []
-    if (this.addresses === null) return Promise.resolve()
-    const { brokerAddr } = this.addresses
-    const fields = encodeHeader(UnRegisterBrokerRequestHeader, {
-      brokerName,
-      brokerAddr,
-      clusterName: brokerClusterName,
-      brokerId,
-    })
+    this.isOpen = false
+    this.list.replace([])
     const goodbyes = links.map(
-      (link) => new Promise<void>((resolve) => link.unregister(fields, resolve)),
+      (link) => new Promise<void>((resolve) => link.unregister(this.goodbye(), resolve)),
     )
     return Promise.all(goodbyes).then(() => undefined)
+  }
+
+  private goodbye(): ExtFields {
+    const { brokerName, brokerClusterName: clusterName, brokerId } = this.config.values
+    const { brokerAddr } = this.addresses!
+    const header = { brokerName, brokerAddr, clusterName, brokerId }
+    return encodeHeader(UnRegisterBrokerRequestHeader, header)
   }
 
   private get isSlave(): boolean {
     return this.config.values.brokerId !== 0
   }
 
-  private link(address: string, brokerAddr: string, builder: RegistrationBuilder): NameServerLink {
+  private link(address: string): NameServerLink {
+    const builder = this.builder!
+    const { brokerAddr } = this.addresses!
     const { client, clock, log, topics } = this.deps
     return new NameServerLink(address, {
       client,
@@ -170,6 +220,8 @@ export class BrokerOuterApi {
       log,
       brokerAddr,
       build: (changed) => builder.build(changed),
+      heartbeat: () => builder.heartbeat(),
+      heartbeatMs: this.config.values.brokerHeartbeatInterval,
       timeoutMs: () => this.config.values.registerBrokerTimeoutMills,
       ordered: (names) => {
         if (!this.isSlave) topics.updateOrderTopics(names)
@@ -195,7 +247,8 @@ export class BrokerOuterApi {
     const { stateVersion } = this.deps.topics.dataVersion
     const claims = this.links.map(({ refusedFor }) => refusedFor)
     const newer = claims.find((other) => other !== null && other.stateVersion > stateVersion)
-    const other = newer ?? (claims.includes(null) ? undefined : claims[0])
+    const isUnanimous = !claims.includes(null) && this.list.unknownCount === 0
+    const other = newer ?? (isUnanimous ? claims[0] : undefined)
     if (!other) return
     this.replacedBy = other.masterAddr
     this.timer?.cancel()
@@ -234,7 +287,7 @@ export class BrokerOuterApi {
 }
 
 export interface OuterDeps {
-  client: Pick<RemotingClient, 'connection'>
+  client: Pick<RemotingClient, 'connection' | 'resolve'>
   clock: Clock
   log: Logger
   topics: TopicConfigManager

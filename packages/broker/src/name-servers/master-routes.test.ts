@@ -61,9 +61,9 @@ test('a hung master is out after its time, and back when it goes on', async () =
   const { cluster, a } = it
   const host = cluster.world.host(a.host)
   host.pause()
-  await cluster.pass(80_000)
+  await cluster.pass(8_000)
   equal((await route(cluster, 'orders'))[0], 'a:6 0=10.0.0.1 1=10.0.1.1')
-  await cluster.pass(46_000)
+  await cluster.pass(8_000)
   equal((await route(cluster, 'orders'))[0], 'a:6 1=10.0.1.1')
   host.resume()
   await cluster.pass(3000)

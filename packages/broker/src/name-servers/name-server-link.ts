@@ -13,14 +13,20 @@ import {
   type Logger,
   parseAddress,
   type RemotingClient,
+  RemotingError,
   type Response,
 } from '@apogee/remoting'
 import type { TopicConfig } from '../topic/topic-config.ts'
 import type { Registration } from './registration.ts'
 
+/** A NameServer that cannot be reached is tried this often, so that it has the routes within a second of its return. */
+const RECONNECT_MS = 500
+/** A registration that a NameServer has answered with an error, or too late, is repeated at growing intervals. */
 const RETRY_MIN_MS = 1000
 const RETRY_MAX_MS = 10_000
 const UNREGISTER_TIMEOUT_MS = 3000
+/** A failure that repeats is logged again after this time. */
+const LOG_AGAIN_MS = 60_000
 
 export interface LinkDeps {
   client: Pick<RemotingClient, 'connection'>
@@ -29,6 +35,8 @@ export interface LinkDeps {
   /** host:port to which clients connect. */
   brokerAddr: string
   build: (changed: readonly TopicConfig[] | null) => Registration
+  heartbeat: () => Registration
+  heartbeatMs: number
   timeoutMs: () => number
   /** Called with the topics in the NameServer's order KV, which comes with the response. */
   ordered: (topics: Iterable<string>) => void
@@ -49,7 +57,7 @@ export interface OtherMaster {
 /**
  * Keeps this broker registered at one NameServer. One registration is under way at a time; all changes in the meantime go
  * into the next one. After a failure, a full registration follows soon. The same happens after a lost connection, because
- * the NameServer then forgets the broker at once.
+ * the NameServer then forgets the broker at once. Between registrations, heartbeats keep the broker in the routes.
  */
 export class NameServerLink {
   readonly address: string
@@ -68,6 +76,12 @@ export class NameServerLink {
   private watched: Connection | null = null
   private failures = 0
   private timer: Timer | null = null
+  private heartbeatTimer: Timer | null = null
+  private isBeating = false
+  /** Whether the last heartbeat has found that the NameServer does not know this broker. */
+  private isForgotten = false
+  /** The failure that was logged last; its code is empty after a success. */
+  private logged = { code: '', atMs: 0 }
   private stopped = false
 
   constructor(address: string, deps: LinkDeps) {
@@ -95,17 +109,16 @@ export class NameServerLink {
    * Calls it at once when there is nothing to register, or when the NameServer cannot be reached at the moment.
    */
   whenTold(done: () => void): void {
-    if (!this.inFlight || this.stopped) done()
+    const isAway = this.logged.code !== '' && this.watched?.established !== true
+    if (!this.inFlight || this.stopped || isAway) done()
     else if (this.wantsFull || this.changed.size > 0) this.waiting.push(done)
     else this.current.push(done)
   }
 
   /** Unregisters this broker. Calls `done` after the response, or when there is none in time. */
   unregister(registration: ReadonlyMap<string, string>, done: () => void): void {
-    this.stopped = true
-    this.timer?.cancel()
-    this.release()
-    if (!this.isRegistered && !this.inFlight) {
+    this.abandon()
+    if (!this.isRegistered && !(this.inFlight && this.watched?.established === true)) {
       done()
       return
     }
@@ -120,18 +133,33 @@ export class NameServerLink {
   abandon(): void {
     this.stopped = true
     this.timer?.cancel()
+    this.heartbeatTimer?.cancel()
     this.release()
+  }
+
+  /** Closes the connection to a NameServer that the broker does not use any more. */
+  disconnect(): void {
+    this.watched?.close('name_server_dropped')
   }
 
   private run(): void {
     if (this.stopped || this.inFlight || this.timer !== null) return
+    if (!this.wantsFull && this.isRegistered && this.changed.size === 0) return
+    this.inFlight = true
+    // The registration is built once there is a connection: it may be large, and the NameServer away for long.
+    this.whenConnected((error) => {
+      if (error === null && !this.stopped) return this.register()
+      this.inFlight = false
+      if (error !== null && !this.stopped) this.failed(error.message, error.code)
+    })
+  }
+
+  private register(): void {
     const full = this.wantsFull || !this.isRegistered
-    if (!full && this.changed.size === 0) return
     const { fields, body } = this.deps.build(full ? null : [...this.changed.values()])
     this.wantsFull = false
     this.changed.clear()
-    this.inFlight = true
-    this.current = this.waiting
+    this.current = [...this.current, ...this.waiting]
     this.waiting = []
     const timeoutMs = this.deps.timeoutMs()
     this.request(RequestCode.REGISTER_BROKER, fields, body, timeoutMs, (error, response) => {
@@ -150,6 +178,8 @@ export class NameServerLink {
     }
     this.isRegistered = true
     this.failures = 0
+    this.logged.code = ''
+    if (this.heartbeatTimer === null && !this.stopped) this.beatLater()
     const told = this.current
     this.current = []
     for (const done of told) done()
@@ -170,6 +200,31 @@ export class NameServerLink {
     this.run()
   }
 
+  private beatLater(): void {
+    this.heartbeatTimer = this.deps.clock.after(this.deps.heartbeatMs, () => {
+      this.beatLater()
+      if (this.isRegistered && !this.isBeating && this.watched?.open === true) this.beat()
+    })
+  }
+
+  /**
+   * Sends a heartbeat, and registers again when the NameServer has lost this broker. That happens when data of an earlier
+   * connection arrives late, after a partition. A broker that the NameServer will not list registers only once for this.
+   */
+  private beat(): void {
+    const { fields, body } = this.deps.heartbeat()
+    this.isBeating = true
+    const code = RequestCode.QUERY_DATA_VERSION
+    this.request(code, fields, body, this.deps.timeoutMs(), (_error, response) => {
+      this.isBeating = false
+      // A heartbeat without a response ends with its connection, which `watch` notices.
+      if (response?.code !== ResponseCode.SUCCESS) return
+      const wasForgotten = this.isForgotten
+      this.isForgotten = response.body.length === 0
+      if (this.isForgotten && !wasForgotten && this.refusedFor === null) this.registerAll()
+    })
+  }
+
   /** Warns when a NameServer on another machine gets a loopback address: for its clients, that means their own machine. */
   private warnOfLoopback(): void {
     const { brokerAddr, log } = this.deps
@@ -181,9 +236,16 @@ export class NameServerLink {
   }
 
   private failed(reason: string, code: string): void {
-    this.deps.log.warn({ event: 'not_registered', nameServer: this.address, code, reason })
+    const nowMs = this.deps.clock.monotonicMs()
+    if (code !== this.logged.code || nowMs - this.logged.atMs >= LOG_AGAIN_MS) {
+      this.logged = { code, atMs: nowMs }
+      this.deps.log.warn({ event: 'not_registered', nameServer: this.address, code, reason })
+    }
     this.isRegistered = false
-    this.retrySoon()
+    const isAway = code === RemotingError.CONNECT_FAILED || code === RemotingError.CLOSED
+    this.retryAfter(
+      isAway ? RECONNECT_MS : Math.min(RETRY_MIN_MS * 2 ** this.failures++, RETRY_MAX_MS),
+    )
     this.release()
   }
 
@@ -194,10 +256,9 @@ export class NameServerLink {
     for (const done of told) done()
   }
 
-  private retrySoon(): void {
-    if (this.stopped || this.timer !== null) return
-    const delayMs = Math.min(RETRY_MIN_MS * 2 ** this.failures, RETRY_MAX_MS)
-    this.failures = Math.min(this.failures + 1, 10)
+  private retryAfter(delayMs: number): void {
+    if (this.stopped) return
+    this.timer?.cancel()
     this.timer = this.deps.clock.after(delayMs, () => {
       this.timer = null
       this.run()
@@ -211,27 +272,36 @@ export class NameServerLink {
     timeoutMs: number,
     done: (error: ApogeeError | null, response: Response | null) => void,
   ): void {
+    this.whenConnected((error) => {
+      if (error === null) this.watched!.request(code, fields, body, timeoutMs, done)
+      else done(error, null)
+    })
+  }
+
+  private whenConnected(done: (error: ApogeeError | null) => void): void {
     let connection: Connection
     try {
       connection = this.deps.client.connection(this.address)
     } catch (error) {
       // The address is malformed, or the client is closed. Treat both like a NameServer that cannot be reached.
-      this.deps.clock.soon(() => done(error as ApogeeError, null))
+      this.deps.clock.soon(() => done(error as ApogeeError))
       return
     }
     this.watch(connection)
-    connection.request(code, fields, body, timeoutMs, done)
+    connection.onEstablished(done)
   }
 
   private watch(connection: Connection): void {
     if (this.watched === connection) return
     this.watched = connection
+    // The NameServer forgets the broker with the connection before this one.
+    this.isRegistered = false
     connection.onClose(() => {
       if (this.watched !== connection) return
       this.watched = null
       if (this.stopped || this.inFlight) return
       this.isRegistered = false
-      this.retrySoon()
+      this.retryAfter(RECONNECT_MS)
     })
   }
 

@@ -1,8 +1,11 @@
 import {
+  DataVersion,
   type ExtFields,
+  encodeBody,
   encodeHeader,
   encodeRegisterBrokerBody,
   PermName,
+  QueryDataVersionRequestHeader,
   RegisterBrokerRequestHeader,
   registerBodyCrc32,
 } from '@apogee/protocol'
@@ -77,10 +80,28 @@ export class RegistrationBuilder {
       brokerId,
       ...this.addresses,
       enableActingMaster: false,
+      heartbeatTimeoutMillis: this.heartbeatTimeoutMs,
       compressed: compressedRegister,
       bodyCrc32: registerBodyCrc32(body),
     })
     return { fields, body }
+  }
+
+  /**
+   * Builds the QUERY_DATA_VERSION request that serves as heartbeat. Unlike the response to BROKER_HEARTBEAT, its response
+   * shows whether the NameServer still knows this broker.
+   */
+  heartbeat(): Registration {
+    const { brokerName, brokerClusterName: clusterName, brokerId } = this.config.values
+    const { stateVersion, timestamp, counter } = this.topics.dataVersion
+    const header = { brokerName, clusterName, brokerId, brokerAddr: this.addresses.brokerAddr }
+    const body = encodeBody(DataVersion, { stateVersion, timestamp, counter })
+    return { fields: encodeHeader(QueryDataVersionRequestHeader, header), body }
+  }
+
+  private get heartbeatTimeoutMs(): number {
+    const { brokerHeartbeatInterval, brokerNotActiveTimeoutMillis } = this.config.values
+    return Math.max(brokerNotActiveTimeoutMillis, 3 * brokerHeartbeatInterval)
   }
 
   /**

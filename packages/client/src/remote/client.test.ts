@@ -227,7 +227,7 @@ test('a route that is asked for again and again is asked for soon at first, and 
     counts.push(await askFor(100), await askFor(1000), await askFor(1000))
   }
   ok(counts[0]! >= 4 && counts[0]! <= 5, counts.join())
-  ok(counts[2]! >= 5 && counts[2]! <= 6, counts.join())
-  deepEqual(counts.slice(3), counts.slice(0, 3), 'a pause begins anew')
+  for (const count of [counts[2]!, counts[5]!]) ok(count >= 5 && count <= 6, counts.join())
+  deepEqual(counts.slice(3, 5), counts.slice(0, 2), 'a pause begins anew')
   await world.settle(client.close())
 })

@@ -2,17 +2,15 @@ import type { Env } from '@apogee/env'
 import {
   addressBytes,
   encodeBody,
-  encodeHeader,
-  GetRouteInfoRequestHeader,
   HeartbeatData,
   RequestCode,
-  SystemTopic,
   UniqKeySource,
 } from '@apogee/protocol'
 import {
   type ClientRequest,
   type RemotingClientOptions,
   remotingClientDefaults,
+  routePing,
 } from '@apogee/remoting'
 import { checkObject, checkOptions } from '../api/check-options.ts'
 import type { ClientLogger, RocketMQOptions } from '../api/options.ts'
@@ -20,9 +18,9 @@ import { type Surroundings, surroundings } from '../default-env.ts'
 import { clientLog, LineLog } from '../observe/client-log.ts'
 import { StatusHub } from '../observe/status-hub.ts'
 import type { Client } from './contract.ts'
-import { Liveness } from './liveness.ts'
 import { MemberTable } from './member-table.ts'
 import { instanceOf, NameServers, nameServerAddresses } from './name-servers.ts'
+import { Reconnector } from './reconnector.ts'
 import { RemoteCalls } from './remote-calls.ts'
 import { RouteTable } from './route-table.ts'
 import { serverRequests } from './server-requests.ts'
@@ -58,7 +56,7 @@ export class ClientInstance implements Client {
   readonly nameServers: NameServers
   readonly routes: RouteTable
   readonly members: MemberTable
-  private readonly liveness: Liveness
+  private readonly reconnector: Reconnector
   isClosing = false
   private closing: Promise<void> | null = null
 
@@ -86,7 +84,15 @@ export class ClientInstance implements Client {
     const { status, log } = this
     const signer = options.credentials === undefined ? null : new Signer(options.credentials)
     const registry = serverRequests(() => this.members, log)
-    this.remote = new RemoteCalls(remotingOptions(options), { env, log, registry, status, signer })
+    const ping = (address: string): ClientRequest => this.ping(address)
+    this.remote = new RemoteCalls(remotingOptions(options), {
+      env,
+      log,
+      registry,
+      status,
+      signer,
+      ping,
+    })
     const { remote } = this
     this.nameServers = new NameServers(addresses, { remote, env, status })
     const { nameServers, requestTimeoutMs } = this
@@ -95,16 +101,7 @@ export class ClientInstance implements Client {
       { env, log, status, nameServers },
     )
     this.members = this.createMembers(options)
-    this.liveness = new Liveness(
-      { idleMs: options.pingIdleMs ?? 5_000, timeoutMs: options.pingTimeoutMs ?? 3_000 },
-      {
-        env,
-        log,
-        remote,
-        ping: (address) => this.ping(address),
-        wanted: () => this.members.brokersWanted(),
-      },
-    )
+    this.reconnector = new Reconnector({ env, remote, wanted: () => this.members.brokersWanted() })
     this.listen()
   }
 
@@ -119,7 +116,7 @@ export class ClientInstance implements Client {
   }
 
   private async closeNow(): Promise<void> {
-    this.liveness.close()
+    this.reconnector.close()
     this.members.close()
     this.routes.close()
     await this.remote.close()
@@ -155,11 +152,7 @@ export class ClientInstance implements Client {
    * which changes nothing there. NameServers get a request with a short answer.
    */
   private ping(address: string): ClientRequest {
-    if (this.nameServers.has(address)) {
-      const header = { topic: SystemTopic.AUTO_CREATE_TOPIC_KEY, acceptStandardJsonOnly: true }
-      const fields = encodeHeader(GetRouteInfoRequestHeader, header)
-      return { code: RequestCode.GET_ROUTEINFO_BY_TOPIC, fields }
-    }
+    if (this.nameServers.has(address)) return routePing(address)
     const body = encodeBody(HeartbeatData, {
       clientID: this.clientId,
       producerDataSet: [],
@@ -190,6 +183,7 @@ function remotingOptions(options: RocketMQOptions): Partial<RemotingClientOption
   const { tls, connectTimeoutMs = 3_000, headers = 'binary' } = options
   return {
     connectTimeoutMs,
+    liveness: { idleMs: options.pingIdleMs ?? 5_000, timeoutMs: options.pingTimeoutMs ?? 3_000 },
     // The answer to a batch has the ids of all its messages in its header. Java accepts headers up to the length of a
     // frame.
     headerSizeMax: remotingClientDefaults.frameSizeMax,

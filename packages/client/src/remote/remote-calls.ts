@@ -30,6 +30,8 @@ interface RemoteCallsDeps {
   registry: HandlerRegistry
   status: StatusSink
   signer: Signer | null
+  /** Makes the request that checks a quiet connection, without its signature. */
+  ping(address: string): ClientRequest
 }
 
 /** Receives events of connections. */
@@ -60,8 +62,20 @@ export class RemoteCalls implements Remote {
     this.writesBinary = signer === null && options.serializeType !== 0
     this.client = new RemotingClient(
       { serializeType: 1, language: LanguageCode.NODE_JS, ...options },
-      { env, log, registry, opened: (connection) => this.opened(connection) },
+      {
+        env,
+        log,
+        registry,
+        ping: (address) => this.signedPing(address),
+        opened: (connection) => this.opened(connection),
+      },
     )
+  }
+
+  private signedPing(address: string): ClientRequest {
+    const request = this.deps.ping(address)
+    const fields = this.fieldsOf(request.fields ?? null, request.body ?? null)
+    return fields === null ? request : { ...request, fields }
   }
 
   listen(listener: ConnectionListener): void {

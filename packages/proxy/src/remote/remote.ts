@@ -10,6 +10,9 @@ import {
 import { CallError, refusedBy } from '../calls/status.ts'
 import { Code } from '../proto/mod.ts'
 
+/** All clients share a connection, so that a broker gets more time than other brokers give it before it counts as dead. */
+const LIVENESS = { idleMs: 2_000, timeoutMs: 6_000 }
+
 interface RemoteDeps {
   env: Pick<Env, 'clock' | 'net'>
   log: Logger
@@ -36,6 +39,7 @@ export class Remote {
     const options = {
       serializeType: SerializeType.ROCKETMQ,
       language: LanguageCode.JAVA,
+      liveness: LIVENESS,
       ...(clientTls === undefined ? {} : { tls: clientTls }),
     }
     this.client = new RemotingClient(options, deps)
@@ -72,7 +76,7 @@ export class Remote {
 
   /** Asks one NameServer after the other until one answers. */
   async askNameServer(code: number, fields: ExtFields): Promise<Response> {
-    const addresses = this.nameServers()
+    const addresses = await this.client.expand(this.nameServers())
     const first = Math.max(0, addresses.indexOf(this.nameServer))
     let cause: unknown
     for (let i = 0; i < addresses.length; i++) {

@@ -105,6 +105,10 @@ export class Connection extends ConnectionMemory {
   sentMs: number
   /** When the socket last took output or had none to take: output stalls from this time on. */
   takesMs: number
+  /** When Liveness last pinged the peer. */
+  pingedMs: number = Number.NEGATIVE_INFINITY
+  /** Time that the DNS lookup may take, in addition to the time to connect. */
+  lookupTimeoutMs = 0
   closeReason = ''
   private takenBytes = 0
   private readonly host: ConnectionHost

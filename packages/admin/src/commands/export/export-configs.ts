@@ -49,7 +49,7 @@ export const exportConfigs: AdminCommand = command<Options>({
     const slaveSize = results.filter(({ broker }) => broker.brokerId !== 0).length
     const value = {
       clusterScale: {
-        namesrvSize: admin.transport.namesrvAddrs.length,
+        namesrvSize: (await admin.transport.allNamesrvs()).length,
         masterBrokerSize: results.length - slaveSize,
         slaveBrokerSize: slaveSize,
       },

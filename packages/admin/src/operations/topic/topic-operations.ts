@@ -280,7 +280,7 @@ export class TopicOperations {
     })
     const { clusterName } = where
     const atNamesrvs = await askEach(
-      where.brokerAddr === undefined ? this.transport.namesrvAddrs : [],
+      where.brokerAddr === undefined ? await this.transport.allNamesrvs() : [],
       (address) => address,
       (address) =>
         this.transport.call(address, {

@@ -31,7 +31,8 @@ export interface ExamineDeps {
 
 /** Runs all checks of a cluster. Returns them in the order in which they are to be read. */
 export async function examine(deps: ExamineDeps): Promise<Check[]> {
-  const answers = await Promise.all(deps.nameservers.map((address) => askNameserver(deps, address)))
+  const nameservers = await deps.admin.transport.allNamesrvs(deps.nameservers)
+  const answers = await Promise.all(nameservers.map((address) => askNameserver(deps, address)))
   const checks = answers.map(({ check }) => check)
   const infos = answers.flatMap(({ address, info }) => (info === null ? [] : [{ address, info }]))
   const agree = checkAgreement(infos)

@@ -75,6 +75,9 @@ const PATIENT: BrokerKeys = {
   channelExpiredTimeout: TEN_YEARS_S * 1000,
   subscriptionExpiredTimeout: TEN_YEARS_S * 1000,
   serverChannelMaxIdleTimeSeconds: TEN_YEARS_S,
+  // A heartbeat in each virtual second would make every step of an advance wait for the network.
+  brokerHeartbeatInterval: 30_000,
+  brokerNotActiveTimeoutMillis: 120_000,
 }
 
 /** Checks the options of `startCluster` and fills in the defaults. Throws CLUSTER_OPTION_INVALID. */
