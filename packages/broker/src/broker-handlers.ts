@@ -88,8 +88,9 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...brokerConfigHandlers({ ...services, log, keep: deps.keepConfig }),
     ...brokerStatsHandlers({
       ...services,
-      runtimeInfo: async () => {
+      runtimeInfo: async (header) => {
         const info = await runtimeInfo({ ...services, clock, disk })
+        for (const [key, value] of services.logUsers.answer(header)) info.set(key, value)
         const port = deps.fastPort()
         return port === null ? info : info.set('fastListenPort', String(port))
       },

@@ -12,6 +12,7 @@ import {
   storeHostOf,
   storeOptions,
 } from './broker-options.ts'
+import { STARTING, withRetention } from './broker-retention.ts'
 import {
   flushTables,
   loadTable,
@@ -37,12 +38,14 @@ import { PopService } from './pop/pop-service.ts'
 import { LongPolling } from './pull/long-polling.ts'
 import { advanceToProgress } from './replication/emptied-queues.ts'
 import { GroupMember } from './replication/group/group-member.ts'
+import { SnapshotPlace } from './replication/group/group-references.ts'
 import { GroupTables } from './replication/group/group-tables.ts'
 import { LockOwners } from './replication/group/lock-owners.ts'
 import { OffsetHandover, type OffsetHandoverDeps } from './replication/group/offset-handover.ts'
 import { OffsetResets } from './replication/group/offset-resets.ts'
 import { type HaServices, haServices } from './replication/ha-services.ts'
-import { MasterServices } from './replication/master-services.ts'
+import type { LogUsers } from './replication/log-users.ts'
+import type { MasterServices } from './replication/master-services.ts'
 import { MasterWatch } from './replication/master-watch.ts'
 import type { LogCut } from './replication/mend-log.ts'
 import { RecordCopies } from './replication/record-copies.ts'
@@ -106,6 +109,7 @@ export interface BrokerServices extends MemoryServices {
   transactions: TransactionalMessageService
   pop: PopService
   masterServices: MasterServices
+  logUsers: LogUsers
   metrics: BrokerMetrics
   outer: BrokerOuterApi
   client: RemotingClient
@@ -210,6 +214,7 @@ export async function storeServices(
       start: () => advanceToProgress({ ...memory, schedule, store, timers }, log),
       stop: () => {},
     }
+    const services = [queueStarter, schedule, timers, transactions, pop]
     const parts = {
       ...memory,
       store,
@@ -217,7 +222,7 @@ export async function storeServices(
       timers,
       transactions,
       pop,
-      masterServices: new MasterServices([queueStarter, schedule, timers, transactions, pop]),
+      ...withRetention(config, services, { ...opened, clock, log, client, outer, group }),
       client,
       ha,
       masterWatch,
@@ -246,6 +251,7 @@ interface OpenedStore {
   tableDeps: TableDeps
   /** Null unless the broker belongs to a Raft group. */
   groupTables: GroupTables | null
+  snapshot: SnapshotPlace
   /** Calls back when the Raft group has committed what the tables say; outside of a group, at once. */
   committed: { ready: Ready }
 }
@@ -259,8 +265,12 @@ function openStore(memory: MemoryServices, deps: BrokerDeps, storePort: number):
   const options = storeOptions(config.values, levels, storePort, machine)
   const isGroup = config.values.enableDLegerCommitLog
   const groupTables = isGroup ? new GroupTables(memory, { clock, log }) : null
+  const snapshot = new SnapshotPlace()
   const ofGroup = groupTables && {
-    control: groupTables.came,
+    control: (body: Buffer, from: number, end: number) => {
+      snapshot.came(body, from)
+      groupTables.came(body, from, end)
+    },
     controlsKept: groupTables.kept,
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),
   }
@@ -271,8 +281,9 @@ function openStore(memory: MemoryServices, deps: BrokerDeps, storePort: number):
   // Load deleted topics before the store opens: its recovery must not take their records for those of new topics.
   const deletedFile = loadTable('deleted', memory.deleted, tableDeps)
   const report = store.open(memory.deleted.entries())
+  store.releaseBy(() => STARTING)
   log.info({ event: 'store_open', ...report })
-  return { store, report, levels, deletedFile, tableDeps, groupTables, committed }
+  return { store, report, levels, deletedFile, tableDeps, groupTables, snapshot, committed }
 }
 
 function loadAll(
@@ -284,9 +295,8 @@ function loadAll(
   const { env, log } = deps
   const { clock } = env
   const common = { store, clock, log, stats, topics, deleted }
-  const schedule = new ScheduleMessageService(config, { ...common, levels })
   const timers = new TimerMessageService(config, { ...common, disk: env.disk })
-  store.releaseBy((end) => timers.release(end))
+  const schedule = new ScheduleMessageService(config, { ...common, levels, timers })
   const files = loadTables({ ...memory, schedule, timers }, { deleted: deletedFile }, tableDeps)
   return { schedule, timers, files }
 }

@@ -36,8 +36,13 @@ export class GroupLog {
 
   /** Whether the log takes no writes now: the device is full, or the log has failed or is closed. */
   get isStuck(): boolean {
-    const { ended, full, unsynced } = this.parts.log
-    return ended || full || unsynced
+    const { deviceFull, ended, unsynced } = this.parts.log
+    return ended || deviceFull || unsynced
+  }
+
+  /** Whether the disk is so full that this node would refuse the messages of producers as the leader, now or soon. */
+  get isShortOfRoom(): boolean {
+    return this.parts.maintenance.room.isShort
   }
 
   /** Whether messages that were damaged when the store was opened may still come from the other nodes. */

@@ -2,7 +2,7 @@ import type { ApogeeError } from '@apogee/base'
 import type { RecordView } from '@apogee/protocol'
 import type { AckSink } from './commit-log/ack-queue.ts'
 import type { CommitLog } from './commit-log/commit-log.ts'
-import type { AppendStatus } from './commit-log/commit-log-options.ts'
+import { type AppendRoom, type AppendStatus, ROOM_FLOOR } from './commit-log/commit-log-options.ts'
 import type { RecordDraft } from './commit-log/record-draft.ts'
 import { ConfigFile } from './config-file/config-file.ts'
 import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
@@ -20,6 +20,7 @@ import { type KeyQueryResult, queryByKey, queryByTag } from './read/query-messag
 import { isInQueue, recordAt } from './read/read-record.ts'
 import { type RecordPlaces, recordsAt } from './read/read-records.ts'
 import type { LogReplication } from './replication/log-replication.ts'
+import { type FindLogUser, referenceText } from './retention/log-references.ts'
 
 /** Upper bound for the size of one record. */
 const RECORD_BYTES_MAX = 16 << 20
@@ -157,28 +158,28 @@ export class MessageStore {
   }
 
   /** Appends `draft`; see CommitLog.append. `sink.stored(token, …)` is called later, never from inside this call. */
-  append(sink: AckSink | null, token: number): AppendStatus {
-    return this.openParts.log.append(sink, token)
+  append(sink: AckSink | null, token: number, room?: AppendRoom): AppendStatus {
+    return this.openParts.log.append(sink, token, room)
   }
 
   /**
    * Like `append`, for a record that takes the place of an old one, so that the old one's file can be deleted. It is taken
-   * even when the disk is so full that other messages are refused, and when it is larger than maxMessageSize.
+   * even when it is larger than maxMessageSize.
    */
-  appendAgain(sink: AckSink | null, token: number): AppendStatus {
+  appendAgain(sink: AckSink | null, token: number, room: AppendRoom = ROOM_FLOOR): AppendStatus {
     const { log } = this.openParts
     log.draft.isAgain = true
-    const status = log.append(sink, token)
+    const status = log.append(sink, token, room)
     log.draft.isAgain = false
     return status
   }
 
   /**
-   * Sets who is asked before a file of the log is deleted. `release` returns whether the log below `end` may go. When it
-   * returns false, the file stays at least until the next pass, a few seconds later.
+   * Sets who is asked before a file of the log is deleted. Every deletion obeys the answer, whatever its reason. A file
+   * that is still referenced stays at least until the next attempt, a few seconds later.
    */
-  releaseBy(release: (end: number) => boolean): void {
-    this.openParts.maintenance.release = release
+  releaseBy(find: FindLogUser): void {
+    this.openParts.maintenance.references.find = find
   }
 
   /** Whether `append` would refuse `size` more bytes with APPEND_BUSY. */
@@ -437,11 +438,13 @@ export class MessageStore {
   /** Returns the store's part of the answer to Apache's GET_BROKER_RUNTIME_INFO (28). */
   runtimeInfo(): Map<string, string> {
     const { files, log, maintenance, tailDispatcher } = this.openParts
+    const { cause } = maintenance.references
     return new Map([
+      ...(cause === null ? [] : [['commitLogReferencedBy', referenceText(cause)] as const]),
       ['commitLogMinOffset', String(files.minOffset)],
       ['commitLogMaxOffset', String(log.appended)],
-      ['commitLogDiskRatio', String(maintenance.usedRatio())],
-      ['consumeQueueDiskRatio', String(maintenance.usedRatio())],
+      ['commitLogDiskRatio', String(maintenance.room.usedRatio())],
+      ['consumeQueueDiskRatio', String(maintenance.room.usedRatio())],
       ['dispatchBehindBytes', String(log.appended - tailDispatcher.dispatched)],
       ['flushBehindBytes', String(log.appended - log.flushed)],
     ])

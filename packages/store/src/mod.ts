@@ -16,7 +16,10 @@ export {
   APPEND_PROPERTIES_TOO_LARGE,
   APPEND_TOO_LARGE,
   APPEND_UNAVAILABLE,
+  type AppendRoom,
   type AppendStatus,
+  ROOM_FLOOR,
+  ROOM_RESERVE,
 } from './commit-log/commit-log-options.ts'
 export { RecordDraft } from './commit-log/record-draft.ts'
 export { ConfigFile, type ConfigText } from './config-file/config-file.ts'
@@ -60,5 +63,6 @@ export {
   type ReplicaStatus,
   type ReplicaWriter,
 } from './replication/log-replication.ts'
+export type { LogReference, LogUser } from './retention/log-references.ts'
 export type { RetentionOptions } from './retention/retention.ts'
 export type { StoreLogger } from './store-logger.ts'

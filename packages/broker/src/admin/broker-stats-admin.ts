@@ -2,7 +2,7 @@ import {
   BrokerStatsData,
   type BrokerStatsItem,
   encodeBody,
-  HeartbeatRequestHeader,
+  GetBrokerRuntimeInfoRequestHeader,
   KVTable,
   RequestCode,
   ResponseCode,
@@ -20,7 +20,7 @@ export interface BrokerStatsAdminDeps {
   topics: TopicConfigManager
   stats: BrokerStats
   /** The lines of the answer to GET_BROKER_RUNTIME_INFO. */
-  runtimeInfo: () => Promise<Map<string, string>>
+  runtimeInfo: (header: GetBrokerRuntimeInfoRequestHeader) => Promise<Map<string, string>>
 }
 
 /** GET_BROKER_RUNTIME_INFO (28), VIEW_BROKER_STATS_DATA (315); Java: AdminBrokerProcessor. */
@@ -30,8 +30,9 @@ export function brokerStatsHandlers(deps: BrokerStatsAdminDeps): Handler[] {
       ...ADMIN,
       code: RequestCode.GET_BROKER_RUNTIME_INFO,
       polledBySlaves: true,
-      header: HeartbeatRequestHeader,
-      handle: async () => success(encodeBody(KVTable, { table: await deps.runtimeInfo() })),
+      header: GetBrokerRuntimeInfoRequestHeader,
+      handle: async ({ header }) =>
+        success(encodeBody(KVTable, { table: await deps.runtimeInfo(header) })),
     }),
     handler({
       ...ADMIN,

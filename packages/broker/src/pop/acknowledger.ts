@@ -76,7 +76,7 @@ export class Acknowledger {
   /** ACK_MESSAGE (200051). Returns null on success. */
   ack(topic: string, group: string, fields: AckFields): Answer | null {
     const { offset, popTime, queueId, reviveQid, startOffset } = fields
-    const refusal = this.refusalOf(topic, queueId, offset)
+    const refusal = this.refusalOf(topic, group, queueId, offset)
     if (refusal !== null) return refusal
     if (reviveQid !== POP_ORDER_REVIVE_QUEUE) {
       this.done(topic, group, queueId, startOffset, popTime, offset)
@@ -108,7 +108,7 @@ export class Acknowledger {
     if (isMalformed(info)) return refuse(ResponseCode.MESSAGE_ILLEGAL, info.detail)
     const { consumerGroup, invisibleTime, offset, queueId, topic } = header
     if (!isInvisibleTime(invisibleTime)) return illegalInvisibleTime(invisibleTime)
-    const refusal = this.refusalOf(topic, queueId, offset)
+    const refusal = this.refusalOf(topic, consumerGroup, queueId, offset)
     if (refusal !== null) return refusal
     const queue = this.deps.inFlight.findQueue(topic, consumerGroup, queueId)
     if (info.reviveQid === POP_ORDER_REVIVE_QUEUE) {
@@ -137,6 +137,8 @@ export class Acknowledger {
     const point = new CheckPoint(old.queue, offset, [offset], { popTime, invisibleMs, dueMs })
     point.reviveQueueId = old.reviveQueueId
     point.isSuspended = suspend
+    const copy = old.copies?.get(offset)
+    if (copy !== undefined) point.copies = new Map([[offset, copy]])
     const status = reviveLog.appendPoint(point, null, 0)
     if (status !== APPEND_OK) return busy(this.config)
     inFlight.add(point)
@@ -238,8 +240,8 @@ export class Acknowledger {
     polling.freed()
   }
 
-  private refusalOf(name: string, queueId: number, offset: number): Answer | null {
-    const { store, topics } = this.deps
+  private refusalOf(name: string, group: string, queueId: number, offset: number): Answer | null {
+    const { inFlight, store, topics } = this.deps
     const topic = topics.select(topicOfLiteQueue(name))
     if (topic === undefined) return noTopic(name)
     const isLite = isLiteQueue(name)
@@ -255,6 +257,9 @@ export class Acknowledger {
     const min = store.minOffset(name, queueId)
     const max = store.maxOffset(name, queueId)
     if (offset >= min && offset <= max) return null
+    // A renewed message is in flight although its queue does not have it any more.
+    const isInFlight = (inFlight.findQueue(name, group, queueId)?.messages ?? 0) > 0
+    if (offset >= 0 && offset < min && isInFlight) return null
     const remark = `offset is illegal, key:${name}@${queueId}, commit:${offset}, store:${min}~${max}`
     return refuse(ResponseCode.NO_MESSAGE, remark)
   }

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@apogee/env'
 import { isLiteQueue, popRetryTopicOf, ResponseCode } from '@apogee/protocol'
 import { type Answer, type Logger, refuse } from '@apogee/remoting'
-import type { AckSink, MessageStore } from '@apogee/store'
+import type { MessageStore } from '@apogee/store'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
@@ -17,13 +17,15 @@ import { CheckPoint, type PopQueue } from './core/check-point.ts'
 import { InFlight } from './core/in-flight.ts'
 import { DoneWriter } from './done-writer.ts'
 import { LiteSubscriptions } from './lite/lite-subscriptions.ts'
+import { PopReferences, type ReviveView } from './pop-references.ts'
+import { PopRenewals } from './pop-renewals.ts'
 import { PopOffsets } from './receive/pop-offsets.ts'
 import { PopPolling } from './receive/pop-polling.ts'
 import { PopReceiver } from './receive/pop-receiver.ts'
 import { PopSource } from './receive/pop-source.ts'
 import { RetryMover } from './retry-mover.ts'
 import { RetryTopics } from './retry-topics.ts'
-import { ReviveLog, type ReviveLogDeps } from './revive-log.ts'
+import { NOBODY, ReviveLog, type ReviveLogDeps } from './revive-log.ts'
 import { ReviveState } from './revive-state.ts'
 import { Reviver } from './reviver.ts'
 
@@ -59,6 +61,7 @@ export interface PopParts {
   readonly receiver: PopReceiver
   readonly acknowledger: Acknowledger
   readonly mover: RetryMover
+  readonly renewals: PopRenewals
 }
 
 /**
@@ -69,6 +72,7 @@ export interface PopParts {
  */
 export class PopService {
   readonly polling: PopPolling
+  readonly references: PopReferences
   /** The lite topics, which groups read by POP only. */
   readonly lite: { readonly topics: LiteTopics; readonly subscriptions: LiteSubscriptions }
   private readonly config: BrokerConfig
@@ -89,6 +93,8 @@ export class PopService {
     const liteDeps = { ...deps, polling: this.polling, liteTopics }
     this.lite = { topics: liteTopics, subscriptions: new LiteSubscriptions(config, liteDeps) }
     this.current = this.makeParts()
+    const newView = (): ReviveView => this.makeView()
+    this.references = new PopReferences({ ...deps, serving: () => this.ready, newView })
     deps.topics.onChange(({ deleted }) => {
       for (const topic of deleted) this.current.inFlight.forget(topic)
     })
@@ -183,6 +189,12 @@ export class PopService {
     })
   }
 
+  private makeView(): ReviveView {
+    const inFlight = new InFlight()
+    const { reviveLog } = this.current
+    return { inFlight, state: new ReviveState({ ...this.deps, inFlight, reviveLog }) }
+  }
+
   private makeParts(): PopParts {
     const { config, deps, polling } = this
     const inFlight = new InFlight()
@@ -202,6 +214,7 @@ export class PopService {
     const receiver = new PopReceiver(source)
     const acknowledger = new Acknowledger(config, { ...shared, doneWriter, reviver })
     const state = new ReviveState(shared)
+    const renewals = new PopRenewals({ ...shared, doneWriter, popOffsets: offsets })
     return {
       inFlight,
       reviveLog,
@@ -211,6 +224,7 @@ export class PopService {
       receiver,
       acknowledger,
       mover,
+      renewals,
       state,
     }
   }
@@ -243,9 +257,6 @@ export class PopService {
     this.polling.more(group, topic)
   }
 }
-
-/** A record without a sink would count as the beginning of a batch; see CommitLog.append. */
-const NOBODY: AckSink = { stored: () => {} }
 
 const NOT_MASTER = refuse(
   ResponseCode.SERVICE_NOT_AVAILABLE,

@@ -5,8 +5,11 @@ import {
   type AckSink,
   APPEND_OK,
   APPEND_UNAVAILABLE,
+  type AppendRoom,
   type AppendStatus,
   type MessageStore,
+  ROOM_FLOOR,
+  ROOM_RESERVE,
 } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { draftNew } from '../send/message-drafts.ts'
@@ -17,6 +20,7 @@ import {
   ackText,
   BATCH_ACK_TAG,
   CK_TAG,
+  COPY_TAG,
   checkPointText,
   ORDER_TAG,
   orderText,
@@ -25,8 +29,11 @@ import {
 /** The group whose consumer offsets say which records of the revive queues are finished. */
 export const REVIVE_GROUP = 'CID_RMQ_SYS_REVIVE_GROUP'
 
+/** A record without a sink would count as the beginning of a batch; see CommitLog.append. */
+export const NOBODY: AckSink = { stored: () => {} }
+
 export interface ReviveLogDeps {
-  store: Pick<MessageStore, 'append' | 'draft'>
+  store: Pick<MessageStore, 'append' | 'appendAgain' | 'draft'>
   inFlight: InFlight
   clock: Clock
   /** This broker's address, as records hold it. */
@@ -66,14 +73,20 @@ export class ReviveLog {
   }
 
   /** Appends the record of a check point, and notes its place there. */
-  appendPoint(point: CheckPoint, sink: AckSink | null, token: number): AppendStatus {
+  appendPoint(
+    point: CheckPoint,
+    sink: AckSink | null,
+    token: number,
+    room: AppendRoom = ROOM_RESERVE,
+  ): AppendStatus {
     const { brokerName } = this.config.values
     const { order } = point.queue
     const isOrder = order?.point === point
     const text = isOrder
       ? orderText(order, brokerName, this.wallAheadMs)
       : checkPointText(point, brokerName)
-    const status = this.append(isOrder ? ORDER_TAG : CK_TAG, text, point.reviveQueueId, sink, token)
+    this.fill(isOrder ? ORDER_TAG : CK_TAG, Buffer.from(text, 'utf8'), point.reviveQueueId)
+    const status = this.append(sink, token, room)
     if (status === APPEND_OK) point.reviveOffset = this.deps.store.draft.queueOffset
     return status
   }
@@ -83,7 +96,15 @@ export class ReviveLog {
     const offsets = point.offsetsOf(bits)
     const text = ackText(point, offsets, this.config.values.brokerName)
     const tag = offsets.length === 1 ? ACK_TAG : BATCH_ACK_TAG
-    return this.append(tag, text, point.reviveQueueId, sink, token)
+    this.fill(tag, Buffer.from(text, 'utf8'), point.reviveQueueId)
+    return this.append(sink, token, ROOM_FLOOR)
+  }
+
+  /** Appends a copy of the record of a message in flight. Only a later record of its check point makes the copy count. */
+  appendMessage(point: CheckPoint, record: Buffer): AppendStatus {
+    if (this.isOver) return APPEND_UNAVAILABLE
+    this.fill(COPY_TAG, record, point.reviveQueueId)
+    return this.noted(this.deps.store.appendAgain(NOBODY, 0))
   }
 
   private get wallAheadMs(): number {
@@ -91,23 +112,23 @@ export class ReviveLog {
     return clock.wallMs() - clock.monotonicMs()
   }
 
-  private append(
-    tag: string,
-    text: string,
-    queueId: number,
-    sink: AckSink | null,
-    token: number,
-  ): AppendStatus {
-    if (this.isOver) return APPEND_UNAVAILABLE
-    const { clock, host, inFlight, store } = this.deps
+  private fill(tag: string, body: Buffer, queueId: number): void {
+    const { clock, host, store } = this.deps
     const nowMs = clock.wallMs()
     const { draft } = store
-    draftNew(draft, Buffer.from(text, 'utf8'), this.propertiesOf(tag, nowMs), host, nowMs)
+    draftNew(draft, body, this.propertiesOf(tag, nowMs), host, nowMs)
     draft.topic = this.topic
     draft.topicBytes = this.topicBytes
     draft.queueId = queueId
-    const status = store.append(sink, token)
-    if (status === APPEND_OK) inFlight.wrote(queueId, draft.queueOffset)
+  }
+
+  private append(sink: AckSink | null, token: number, room: AppendRoom): AppendStatus {
+    return this.isOver ? APPEND_UNAVAILABLE : this.noted(this.deps.store.append(sink, token, room))
+  }
+
+  private noted(status: AppendStatus): AppendStatus {
+    const { inFlight, store } = this.deps
+    if (status === APPEND_OK) inFlight.wrote(store.draft.queueId, store.draft.queueOffset)
     return status
   }
 

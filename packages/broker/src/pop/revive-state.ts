@@ -156,6 +156,36 @@ export class ReviveState {
     }
   }
 
+  /** Whether the revive queues have records that the progress does not call finished. Throws a DiskError. */
+  hasUnfinished(): boolean {
+    const { reviveLog, store } = this.deps
+    const { topic } = reviveLog
+    return store.queuesOf(topic).some((id) => this.progressOf(id) < store.maxOffset(topic, id))
+  }
+
+  /**
+   * Learns what another master has in flight, from the records and the progress that have come since the last call. Writes
+   * nothing, and moves no offset.
+   */
+  async follow(): Promise<void> {
+    const { inFlight, reviveLog, store } = this.deps
+    const { topic } = reviveLog
+    for (const queueId of store.queuesOf(topic)) {
+      const from = this.progressOf(queueId)
+      await this.read({ topic, queueId }, Math.max(from, inFlight.knownEnd(queueId)), new Map())
+      for (let point = inFlight.firstOf(queueId); point !== null && point.reviveOffset < from; ) {
+        inFlight.finish(point)
+        point = inFlight.firstOf(queueId)
+      }
+    }
+  }
+
+  private progressOf(queueId: number): number {
+    const { offsets, reviveLog, store } = this.deps
+    const last = offsets.queryOffset(REVIVE_GROUP, reviveLog.topic, queueId)
+    return Math.max(last + 1, store.minOffset(reviveLog.topic, queueId))
+  }
+
   /** Returns the revive queues of this configuration, and those that the store has from earlier ones. */
   private queueIds(): Set<number> {
     const { reviveLog, store } = this.deps
@@ -320,7 +350,7 @@ export class ReviveState {
       inFlight.done(known, bits)
       return
     }
-    const { done, invisibleMs, isSuspended, offsets, order } = record
+    const { copies = null, done, invisibleMs, isSuspended, offsets, order } = record
     // A record without messages says where the group goes on: see `PopService`.
     if (offsets.length === 0) {
       inFlight.forgetOrder(queue)
@@ -332,7 +362,10 @@ export class ReviveState {
     if (known !== null && reviveOffset !== NOWHERE) inFlight.moved(known, reviveOffset)
     if (known !== null && reviveOffset === NOWHERE) this.oldPoints.add(known)
     if (known !== null && order !== null) this.lock(known, order, next)
-    if (known !== null) return
+    if (known !== null) {
+      known.copies = copies ?? known.copies
+      return
+    }
     // A clock that was set back must not hide messages for longer than their consumer asked.
     const leftMs = Math.min(invisibleMs, popTime + invisibleMs - clock.wallMs())
     const isFromTimer = storeTimestamp >= popTime + invisibleMs - TIMER_AHEAD_MS
@@ -343,6 +376,7 @@ export class ReviveState {
     point.reviveOffset = reviveOffset
     point.done = point.logged = done
     point.isSuspended = isSuspended
+    point.copies = copies
     if (order !== null) this.lock(point, order, next)
     if (reviveOffset === NOWHERE) this.oldPoints.add(point)
     inFlight.add(point)

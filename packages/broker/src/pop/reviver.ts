@@ -14,7 +14,6 @@ import {
   type AppendStatus,
   isBadPlace,
   type MessageStore,
-  unitAt,
 } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { appendCopy } from '../schedule/append-copy.ts'
@@ -28,14 +27,15 @@ import type { SubscriptionGroupManager } from '../subscription/subscription-grou
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import type { CheckPoint, PopQueue } from './core/check-point.ts'
 import type { InFlight } from './core/in-flight.ts'
+import { recordInFlight } from './record-in-flight.ts'
 import type { RetryPlace, RetryTopics } from './retry-topics.ts'
 import type { ReviveLog } from './revive-log.ts'
 
 /** Pause before messages that could not be copied are tried again. */
 const RETRY_MS = 1000
 /**
- * Pause before the next attempt to read a message from a bad place of the disk. The attempts end when its file is
- * deleted.
+ * Pause before the next attempt to read a message from a bad place of the disk. The attempts end when PopRenewals
+ * gives it up.
  */
 const UNREAD_MS = 60_000
 /** Pause when a message is just being moved to another check point. */
@@ -180,7 +180,7 @@ export class Reviver {
         continue
       }
       try {
-        const message = await this.read(point, queueOffset)
+        const message = readMessage(await recordInFlight(this.deps.store, point, queueOffset))
         if (this.isStopped) return -1
         copies.push(this.copy(point, queueOffset, message, group))
       } catch (err) {
@@ -280,13 +280,5 @@ export class Reviver {
     draft.topicBytes = to.topic.topicBytes
     draft.queueId = to.queueId
     if (!point.isSuspended) draft.reconsumeTimes++
-  }
-
-  /** Returns null when the message is gone or damaged. Rejects when it cannot be read at the moment. */
-  private async read({ queue }: CheckPoint, queueOffset: number): Promise<MessageExt | null> {
-    const { store } = this.deps
-    const unit = await unitAt(store.consumeQueue(queue.topic, queue.queueId), queueOffset)
-    if (unit === null) return null
-    return readMessage(await store.readRecord(unit.physicalOffset, unit.size))
   }
 }

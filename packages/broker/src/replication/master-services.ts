@@ -1,5 +1,12 @@
+import type { LogUser } from '@apogee/store'
+
 /** A service that appends to the log, so that only a master runs it. It can start again after `stepDown`. */
 export interface MasterService {
+  /**
+   * The records of the log that the service still needs. It must answer on every broker and at any time: while the service
+   * does not run, by the progress that was loaded or replicated, because this broker can be the next master.
+   */
+  readonly references?: LogUser
   start(): void
   /** Ends the work that the service begins by itself. Requests of clients are still served until `stop`. */
   drain?(): void
@@ -19,6 +26,14 @@ export class MasterServices {
 
   start(): void {
     for (const service of this.services) service.start()
+  }
+
+  /** Returns the references of the first service that still needs the log below `end`; see LogUser.release. */
+  userBelow(end: number, isNeeded: boolean): LogUser | null {
+    for (const { references } of this.services) {
+      if (references?.release(end, isNeeded) === false) return references
+    }
+    return null
   }
 
   /** Called when another broker is the master from now on. */

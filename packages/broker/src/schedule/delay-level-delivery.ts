@@ -12,6 +12,7 @@ import {
   NOT_KNOWN,
   QueueUnits,
   type QueueWaiter,
+  type RecordDraft,
   UNREAD_MAX_MS,
   UnreadWait,
 } from '@apogee/store'
@@ -30,6 +31,17 @@ const RETRY_MS = 100
 /** Pause when the store refuses a copy for another reason, or a read failed. */
 const FULL_RETRY_MS = 1000
 
+/** Levels with no longer a delay than this keep their files until their messages are delivered. */
+const SOON_MS = 30_000
+
+/** The timer topic, in which the messages of a level go on waiting when their file is about to be deleted. */
+export interface TimerTopic {
+  /** Whether the topic takes further messages and delivers them. */
+  readonly isOpen: boolean
+  /** Turns the draft of a due message into one that waits for `waitMs`. Returns false when that is not possible. */
+  postpone(draft: RecordDraft, waitMs: number): boolean
+}
+
 export interface DeliveryDeps {
   store: Pick<
     MessageStore,
@@ -44,6 +56,7 @@ export interface DeliveryDeps {
   clock: Clock
   log: Logger
   due: DueMessage
+  timers?: TimerTopic
   /** Called when `offset` has moved. */
   moved: () => void
   /** Called for each copy that was appended. */
@@ -63,12 +76,15 @@ export interface DeliveryDeps {
  */
 export class DelayLevelDelivery implements AckSink, QueueWaiter {
   readonly level: number
+  readonly delayMs: number
   private readonly levelClock: LevelClock
   private readonly inFlightMax: () => number
   private readonly queue: ConsumeQueue
   private readonly deps: DeliveryDeps
   private readonly units = new QueueUnits(UNITS)
   private readonly copies: LevelCopies
+  /** The log below this offset is about to be deleted. */
+  private renewsBelow = 0
   private busy = false
   private running = false
   /** Whether `settleLate` runs. */
@@ -82,6 +98,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     deps: DeliveryDeps,
   ) {
     this.level = options.level
+    this.delayMs = options.delayMs
     this.levelClock = new LevelClock(deps.clock, options.delayMs)
     this.inFlightMax = options.inFlightMax
     this.copies = new LevelCopies(options.offset)
@@ -116,6 +133,13 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     this.timer?.cancel()
     this.timer = null
     if (this.queue.waiter === this) this.queue.waiter = null
+  }
+
+  /** Moves the messages that wait in the log below `end` to the timer topic, unless they are due soon anyway. */
+  renewBelow(end: number): void {
+    if (end <= this.renewsBelow) return
+    this.renewsBelow = end
+    if (!this.busy) this.sleep(0)
   }
 
   arrived(): void {
@@ -223,8 +247,9 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
       // A lost copy has moved `next` back, so the entries that were read are not the next ones any more.
       if (!this.running || queueOffset !== this.copies.next) return RETRY_MS
       const waitMs = this.levelClock.waitMs(queueOffset, units.tagsCode[i]!)
-      if (waitMs > 0) return Math.min(waitMs, SLEEP_MAX_MS)
-      const retryMs = await this.deliver(queueOffset, units.physicalOffset[i]!, units.size[i]!)
+      const position = units.physicalOffset[i]!
+      if (waitMs > 0 && !this.isRenewed(position)) return Math.min(waitMs, SLEEP_MAX_MS)
+      const retryMs = await this.deliver(queueOffset, position, units.size[i]!, waitMs)
       if (retryMs > 0) return retryMs
     }
     if (this.copies.next < this.queue.maxOffset) return this.inFlight < this.inFlightMax() ? 0 : -1
@@ -232,16 +257,23 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     return -1
   }
 
+  private isRenewed(position: number): boolean {
+    return (
+      position < this.renewsBelow && this.delayMs > SOON_MS && this.deps.timers?.isOpen === true
+    )
+  }
+
   /**
-   * Delivers one entry. Returns 0, or how long to wait before this entry is tried again, ms. Rejects when its record cannot
-   * be read at the moment.
+   * Delivers one entry, or moves it to the timer topic if it must wait for `waitMs` more. Returns 0, or how long to wait
+   * before this entry is tried again, ms. Rejects when its record cannot be read at the moment.
    */
   private async deliver(
     queueOffset: number,
     physicalOffset: number,
     size: number,
+    waitMs: number,
   ): Promise<number> {
-    const { store, due, log } = this.deps
+    const { store, due, log, timers } = this.deps
     let record: Buffer | null | undefined
     try {
       record = await store.readRecord(physicalOffset, size)
@@ -254,7 +286,12 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
       this.drop(queueOffset, physicalOffset, record)
       return 0
     }
-    const status = appendCopy(store, this, queueOffset)
+    const isDue = waitMs <= 0
+    if (!isDue && !timers?.postpone(store.draft, waitMs)) return Math.min(waitMs, SLEEP_MAX_MS)
+    const status =
+      physicalOffset < this.renewsBelow
+        ? store.appendAgain(this, queueOffset)
+        : appendCopy(store, this, queueOffset)
     if (status === APPEND_BUSY) return RETRY_MS
     if (status === APPEND_DISK_FULL || status === APPEND_UNAVAILABLE) return FULL_RETRY_MS
     if (status !== APPEND_OK) {
@@ -263,7 +300,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
       return FULL_RETRY_MS
     }
     this.copies.appended(store.draft)
-    this.deps.delivered(store.draft.topic, store.draft.size)
+    if (isDue) this.deps.delivered(store.draft.topic, store.draft.size)
     return 0
   }
 

@@ -2,14 +2,15 @@ import { ApogeeError, isMalformed } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { type DelayLevels, parseDelayLevels, SystemTopic } from '@apogee/protocol'
 import type { Logger } from '@apogee/remoting'
-import type { MessageStore } from '@apogee/store'
+import type { LogReference, LogUser, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { DataVersion, type DataVersionFields } from '../versions/data-version.ts'
-import { DelayLevelDelivery } from './delay-level-delivery.ts'
+import { DelayLevelDelivery, type TimerTopic } from './delay-level-delivery.ts'
 import { DueMessage } from './due-message.ts'
+import { entriesBelow } from './entries-below.ts'
 
 /** Consumer group under which deliveries are counted in the statistics (Java: MixAll.SCHEDULE_CONSUMER_GROUP). */
 const SCHEDULE_GROUP = 'SCHEDULE_CONSUMER'
@@ -29,6 +30,11 @@ export class ScheduleMessageService {
   readonly dataVersion: DataVersion
   /** Called on all progress, because delayOffset.json must then be written. */
   onChange: () => void = () => {}
+  /** The messages that wait. The master moves those of long delays to the timer topic when their file is to be deleted. */
+  readonly references: LogUser = {
+    release: (end) => this.release(end),
+    reference: (end) => this.reference(end),
+  }
   private readonly config: BrokerConfig
   private readonly deps: ScheduleDeps
   /** Loaded progress by level. After `start`, only that of levels which have no queue. */
@@ -62,7 +68,7 @@ export class ScheduleMessageService {
 
   start(): void {
     const due = new DueMessage(this.deps)
-    const { store, clock, log } = this.deps
+    const { store, clock, log, timers } = this.deps
     const { levels } = this
     for (const level of this.usedLevels()) {
       const queue = store.consumeQueue(SystemTopic.SCHEDULE, levels.queueIdOf(level))
@@ -77,6 +83,7 @@ export class ScheduleMessageService {
         clock,
         log,
         due,
+        timers,
         moved: this.moved,
         delivered: this.delivered,
       })
@@ -132,6 +139,36 @@ export class ScheduleMessageService {
     return info
   }
 
+  private release(end: number): boolean {
+    const { store } = this.deps
+    const isFree = this.waiting().every(
+      ({ from, queueId, topic }) => store.positionOf(topic, queueId, from) >= end,
+    )
+    if (!isFree) for (const delivery of this.deliveries) delivery.renewBelow(end)
+    return isFree
+  }
+
+  private reference(end: number): LogReference {
+    const { clock, levels, store } = this.deps
+    let count = 0
+    let delayMs = 0
+    for (const place of this.waiting()) {
+      const below = entriesBelow(store, place, end)
+      const level = Math.min(place.queueId + 1, levels.maxLevel)
+      if (below > 0) delayMs = Math.max(delayMs, levels.delayMs(level))
+      count += below
+    }
+    return { kind: 'messages with a delay level', count, untilMs: clock.wallMs() + delayMs }
+  }
+
+  /** Returns, for each queue of a level, the first queue offset that is not delivered. */
+  private waiting(): { topic: string; queueId: number; from: number }[] {
+    const topic = SystemTopic.SCHEDULE
+    const offsets = this.offsets()
+    const queueIds = this.deps.store.queuesOf(topic)
+    return queueIds.map((queueId) => ({ topic, queueId, from: offsets.get(queueId + 1) ?? 0 }))
+  }
+
   private readonly moved = (): void => {
     this.onChange()
     if (++this.changes % this.config.values.delayOffsetUpdateVersionStep === 0) {
@@ -155,7 +192,10 @@ export interface ScheduleDeps {
     | 'consumeQueue'
     | 'draft'
     | 'isLogReadable'
+    | 'maxOffset'
+    | 'minOffset'
     | 'minPhysicalOffset'
+    | 'positionOf'
     | 'queuesOf'
     | 'readRecord'
     | 'watermarks'
@@ -166,4 +206,5 @@ export interface ScheduleDeps {
   topics: TopicConfigManager
   deleted: DeletedTopics
   levels: DelayLevels
+  timers: TimerTopic
 }

@@ -17,7 +17,7 @@ import {
   refuse,
   succeedWith,
 } from '@apogee/remoting'
-import type { MessageStore } from '@apogee/store'
+import { type MessageStore, ROOM_RESERVE } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { HaServices } from '../replication/ha-services.ts'
@@ -82,7 +82,7 @@ async function recall(
   draft.topic = SystemTopic.TIMER
   draft.topicBytes = TIMER_BYTES
   draft.queueId = 0
-  const { isStored, size } = await appendDraft(store)
+  const { isStored, size } = await appendDraft(store, ROOM_RESERVE)
   if (!isStored) return refuse(SYSTEM_ERROR, 'recall failed, the recall was not stored')
   const topic = topics.select(SystemTopic.TIMER)
   if (topic !== undefined) stats.messagePut(topic, 1, size)

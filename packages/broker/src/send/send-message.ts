@@ -20,12 +20,14 @@ import {
 import type { Connection, FrameHandler } from '@apogee/remoting'
 import {
   APPEND_BUSY,
+  APPEND_DISK_FULL,
   APPEND_OK,
   APPEND_PROPERTIES_TOO_LARGE,
   APPEND_TOO_LARGE,
   type AppendStatus,
   type MessageStore,
   type RecordDraft,
+  ROOM_RESERVE,
 } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -252,7 +254,11 @@ class Sender {
       return true
     }
     const token = pending.open(connection, frame)
-    const status = deps.store.append(pending, token)
+    let status = deps.store.append(pending, token)
+    // Consumers send a failed message to their retry topic themselves when they consume in order.
+    if (status === APPEND_DISK_FULL && (request.dead || isRetryTopic(topic.topicName))) {
+      status = deps.store.append(pending, token, ROOM_RESERVE)
+    }
     if (status !== APPEND_OK) {
       pending.drop(token)
       return this.refuseAppend(status)

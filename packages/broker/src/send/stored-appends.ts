@@ -2,6 +2,7 @@ import type { Clock } from '@apogee/env'
 import {
   type AckSink,
   APPEND_OK,
+  type AppendRoom,
   type AppendStatus,
   isStored,
   type MessageStore,
@@ -43,13 +44,21 @@ export class StoredPromise implements AckSink {
 }
 
 /** Appends the store's draft. The caller fills it without an await in between, as all appends share it. Never rejects. */
-export function appendDraft(store: Pick<MessageStore, 'draft' | 'append'>): Promise<AppendOutcome> {
-  return outcomeOf(store, (ack) => store.append(ack, 0))
+export function appendDraft(
+  store: Pick<MessageStore, 'draft' | 'append'>,
+  room?: AppendRoom,
+): Promise<AppendOutcome> {
+  return outcomeOf(store, (ack) => store.append(ack, 0, room))
 }
 
 /** Like `appendDraft`, for a copy of a stored message; see `appendCopy`. */
 export function appendDraftCopy(store: CopyStore): Promise<AppendOutcome> {
   return outcomeOf(store, (ack) => appendCopy(store, ack, 0))
+}
+
+/** Like `appendDraft`, for a record that replaces an old one; see MessageStore.appendAgain. */
+export function appendDraftAgain(store: CopyStore): Promise<AppendOutcome> {
+  return outcomeOf(store, (ack) => store.appendAgain(ack, 0))
 }
 
 type CopyStore = Pick<MessageStore, 'append' | 'appendAgain' | 'draft'>

@@ -11,6 +11,7 @@ import {
   type MessageStore,
   NOT_KNOWN,
   type QueueWaiter,
+  ROOM_RESERVE,
   TIMER_RECALLS,
   UnreadRecords,
 } from '@apogee/store'
@@ -413,7 +414,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
       this.done(batch, i)
       return 0
     }
-    const status = store.append(this, batch.number * BATCH_SIZE + i)
+    const status = store.append(this, batch.number * BATCH_SIZE + i, ROOM_RESERVE)
     if (status === APPEND_BUSY) return BUSY_MS
     if (status === APPEND_DISK_FULL || status === APPEND_UNAVAILABLE) return FAILED_MS
     if (status !== APPEND_OK) {

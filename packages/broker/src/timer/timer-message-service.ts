@@ -1,8 +1,9 @@
 import type { Clock, Disk } from '@apogee/env'
 import { SystemTopic } from '@apogee/protocol'
 import type { Logger } from '@apogee/remoting'
-import type { MessageStore } from '@apogee/store'
+import type { LogReference, LogUser, MessageStore, RecordDraft } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { entriesBelow } from '../schedule/entries-below.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { LatencyHistogram } from '../stats/latency-histogram.ts'
 import { TimerCounters } from '../stats/topic-counters.ts'
@@ -20,7 +21,7 @@ const LATE_BOUNDS_MS = [5, 10, 20, 50, 100, 200, 500, 1000, 5000, 60_000]
 const NEXT_SECONDS = [5, 60, 300, 900, 3600, 14_400, 28_800, 86_400]
 
 export interface TimerServiceDeps {
-  store: TimerDeliveryDeps['store'] & Pick<MessageStore, 'positionOf'>
+  store: TimerDeliveryDeps['store'] & Pick<MessageStore, 'maxOffset' | 'minOffset' | 'positionOf'>
   clock: Clock
   disk: Disk
   log: Logger
@@ -41,9 +42,15 @@ export class TimerMessageService {
   onChange: () => void = () => {}
   /** How long after their time messages were delivered, ms. */
   readonly late: LatencyHistogram = new LatencyHistogram(LATE_BOUNDS_MS)
+  /** The messages that wait. */
+  readonly references: LogUser = {
+    release: (end) => this.release(end),
+    reference: (end) => this.reference(end),
+  }
   private readonly config: BrokerConfig
   private readonly deps: TimerServiceDeps
   private readonly apache: ApacheTimers
+  private readonly postponed: TimerMessage
   private delivery: TimerDelivery | null = null
   /**
    * False while this broker follows a master that does not tell which messages wait: Apache's broker writes them anew every
@@ -55,6 +62,7 @@ export class TimerMessageService {
     this.config = config
     this.deps = deps
     this.dataVersion = new DataVersion(deps.clock)
+    this.postponed = new TimerMessage(deps)
     this.apache = new ApacheTimers(config.values.storePathRootDir, deps.disk)
   }
 
@@ -151,6 +159,16 @@ export class TimerMessageService {
       : `timer message is under flow control, ${timerMessagesMax} messages wait already`
   }
 
+  /** See TimerTopic. */
+  get isOpen(): boolean {
+    return this.delivery !== null && !this.config.values.timerStopDequeue && this.refusal() === null
+  }
+
+  /** See TimerTopic. */
+  postpone(draft: RecordDraft, waitMs: number): boolean {
+    return this.postponed.postpone(draft, this.nowMs(), Math.ceil(waitMs))
+  }
+
   /** Returns the progress in the form of Apache's brokers, see timer-checkpoint.ts. */
   checkpoint(): Buffer {
     const { delivered, from } = this.progress
@@ -207,7 +225,7 @@ export class TimerMessageService {
     this.apache.save((each) => delivery.waiting.forEach(each), place, options, checkpoint)
   }
 
-  /** Whether nothing in the log below `end` waits any more, so that it may be deleted; see MessageStore.releaseBy. */
+  /** Whether nothing in the log below `end` waits any more, so that it may be deleted; see LogUser.release. */
   release(end: number): boolean {
     const { delivery } = this
     if (delivery !== null) return delivery.release(end)
@@ -221,6 +239,22 @@ export class TimerMessageService {
       log.error({ event: 'timer_queue_unread', err })
       return false
     }
+  }
+
+  private reference(end: number): LogReference {
+    const kind = 'messages with a delivery time'
+    if (this.delivery === null) {
+      const place = { topic: SystemTopic.TIMER, queueId: 0, from: this.progress.from }
+      return { kind, count: entriesBelow(this.deps.store, place, end), untilMs: null }
+    }
+    let count = 0
+    let untilMs = 0
+    this.delivery.waiting.forEach((dueMs, _flags, position) => {
+      if (position >= end) return
+      count++
+      untilMs = Math.max(untilMs, dueMs)
+    })
+    return { kind, count, untilMs: count === 0 ? null : untilMs }
   }
 
   private readonly moved = (): void => {

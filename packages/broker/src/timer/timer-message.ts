@@ -42,6 +42,14 @@ const ROLLED = new PropertyNameSet([
   MessageConst.TIMER_ROLL_TIMES,
   ROLLED_FROM,
 ])
+/** Properties that a message can have from an earlier wait in the timer topic, and that would change the next one. */
+const POSTPONED = new PropertyNameSet([
+  MessageConst.TIMER_DELAY_MS,
+  MessageConst.TIMER_DEL_UNIQKEY,
+  MessageConst.TIMER_OUT_MS,
+  MessageConst.TIMER_ROLL_TIMES,
+  ROLLED_FROM,
+])
 
 /**
  * Reads records of the timer topic, and turns them into drafts of the messages to deliver. Java: TimerMessageStore.convert.
@@ -95,6 +103,35 @@ export class TimerMessage {
       [MessageConst.TIMER_OUT_MS, String(newOutMs)],
       [MessageConst.TIMER_ROLL_TIMES, String(times)],
       [ROLLED_FROM, String(physicalOffset)],
+    ])
+    draft.setProperties(bytes, end + bytes.write(added, end))
+    draft.topic = SystemTopic.TIMER
+    draft.topicBytes = TIMER_BYTES
+    draft.queueId = 0
+    return true
+  }
+
+  /**
+   * Turns the draft that DueMessage.fill has made of a message with a delay level into a record of the timer topic, which
+   * waits for `waitMs`. Returns false when the properties leave no room for that.
+   */
+  postpone(draft: RecordDraft, nowMs: number, waitMs: number): boolean {
+    const { bytes, spans } = this
+    const { properties, propertiesEnd, propertiesStart } = draft
+    // The record gets further properties when it is written anew, and when it is delivered.
+    if (propertiesEnd - propertiesStart > PROPERTIES_MAX_SIZE - ADDED_SIZE_MAX) return false
+    const end = copyProperties(
+      properties,
+      propertiesStart,
+      propertiesEnd,
+      bytes,
+      0,
+      POSTPONED,
+      spans,
+    )
+    const added = formatProperties([
+      [MessageConst.TIMER_DELAY_MS, String(waitMs)],
+      [MessageConst.TIMER_OUT_MS, String(outOfDue(nowMs + waitMs))],
     ])
     draft.setProperties(bytes, end + bytes.write(added, end))
     draft.topic = SystemTopic.TIMER

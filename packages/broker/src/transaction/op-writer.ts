@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@apogee/env'
 import type { Logger } from '@apogee/remoting'
-import type { MessageStore } from '@apogee/store'
+import { type MessageStore, ROOM_FLOOR } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { appendDraft } from '../send/stored-appends.ts'
 import { takeOpBody } from './core/op-body.ts'
@@ -93,7 +93,7 @@ export class OpWriter {
   private async write(body: string, offsets: number[]): Promise<void> {
     const { clock, host, log, store, written } = this.deps
     draftOp(store.draft, body, host, clock.wallMs())
-    const { isStored, size, status } = await appendDraft(store)
+    const { isStored, size, status } = await appendDraft(store, ROOM_FLOOR)
     if (isStored) {
       written(size)
       return

@@ -1,12 +1,12 @@
 import type { Clock, Timer } from '@apogee/env'
 import { MessageConst, type MessageExt, PermName, SystemTopic } from '@apogee/protocol'
 import type { Logger } from '@apogee/remoting'
-import type { MessageStore, QueueWaiter } from '@apogee/store'
+import { type MessageStore, type QueueWaiter, UnreadRecords } from '@apogee/store'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { readMessage } from '../send/read-message.ts'
-import { appendDraftCopy, appendUntilKnown } from '../send/stored-appends.ts'
+import { appendDraftAgain, appendDraftCopy, appendUntilKnown } from '../send/stored-appends.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { TRANSACTION_GROUP } from '../subscription/subscription-group-manager.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
@@ -15,7 +15,7 @@ import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { ApacheCopies } from './apache-copies.ts'
 import type { CheckSender } from './check-sender.ts'
 import type { CommitLookup } from './commit-lookup.ts'
-import type { Half, HalfPolicy } from './core/half.ts'
+import type { Half, HalfAction, HalfPolicy } from './core/half.ts'
 import { type Due, HalfLedger } from './core/half-ledger.ts'
 import { OP_TAG, parseOpBody } from './core/op-body.ts'
 import { readHalf } from './half-record.ts'
@@ -73,13 +73,19 @@ export class TransactionChecks implements QueueWaiter {
   private readonly apacheCopies: ApacheCopies
   private timer: Timer | null = null
   private running: Promise<void> | null = null
+  private isStarted = false
   private isStopped = false
+  /** Whether a round runs, or waits for its turn, that frees a file of the log. */
+  private isReleasing = false
+  private readonly unread: UnreadRecords
 
   constructor(deps: TransactionChecksDeps) {
     const { config, offsets, store } = deps
     this.deps = deps
-    this.halves = new QueueReader(store.consumeQueue(HALF, 0), deps)
-    this.decisions = new QueueReader(store.consumeQueue(OP, 0), deps)
+    this.unread = new UnreadRecords(deps.clock)
+    const reading = { clock: deps.clock, store: { readRecord: this.readRecord } }
+    this.halves = new QueueReader(store.consumeQueue(HALF, 0), reading)
+    this.decisions = new QueueReader(store.consumeQueue(OP, 0), reading)
     const start = (topic: string, reader: QueueReader): number => {
       const offset = offsets.queryOffset(TRANSACTION_GROUP, topic, 0)
       return offset < 0 ? reader.queue.minOffset() : offset
@@ -97,6 +103,7 @@ export class TransactionChecks implements QueueWaiter {
   }
 
   start(): void {
+    this.isStarted = true
     for (const { queue } of [this.halves, this.decisions]) queue.waiter = this
     // Read the queues at once, not only after transactionCheckInterval: a producer may repeat a decision from before the
     // restart, and the ledger must recognise it.
@@ -121,6 +128,32 @@ export class TransactionChecks implements QueueWaiter {
   /** Reads the new entries of both queues without asking any producer. Never rejects. */
   scan(): Promise<void> {
     return this.running ?? this.alone(async () => void (await this.read()))
+  }
+
+  /** Moves the progress beyond the log below `end`: undecided half messages there get a new copy. Never rejects. */
+  async renewBelow(end: number): Promise<void> {
+    if (!this.isStarted || this.isReleasing) return
+    this.isReleasing = true
+    while (this.running !== null) await this.running
+    await this.alone(async () => {
+      // A copy of a decided message could lie behind its op message, and would look undecided after a restart.
+      if (!(await this.read())) return
+      const below = [...this.ledger.pendingHalves].filter((half) => half.physicalOffset < end)
+      await this.takeAll(below.map((half) => ({ half, action: 'move' })))
+    })
+    this.isReleasing = false
+  }
+
+  /** A record that the disk has not given back for UNREAD_MAX_MS is given up when it holds up the deletion of a file. */
+  private readonly readRecord = async (position: number, size = 0): Promise<Buffer | null> => {
+    const { unread } = this
+    const record = await this.deps.store.readRecord(position, size).catch((error: unknown) => {
+      unread.failed(position, error)
+      if (!this.isReleasing || !unread.isLost(position)) throw error
+      return null
+    })
+    unread.forget(position)
+    return record
   }
 
   private async alone(work: () => Promise<void>): Promise<void> {
@@ -246,7 +279,10 @@ export class TransactionChecks implements QueueWaiter {
     const { config, turns } = this.deps
     const isBusy = (identity: number): boolean => turns.isBusy(identity)
     const policy = this.policy(isCaughtUp)
-    const due = this.ledger.due(policy, config.values.transactionChecksPerRoundMax, isBusy)
+    await this.takeAll(this.ledger.due(policy, config.values.transactionChecksPerRoundMax, isBusy))
+  }
+
+  private async takeAll(due: readonly Due[]): Promise<void> {
     for (let at = 0; at < due.length && !this.isStopped; at += AT_ONCE) {
       const done = await Promise.all(due.slice(at, at + AT_ONCE).map((one) => this.take(one)))
       this.advance()
@@ -283,7 +319,7 @@ export class TransactionChecks implements QueueWaiter {
   private async act({ half, action }: Due): Promise<boolean> {
     // The producer decided while this task waited for its turn.
     if (this.ledger.find(half.identity) !== half) return true
-    const message = readMessage(await this.deps.store.readRecord(half.physicalOffset))
+    const message = readMessage(await this.readRecord(half.physicalOffset))
     if (message === null) {
       this.deps.log.error({ event: 'half_message_unreadable', offset: half.offset })
       this.ledger.forget(half)
@@ -296,15 +332,16 @@ export class TransactionChecks implements QueueWaiter {
     // A copy lies behind the deletion of its topic in the log, so a commit of it would bring the topic back.
     return action === 'discard' || isDeletedSince(this.deps, half.topic, half.physicalOffset)
       ? this.discard(half, message)
-      : this.renew(half, message, action === 'check')
+      : this.renew(half, message, action)
   }
 
-  private async renew(half: Half, message: MessageExt, isCheck: boolean): Promise<boolean> {
+  private async renew(half: Half, message: MessageExt, action: HalfAction): Promise<boolean> {
     const { log, sender, store } = this.deps
+    const isCheck = action === 'check'
     const checkTimes = half.checkTimes + (isCheck ? 1 : 0)
     draftRenewed(store.draft, message, half.identity, checkTimes, half.bornMs)
     // If this copy comes into the log all the same, the ledger takes it for the same transaction.
-    const outcome = await appendDraftCopy(store)
+    const outcome = await (action === 'move' ? appendDraftAgain(store) : appendDraftCopy(store))
     if (!outcome.isStored) {
       log.warn({ event: 'half_message_not_renewed', offset: half.offset, status: outcome.status })
       return false
@@ -312,7 +349,7 @@ export class TransactionChecks implements QueueWaiter {
     this.put(HALF, outcome.size)
     const { physicalOffset, queueOffset: offset } = outcome
     const copy = { ...half, offset, physicalOffset, checkTimes }
-    this.ledger.renewed(half, copy, !isCheck)
+    this.ledger.renewed(half, copy, action === 'renew')
     if (isCheck) sender.send(message, copy, outcome.storeTimestamp)
     return true
   }

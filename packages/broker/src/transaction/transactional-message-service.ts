@@ -9,14 +9,16 @@ import {
   SystemTopic,
 } from '@apogee/protocol'
 import { type Answer, type Logger, refuse, success } from '@apogee/remoting'
-import { APPEND_OK, type MessageStore } from '@apogee/store'
+import { APPEND_OK, type LogReference, type LogUser, type MessageStore } from '@apogee/store'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import { entriesBelow } from '../schedule/entries-below.ts'
 import { appendRefusal } from '../send/append-refusal.ts'
 import { readMessage } from '../send/read-message.ts'
 import { type AppendOutcome, appendUntilKnown } from '../send/stored-appends.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import { TRANSACTION_GROUP } from '../subscription/subscription-group-manager.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import { illegalTimer, TIMER_AT_ONCE, TIMER_ILLEGAL, timerOutOf } from '../timer/timer-time.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
@@ -40,7 +42,11 @@ export interface TransactionDeps {
     | 'consumeQueue'
     | 'draft'
     | 'expiringBelow'
+    | 'maxOffset'
     | 'maxPhysicalOffset'
+    | 'minOffset'
+    | 'minPhysicalOffset'
+    | 'positionOf'
     | 'queryByKey'
     | 'readRecord'
     | 'watermarks'
@@ -80,6 +86,14 @@ const NOT_RESUMED = 'Exception was thrown when putting message back to RMQ_SYS_T
  */
 export class TransactionalMessageService {
   readonly counters: TransactionCounters
+  /**
+   * The half messages from the progress of the checks on. An op message lies behind the half messages that it names, so it
+   * needs no reference of its own.
+   */
+  readonly references: LogUser = {
+    release: (end) => this.release(end),
+    reference: (end) => this.reference(end),
+  }
   private readonly config: BrokerConfig
   private readonly deps: TransactionDeps
   private parts: TransactionParts
@@ -146,11 +160,13 @@ export class TransactionalMessageService {
    * Handles END_TRANSACTION (37). The reply to a commit waits until the message is as durable as an acknowledged send. When
    * a producer decides twice, the first decision stands.
    */
-  async end(header: EndTransactionRequestHeader): Promise<Answer> {
-    const isCommit = header.commitOrRollback === MessageSysFlag.TRANSACTION_COMMIT
+  async end(asked: EndTransactionRequestHeader): Promise<Answer> {
+    const isCommit = asked.commitOrRollback === MessageSysFlag.TRANSACTION_COMMIT
     // The producer has not decided yet. A later check asks it.
-    if (!isCommit && header.commitOrRollback !== MessageSysFlag.TRANSACTION_ROLLBACK)
+    if (!isCommit && asked.commitOrRollback !== MessageSysFlag.TRANSACTION_ROLLBACK)
       return success()
+    const isDeleted = asked.commitLogOffset < this.deps.store.minPhysicalOffset
+    const header = isDeleted ? await this.ofNewestCopy(asked) : asked
     const message = readMessage(await this.deps.store.readRecord(header.commitLogOffset))
     const half = message === null ? null : readHalf(message)
     if (message === null || half === null) return refuse(ResponseCode.SYSTEM_ERROR, NOT_FOUND)
@@ -184,6 +200,34 @@ export class TransactionalMessageService {
     const topic = message.properties.get(MessageConst.REAL_TOPIC)
     log.info({ event: 'transaction_resumed', topic, physicalOffset, queueOffset })
     return success()
+  }
+
+  /** Returns the request with the place of the newest copy of its half message, whose first file was deleted. */
+  private async ofNewestCopy(
+    header: EndTransactionRequestHeader,
+  ): Promise<EndTransactionRequestHeader> {
+    const { checks } = this.parts
+    if (checks.ledger.find(header.tranStateTableOffset) === undefined) await checks.scan()
+    const copy = checks.ledger.find(header.tranStateTableOffset)
+    if (copy === undefined) return header
+    return { ...header, tranStateTableOffset: copy.offset, commitLogOffset: copy.physicalOffset }
+  }
+
+  /** The first offset of the half queue that may be undecided. */
+  private get progress(): number {
+    return this.deps.offsets.queryOffset(TRANSACTION_GROUP, SystemTopic.TRANS_HALF, 0)
+  }
+
+  private release(end: number): boolean {
+    if (this.deps.store.positionOf(SystemTopic.TRANS_HALF, 0, this.progress) >= end) return true
+    void this.parts.checks.renewBelow(end)
+    return false
+  }
+
+  private reference(end: number): LogReference {
+    const place = { topic: SystemTopic.TRANS_HALF, queueId: 0, from: this.progress }
+    const count = entriesBelow(this.deps.store, place, end)
+    return { kind: 'transactions that may be undecided', count, untilMs: null }
   }
 
   private async decide(half: Half, message: MessageExt, isCommit: boolean): Promise<Answer> {

@@ -16,14 +16,20 @@ const HANG_MS = 5000
 const UNREAD_MS = 60_000
 /** Failed reads that are further apart do not belong together, ms. */
 const READ_AGAIN_MS = 2000
+/** A node whose disk is short of room leaves an election to the others for this long, ms. */
+const SHORT_OF_ROOM_MS = 2000
+
+type JudgedLog = Pick<GroupLog, 'isShortOfRoom' | 'isStuck' | 'lacksRecords' | 'replication'>
 
 /** Whether a node may lead its group, as far as its log and its disk are concerned. */
 export class Fitness {
-  private readonly log: Pick<GroupLog, 'isStuck' | 'lacksRecords' | 'replication'>
+  private readonly log: JudgedLog
   private readonly startedMs: number
   /** When this node began to ask the others for the missing records. */
   private askedMs: number | null = null
   private stored = -1
+  /** When another node was last known to lead. */
+  private followedMs: number
   /** When the disk last stored something, or had nothing to store. */
   private movedMs: number
   private readonly pace: DiskPace
@@ -32,10 +38,11 @@ export class Fitness {
   /** Until then, this node leaves the leadership to others, because its disk does not give back a part of the log. */
   private leavesUntilMs = Number.NEGATIVE_INFINITY
 
-  constructor(log: Pick<GroupLog, 'isStuck' | 'lacksRecords' | 'replication'>, nowMs: number) {
+  constructor(log: JudgedLog, nowMs: number) {
     this.log = log
     this.startedMs = nowMs
     this.movedMs = nowMs
+    this.followedMs = nowMs
     this.pace = new DiskPace(nowMs)
   }
 
@@ -66,12 +73,16 @@ export class Fitness {
       this.stored = stored
       this.movedMs = nowMs
     }
+    if (group.role === 'follower' && group.leader !== null) this.followedMs = nowMs
     if (this.log.isStuck) return 'its log takes nothing'
     if (nowMs > this.movedMs + HANG_MS) return 'its disk hangs'
     if (nowMs < this.leavesUntilMs && !this.pace.isLeaderless(nowMs)) {
       return 'its disk does not give back a part of the log that another node needs'
     }
     if (this.pace.isTooSlow) return 'its disk is much slower than those of the others'
+    // A nearly full leader stays fit, because it still serves consumers. It hands over when a follower has room.
+    const defers = group.role === 'follower' && nowMs < this.followedMs + SHORT_OF_ROOM_MS
+    if (defers && this.log.isShortOfRoom) return 'its disk is nearly full'
     const leavesToOthers = this.log.lacksRecords && nowMs <= this.startedMs + MEND_MS
     return leavesToOthers ? 'its log lacks messages' : null
   }

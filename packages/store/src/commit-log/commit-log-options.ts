@@ -16,6 +16,18 @@ export const APPEND_DISK_FULL = 4
 export const APPEND_UNAVAILABLE = 5
 export type AppendStatus = 0 | 1 | 2 | 3 | 4 | 5
 
+// The part of the device that an append may fill; see DiskRoom.
+/** For the messages of producers: the device up to `retention.fullRatio`. */
+export const ROOM_MESSAGES = 0
+/** For records that deliver messages which were accepted before: the reserve above that ratio, down to its floor. */
+export const ROOM_RESERVE = 1
+/**
+ * For records that end or replace a reference to an older file, so that it can be deleted: all of the device. Control
+ * records and the bytes of a master have this room, too.
+ */
+export const ROOM_FLOOR = 2
+export type AppendRoom = 0 | 1 | 2
+
 /** Bytes that properties, topic and fixed fields may take besides the body, the same as in Apache's broker. */
 export const RECORD_OVERHEAD_MAX: number = 64 * 1024
 

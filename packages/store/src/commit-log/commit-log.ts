@@ -9,8 +9,11 @@ import {
   APPEND_PROPERTIES_TOO_LARGE,
   APPEND_TOO_LARGE,
   APPEND_UNAVAILABLE,
+  type AppendRoom,
   type AppendStatus,
   RECORD_OVERHEAD_MAX,
+  ROOM_FLOOR,
+  ROOM_MESSAGES,
 } from './commit-log-options.ts'
 import { LogPipeline } from './log-pipeline.ts'
 import { draftSize, encodeDraft, RecordDraft } from './record-draft.ts'
@@ -43,11 +46,11 @@ export class CommitLog extends LogPipeline {
    * A batch is a run of records without a sink and a last one with it, all in one event. A device without room for all of
    * them stores none.
    */
-  append(sink: AckSink | null, token: number): AppendStatus {
+  append(sink: AckSink | null, token: number, room: AppendRoom = ROOM_MESSAGES): AppendStatus {
     const draft = this.draft
     const size = draftSize(draft, this.options.storeHost.length)
     this.beginEvent()
-    const refused = this.admit(size)
+    const refused = this.admit(size, room)
     if (refused !== APPEND_OK) return refused
     const queue = this.queueOf(draft)
     if (queue === null) return APPEND_UNAVAILABLE
@@ -82,7 +85,7 @@ export class CommitLog extends LogPipeline {
       size,
     )
     this.beginEvent()
-    if (this.ended || this.full) return false
+    if (this.ended || this.deviceFull) return false
     this.place(draft, size)
     return true
   }
@@ -131,10 +134,10 @@ export class CommitLog extends LogPipeline {
     this.groups.open(this.appended)
   }
 
-  private admit(size: number): AppendStatus {
+  private admit(size: number, room: AppendRoom): AppendStatus {
     const draft = this.draft
     if (this.ended || this.options.isReplica()) return APPEND_UNAVAILABLE
-    if (draft.isAgain ? this.deviceFull : this.full) return APPEND_DISK_FULL
+    if (room === ROOM_MESSAGES ? this.full : !this.hasReserve(size, room)) return APPEND_DISK_FULL
     const { bodySizeMax } = this.options
     const isLarge =
       draft.bodyEnd - draft.bodyStart > bodySizeMax || size > bodySizeMax + RECORD_OVERHEAD_MAX
@@ -144,6 +147,10 @@ export class CommitLog extends LogPipeline {
     if (draft.propertiesEnd - draft.propertiesStart > PROPERTIES_MAX_SIZE)
       return APPEND_PROPERTIES_TOO_LARGE
     return this.isBusy(size) ? APPEND_BUSY : APPEND_OK
+  }
+
+  private hasReserve(size: number, room: AppendRoom): boolean {
+    return !this.deviceFull && (room === ROOM_FLOOR || this.appended + size <= this.reserveEnd)
   }
 
   /**

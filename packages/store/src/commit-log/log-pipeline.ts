@@ -49,8 +49,10 @@ export class LogPipeline {
   failure: ApogeeError | null = null
   /** Number of batches written; compare it with the number of messages to see what group commit achieves. */
   batches = 0
-  /** Set by Maintenance while the disk is fuller than `retention.fullRatio`: appends are refused. */
+  /** Set by DiskRoom while the disk is fuller than `retention.fullRatio`: the messages of producers are refused. */
   refusing = false
+  /** Set by DiskRoom: the offset at which the log reaches the floor of the reserve. */
+  reserveEnd: number = Number.POSITIVE_INFINITY
   readonly gate: AckGate
 
   protected readonly options: CommitLogOptions
@@ -118,7 +120,7 @@ export class LogPipeline {
     return this.device.isFull
   }
 
-  /** Whether appends are refused for lack of space: the device is full, or fuller than `retention.fullRatio`. */
+  /** Whether producers are refused for lack of space: the device is full, or fuller than `retention.fullRatio`. */
   get full(): boolean {
     return this.device.isFull || this.refusing
   }

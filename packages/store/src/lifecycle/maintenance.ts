@@ -6,8 +6,10 @@ import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import type { IndexService } from '../index-file/index-service.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import type { LogReader } from '../read/log-reader.ts'
+import { DiskRoom } from '../retention/disk-room.ts'
 import { FileAges } from '../retention/file-ages.ts'
-import { decideRetention, logRefusal, type RetentionDecision } from '../retention/retention.ts'
+import { LogReferences, type LogUser } from '../retention/log-references.ts'
+import { decideRetention, type RetentionDecision } from '../retention/retention.ts'
 import type { StoreLogger } from '../store-logger.ts'
 
 const ACK_TICK_MS = 100
@@ -18,9 +20,17 @@ const EVICT_MS = 60_000
  * is not emptied at once.
  */
 const FIRST_CLEAN_MS = 60_000
+/** Pause before a deletion is tried again that a referenced file has held up. */
+const REFERENCED_MS = 2000
 const EXPIRING_SHARE = 0.9
 /** Interval at which the ages of the log files are saved. After a crash, files count as younger by this much at most. */
 const SAVE_AGES_MS = 600_000
+
+/** No other user knows of a record before it is dispatched. In a Raft group, that is after it is committed. */
+const UNDISPATCHED: LogUser = {
+  release: () => false,
+  reference: () => ({ kind: 'records that are not confirmed yet', count: 0, untilMs: null }),
+}
 
 interface MaintenanceDeps {
   options: MessageStoreOptions
@@ -42,36 +52,40 @@ interface MaintenanceDeps {
 
 /** Runs the store's periodic work: flushes, time-outs of acknowledgements, checkpoints and retention. */
 export class Maintenance {
+  readonly room: DiskRoom
+  readonly references: LogReferences
   private readonly deps: MaintenanceDeps
   private readonly timers = new Set<Timer>()
   private stopped = false
   private lastFlushMs = 0
-  private refusing = false
-  private knownRatio = 0
   private checkpointMs = 0
   /** Replicas need the log from this offset on. */
   private keptFrom: number = Number.POSITIVE_INFINITY
-  /** See MessageStore.releaseBy. */
-  release: (end: number) => boolean = () => true
-  /** An operator has requested a deletion that had to wait for `release`. */
+  /** An operator has requested a deletion that had to wait for a referenced file. */
   private isAsked = false
+  private isRetrying = false
   private readonly ages: FileAges
 
   constructor(deps: MaintenanceDeps) {
     this.deps = deps
     this.ages = new FileAges(deps.clock, deps.files)
+    this.room = new DiskRoom(deps)
+    this.references = new LogReferences(deps)
   }
 
   start(): void {
     const { options } = this.deps
     this.loadAges()
     this.every(SAVE_AGES_MS, () => this.saveAges())
-    this.every(ACK_TICK_MS, () => this.deps.commitLog.expireAcks(options.syncFlushTimeoutMs))
+    this.every(ACK_TICK_MS, () => {
+      this.deps.commitLog.expireAcks(options.syncFlushTimeoutMs)
+      this.room.checkIfGrown()
+    })
     this.every(options.flushIntervalMs, () => this.flush())
     this.every(EVICT_MS, () => this.deps.queues.evictIdle(EVICT_MS))
-    this.checkSpace()
+    this.room.check()
     this.every(options.cleanIntervalMs, () => {
-      this.checkSpace()
+      this.room.check()
       this.attempt('file_ages_unread', () => this.ages.look())
     })
     this.later(options.checkpointIntervalMs, () => this.runCheckpoint())
@@ -112,47 +126,74 @@ export class Maintenance {
     this.keptFrom = offset
   }
 
-  /** Returns the used share of the device that holds the log, 0 to 1: the last known one while the device does not tell. */
-  usedRatio(): number {
-    this.attempt('disk_space_unread', () => {
-      const { total, free } = this.deps.disk.space(this.deps.files.folder)
-      this.knownRatio = total === 0 ? 0 : (total - free) / total
-    })
-    return this.knownRatio
-  }
-
   /**
    * Removes expired log files, then the queue and index files that lie below the log. `asked` tells that an operator
    * requested it. Returns the number of log files removed. Never throws.
    */
   clean(asked: boolean): number {
-    let removed = 0
+    const { commitLog, files, options, queues, reader } = this.deps
+    const before = files.minOffset
     this.attempt('log_not_cleaned', () => {
-      const isAsked = asked || this.isAsked
-      const { remove, forced } = this.decide(isAsked)
-      const { files, log } = this.deps
-      this.isAsked = false
-      for (; removed < remove; removed++) {
-        const start = files.minOffset
-        if (!this.release(start + files.fileSize)) {
-          this.isAsked = isAsked
-          break
-        }
-        files.removeFirst()
-        const needed = start + files.fileSize > this.keptFrom
-        const fields = { event: 'log_file_deleted', start, forced }
-        if (needed) log.warn({ ...fields, needed }, 'a replica has not got it: the disk is full')
-        else log.info(fields)
-      }
+      this.isAsked ||= asked
+      if (this.removeUnreferenced(this.decide(this.isAsked))) this.isAsked = false
+      else this.retry(asked ? options.cleanIntervalMs : REFERENCED_MS)
     })
-    if (removed > 0) {
-      const { commitLog, files, queues, reader } = this.deps
-      reader.forget(files.minOffset)
-      queues.setLogRange(files.minOffset, commitLog.confirmed)
-      this.cleanDerived()
-      this.deps.progress()
+    if (files.minOffset === before) return 0
+    reader.forget(files.minOffset)
+    queues.setLogRange(files.minOffset, commitLog.confirmed)
+    this.cleanDerived()
+    this.room.check()
+    this.deps.progress()
+    return (files.minOffset - before) / files.fileSize
+  }
+
+  /**
+   * Removes the files that are due, up to the first one that is referenced. Returns whether all of them are gone. This is
+   * the only place that deletes from the beginning of the log.
+   */
+  private removeUnreferenced({ forced, remove }: RetentionDecision): boolean {
+    const { commitLog, files, options } = this.deps
+    const { fileSize, minOffset } = files
+    const { usedRatioMax } = options.retention
+    const isNeeded = forced || commitLog.full || this.room.usedRatio() > usedRatioMax
+    const userOf = (end: number): LogUser | null =>
+      end > commitLog.dispatched ? UNDISPATCHED : this.references.find(end, isNeeded)
+    // The users renew the records of several files at once, as far as the disk has room for all these copies.
+    const together = Math.min(remove, Math.floor(this.room.freeBytes / (2 * fileSize)))
+    const togetherEnd = minOffset + together * fileSize
+    const releasedEnd = together > 1 && userOf(togetherEnd) === null ? togetherEnd : minOffset
+    for (let i = 1; i <= remove; i++) {
+      const end = minOffset + i * fileSize
+      const user = end <= releasedEnd ? null : userOf(end)
+      if (user === null) {
+        this.removeFirst(forced)
+        continue
+      }
+      if (isNeeded) this.references.heldUp(end, user)
+      else this.references.clear()
+      return false
     }
-    return removed
+    this.references.clear()
+    return true
+  }
+
+  private removeFirst(forced: boolean): void {
+    const { files, log } = this.deps
+    const start = files.minOffset
+    files.removeFirst()
+    const needed = start + files.fileSize > this.keptFrom
+    const fields = { event: 'log_file_deleted', start, forced }
+    if (needed) log.warn({ ...fields, needed }, 'a replica has not got it: the disk is full')
+    else log.info(fields)
+  }
+
+  private retry(delayMs: number): void {
+    if (this.isRetrying) return
+    this.isRetrying = true
+    this.later(delayMs, () => {
+      this.isRetrying = false
+      this.clean(false)
+    })
   }
 
   /** See MessageStore.expiringBelow. */
@@ -187,7 +228,7 @@ export class Maintenance {
     const { clock, files, options } = this.deps
     return decideRetention(options.retention, {
       hour: options.hourOf(clock.wallMs()),
-      usedRatio: this.checkSpace(),
+      usedRatio: this.room.check(),
       files: asked ? this.ages.claimed() : this.ages.look(),
       asked,
       keepFrom: this.keptFrom,
@@ -205,18 +246,6 @@ export class Maintenance {
     } catch (error) {
       this.deps.log.error({ event, err: error }, 'expired files stay until the next pass')
     }
-  }
-
-  /** Refuses or accepts messages, depending on the used share of the device. Returns that share. */
-  private checkSpace(): number {
-    const usedRatio = this.usedRatio()
-    const refusing = usedRatio > this.deps.options.retention.fullRatio
-    const wasRefusing = this.refusing
-    if (refusing !== wasRefusing) logRefusal(this.deps.log, refusing, usedRatio)
-    this.refusing = refusing
-    this.deps.commitLog.refusing = refusing
-    if (!refusing && wasRefusing) this.deps.progress()
-    return usedRatio
   }
 
   /** Syncs the log when enough bytes are unsynced, or the last sync is long ago (FlushRealTimeService). */

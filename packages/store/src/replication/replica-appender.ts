@@ -93,7 +93,7 @@ export class ReplicaAppender implements ReplicaWriter {
 
   append(offset: number, bytes: Buffer, verify: boolean): ReplicaStatus {
     const { log } = this
-    if (!this.options.isReplica() || log.ended || log.full) {
+    if (!this.options.isReplica() || log.ended || log.deviceFull) {
       this.reset()
       return REPLICA_UNAVAILABLE
     }

@@ -10,7 +10,7 @@ export interface RetentionOptions {
   usedRatioMax: number
   /** Share above which the oldest files go at any age, if `forcibly` (diskSpaceCleanForciblyRatio, 0.85). */
   forcedRatio: number
-  /** Share above which writes are refused (diskSpaceWarningLevelRatio, 0.90). */
+  /** Share above which the messages of producers are refused (diskSpaceWarningLevelRatio, 0.90). */
   fullRatio: number
   /** Whether unexpired, perhaps unconsumed, messages may be deleted to free space (cleanFileForciblyEnable; off here). */
   forcibly: boolean
@@ -50,6 +50,7 @@ export function decideRetention(
   const due =
     state.asked ||
     forced ||
+    refuseWrites ||
     options.deleteWhen.includes(state.hour) ||
     state.usedRatio > options.usedRatioMax
   let remove = 0

@@ -21,7 +21,7 @@ export class PopQueue {
   isMarked = false
   /** A read of the queue is under way. The next read must wait, because it begins where this one ends. */
   isReading = false
-  /** After a failed read, the queue is not read again before this monotonic time. */
+  /** After a failed read, and while its oldest file is being deleted, the queue is not read again before this monotonic time. */
   unreadableUntilMs = 0
 
   constructor(topic: string, group: string, queueId: number) {
@@ -51,6 +51,13 @@ export class PopQueue {
         const isEarlier = point.epoch === lost.epoch && point.end <= lost.startOffset
         if (isEarlier) point.epoch = this.epoch
       }
+    }
+  }
+
+  *allPoints(): Generator<CheckPoint> {
+    for (const first of this.points.values()) {
+      for (let point: CheckPoint | null = first; point !== null; point = point.sameStart)
+        yield point
     }
   }
 
@@ -94,6 +101,8 @@ export class CheckPoint {
    * broker only moves them to another retry topic.
    */
   isSuspended = false
+  /** The places in the log of the copies that stand for renewed messages, by queue offset; see PopRenewals. */
+  copies: ReadonlyMap<number, number> | null = null
   /** Whether the check point is in flight. */
   isIn = false
 

@@ -77,6 +77,12 @@ export class InFlight {
     return this.queues.get(topic)?.get(group)?.get(queueId)
   }
 
+  *allQueues(): Generator<PopQueue> {
+    for (const groups of this.queues.values()) {
+      for (const queues of groups.values()) yield* queues.values()
+    }
+  }
+
   /** Adds a check point whose record is appended. It becomes due after `settle`. */
   add(point: CheckPoint): void {
     const { points } = point.queue

@@ -13,12 +13,17 @@ import { type CheckPoint, type OrderLock, POINT_MESSAGES_MAX } from './check-poi
 //
 // An `order` is a `ck` for messages that were received in order. It also has the id of the request ("a"), how often each
 // message was received before ("oc"), and the times at which the messages become visible again ("ot").
+//
+// The body of a `copy` is no JSON, but the whole record of a message in flight whose file is about to be deleted. The next
+// `ck` of that message has the offsets of such copies in the log ("cp"), by the places of the messages, and 0 for none.
 
 export const CK_TAG = 'ck'
 export const ACK_TAG = 'ack'
 export const BATCH_ACK_TAG = 'bAck'
 /** Only Apogee writes and reads this tag: Apache's broker keeps the locks of ordered consumption in a file. */
 export const ORDER_TAG = 'order'
+/** Apache's broker and earlier versions skip records with this tag. */
+export const COPY_TAG = 'copy'
 
 export interface OrderFields {
   readonly attemptId: string
@@ -40,6 +45,8 @@ export type ReviveRecord =
       readonly offsets: readonly number[]
       readonly done: number
       readonly isSuspended: boolean
+      /** See CheckPoint.copies. */
+      readonly copies?: ReadonlyMap<number, number>
       /** Null when the messages were not received in order. */
       readonly order: OrderFields | null
     }
@@ -54,12 +61,13 @@ export type ReviveRecord =
     }
 
 export function checkPointText(point: CheckPoint, brokerName: string): string {
-  const { invisibleMs, isSuspended, offsets, popTime, queue, startOffset } = point
+  const { copies, invisibleMs, isSuspended, offsets, popTime, queue, startOffset } = point
   let diffs = ''
   for (const offset of offsets) diffs += `${diffs === '' ? '' : ','}${offset - startOffset}`
   const names = `"bn":${JSON.stringify(brokerName)},"c":${JSON.stringify(queue.group)}`
   const place = `"q":${queue.queueId},"ro":0,"so":${startOffset}${isSuspended ? ',"sp":true' : ''},"t":${JSON.stringify(queue.topic)}`
-  return `{"bm":${point.done},${names},"d":[${diffs}],"it":${invisibleMs},"n":${offsets.length},"pt":${popTime},${place}}`
+  const copied = copies === null ? '' : `"cp":[${offsets.map((one) => copies.get(one) ?? 0)}],`
+  return `{"bm":${point.done},${names},${copied}"d":[${diffs}],"it":${invisibleMs},"n":${offsets.length},"pt":${popTime},${place}}`
 }
 
 /** The text of an `order`. `wallAheadMs`: the difference of the wall clock to the monotonic clock. */
@@ -115,7 +123,14 @@ export function readReviveRecord(body: string): ReviveRecord | null {
   if (invisibleMs < 0 || offsets.length > POINT_MESSAGES_MAX) return null
   const done = Number(json['bm'] ?? 0) | 0
   const isSuspended = json['sp'] === true
-  return { kind: 'point', ...place, invisibleMs, offsets, done, isSuspended, order: orderOf(json) }
+  const extras = { order: orderOf(json), ...copiesOf(json['cp'], offsets) }
+  return { kind: 'point', ...place, invisibleMs, offsets, done, isSuspended, ...extras }
+}
+
+function copiesOf(places: unknown, offsets: readonly number[]): { copies?: Map<number, number> } {
+  if (!Array.isArray(places)) return {}
+  const entries = offsets.map((offset, index) => [offset, wholeOf(places[index])] as const)
+  return { copies: new Map(entries.filter(([, position]) => position > 0)) }
 }
 
 function orderOf(json: Record<string, unknown>): OrderFields | null {

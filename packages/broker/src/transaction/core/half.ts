@@ -34,6 +34,8 @@ export type HalfAction =
   | 'check'
   /** Store a new copy with the same check count at the end of the half queue, to make room in a full ledger. */
   | 'renew'
+  /** Store a new copy with the same check count, because the file of the message is about to be deleted. */
+  | 'move'
   /** Move the message to TRANS_CHECK_MAX_TIME_TOPIC: its producer was asked too often, or the message is too old. */
   | 'discard'
 

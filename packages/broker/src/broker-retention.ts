@@ -1,0 +1,48 @@
+// Connects the parts of a broker that reference records of the log with the store's retention.
+
+import type { Clock } from '@apogee/env'
+import type { Logger, RemotingClient } from '@apogee/remoting'
+import type { LogUser, MessageStore } from '@apogee/store'
+import type { BrokerConfig } from './config/broker-config.ts'
+import type { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
+import type { GroupMember } from './replication/group/group-member.ts'
+import { GroupReferences, type SnapshotPlace } from './replication/group/group-references.ts'
+import { RoomHandover } from './replication/group/room-handover.ts'
+import { LogUsers } from './replication/log-users.ts'
+import { type MasterService, MasterServices } from './replication/master-services.ts'
+
+/** References the whole log from the opening of the store until the services can tell what they need. */
+export const STARTING: LogUser = {
+  release: () => false,
+  reference: () => ({ kind: 'the start of the broker', count: 0, untilMs: null }),
+}
+
+interface RetentionDeps {
+  store: MessageStore
+  clock: Clock
+  log: Logger
+  client: RemotingClient
+  outer: Pick<BrokerOuterApi, 'master'>
+  group: GroupMember | null
+  snapshot: SnapshotPlace
+}
+
+/** Makes the store ask `services` and the Raft group before it deletes a file. */
+export function withRetention(
+  config: BrokerConfig,
+  services: readonly MasterService[],
+  deps: RetentionDeps,
+): { masterServices: MasterServices; logUsers: LogUsers } {
+  const { group, outer, store } = deps
+  const handover = group === null ? [] : [new RoomHandover({ ...deps, member: group })]
+  const masterServices = new MasterServices([...services, ...handover])
+  const logUsers = new LogUsers(config, {
+    ...deps,
+    masterServices,
+    group: group && new GroupReferences({ ...deps, node: group.node, kept: group.tables.kept }),
+    masterAddress: () =>
+      group === null ? (outer.master.addresses?.masterAddr ?? null) : group.node.leaderAddress,
+  })
+  store.releaseBy(logUsers.find)
+  return { masterServices, logUsers }
+}

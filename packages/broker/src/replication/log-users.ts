@@ -1,0 +1,97 @@
+import { isMalformed } from '@apogee/base'
+import type { Clock } from '@apogee/env'
+import {
+  decodeBody,
+  encodeHeader,
+  GetBrokerRuntimeInfoRequestHeader,
+  KVTable,
+  RequestCode,
+  ResponseCode,
+} from '@apogee/protocol'
+import type { Logger, RemotingClient } from '@apogee/remoting'
+import type { LogUser, MessageStore } from '@apogee/store'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import type { MasterServices } from './master-services.ts'
+
+/** A replica asks its master at most once in this time. */
+const ASK_MS = 10_000
+const TIMEOUT_MS = 3000
+/** The key of the runtime info by which a master says that its services need no record below this offset. */
+const RELEASED_KEY = 'commitLogReleasedBelow'
+
+export interface LogUsersDeps {
+  store: Pick<MessageStore, 'commitLog' | 'replication'>
+  clock: Clock
+  log: Logger
+  client: Pick<RemotingClient, 'invoke'>
+  masterServices: MasterServices
+  /** Null outside of a Raft group. */
+  group: LogUser | null
+  /** host:port of this broker's master; null while it is not known. */
+  masterAddress: () => string | null
+}
+
+/**
+ * Decides whether a file of the log is still referenced, by the Raft group or by the services of a master. Only a master can
+ * renew records, so a slave or a follower that needs space before its master does asks the master to renew them.
+ */
+export class LogUsers {
+  private readonly config: BrokerConfig
+  private readonly deps: LogUsersDeps
+  private askedMs = Number.NEGATIVE_INFINITY
+  /** The last answer of the master: its services need no record below this offset. */
+  private releasedBelow = 0
+
+  constructor(config: BrokerConfig, deps: LogUsersDeps) {
+    this.config = config
+    this.deps = deps
+  }
+
+  /** See MessageStore.releaseBy. */
+  readonly find = (end: number, isNeeded: boolean): LogUser | null => {
+    const { group, log, masterServices, store } = this.deps
+    if (group?.release(end, isNeeded) === false) return group
+    const user = masterServices.userBelow(end, isNeeded)
+    if (user === null || !isNeeded || this.config.values.brokerRole !== 'SLAVE') return user
+    void this.askMaster(end)
+    // A full device cannot take the records that say so. In a Raft group, this node cannot be elected without them.
+    if (!store.commitLog.deviceFull || end > this.releasedBelow) return user
+    const text =
+      'the device is full, and the master has renewed or finished the records of the oldest file: it is deleted before this broker has the new records'
+    log.warn({ event: 'log_file_released_by_master', end }, text)
+    return null
+  }
+
+  /** Handles the question of a replica. Returns the lines that the runtime info gets in answer. */
+  answer({ brokerName, releaseBelow }: GetBrokerRuntimeInfoRequestHeader): [string, string][] {
+    const { masterServices, store } = this.deps
+    const { values } = this.config
+    const isAsked = releaseBelow !== null && brokerName === values.brokerName
+    if (!isAsked || values.brokerRole === 'SLAVE') return []
+    const { appended, dispatched, reserveEnd } = store.commitLog
+    // The floor of the reserve is for the renewals that free this broker's own disk.
+    if (appended >= reserveEnd) return []
+    const end = Math.min(releaseBelow, dispatched - (dispatched % store.replication.fileSize))
+    return masterServices.userBelow(end, true) === null ? [[RELEASED_KEY, String(end)]] : []
+  }
+
+  /** Apache's broker and earlier versions ignore the question: they answer with their runtime info only. */
+  private async askMaster(releaseBelow: number): Promise<void> {
+    const { client, clock, log, masterAddress } = this.deps
+    const address = masterAddress()
+    if (address === null || clock.monotonicMs() < this.askedMs + ASK_MS) return
+    this.askedMs = clock.monotonicMs()
+    const { brokerName } = this.config.values
+    const fields = encodeHeader(GetBrokerRuntimeInfoRequestHeader, { brokerName, releaseBelow })
+    const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO, fields }
+    try {
+      const { body, code } = await client.invoke(address, request, TIMEOUT_MS)
+      const info = code === ResponseCode.SUCCESS ? decodeBody(KVTable, body) : null
+      const table = info === null || isMalformed(info) ? null : info.table
+      this.releasedBelow = Number(table?.get(RELEASED_KEY)) || 0
+    } catch (err) {
+      this.releasedBelow = 0
+      log.warn({ event: 'log_release_not_asked', master: address, err })
+    }
+  }
+}

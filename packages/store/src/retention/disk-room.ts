@@ -1,0 +1,87 @@
+import type { Disk } from '@apogee/env'
+import type { LogPipeline } from '../commit-log/log-pipeline.ts'
+import type { MessageStoreOptions } from '../options.ts'
+import type { StoreLogger } from '../store-logger.ts'
+import { logRefusal } from './retention.ts'
+
+// The device that holds the log, and the appends that may fill each part of it (see AppendRoom):
+//
+//   0 %                                     fullRatio                               100 %
+//   ├──────────── ROOM_MESSAGES ────────────────┼───────── ROOM_RESERVE ────┼─ ROOM_FLOOR ─┤
+//                                               └─────────────── the reserve ──────────────┘
+
+/** The floor is this share of the reserve. */
+const FLOOR_SHARE = 0.1
+/** The floor is no larger than so many files of the log, because renewing the records of one file frees that file. */
+const FLOOR_FILES_MAX = 2
+
+interface DiskRoomDeps {
+  options: MessageStoreOptions
+  disk: Disk
+  log: StoreLogger
+  commitLog: Pick<LogPipeline, 'appended' | 'refusing' | 'reserveEnd' | 'written'>
+  files: { readonly folder: string; readonly fileSize: number }
+  /** Called when producers' messages are accepted again. */
+  progress: () => void
+}
+
+/** Measures the device, and tells the log which appends it has room for. */
+export class DiskRoom {
+  /** Whether the device is above `fullRatio`, or below it by less than the size of the floor. */
+  isShort = false
+  private readonly deps: DiskRoomDeps
+  /** The last figures that the device has told, bytes. */
+  private space = { total: 0, free: 0 }
+  /** The device is measured ahead of time when the log grows beyond this offset. */
+  private checkAbove: number = Number.POSITIVE_INFINITY
+
+  constructor(deps: DiskRoomDeps) {
+    this.deps = deps
+  }
+
+  /** Free bytes at the last measurement. */
+  get freeBytes(): number {
+    return this.space.free
+  }
+
+  /** Returns the used share of the device, 0 to 1: the last known one while the device does not tell. */
+  usedRatio(): number {
+    const { disk, files, log } = this.deps
+    try {
+      this.space = disk.space(files.folder)
+    } catch (err) {
+      log.error({ event: 'disk_space_unread', err }, 'the last known figures serve')
+    }
+    const { free, total } = this.space
+    return total === 0 ? 0 : (total - free) / total
+  }
+
+  /** Measures the device, and sets the limits of the log. Returns the used share of the device. */
+  check(): number {
+    const { commitLog, files, log, options, progress } = this.deps
+    const { fullRatio } = options.retention
+    const usedRatio = this.usedRatio()
+    const { free, total } = this.space
+    const reserve = total * Math.max(0, 1 - fullRatio)
+    const floor = Math.min(reserve * FLOOR_SHARE, FLOOR_FILES_MAX * files.fileSize)
+    const refusing = usedRatio > fullRatio
+    const wasRefusing = commitLog.refusing
+    commitLog.refusing = refusing
+    commitLog.reserveEnd = refusing ? commitLog.written + free - floor : Number.POSITIVE_INFINITY
+    this.isShort = refusing || (reserve > 0 && free < reserve + floor)
+    const untilLimit = free - (refusing ? floor : reserve)
+    this.checkAbove = reserve === 0 ? Number.POSITIVE_INFINITY : commitLog.appended + untilLimit / 2
+    this.checkAbove = Math.max(this.checkAbove, commitLog.appended)
+    if (refusing !== wasRefusing) logRefusal(log, refusing, usedRatio)
+    if (!refusing && wasRefusing) progress()
+    return usedRatio
+  }
+
+  /**
+   * Measures the device when the log has grown half of the way to the next limit. Fast producers would otherwise fill the
+   * reserve between two regular measurements.
+   */
+  checkIfGrown(): void {
+    if (this.deps.commitLog.appended > this.checkAbove) this.check()
+  }
+}
