@@ -391,6 +391,7 @@ function joinGroup(
     schedule,
     timers,
     append: (body) => node.append(body),
+    hasLegacyMember: () => node.peers.some(({ controlRevision }) => controlRevision === 0),
     refusal: () => node.refusal(),
     handover: new OffsetHandover(config, { ...common, node, applied }),
     save: async () => {

@@ -413,10 +413,12 @@ export class MessageStore {
 
   /**
    * Makes a queue that has no record in the log continue at `offset`, if that is above its end. Other copies of the log
-   * have had its earlier records. Throws a DiskError.
+   * have had its earlier records. With `logOffset`, the queue is known to have reached `offset` below that place of the
+   * log, which is dispatched. A queue with records is then advanced, too, because its last ones are in a hole of the log.
+   * Throws a DiskError.
    */
-  advanceQueue(topic: string, queueId: number, offset: number): void {
-    this.openParts.queues.advance(topic, queueId, offset)
+  advanceQueue(topic: string, queueId: number, offset: number, logOffset = -1): void {
+    this.openParts.queues.advance(topic, queueId, offset, logOffset)
   }
 
   /** Removes queue and index files whose records are no longer in the log (request code 306). */

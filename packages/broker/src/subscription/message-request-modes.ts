@@ -17,15 +17,16 @@ export class MessageRequestModes {
   readonly dataVersion: DataVersion
   private readonly config: BrokerConfig
   private modes: Modes = new Map()
-  private readonly listeners: (() => void)[] = []
+  private size = 0
+  private readonly listeners: ((changed: readonly Mode[]) => void)[] = []
 
   constructor(config: BrokerConfig, { clock }: { clock: Clock }) {
     this.config = config
     this.dataVersion = new DataVersion(clock)
   }
 
-  /** Calls `listener` after every change. */
-  onChange(listener: () => void): void {
+  /** Calls `listener` after every change, with the modes that `set` or `merge` has stored. */
+  onChange(listener: (changed: readonly Mode[]) => void): void {
     this.listeners.push(listener)
   }
 
@@ -35,24 +36,46 @@ export class MessageRequestModes {
 
   /** Returns false when there are too many modes already. */
   set(mode: Mode): boolean {
-    const { consumerGroup, topic } = mode
-    let groups = this.modes.get(topic)
-    if (groups?.has(consumerGroup) !== true && this.size >= this.config.values.offsetsMax)
-      return false
-    if (groups === undefined) {
-      groups = new Map()
-      this.modes.set(topic, groups)
-    }
-    groups.set(consumerGroup, mode)
-    this.tell()
+    const isNew = this.find(mode.topic, mode.consumerGroup) === undefined
+    if (isNew && this.size >= this.config.values.offsetsMax) return false
+    this.merge([mode])
     return true
+  }
+
+  /** Stores modes without a limit, for those that a master has accepted. */
+  merge(modes: readonly Mode[]): void {
+    for (const mode of modes) {
+      const groups = this.modes.get(mode.topic) ?? new Map<string, Mode>()
+      if (!groups.has(mode.consumerGroup)) this.size++
+      this.modes.set(mode.topic, groups.set(mode.consumerGroup, mode))
+    }
+    this.tell(modes)
+  }
+
+  /** Yields all modes. The table may change in between: a mode that was removed meanwhile is left out. */
+  *all(): Generator<Mode> {
+    for (const groups of this.modes.values()) yield* groups.values()
+  }
+
+  /** Removes the modes for which `isRetained` returns false. */
+  retain(isRetained: (mode: Mode) => boolean): void {
+    const before = this.size
+    for (const [topic, groups] of this.modes) {
+      for (const [group, mode] of groups) if (!isRetained(mode) && groups.delete(group)) this.size--
+      if (groups.size === 0) this.modes.delete(topic)
+    }
+    if (this.size < before) this.tell()
   }
 
   /** Forgets the modes of deleted topics. */
   forget(topics: readonly string[]): void {
-    let isChanged = false
-    for (const topic of topics) isChanged = this.modes.delete(topic) || isChanged
-    if (isChanged) this.tell()
+    const before = this.size
+    for (const topic of topics) {
+      this.size -= this.modes.get(topic)?.size ?? 0
+      this.modes.get(topic)?.clear()
+      this.modes.delete(topic)
+    }
+    if (this.size < before) this.tell()
   }
 
   /** The whole table, as files and other brokers have it. */
@@ -63,6 +86,7 @@ export class MessageRequestModes {
   /** Takes over the table of a file. */
   load({ messageRequestModeMap }: MessageRequestModeSerializeWrapper): void {
     this.modes = messageRequestModeMap
+    this.size = [...this.modes.values()].reduce((sum, groups) => sum + groups.size, 0)
   }
 
   /** Takes over the whole table of a master. */
@@ -71,14 +95,8 @@ export class MessageRequestModes {
     this.tell()
   }
 
-  private tell(): void {
+  private tell(changed: readonly Mode[] = []): void {
     this.dataVersion.next()
-    for (const listener of this.listeners) listener()
-  }
-
-  private get size(): number {
-    let size = 0
-    for (const groups of this.modes.values()) size += groups.size
-    return size
+    for (const listener of this.listeners) listener(changed)
   }
 }

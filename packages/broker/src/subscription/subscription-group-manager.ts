@@ -27,6 +27,16 @@ const SYSTEM_GROUPS: readonly string[] = [
 export const FORBIDDEN_READ_INDEX = 2
 const FORBIDDEN_INDEX_MAX = 30
 
+/** The forbidden bits of a group on a topic; 0 for none. */
+export type ForbiddenRow = readonly [group: string, topic: string, bits: number]
+
+/** The entries that one call has changed. A change that comes from a master names none. */
+export interface GroupChange {
+  readonly changed?: readonly SubscriptionGroupConfig[]
+  readonly deleted?: readonly string[]
+  readonly forbidden?: readonly ForbiddenRow[]
+}
+
 /**
  * The consumer groups of this broker, and the topics that are forbidden to each. Limit: groupsMax. Java:
  * SubscriptionGroupManager.
@@ -38,7 +48,7 @@ export class SubscriptionGroupManager {
   private readonly groups = new Map<string, SubscriptionGroupConfig>()
   private readonly forbidden = new Map<string, Map<string, number>>()
   private forbiddenCount = 0
-  private readonly listeners: (() => void)[] = []
+  private readonly listeners: ((change: GroupChange) => void)[] = []
 
   constructor(config: BrokerConfig, deps: { clock: Clock; log: Logger }) {
     this.config = config
@@ -71,7 +81,7 @@ export class SubscriptionGroupManager {
     const created = subscriptionGroup(group)
     this.groups.set(group, created)
     this.log.info({ event: 'group_created', group })
-    this.tell()
+    this.tell({ changed: [created] })
     return created
   }
 
@@ -80,7 +90,7 @@ export class SubscriptionGroupManager {
   }
 
   /** Calls `listener` after every change, because config/subscriptionGroup.json must then be written. */
-  onChange(listener: () => void): void {
+  onChange(listener: (change: GroupChange) => void): void {
     this.listeners.push(listener)
   }
 
@@ -107,16 +117,18 @@ export class SubscriptionGroupManager {
       changed.push({ ...config, attributes })
     }
     for (const config of changed) this.groups.set(config.groupName, config)
-    if (configs.length > 0) this.tell()
+    if (configs.length > 0) this.tell({ changed })
     return null
   }
 
   delete(group: string): boolean {
     this.forbiddenCount -= this.forbidden.get(group)?.size ?? 0
-    this.forbidden.delete(group)
-    if (!this.groups.delete(group)) return false
-    this.tell()
-    return true
+    // An iteration of `forbiddenRows` may be inside of this map.
+    this.forbidden.get(group)?.clear()
+    const hadBits = this.forbidden.delete(group)
+    const existed = this.groups.delete(group)
+    if (existed || hadBits) this.tell({ deleted: [group] })
+    return existed
   }
 
   /** Returns the forbidden bits of a group on a topic; 0 for none. */
@@ -138,19 +150,31 @@ export class SubscriptionGroupManager {
     const after = forbid ? before | (1 << index) : before & ~(1 << index)
     if (after === before) return true
     if (before === 0 && this.forbiddenCount >= this.config.values.groupsMax) return false
-    if (before === 0) this.forbiddenCount++
-    else if (after === 0) this.forbiddenCount--
-    let topics = this.forbidden.get(group)
-    if (after === 0) {
-      topics?.delete(topic)
-      if (topics?.size === 0) this.forbidden.delete(group)
-    } else {
-      topics ??= new Map()
-      topics.set(topic, after)
-      this.forbidden.set(group, topics)
-    }
-    this.tell()
+    this.putForbidden([group, topic, after])
+    this.tell({ forbidden: [[group, topic, after]] })
     return true
+  }
+
+  /** Takes over forbidden bits from the master of this broker's Raft group. */
+  takeForbidden(rows: readonly ForbiddenRow[]): void {
+    for (const row of rows) this.putForbidden(row)
+    this.tell({})
+  }
+
+  private putForbidden([group, topic, bits]: ForbiddenRow): void {
+    const topics = this.forbidden.get(group) ?? new Map<string, number>()
+    this.forbiddenCount -= topics.size
+    if (bits === 0) topics.delete(topic)
+    else topics.set(topic, bits)
+    this.forbiddenCount += topics.size
+    if (topics.size === 0) this.forbidden.delete(group)
+    else this.forbidden.set(group, topics)
+  }
+
+  *forbiddenRows(): Generator<ForbiddenRow> {
+    for (const [group, topics] of this.forbidden) {
+      for (const [topic, bits] of topics) yield [group, topic, bits]
+    }
   }
 
   allForbidden(): ReadonlyMap<string, ReadonlyMap<string, number>> {
@@ -168,18 +192,20 @@ export class SubscriptionGroupManager {
     this.forbidden.clear()
     this.forbiddenCount = 0
     this.load(groups, forbidden, version)
-    if (!isSame) for (const listener of this.listeners) listener()
+    if (!isSame) for (const listener of this.listeners) listener({})
   }
 
-  /** Takes over groups and all forbidden bits from the master of this broker's Raft group. */
+  /** Takes over groups from the master of this broker's Raft group, and all forbidden bits unless `forbidden` is null. */
   take(
     groups: Iterable<SubscriptionGroupConfig>,
-    forbidden: ReadonlyMap<string, ReadonlyMap<string, number>>,
+    forbidden: ReadonlyMap<string, ReadonlyMap<string, number>> | null,
   ): void {
-    this.forbidden.clear()
-    this.forbiddenCount = 0
-    this.load(groups, forbidden, null)
-    this.tell()
+    if (forbidden !== null) {
+      this.forbidden.clear()
+      this.forbiddenCount = 0
+    }
+    this.load(groups, forbidden ?? new Map(), null)
+    this.tell({})
   }
 
   /** Takes over the groups of a file. Groups that the file lacks stay. */
@@ -200,8 +226,8 @@ export class SubscriptionGroupManager {
     return this.groups.size + added > this.config.values.groupsMax
   }
 
-  private tell(): void {
+  private tell(change: GroupChange): void {
     this.dataVersion.next()
-    for (const listener of this.listeners) listener()
+    for (const listener of this.listeners) listener(change)
   }
 }

@@ -10,9 +10,14 @@ export const PEER_UNKNOWN = 'RAFT_PEER_UNKNOWN'
 /** Version of the protocol between nodes; both sides must have the same. */
 export const NODE_VERSION = 1
 
+/** Revision of the control records that a node understands. From 1 on, no record needs to hold a whole table. */
+export const CONTROL_REVISION = 1
+
 /** A node's introduction, as JSON: the payload of NODE_HELLO, and that of NODE_WELCOME in front of its proof. */
 export interface NodeGreeting extends LogGreeting {
   readonly version: number
+  /** CONTROL_REVISION. Absent in greetings of earlier versions. */
+  readonly controlRevision?: number | undefined
   /** dLegerGroup. */
   readonly group: string
   readonly id: NodeId

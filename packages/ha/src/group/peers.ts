@@ -21,6 +21,8 @@ export interface PeerStatus {
   readonly isLearner: boolean
   /** Offset up to which the node has stored the log; 0 unless this node leads. */
   readonly stored: number
+  /** The CONTROL_REVISION of the node's last greeting; null when it has not been connected since the start. */
+  readonly controlRevision: number | null
 }
 
 interface PeersOptions {
@@ -42,6 +44,7 @@ export class Peers {
   private readonly host: NodeHost
   private readonly port: PeerPort
   private readonly links = new Map<NodeId, PeerLink>()
+  private readonly revisions = new Map<NodeId, number>()
   private readonly clientAddresses = new Map<NodeId, string>()
   /** The members of the group as each node has named them when it was reached last. */
   private readonly named = new Map<NodeId, Addresses>()
@@ -100,6 +103,7 @@ export class Peers {
       this.links.get(id)?.stop()
       this.links.delete(id)
       this.clientAddresses.delete(id)
+      this.revisions.delete(id)
       this.named.delete(id)
       this.refusing.delete(id)
       this.port.leave(id)
@@ -171,6 +175,7 @@ export class Peers {
       isConnected: this.clientAddresses.has(id),
       isLearner: this.learners.includes(id),
       stored: matches.get(id) ?? 0,
+      controlRevision: this.revisions.get(id) ?? null,
     }))
   }
 
@@ -230,7 +235,8 @@ export class Peers {
     else if (address !== undefined) this.link(id, address)
   }
 
-  connected(id: NodeId, { clientAddress, members = {} }: NodeGreeting): void {
+  connected(id: NodeId, { clientAddress, controlRevision = 0, members = {} }: NodeGreeting): void {
+    this.revisions.set(id, controlRevision)
     this.clientAddresses.set(id, clientAddress)
     this.refusing.delete(id)
     this.named.set(id, members)

@@ -14,7 +14,7 @@ import type {
 import { type GroupLog, isBadPlace, type LogReplication } from '@apogee/store'
 import { newNonce } from '../proof.ts'
 import { Fitness } from './fitness.ts'
-import { NODE_VERSION, type NodeGreeting, namedMembers } from './greeting.ts'
+import { CONTROL_REVISION, NODE_VERSION, type NodeGreeting, namedMembers } from './greeting.ts'
 import { GroupRecords } from './group-records.ts'
 import { successorOf } from './handover.ts'
 import { KnownStores } from './known-stores.ts'
@@ -300,7 +300,11 @@ export class RaftNode implements NodeHost {
     const { clientAddress, group, id } = this.options
     const nonce = Buffer.from(newNonce(this.env.random)).toString('hex')
     const { fileSize } = this.replication
-    const about = { ...this.logs.greeting, ...namedMembers(this.core.members) }
+    const about = {
+      controlRevision: CONTROL_REVISION,
+      ...this.logs.greeting,
+      ...namedMembers(this.core.members),
+    }
     const { own: store } = this.stores
     return { version: NODE_VERSION, group, id, fileSize, clientAddress, nonce, store, ...about }
   }

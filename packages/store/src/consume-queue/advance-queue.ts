@@ -1,14 +1,20 @@
 import type { ConsumeQueue } from './consume-queue.ts'
 import { FILLER_SIZE } from './layout.ts'
-import { beginAnew, isBeingWritten } from './queue-recovery.ts'
+import { beginAnew, bridge, isBeingWritten } from './queue-recovery.ts'
 
 /**
- * Makes a queue that has no record in the log continue at `offset`, if that is above its end. The new end is stored as
+ * Makes a queue continue at `offset`, if that is above its end: see MessageStore.advanceQueue. The new end is stored as
  * fillers, so that it survives a restart and Apache's broker reads it, too. Returns false when a flush is writing the
  * queue: the next record gets its offset already, but the call must be repeated after the flush. Throws a DiskError.
  */
-export function advanceQueue(queue: ConsumeQueue, offset: number): boolean {
-  if (queue.deleted || offset <= queue.end || queue.minOffset() < queue.end) return true
+export function advanceQueue(queue: ConsumeQueue, offset: number, logOffset = -1): boolean {
+  if (queue.deleted || offset <= queue.end) return true
+  if (queue.minOffset() < queue.end) {
+    const isHole = logOffset >= 0 && offset - queue.end <= queue.context.options.holeUnitsMax
+    if (isHole) bridge(queue, offset, logOffset - 1)
+    queue.nextOffset = Math.max(queue.nextOffset, queue.end)
+    return true
+  }
   const nextOffset = Math.max(queue.nextOffset, offset)
   queue.nextOffset = nextOffset
   if (isBeingWritten(queue)) return false

@@ -249,9 +249,9 @@ export class ConsumeQueues {
   }
 
   /** See advanceQueue. Throws as `queue` does. */
-  advance(topic: string, queueId: number, offset: number): void {
+  advance(topic: string, queueId: number, offset: number, logOffset: number): void {
     const queue = this.queue(topic, queueId)
-    if (!advanceQueue(queue, offset)) this.advancing.set(queue, offset)
+    if (!advanceQueue(queue, offset, logOffset)) this.advancing.set(queue, offset)
   }
 
   /**

@@ -205,7 +205,7 @@ function beginsAtZero({ context, end }: ConsumeQueue): boolean {
  * Adds fillers up to `queueOffset`. The queue's records before it are missing in the log, and the later ones must keep
  * their offsets.
  */
-function bridge(queue: ConsumeQueue, queueOffset: number, physicalOffset: number): void {
+export function bridge(queue: ConsumeQueue, queueOffset: number, physicalOffset: number): void {
   const { topic, queueId, end: from } = queue
   queue.context.log.warn({ event: 'consume-queue-hole', topic, queueId, from, to: queueOffset })
   while (queue.end < queueOffset) queue.append(physicalOffset, FILLER_SIZE, 0)

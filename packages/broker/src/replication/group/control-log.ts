@@ -9,6 +9,10 @@ export interface ControlLog {
   write(kind: string, json: string): boolean
   /** Appends a change that is answered only when the group has it. If that fails, the master writes a snapshot. */
   writeChange(kind: string, json: string): void
+  /** Whether a member of the group runs a version that needs a LegacyRecord. */
+  hasLegacyMember(): boolean
+  /** Like `writeChange`, for a LegacyRecord. A record that is too large for the log is logged instead. */
+  writeLegacy(kind: string, json: string): void
   /** The size that the JSON of a record should not exceed, bytes. */
   bytesMax(): number
   /** The log offset at which the last record ends. */

@@ -1,81 +1,118 @@
 import { type SubscriptionGroupConfig, SubscriptionGroupWrapper } from '@apogee/protocol'
-import type { SubscriptionGroupManager } from '../../subscription/subscription-group-manager.ts'
+import type {
+  ForbiddenRow,
+  SubscriptionGroupManager,
+} from '../../subscription/subscription-group-manager.ts'
 import {
   type ControlLog,
   decode,
+  inBatches,
   namesOf,
   type ReplicatedTable,
   textOf,
   writeChanges,
 } from './control-log.ts'
+import { LegacyRecord } from './legacy-record.ts'
+
+/** The data version of a `groups` record that says nothing about forbidden bits. */
+const PARTIAL = { stateVersion: 0, timestamp: 0, counter: -1 }
 
 /**
  * The consumer groups of a Raft group, and the topics that are forbidden to them.
  *
- *     groups         groups that are new or have new settings, and all forbidden topics, in the form of subscriptionGroup.json
+ *     groups         groups that are new or have new settings, in the form of subscriptionGroup.json
  *     groups-gone    names of deleted groups
+ *     forbidden      new forbidden bits, 0 for none: [["group","topic",4]]
+ *
+ * Earlier versions put all forbidden bits into each `groups` record, and replace their own bits with those of each such
+ * record. For them, a LegacyRecord of that form follows every change.
  */
 export class GroupSubscriptions implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
-    groups: { apply: ({ json }) => this.take(json) },
+    groups: { apply: ({ json }) => this.takeGroups(json) },
     'groups-gone': {
       apply: ({ json }) => {
         for (const name of namesOf(json)) this.groups.delete(name)
       },
     },
+    forbidden: { apply: ({ json }) => this.takeForbidden(JSON.parse(json.toString())) },
   }
   private readonly groups: SubscriptionGroupManager
   private readonly log: ControlLog
-  private written = new Map<string, SubscriptionGroupConfig>()
-  /** The groups that the snapshot under way has named; null outside of a snapshot. */
-  private named: Set<string> | null = null
+  private readonly legacy: LegacyRecord
+  /** The groups, and `topic@group` of the forbidden bits, that the snapshot under way has named; null outside of one. */
+  private namedGroups: Set<string> | null = null
+  private namedForbidden: Set<string> | null = null
 
   constructor(groups: SubscriptionGroupManager, log: ControlLog) {
     this.groups = groups
     this.log = log
-    groups.onChange(() => {
-      if (log.isRecording()) this.write()
+    this.legacy = new LegacyRecord(log, 'groups', () => this.legacyText())
+    groups.onChange(({ changed = [], deleted = [], forbidden = [] }) => {
+      if (!log.isRecording()) return
+      writeChanges(log, 'groups-gone', deleted)
+      writeChanges(log, 'forbidden', forbidden)
+      this.writeGroups(changed)
     })
   }
 
-  snapshot(): Iterable<void> {
-    this.written.clear()
-    this.write()
-    return []
-  }
-
-  snapshotBegan(): void {
-    this.named = new Set()
-  }
-
-  snapshotEnded(): void {
-    const { groups, named } = this
-    this.named = null
-    for (const { groupName } of groups.all()) if (!named!.has(groupName)) groups.delete(groupName)
-  }
-
-  private write(): void {
+  *snapshot(): Generator<void> {
     const { groups, log } = this
-    const now = new Map([...groups.all()].map((group) => [group.groupName, group]))
-    const changed = [...now].filter(([name, group]) => this.written.get(name) !== group)
-    const gone = [...this.written.keys()].filter((name) => !now.has(name))
-    this.written = now
-    writeChanges(log, 'groups-gone', gone)
+    yield* inBatches(groups.all(), (rows) => this.writeGroups(rows))
+    yield* inBatches(groups.forbiddenRows(), (rows) => writeChanges(log, 'forbidden', rows))
+  }
+
+  flush(): void {
+    this.legacy.flush()
+  }
+
+  snapshotBegan(keeps: readonly string[]): void {
+    this.namedGroups = new Set()
+    this.namedForbidden = keeps.includes('forbidden') ? new Set() : null
+  }
+
+  /** Deletes groups and forbidden bits that an earlier master had made, but that were never committed. */
+  snapshotEnded(): void {
+    const { groups, namedForbidden, namedGroups } = this
+    this.namedGroups = this.namedForbidden = null
+    for (const { groupName } of groups.all()) {
+      if (!namedGroups!.has(groupName)) groups.delete(groupName)
+    }
+    const extra = [...groups.forbiddenRows()].filter(
+      (row) => namedForbidden?.has(keyOf(row)) === false,
+    )
+    if (extra.length > 0) groups.takeForbidden(extra.map(([group, topic]) => [group, topic, 0]))
+  }
+
+  private writeGroups(changed: readonly SubscriptionGroupConfig[]): void {
+    writeChanges(this.log, 'groups', changed, (rows) => {
+      const subscriptionGroupTable = new Map(rows.map((group) => [group.groupName, group]))
+      const wrapper = { subscriptionGroupTable, forbiddenTable: new Map(), dataVersion: PARTIAL }
+      return textOf(SubscriptionGroupWrapper, wrapper)
+    })
+    this.legacy.changed()
+  }
+
+  private legacyText(): string {
+    const { groups } = this
     const forbiddenTable = new Map(
       [...groups.allForbidden()].map(([group, topics]) => [group, new Map(topics)]),
     )
-    const encode = (rows: readonly (typeof changed)[number][]): string => {
-      const wrapper = { subscriptionGroupTable: new Map(rows), forbiddenTable }
-      return textOf(SubscriptionGroupWrapper, { ...wrapper, dataVersion: groups.dataVersion })
-    }
-    // Write a record even when no group has changed: the forbidden topics may have.
-    if (changed.length === 0) log.writeChange('groups', encode([]))
-    else writeChanges(log, 'groups', changed, encode)
+    const wrapper = { subscriptionGroupTable: new Map(), forbiddenTable }
+    return textOf(SubscriptionGroupWrapper, { ...wrapper, dataVersion: groups.dataVersion })
   }
 
-  private take(json: Buffer): void {
-    const { forbiddenTable, subscriptionGroupTable: rows } = decode(SubscriptionGroupWrapper, json)
-    for (const name of rows.keys()) this.named?.add(name)
-    this.groups.take(rows.values(), forbiddenTable)
+  private takeGroups(json: Buffer): void {
+    const wrapper = decode(SubscriptionGroupWrapper, json)
+    const { dataVersion, forbiddenTable, subscriptionGroupTable: rows } = wrapper
+    for (const name of rows.keys()) this.namedGroups?.add(name)
+    this.groups.take(rows.values(), dataVersion.counter === PARTIAL.counter ? null : forbiddenTable)
+  }
+
+  private takeForbidden(rows: readonly ForbiddenRow[]): void {
+    for (const row of rows) this.namedForbidden?.add(keyOf(row))
+    this.groups.takeForbidden(rows)
   }
 }
+
+const keyOf = ([group, topic]: ForbiddenRow): string => `${topic}@${group}`

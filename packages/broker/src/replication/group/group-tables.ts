@@ -15,6 +15,7 @@ import { GroupLocks } from './group-locks.ts'
 import { GroupModes } from './group-modes.ts'
 import { GroupOffsets } from './group-offsets.ts'
 import { groupProgress } from './group-progress.ts'
+import { GroupQueues } from './group-queues.ts'
 import { GroupSubscriptions } from './group-subscriptions.ts'
 import { GroupTopics } from './group-topics.ts'
 import type { LockOwners } from './lock-owners.ts'
@@ -28,6 +29,12 @@ const PROGRESS_MS = 1000
 /** Bytes of JSON in one control record, at most, and the share of a log file that such a record may take. */
 const RECORD_BYTES_MAX = 256 * 1024
 const RECORD_FILE_SHARE = 1 / 4
+/** Room that a record needs in its file besides its body, and the largest body that every version accepts, bytes. */
+const RECORD_OVERHEAD = 256
+const BODY_BYTES_MAX = 16 << 20
+
+const TOO_LARGE =
+  'this table is too large for the members that run an earlier version: upgrade them before one of them becomes the master'
 
 /** The tables in memory that the group replicates. */
 interface Memory extends Omit<TopicRemoval, 'store'> {
@@ -47,6 +54,8 @@ export interface GroupTablesDeps {
   timers: TimerMessageService
   /** Appends a control record to the log. False: this is not possible at the moment. */
   append: (body: Buffer) => boolean
+  /** See ControlLog. */
+  hasLegacyMember: () => boolean
   /** Why this broker does not act as the master at the moment; null when it does. */
   refusal: () => string | null
   handover: Pick<OffsetHandover, 'look' | 'stop'>
@@ -139,6 +148,7 @@ export class GroupTables {
       new GroupModes(memory.modes, log),
       new GroupLocks(memory, { log, refusal }),
       offsets,
+      new GroupQueues({ ...memory, store }, log, this.log),
     ]
     this.tables = tables
     this.topics = topics
@@ -163,12 +173,11 @@ export class GroupTables {
     return {
       isRecording: () => this.isLeading && !this.isApplying,
       write: (kind, json) => this.write(kind, json),
-      writeChange: (kind, json) => {
-        if (this.write(kind, json)) this.changesEnd = replication.appended
-        else {
-          this.isDoubtful = true
-          this.snapshots!.invalidate()
-        }
+      writeChange: (kind, json) => this.writeChange(kind, json),
+      hasLegacyMember: () => this.deps!.hasLegacyMember(),
+      writeLegacy: (kind, json) => {
+        if (this.fits(Buffer.byteLength(json))) this.writeChange(kind, json)
+        else this.log.error({ event: 'group_table_too_large', kind }, TOO_LARGE)
       },
       bytesMax: () => Math.min(RECORD_BYTES_MAX, replication.fileSize * RECORD_FILE_SHARE),
       end: () => replication.appended,
@@ -288,9 +297,23 @@ export class GroupTables {
     if (this.unsavedFrom !== Number.POSITIVE_INFINITY) this.saveLater()
   }
 
+  private writeChange(kind: string, json: string): void {
+    if (this.write(kind, json)) this.changesEnd = this.deps!.store.replication.appended
+    else {
+      this.isDoubtful = true
+      this.snapshots!.invalidate()
+    }
+  }
+
+  private fits(bytes: number): boolean {
+    return (
+      bytes + RECORD_OVERHEAD <= Math.min(BODY_BYTES_MAX, this.deps!.store.replication.fileSize)
+    )
+  }
+
   private write(kind: string, json: string): boolean {
     const body = Buffer.from(`${kind}\n${json}`)
-    const isWritten = this.deps!.append(body)
+    const isWritten = this.fits(Buffer.byteLength(json)) && this.deps!.append(body)
     if (isWritten) this.snapshots!.appended(body.length)
     else {
       this.snapshots!.failed()
