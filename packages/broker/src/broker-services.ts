@@ -31,8 +31,11 @@ import type { BrokerConfig } from './config/broker-config.ts'
 import { raftFolder } from './config/raft-group.ts'
 import { BrokerMetrics } from './metrics/broker-metrics.ts'
 import { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
+import { OwnClaim } from './name-servers/own-claim.ts'
 import { boundOffsets } from './offset/bound-offsets.ts'
 import { ConsumerOffsetManager } from './offset/consumer-offset-manager.ts'
+import { anyReplica } from './peers/addressee.ts'
+import { PeerClient } from './peers/peer-client.ts'
 import type { Ready, TableFile } from './persist/table-file.ts'
 import { PopService } from './pop/pop-service.ts'
 import { LongPolling } from './pull/long-polling.ts'
@@ -56,6 +59,7 @@ import { type TakeBackDeps, takeBackTail } from './replication/take-back-tail.ts
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
 import { RequestMetrics } from './stats/request-metrics.ts'
+import { DeletedGroups } from './subscription/deleted-groups.ts'
 import { MessageRequestModes } from './subscription/message-request-modes.ts'
 import { SubscriptionGroupManager } from './subscription/subscription-group-manager.ts'
 import { TimerMessageService } from './timer/timer-message-service.ts'
@@ -112,7 +116,10 @@ export interface BrokerServices extends MemoryServices {
   logUsers: LogUsers
   metrics: BrokerMetrics
   outer: BrokerOuterApi
+  claim: OwnClaim
+  /** For requests to NameServers. Requests to other brokers go through `peers`. */
   client: RemotingClient
+  peers: PeerClient
   files: TableFiles
   ha: HaServices
   masterWatch: MasterWatch
@@ -139,6 +146,10 @@ export function memoryServices(
     topics: new TopicConfigManager(config, common),
     deleted: new DeletedTopics(() => config.values.topicsMax),
     groups,
+    deletedGroups: new DeletedGroups(
+      () => config.values.groupsMax,
+      () => clock.wallMs(),
+    ),
     modes: new MessageRequestModes(config, common),
     offsets: new ConsumerOffsetManager(config, common),
     slaveOffsets: new SlaveOffsets(),
@@ -190,6 +201,9 @@ export async function storeServices(
     }
     const { files, schedule, timers } = loadAll(memory, deps, opened)
     const client = new RemotingClient(clientOptions(config.values, deps.clientTls), { env, log })
+    const peers = new PeerClient({ client, clock, log })
+    const replicas = peers.to(() => anyReplica(memory))
+    const claim = new OwnClaim({ ...memory, clock, store })
     const outer = new BrokerOuterApi(config, { client, clock, log, topics })
     await settleTables(memory, deps, {
       ...opened,
@@ -203,12 +217,12 @@ export async function storeServices(
     const pop = popService(memory, store, deps, storePort)
     const ha = replicationOf({ ...memory, files }, deps, opened, storePort, hooks)
     if (ha.group !== null) {
-      const common = { clock, log, client, committed: memory.slaveOffsets }
+      const common = { clock, log, client: replicas, committed: memory.slaveOffsets }
       joinGroup(ha.group, config, { ...common, store, schedule, timers, files })
     }
     const masterWatch = new MasterWatch(ha)
     const { group } = ha
-    const copies = new RecordCopies(config, { client, outer, group })
+    const copies = new RecordCopies(config, { client, replicas, outer, group })
     store.mendFrom(copies.fetch, () => group?.node.commit ?? Number.POSITIVE_INFINITY)
     const queueStarter = {
       start: () => advanceToProgress({ ...memory, schedule, store, timers }, log),
@@ -223,7 +237,9 @@ export async function storeServices(
       transactions,
       pop,
       ...withRetention(config, services, { ...opened, clock, log, client, outer, group }),
+      claim,
       client,
+      peers,
       ha,
       masterWatch,
       copies,
@@ -233,7 +249,7 @@ export async function storeServices(
     return {
       ...parts,
       metrics: new BrokerMetrics({ ...parts, clock }),
-      spreader: new TopicSpreader(config, { client, clock, log, topics }),
+      spreader: new TopicSpreader(config, { client, peers, clock, log, topics }),
       slave: slaveService(parts, { clock, log }),
     }
   } catch (error) {

@@ -20,6 +20,7 @@ import type { LockOwners } from './replication/group/lock-owners.ts'
 import type { OffsetResets } from './replication/group/offset-resets.ts'
 import type { ReplicaState } from './replication/replica-state.ts'
 import {
+  deletedGroupTable,
   identityTable,
   lockOwnerTable,
   offsetResetTable,
@@ -28,6 +29,7 @@ import {
 } from './replication/replica-tables.ts'
 import type { SlaveOffsets } from './replication/slave/slave-offsets.ts'
 import type { ScheduleMessageService } from './schedule/schedule-message-service.ts'
+import type { DeletedGroups } from './subscription/deleted-groups.ts'
 import type { MessageRequestModes } from './subscription/message-request-modes.ts'
 import type { SubscriptionGroupManager } from './subscription/subscription-group-manager.ts'
 import type { TimerMessageService } from './timer/timer-message-service.ts'
@@ -40,6 +42,7 @@ export interface TableOwners {
   topics: TopicConfigManager
   deleted: DeletedTopics
   groups: SubscriptionGroupManager
+  deletedGroups: DeletedGroups
   modes: MessageRequestModes
   offsets: ConsumerOffsetManager
   slaveOffsets: SlaveOffsets
@@ -96,6 +99,7 @@ const TABLES: { readonly [Name in keyof AllOwners]: Table<AllOwners[Name]> } = {
   replicaState: { format: replicaStateTable, watch: byProperty },
   identity: { format: identityTable, watch: byProperty },
   modes: { format: modeTable, watch: byListener, after: 'committed' },
+  deletedGroups: { format: deletedGroupTable, watch: byProperty },
   groups: { format: groupTable, watch: byListener, after: 'committed' },
   deleted: { format: deletedTopicTable, watch: byProperty },
   topics: { format: topicTable, watch: byListener, after: 'committed' },

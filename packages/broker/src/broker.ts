@@ -19,6 +19,7 @@ import {
 import { flushTables } from './broker-tables.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { Metric } from './metrics/broker-metrics.ts'
+import { refuseMisdirected } from './peers/addressee.ts'
 import { RequestForwarder } from './replication/group/request-forwarder.ts'
 import { RoleChanges } from './replication/group/role-changes.ts'
 import { startReplication, stopReplication } from './replication/ha-services.ts'
@@ -77,6 +78,7 @@ export class Broker {
     this.config = config
     this.deps = deps
     this.memory = memoryServices(config, deps)
+    this.registry.screen = (fields) => refuseMisdirected(fields, this.memory)
   }
 
   /** All parts of the broker; null until `start` has opened the store. For embedding, metrics and tests. */
@@ -139,8 +141,7 @@ export class Broker {
       this.run(services)
       if (ha.group === null) services.outer.start(addresses)
       else {
-        const { client, requests } = services
-        const forwarding = { clock: env.clock, log, client, member: ha, requests, handlers }
+        const forwarding = { ...services, clock: env.clock, log, member: ha, handlers }
         const forwarder = new RequestForwarder(this.config, forwarding)
         this.registry.add(forwarder.handler)
         const registries = [this.registry, fastRegistry]
@@ -371,6 +372,7 @@ export class Broker {
     const { ha } = services
     if (ha.group === null) await stopReplication(ha, this.config, clock, untilMs)
     else ha.stop()
+    services.claim.stop()
     const unwritten = await writeAll(services)
     await services.client.close()
     if (unwritten.length === 0) return

@@ -102,6 +102,7 @@ export * from './header/offset.ts'
 export * from './header/pop.ts'
 export * from './header/read.ts'
 export * from './header/send.ts'
+export * from './header/store-claim.ts'
 export {
   decodeHeader,
   type ExtFields,

@@ -2,12 +2,14 @@ import { isMalformed } from '@apogee/base'
 import {
   DataVersion,
   encodeBody,
+  encodeClaim,
   formatPropertiesText,
   GetBrokerConfigResponseHeader,
   HeartbeatRequestHeader,
   parsePropertiesText,
   RequestCode,
   ResponseCode,
+  type StoreClaim,
 } from '@apogee/protocol'
 import {
   type Answer,
@@ -32,6 +34,7 @@ export interface BrokerConfigAdminDeps {
   /** Saves changes for the next start. Resolves to null, or to the reason why it failed. */
   keep: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
   ha: Pick<HaServices, 'group'>
+  claim: { readonly current: StoreClaim }
 }
 
 /**
@@ -57,7 +60,12 @@ export function brokerConfigHandlers(deps: BrokerConfigAdminDeps): Handler[] {
         const version = { stateVersion: 0, timestamp: 0, counter: config.changes }
         const body = Buffer.from(formatPropertiesText(config.dump()), 'utf8')
         const fields = { version: encodeBody(DataVersion, version).toString('utf8') }
-        return succeedWith(GetBrokerConfigResponseHeader, fields, body)
+        const answer = succeedWith(GetBrokerConfigResponseHeader, fields, body)
+        // Other brokers learn from this response who answers at an address: see askIdentity.
+        return {
+          ...answer,
+          fields: new Map([...answer.fields!, ...encodeClaim(deps.claim.current)]),
+        }
       },
     }),
   ]

@@ -23,6 +23,7 @@ import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts
 import type { TableFile } from '../persist/table-file.ts'
 import { groupWrapper } from '../persist/tables.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import type { DeletedGroups } from '../subscription/deleted-groups.ts'
 import {
   FORBIDDEN_READ_INDEX,
   type SubscriptionGroupManager,
@@ -34,8 +35,9 @@ import { parseVersion } from './topic-admin.ts'
 export interface GroupAdminDeps {
   config: BrokerConfig
   groups: SubscriptionGroupManager
+  deletedGroups: DeletedGroups
   offsets: ConsumerOffsetManager
-  files: Record<'groups' | 'offsets', TableFile>
+  files: Record<'deletedGroups' | 'groups' | 'offsets', TableFile>
   stats: BrokerStats
   store: Pick<MessageStore, 'maxPhysicalOffset'>
 }
@@ -102,11 +104,12 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
 }
 
 function deleteGroup(deps: GroupAdminDeps, group: string, cleanOffset: boolean): Promise<Answer> {
+  deps.deletedGroups.add(group, cleanOffset)
   deps.groups.delete(group)
   if (cleanOffset) deps.offsets.removeOffset(group)
   deps.stats.groupDeleted(group)
-  const { groups, offsets } = deps.files
-  return whenSaved(cleanOffset ? [groups, offsets] : [groups], success())
+  const { deletedGroups, groups, offsets } = deps.files
+  return whenSaved([deletedGroups, groups, ...(cleanOffset ? [offsets] : [])], success())
 }
 
 function forbid(

@@ -28,8 +28,10 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { TableFile } from '../persist/table-file.ts'
+import { answerDeletionRecords } from '../replication/deletion-records.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import type { DeletedGroups } from '../subscription/deleted-groups.ts'
 import { parseAttributeChanges } from '../topic/attributes.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import { removeTopics } from '../topic/remove-topics.ts'
@@ -45,6 +47,7 @@ export interface TopicAdminDeps {
   store: MessageStore
   stats: BrokerStats
   deleted: DeletedTopics
+  deletedGroups: DeletedGroups
   ha: HaServices
   files: Record<'topics' | 'offsets' | 'deleted', TableFile>
   outer: Pick<BrokerOuterApi, 'waitUntilTold'>
@@ -79,7 +82,8 @@ export function topicAdminHandlers(deps: TopicAdminDeps): Handler[] {
       code: RequestCode.GET_ALL_TOPIC_CONFIG,
       polledBySlaves: true,
       header: GetAllTopicConfigRequestHeader,
-      handle: (request) => versionedTopics(deps, request),
+      handle: (request) =>
+        answerDeletionRecords(request.fields, deps) ?? versionedTopics(deps, request),
     }),
     handler({
       ...ADMIN,
@@ -259,6 +263,8 @@ function deleteTopic(deps: TopicAdminDeps, topic: string): Answer | Promise<Answ
     const done = deps.ha.group.tables.deleteTopics(doomed)
     return done.then((isDone) => (isDone ? known() : refuse(ResponseCode.SYSTEM_ERROR, text)))
   }
+  // A slave may have the topic even if this master lacks it, and deletes it only when the deletion is recorded.
+  deps.deleted.add(topic, deps.store.maxPhysicalOffset)
   removeTopics(deps, doomed, deps.store.maxPhysicalOffset)
   return known()
 }

@@ -113,7 +113,8 @@ test('a copy with the same damage does not end the search for a whole one', asyn
   const peers = [...answers.keys()].map((address) => ({ id: address, address }))
   const group = { node: { leader: 'a:1', peers } } as unknown as GroupMember
   const outer = { master: { addresses: null } } as unknown as BrokerOuterApi
-  const copies = new RecordCopies(BrokerConfig.of({}), { client: { invoke }, outer, group })
+  const client = { invoke }
+  const copies = new RecordCopies(BrokerConfig.of({}), { client, replicas: client, outer, group })
   const fetched = (text: string): Promise<Uint8Array | null> =>
     copies.fetch(0, 5, (record) => Buffer.from(record).toString() === text)
   equal(Buffer.from((await fetched('whole'))!).toString(), 'whole')

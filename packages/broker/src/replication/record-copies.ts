@@ -22,7 +22,10 @@ const TIMEOUT_MS = 2000
 const SLAVES_MAX = 3
 
 export interface RecordCopiesDeps {
+  /** For requests to NameServers. */
   client: Pick<RemotingClient, 'invoke'>
+  /** For requests to brokers: it reaches only those of this broker's replica set. */
+  replicas: Pick<RemotingClient, 'invoke'>
   outer: Pick<BrokerOuterApi, 'master'>
   /** The broker's Raft group, if it is in one. Its members are known even if they have not registered at a NameServer. */
   group: GroupMember | null
@@ -56,7 +59,7 @@ export class RecordCopies {
       const answer =
         address === ''
           ? null
-          : await this.deps.client.invoke(address, request, TIMEOUT_MS).catch(() => null)
+          : await this.deps.replicas.invoke(address, request, TIMEOUT_MS).catch(() => null)
       if (answer?.code === ResponseCode.SUCCESS && isWhole(answer.body)) return answer.body
       if (answer === null) silent++
     }

@@ -1,4 +1,5 @@
 // The tables that only replication needs, in the form of their files. Apache has none of them.
+
 import { ApogeeError } from '@apogee/base'
 import { ConsumerOffsetSerializeWrapper, type JsonOutput } from '@apogee/protocol'
 import { prettyFastjson } from '../persist/pretty-json.ts'
@@ -9,6 +10,7 @@ import {
   type PersistedTable,
   putOffset,
 } from '../persist/tables.ts'
+import { type DeletedGroups, groupDeletionsOf } from '../subscription/deleted-groups.ts'
 import { isIdentityId, type StoreIdentity } from '../versions/store-identity.ts'
 import type { LockOwners } from './group/lock-owners.ts'
 import type { OffsetResets } from './group/offset-resets.ts'
@@ -108,6 +110,18 @@ export function identityTable(identity: StoreIdentity): PersistedTable {
         throw new ApogeeError('STORE_IDENTITY_MALFORMED', 'an id must have 24 hexadecimal digits')
       }
       identity.load(storeId, replicaSetId)
+    },
+  }
+}
+
+/** config/deletedGroups.json, which Apache does not have: `{"deletedGroups":[["billing",[1700000000000,0]]]}`. */
+export function deletedGroupTable(deleted: DeletedGroups): PersistedTable {
+  return {
+    name: 'deletedGroups',
+    encode: () => JSON.stringify({ deletedGroups: [...deleted.entries()] }),
+    decode: (text) => {
+      const { deletedGroups } = JSON.parse(text) as { deletedGroups?: unknown }
+      deleted.load(groupDeletionsOf(deletedGroups))
     },
   }
 }

@@ -8,6 +8,8 @@
 export class DeletedTopics {
   /** Called after each change, because config/deletedTopics.json must then be written. */
   onChange: () => void = () => {}
+  /** Counts the deletions since the start. */
+  changes = 0
   private readonly entriesMax: () => number
   private readonly ends = new Map<string, number>()
 
@@ -35,6 +37,7 @@ export class DeletedTopics {
       if (this.ends.size <= this.entriesMax()) break
       this.ends.delete(oldest)
     }
+    this.changes++
     this.onChange()
   }
 

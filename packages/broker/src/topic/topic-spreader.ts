@@ -12,6 +12,7 @@ import {
 import type { Logger, RemotingClient, Response } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
+import type { PeerClient } from '../peers/peer-client.ts'
 import type { TopicConfig } from './topic-config.ts'
 import type { TopicConfigManager } from './topic-config-manager.ts'
 
@@ -26,6 +27,11 @@ const ATTEMPTS = 4
 /** Pause after a failed attempt. */
 const RETRY_MS = 1000
 const TIMEOUT_MS = 5000
+
+interface OtherMaster {
+  readonly brokerName: string
+  readonly address: string
+}
 
 interface Waiting {
   readonly topicName: string
@@ -97,9 +103,9 @@ export class TopicSpreader {
   }
 
   /** Creates one topic on the other masters. Returns false when that has failed and must be tried again. */
-  private async spread(one: Waiting, masters: readonly string[] | null): Promise<boolean> {
+  private async spread(one: Waiting, masters: readonly OtherMaster[] | null): Promise<boolean> {
     const topic = this.deps.topics.select(one.topicName)
-    const made = topic === undefined ? [] : masters?.map((address) => this.bring(topic, address))
+    const made = topic === undefined ? [] : masters?.map((master) => this.bring(topic, master))
     const isDone = made !== undefined && (await Promise.all(made)).every((isThere) => isThere)
     this.waiting.delete(one.topicName)
     if (isDone || this.isStopped) return true
@@ -112,29 +118,37 @@ export class TopicSpreader {
     return true
   }
 
-  /** Returns the main addresses of the cluster's other masters; null when no NameServer tells them. */
-  private async otherMasters(): Promise<string[] | null> {
+  /** Returns the cluster's other masters; null when no NameServer tells them. */
+  private async otherMasters(): Promise<OtherMaster[] | null> {
     const { brokerClusterName, brokerName, namesrvAddr } = this.config.values
     for (const address of nameServers(namesrvAddr)) {
-      const response = await this.ask(address, RequestCode.GET_BROKER_CLUSTER_INFO, new Map())
+      const response = await this.ask(
+        this.deps.client,
+        address,
+        RequestCode.GET_BROKER_CLUSTER_INFO,
+      )
       if (response?.code !== ResponseCode.SUCCESS) continue
       const info = decodeBody(ClusterInfo, response.body, { valuesMax: 1_000_000 })
       if (isMalformed(info)) continue
       const names = info.clusterAddrTable.get(brokerClusterName) ?? []
       return names
         .filter((name) => name !== brokerName)
-        .map((name) => info.brokerAddrTable.get(name)?.brokerAddrs.get(0))
-        .filter((master) => master !== undefined)
+        .flatMap((name) => {
+          const master = info.brokerAddrTable.get(name)?.brokerAddrs.get(0)
+          return master === undefined ? [] : [{ brokerName: name, address: master }]
+        })
         .slice(0, MASTERS_MAX)
     }
     return null
   }
 
   /** Creates the topic on one master. Returns true when the master has the topic or refuses it, so that no retry helps. */
-  private async bring(topic: TopicConfig, address: string): Promise<boolean> {
+  private async bring(topic: TopicConfig, { address, brokerName }: OtherMaster): Promise<boolean> {
+    const { brokerClusterName: clusterName } = this.config.values
+    const client = this.deps.peers.to(() => ({ clusterName, brokerName }))
     const { perm, readQueueNums, topicFilterType, topicName, topicSysFlag, writeQueueNums } = topic
     const asked = encodeHeader(GetTopicConfigRequestHeader, { topic: topicName })
-    const known = await this.ask(address, RequestCode.GET_TOPIC_CONFIG, asked)
+    const known = await this.ask(client, address, RequestCode.GET_TOPIC_CONFIG, asked)
     if (known === null || known.code === ResponseCode.SUCCESS) return known !== null
     const fields = encodeHeader(CreateTopicRequestHeader, {
       topic: topicName,
@@ -145,7 +159,7 @@ export class TopicSpreader {
       topicFilterType,
       topicSysFlag,
     })
-    const made = await this.ask(address, RequestCode.UPDATE_AND_CREATE_TOPIC, fields)
+    const made = await this.ask(client, address, RequestCode.UPDATE_AND_CREATE_TOPIC, fields)
     if (made === null || made.code === ResponseCode.SYSTEM_BUSY) return false
     const isMade = made.code === ResponseCode.SUCCESS
     const { code, remark } = made
@@ -155,12 +169,13 @@ export class TopicSpreader {
   }
 
   private async ask(
+    client: Pick<RemotingClient, 'invoke'>,
     address: string,
     code: number,
-    fields: Map<string, string>,
+    fields = new Map<string, string>(),
   ): Promise<Response | null> {
     try {
-      return await this.deps.client.invoke(address, { code, fields }, TIMEOUT_MS)
+      return await client.invoke(address, { code, fields }, TIMEOUT_MS)
     } catch (error) {
       const reason = (error as Error).message
       this.deps.log.debug({ event: 'topic_spread_failed', address, code, reason })
@@ -171,6 +186,7 @@ export class TopicSpreader {
 
 export interface TopicSpreaderDeps {
   client: Pick<RemotingClient, 'invoke'>
+  peers: Pick<PeerClient, 'to'>
   clock: Clock
   log: Logger
   topics: TopicConfigManager

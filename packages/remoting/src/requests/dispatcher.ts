@@ -118,6 +118,11 @@ export class Dispatcher implements TypedRequestOwner {
       this.answerFrame(frame, connection, badHeader(fields))
       return
     }
+    const refusal = this.registry.screen?.(fields) ?? null
+    if (refusal !== null) {
+      this.answerFrame(frame, connection, refusal)
+      return
+    }
     const header = decodeHeader(handler.header, fields)
     if (isMalformed(header)) {
       this.answerFrame(frame, connection, badHeader(header))

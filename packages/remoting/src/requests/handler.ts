@@ -93,6 +93,11 @@ const DENSE_CODES = 4096
  * Map. Frame handlers have an array of their own, so that the hot path finds its handler with a single load.
  */
 export class HandlerRegistry {
+  /**
+   * Sees the fields of each request before its typed handler does. An answer refuses the request. Frame handlers are not
+   * screened, so that the hot path decodes no fields for this.
+   */
+  screen: ((fields: ExtFields) => Answer | null) | null = null
   private readonly dense: (Handler | undefined)[] = emptyTable()
   private readonly denseHot: (FrameHandler | undefined)[] = emptyTable()
   private readonly sparse = new Map<number, Handler>()
@@ -138,7 +143,9 @@ export class HandlerRegistry {
   /** Returns a copy without the handlers of `codes`, for a second port that serves fewer requests. */
   without(codes: number[]): HandlerRegistry {
     const left = new Set(codes)
-    return new HandlerRegistry().add(...this.list().filter((one) => !left.has(one.code)))
+    const copy = new HandlerRegistry()
+    copy.screen = this.screen
+    return copy.add(...this.list().filter((one) => !left.has(one.code)))
   }
 }
 

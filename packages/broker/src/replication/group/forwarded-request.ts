@@ -1,4 +1,3 @@
-import { isMalformed } from '@apogee/base'
 import { type ExtFields, type Frame, FrameScanner } from '@apogee/protocol'
 import type { Connection } from '@apogee/remoting'
 
@@ -24,9 +23,8 @@ export function isFromNoMaster(fields: ExtFields): boolean {
 }
 
 /** Returns the address of the client in a FORWARD_REQUEST; null when there is none. */
-export function clientOf(frame: Frame): string | null {
-  const fields = frame.fields()
-  return isMalformed(fields) ? null : (fields.get(CLIENT) ?? null)
+export function clientOf(fields: ExtFields): string | null {
+  return fields.get(CLIENT) ?? null
 }
 
 /** Reads the frame of a request that was kept or passed on. Returns false when the bytes are no request. */

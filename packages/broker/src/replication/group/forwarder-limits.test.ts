@@ -30,6 +30,7 @@ class Member {
   readonly address: string
   readonly got: { text: string; from: string }[] = []
   answer: (request: Request<unknown>) => Answer | null | Promise<Answer> = () => success()
+  readonly identity = { storeId: 'store', replicaSetId: 'ours' }
   readonly group = {
     forwardedRequests: 0,
     node: {
@@ -63,7 +64,9 @@ class Member {
     const client = new RemotingClient({}, { env, log })
     const member = this.group as never
     const requests = new RequestMetrics()
-    const deps = { clock, log, client, member, requests, limits, handlers: [this.send] }
+    const peers = { verified: (address: string) => client.connection(address) }
+    const { identity } = this
+    const deps = { clock, log, peers, identity, member, requests, limits, handlers: [this.send] }
     this.forwarder = new RequestForwarder(BrokerConfig.of({}), deps)
     this.registry.add(this.forwarder.handler, this.forwarder.insteadOf(this.send))
     const server = new RemotingServer({ host, port: PORT }, { env, log, registry: this.registry })

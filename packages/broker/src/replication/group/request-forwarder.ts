@@ -1,4 +1,4 @@
-import type { ApogeeError } from '@apogee/base'
+import { type ApogeeError, isMalformed } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { Frame, ResponseCode } from '@apogee/protocol'
 import {
@@ -8,7 +8,6 @@ import {
   factsOf,
   type Handler,
   type Logger,
-  type RemotingClient,
   RemotingError,
   type RequestObserver,
   type Response,
@@ -17,6 +16,14 @@ import {
   success,
 } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
+import {
+  address,
+  anyReplica,
+  isMisdirected,
+  type OwnIdentity,
+  refuseMisdirected,
+} from '../../peers/addressee.ts'
+import type { PeerClient } from '../../peers/peer-client.ts'
 import { masterOnlyRefusal } from '../master-only.ts'
 import {
   clientOf,
@@ -70,7 +77,8 @@ const NOT_KNOWN = refuse(
 interface ForwarderDeps {
   clock: Clock
   log: Logger
-  client: Pick<RemotingClient, 'connection'>
+  peers: Pick<PeerClient, 'verified'>
+  identity: OwnIdentity['identity']
   member: Pick<GroupMember, 'forwardedRequests' | 'node'>
   requests: Pick<RequestObserver, 'requestDone'>
   /** The handlers of a master. Each declares whether its request is `forwarded`. */
@@ -96,6 +104,7 @@ export class RequestForwarder {
   private readonly config: BrokerConfig
   private readonly deps: ForwarderDeps
   private readonly limits: ForwarderLimits
+  private readonly own: OwnIdentity
   /** The handlers that pass requests on, by request code. */
   private readonly passing = new Map<number, FrameHandler>()
   private readonly frame = new Frame()
@@ -120,6 +129,7 @@ export class RequestForwarder {
   constructor(config: BrokerConfig, deps: ForwarderDeps) {
     this.config = config
     this.deps = deps
+    this.own = { config, identity: deps.identity }
     this.limits = { ...forwarderDefaults, ...deps.limits }
     this.lostSinceMs = deps.clock.monotonicMs()
     const handleFrame = (frame: Frame, connection: Connection): void => {
@@ -190,6 +200,13 @@ export class RequestForwarder {
   /** Serves a request that another broker has passed on. */
   private receive(outer: Frame, connection: Connection): void {
     const { frame } = this
+    const decoded = outer.fields()
+    const fields = isMalformed(decoded) ? new Map<string, string>() : decoded
+    const misdirected = refuseMisdirected(fields, this.own)
+    if (misdirected !== null) {
+      connection.answer(outer.opaque, outer.serializeType, misdirected)
+      return
+    }
     if (!readRequest(outer.body(), frame) || !this.passing.has(frame.code)) {
       const remark = 'the body is no request that a follower passes on'
       connection.answer(outer.opaque, outer.serializeType, refuse(INVALID, remark))
@@ -197,7 +214,7 @@ export class RequestForwarder {
     }
     // Only another broker of the group is trusted to name the client.
     const isMember = this.deps.member.node.isAllowed(connection.socket.remoteAddress)
-    const from = isMember ? clientOf(outer) : null
+    const from = isMember ? clientOf(fields) : null
     this.keep(new KeptRequest(frame, connection, this.nextPlace(), { frame: outer, from }))
   }
 
@@ -239,8 +256,11 @@ export class RequestForwarder {
       return true
     }
     if (next !== null && next === this.master && nowMs >= this.notBeforeMs) {
-      this.send(one, next)
-      return true
+      const connection = this.deps.peers.verified(next, anyReplica(this.own))
+      if (connection !== null) {
+        this.send(one, next, connection)
+        return true
+      }
     }
     const sinceMs = this.lostSinceMs < 0 ? one.startedMs : Math.min(one.startedMs, this.lostSinceMs)
     if (nowMs < sinceMs + this.limits.waitMs && !node.hasLeft) return false
@@ -276,26 +296,19 @@ export class RequestForwarder {
     }
   }
 
-  private send(one: KeptRequest, master: string): void {
-    const { client, clock, log, member } = this.deps
+  private send(one: KeptRequest, master: string, connection: Connection): void {
+    const { log, member } = this.deps
     if (master !== this.toldMaster) {
       this.toldMaster = master
       log.info({ event: 'raft_requests_forwarded', master }, TOLD)
     }
     this.sent.add(one)
     member.forwardedRequests++
-    const fields = forwardFields(one.connection.remoteAddress)
+    const fields = address(forwardFields(one.connection.remoteAddress), anyReplica(this.own))
     const { answerMs } = this.limits
-    try {
-      client
-        .connection(master)
-        .request(FORWARD_REQUEST, fields, one.bytes, answerMs, (error, response) =>
-          this.answered(one, error, response),
-        )
-    } catch (error) {
-      // The address is malformed, or this broker has closed its connections because it stops.
-      clock.soon(() => this.answered(one, error as ApogeeError, null))
-    }
+    connection.request(FORWARD_REQUEST, fields, one.bytes, answerMs, (error, response) =>
+      this.answered(one, error, response),
+    )
   }
 
   private answered(one: KeptRequest, error: ApogeeError | null, response: Response | null): void {
@@ -303,7 +316,7 @@ export class RequestForwarder {
     if (!this.sent.delete(one)) return
     if (this.sent.size === 0) this.drainsSinceMs = -1
     if (error !== null && MAYBE_SERVED.has(error.code)) this.finish(one, NOT_KNOWN)
-    else if (response === null || isFromNoMaster(response.fields)) this.takeBack(one)
+    else if (response === null || isNotServed(response)) this.takeBack(one)
     else if (response.code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED) this.refuse(one)
     else {
       const { body, code, fields, remark } = response
@@ -351,6 +364,10 @@ export class RequestForwarder {
     this.bytes -= one.bytes.length
     one.connection.requestFinished()
   }
+}
+
+function isNotServed({ fields }: Response): boolean {
+  return isFromNoMaster(fields) || isMisdirected(fields)
 }
 
 const INVALID = ResponseCode.SYSTEM_ERROR

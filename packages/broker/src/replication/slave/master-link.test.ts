@@ -18,6 +18,8 @@ class Bench {
   readonly errors: unknown[] = []
   /** mappedFileSizeCommitLog of all masters. */
   fileSize = 1024 ** 3
+  /** The lines with which all masters say who they are. */
+  identity = 'brokerClusterName=DefaultCluster\nbrokerName=broker-a\nbrokerId=0'
   asked = 0
   known: { masterAddr: string; haServerAddr: string } | null = null
   readonly status: Pick<HaSlaveStatus, 'state' | 'masterOffset' | 'problem'> = {
@@ -77,7 +79,7 @@ class Bench {
     if (kind === 'apogee') table.set('apogeeHaVersion', '1')
     let body = encodeBody(KVTable, { table })
     if (code === RequestCode.GET_BROKER_CONFIG) {
-      body = Buffer.from(`brokerRole=ASYNC_MASTER\nmappedFileSizeCommitLog=${this.fileSize}\n`)
+      body = Buffer.from(`${this.identity}\nmappedFileSizeCommitLog=${this.fileSize}\n`)
     } else {
       equal(code, RequestCode.GET_BROKER_RUNTIME_INFO)
       this.asked++
@@ -200,6 +202,26 @@ test('the address and the protocol of the configuration are used without asking'
   deepEqual(bench.taken(), [])
   equal(bench.asked, 0)
 })
+
+const STRANGERS = {
+  'of another name': 'brokerClusterName=DefaultCluster\nbrokerName=broker-b\nbrokerId=0',
+  'of another cluster': 'brokerClusterName=other\nbrokerName=broker-a\nbrokerId=0',
+  'that is a slave': 'brokerClusterName=DefaultCluster\nbrokerName=broker-a\nbrokerId=2',
+}
+
+for (const [what, identity] of Object.entries(STRANGERS)) {
+  test(`the log of Apache's broker ${what} is not followed`, async () => {
+    for (const values of [{}, { haMasterAddress: 'm:2', haPeerProtocol: 'apache' } as const]) {
+      const bench = new Bench(values)
+      bench.masters.set('m:1', 'apache')
+      bench.identity = identity
+      bench.name('m:1', 'm:2')
+      await bench.pass(30)
+      deepEqual(bench.taken(), [])
+      deepEqual(bench.errors, ['HA_IDENTITY_WRONG'])
+    }
+  })
+}
 
 test('a configuration that cannot work is reported once, with a code', async () => {
   const bench = new Bench({ haSharedSecret: 'secret' })

@@ -1,20 +1,17 @@
 import { isMalformed } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import type { HaProtocol, HaSlaveStatus, HaTarget } from '@apogee/ha'
-import {
-  decodeBody,
-  KVTable,
-  parsePropertiesText,
-  RequestCode,
-  ResponseCode,
-} from '@apogee/protocol'
+import { decodeBody, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
 import type { Logger, RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { MasterAddresses } from '../../name-servers/known-master.ts'
+import { mismatch } from '../../peers/addressee.ts'
+import { askIdentity } from '../../peers/peer-identity.ts'
 import { APOGEE_HA_VERSION } from '../replication-info.ts'
 import {
   decideTarget,
   type TargetDecision,
+  type TargetFacts,
   type TargetProblem,
   targetProblems,
 } from './core/ha-target.ts'
@@ -38,7 +35,8 @@ const UNFIT_MAX_MS = 10_000
 interface MasterAnswer {
   readonly masterAddr: string
   readonly protocol: HaProtocol
-  readonly fileSizeDiffers: boolean
+  /** Why the slave must not copy this broker's log in Apache's protocol, which checks nothing itself. */
+  readonly unfit: TargetFacts['unfit']
   /** Time of the answer. */
   readonly atMs: number
 }
@@ -136,7 +134,7 @@ export class MasterLink {
       haPeerProtocol,
       hasSecret: haSharedSecret !== '',
       answered: isSame ? this.answered!.protocol : null,
-      fileSizeDiffers: isSame && this.answered!.fileSizeDiffers,
+      unfit: isSame ? this.answered!.unfit : null,
     })
   }
 
@@ -164,22 +162,23 @@ export class MasterLink {
     const { body, code } = await client.invoke(masterAddr, request, ASK_TIMEOUT_MS)
     const info = code === ResponseCode.SUCCESS ? decodeBody(KVTable, body) : null
     if (info === null || isMalformed(info)) throw new Error(`answer ${code}`)
-    const isOurs = info.table.has(APOGEE_HA_VERSION)
-    // Apogee's replication protocol compares the sizes by itself. In Apache's, nothing would show the difference before the
-    // master has filled its first file.
-    const fileSizeDiffers = !isOurs && (await this.hasOtherFileSize(masterAddr))
-    const protocol = isOurs ? 'apogee' : 'apache'
-    return { masterAddr, protocol, fileSizeDiffers, atMs: clock.monotonicMs() }
+    const protocol = info.table.has(APOGEE_HA_VERSION) ? 'apogee' : 'apache'
+    const isChecked = protocol === 'apogee' && this.config.values.haPeerProtocol !== 'apache'
+    const unfit = isChecked ? null : await this.unfitness(masterAddr)
+    return { masterAddr, protocol, unfit, atMs: clock.monotonicMs() }
   }
 
-  /** Returns false also when the master does not tell the size. */
-  private async hasOtherFileSize(masterAddr: string): Promise<boolean> {
-    const request = { code: RequestCode.GET_BROKER_CONFIG }
-    const { body, code } = await this.deps.client.invoke(masterAddr, request, ASK_TIMEOUT_MS)
-    const config = code === ResponseCode.SUCCESS ? parsePropertiesText(body) : null
-    if (config === null || isMalformed(config)) return false
-    const fileSize = config.get('mappedFileSizeCommitLog')
-    return fileSize !== undefined && Number(fileSize) !== this.config.values.mappedFileSizeCommitLog
+  /**
+   * Compares what the handshake of Apogee's protocol would compare. In Apache's, another size of the files would not show
+   * before the master has filled its first file, and another broker not at all to an empty slave.
+   */
+  private async unfitness(masterAddr: string): Promise<TargetFacts['unfit']> {
+    const { brokerClusterName: clusterName, brokerName } = this.config.values
+    const peer = await askIdentity(this.deps.client, masterAddr, ASK_TIMEOUT_MS)
+    if (mismatch({ clusterName, brokerName, brokerId: 0 }, peer) !== null)
+      return 'HA_IDENTITY_WRONG'
+    const { mappedFileSizeCommitLog: fileSize } = this.config.values
+    return (peer.fileSize ?? fileSize) === fileSize ? null : 'HA_FILE_SIZE_DIFFERS'
   }
 
   private said(answer: MasterAnswer): void {

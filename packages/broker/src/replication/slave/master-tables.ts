@@ -23,6 +23,11 @@ import {
   TABLE_VERSION_FIELD,
   TIMER_PROGRESS_FIELD,
 } from '../../versions/table-version.ts'
+import {
+  DELETION_RECORDS_FIELD,
+  type DeletionRecords,
+  decodeDeletionRecords,
+} from '../deletion-records.ts'
 
 /** A master that does not answer a small request within this time counts as gone. */
 const TIMEOUT_MS = 3000
@@ -128,6 +133,9 @@ export class MasterTables {
   private delayVersion = ''
   private timerVersion = ''
   private modeVersion = ''
+  private deletionVersion = ''
+  /** The end of the master's log when it sent its deletion records last; 0 before that. */
+  private deletionsEnd = 0
   private readonly client: Pick<RemotingClient, 'invoke'>
   private readonly clock: Clock
 
@@ -142,6 +150,24 @@ export class MasterTables {
     const fetched = await this.paged(TOPICS, known)
     this.topicsEnd = fetched?.logEnd ?? this.topicsEnd
     return fetched
+  }
+
+  /**
+   * Fetches the deletions that the master has recorded since the last fetch; null when there are none. Only for a broker
+   * that tells its store id: others would send their topics.
+   */
+  async deletionRecords(): Promise<DeletionRecords | null> {
+    const known = this.deletionVersion
+    const fields = new Map([
+      [KNOWN_VERSION_FIELD, known],
+      [DELETION_RECORDS_FIELD, String(this.deletionsEnd)],
+    ])
+    const response = await this.ask(RequestCode.GET_ALL_TOPIC_CONFIG, fields, TABLE_TIMEOUT_MS)
+    if (isUnchanged(response, known)) return null
+    const records = this.read(() => decodeDeletionRecords(response.body))
+    this.deletionVersion = response.fields.get(TABLE_VERSION_FIELD) ?? ''
+    this.deletionsEnd = logEndOf(response) ?? 0
+    return records
   }
 
   /** Fetches all groups; null when the master's table still has the version `known`. */
@@ -196,6 +222,11 @@ export class MasterTables {
     )
     this.modeVersion = response.fields.get(TABLE_VERSION_FIELD) ?? ''
     return table
+  }
+
+  /** Makes the next call of `modes` fetch the table even if it has not changed. */
+  forgetModes(): void {
+    this.modeVersion = ''
   }
 
   /** Fetches where the queues of a topic begin and end; null when the master does not have the topic. */

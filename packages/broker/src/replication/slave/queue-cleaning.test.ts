@@ -14,6 +14,7 @@ type Queues = Record<string, (number | null)[]>
 
 interface Scene {
   cleaning: QueueCleaning
+  deleted: DeletedTopics
   queues: Queues
   removed: string[]
   /** How often a queue is being written when it is to be emptied. */
@@ -55,13 +56,21 @@ function scene(queues: Queues, existing: readonly string[] = []): Scene {
   topics.update(existing.map((topicName) => ({ topicName, ...defaultTopicSettings })))
   const deleted = new DeletedTopics(() => 10)
   const cleaning = new QueueCleaning({ clock, log: silentLogger, store, topics, deleted })
-  return { busy, cleaning, queues, removed, reading }
+  return { busy, cleaning, deleted, queues, removed, reading }
 }
 
 test('a queue that cannot be loaded does not keep the queues of other deleted topics', async () => {
-  const { cleaning, removed } = scene({ bad: [null], gone: [100] })
-  await cleaning.clean(500)
+  const { cleaning, deleted, removed } = scene({ bad: [null], gone: [100] })
+  for (const topic of ['bad', 'gone']) deleted.add(topic, 500)
+  await cleaning.clean()
   deepEqual(removed, ['gone 1000'])
+})
+
+test('queues stay without a recorded deletion, and with messages from after it', async () => {
+  const { cleaning, deleted, removed } = scene({ missing: [100], later: [100, 700] })
+  deleted.add('later', 500)
+  await cleaning.clean()
+  deepEqual(removed, [])
 })
 
 test('a deletion is news once, and only for a topic that exists', () => {

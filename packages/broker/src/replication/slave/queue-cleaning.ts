@@ -27,8 +27,6 @@ export interface QueueCleaningDeps {
  */
 export class QueueCleaning {
   private readonly deps: QueueCleaningDeps
-  /** The end of the master's log at the time when the master had the topics that this slave has. */
-  private logEnd = 0
   private lastMs = 0
   /** Topics made again whose old queues could not be emptied yet, with the end of the log at their deletion. */
   private readonly unfinished = new Map<string, number>()
@@ -37,19 +35,16 @@ export class QueueCleaning {
     this.deps = deps
   }
 
-  /**
-   * Removes the queues of deleted topics. The topics here must be those that the master had when its log ended at `logEnd`.
-   */
-  async clean(logEnd: number): Promise<void> {
-    this.logEnd = logEnd
+  /** Removes the queues of topics whose deletion is recorded. Queues stay when their topic is merely missing. */
+  async clean(): Promise<void> {
     this.lastMs = this.deps.clock.monotonicMs()
     const { deleted, store, topics } = this.deps
     for (const topic of store.topics()) {
+      const logEnd = deleted.endOf(topic)
+      if (logEnd === undefined || validateTopic(topic) !== null) continue
       if (topics.select(topic) !== undefined || topics.isSystemTopic(topic)) continue
-      if (validateTopic(topic) !== null) continue
       const before = headsOf(store, topic)
       if ((await holdsFrom(store, topic, logEnd)) || headsOf(store, topic) !== before) continue
-      deleted.add(topic, logEnd)
       this.remove(topic, store.maxPhysicalOffset)
     }
   }
@@ -104,7 +99,7 @@ export class QueueCleaning {
     const unfinished = [...this.unfinished]
     this.unfinished.clear()
     for (const [topic, logEnd] of unfinished) await this.renew(topic, logEnd)
-    if (this.deps.clock.monotonicMs() - this.lastMs >= AGAIN_MS) await this.clean(this.logEnd)
+    if (this.deps.clock.monotonicMs() - this.lastMs >= AGAIN_MS) await this.clean()
   }
 }
 

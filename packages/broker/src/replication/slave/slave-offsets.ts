@@ -36,8 +36,17 @@ export class SlaveOffsets {
 
   /** Removes all offsets in a topic that the master has deleted: they would skip messages of a new topic of that name. */
   forgetTopic(topic: string): void {
+    this.forget((one) => one.topic === topic)
+  }
+
+  /** Removes all offsets of a group that the master has deleted with its offsets. */
+  forgetGroup(group: string): void {
+    this.forget((one) => one.group === group)
+  }
+
+  private forget(isMeant: (one: QueueOffset) => boolean): void {
     const { size } = this
-    for (const [key, one] of this.byKey) if (one.topic === topic) this.byKey.delete(key)
+    for (const [key, one] of this.byKey) if (isMeant(one)) this.byKey.delete(key)
     if (this.size < size) this.onChange()
   }
 

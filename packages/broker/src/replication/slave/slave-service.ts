@@ -1,17 +1,22 @@
 import type { Timer } from '@apogee/env'
+import type { HaSlaveStatus } from '@apogee/ha'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
 import type { MasterWatch } from '../master-watch.ts'
 import { type LogFollower, MasterLink, type MasterLinkDeps } from './master-link.ts'
-import { SlaveSynchronize, type SlaveSynchronizeDeps } from './slave-synchronize.ts'
+import {
+  type FollowedMaster,
+  SlaveSynchronize,
+  type SlaveSynchronizeDeps,
+} from './slave-synchronize.ts'
 
 /** How often the slave checks whether its master is still there. It notices a lost connection at once. */
 const LOOK_MS = 1000
 
 export interface SlaveServiceDeps
   extends Omit<SlaveSynchronizeDeps, 'answering' | 'replication'>,
-    Omit<MasterLinkDeps, 'master' | 'replication' | 'client'> {
-  replication: LogFollower
+    Omit<MasterLinkDeps, 'master' | 'replication'> {
+  replication: LogFollower & { readonly status: Pick<HaSlaveStatus, 'masterStoreId'> }
   outer: Pick<BrokerOuterApi, 'master' | 'onMaster' | 'searching'>
   /** Holds whether the master is there; this service updates it. */
   watch: MasterWatch
@@ -51,8 +56,8 @@ export class SlaveService {
     const { committed, offsets, outer } = this.deps
     offsets.onCommit = (group, topic, queueId, offset) =>
       committed.committed(group, topic, queueId, offset)
-    outer.onMaster = () => this.found()
-    this.found()
+    outer.onMaster = () => this.replicationChanged()
+    this.replicationChanged()
     this.lookAgain()
   }
 
@@ -77,7 +82,14 @@ export class SlaveService {
     if (this.wasFollowing && !isFollowing) void this.recoverTopics()
     this.wasFollowing = isFollowing
     this.link.look()
+    this.synchronize.follow(this.followed())
     this.search()
+  }
+
+  private followed(): FollowedMaster | null {
+    const { masterStoreId: storeId, state } = this.deps.replication.status
+    const address = this.deps.outer.master.addresses?.masterAddr
+    return state === 'following' && address !== undefined ? { address, storeId } : null
   }
 
   private async recoverTopics(): Promise<void> {
@@ -87,11 +99,6 @@ export class SlaveService {
       // The messages of these topics stay unreadable until the master is back, or until the next start.
       this.deps.log.error({ event: 'topics_not_recovered', err: error })
     }
-  }
-
-  private found(): void {
-    this.synchronize.follow(this.deps.outer.master.addresses?.masterAddr ?? null)
-    this.replicationChanged()
   }
 
   private lookAgain(): void {

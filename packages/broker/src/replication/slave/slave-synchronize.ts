@@ -1,112 +1,144 @@
 import { ApogeeError } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
-import type { HaSlaveStatus } from '@apogee/ha'
-import { type Connection, type Logger, type RemotingClient, RemotingError } from '@apogee/remoting'
-import type { MessageStore } from '@apogee/store'
+import { RemotingError } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
-import type { ConsumerOffsetManager, LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
+import type { LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
 import { offsetEntries } from '../../persist/tables.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
-import type { BrokerStats } from '../../stats/broker-stats.ts'
-import type { MessageRequestModes } from '../../subscription/message-request-modes.ts'
-import type { SubscriptionGroupManager } from '../../subscription/subscription-group-manager.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
-import type { DeletedTopics } from '../../topic/deleted-topics.ts'
-import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
-import { versionText } from '../../versions/table-version.ts'
 import { QueueStarts } from '../queue-starts.ts'
 import { mergedOffsets, offsetsToTell } from './core/offset-merge.ts'
 import { isProgress } from './core/progress-offsets.ts'
 import { nextRoundMs } from './core/round-plan.ts'
 import { HeldProgress } from './held-progress.ts'
+import { KeptOffsets } from './kept-offsets.ts'
+import { MasterSession, type MasterSessionDeps } from './master-session.ts'
 import { MasterTables } from './master-tables.ts'
 import { OffsetTeller } from './offset-teller.ts'
 import { QueueCleaning } from './queue-cleaning.ts'
-import type { SlaveOffsets } from './slave-offsets.ts'
+import { TableCopy, type TableCopyDeps } from './table-copy.ts'
 
-export interface SlaveSynchronizeDeps {
-  client: Pick<RemotingClient, 'invoke' | 'peek'>
+export interface SlaveSynchronizeDeps extends TableCopyDeps, Pick<MasterSessionDeps, 'peers'> {
   clock: Clock
-  log: Logger
-  store: MessageStore
-  stats: BrokerStats
-  topics: TopicConfigManager
-  deleted: DeletedTopics
-  groups: SubscriptionGroupManager
-  modes: MessageRequestModes
-  offsets: ConsumerOffsetManager
   schedule: ScheduleMessageService
   timers: TimerMessageService
-  /** Offsets that clients committed here and that the master does not have yet. */
-  committed: SlaveOffsets
-  replication: { readonly status: Pick<HaSlaveStatus, 'masterOffset'> }
   /** Called when the master's main port has answered, or failed to. `isSilent`: a request timed out. */
   answering: (isAnswering: boolean, isSilent: boolean) => void
+}
+
+/** The master whose log the slave copies at the moment. */
+export interface FollowedMaster {
+  /** host:port of its main port, according to the NameServers. */
+  readonly address: string
+  /** The store that the log comes from; null when the master does not tell it. */
+  readonly storeId: string | null
+}
+
+/** Everything that holds only for one session with the master. */
+interface Sync {
+  readonly session: MasterSession
+  readonly tables: MasterTables
+  readonly copy: TableCopy
+  readonly kept: KeptOffsets
+  readonly teller: OffsetTeller
+  readonly delays: HeldProgress
+  readonly timers: HeldProgress
+  readonly progress: HeldProgress
 }
 
 /**
  * Copies the master's topics, groups, consumer offsets, request modes, and the progress of delays and timers to a slave:
  * request codes 21, 201, 43, 45, 60 and 402, one at a time, every haMetadataIntervalMs, or less often when the tables are
- * large. Offsets that clients committed here while the master was away go to the master first (15). Java: SlaveSynchronize.
+ * large. Offsets that clients committed here while the master was away go to the master first (15).
+ * All this happens only while the slave copies the log of that same master: see MasterSession. Java: SlaveSynchronize.
  */
 export class SlaveSynchronize {
   private readonly config: BrokerConfig
   private readonly deps: SlaveSynchronizeDeps
   private readonly cleaning: QueueCleaning
   private readonly queueStarts: QueueStarts
-  private tables: MasterTables | null = null
+  private sync: Sync | null = null
   private timer: Timer | null = null
   private isRunning = false
   private isStopped = false
   private failure = ''
-  /** Whether the offsets here still contain some that were committed to this slave in a topic that was deleted. */
-  private hasStaleOffsets = false
-  /** The connection to the master. When it closes, the master counts as gone. */
-  private watched: Connection | null = null
-  private readonly teller: OffsetTeller
-  private readonly delays: HeldProgress
-  private readonly timers: HeldProgress
-  private readonly progress: HeldProgress
 
   constructor(config: BrokerConfig, deps: SlaveSynchronizeDeps) {
     this.config = config
     this.deps = deps
     this.cleaning = new QueueCleaning(deps)
     this.queueStarts = new QueueStarts(deps)
-    this.teller = new OffsetTeller(config, { ...deps, stopped: () => this.isStopped })
-    const logEnd = (): number => deps.store.commitLog.confirmed
-    this.delays = new HeldProgress(logEnd)
-    this.timers = new HeldProgress(logEnd)
-    this.progress = new HeldProgress(logEnd)
   }
 
-  /** Copies the tables of the master at this address from now on. With null, nothing changes. */
-  follow(masterAddr: string | null): void {
-    if (masterAddr === null || this.tables?.address === masterAddr || this.isStopped) return
-    this.tables = new MasterTables(masterAddr, this.deps)
+  /** Copies the tables of this master from now on. With null, the slave copies none, and drops the answers under way. */
+  follow(master: FollowedMaster | null): void {
+    const session = this.sync?.session
+    const isSame =
+      session?.address === master?.address && session?.addressee.storeId === master?.storeId
+    if (isSame || this.isStopped) return
+    this.endSession()
+    if (master === null) return
+    this.sync = this.begin(master)
     this.runIn(0)
   }
 
   stop(): void {
     this.isStopped = true
     this.timer?.cancel()
+    this.sync?.session.end()
+  }
+
+  private begin(master: FollowedMaster): Sync {
+    const { config, deps } = this
+    const { address, storeId } = master
+    const { brokerClusterName: clusterName, brokerName } = config.values
+    const closed = (): void => {
+      this.endSession()
+      this.follow(master)
+    }
+    const addressee = { clusterName, brokerName, brokerId: 0, storeId }
+    const session = new MasterSession(address, addressee, { peers: deps.peers, closed })
+    const tables = new MasterTables(address, { client: session, clock: deps.clock })
+    const logEnd = (): number => deps.store.commitLog.confirmed
+    return {
+      session,
+      tables,
+      copy: new TableCopy(session, tables, this.cleaning, deps),
+      kept: new KeptOffsets(deps),
+      teller: new OffsetTeller(config, { ...deps, client: session, stopped: () => session.isOver }),
+      delays: new HeldProgress(logEnd),
+      timers: new HeldProgress(logEnd),
+      progress: new HeldProgress(logEnd),
+    }
+  }
+
+  /** Drops the progress that the log has not reached yet: the next master may have other records at those offsets. */
+  private endSession(): void {
+    const { sync } = this
+    if (sync === null) return
+    this.sync = null
+    this.timer?.cancel()
+    sync.session.end()
+    for (const held of [sync.delays, sync.timers, sync.progress]) held.settle()
+    this.deps.answering(false, false)
   }
 
   private runIn(delayMs: number): void {
-    if (this.isRunning || this.isStopped) return
+    const { sync } = this
+    if (this.isRunning || this.isStopped || sync === null) return
     this.timer?.cancel()
-    this.timer = this.deps.clock.after(delayMs, () => void this.run())
+    this.timer = this.deps.clock.after(delayMs, () => void this.run(sync))
   }
 
-  private async run(): Promise<void> {
-    const tables = this.tables!
+  private async run(sync: Sync): Promise<void> {
+    const { tables } = sync
     this.isRunning = true
     tables.busyMs = 0
-    const isDone = await this.round(tables)
+    const isDone = await this.round(sync)
     this.isRunning = false
     const { busyMs, isOurs } = tables
     const { haMetadataIntervalMs } = this.config.values
-    const isOther = this.tables !== tables
+    const isOther = this.sync !== sync
     this.runIn(isOther ? 0 : nextRoundMs({ isDone, isOurs, busyMs }, haMetadataIntervalMs))
   }
 
@@ -114,52 +146,49 @@ export class SlaveSynchronize {
    * Fetches all tables once. Returns false when the master is gone. When it refuses a table, or a table cannot be read, the
    * other tables are still fetched.
    */
-  private async round(tables: MasterTables): Promise<boolean> {
+  private async round(sync: Sync): Promise<boolean> {
+    const { copy, session, tables } = sync
     let failure = ''
     const parts = [
-      () => this.takeTopics(tables).then(() => this.copyQueueStarts(tables)),
-      () => this.takeGroups(tables),
-      () => this.takeOffsets(tables),
-      () => this.takeDelays(tables),
-      () => this.takeTimers(tables),
-      () => this.takeModes(tables),
+      () => session.open().then(() => copy.fetchDeletions()),
+      () => this.takeTopics(sync),
+      () => this.queueStarts.copy((topic) => tables.stats(topic), tables.topicsEnd),
+      () => copy.copyGroups(),
+      () => this.takeOffsets(sync),
+      () => this.takeDelays(sync),
+      () => this.takeTimers(sync),
+      () => copy.copyModes(),
     ]
     for (const take of parts) {
-      if (this.isOver(tables)) return true
       try {
         await take()
       } catch (error) {
+        if (session.isOver) return true
         if (isAway(error)) {
-          this.gone(tables, error)
+          this.deps.answering(false, error.code === RemotingError.TIMEOUT)
+          this.report(session, reasonOf(error))
           return false
         }
         failure ||= reasonOf(error)
       }
+      if (session.isOver) return true
     }
-    this.report(failure)
+    this.report(session, failure)
     return true
   }
 
-  /** Whether this slave has stopped, or follows another master by now. */
-  private isOver(tables: MasterTables): boolean {
-    return this.isStopped || this.tables !== tables
+  private async takeTopics({ copy, session }: Sync): Promise<void> {
+    await copy.copyTopics()
+    if (!session.isOver) this.deps.answering(true, false)
   }
 
-  private async copyQueueStarts(tables: MasterTables): Promise<void> {
-    if (this.isOver(tables)) return
-    await this.queueStarts.copy(async (topic) => {
-      const stats = await tables.stats(topic)
-      return this.isOver(tables) ? null : stats
-    }, tables.topicsEnd)
-  }
-
-  private async takeDelays(tables: MasterTables): Promise<void> {
+  private async takeDelays({ delays, tables }: Sync): Promise<void> {
     const { replication, schedule } = this.deps
-    this.delays.settle()
+    delays.settle()
     const fetched = await tables.delays()
-    if (fetched === null || this.isOver(tables)) return
+    if (fetched === null) return
     const { dataVersion, offsetTable } = fetched.table
-    this.delays.offer({
+    delays.offer({
       logEnd: fetched.logEnd ?? replication.status.masterOffset,
       take: () => {
         schedule.load(offsetTable, dataVersion)
@@ -168,71 +197,36 @@ export class SlaveSynchronize {
     })
   }
 
-  private async takeTimers(tables: MasterTables): Promise<void> {
+  private async takeTimers(sync: Sync): Promise<void> {
     const { replication, timers } = this.deps
-    this.timers.settle()
-    const fetched = await tables.timers()
-    if (fetched === null || this.isOver(tables)) return
+    sync.timers.settle()
+    const fetched = await sync.tables.timers()
+    if (fetched === null) return
     const { checkpoint, text } = fetched.table
     timers.keepsWaiting = text !== null
     if (checkpoint === null) return
-    this.timers.offer({
+    sync.timers.offer({
       logEnd: fetched.logEnd ?? replication.status.masterOffset,
       take: () => timers.follow(text, checkpoint),
     })
   }
 
-  private async takeModes(tables: MasterTables): Promise<void> {
-    const modes = await tables.modes()
-    if (modes !== null && !this.isOver(tables)) this.deps.modes.replaceAll(modes)
-  }
-
-  private async takeTopics(tables: MasterTables): Promise<void> {
-    const { committed, deleted, replication, stats, topics } = this.deps
-    const heardEnd = replication.status.masterOffset
-    const fetched = await tables.topics(versionText(topics.dataVersion))
-    if (this.isOver(tables)) return
-    this.answered(tables)
-    if (fetched === null) {
-      await this.cleaning.again()
-      return
-    }
-    const { deletions, logEnd, rows, version } = fetched
-    const removed = tables.busy(() => topics.replaceAll(rows.values(), version))
-    const end = logEnd ?? heardEnd
-    for (const topic of removed) {
-      deleted.add(topic, end)
-      stats.topicDeleted(topic)
-    }
-    if (removed.length > 0) this.deps.log.info({ event: 'topics_deleted', topics: removed, end })
-    const renewed = this.cleaning.hear(deletions)
-    for (const topic of [...removed, ...renewed]) committed.forgetTopic(topic)
-    this.hasStaleOffsets ||= removed.length + renewed.length > 0
-    for (const topic of renewed) await this.cleaning.renew(topic, deletions.get(topic)!)
-    await this.cleaning.clean(end)
-  }
-
-  private async takeGroups(tables: MasterTables): Promise<void> {
-    const { groups } = this.deps
-    const fetched = await tables.groups(versionText(groups.dataVersion))
-    if (fetched === null || this.isOver(tables)) return
-    const { forbidden, rows, version } = fetched
-    tables.busy(() => groups.replaceAll(rows.values(), forbidden, version))
-  }
-
-  private async takeOffsets(tables: MasterTables): Promise<void> {
+  private async takeOffsets(sync: Sync): Promise<void> {
     const { committed, offsets, replication } = this.deps
-    this.progress.settle()
-    const fetched = await tables.offsets(committed.size > 0 || this.hasStaleOffsets)
-    if (fetched === null || this.isOver(tables)) return
-    this.hasStaleOffsets = false
+    const { copy, kept, session, tables } = sync
+    sync.progress.settle()
+    const fetched = await tables.offsets(committed.size > 0 || copy.hasStaleOffsets)
+    if (fetched === null) return
+    copy.hasStaleOffsets = false
     const { dataVersion, offsetTable } = fetched.table
     const logEnd = fetched.logEnd ?? replication.status.masterOffset
+    copy.reportKept('offsets', await kept.find(offsetTable))
+    if (session.isOver) return
     const { higher, settled } = offsetsToTell(offsetTable, committed.all())
     for (const one of settled) committed.settle(one)
-    const told = await this.teller.tell(tables.address, higher)
+    const told = await sync.teller.tell(tables.address, higher)
     if (told.length > 0) this.deps.log.info({ event: 'offsets_flowed_back', count: told.length })
-    if (this.isOver(tables)) return
+    if (session.isOver) return
     tables.busy(() => {
       // Include what clients committed during the requests.
       const here = [...told, ...committed.all()]
@@ -242,46 +236,29 @@ export class SlaveSynchronize {
       const isHeld = (one: LoadedOffsets): boolean => isProgress(one, offsetTable)
       const progress = entries.filter(isHeld)
       const taken = progress.flatMap(({ group, topic }) => offsets.entryOf(group, topic))
-      offsets.replaceAll([...entries.filter((one) => !isHeld(one)), ...taken], dataVersion)
-      if (progress.length > 0) this.progress.offer({ logEnd, take: () => offsets.merge(progress) })
+      const direct = entries.filter((one) => !isHeld(one))
+      offsets.replaceAll([...taken, ...kept.besides(offsetTable), ...direct], dataVersion)
+      if (progress.length > 0) sync.progress.offer({ logEnd, take: () => offsets.merge(progress) })
     })
-  }
-
-  private answered(tables: MasterTables): void {
-    this.deps.answering(true, false)
-    const connection = this.deps.client.peek(tables.address)
-    if (connection === null || connection === this.watched) return
-    this.watched = connection
-    connection.onClose(() => {
-      if (this.watched !== connection) return
-      this.watched = null
-      if (this.isOver(tables)) return
-      this.deps.answering(false, false)
-      this.runIn(0)
-    })
-  }
-
-  private gone(tables: MasterTables, error: ApogeeError): void {
-    if (this.tables !== tables) return
-    this.deps.answering(false, error.code === RemotingError.TIMEOUT)
-    this.report(reasonOf(error))
   }
 
   /** Logs each new reason only once, because a master that is away is asked every second. */
-  private report(failure: string): void {
+  private report({ address: master }: MasterSession, failure: string): void {
     if (failure === this.failure) return
-    const master = this.tables?.address
     if (failure === '') this.deps.log.info({ event: 'metadata_followed', master })
     else this.deps.log.warn({ event: 'metadata_not_followed', master, reason: failure })
     this.failure = failure
   }
 }
 
-/** Whether the master did not answer. A refusal is an answer, and so is a response that cannot be read. */
+/**
+ * Whether the master did not answer, or another broker did. A refusal is an answer, and so is a response that cannot be
+ * read.
+ */
 function isAway(error: unknown): error is ApogeeError {
   if (!(error instanceof ApogeeError) || error.code === RemotingError.RESPONSE_MALFORMED)
     return false
-  return error.code.startsWith('REMOTING_')
+  return error.code.startsWith('REMOTING_') || error.code.startsWith('BROKER_IDENTITY_')
 }
 
 function reasonOf(error: unknown): string {

@@ -396,7 +396,9 @@ test('a master of Apache s, which knows no versions, is asked every 10 s and for
   client.invoke = (address, request, timeoutMs) => {
     const fields = new Map(request.fields)
     fields.delete('knownDataVersion')
-    asked.set(request.code, (asked.get(request.code) ?? 0) + 1)
+    // Only a master that tells its store id is asked for its deletion records.
+    if (!fields.has('deletionRecordsFrom'))
+      asked.set(request.code, (asked.get(request.code) ?? 0) + 1)
     return invoke(address, { ...request, fields }, timeoutMs)
   }
   await cluster.createTopic(master, 'more')

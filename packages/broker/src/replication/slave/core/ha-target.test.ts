@@ -9,7 +9,7 @@ const nothing: TargetFacts = {
   haPeerProtocol: 'auto',
   hasSecret: false,
   answered: null,
-  fileSizeDiffers: false,
+  unfit: null,
 }
 const named = { masterAddr: 'm:1', haServerAddr: 'm:2' }
 
@@ -34,7 +34,7 @@ const cases: readonly [what: string, facts: Partial<TargetFacts>, decided: strin
   ],
   [
     'files of another size cannot be copied',
-    { ...named, answered: 'apache', fileSizeDiffers: true },
+    { ...named, answered: 'apache', unfit: 'HA_FILE_SIZE_DIFFERS' },
     'wait HA_FILE_SIZE_DIFFERS',
   ],
   [
@@ -47,6 +47,7 @@ const cases: readonly [what: string, facts: Partial<TargetFacts>, decided: strin
     { ...named, haPeerProtocol: 'apache', hasSecret: true, answered: 'apogee' },
     'follow m:2 apache',
   ],
+  ['Apache by configuration is asked who it is', { ...named, haPeerProtocol: 'apache' }, 'ask m:1'],
   [
     'ours by configuration asks nobody',
     { ...named, haPeerProtocol: 'apogee' },

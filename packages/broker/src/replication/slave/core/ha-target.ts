@@ -13,8 +13,8 @@ export interface TargetFacts {
   readonly hasSecret: boolean
   /** The protocol that the master at `masterAddr` named when it was asked; null when it must be asked (again). */
   readonly answered: HaProtocol | null
-  /** Whether the master has told that the files of its log have another size than those of this broker. */
-  readonly fileSizeDiffers: boolean
+  /** Set when the broker at `masterAddr` has told that it is not this slave's master, or has files of another size. */
+  readonly unfit: 'HA_IDENTITY_WRONG' | 'HA_FILE_SIZE_DIFFERS' | null
 }
 
 /**
@@ -30,6 +30,7 @@ export type TargetProblem =
   | 'HA_PROTOCOL_UNKNOWN'
   | 'HA_SECRET_NEEDS_APOGEE'
   | 'HA_FILE_SIZE_DIFFERS'
+  | 'HA_IDENTITY_WRONG'
 
 /** Explains each problem to an operator. */
 export const targetProblems: Readonly<Record<TargetProblem, string>> = {
@@ -39,30 +40,29 @@ export const targetProblems: Readonly<Record<TargetProblem, string>> = {
     "the master is Apache's, which cannot prove that it knows haSharedSecret; haPeerProtocol=apache follows it without",
   HA_FILE_SIZE_DIFFERS:
     'the files of the log must have the same size as at the master: set mappedFileSizeCommitLog to the value of its broker.conf, and start this broker with an empty store',
+  HA_IDENTITY_WRONG:
+    "the broker at the master's address has another brokerClusterName or brokerName, or is no master: start the master of this slave, or correct these keys",
 }
 
 /**
  * Decides from where, and in which protocol, a slave copies its master's log. Without I/O.
  *
  * An Apache master takes the first bytes that it receives for an acknowledgement. So a slave speaks Apogee's protocol only
- * to a master that has said it runs Apogee, or when the configuration demands it.
+ * to a master that has said it runs Apogee, or when the configuration demands it. Apache's protocol does not tell who
+ * the master is, so the slave asks that at the main port whenever it knows the port.
  */
 export function decideTarget(facts: TargetFacts): TargetDecision {
-  const {
-    answered,
-    fileSizeDiffers,
-    haMasterAddress,
-    haPeerProtocol,
-    haServerAddr,
-    hasSecret,
-    masterAddr,
-  } = facts
+  const { answered, haMasterAddress, haPeerProtocol, haServerAddr, hasSecret, masterAddr, unfit } =
+    facts
   const address = haMasterAddress === '' ? haServerAddr : haMasterAddress
   if (address === '') return { kind: 'wait', problem: null }
-  if (haPeerProtocol !== 'auto') return { kind: 'follow', address, protocol: haPeerProtocol }
+  if (haPeerProtocol === 'apogee' || (haPeerProtocol === 'apache' && masterAddr === null)) {
+    return { kind: 'follow', address, protocol: haPeerProtocol }
+  }
   if (masterAddr === null) return { kind: 'wait', problem: 'HA_PROTOCOL_UNKNOWN' }
   if (answered === null) return { kind: 'ask', masterAddr }
+  if (unfit !== null) return { kind: 'wait', problem: unfit }
+  if (haPeerProtocol === 'apache') return { kind: 'follow', address, protocol: haPeerProtocol }
   if (answered === 'apache' && hasSecret) return { kind: 'wait', problem: 'HA_SECRET_NEEDS_APOGEE' }
-  if (fileSizeDiffers) return { kind: 'wait', problem: 'HA_FILE_SIZE_DIFFERS' }
   return { kind: 'follow', address, protocol: answered }
 }

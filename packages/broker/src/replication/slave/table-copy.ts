@@ -1,0 +1,213 @@
+import type { HaSlaveStatus } from '@apogee/ha'
+import type { MessageRequestModeSerializeWrapper } from '@apogee/protocol'
+import type { Logger } from '@apogee/remoting'
+import type { MessageStore } from '@apogee/store'
+import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
+import type { TableFile } from '../../persist/table-file.ts'
+import type { BrokerStats } from '../../stats/broker-stats.ts'
+import type { DeletedGroups, GroupDeletion } from '../../subscription/deleted-groups.ts'
+import type { MessageRequestModes } from '../../subscription/message-request-modes.ts'
+import type { SubscriptionGroupManager } from '../../subscription/subscription-group-manager.ts'
+import type { DeletedTopics } from '../../topic/deleted-topics.ts'
+import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
+import { holdsFrom } from '../../topic/topic-recovery.ts'
+import { versionText } from '../../versions/table-version.ts'
+import { ListedNames } from './core/listed-names.ts'
+import type { MasterSession } from './master-session.ts'
+import type { MasterTables } from './master-tables.ts'
+import type { QueueCleaning } from './queue-cleaning.ts'
+import type { SlaveOffsets } from './slave-offsets.ts'
+
+/** Most names in one line of the log. */
+const NAMED_MAX = 20
+
+export interface TableCopyDeps {
+  log: Logger
+  store: MessageStore
+  stats: BrokerStats
+  topics: TopicConfigManager
+  deleted: DeletedTopics
+  groups: SubscriptionGroupManager
+  deletedGroups: DeletedGroups
+  modes: MessageRequestModes
+  offsets: ConsumerOffsetManager
+  /** Offsets that clients committed here and that the master does not have yet. */
+  committed: SlaveOffsets
+  files: { readonly offsets: Pick<TableFile, 'saveSoon'> }
+  replication: { readonly status: Pick<HaSlaveStatus, 'masterOffset'> }
+}
+
+/**
+ * Copies the topics, groups and request modes of a master during one session.
+ *
+ * Absence is no evidence of deletion, because a master can have lost its tables or have older ones. A slave deletes a topic
+ * or a group only when the master has recorded the deletion, or has listed the name and then dropped it in this session.
+ * Apache's master records nothing, so deletions that happen while its slave is away do not reach the slave.
+ */
+export class TableCopy {
+  /** Whether offsets were removed here, so that the master's must be fetched even if they have not changed. */
+  hasStaleOffsets = false
+  private readonly session: MasterSession
+  private readonly tables: MasterTables
+  private readonly cleaning: QueueCleaning
+  private readonly deps: TableCopyDeps
+  private readonly listedTopics = new ListedNames()
+  private readonly listedGroups = new ListedNames()
+  /** Recorded deletions that wait for the next table, which tells whether their names are in use again. */
+  private readonly topicRecords = new Map<string, number>()
+  private readonly groupRecords = new Map<string, GroupDeletion>()
+  /** Topics that the master has dropped without telling where its log ended. More of their records may arrive. */
+  private readonly unbounded = new Set<string>()
+  /** The names that the log has reported last, by table. */
+  private readonly reported = new Map<string, string>()
+
+  constructor(
+    session: MasterSession,
+    tables: MasterTables,
+    cleaning: QueueCleaning,
+    deps: TableCopyDeps,
+  ) {
+    this.session = session
+    this.tables = tables
+    this.cleaning = cleaning
+    this.deps = deps
+  }
+
+  /** Must run before the tables are fetched: a name that is recorded and then listed was created again. */
+  async fetchDeletions(): Promise<void> {
+    const records = this.session.hasDeletionRecords ? await this.tables.deletionRecords() : null
+    for (const [topic, end] of records?.topics ?? []) this.topicRecords.set(topic, end)
+    for (const [group, times] of records?.groups ?? []) this.groupRecords.set(group, times)
+  }
+
+  async copyTopics(): Promise<void> {
+    const { cleaning, listedTopics, tables, topicRecords } = this
+    const { deleted, replication, topics } = this.deps
+    const heardEnd = replication.status.masterOffset
+    const isWanted = listedTopics.isFirst || topicRecords.size > 0
+    const fetched = await tables.topics(isWanted ? '' : versionText(topics.dataVersion))
+    if (fetched === null) return await cleaning.again()
+    const { deletions, logEnd, rows, version } = fetched
+    const ends = new Map([...topicRecords, ...deletions])
+    const gone = await this.recordedAsGone(ends, rows)
+    if (this.session.isOver) return
+    topicRecords.clear()
+    for (const topic of listedTopics.next(rows, version)) {
+      if (topics.isSystemTopic(topic)) continue
+      gone.set(topic, logEnd ?? heardEnd)
+      if (logEnd === null) this.unbounded.add(topic)
+    }
+    for (const [topic, end] of gone) if (end > (deleted.endOf(topic) ?? -1)) deleted.add(topic, end)
+    this.extendUnbounded(rows, heardEnd)
+    const kept = [...topics.all()].filter(
+      ({ topicName: name }) => !rows.has(name) && !gone.has(name) && !topics.isSystemTopic(name),
+    )
+    const removed = tables.busy(() => topics.replaceAll([...rows.values(), ...kept], version))
+    const renewed = cleaning.hear(new Map([...ends].filter(([topic]) => rows.has(topic))))
+    this.forgetTopics([...gone.keys(), ...renewed], removed, logEnd ?? heardEnd)
+    this.reportKept(
+      'topics',
+      kept.map(({ topicName }) => topicName),
+    )
+    for (const topic of renewed) await cleaning.renew(topic, ends.get(topic)!)
+    await cleaning.clean()
+  }
+
+  async copyGroups(): Promise<void> {
+    const { groupRecords, listedGroups, tables } = this
+    const { committed, deletedGroups, groups, offsets } = this.deps
+    const isWanted = listedGroups.isFirst || groupRecords.size > 0
+    const fetched = await tables.groups(isWanted ? '' : versionText(groups.dataVersion))
+    if (fetched === null) return
+    const { rows, version } = fetched
+    const gone = new Set(listedGroups.next(rows, version))
+    for (const [group, deletion] of groupRecords) {
+      const news = deletedGroups.merge(group, deletion)
+      if (news.group && !rows.has(group)) groups.delete(group)
+      if (!news.offsets) continue
+      offsets.removeOffset(group)
+      committed.forgetGroup(group)
+      this.offsetsRemoved()
+    }
+    groupRecords.clear()
+    const kept = [...groups.all()].filter(({ groupName: one }) => !rows.has(one) && !gone.has(one))
+    const names = new Set(kept.map(({ groupName }) => groupName))
+    const keptBits = [...groups.allForbidden()].filter(([group]) => names.has(group))
+    const forbidden = new Map([...fetched.forbidden, ...keptBits])
+    tables.busy(() => groups.replaceAll([...rows.values(), ...kept], forbidden, version))
+    this.reportKept('groups', [...names])
+  }
+
+  /** Request modes are deleted only with their topic, so the slave keeps all that the master lacks. */
+  async copyModes(): Promise<void> {
+    const { modes } = this.deps
+    const fetched = await this.tables.modes()
+    if (fetched === null) return
+    const merged: MessageRequestModeSerializeWrapper['messageRequestModeMap'] = new Map(
+      modes.wrapper.messageRequestModeMap,
+    )
+    for (const [topic, byGroup] of fetched.messageRequestModeMap) {
+      merged.set(topic, new Map([...(merged.get(topic) ?? []), ...byGroup]))
+    }
+    modes.replaceAll({ messageRequestModeMap: merged })
+  }
+
+  /** Logs the names of a table that only this slave has, unless it has just logged the same ones. */
+  reportKept(table: 'topics' | 'groups' | 'offsets', names: readonly string[]): void {
+    const named = names.slice(0, NAMED_MAX)
+    const key = `${names.length} ${named.join()}`
+    const isNews = names.length > 0 && this.reported.get(table) !== key
+    this.reported.set(table, key)
+    if (!isNews) return
+    const { address: master } = this.session
+    this.deps.log.warn(
+      { event: 'slave_keeps', table, count: names.length, names: named, master },
+      `the master lacks these ${table} but has not recorded their deletion, so this slave keeps them: create them on the master, or delete them there`,
+    )
+  }
+
+  /** Returns the recorded topics that the master lacks, except those with later messages: these were created again. */
+  private async recordedAsGone(
+    ends: ReadonlyMap<string, number>,
+    rows: ReadonlyMap<string, unknown>,
+  ): Promise<Map<string, number>> {
+    const { store, topics } = this.deps
+    const gone = new Map<string, number>()
+    const stored = new Set(ends.size === 0 ? [] : store.topics())
+    for (const [topic, end] of ends) {
+      if (rows.has(topic) || topics.isSystemTopic(topic)) continue
+      if (!stored.has(topic) || !(await holdsFrom(store, topic, end))) gone.set(topic, end)
+    }
+    return gone
+  }
+
+  /** Counts all records up to `heardEnd` among those of the deleted topics, as long as the master lacks these topics. */
+  private extendUnbounded(rows: ReadonlyMap<string, unknown>, heardEnd: number): void {
+    const { deleted, store } = this.deps
+    for (const topic of this.unbounded) {
+      if (rows.has(topic) || deleted.endOf(topic) === undefined) this.unbounded.delete(topic)
+      else if (store.queuesOf(topic).length > 0) deleted.add(topic, heardEnd)
+    }
+  }
+
+  /** Removes what depends on deleted topics. Their offsets would skip messages of new topics with the same names. */
+  private forgetTopics(names: readonly string[], removed: readonly string[], end: number): void {
+    const { committed, log, modes, offsets, stats } = this.deps
+    if (names.length === 0) return
+    for (const topic of names) {
+      offsets.cleanOffsetByTopic(topic)
+      committed.forgetTopic(topic)
+    }
+    this.offsetsRemoved()
+    modes.forget(names)
+    this.tables.forgetModes()
+    for (const topic of removed) stats.topicDeleted(topic)
+    if (removed.length > 0) log.info({ event: 'topics_deleted', topics: removed, end })
+  }
+
+  private offsetsRemoved(): void {
+    this.hasStaleOffsets = true
+    // A deletion is news only once, so a restart must not bring the offsets back. The file logs and repeats a failed write.
+    void this.deps.files.offsets.saveSoon()
+  }
+}
