@@ -1,9 +1,9 @@
 // The only file of the client that uses the clock, the files and the sockets of this machine. They are the default when
 // the user passes no `env`.
-import { homedir, networkInterfaces } from 'node:os'
+import { networkInterfaces } from 'node:os'
 import { pid } from 'node:process'
 import type { Env } from '@apogee/env'
-import { nodeEnv } from '@apogee/env/node'
+import { homeFolder, nodeEnv } from '@apogee/env/node'
 
 /** The facts that a client needs about its process and machine. */
 export interface Surroundings {
@@ -38,7 +38,7 @@ export function surroundings(env?: Env): Surroundings {
     clientIp: firstAddress(),
     processId: pid,
     namesrvAddr: process.env['NAMESRV_ADDR'] ?? null,
-    homeFolder: homedir(),
+    homeFolder: homeFolder(),
     offsetFolders: env === undefined ? ownOffsetFolders : offsetFoldersOf(env),
     zoneOffsetMs: -new Date().getTimezoneOffset() * 60_000,
     holdProcess,

@@ -1,6 +1,7 @@
-import { homedir, networkInterfaces } from 'node:os'
+import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 import { BrokerConfig, brokerConfigTable, startRefusals } from '@apogee/broker'
+import { homeFolder } from '@apogee/env/node'
 import { type ConfEntry, readConfFile } from './conf-file.ts'
 import type { Origin, PlacedProblem } from './placed-problem.ts'
 import { type Flag, gather } from './sources.ts'
@@ -30,7 +31,7 @@ export function brokerSettings(sources: BrokerSources): BrokerSettings {
   const file = path === undefined ? null : { path, entries: rebased(readConfFile(path)) }
   const keys = brokerConfigTable.keys.map((row) => row.key)
   const { entries, origins } = gather(file, environment, keys, flags, defaults)
-  const facts = { home: homedir(), hostAddress: firstAddress() }
+  const facts = { home: homeFolder(), hostAddress: firstAddress() }
   const { config, problems } = BrokerConfig.from(entries, facts)
   const refusals = startRefusals(config)
   const refused = new Set(refusals.map(({ key }) => key))

@@ -1,9 +1,9 @@
-import { chmodSync, lstatSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
+import { lstatSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
 import { DiskFailure, diskFailure, errorField } from '../failures.ts'
 import type { DiskLock } from '../ports.ts'
-import { FILE_MODE, isErrno } from './open-file.ts'
+import { inheritAccess, isErrno } from './open-file.ts'
 
 /** SQLITE_BUSY: another connection holds the lock. */
 const SQLITE_BUSY = 5
@@ -53,7 +53,7 @@ function takeDatabase(owner: string): DatabaseSync | null {
   try {
     database = new sqlite.DatabaseSync(owner, { timeout: 0 })
     database.exec('PRAGMA journal_mode=MEMORY; BEGIN EXCLUSIVE')
-    chmodSync(owner, FILE_MODE)
+    inheritAccess(owner)
     return database
   } catch (error) {
     database?.close()

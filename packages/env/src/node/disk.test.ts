@@ -1,5 +1,5 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -54,3 +54,21 @@ function written(file: DiskFile, chunks: readonly Uint8Array[], position: number
     file.write(chunks, position, (error) => (error === null ? resolve() : reject(error)))
   })
 }
+
+test('files and folders are open to the group only below a folder that the group may write to', async (t) => {
+  for (const [rootMode, expected] of [
+    [0o755, ['700', '600', '600', '600']],
+    [0o2775, ['2770', '660', '660', '660']],
+  ] as const) {
+    const root = mkdtempSync(join(tmpdir(), 'apogee-disk-'))
+    t.after(() => rmSync(root, { recursive: true, force: true }))
+    chmodSync(root, rootMode)
+    const disk = new NodeDisk()
+    disk.lock(join(root, 'lock'))!.release()
+    disk.open(join(root, 'a/b/log'), { create: true }).close()
+    const piece = { path: join(root, 'c/queue'), size: 1, position: 0, bytes: Buffer.of(1) }
+    equal(await new Promise((done) => disk.writeMany([piece], { sync: false }, done)), null)
+    const modeOf = (name: string): string => (statSync(join(root, name)).mode & 0o7777).toString(8)
+    deepEqual(['a/b', 'a/b/log', 'c/queue', 'lock.owner'].map(modeOf), expected)
+  }
+})

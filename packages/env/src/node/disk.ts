@@ -5,7 +5,6 @@ import {
   fstatSync,
   fsyncSync,
   ftruncateSync,
-  mkdirSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -21,13 +20,16 @@ import { diskFailure } from '../failures.ts'
 import type { Disk, DiskFile, DiskLock, DiskPiece, Done, OpenOptions } from '../ports.ts'
 import { NodeDiskFile } from './disk-file.ts'
 import { takeLock } from './disk-lock.ts'
-import { FOLDER_MODE, isErrno, openFile } from './open-file.ts'
+import { isErrno, makeFolders, openFile } from './open-file.ts'
 import { ManyWriter, type WriteManyOptions } from './write-many.ts'
 
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
 
-/** The file system of this machine. Files get mode 0600 and folders 0700. A symbolic link is not opened as a file. */
+/**
+ * The file system of this machine. Files get mode 0600 and folders 0700, or 0660 and 0770 in a folder that its group may
+ * write to. A symbolic link is not opened as a file.
+ */
 export class NodeDisk implements Disk {
   private readonly many: ManyWriter
 
@@ -79,7 +81,7 @@ export class NodeDisk implements Disk {
   }
 
   makeFolder(folder: string): void {
-    attempt('mkdir', folder, () => mkdirSync(folder, { recursive: true, mode: FOLDER_MODE }))
+    attempt('mkdir', folder, () => makeFolders(folder))
   }
 
   rename(from: string, to: string): void {

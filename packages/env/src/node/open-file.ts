@@ -1,28 +1,79 @@
-import { constants, mkdirSync, openSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { chmodSync, chownSync, constants, mkdirSync, openSync, statSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
 import { errorField } from '../failures.ts'
 
-/** Only the owner may read and write the files of a store. */
-export const FILE_MODE = 0o600
-export const FOLDER_MODE = 0o700
+/** Only the owner may read and write the files of a store, unless their folder is shared: see `isShared`. */
+const FILE_MODE = 0o600
+const FOLDER_MODE = 0o700
+const GROUP_WRITE = 0o020
+const SET_GROUP_ID = 0o2000
+const STICKY = 0o1000
 
 /**
  * O_NOFOLLOW refuses a path that is itself a symbolic link (ELOOP), because the link could lead writes out of the store.
  */
-const FLAGS: number = constants.O_RDWR | (constants.O_NOFOLLOW ?? 0)
+export const OPEN_FLAGS: number = constants.O_RDWR | (constants.O_NOFOLLOW ?? 0)
 
 /**
  * Opens a file for reading and writing and returns its descriptor. `create` creates the file and its folders. Throws
  * Node's own error.
  */
 export function openFile(path: string, create: boolean): number {
-  if (!create) return openSync(path, FLAGS)
   try {
-    return openSync(path, FLAGS | constants.O_CREAT, FILE_MODE)
+    return openSync(path, OPEN_FLAGS)
   } catch (error) {
-    if (!isErrno(error, 'ENOENT')) throw error
-    mkdirSync(dirname(path), { recursive: true, mode: FOLDER_MODE })
-    return openSync(path, FLAGS | constants.O_CREAT, FILE_MODE)
+    if (!create || !isErrno(error, 'ENOENT')) throw error
+  }
+  const folder = makeFolders(dirname(path))
+  const fd = openSync(path, OPEN_FLAGS | constants.O_CREAT, FILE_MODE)
+  if (isShared(folder)) share(path, folder, 0o660)
+  return fd
+}
+
+interface Folder {
+  readonly mode: number
+  readonly gid: number
+}
+
+/** Makes a folder and the folders above it, as far as they are missing. Throws Node's own error. */
+export function makeFolders(path: string): Folder {
+  const first = mkdirSync(resolve(path), { recursive: true, mode: FOLDER_MODE })
+  const parent = first === undefined ? null : statSync(dirname(first))
+  if (parent !== null && isShared(parent)) {
+    const mode = 0o770 | (parent.mode & SET_GROUP_ID)
+    for (let at = resolve(path); at.length >= first!.length; at = dirname(at))
+      share(at, parent, mode)
+  }
+  return statSync(path)
+}
+
+/** Gives a file that a library has made the access that `openFile` gives, unless another user owns the file. */
+export function inheritAccess(path: string): void {
+  if (statSync(path).uid !== process.geteuid?.()) return
+  const folder = statSync(dirname(path))
+  if (isShared(folder)) share(path, folder, 0o660)
+  else ifPermitted(() => chmodSync(path, FILE_MODE))
+}
+
+/**
+ * Whether the group may write to this folder. New files and folders in it then belong to that group, too, so that the
+ * volume works under another user id of the group (fsGroup of Kubernetes, OpenShift). /tmp is sticky, and does not count.
+ */
+function isShared({ mode }: Folder): boolean {
+  return process.platform !== 'win32' && (mode & (GROUP_WRITE | STICKY)) === GROUP_WRITE
+}
+
+function share(path: string, folder: Folder, mode: number): void {
+  if ((folder.mode & SET_GROUP_ID) === 0) ifPermitted(() => chownSync(path, -1, folder.gid))
+  ifPermitted(() => chmodSync(path, mode))
+}
+
+/** A user outside the group cannot give it a file, and some file systems have one fixed owner and mode. */
+function ifPermitted(change: () => void): void {
+  try {
+    change()
+  } catch (error) {
+    if (!['EPERM', 'EINVAL', 'ENOTSUP'].some((code) => isErrno(error, code))) throw error
   }
 }
 

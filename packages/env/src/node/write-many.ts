@@ -1,12 +1,11 @@
-import { constants } from 'node:fs'
-import { mkdir, open } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { closeSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { Worker } from 'node:worker_threads'
 import { RingQueue } from '@apogee/base'
 import { DiskFailure, diskFailure } from '../failures.ts'
 import type { DiskPiece, Done } from '../ports.ts'
 import type { Trip, TripResult } from './disk-worker.ts'
-import { FILE_MODE, FOLDER_MODE, isErrno } from './open-file.ts'
+import { isErrno, OPEN_FLAGS, openFile } from './open-file.ts'
 
 export interface WriteManyOptions {
   /** Calls with at most this many pieces do not use the worker thread. Default 16. */
@@ -173,13 +172,11 @@ function writeFew(
   void all().then((error) => setImmediate(finish, error))
 }
 
-const FLAGS = constants.O_RDWR | constants.O_CREAT | (constants.O_NOFOLLOW ?? 0)
-
 async function writePiece(piece: DiskPiece, sync: boolean): Promise<void> {
-  const opened = open(piece.path, FLAGS, FILE_MODE).catch(async (error: unknown) => {
+  const opened = open(piece.path, OPEN_FLAGS).catch((error: unknown) => {
     if (!isErrno(error, 'ENOENT')) throw error
-    await mkdir(dirname(piece.path), { recursive: true, mode: FOLDER_MODE })
-    return open(piece.path, FLAGS, FILE_MODE)
+    closeSync(openFile(piece.path, true))
+    return open(piece.path, OPEN_FLAGS)
   })
   const file = await opened
   try {

@@ -66,7 +66,7 @@ export function contextFilePath(
   }
   const home = environment['HOME']
   return join(
-    home === undefined || home === '' ? homedir() : home,
+    home === undefined || home === '' ? homeOfUser() : home,
     '.config',
     'apogee',
     'contexts.json',
@@ -182,4 +182,13 @@ function objectOf(value: unknown, what: string): Record<string, unknown> {
 function textOf(value: unknown, what: string): string | undefined {
   if (value === undefined || typeof value === 'string') return value
   throw new Error(`${what} is no text`)
+}
+
+/** A user id without an entry in passwd has no home. `homeFolder` of the env package would load TLS for every command. */
+function homeOfUser(): string {
+  try {
+    return homedir()
+  } catch {
+    return process.cwd()
+  }
 }
