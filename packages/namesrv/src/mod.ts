@@ -1,4 +1,4 @@
 export { type NamesrvConfig, namesrvConfigTable } from './config/namesrv-keys.ts'
 export { namesrvDump } from './config/namesrv-settings.ts'
-export { SettingsFile } from './config/settings-file.ts'
+export { editBytes, SettingsFile } from './config/settings-file.ts'
 export { NameServer } from './name-server.ts'

@@ -1,32 +1,78 @@
-import { chmodSync, statSync } from 'node:fs'
+import { chmodSync, realpathSync, rmSync, statSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import type { Env } from '@apogee/env'
-import { SettingsFile } from '@apogee/namesrv'
+import { editBytes, SettingsFile } from '@apogee/namesrv'
 
-/** Writes settings that are changed at runtime to a configuration file. The permissions of the file stay as they are. */
+/** Failures of a replacement by rename: the file is a mount point, or its folder cannot be written. */
+const NOT_REPLACEABLE = /^(?:EBUSY|EXDEV|EACCES|EPERM|EROFS):/
+const READ_ONLY = /^(EACCES|EPERM|EROFS):/
+const NEWLINE = 0x0a
+
+/**
+ * Writes settings that are changed at runtime to a configuration file. The file is replaced by a rename where that is
+ * possible, and otherwise written in place. Its owner and permissions stay as they are, and so does a link to it.
+ */
 export class ConfFileWriter {
   private readonly path: string
-  private readonly file: SettingsFile
+  private readonly env: Env
+  private saving: Promise<unknown> = Promise.resolve()
 
   constructor(path: string, env: Env) {
     this.path = resolve(path)
-    this.file = new SettingsFile(this.path, env)
+    this.env = env
   }
 
   /** Writes changes. Resolves to null once they are durable, else to the reason why they are not. */
-  async keep(changes: ReadonlyMap<string, string>): Promise<string | null> {
-    try {
-      const before = statSync(this.path, { throwIfNoEntry: false })
-      const failure = await this.file.keep(changes)
-      if (failure === null && before !== undefined) chmodSync(this.path, before.mode)
-      return failure
-    } catch (error) {
-      return (error as Error).message
-    }
+  keep(changes: ReadonlyMap<string, string>): Promise<string | null> {
+    const turn = this.saving
+      .then(() => this.write(changes))
+      .catch((error: Error) => this.explain(error))
+    this.saving = turn
+    return turn
   }
 
   /** Resolves once all changes have been written. */
-  settled(): Promise<void> {
-    return this.file.settled()
+  async settled(): Promise<void> {
+    await this.saving
+  }
+
+  private async write(changes: ReadonlyMap<string, string>): Promise<string | null> {
+    const before = statSync(this.path, { throwIfNoEntry: false })
+    if (before === undefined) return await new SettingsFile(this.path, this.env).keep(changes)
+    // Follow the link each time: Kubernetes points it to another file when a ConfigMap changes.
+    const path = realpathSync(this.path)
+    if (before.uid === (process.geteuid?.() ?? before.uid)) {
+      const failure = await new SettingsFile(path, this.env).keep(changes)
+      if (failure === null) chmodSync(path, before.mode)
+      if (failure === null || !NOT_REPLACEABLE.test(failure)) return failure
+      if (failure.includes(' rename ')) rmSync(`${path}.tmp`, { force: true })
+    }
+    await editInPlace(path, changes)
+    return null
+  }
+
+  private explain({ message }: Error): string {
+    const code = READ_ONLY.exec(message)?.[1]
+    if (code === undefined) return message
+    return `${this.path} is read-only (${code}) and has the old values: make the same change where the file comes from`
+  }
+}
+
+async function editInPlace(path: string, changes: ReadonlyMap<string, string>): Promise<void> {
+  const file = await open(path, 'r+')
+  try {
+    const before = await file.readFile()
+    const after = editBytes(before, changes)
+    // Empty lines cover the rest of a longer text, so that the file is valid before it is truncated, too.
+    const padded = Buffer.alloc(Math.max(before.length, after.length), NEWLINE)
+    after.copy(padded)
+    for (let at = 0; at < padded.length; ) {
+      at += (await file.write(padded, at, padded.length - at, at)).bytesWritten
+    }
+    await file.truncate(after.length)
+    await file.sync()
+  } finally {
+    await file.close()
   }
 }

@@ -40,7 +40,7 @@ export interface BrokerConfigAdminDeps {
 /**
  * UPDATE_BROKER_CONFIG (25), GET_BROKER_CONFIG (26). Changes are made in memory, all or none, and then saved in the file
  * that the broker was started with. Only keys marked `reloadable` may change, and none of these names a path, program,
- * address or port. The exception is dLegerPeers, which changes the members of the Raft group: see GroupPeers. Java:
+ * address or port. The exceptions are namesrvAddr, and dLegerPeers, which changes the members of the Raft group: see GroupPeers. Java:
  * AdminBrokerProcessor.
  */
 export function brokerConfigHandlers(deps: BrokerConfigAdminDeps): Handler[] {
@@ -100,5 +100,6 @@ async function updateConfig(
   deps.log.info({ event: 'config_changed', remoteAddress, entries: Object.fromEntries(entries) })
   const failure = deps.keep === undefined ? null : await deps.keep(entries)
   if (failure === null) return success()
+  deps.log.warn({ event: 'config_not_saved', keys: [...entries.keys()], reason: failure })
   return refuse(ResponseCode.SYSTEM_ERROR, `in effect, but not kept for a restart: ${failure}`)
 }

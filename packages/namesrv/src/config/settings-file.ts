@@ -56,7 +56,7 @@ const MARKS = ['', '\ufeff']
  * Edits a file in its own encoding: the one that turns the decoded text into the same bytes again. If there is none, the
  * file is edited as Latin-1. That is safe, because such encodings share ASCII, and only ASCII is added.
  */
-function editBytes(bytes: Buffer, changes: ReadonlyMap<string, string>): Buffer {
+export function editBytes(bytes: Buffer, changes: ReadonlyMap<string, string>): Buffer {
   const text = textOf(bytes)
   for (const encode of text === null ? [] : ENCODINGS) {
     for (const mark of MARKS) {
