@@ -70,11 +70,11 @@ test('a killed broker is out of the routes at once', async () => {
   equal(await cluster.hasRoute(), false)
 })
 
-test('a broker whose machine dies is out of the routes after its own timeout, by the next scan', async () => {
+test('a broker that hangs is out of the routes after its own timeout, by the next scan', async () => {
   const cluster = new Cluster(2)
   await cluster.startNameServer()
   await cluster.startBroker({ heartbeatTimeoutMillis: '30000' })
-  cluster.world.host('10.0.0.2').cutPower()
+  cluster.world.host('10.0.0.2').pause()
   await cluster.pass(29_000)
   ok(await cluster.hasRoute())
   await cluster.pass(7_000)

@@ -1,7 +1,6 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { ApogeeError } from '@apogee/base'
-import type { Logger } from '@apogee/remoting'
 
 // An `import` of node:http would read all its exports, and one of them loads a whole HTTP client (30 ms, 10 MB).
 const { createServer } = process.getBuiltinModule('node:http')
@@ -65,8 +64,8 @@ export class AdminHttp {
   }
 
   /** Starts to listen. Rejects with HTTP_BIND_FAILED. */
-  start(): Promise<void> {
-    const { host, port } = this.options
+  start(port: number = this.options.port): Promise<void> {
+    const { host } = this.options
     return new Promise((resolve, reject) => {
       const failed = (cause: Error): void => {
         const text = `cannot listen on ${host}:${port}: ${cause.message}`
@@ -78,6 +77,22 @@ export class AdminHttp {
         resolve()
       })
     })
+  }
+
+  /** Lets a worker thread answer on this port while `task` runs, which may block the event loop for minutes. */
+  async whileBlocked<T>(reason: string, task: () => Promise<T>): Promise<T> {
+    const { StandIn } = await import('./stand-in.ts')
+    const { port } = this
+    const { host } = this.options
+    const standIn = await StandIn.start({ host, port, reason, connectionsMax: CONNECTIONS_MAX })
+    void this.stop()
+    await standIn.listen()
+    try {
+      return await task()
+    } finally {
+      await standIn.close()
+      await this.start(port)
+    }
   }
 
   stop(): Promise<void> {
@@ -120,7 +135,6 @@ export async function startAdminHttp(
   options: AdminHttpOptions,
   sources: AdminHttpSources,
   isPortAsked: boolean,
-  log: Logger,
 ): Promise<AdminHttp> {
   const http = new AdminHttp(options, sources)
   try {
@@ -128,9 +142,7 @@ export async function startAdminHttp(
     return http
   } catch (error) {
     if (isPortAsked) throw error
-    const { host, port } = options
-    log.warn({ event: 'http_port_taken', port }, `port ${port} is taken: probes are on another one`)
-    const other = new AdminHttp({ host, port: 0 }, sources)
+    const other = new AdminHttp({ ...options, port: 0 }, sources)
     await other.start()
     return other
   }

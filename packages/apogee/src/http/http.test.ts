@@ -69,3 +69,19 @@ test('a server that other machines can reach warns once that it has no access co
   equal(run.events('no_access_control').length, 1)
   ok(run.events('boot_success').length === 1)
 })
+
+async function probe(port: number | undefined, path: string): Promise<[number, string]> {
+  const response = await fetch(`http://127.0.0.1:${port}${path}`)
+  return [response.status, await response.text()]
+}
+
+test('a NameServer that has just started is not ready, nor is a slave without a master', async (t) => {
+  const namesrv = await ApogeeProcess.serve(t, ['namesrv', '--port', '0'])
+  match((await probe(namesrv.ports.http, '/readyz')).join(), /^503,namesrv: learns the routes/)
+  const role = ['--set', 'brokerRole=SLAVE', '--set', 'brokerId=1', '--store', testFolder(t)]
+  const address = `127.0.0.1:${namesrv.ports.namesrv}`
+  const slave = await ApogeeProcess.serve(t, ['broker', '--port', '0', '-n', address, ...role])
+  await slave.event('registered')
+  const reason = 'broker broker-a: does not follow its master: none is known\n'
+  deepEqual(await probe(slave.ports.http, '/readyz'), [503, reason])
+})

@@ -7,6 +7,7 @@ import {
   type BrokerPorts,
   configKey,
 } from '@apogee/broker'
+import type { Env } from '@apogee/env'
 import {
   type BrokerSettings,
   type BrokerSources,
@@ -18,6 +19,7 @@ import { ConfigReload } from '../config/reload.ts'
 import type { MetricSample } from '../http/prometheus-text.ts'
 import { queueLag } from '../http/queue-lag.ts'
 import { advertisedHost } from './advertised-host.ts'
+import { brokerNotReady } from './broker-readiness.ts'
 import { checkOpenFiles } from './open-files.ts'
 import type { Part, PartDeps } from './server-process.ts'
 import type { Shutdown } from './shutdown.ts'
@@ -25,6 +27,7 @@ import type { Shutdown } from './shutdown.ts'
 /** How long a start waits for the first answer of a NameServer before it says that it serves. */
 const REGISTERED_MS = 500
 const LOOK_MS = 3
+const LARGE_LOG_BYTES = 32 * 1024 * 1024
 const ANYWHERE = '0.0.0.0'
 
 export interface BrokerPartDeps extends PartDeps {
@@ -122,7 +125,11 @@ class RunningBroker {
   }
 
   start(): Promise<BrokerPorts> {
-    this.starting = this.broker.start()
+    const { env, whileBlocked } = this.deps
+    const { broker } = this
+    this.starting = hasLargeLog(env, broker.config.values.storePathCommitLog)
+      ? whileBlocked('starting', () => broker.start())
+      : broker.start()
     return this.starting
   }
 
@@ -134,7 +141,7 @@ class RunningBroker {
 
   /** Returns why the broker does not serve; null when it does. */
   notReady(): string | null {
-    return notReady(this.broker)
+    return brokerNotReady(this.broker)
   }
 
   private make(config: BrokerConfig): Broker {
@@ -205,14 +212,14 @@ function* samples(broker: Broker): Iterable<MetricSample> {
   if (broker.services !== null) yield* queueLag(broker.services)
 }
 
-function notReady(broker: Broker): string | null {
-  const { services } = broker
-  if (services === null) return 'starting'
-  if (services.store.failure !== null) return 'the store has failed'
-  const { nameServerCount, registeredCount } = services.outer
-  if (nameServerCount > 0 && registeredCount === 0) return 'not registered with any NameServer'
-  const slave = services.ha.slave?.status
-  return slave?.problem == null ? null : `does not follow its master: ${slave.problem.code}`
+/** Whether the log is so large that its recovery, which blocks the event loop, can outlast a liveness probe. */
+function hasLargeLog({ disk }: Env, folder: string): boolean {
+  let bytes = 0
+  for (const name of disk.list(folder)) {
+    bytes += disk.stat(`${folder}/${name}`)?.allocated ?? 0
+    if (bytes >= LARGE_LOG_BYTES) return true
+  }
+  return false
 }
 
 /**
@@ -221,7 +228,16 @@ function notReady(broker: Broker): string | null {
  */
 async function waitForRegistration(running: RunningBroker, shutdown: Shutdown): Promise<void> {
   const endMs = performance.now() + REGISTERED_MS
-  while (running.notReady() !== null && performance.now() < endMs && !shutdown.stopping) {
+  const isAwaited = (): boolean => {
+    const { services } = running.broker
+    if (services === null) return true
+    const { ha, outer } = services
+    // A slave whose master has not started yet has nothing to wait for.
+    const isLookingForMaster = ha.group === null && ha.slave?.status.problem === null
+    if (isLookingForMaster) return outer.nameServerCount > 0 && outer.registeredCount === 0
+    return running.notReady() !== null
+  }
+  while (isAwaited() && performance.now() < endMs && !shutdown.stopping) {
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
   }
 }

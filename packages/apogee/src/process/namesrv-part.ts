@@ -12,15 +12,23 @@ import type { Part, PartDeps } from './server-process.ts'
 import type { Shutdown } from './shutdown.ts'
 
 /**
- * Starts a NameServer. SIGHUP makes it read its configuration file again. Rejects with REMOTING_BIND_FAILED,
+ * Time in which brokers find a NameServer that has started: they try twice a second, resolve its name every two seconds,
+ * and may have to wait for an attempt to connect that began too early. Readiness cannot wait for a registration instead,
+ * because Kubernetes sends no traffic to a server that is not ready.
+ */
+const LEARN_ROUTES_MS = 5000
+
+/**
+ * Starts a NameServer. With `hasOwnBroker` it is ready at once, since the broker of its process tells when it has
+ * registered. SIGHUP makes it read its configuration file again. Rejects with REMOTING_BIND_FAILED,
  * CONFIG_FILE_DAMAGED or a DiskError.
  */
 export async function startNamesrv(
   settings: NamesrvSettings,
   sources: NamesrvSources,
-  deps: PartDeps & { shutdown: Shutdown },
+  deps: PartDeps & { shutdown: Shutdown; hasOwnBroker?: boolean },
 ): Promise<Part> {
-  const { log, shutdown, ...ports } = deps
+  const { hasOwnBroker = false, log, shutdown, ...ports } = deps
   const path = settings.config.configStorePath ?? ''
   const file = path === '' ? null : new ConfFileWriter(path, deps.env)
   const server = new NameServer(settings.config, {
@@ -30,6 +38,14 @@ export async function startNamesrv(
   })
   checkOpenFiles(server.config.connectionsMax, log)
   const { port } = await server.start()
+  const startedMs = performance.now()
+  const notReady = (): string | null => {
+    const { needWaitForService, waitSecondsForService } = server.config
+    const serviceMs = needWaitForService ? waitSecondsForService * 1000 : 0
+    const waitMs = Math.max(serviceMs, hasOwnBroker ? 0 : LEARN_ROUTES_MS)
+    const leftSeconds = Math.ceil((startedMs + waitMs - performance.now()) / 1000)
+    return leftSeconds > 0 ? `learns the routes from the brokers for ${leftSeconds} s more` : null
+  }
   const target = {
     name: 'namesrv',
     read: () => {
@@ -47,7 +63,7 @@ export async function startNamesrv(
     host: server.config.bindAddress,
     ports: { namesrv: port },
     store: null,
-    notReady: () => null,
+    notReady,
     metrics: () => [],
     isIdle: () => true,
     leave: () => {},

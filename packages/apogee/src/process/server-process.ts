@@ -9,11 +9,13 @@ import { isLoopbackHost } from '@apogee/remoting'
 import type { Logger } from 'pino'
 import { ExitCode } from '../cli/exit-codes.ts'
 import { formatProblem, isFatal, type PlacedProblem } from '../config/placed-problem.ts'
+import type { AdminHttp } from '../http/admin-http.ts'
 import type { MetricSample } from '../http/prometheus-text.ts'
 import { programVersion } from '../own-package.ts'
 import type { TlsPorts } from '../tls/process-tls.ts'
 import { announce } from './banner.ts'
 import { createLogger } from './logging.ts'
+import { lookupLog } from './lookup-log.ts'
 import type { ServerOptions } from './server-options.ts'
 import { Shutdown, type Stoppable } from './shutdown.ts'
 
@@ -50,12 +52,13 @@ export type PartDeps = TlsPorts & {
   log: Logger
   /** Connects to the servers of this process without a socket of the system, and to all others as `env.net` does. */
   localNet: LocalNet
+  /** Runs a task that may block the event loop for long. /livez is answered meanwhile, and /readyz gives `reason`. */
+  whileBlocked<T>(reason: string, task: () => Promise<T>): Promise<T>
 }
 
 type CollectGarbage = (options: { type: string; execution: string; flavor: string }) => void
 
 const version = programVersion()
-const HTTP = 'http'
 /**
  * How long after the start the process cleans up. Clients that have waited for the start send their first requests
  * before this.
@@ -73,13 +76,15 @@ export class ServerProcess {
   private readonly defaultHttpPort: number | null
   private readonly parts: Part[] = []
   private starting: Promise<void> | null = null
+  private http: AdminHttp | null = null
+  private isStarted = false
   private left = false
 
   private constructor(options: ServerOptions, defaultHttpPort: number | null, log: Logger) {
     this.options = options
     this.defaultHttpPort = defaultHttpPort
     this.log = log
-    const env = nodeEnv()
+    const env = nodeEnv({ net: { onLookupProblem: lookupLog(log) } })
     this.localNet = new LocalNet(env)
     this.env = { ...env, net: this.localNet.listening }
     this.shutdown = new Shutdown(options.shutdownTimeout * 1000, {
@@ -126,7 +131,9 @@ export class ServerProcess {
   async partDeps(encrypt: boolean): Promise<PartDeps> {
     const { env, localNet, log, options } = this
     const { hasTlsFlags, tlsSettings } = await import('../tls/tls-settings.ts')
-    if (!encrypt && !hasTlsFlags(options)) return { env, localNet, log }
+    const whileBlocked: PartDeps['whileBlocked'] = (reason, task) =>
+      this.http?.whileBlocked(reason, task) ?? task()
+    if (!encrypt && !hasTlsFlags(options)) return { env, localNet, log, whileBlocked }
     const { tls, problems } = tlsSettings(options)
     this.report(problems)
     const { ProcessTls } = await import('../tls/process-tls.ts')
@@ -136,39 +143,42 @@ export class ServerProcess {
       log,
     )
     this.shutdown.onReload(() => processTls.reload())
-    return { ...processTls.ports, localNet, log }
+    return { ...processTls.ports, localNet, log, whileBlocked }
   }
 
-  /**
-   * Adds a part. The HTTP port becomes the first one, because parts stop in reverse order and probes need answers to
-   * the end.
-   */
+  /** Adds a part. Parts stop in reverse order, so that the HTTP port answers probes to the end. */
   add(part: Part): void {
-    if (part.name === HTTP) this.parts.unshift(part)
-    else this.parts.push(part)
+    this.parts.push(part)
     if (isLoopbackHost(part.host)) return
     const fields = { event: 'no_access_control', part: part.name, host: part.host }
     this.log.warn(fields, 'whoever reaches this address can read, write and administer everything')
   }
 
-  /** Runs `start`, then reports that all parts serve. Rejects with the error of `start`. */
+  /** Opens the HTTP port, runs `start`, then reports that all parts serve. Rejects with the error of `start`. */
   async run(name: string, start: () => Promise<void>): Promise<void> {
     // Until something listens, a part that waits for a timer or a file does not keep the process alive.
     const alive = setInterval(() => {}, ALIVE_MS)
-    this.starting = start().finally(() => clearInterval(alive))
+    this.starting = this.startHttp()
+      .then(start)
+      .finally(() => clearInterval(alive))
     await this.starting
-    if (!this.shutdown.stopping) await this.serving(name)
+    if (!this.shutdown.stopping) this.serving(name)
   }
 
-  private async serving(name: string): Promise<void> {
+  private serving(name: string): void {
+    this.isStarted = true
     const ports: Ports = Object.assign({}, ...this.parts.map((part) => part.ports))
     const addresses = this.parts.flatMap((part) => part.addresses)
     const store = this.parts.find((part) => part.store !== null)?.store ?? null
-    const httpPort = this.options.httpPort ?? this.defaultHttpPort
-    if (httpPort !== null) {
-      const { host, port } = await this.startHttp(httpPort)
+    if (this.http !== null) {
+      const { port } = this.http
       ports.http = port
-      addresses.push({ what: 'http', address: `http://${host}:${port}/readyz` })
+      addresses.push({ what: 'http', address: `http://${this.options.httpHost}:${port}/readyz` })
+      // Warn only now: when a second process fails for its store or another port, that is the error to read.
+      if (this.options.httpPort === undefined && port !== this.defaultHttpPort) {
+        const text = `port ${this.defaultHttpPort} is taken: probes are on another one`
+        this.log.warn({ event: 'http_port_taken', port: this.defaultHttpPort }, text)
+      }
     }
     if (this.options.portsFile !== undefined) writePortsFile(this.options.portsFile, ports)
     const terminal = process.stdout.isTTY && this.options.logFormat !== 'json'
@@ -194,7 +204,9 @@ export class ServerProcess {
     setFlagsFromString('--no-expose-gc')
   }
 
-  private async startHttp(port: number): Promise<{ host: string; port: number }> {
+  private async startHttp(): Promise<void> {
+    const port = this.options.httpPort ?? this.defaultHttpPort
+    if (port === null) return
     // Load HTTP only when it is needed: loading it takes a good part of the time to start.
     const { startAdminHttp } = await import('../http/admin-http.ts')
     const { prometheusText } = await import('../http/prometheus-text.ts')
@@ -204,14 +216,15 @@ export class ServerProcess {
       metrics: () => prometheusText(this.samples()),
     }
     const isPortAsked = this.options.httpPort !== undefined
-    const http = await startAdminHttp({ host, port }, sources, isPortAsked, this.log)
-    this.add({ ...NO_PART, name: HTTP, host, stop: () => http.stop() })
-    return { host, port: http.port }
+    const http = await startAdminHttp({ host, port }, sources, isPortAsked)
+    this.add({ ...NO_PART, name: 'http', host, stop: () => http.stop() })
+    this.http = http
   }
 
   private notReady(): string | null {
     if (this.shutdown.stopping) return 'stopping'
     if (this.left) return 'leaving'
+    if (!this.isStarted) return 'starting'
     for (const part of this.parts) {
       const reason = part.notReady()
       if (reason !== null) return `${part.name}: ${reason}`

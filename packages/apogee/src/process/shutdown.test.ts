@@ -13,7 +13,11 @@ interface Ending {
   clean: unknown[]
 }
 
-function ending(t: TestContext, stop: () => Promise<void> = () => Promise.resolve()): Ending {
+function ending(
+  t: TestContext,
+  stop: () => Promise<void> = () => Promise.resolve(),
+  start: Promise<void> | null = null,
+): Ending {
   const graces: number[] = []
   const exits: number[] = []
   const clean: unknown[] = []
@@ -29,7 +33,7 @@ function ending(t: TestContext, stop: () => Promise<void> = () => Promise.resolv
       return stop()
     },
   }
-  const shutdown = new Shutdown(10_000, { log, parts: () => [part], started: () => null })
+  const shutdown = new Shutdown(10_000, { log, parts: () => [part], started: () => start })
   return { shutdown, graces, exits, clean }
 }
 
@@ -65,4 +69,13 @@ test('a store that fails while it is drained ends that with 1, however soon afte
   await setImmediate()
   shutdown.begin('store failed', ExitCode.FAILURE)
   equal(exits[0], 1)
+})
+
+test('a signal ends a process whose start waits for other servers', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const { clean, exits, shutdown } = ending(t, undefined, new Promise(() => {}))
+  shutdown.begin('SIGTERM', 143)
+  t.mock.timers.tick(2000)
+  await setImmediate()
+  deepEqual([exits, clean], [[143], [true]])
 })

@@ -14,7 +14,7 @@ export interface ShutdownDeps {
   log: Logger
   /** Returns the parts in the order in which they are to be stopped. */
   parts: () => readonly Stoppable[]
-  /** Returns the promise of the start. Parts cannot be stopped before it has settled, with or without an error. */
+  /** Returns the promise of the start. A part that is still starting cannot be stopped. */
   started: () => Promise<unknown> | null
 }
 
@@ -22,6 +22,11 @@ export interface ShutdownDeps {
 const SAME_SIGNAL_MS = 300
 /** Extra time for writes after `graceMs`. After it the process ends, whatever its parts are doing. */
 const WRITES_MS = 5000
+/**
+ * A start that is not done this long after a signal waits for other servers, as a master does for its slaves. It has
+ * acknowledged nothing, so that the process can end without it; the next start recovers the store and waits again.
+ */
+const START_WAIT_MS = 2000
 const SIGNAL_CODES = { SIGINT: 130, SIGTERM: 143 } as const
 
 /**
@@ -117,7 +122,13 @@ export class Shutdown {
   private async stopAll(graceMs: number): Promise<boolean> {
     const { log, parts, started } = this.deps
     // When the start fails, the caller that waits for it reports the error.
-    await started()?.catch(() => undefined)
+    const start = started()?.catch(() => undefined)
+    if (start !== undefined && !(await endsWithin(start, START_WAIT_MS))) {
+      log.info(
+        { event: 'start_abandoned' },
+        'the start was still waiting: the next one continues it',
+      )
+    }
     const endMs = this.startedMs + graceMs
     let clean = !this.hasFailed
     for (const part of parts()) {
@@ -137,6 +148,16 @@ export class Shutdown {
     process.on('disconnect', () => this.begin('launcher gone', 0))
     process.channel?.unref()
   }
+}
+
+function endsWithin(work: Promise<unknown>, limitMs: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, limitMs, false)
+    void work.then(() => {
+      clearTimeout(timer)
+      resolve(true)
+    })
+  })
 }
 
 /**

@@ -148,6 +148,13 @@ export class BrokerOuterApi {
     return this.links.filter((link) => link.registered).length
   }
 
+  /** host:port of the master that has this broker's place at all NameServers that answer; null when there is none. */
+  get refusedFor(): string | null {
+    const answering = this.links.filter((link) => link.registered)
+    const isRefused = answering.every((link) => link.refusedFor !== null)
+    return this.replacedBy ?? (isRefused ? (answering[0]?.refusedFor?.masterAddr ?? null) : null)
+  }
+
   /** A name that has no address yet counts as one NameServer. 0 after `stop`. */
   get nameServerCount(): number {
     return this.links.length + this.list.unknownCount

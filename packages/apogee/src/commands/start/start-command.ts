@@ -105,7 +105,11 @@ async function startNameServer(
   }
   const settings = namesrvSettings(sources)
   server.report(settings.problems)
-  const part = await startNamesrv(settings, sources, { ...deps, shutdown: server.shutdown })
+  const part = await startNamesrv(settings, sources, {
+    ...deps,
+    shutdown: server.shutdown,
+    hasOwnBroker: true,
+  })
   server.add(part)
   return part.ports.namesrv!
 }

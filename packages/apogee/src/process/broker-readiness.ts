@@ -1,0 +1,27 @@
+import type { Broker } from '@apogee/broker'
+
+/** Returns why a broker must not get traffic; null when it is ready. */
+export function brokerNotReady({ services }: Broker): string | null {
+  if (services === null) return 'starting'
+  const { config, ha, outer, store } = services
+  if (store.failure !== null) return 'the store has failed'
+  const slave = ha.slave?.status
+  const isFollowing = slave === undefined || slave.state === 'following'
+  const notFollowing = isFollowing
+    ? null
+    : `does not follow its master: ${slave.problem?.code ?? (slave.state === 'idle' ? 'none is known' : slave.state)}`
+  // A member of a Raft group registers only when it has found its group, so that the group is the first reason.
+  if (ha.group !== null) {
+    const { hasLeft, isLeading, isSettled } = ha.group.node
+    if (notFollowing !== null) return notFollowing
+    if (hasLeft) return 'is outside its Raft group: RAFT_NOT_MEMBER'
+    if (!isLeading && !isSettled) return 'is still joining its Raft group'
+    if (isLeading && config.values.brokerId !== 0) return 'is still taking over as the master'
+  }
+  const { refusedFor, registeredCount } = outer
+  if (refusedFor !== null) return `is refused as the master, which is the broker at ${refusedFor}`
+  if (config.values.namesrvAddr !== '' && registeredCount === 0) {
+    return 'not registered with any NameServer'
+  }
+  return notFollowing
+}

@@ -1,0 +1,21 @@
+import type { LookupProblem } from '@apogee/env/node'
+import type { Logger } from '@apogee/remoting'
+
+/** The same problem of the same name is logged again after this time. */
+const AGAIN_MS = 60_000
+const NAMES_MAX = 1_024
+
+/** Returns a function that logs failed and slow DNS lookups, which are repeated several times a second. */
+export function lookupLog(log: Logger): (problem: LookupProblem) => void {
+  const loggedMs = new Map<string, number>()
+  return ({ elapsedMs, error, host }) => {
+    const event = error === null ? 'dns_lookup_slow' : 'dns_lookup_failed'
+    const key = `${event} ${host}`
+    const nowMs = performance.now()
+    if (nowMs - (loggedMs.get(key) ?? Number.NEGATIVE_INFINITY) < AGAIN_MS) return
+    if (loggedMs.size >= NAMES_MAX) loggedMs.clear()
+    loggedMs.set(key, nowMs)
+    const text = error?.message ?? `the DNS lookup of ${host} took ${elapsedMs} ms`
+    log.warn({ event, host, elapsedMs }, text)
+  }
+}
