@@ -14,6 +14,7 @@ export const SEEDED: Readonly<Record<string, Readonly<Record<string, string>>>> 
   'packages/broker/src/replication/group/store-pasts.test.ts': { APOGEE_PAST_SEEDS: '40' },
   'packages/broker/src/replication/acknowledged.test.ts': { APOGEE_REPLICA_SEEDS: '30' },
   'packages/broker/src/replication/slave/slave-histories.test.ts': { APOGEE_SLAVE_SEEDS: '12' },
+  'packages/broker/src/retention-histories.test.ts': { APOGEE_RETENTION_SEEDS: '30' },
   'packages/broker/src/timer/timer-failover.test.ts': { APOGEE_TIMER_GROUP_SEEDS: '25' },
   'packages/broker/src/timer/timer-histories.test.ts': { APOGEE_TIMER_SEEDS: '100' },
   'packages/broker/src/transaction/transaction-crashes.test.ts': {

@@ -39,7 +39,7 @@ export function withRetention(
   const logUsers = new LogUsers(config, {
     ...deps,
     masterServices,
-    group: group && new GroupReferences({ ...deps, node: group.node, kept: group.tables.kept }),
+    group: group && new GroupReferences({ ...deps, node: group.node, tables: group.tables }),
     masterAddress: () =>
       group === null ? (outer.master.addresses?.masterAddr ?? null) : group.node.leaderAddress,
   })

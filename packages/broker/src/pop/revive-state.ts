@@ -362,10 +362,8 @@ export class ReviveState {
     if (known !== null && reviveOffset !== NOWHERE) inFlight.moved(known, reviveOffset)
     if (known !== null && reviveOffset === NOWHERE) this.oldPoints.add(known)
     if (known !== null && order !== null) this.lock(known, order, next)
-    if (known !== null) {
-      known.copies = copies ?? known.copies
-      return
-    }
+    if (known !== null && copies !== null) known.copies = copies
+    if (known !== null) return
     // A clock that was set back must not hide messages for longer than their consumer asked.
     const leftMs = Math.min(invisibleMs, popTime + invisibleMs - clock.wallMs())
     const isFromTimer = storeTimestamp >= popTime + invisibleMs - TIMER_AHEAD_MS

@@ -50,12 +50,12 @@ export class LogUsers {
   /** See MessageStore.releaseBy. */
   readonly find = (end: number, isNeeded: boolean): LogUser | null => {
     const { group, log, masterServices, store } = this.deps
-    if (group?.release(end, isNeeded) === false) return group
-    const user = masterServices.userBelow(end, isNeeded)
+    const user =
+      group?.release(end, isNeeded) === false ? group : masterServices.userBelow(end, isNeeded)
     if (user === null || !isNeeded || this.config.values.brokerRole !== 'SLAVE') return user
     void this.askMaster(end)
     // A full device cannot take the records that say so. In a Raft group, this node cannot be elected without them.
-    if (!store.commitLog.deviceFull || end > this.releasedBelow) return user
+    if (user === group || !store.commitLog.deviceFull || end > this.releasedBelow) return user
     const text =
       'the device is full, and the master has renewed or finished the records of the oldest file: it is deleted before this broker has the new records'
     log.warn({ event: 'log_file_released_by_master', end }, text)
@@ -64,7 +64,7 @@ export class LogUsers {
 
   /** Handles the question of a replica. Returns the lines that the runtime info gets in answer. */
   answer({ brokerName, releaseBelow }: GetBrokerRuntimeInfoRequestHeader): [string, string][] {
-    const { masterServices, store } = this.deps
+    const { store } = this.deps
     const { values } = this.config
     const isAsked = releaseBelow !== null && brokerName === values.brokerName
     if (!isAsked || values.brokerRole === 'SLAVE') return []
@@ -72,7 +72,7 @@ export class LogUsers {
     // The floor of the reserve is for the renewals that free this broker's own disk.
     if (appended >= reserveEnd) return []
     const end = Math.min(releaseBelow, dispatched - (dispatched % store.replication.fileSize))
-    return masterServices.userBelow(end, true) === null ? [[RELEASED_KEY, String(end)]] : []
+    return this.find(end, true) === null ? [[RELEASED_KEY, String(end)]] : []
   }
 
   /** Apache's broker and earlier versions ignore the question: they answer with their runtime info only. */

@@ -165,7 +165,8 @@ export class TransactionalMessageService {
     // The producer has not decided yet. A later check asks it.
     if (!isCommit && asked.commitOrRollback !== MessageSysFlag.TRANSACTION_ROLLBACK)
       return success()
-    const isDeleted = asked.commitLogOffset < this.deps.store.minPhysicalOffset
+    const { commitLogOffset } = asked
+    const isDeleted = commitLogOffset >= 0 && commitLogOffset < this.deps.store.minPhysicalOffset
     const header = isDeleted ? await this.ofNewestCopy(asked) : asked
     const message = readMessage(await this.deps.store.readRecord(header.commitLogOffset))
     const half = message === null ? null : readHalf(message)

@@ -8,6 +8,8 @@ const PROBE_MS = 200
  * failing while the device itself has free space.
  */
 const SYNC_AGAIN_MAX_MS = 5000
+/** A small device counts as usable when this share of it is free, since it may never have `resumeBytes`. */
+const RESUME_SHARE_MAX = 0.1
 
 interface FullDeviceDeps {
   disk: Disk
@@ -76,7 +78,8 @@ export class FullDevice {
   private hasSpace(): boolean {
     const { disk, folder, resumeBytes } = this.deps
     try {
-      return disk.space(folder()).free >= resumeBytes
+      const { free, total } = disk.space(folder())
+      return free > 0 && free >= Math.min(resumeBytes, total * RESUME_SHARE_MAX)
     } catch {
       return false
     }

@@ -100,7 +100,7 @@ test('a record that has come in part is forgotten when the device is full', asyn
   deepEqual(slave.bodies(), ['first', 'second'])
 })
 
-test('a slave of a disk that is nearly full takes nothing until it has space', async () => {
+test('a slave of a disk that is nearly full takes the bytes of its master', async () => {
   const { master, slave } = openPair(30)
   master.sendAndWait()
   const bytes = readRaw(master, 0, 8192)
@@ -108,14 +108,9 @@ test('a slave of a disk that is nearly full takes nothing until it has space', a
   replica.append(0, bytes.subarray(0, 20), true)
   slave.world.disk.setCapacity(Math.floor(slave.world.disk.used / 0.95))
   await slave.runFor(11_000)
-  equal(replica.append(20, bytes.subarray(20), true), REPLICA_UNAVAILABLE)
-  equal(replica.received, 0)
-  let told = 0
-  slave.store.replication.onProgress(() => told++)
-  slave.world.disk.setCapacity(2 ** 30)
-  await slave.runFor(11_000)
-  ok(told > 0)
-  equal(replica.append(0, bytes, true), REPLICA_OK)
+  equal(slave.events('disk_full').length, 1)
+  equal(replica.append(20, bytes.subarray(20), true), REPLICA_OK)
+  equal(replica.received, bytes.length)
 })
 
 test('a queue that cannot be read holds up what is visible, not the broker, and loses nothing', async () => {

@@ -12,15 +12,15 @@ import { logRefusal } from './retention.ts'
 
 /** The floor is this share of the reserve. */
 const FLOOR_SHARE = 0.1
-/** The floor is no larger than so many files of the log, because renewing the records of one file frees that file. */
-const FLOOR_FILES_MAX = 2
+/** On a very small device, the floor is still this large, up to half of the reserve: tables and queues need blocks, too. */
+const FLOOR_BYTES_MIN = 32 * 1024
 
 interface DiskRoomDeps {
   options: MessageStoreOptions
   disk: Disk
   log: StoreLogger
   commitLog: Pick<LogPipeline, 'appended' | 'refusing' | 'reserveEnd' | 'written'>
-  files: { readonly folder: string; readonly fileSize: number }
+  files: { readonly folder: string }
   /** Called when producers' messages are accepted again. */
   progress: () => void
 }
@@ -58,12 +58,12 @@ export class DiskRoom {
 
   /** Measures the device, and sets the limits of the log. Returns the used share of the device. */
   check(): number {
-    const { commitLog, files, log, options, progress } = this.deps
+    const { commitLog, log, options, progress } = this.deps
     const { fullRatio } = options.retention
     const usedRatio = this.usedRatio()
     const { free, total } = this.space
     const reserve = total * Math.max(0, 1 - fullRatio)
-    const floor = Math.min(reserve * FLOOR_SHARE, FLOOR_FILES_MAX * files.fileSize)
+    const floor = Math.max(reserve * FLOOR_SHARE, Math.min(reserve / 2, FLOOR_BYTES_MIN))
     const refusing = usedRatio > fullRatio
     const wasRefusing = commitLog.refusing
     commitLog.refusing = refusing

@@ -1,5 +1,6 @@
 import type { RaftNode } from '@apogee/ha'
 import type { LogReference, LogUser, MessageStore } from '@apogee/store'
+import type { GroupTables } from './group-tables.ts'
 
 const BEGIN = Buffer.from('whole\n')
 const END = Buffer.from('whole-end\n')
@@ -21,8 +22,7 @@ interface GroupReferencesDeps {
   store: Pick<MessageStore, 'commitLog'>
   node: Pick<RaftNode, 'commit'>
   snapshot: SnapshotPlace
-  /** See GroupTables.kept. */
-  kept: () => number
+  tables: Pick<GroupTables, 'kept' | 'renewSnapshotBelow'>
 }
 
 /**
@@ -37,6 +37,7 @@ export class GroupReferences implements LogUser {
   }
 
   release(end: number): boolean {
+    this.deps.tables.renewSnapshotBelow(end)
     return this.kindBelow(end) === null
   }
 
@@ -45,8 +46,8 @@ export class GroupReferences implements LogUser {
   }
 
   private kindBelow(end: number): string | null {
-    const { kept, node, snapshot, store } = this.deps
-    if (kept() < end) return 'changes of tables that are not saved yet'
+    const { node, snapshot, store, tables } = this.deps
+    if (tables.kept() < end) return 'changes of tables that are not saved yet'
     // When all devices are full, there is no leader to tell the commit or to write a snapshot before a file is deleted.
     if (store.commitLog.deviceFull) return null
     if (node.commit < end) return 'records that are not known to be committed'

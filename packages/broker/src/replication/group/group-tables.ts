@@ -243,6 +243,11 @@ export class GroupTables {
     for (const table of this.tables) table.flush?.()
   }
 
+  /** On the master: writes a new snapshot soon if the last one begins below `offset`, where the log is to be deleted. */
+  renewSnapshotBelow(offset: number): void {
+    if (this.isLeading) this.snapshots!.renewBelow(offset)
+  }
+
   /**
    * Deletes topics on all nodes; only the master can. Resolves to false when this broker is not the master any more: then
    * it is unknown whether the topics will be deleted.
