@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Broker, BrokerConfig } from '@apogee/broker'
 import { nodeEnv } from '@apogee/env/node'
 import { NameServer } from '@apogee/namesrv'
-import { RequestCode, type RequestCodeName } from '@apogee/protocol'
+import { GIVE_UP_DIVERGED_LOG, RequestCode, type RequestCodeName } from '@apogee/protocol'
 import { type Handler, type Lane, type Permission, silentLogger } from '@apogee/remoting'
 
 export type ServerName = 'namesrv' | 'broker'
@@ -24,7 +24,9 @@ const nameOfCode = new Map<number, RequestCodeName>(
 )
 
 function served(server: ServerName, handlers: readonly Handler[]): ServedCode[] {
-  return handlers.map(({ code, lane, permission, mainPortOnly = false }) => {
+  // The page compares with RocketMQ, so Apogee's own request is left out.
+  const shared = handlers.filter(({ code }) => code !== GIVE_UP_DIVERGED_LOG)
+  return shared.map(({ code, lane, permission, mainPortOnly = false }) => {
     const name = nameOfCode.get(code)
     if (name === undefined) throw new Error(`${server} serves ${code}, which RequestCode lacks`)
     return { server, name, code, lane, permission, mainPortOnly }

@@ -10,6 +10,7 @@ import { haStatusHandlers } from './admin/ha-status.ts'
 import { offsetAdminHandlers } from './admin/offset-admin.ts'
 import { queryMessageHandlers } from './admin/query-message.ts'
 import { requestModeAdminHandlers } from './admin/request-mode-admin.ts'
+import { divergenceHandlers } from './admin/resolve-divergence.ts'
 import { storeAdminHandlers } from './admin/store-admin.ts'
 import { timerAdminHandlers } from './admin/timer-admin.ts'
 import { topicAdminHandlers } from './admin/topic-admin.ts'
@@ -101,6 +102,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...clientAdminHandlers(services),
     ...storeAdminHandlers(services),
     ...haStatusHandlers(services),
+    ...divergenceHandlers(services),
   ]
 }
 

@@ -46,7 +46,7 @@ import { GroupTables } from './replication/group/group-tables.ts'
 import { LockOwners } from './replication/group/lock-owners.ts'
 import { OffsetHandover, type OffsetHandoverDeps } from './replication/group/offset-handover.ts'
 import { OffsetResets } from './replication/group/offset-resets.ts'
-import { type HaServices, haServices } from './replication/ha-services.ts'
+import { type HaServiceDeps, type HaServices, haServices } from './replication/ha-services.ts'
 import type { LogUsers } from './replication/log-users.ts'
 import type { MasterServices } from './replication/master-services.ts'
 import { MasterWatch } from './replication/master-watch.ts'
@@ -55,7 +55,7 @@ import { RecordCopies } from './replication/record-copies.ts'
 import { ReplicaState } from './replication/replica-state.ts'
 import { SlaveOffsets } from './replication/slave/slave-offsets.ts'
 import { SlaveService } from './replication/slave/slave-service.ts'
-import { type TakeBackDeps, takeBackTail } from './replication/take-back-tail.ts'
+import { TakeBack, type TakeBackDeps, type TakeBackResult } from './replication/take-back-tail.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
 import { RequestMetrics } from './stats/request-metrics.ts'
@@ -69,9 +69,6 @@ import { recoverTopics } from './topic/topic-recovery.ts'
 import { TopicSpreader } from './topic/topic-spreader.ts'
 import { TransactionalMessageService } from './transaction/transactional-message-service.ts'
 import { StoreIdentity } from './versions/store-identity.ts'
-
-/** Pause before the master saves again which slaves follow it. */
-const SAVE_AGAIN_MS = 1000
 
 export interface BrokerDeps {
   env: Env
@@ -125,6 +122,8 @@ export interface BrokerServices extends MemoryServices {
   masterWatch: MasterWatch
   copies: RecordCopies
   spreader: TopicSpreader
+  /** See TakeBackResult.cut. */
+  startCut: LogCut | null
   /** Null on a master. */
   slave: SlaveService | null
 }
@@ -205,7 +204,8 @@ export async function storeServices(
     const replicas = peers.to(() => anyReplica(memory))
     const claim = new OwnClaim({ ...memory, clock, store })
     const outer = new BrokerOuterApi(config, { client, clock, log, topics })
-    await settleTables(memory, deps, {
+    const { cut: startCut, takesBack } = await settleTables(memory, deps, {
+      client,
       ...opened,
       files,
       schedule,
@@ -215,7 +215,14 @@ export async function storeServices(
     })
     const transactions = transactionService(memory, { store, timers }, deps, storePort)
     const pop = popService(memory, store, deps, storePort)
-    const ha = replicationOf({ ...memory, files }, deps, opened, storePort, hooks)
+    const isWholeAgain = (at: number): Promise<boolean> => copies.isWholeAgain(store, at)
+    const ha = replicationOf(
+      { ...memory, files, takesBack, isWholeAgain },
+      deps,
+      opened,
+      storePort,
+      hooks,
+    )
     if (ha.group !== null) {
       const common = { clock, log, client: replicas, committed: memory.slaveOffsets }
       joinGroup(ha.group, config, { ...common, store, schedule, timers, files })
@@ -241,6 +248,7 @@ export async function storeServices(
       client,
       peers,
       ha,
+      startCut,
       masterWatch,
       copies,
       outer,
@@ -318,14 +326,15 @@ function loadAll(
 }
 
 /**
- * Makes the tables fit the recovered log, and waits until the topics are on disk. A master whose log has lost its end first
- * copies that back from its slaves.
+ * Makes the tables fit the recovered log, and waits until the topics are on disk. A master first takes back what only
+ * its slaves have.
  */
 async function settleTables(
   memory: MemoryServices,
   { env, log }: BrokerDeps,
   {
     answer,
+    client,
     files,
     outer,
     report,
@@ -333,17 +342,17 @@ async function settleTables(
     store,
     timers,
   }: OpenedStore &
-    Pick<BrokerServices, 'files' | 'outer' | 'schedule' | 'timers'> &
+    Pick<BrokerServices, 'client' | 'files' | 'outer' | 'schedule' | 'timers'> &
     Pick<ServiceHooks, 'answer'>,
-): Promise<void> {
+): Promise<TakeBackResult> {
   const { config, identity, replicaState, slaveOffsets, topics } = memory
   identity.open()
   const isMaster = config.values.brokerRole !== 'SLAVE'
+  let result: TakeBackResult = { takesBack: false, cut: null }
   if (isMaster) {
     if (replicaState.wasSlave) topics.takeOver()
-    const stateFile = files.replicaState
-    const takeBack = { env, log, store, state: replicaState, stateFile, answer, outer }
-    if (report.endMissing) await takeBackTail(config, takeBack)
+    const parts = { ...memory, answer, client, files, outer, schedule, store, timers }
+    result = await new TakeBack(config, { ...parts, env, log, endMissing: report.endMissing }).run()
     advanceToProgress({ ...memory, schedule, store, timers }, log)
     boundOffsets(memory.offsets, store, { clock: env.clock, crashed: report.crashed })
   }
@@ -357,29 +366,23 @@ async function settleTables(
     slaveOffsets.join(isInGroup(raftFolder(config.values.storePathRootDir), env.disk))
     await files.slaveOffsets.saveSoon()
   }
-  replicaState.started(!isMaster)
+  replicaState.started(!isMaster, identity.replicaSetId !== null)
   if (isMaster) identity.found()
   await Promise.all([files.replicaState.saveSoon(), files.identity.saveSoon()])
+  return result
 }
 
 function replicationOf(
-  { config, files, identity, replicaState, topics }: MemoryServices & Pick<BrokerServices, 'files'>,
+  parts: MemoryServices & Pick<HaServiceDeps, 'files' | 'isWholeAgain' | 'takesBack'>,
   { env, keepConfig, log }: BrokerDeps,
   { committed, groupTables: tables, store }: OpenedStore,
   port: number,
   { diverged, failed }: ServiceHooks,
 ): HaServices {
+  const { config, topics } = parts
   const common = { env, log, diverged }
-  if (tables === null) {
-    const { clock } = env
-    const follows = async (brokerId: number): Promise<void> => {
-      replicaState.follows(brokerId)
-      while ((await files.replicaState.saveSoon()) !== null) {
-        await new Promise<void>((resolve) => clock.after(SAVE_AGAIN_MS, resolve))
-      }
-    }
-    return haServices(config, { ...common, replication: store.replication, identity, follows })
-  }
+  if (tables === null)
+    return haServices(config, { ...parts, env, log, store, port, mend: diverged })
   const firstTerm = topics.dataVersion.stateVersion
   const deps = { ...common, keepConfig, store, port, tables, firstTerm, failed }
   const member = new GroupMember(config, deps)

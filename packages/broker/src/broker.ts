@@ -95,8 +95,8 @@ export class Broker {
   }
 
   /**
-   * Calls `listener` when this broker's log differed from its master's. The broker has then stopped by itself and has cut
-   * the log to what the master has, or repaired the damaged record that made the difference. The listener must start a new
+   * Calls `listener` when this broker's log did not fit that of its master or slave. The broker has then stopped by itself,
+   * and has cut, emptied or repaired its log, or is ready to take a slave's longer one. The listener must start a new
    * broker with the same configuration and ports. Without a listener this counts as a failure (HA_RESTART_NEEDED), like a
    * log that could not be cut (HA_LOG_NOT_CUT).
    */
@@ -120,6 +120,10 @@ export class Broker {
       })
       this.open = services
       const { ha, store } = services
+      if (services.startCut !== null) {
+        this.diverged(services.startCut)
+        return { port: early || asked, fastPort: 0, haPort: 0 }
+      }
       const haPort = ha.group ? 0 : await startReplication(ha, this.config, store.replication)
       const port = early || asked
       const brokerAddr = hostAndPort(this.config.values.brokerIP1, port)
@@ -139,7 +143,8 @@ export class Broker {
       )
       const addresses = { brokerAddr, haServerAddr }
       this.run(services)
-      if (ha.group === null) services.outer.start(addresses)
+      if (services.outer.replacedBy !== null) services.outer.onReplaced(services.outer.replacedBy)
+      else if (ha.group === null) services.outer.start(addresses)
       else {
         const forwarding = { ...services, clock: env.clock, log, member: ha, handlers }
         const forwarder = new RequestForwarder(this.config, forwarding)
@@ -263,7 +268,9 @@ export class Broker {
     const { clock } = this.deps.env
     const keep = keptTailPath(this.config.values.storePathRootDir, cut, clock.wallMs())
     if (!isWhole) logCut(this.deps.log, cut, keep)
-    await this.stop(MEND_GRACE_MS).catch((err: unknown) => {
+    // A master must not take another send, which would make its log differ from the slave's.
+    const isMaster = !isGroup && this.config.values.brokerRole !== 'SLAVE'
+    await this.stop(isMaster ? 0 : MEND_GRACE_MS).catch((err: unknown) => {
       this.deps.log.error({ event: 'stop_failed', err })
     })
     try {
@@ -276,7 +283,8 @@ export class Broker {
       for (const listener of this.restartListeners) listener()
       return
     }
-    const message = 'the log was cut to what the master has; the broker must be started again'
+    const message =
+      'the log must be brought together with that of a replica: start the broker again'
     this.failed('restart_needed', new ApogeeError('HA_RESTART_NEEDED', message))
   }
 

@@ -6,6 +6,7 @@ import {
   decodeHaLogEnd,
   decodeHaRefusal,
   decodeHaStoreNote,
+  decodeHaVerdict,
   encodeHaCheck,
   encodeHaFrame,
   encodeHaGreeting,
@@ -20,6 +21,7 @@ import {
   HA_WITH_NOTES,
   HaFrameReader,
   HaFrameType,
+  type HaVerdict,
   sealHaFrame,
   splitHaWelcome,
 } from '@apogee/protocol'
@@ -45,6 +47,8 @@ export class ApogeeSession extends SlaveSession {
   private hasher: RangeHasher | null = null
   private comparison: Comparison | null = null
   private hasFollowed = false
+  /** Waits for the master's VERDICT. */
+  private answered: ((theirs: HaVerdict) => void) | null = null
 
   constructor(socket: Socket, host: SlaveSessionHost) {
     super(socket, host, HA_HEADER_SIZE)
@@ -100,6 +104,12 @@ export class ApogeeSession extends SlaveSession {
     this.hasFollowed = true
     this.hasher = null
     this.write(encodeHaFrame(HaFrameType.FOLLOW, offset))
+  }
+
+  /** Sends VERDICT. `answered` gets the master's, unless the connection ends first. */
+  sendVerdict(verdict: HaVerdict, answered: (theirs: HaVerdict) => void): void {
+    this.answered = answered
+    this.write(encodeHaFrame(HaFrameType.VERDICT, 0, encodeHaNote(verdict)))
   }
 
   override end(): void {
@@ -161,6 +171,9 @@ export class ApogeeSession extends SlaveSession {
       case HaFrameType.STORE:
         this.storeRead(payload)
         break
+      case HaFrameType.VERDICT:
+        this.verdictRead(payload)
+        break
       case HaFrameType.CHECKED:
         this.checkedRead(offset, payload)
         break
@@ -193,6 +206,13 @@ export class ApogeeSession extends SlaveSession {
     if (isMalformed(store)) this.failMalformed(store)
     else if (this.greetings !== null) this.refuseOutOfTurn('STORE')
     else this.host.core.masterStore = store
+  }
+
+  private verdictRead(payload: Buffer): void {
+    const verdict = decodeHaVerdict(payload)
+    if (isMalformed(verdict)) this.failMalformed(verdict)
+    else if (this.answered === null) this.refuseOutOfTurn('VERDICT')
+    else this.answered(verdict)
   }
 
   private welcomeRead(payload: Buffer): void {

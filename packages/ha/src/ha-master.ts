@@ -5,10 +5,15 @@ import { MasterCore } from './core/master-core.ts'
 import type { Peer } from './core/peer.ts'
 import type { HaDeps, HaMasterOptions } from './ha-options.ts'
 import type { HaPeerStatus } from './ha-status.ts'
-import { MasterConnection, type MasterConnectionHost } from './master-connection.ts'
+import {
+  type MasterConflicts,
+  MasterConnection,
+  type MasterConnectionHost,
+} from './master-connection.ts'
 import { PeerFilter } from './peer-filter.ts'
 
 interface HaMasterDeps extends HaDeps {
+  readonly conflicts?: MasterConflicts
   /**
    * A slave of Apogee begins to follow. Not called for Apache's slaves, whose brokerId is not known. With a promise, which
    * must not reject, the slave counts as in sync only once that is fulfilled.
@@ -57,6 +62,7 @@ export class HaMaster {
       env: deps.env,
       replication: deps.replication,
       storeNote: deps.storeNote,
+      conflicts: deps.conflicts,
       refused: (peer, refusal) => this.refused(peer, refusal),
       follows: (peer) => this.follows(peer),
       superseded: (older) => this.superseded(older),

@@ -91,7 +91,7 @@ export interface HaSlaveOptions extends HaCommonOptions {
   connectTimeoutMs: number
   /**
    * haDivergedTailMax, bytes: a log that would have to be cut by more than this is not cut. The slave reports
-   * HA_DIVERGED_TOO_FAR, and tries again later.
+   * HA_DIVERGED_TOO_FAR, and tries again later. A log that continues that of a master which takes it back is never cut.
    */
   divergedTailMax: number
   /** syncFromLastFile: an empty slave starts at the master's last file, not at its first message. */

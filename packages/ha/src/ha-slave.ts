@@ -1,6 +1,6 @@
 import { unreachable } from '@apogee/base'
 import type { Timer } from '@apogee/env'
-import type { HaRefusal, HaStoreNote } from '@apogee/protocol'
+import type { HaLogPart, HaRefusal, HaStoreNote, HaVerdict } from '@apogee/protocol'
 import { ApacheSession } from './apache-session.ts'
 import { ApogeeSession } from './apogee-session.ts'
 import { RateMeter } from './core/flow-control.ts'
@@ -12,7 +12,23 @@ import { TailServer } from './tail-server.ts'
 
 export type { HaTarget } from './core/slave-core.ts'
 
+/** The owner's part in a slave whose log is no prefix of its master's. */
+export interface SlaveConflicts {
+  /** Whether this log may be emptied, when it ends before the log of this master begins. */
+  mayReseed(master: HaStoreNote): boolean
+  /** Called at most once, after the slave has stopped. The owner closes the store, empties the log, and starts again. */
+  reseed(master: HaStoreNote): void
+  /**
+   * Describes this log from `from` on. Resolves to null when the difference was damage, which is repaired now. Must not
+   * reject.
+   */
+  describe(kind: HaVerdict['kind'], from: number): Promise<HaLogPart | null>
+  /** Called after each such comparison. `masters` is null when the master is of a version that does not tell its part. */
+  judged(ours: HaVerdict, masters: HaLogPart | null): void
+}
+
 interface HaSlaveDeps extends HaDeps {
+  readonly conflicts?: SlaveConflicts
   /**
    * Reports that this log differs from the master's from `at` (a record boundary) up to its own `end`.
    * Called at most once, after the slave has stopped. The owner closes the store, cuts the log with
@@ -45,6 +61,8 @@ export class HaSlave {
   private startedAt = 0
   /** Whether bytes of the log have arrived since the log was told where to begin. */
   private hasReceived = false
+  /** The last record boundary that was searched for. The search reads a whole file, and each retry needs the same one. */
+  private boundary: { offset: number; found: number } | null = null
   private running = false
   private lastReadTimestamp = 0
   private lastWriteTimestamp = 0
@@ -56,7 +74,11 @@ export class HaSlave {
   constructor(options: HaSlaveOptions, deps: HaSlaveDeps) {
     const { env, replication } = deps
     this.deps = deps
-    this.core = new SlaveCore(options, replication.fileSize)
+    this.core = new SlaveCore(
+      options,
+      replication.fileSize,
+      (master) => deps.conflicts?.mayReseed(master) ?? false,
+    )
     this.rate = new RateMeter(env.clock.monotonicMs())
     this.host = {
       options,
@@ -67,6 +89,7 @@ export class HaSlave {
       run: () => this.run(),
       received: (bytes) => {
         this.hasReceived = true
+        this.boundary = null
         this.rate.add(bytes, env.clock.monotonicMs())
       },
       mayAcknowledge: () => this.acknowledge(),
@@ -92,6 +115,11 @@ export class HaSlave {
   /** brokerId of the last peer that proved its identity; −1 before the first. Apache's masters do not tell theirs. */
   get masterId(): number {
     return this.core.masterId
+  }
+
+  /** The store of the master on the last connection; null when that master has not told it. */
+  get masterStore(): HaStoreNote | null {
+    return this.core.masterStore
   }
 
   get status(): HaSlaveStatus {
@@ -147,6 +175,13 @@ export class HaSlave {
         break
       case 'diverged':
         this.diverged(action.at, action.end)
+        break
+      case 'verdict':
+        void this.tellVerdict(action.verdict, action.from)
+        break
+      case 'reseed':
+        this.endProgress()
+        this.deps.conflicts?.reseed(this.core.masterStore!)
         break
       case 'find-boundary':
         this.findBoundary(action.offset)
@@ -240,12 +275,40 @@ export class HaSlave {
     this.deps.onDiverged({ at, end })
   }
 
+  private async tellVerdict(kind: HaVerdict['kind'], from: number): Promise<void> {
+    const { core, session } = this
+    const { conflicts } = this.deps
+    if (!(session instanceof ApogeeSession)) return
+    if (conflicts === undefined) return core.verdictTold(kind, this.nowMs)
+    const part = await conflicts.describe(kind, from)
+    if (part === null) {
+      const message = `the record at ${from} was damaged, and the logs are compared again`
+      return this.ifCurrent(session, () =>
+        core.fail({ code: 'HA_READ_FAILED', message }, this.nowMs),
+      )
+    }
+    const told = (theirs: HaVerdict | null): void =>
+      this.ifCurrent(session, () => {
+        conflicts.judged({ kind, part }, theirs?.part ?? null)
+        core.verdictTold(kind, this.nowMs)
+      })
+    if (core.masterStore === null) told(null)
+    else if (this.session === session) session.sendVerdict({ kind, part }, told)
+  }
+
   private findBoundary(offset: number): void {
     const { session } = this
+    if (this.boundary?.offset === offset) {
+      this.core.boundaryFound(this.boundary.found)
+      return
+    }
     this.deps.replication.boundaryAtOrBelow(offset).then(
       (boundary) => {
         if (session !== null) {
-          this.ifCurrent(session, () => this.core.boundaryFound(boundary, this.nowMs))
+          this.ifCurrent(session, () => {
+            this.boundary = { offset, found: boundary }
+            this.core.boundaryFound(boundary)
+          })
         }
       },
       (error: unknown) => {

@@ -6,7 +6,7 @@ import { Drivers, masterOptions } from './drivers.fixture.ts'
 import { LostTail } from './lost-tail.ts'
 
 function lostTail({ m }: Drivers): LostTail {
-  const search = { known: [1], needed: 1, waitMs: 60_000, tailMax: 1024 * 1024 }
+  const search = { known: [1], needed: 1, waitMs: 60_000 }
   const options = { ...masterOptions(), ...search, connectTimeoutMs: 3000 }
   const repair = (): Promise<void> => Promise.resolve()
   return new LostTail(options, { env: m.env, log, repair, replication: m.log })

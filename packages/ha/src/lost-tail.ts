@@ -7,7 +7,12 @@ import {
   type Socket,
   type Timer,
 } from '@apogee/env'
-import { HA_LOST_TAIL_MAGIC, HA_MAGIC_SIZE, HA_SLAVE_MAGIC } from '@apogee/protocol'
+import {
+  HA_LOST_TAIL_MAGIC,
+  HA_MAGIC_SIZE,
+  HA_SLAVE_MAGIC,
+  type HaStoreNote,
+} from '@apogee/protocol'
 import { type TailOutcome, TailSearch, type TailSearchOptions } from './core/tail-search.ts'
 import {
   type HaCommonOptions,
@@ -30,11 +35,19 @@ export interface LostTailOptions extends HaCommonOptions, TailSearchOptions {
   connectTimeoutMs: number
   /** How long the master waits for its slaves, ms. The wait is repeated as long as bytes arrive. */
   waitMs: number
-  /**
-   * haDivergedTailMax, bytes. A slave that holds more than this beyond the end of the master's log is not copied from:
-   * so much cannot be the lost end of this log.
-   */
-  tailMax: number
+  /** A shorter wait, which applies while no missing slave is known to have a longer log, ms. Default: `waitMs`. */
+  shortWaitMs?: number
+  /** Whether a log that is not longer than the master's needs no comparison, because the master expects no damage. */
+  skipsShorter?: boolean
+}
+
+/** A slave that has said who it is. */
+export interface TailSource {
+  readonly brokerId: number
+  /** End of its log. */
+  readonly end: number
+  /** Null for earlier versions, which do not tell it. */
+  readonly store: HaStoreNote | null
 }
 
 interface LostTailDeps extends HaDeps {
@@ -44,6 +57,12 @@ interface LostTailDeps extends HaDeps {
    * to it.
    */
   readonly repair: (copies: ReadonlyMap<number, Buffer>) => Promise<void>
+  /** Called with the real port, once slaves can connect. */
+  readonly onListening?: (port: number) => void
+  /** Called before the comparison with a slave whose log is longer. */
+  readonly onLonger?: (slave: TailSource) => void
+  /** Called when the master's log has everything that this slave's log has. */
+  readonly onHeld?: (slave: TailSource) => void
 }
 
 interface LostTailReport {
@@ -51,7 +70,7 @@ interface LostTailReport {
   readonly taken: number
   /** brokerIds of the slaves whose logs were compared with this one. */
   readonly answered: readonly number[]
-  /** brokerIds of the known slaves that did not answer. Records that only they hold are given up. */
+  /** brokerIds of the known slaves that did not answer. */
   readonly missing: readonly number[]
 }
 
@@ -59,14 +78,14 @@ interface LostTailReport {
 const FINAL: ReadonlySet<string> = new Set(['HA_DIVERGED', 'HA_DIVERGED_TOO_FAR', 'HA_LOG_GONE'])
 
 /**
- * Recovers the end of a master's log after its machine lost power. The lost end may hold records that were acknowledged,
- * and the slaves still have them. Therefore the master does this before it serves anybody.
+ * Recovers the end of a master's log, which a power cut, a restored backup or an empty volume has taken. The lost end may
+ * hold records that were acknowledged, and the slaves still have them. Therefore the master does this before it serves anybody.
  *
  * The slaves connect to the replication port as usual. The master answers with HA_LOST_TAIL_MAGIC, and from there on the
  * two change places on the same connection: the master compares the logs and copies whatever continues its own, as a slave
  * would (see HaSlave and TailServer). It serves one slave at a time. Meanwhile the store must accept replicated records.
  *
- * The power cut may have damaged records as well. Where the logs differ, the master fetches the slave's record. If it is
+ * A power cut may have damaged records as well. Where the logs differ, the master fetches the slave's record. If it is
  * the same one and only damaged here, the logs are compared again with that copy, when the slave connects next.
  */
 export class LostTail {
@@ -90,6 +109,8 @@ export class LostTail {
   private isRepairing = false
   /** How many damaged records were repaired. */
   private repaired = 0
+  /** Whether a slave with a shorter log still waits for those with longer logs. */
+  private isPatient = true
 
   /** Throws HA_ALLOWED_PEERS_INVALID. */
   constructor(options: LostTailOptions, deps: LostTailDeps) {
@@ -114,8 +135,8 @@ export class LostTail {
       this.done = resolve
       this.wait()
       const accept = (socket: Socket): void => this.accept(socket)
-      this.listener = env.net.listen({ host, port }, accept, (error) => {
-        if (error === null) return
+      this.listener = env.net.listen({ host, port }, accept, (error, realPort) => {
+        if (error === null) return this.deps.onListening?.(realPort)
         this.stop()
         reject(error)
       })
@@ -132,23 +153,30 @@ export class LostTail {
     this.leave()
   }
 
-  private finish(): void {
+  /** Ends the search without the slaves that have not answered. */
+  finish(): void {
     const { done, search } = this
     if (done === null) return
     this.stop()
-    const taken = this.deps.replication.appended - this.startEnd
+    const { appended, minOffset } = this.deps.replication
+    // An empty log begins where the slave's does.
+    const taken = appended - Math.max(this.startEnd, minOffset)
     done({ taken, answered: search.answered, missing: search.missing })
   }
 
   /**
-   * Ends the search after `waitMs`, unless bytes or copies of damaged records have arrived in the meantime: then a copy is
-   * in progress, and it waits again.
+   * Ends the search when its time is up, unless bytes or copies of damaged records have arrived in the meantime: then a copy
+   * is in progress, and it waits again. `idleMs`: how long nothing has arrived so far.
    */
-  private wait(): void {
+  private wait(idleMs = 0): void {
+    const { waitMs, shortWaitMs = waitMs } = this.options
     const arrived = (): number => this.deps.replication.appended + this.log.copies.size
     const before = arrived()
-    this.timer = this.deps.env.clock.after(this.options.waitMs, () => {
-      if (arrived() > before) this.wait()
+    const stepMs = Math.min(shortWaitMs, waitMs - idleMs)
+    this.timer = this.deps.env.clock.after(stepMs, () => {
+      if (arrived() > before) return this.wait()
+      this.isPatient = false
+      if (this.search.awaitsLonger && idleMs + stepMs < waitMs) this.wait(idleMs + stepMs)
       else this.finish()
     })
   }
@@ -204,10 +232,15 @@ export class LostTail {
     socket: Socket,
     deps: Pick<ConstructorParameters<typeof HaSlave>[1], 'onChange' | 'onDiverged' | 'replication'>,
   ): HaSlave {
-    const { env, log } = this.deps
+    const { env, log, storeNote } = this.deps
     const { clock, disk, random } = env
     const own: Env = { clock, disk, random, net: new MadeConnection(env, socket) }
-    return new HaSlave(slaveOptions(this.options), { ...deps, env: own, log: quietLogger(log) })
+    return new HaSlave(slaveOptions(this.options), {
+      ...deps,
+      storeNote,
+      env: own,
+      log: quietLogger(log),
+    })
   }
 
   private follow(slave: HaSlave, socket: Socket): void {
@@ -278,10 +311,15 @@ export class LostTail {
   }
 
   private judge(slave: HaSlave): void {
-    const isTooMuch =
-      slave.status.masterOffset - this.deps.replication.appended > this.options.tailMax
-    if (!this.search.mayAnswer(slave.masterId)) this.compared(slave, 'failed')
-    else if (isTooMuch) this.compared(slave, 'differs')
+    const source = sourceOf(slave)
+    const { brokerId, end } = source
+    if (!this.search.mayAnswer(brokerId, end, this.isPatient)) this.compared(slave, 'failed')
+    else if (end > this.deps.replication.appended) {
+      this.search.foundAhead(brokerId, end)
+      this.deps.onLonger?.(source)
+    } else if (this.options.skipsShorter && end < this.deps.replication.appended) {
+      this.compared(slave, 'shorter')
+    }
   }
 
   /**
@@ -299,6 +337,7 @@ export class LostTail {
     const { masterId: brokerId } = slave
     const { appended } = this.deps.replication
     this.deps.log.info({ event: 'ha_tail_compared', brokerId, outcome, end: appended })
+    if (outcome === 'held') this.deps.onHeld?.(sourceOf(slave))
     this.leave()
     this.heard(brokerId, outcome)
   }
@@ -339,13 +378,18 @@ class MadeConnection implements Net {
   }
 }
 
+function sourceOf({ masterId, masterStore, status }: HaSlave): TailSource {
+  return { brokerId: masterId, end: status.masterOffset, store: masterStore }
+}
+
 function slaveOptions(options: LostTailOptions): HaSlaveOptions {
   return {
     ...reversed(options),
     // Never waited for: LostTail stops the HaSlave at its first failure, and the real slave connects again by itself.
     retryMs: options.housekeepingMs,
     connectTimeoutMs: options.connectTimeoutMs,
-    divergedTailMax: options.tailMax,
+    // LostTail cuts nothing: it only needs to know where the logs part.
+    divergedTailMax: Number.POSITIVE_INFINITY,
     fromLastFile: false,
   }
 }

@@ -6,6 +6,7 @@ import {
   decodeHaCheck,
   decodeHaGreeting,
   decodeHaStoreNote,
+  decodeHaVerdict,
   encodeHaChecked,
   encodeHaFrame,
   encodeHaGreeting,
@@ -19,7 +20,10 @@ import {
   HA_WITH_NOTES,
   HaFrameReader,
   HaFrameType,
+  type HaLogPart,
   type HaRefusal,
+  type HaStoreNote,
+  type HaVerdict,
   writeApacheTransferHeader,
 } from '@apogee/protocol'
 import type { LogReplication } from '@apogee/store'
@@ -32,6 +36,17 @@ import { RangeHasher } from './range-hasher.ts'
 
 const NO_HASH = new Uint8Array(HA_HASH_SIZE)
 
+/** The owner's part in a master with a slave whose log is no prefix of its own. */
+export interface MasterConflicts {
+  /** A slave has compared the logs, and cannot follow. Resolves to the master's own part, and must not reject. */
+  judged(brokerId: number, verdict: HaVerdict, store: HaStoreNote | null): Promise<HaLogPart>
+  /**
+   * A slave of an earlier version has a longer log, and would truncate it. Returns true when the master is going to take
+   * that part: the slave is then refused.
+   */
+  takesFrom(brokerId: number): boolean
+}
+
 /** The parts of HaMaster that a MasterConnection uses. */
 export interface MasterConnectionHost {
   readonly options: HaMasterOptions
@@ -39,6 +54,7 @@ export interface MasterConnectionHost {
   readonly env: Env
   readonly replication: LogReplication
   readonly storeNote: HaDeps['storeNote']
+  readonly conflicts: MasterConflicts | undefined
   /** The connection is being closed for this reason: logs it. */
   refused(peer: Peer, refusal: HaRefusal): void
   /** The peer begins to follow. */
@@ -67,6 +83,8 @@ export class MasterConnection {
   private greetings: Greetings | null = null
   private hasher: RangeHasher | null = null
   private sender: LogSender | null = null
+  /** The slave's log is longer than this one, and the slave cannot send a VERDICT. */
+  private isSilentlyAhead = false
   private isOver = false
 
   constructor(peer: Peer, socket: Socket, host: MasterConnectionHost) {
@@ -207,7 +225,7 @@ export class MasterConnection {
         this.followRead(offset)
         break
       default:
-        this.refuse({ code: 'HA_FRAME_MALFORMED', message: 'VERDICT out of turn' })
+        this.verdictRead(payload)
     }
   }
 
@@ -229,6 +247,7 @@ export class MasterConnection {
       this.refuse(refusal)
       return
     }
+    this.isSilentlyAhead = !readsNotes && hello.endOffset > replication.written
     if (readsNotes && storeNote !== undefined) {
       this.write(encodeHaFrame(HaFrameType.STORE, 0, encodeHaNote(storeNote())))
     }
@@ -252,7 +271,28 @@ export class MasterConnection {
       greetings !== null && isSameProof(payload, haProof(options.sharedSecret, 'slave', greetings))
     const { refusal, older } = core.proofRead(this.peer, isRight)
     if (refusal !== null) this.refuse(refusal)
-    else if (older !== null) this.host.superseded(older)
+    else if (this.isSilentlyAhead && this.host.conflicts?.takesFrom(this.peer.identity!.brokerId)) {
+      const message = "the slave's log is longer, and the master restarts to take the rest"
+      this.refuse({ code: 'HA_MASTER_BEHIND', message })
+    } else if (older !== null) this.host.superseded(older)
+  }
+
+  private verdictRead(payload: Buffer): void {
+    const { conflicts, core } = this.host
+    const verdict = decodeHaVerdict(payload)
+    if (isMalformed(verdict)) {
+      this.refuseMalformed(verdict)
+      return
+    }
+    const refusal = core.verdictRead(this.peer)
+    if (refusal !== null) {
+      this.refuse(refusal)
+      return
+    }
+    void conflicts?.judged(this.peer.identity!.brokerId, verdict, this.peer.store).then((part) => {
+      if (this.isOver) return
+      this.write(encodeHaFrame(HaFrameType.VERDICT, 0, encodeHaNote({ kind: verdict.kind, part })))
+    })
   }
 
   private storeRead(payload: Buffer): void {

@@ -51,6 +51,15 @@ export {
   writeApacheTransferHeader,
 } from './ha/apache-transfer.ts'
 export {
+  DIVERGENCE_KEY_PREFIX,
+  divergenceHint,
+  divergencesOf,
+  divergenceText,
+  GIVE_UP_DIVERGED_LOG,
+  GiveUpDivergedLogRequestHeader,
+  type HaDivergence,
+} from './ha/ha-divergence.ts'
+export {
   encodeHaFrame,
   HA_CHECK_MAX,
   HA_DATA_AT,

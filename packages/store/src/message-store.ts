@@ -54,11 +54,11 @@ export class MessageStore {
 
   /**
    * Switches between two writers: with true only the ReplicaWriter may append, with false only `append`. A master
-   * whose machine lost power uses this to get back the end of its log from its slaves: meanwhile it is their replica.
+   * that starts uses this to get back the end of its log from its slaves: meanwhile it is their replica.
    * Resolves once everything appended before is in its queues; rejects with the failure of the log.
    */
   setReplica(isReplica: boolean): Promise<void> {
-    const { log, replication, tailDispatcher } = this.openParts
+    const { log, queues, replication, tailDispatcher } = this.openParts
     replication.replica.reset()
     return new Promise((resolve, reject) => {
       const look = (): void => {
@@ -68,7 +68,11 @@ export class MessageStore {
           return
         }
         // The log, the queues and the ReplicaWriter read the mode from these options.
-        if (!isReplica) log.beginOwn()
+        if (!isReplica) {
+          log.beginOwn()
+          // Consumers may have read the copied records before, so that their offsets must not be lowered.
+          queues.reopen()
+        }
         this.options.replica = isReplica
         resolve()
       }
@@ -305,6 +309,11 @@ export class MessageStore {
   /** Retention will soon delete the log below this offset: its files have reached nine tenths of their time. */
   get expiringBelow(): number {
     return this.openParts.maintenance.expiringBelow()
+  }
+
+  /** Store time of the last record that has reached its queue, ms; 0 for an empty log. */
+  get lastStoreTimestamp(): number {
+    return this.openParts.tailDispatcher.lastStoreTimestamp
   }
 
   get maxPhysicalOffset(): number {

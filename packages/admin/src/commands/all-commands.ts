@@ -10,6 +10,7 @@ import {
   brokerRemoveMember,
   getBrokerEpoch,
 } from './broker/raft-group.ts'
+import { brokerResolveDivergence } from './broker/resolve-divergence.ts'
 import { sendMsgStatus } from './broker/send-msg-status.ts'
 import {
   clientList,
@@ -78,6 +79,7 @@ export const adminCommands: readonly AdminCommand[] = [
   brokerAddMember,
   brokerRemoveMember,
   brokerLead,
+  brokerResolveDivergence,
   getBrokerConfig,
   updateBrokerConfig,
   brokerConsumeStats,

@@ -23,7 +23,7 @@ export interface ReplicaStatus {
   readonly inSync: boolean | null
   /** For a slave: the state of its replication (`following`, `connecting`, `refused`, …). */
   readonly state: string | null
-  /** For a slave: why it does not follow its master. */
+  /** For a slave: why it does not follow its master. For a master: the divergences with its slaves. */
   readonly problem: string | null
   /** For a slave: the address that it copies from. */
   readonly masterHaAddress: string | null
@@ -72,7 +72,7 @@ function asMaster(broker: BrokerStatus): Pick<ReplicaStatus, Part> {
     lagBytes: null,
     inSync: null,
     state: null,
-    problem: null,
+    problem: textOf(broker, 'replicationProblem'),
     masterHaAddress: null,
     slaves: numberOf(broker, 'slaveCount'),
     inSyncReplicas: numberOf(broker, 'inSyncReplicas'),

@@ -170,7 +170,10 @@ class RunningBroker {
     const { failed, log, shutdown } = this.deps
     if (shutdown.stopping) return
     const { port } = await this.starting!
-    log.warn({ event: 'broker_restart', port }, 'the log was cut: the broker starts anew')
+    log.warn(
+      { event: 'broker_restart', port },
+      'the broker starts anew, to bring its log together with that of a replica',
+    )
     // Use the current values and do not read the file again: what was changed at runtime stays, and what needs a
     // restart of the process still waits for it.
     const { values } = this.broker.config

@@ -137,17 +137,17 @@ export const replicationKeys = {
   },
   haDivergedTailMax: {
     type: 'long',
-    default: 1_073_741_824,
+    default: 0,
     unit: 'bytes',
     own: true,
-    help: 'A slave cuts off at most this much of its log where its master has other messages. A slave that would have to cut more stops copying and says so.',
+    help: 'A slave truncates at most this much of its log by itself where its master has other messages, and keeps the part in diverged/. Beyond that it stops copying until an operator runs `apogee broker resolve-divergence`.',
   },
   haTakeBackTimeout: {
     type: 'int',
     default: 30_000,
     unit: 'ms',
     own: true,
-    help: 'A master whose machine went down takes back messages that only its slaves have. It waits this long for them before it serves. With 0 it does not ask them.',
+    help: 'A starting master takes back messages that only its slaves have. Before it serves, it waits this long for a slave that is known to have more, and after a power cut for all its slaves. With 0 it does not ask them.',
   },
   haMetadataIntervalMs: {
     type: 'int',

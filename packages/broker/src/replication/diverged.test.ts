@@ -5,7 +5,8 @@ import type { Broker } from '../broker.ts'
 import { textsOf } from '../testing/requests.ts'
 import { ReplicaPair, SLAVE_HOST } from './testing/replica-pair.ts'
 
-// A master loses what it had not synced; its slave has more, or something else.
+// A master loses what it had not synced; its slave has more, or something else. The operator has switched the take-back
+// off, and has allowed the slave to truncate its log.
 
 const SEED = Number(process.env['APOGEE_SEED'] ?? 60_300)
 
@@ -37,7 +38,11 @@ class Told {
 async function lostTail(seed: number, told: Told, restart: boolean): Promise<ReplicaPair> {
   // Nothing is synced but once, before the tail.
   // It does not ask for it when it comes back.
-  const pair = new ReplicaPair(seed, { flushIntervalCommitLog: 1000, haTakeBackTimeout: 0 })
+  const pair = new ReplicaPair(
+    seed,
+    { flushIntervalCommitLog: 1000, haTakeBackTimeout: 0 },
+    { haDivergedTailMax: 1 << 20 },
+  )
   told.watch(pair)
   await pair.start()
   told.listen(pair.slave.broker!, restart)

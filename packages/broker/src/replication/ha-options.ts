@@ -1,6 +1,9 @@
 import type { HaCommonOptions, HaMasterOptions, HaSlaveOptions, LostTailOptions } from '@apogee/ha'
+import type { HaStoreNote } from '@apogee/protocol'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { allowedNetworks } from '../config/contradictions.ts'
+import type { StoreIdentity } from '../versions/store-identity.ts'
+import type { TakeBackPlan } from './take-back-plan.ts'
 
 const MIB = 1 << 20
 /**
@@ -36,23 +39,25 @@ export function haMasterOptions(values: BrokerConfigValues): HaMasterOptions {
   }
 }
 
-/** Returns the options for a master that takes back the lost end of its log. `known`: see ReplicaState.slaves. */
-export function lostTailOptions(
-  values: BrokerConfigValues,
-  known: readonly number[] | null,
-): LostTailOptions {
-  const isSync = values.brokerRole === 'SYNC_MASTER'
+/** Returns the options for a master that takes back the lost end of its log. */
+export function lostTailOptions(values: BrokerConfigValues, plan: TakeBackPlan): LostTailOptions {
   return {
     ...common(values),
+    ...plan,
     host: values.bindAddress,
     port: values.haListenPort,
     allowedPeers: allowedNetworks(values),
     connectTimeoutMs: HANDSHAKE_TIMEOUT_MS,
-    known,
-    needed: isSync ? values.inSyncReplicas - 1 : 0,
-    waitMs: values.haTakeBackTimeout,
-    tailMax: values.haDivergedTailMax,
   }
+}
+
+/** Returns the description of this broker's store for the other side of a replication connection. */
+export function storeNoteOf(
+  { replicaSetId, storeId }: StoreIdentity,
+  address: string,
+  takesBack: boolean,
+): HaStoreNote {
+  return { storeId, replicaSetId, address, takesBack }
 }
 
 /** Returns the options of a slave's connection to its master. */

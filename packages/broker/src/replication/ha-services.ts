@@ -2,13 +2,13 @@ import { ApogeeError } from '@apogee/base'
 import type { Clock, Env } from '@apogee/env'
 import { HaMaster, type HaPeerStatus, HaSlave } from '@apogee/ha'
 import type { HaStoreNote } from '@apogee/protocol'
-import { hostAndPort, type Logger, RemotingError } from '@apogee/remoting'
+import { hostAndPort, RemotingError } from '@apogee/remoting'
 import type { LogReplication } from '@apogee/store'
+import type { TableFiles } from '../broker-tables.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import type { StoreIdentity } from '../versions/store-identity.ts'
 import type { GroupMember } from './group/group-member.ts'
-import { haMasterOptions, haSlaveOptions } from './ha-options.ts'
-import type { LogCut } from './mend-log.ts'
+import { haMasterOptions, haSlaveOptions, storeNoteOf } from './ha-options.ts'
+import { LogConflicts, type LogConflictsDeps } from './log-conflicts.ts'
 
 /** Replication of the log, either between a master and its slaves or within a Raft group. */
 export type HaServices = ReplicationPair | GroupMember
@@ -18,56 +18,71 @@ export interface ReplicationPair {
   readonly master: HaMaster | null
   readonly slave: HaSlave | null
   readonly group: null
+  readonly conflicts: LogConflicts
   /** Called when a slave's replication changes its state. */
   changed: () => void
 }
 
-export interface HaServiceDeps {
+export interface HaServiceDeps extends Omit<LogConflictsDeps, 'clock'> {
   env: Env
-  log: Logger
-  replication: LogReplication
-  identity: StoreIdentity
-  /** Called when the slave's log differs from its master's. The log must then be cut while the store is closed. */
-  diverged: (cut: LogCut) => void
-  /**
-   * Called with the brokerId of a slave that begins to follow this master. With a promise, the slave counts as in sync only
-   * once that is fulfilled.
-   */
-  follows: (brokerId: number) => void | Promise<void>
+  files: TableFiles
+  /** The main port in use. */
+  port: number
 }
 
+/** Pause before the master saves again which slaves follow it. */
+const SAVE_AGAIN_MS = 1000
+
 /** Creates the replication for this broker's role. Nothing listens or connects yet. */
-export function haServices({ values }: BrokerConfig, deps: HaServiceDeps): ReplicationPair {
-  const { env, identity, log, replication } = deps
-  const storeNote = (): HaStoreNote => {
-    const { replicaSetId, storeId } = identity
-    return { storeId, replicaSetId, takesBack: false }
-  }
+export function haServices(config: BrokerConfig, deps: HaServiceDeps): ReplicationPair {
+  const { values } = config
+  const { env, identity, log, replicaState, store } = deps
+  const conflicts = new LogConflicts(config, { ...deps, clock: env.clock })
+  const address = hostAndPort(values.brokerIP1, deps.port)
+  const storeNote = (): HaStoreNote => storeNoteOf(identity, address, conflicts.takesBack)
+  const common = { env, log, replication: store.replication, storeNote }
   if (values.brokerRole !== 'SLAVE') {
-    const { follows: onFollows } = deps
     const master = new HaMaster(haMasterOptions(values), {
-      env,
-      log,
-      replication,
-      storeNote,
-      onFollows,
+      ...common,
+      conflicts: conflicts.ofMaster,
+      onFollows: (brokerId) => {
+        conflicts.agreed(brokerId)
+        return saveFollower(brokerId, deps)
+      },
     })
-    return { master, slave: null, group: null, changed: () => {} }
+    return { master, slave: null, group: null, conflicts, changed: () => {} }
   }
   const slave = new HaSlave(haSlaveOptions(values), {
-    env,
-    log,
-    replication,
-    storeNote,
-    onDiverged: deps.diverged,
+    ...common,
+    conflicts: conflicts.ofSlave,
+    onDiverged: deps.mend,
     onVerified: (master) => {
       if (master?.replicaSetId) identity.join(master.replicaSetId)
+      replicaState.compared('copied')
+      conflicts.agreed(values.brokerId)
     },
     // Replication logs its own state changes; nothing to log here.
     onChange: () => services.changed(),
   })
-  const services: ReplicationPair = { master: null, slave, group: null, changed: () => {} }
+  const services: ReplicationPair = {
+    master: null,
+    slave,
+    group: null,
+    conflicts,
+    changed: () => {},
+  }
   return services
+}
+
+/** Resolves once the master's next start is sure to know of this slave. Only then does the slave count as in sync. */
+async function saveFollower(
+  brokerId: number,
+  { env, files, replicaState }: HaServiceDeps,
+): Promise<void> {
+  replicaState.follows(brokerId)
+  while ((await files.replicaState.saveSoon()) !== null) {
+    await new Promise<void>((resolve) => env.clock.after(SAVE_AGAIN_MS, resolve))
+  }
 }
 
 /** How long a master that stops waits at most until its slaves have the end of the log. */

@@ -20,7 +20,9 @@ export class MasterWatch {
     const { slave } = this.ha
     if (slave === null || this.isAnswering) return true
     if (this.isSilent) return false
-    const { state } = slave.status
+    const { problem, state } = slave.status
+    // Consumers must not stay at a slave that has other messages than its master at the same queue offsets.
+    if (problem?.code === 'HA_DIVERGED_TOO_FAR') return true
     return state === 'following' || state === 'checking'
   }
 }

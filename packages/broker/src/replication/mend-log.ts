@@ -16,7 +16,7 @@ export interface LogCut {
   readonly isReseed?: boolean
   /**
    * How the part is kept in diverged/. Without this member, it stays until newer parts exceed the limits below. `nothing`
-   * is only for a reseed.
+   * is for a reseed, and for `restartOf`.
    */
   readonly keeps?: 'nothing' | 'for-good'
 }
@@ -27,6 +27,11 @@ export function reseedOf(
   keeps: 'nothing' | 'for-good',
 ): LogCut {
   return { at: minOffset, end: appended, isReseed: true, keeps }
+}
+
+/** Returns a cut that removes nothing, for a broker that only has to restart in place. */
+export function restartOf({ appended }: Pick<LogReplication, 'appended'>): LogCut {
+  return { at: appended, end: appended, keeps: 'nothing' }
 }
 
 /** Parts that were cut off are kept for operators who look for a message, up to so many files and so many bytes in all. */
@@ -43,11 +48,12 @@ export function logCut(log: Logger, cut: LogCut, keep: string): void {
   const { at, end, keeps } = cut
   const fields = { at, end, bytes: end - at }
   if (keeps === 'nothing') {
+    if (!cut.isReseed) return
     const text = 'the next part of the log has expired at the master: this broker reseeds from it'
     log.warn({ event: 'log_reseed', ...fields }, text)
     return
   }
-  const text = 'the log is not as the master has it: it is cut there, what was behind is kept'
+  const text = 'the log is not as the other broker has it: it is cut there, what was behind is kept'
   log.error({ event: 'log_diverged', ...fields, keep }, text)
 }
 
@@ -89,15 +95,17 @@ export async function mendLog(
   cut: LogCut,
   keep: string,
 ): Promise<void> {
+  if (cut.keeps === 'nothing' && !cut.isReseed) return
   try {
     const deps = { disk: env.disk, clock: env.clock, log }
-    const kept = { at: cut.at, end: cut.end, keep }
+    // A master may have appended more while it stopped.
+    const kept = { at: cut.at, end: Math.max(cut.end, store.maxPhysicalOffset), keep }
     if (!cut.isReseed) await cutClosedLog(store.options, deps, kept)
     else await discardClosedLog(store.options, deps, cut.keeps === 'nothing' ? null : kept)
     if (cut.keeps === undefined) forgetOldest(store.options.root, deps, keep)
   } catch (cause) {
     const reason = (cause as Error).message
-    const message = `the log could not be cut to what the master has: ${reason}`
+    const message = `the log could not be cut to what the other broker has: ${reason}`
     throw new ApogeeError('HA_LOG_NOT_CUT', message, { cause })
   }
 }

@@ -101,7 +101,11 @@ async function isBelow(world: BrokerWorld, offset: number, flushed: number): Pro
 
 test('a group that consumed at the slave what its master has lost gets all that comes after', async () => {
   // The master does not ask for it when it comes back.
-  const pair = await new ReplicaPair(SEED + 2, { haTakeBackTimeout: 0 }).start()
+  const pair = await new ReplicaPair(
+    SEED + 2,
+    { haTakeBackTimeout: 0 },
+    { haDivergedTailMax: 1 << 20 },
+  ).start()
   const { cluster, master, slave } = pair
   let restarts = 0
   slave.broker!.onRestartNeeded(() => restarts++)

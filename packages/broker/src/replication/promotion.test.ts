@@ -40,7 +40,7 @@ test('the old master comes back as the slave of the new one, and has what that h
   const { cluster, master, slave } = pair
   await pair.send('both')
   await pair.untilSame()
-  // Messages that only the old master has are cut off its log, and kept aside.
+  // Messages that only the old master has are cut off its log and kept aside, once an operator has said so.
   pair.cut()
   await pair.send('mine')
   master.kill()
@@ -49,11 +49,8 @@ test('the old master comes back as the slave of the new one, and has what that h
   await slave.start({ brokerRole: 'SYNC_MASTER', brokerId: 0 })
   equal((await pair.send('new', {}, slave)).code, ResponseCode.SLAVE_NOT_AVAILABLE)
 
-  let restarts = 0
-  const broker = await master.start({ brokerRole: 'SLAVE', brokerId: 1 })
-  broker.onRestartNeeded(() => restarts++)
-  await cluster.until(() => restarts === 1)
-  await master.start()
+  await master.start({ brokerRole: 'SLAVE', brokerId: 1 })
+  await pair.giveUp(master)
   await cluster.until(() => slave.services.ha.master!.inSyncReplicas === 2)
   equal((await pair.send('safe', {}, slave)).code, ResponseCode.SUCCESS)
   const there = await pair.pull(slave, 0)

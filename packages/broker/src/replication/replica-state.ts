@@ -1,3 +1,19 @@
+/** A slave whose log a master is going to copy, or has begun to. */
+export interface PendingTakeBack {
+  readonly brokerId: number
+  /** An operator has chosen this slave: no other one is asked, and its tables replace those of the master. */
+  readonly isChosen: boolean
+}
+
+/**
+ * What a slave knows of the messages in its log.
+ *
+ * - `copied`: the last comparison showed that the master has all of them.
+ * - `own`: the log has messages that the master lacks, or nothing says that it was ever a copy.
+ * - `unproven`: the log has not been compared since the broker was a master, or was of an earlier version.
+ */
+export type LogOrigin = 'copied' | 'own' | 'unproven'
+
 /**
  * The facts that a broker remembers for its next start about the brokers that share its name. They are saved in
  * config/replicaState.json, which Apache does not have.
@@ -7,11 +23,14 @@ export class ReplicaState {
   onChange: () => void = () => {}
   /** Whether the store was last a slave's. A broker that opens it as a master takes over from another master. */
   wasSlave = false
+  /** Set until the master has the slave's log and tables on its disk, so that a crash in between repeats the rest. */
+  takeBack: PendingTakeBack | null = null
+  origin: LogOrigin = 'unproven'
   private known: Set<number> | null = null
 
   /**
-   * The brokerIds of the slaves that have followed this master since the end of its log was last settled. Null when the
-   * store is older than this list.
+   * The brokerIds of the slaves that have followed this master, without those that were missing at its last start. Null
+   * when the store is older than this list.
    */
   get slaves(): readonly number[] | null {
     return this.known === null ? null : [...this.known]
@@ -23,10 +42,12 @@ export class ReplicaState {
   }
 
   /** Records that the broker starts in the role that its configuration names. */
-  started(isSlave: boolean): void {
+  started(isSlave: boolean, hasReplicaSet: boolean): void {
     if (this.wasSlave === isSlave && this.known !== null) return
+    this.origin = isSlave && !hasReplicaSet ? 'own' : 'unproven'
     this.wasSlave = isSlave
-    this.known ??= new Set()
+    if (isSlave) this.takeBack = null
+    if (isSlave || this.known === null) this.known = new Set()
     this.onChange()
   }
 
@@ -36,9 +57,23 @@ export class ReplicaState {
     this.onChange()
   }
 
-  /** Forgets the slaves, because the end of the log is settled. A slave counts again when it has followed again. */
-  endSettled(): void {
-    this.known = new Set()
+  compared(origin: LogOrigin): void {
+    if (origin === this.origin) return
+    this.origin = origin
+    this.onChange()
+  }
+
+  beginTakeBack(takeBack: PendingTakeBack): void {
+    this.takeBack = takeBack
+    this.onChange()
+  }
+
+  /** Records that the end of the log is settled. A `missing` slave is waited for again only after it has followed again. */
+  endSettled(missing: readonly number[]): void {
+    const known = this.slaves?.filter((id) => !missing.includes(id)) ?? []
+    if (this.takeBack === null && known.length === this.known?.size) return
+    this.known = new Set(known)
+    this.takeBack = null
     this.onChange()
   }
 }

@@ -73,22 +73,35 @@ export function offsetResetTable(resets: OffsetResets): PersistedTable {
   }
 }
 
-/** config/replicaState.json, which Apache does not have: `{"wasSlave":false,"slaves":[1,2]}`. */
+/**
+ * config/replicaState.json, which Apache does not have:
+ * `{"wasSlave":false,"slaves":[1,2],"origin":"unproven","takeBackFrom":1,"isChosen":false}`. The last two members are there
+ * only during a take-back.
+ */
 export function replicaStateTable(state: ReplicaState): PersistedTable {
   return {
     name: 'replicaState',
     encode: () => {
-      const { slaves, wasSlave } = state
+      const { origin, slaves, takeBack, wasSlave } = state
       const fields: [string, JsonOutput][] = [
         ['wasSlave', wasSlave],
         ['slaves', [...(slaves ?? [])]],
+        ['origin', origin],
       ]
+      if (takeBack !== null)
+        fields.push(['takeBackFrom', takeBack.brokerId], ['isChosen', takeBack.isChosen])
       return prettyFastjson(new Map(fields))
     },
     decode: (text) => {
-      const { slaves, wasSlave } = JSON.parse(text) as { slaves?: unknown; wasSlave?: unknown }
+      const { isChosen, origin, slaves, takeBackFrom, wasSlave } = JSON.parse(text) as Record<
+        string,
+        unknown
+      >
       const ids = Array.isArray(slaves) ? slaves.filter((id) => Number.isSafeInteger(id)) : null
       state.load(wasSlave === true, ids as number[] | null)
+      if (origin === 'copied' || origin === 'own') state.origin = origin
+      if (typeof takeBackFrom === 'number')
+        state.takeBack = { brokerId: takeBackFrom, isChosen: isChosen === true }
     },
   }
 }

@@ -1,5 +1,5 @@
 import type { HaPeerStatus, HaSlaveStatus } from '@apogee/ha'
-import { HA_VERSION } from '@apogee/protocol'
+import { DIVERGENCE_KEY_PREFIX, HA_VERSION } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { peersText } from '../config/raft-group.ts'
@@ -48,7 +48,21 @@ export function replicationInfo({
   if (identity.replicaSetId !== null) both.push(['replicaSetId', identity.replicaSetId])
   if (ha.group !== null) both.push(...groupInfo(ha.group))
   const { master, slave } = ha
-  if (slave !== null) both.push(...slaveInfo(slave.status, service?.problem ?? null, masterWatch))
+  const conflicts = ha.group === null ? ha.conflicts : null
+  for (const one of conflicts?.divergences ?? [])
+    both.push([DIVERGENCE_KEY_PREFIX + one.slaveId, JSON.stringify(one)])
+  const diverged = conflicts?.problem ?? null
+  if (slave !== null) {
+    const { status } = slave
+    both.push(
+      ...slaveInfo(
+        { ...status, problem: diverged ?? status.problem },
+        service?.problem ?? null,
+        masterWatch,
+      ),
+    )
+  } else if (diverged !== null)
+    both.push(['replicationProblem', `${diverged.code}: ${diverged.message}`])
   if (master === null) return both
   return [
     ...both,

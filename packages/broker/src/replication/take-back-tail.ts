@@ -1,5 +1,5 @@
 import type { Clock, Env } from '@apogee/env'
-import { LostTail } from '@apogee/ha'
+import { LostTail, type TailSource } from '@apogee/ha'
 import { encodeBody, HA_VERSION, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
 import {
   type Handler,
@@ -7,28 +7,49 @@ import {
   handler,
   hostAndPort,
   type Logger,
+  type RemotingClient,
   refuse,
   success,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
+import { flushTables, type TableFiles } from '../broker-tables.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
-import type { TableFile } from '../persist/table-file.ts'
-import { lostTailOptions } from './ha-options.ts'
-import type { ReplicaState } from './replica-state.ts'
+import type { DataVersionFields } from '../versions/data-version.ts'
+import type { StoreIdentity } from '../versions/store-identity.ts'
+import { lostTailOptions, storeNoteOf } from './ha-options.ts'
+import { type LogCut, reseedOf } from './mend-log.ts'
+import type { PendingTakeBack } from './replica-state.ts'
+import { type StoreFacts, type Survey, storeFactsAt, surveyReplicas } from './replica-survey.ts'
 import { APOGEE_HA_VERSION } from './replication-info.ts'
+import { MasterTables } from './slave/master-tables.ts'
+import { planTakeBack, type TakeBackPlan } from './take-back-plan.ts'
+import {
+  type SlaveTables,
+  type TableStanding,
+  type TakeBackOwners,
+  takeBackTables,
+} from './take-back-tables.ts'
 
 /** How long a master waits until messages whose copies it has are back in their queues. */
 const PUT_BACK_MS = 1000
 const LOOK_MS = 10
+/** How long a master waits for the NameServers: one that expects slaves, and one whose store knows of none. */
+const SURVEY_MS = 3000
+const LONE_SURVEY_MS = 700
+/** How long a master waits for the slave that an operator has chosen, when haTakeBackTimeout is 0. */
+const CHOSEN_WAIT_MS = 30_000
+/** Pause before a master asks again for the tables of a slave. */
+const TABLES_AGAIN_MS = 500
 
-export interface TakeBackDeps {
+export interface TakeBackDeps extends TakeBackOwners {
   env: Env
   log: Logger
-  store: MessageStore
-  outer: Pick<BrokerOuterApi, 'announce'>
-  state: ReplicaState
-  stateFile: TableFile
+  client: RemotingClient
+  outer: BrokerOuterApi
+  files: TableFiles
+  /** See RecoveryReport. */
+  endMissing: boolean
   /**
    * Serves the handlers on the main port, where slaves ask which protocol the master speaks. Resolves to a function that
    * ends this.
@@ -36,41 +57,249 @@ export interface TakeBackDeps {
   answer: (registry: HandlerRegistry) => Promise<() => Promise<void>>
 }
 
+export interface TakeBackResult {
+  /** Whether the master may restart for a slave that turns out to be ahead. False when that has just been of no use. */
+  readonly takesBack: boolean
+  /** A change of the log that needs a restart in place before the master can serve. */
+  readonly cut: LogCut | null
+}
+
+/** A slave whose log equals the master's, so that its tables fit the master's log. */
+interface TableSource {
+  readonly brokerId: number
+  /** Its main port may be at any of these. */
+  readonly addresses: readonly string[]
+  readonly store: Pick<StoreFacts, 'replicaSetId' | 'storeId'> | null
+}
+
 /**
- * Copies the end of the log back from the slaves, when a master starts after its machine lost power. The slaves may hold
- * messages that were acknowledged but are lost in the master's log. The master waits for slaves no longer than
- * haTakeBackTimeout, and serves no client before that is done.
+ * Whether all messages of this master are older than the first one of another store of its replica set, whose retention
+ * has deleted them. The master is then a backup that is too old to be continued.
  */
-export async function takeBackTail(config: BrokerConfig, deps: TakeBackDeps): Promise<void> {
-  const { env, log, state, stateFile, store } = deps
-  const { haTakeBackTimeout: waitMs } = config.values
-  const options = lostTailOptions(config.values, state.slaves)
-  const isAlone = options.known === null ? options.needed === 0 : options.known.length === 0
-  if (!isAlone && waitMs > 0) {
-    const text = 'the machine went down: messages that only slaves have are taken back first'
-    log.warn({ event: 'tail_wanted', slaves: options.known, waitMs }, text)
-    const done = await deps.answer(greeting(config))
-    announce(config, deps)
-    await store.setReplica(true)
-    const { replication } = store
-    const repair = (copies: ReadonlyMap<number, Buffer>): Promise<void> =>
-      repairRecords({ clock: env.clock, store }, copies)
-    const search = new LostTail(options, { env, log, repair, replication })
-    const { taken, missing } = await search.run()
-    await store.setReplica(false)
-    // endSettled() below forgets the slaves. At the next power cut, the master asks only those that have followed again by
-    // then, so what was taken back must be on its own disk first.
-    await new Promise((resolve) => store.whenDurable(resolve))
-    await done()
-    if (missing.length === 0) log.info({ event: 'tail_settled', taken })
-    else {
-      const loss = 'not all slaves answered: messages that only these have are given up'
-      log.error({ event: 'tail_settled', taken, missing }, loss)
+export function hasExpiredAt(
+  other: Pick<StoreFacts, 'firstMs' | 'minOffset' | 'replicaSetId'>,
+  { identity, store }: { identity: StoreIdentity; store: MessageStore },
+): boolean {
+  const { appended, minOffset } = store.replication
+  const isSameSet = other.replicaSetId !== null && other.replicaSetId === identity.replicaSetId
+  const isBelow = minOffset < appended && appended <= other.minOffset
+  return isSameSet && isBelow && store.lastStoreTimestamp <= other.firstMs
+}
+
+/**
+ * Brings a starting master up to its slaves, before it serves anybody. A master cannot know that its store is older than
+ * theirs: a restored backup and an empty volume look like any other store. So it asks at every start, copies the part by
+ * which a slave's log continues its own, and then merges that slave's tables.
+ */
+export class TakeBack {
+  private readonly config: BrokerConfig
+  private readonly deps: TakeBackDeps
+  private readonly pending: PendingTakeBack | null
+  /** The version of the topics before the registration at the NameServers raises it. */
+  private readonly loaded: DataVersionFields
+  private readonly startEnd: number
+  private readonly waitMs: number
+  private readonly held: TailSource[] = []
+  private hasMetLonger = false
+
+  constructor(config: BrokerConfig, deps: TakeBackDeps) {
+    const { counter, stateVersion, timestamp } = deps.topics.dataVersion
+    this.config = config
+    this.deps = deps
+    this.pending = deps.replicaState.takeBack
+    this.loaded = { counter, stateVersion, timestamp }
+    this.startEnd = deps.store.maxPhysicalOffset
+    this.waitMs = config.values.haTakeBackTimeout || (this.pending?.isChosen ? CHOSEN_WAIT_MS : 0)
+  }
+
+  /** Rejects when a port cannot be listened on, or the log has failed. */
+  async run(): Promise<TakeBackResult> {
+    const { config, deps, pending } = this
+    const { files, replicaState, store } = deps
+    if (this.waitMs === 0) return await this.settle([], false)
+    const survey = await this.survey()
+    if (survey.hasOtherMaster) return { takesBack: true, cut: null }
+    const later = survey.slaves.find(({ facts }) => facts !== null && hasExpiredAt(facts, deps))
+    if (later !== undefined && !pending?.isChosen) {
+      replicaState.beginTakeBack({ brokerId: later.brokerId, isChosen: false })
+      await files.replicaState.saveSoon()
+      return { takesBack: true, cut: reseedOf(store.replication, 'for-good') }
+    }
+    this.warnOfApache(survey)
+    const isNew = this.startEnd === 0 && deps.identity.replicaSetId === null
+    const facts = { ...deps, known: replicaState.slaves, end: this.startEnd, isNew }
+    const plan = planTakeBack(config.values, { ...facts, pending, survey, waitMs: this.waitMs })
+    const missing = plan === null ? [] : await this.copyLog(plan)
+    const source = this.tableSource(survey)
+    if (source !== null) await this.copyTables(source)
+    const isInVain = pending !== null && this.hasMetLonger && !this.hasTaken
+    return await this.settle(missing, !isInVain && config.values.haTakeBackTimeout > 0)
+  }
+
+  private get hasTaken(): boolean {
+    return this.deps.store.maxPhysicalOffset > this.startEnd
+  }
+
+  private survey(): Promise<Survey> {
+    const { client, env, replicaState } = this.deps
+    const isSync = this.config.values.brokerRole === 'SYNC_MASTER'
+    const expectsSlaves = isSync || this.pending !== null || Boolean(replicaState.slaves?.length)
+    const timeoutMs = Math.min(this.waitMs, expectsSlaves ? SURVEY_MS : LONE_SURVEY_MS)
+    return surveyReplicas(this.config, { client, clock: env.clock }, timeoutMs)
+  }
+
+  private warnOfApache({ slaves }: Survey): void {
+    for (const { address, facts } of slaves) {
+      if (facts === null || facts.isApogee || facts.end <= this.startEnd) continue
+      const text =
+        "a slave of Apache's has a longer log, which its protocol cannot send: to keep those messages, stop this master and make that slave the master"
+      const fields = { slave: address, slaveEnd: facts.end, end: this.startEnd }
+      this.deps.log.error({ event: 'slave_ahead', code: 'HA_MASTER_BEHIND', ...fields }, text)
     }
   }
-  state.endSettled()
-  // Call store.endSettled() only when the file is on disk: after a crash before that, the slaves are asked again.
-  if ((await stateFile.saveSoon()) === null) store.endSettled()
+
+  /** Resolves to the slaves that were waited for in vain. */
+  private async copyLog(plan: TakeBackPlan): Promise<readonly number[]> {
+    const { answer, endMissing, log, outer, store } = this.deps
+    const { ahead, known, waitMs } = plan
+    const isExpected = endMissing || ahead.size > 0
+    const text = 'slaves may have messages that this master lacks: these are taken back first'
+    const slaves = known && [...new Set([...known, ...ahead.keys()])]
+    log[isExpected ? 'warn' : 'info']({ event: 'tail_wanted', slaves, waitMs }, text)
+    const done = await answer(greeting(this.config))
+    await store.setReplica(true)
+    const search = this.lostTail(plan)
+    outer.onReplaced = () => search.finish()
+    const { taken, missing } = await search.run().finally(done)
+    // The system chooses another replication port when the master serves.
+    if (this.config.values.haListenPort === 0) await outer.stop()
+    await store.setReplica(false)
+    if (missing.length === 0) log.info({ event: 'tail_settled', taken })
+    else {
+      const risk =
+        'not all slaves answered: if one has more messages and this master takes sends first, an operator must choose a side'
+      log[isExpected ? 'error' : 'warn']({ event: 'tail_settled', taken, missing }, risk)
+    }
+    return missing
+  }
+
+  private lostTail(plan: TakeBackPlan): LostTail {
+    const { values } = this.config
+    const { env, identity, log, outer, replicaState, store } = this.deps
+    return new LostTail(lostTailOptions(values, plan), {
+      env,
+      log,
+      replication: store.replication,
+      storeNote: () => storeNoteOf(identity, '', false),
+      repair: (copies) => repairRecords({ clock: env.clock, store }, copies),
+      // Slaves find the master at the NameServers. With listenPort 0 they cannot ask it for its protocol yet.
+      onListening: (port) => {
+        if (values.listenPort === 0) return
+        const brokerAddr = hostAndPort(values.brokerIP1, values.listenPort)
+        outer.announce({ brokerAddr, haServerAddr: hostAndPort(values.brokerIP2, port) })
+      },
+      onLonger: ({ brokerId }) => {
+        this.hasMetLonger = true
+        if (replicaState.takeBack === null)
+          replicaState.beginTakeBack({ brokerId, isChosen: false })
+      },
+      onHeld: (slave) => this.held.push(slave),
+    })
+  }
+
+  private tableSource({ slaves }: Survey): TableSource | null {
+    const { identity, store } = this.deps
+    const end = store.maxPhysicalOffset
+    // An empty slave that has never followed a master has no tables to give.
+    const compared = this.held.find(
+      (one) => one.end === end && (end > 0 || one.store?.replicaSetId),
+    )
+    if (compared !== undefined) {
+      const { brokerId, store: note } = compared
+      const listed = slaves.filter((one) => one.brokerId === brokerId).map((one) => one.address)
+      return {
+        brokerId,
+        addresses: note?.address ? [...listed, note.address] : listed,
+        store: note,
+      }
+    }
+    if (this.pending?.isChosen) return null
+    // Without a comparison, only the replica set says that a log of the same length is the same log.
+    const equal = slaves.find(({ facts }) => {
+      if (facts?.end !== end || facts.replicaSetId === null) return false
+      return end === 0 || facts.replicaSetId === identity.replicaSetId
+    })
+    return equal ? { ...equal, addresses: [equal.address], store: equal.facts } : null
+  }
+
+  private standingTo({ store }: TableSource): TableStanding {
+    const { endMissing, identity } = this.deps
+    if (this.pending !== null) return this.pending.isChosen ? 'replaced' : 'older'
+    const { replicaSetId } = identity
+    if ((store?.replicaSetId ?? replicaSetId) !== replicaSetId) return 'older'
+    if (!this.hasTaken) return 'equal'
+    return endMissing ? 'lost-end' : 'older'
+  }
+
+  /** Tries for `waitMs` if the master is known to be older, and otherwise once. */
+  private async copyTables(source: TableSource): Promise<void> {
+    const { env, identity, log, replicaState } = this.deps
+    const { clock } = env
+    const { brokerId, store } = source
+    const standing = this.standingTo(source)
+    const endMs = clock.monotonicMs() + (standing === 'equal' ? 0 : this.waitMs)
+    for (;;) {
+      try {
+        const isTaken = await takeBackTables(
+          this.deps,
+          await this.reach(source),
+          standing,
+          this.loaded,
+        )
+        if (isTaken) log.info({ event: 'tables_taken_back', brokerId, standing })
+        break
+      } catch (err) {
+        if (clock.monotonicMs() >= endMs || source.addresses.length === 0) {
+          const text =
+            "the slave's tables could not be copied: topics and offsets may be older than the log"
+          const level = standing === 'equal' ? 'warn' : 'error'
+          log[level](
+            { event: 'tables_not_taken_back', code: 'HA_TABLES_NOT_TAKEN', brokerId, err },
+            text,
+          )
+          break
+        }
+      }
+      await new Promise<void>((resolve) => clock.after(TABLES_AGAIN_MS, resolve))
+    }
+    if (store?.replicaSetId) identity.join(store.replicaSetId)
+    replicaState.follows(brokerId)
+  }
+
+  /** Returns the tables at the address that has the store whose log was compared. */
+  private async reach({ addresses, store }: TableSource): Promise<SlaveTables> {
+    const { client, env } = this.deps
+    for (const address of addresses) {
+      const facts = await storeFactsAt(address, this.config, client)
+      if (facts?.storeId !== (store?.storeId ?? null)) continue
+      const tables = new MasterTables(address, { client, clock: env.clock })
+      return { tables, hasDeletionRecords: facts.storeId !== null }
+    }
+    throw new Error(`the slave's main port does not answer (tried: ${addresses.join(', ')})`)
+  }
+
+  /** Ends the take-back once its results are on disk. After a crash before that, the slaves are asked again. */
+  private async settle(missing: readonly number[], takesBack: boolean): Promise<TakeBackResult> {
+    const { files, replicaState, store } = this.deps
+    const result = { takesBack, cut: null }
+    if (replicaState.takeBack !== null) {
+      await new Promise((resolve) => store.whenDurable(resolve))
+      if ((await flushTables(files)).length > 0) return result
+    }
+    replicaState.endSettled(missing)
+    if ((await files.replicaState.saveSoon()) === null) store.endSettled()
+    return result
+  }
 }
 
 /** See LostTailDeps. */
@@ -90,17 +319,6 @@ async function repairRecords(
     await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve))
   }
   store.mendFrom(null)
-}
-
-/**
- * Tells the NameServers the master's addresses, so that slaves find it. Does nothing when a port is 0: the system chooses
- * another port at each start, and slaves that kept running could not find the master by it.
- */
-function announce({ values }: BrokerConfig, { outer }: TakeBackDeps): void {
-  const { brokerIP1, brokerIP2, haListenPort, listenPort } = values
-  if (listenPort === 0 || haListenPort === 0) return
-  const brokerAddr = hostAndPort(brokerIP1, listenPort)
-  outer.announce({ brokerAddr, haServerAddr: hostAndPort(brokerIP2, haListenPort) })
 }
 
 /** Returns handlers that tell slaves which protocol the master speaks, and ask everybody else to try again later. */

@@ -46,6 +46,13 @@ export class DeletedGroups {
     return news
   }
 
+  /** Forgets all deletions, because an operator has chosen the tables of another broker. */
+  clear(): void {
+    this.deletions.clear()
+    this.changes++
+    this.onChange()
+  }
+
   load(entries: Iterable<readonly [string, GroupDeletion]>): void {
     for (const [group, deletion] of entries) this.deletions.set(group, deletion)
   }

@@ -140,6 +140,13 @@ export class MasterCore {
     return null
   }
 
+  /** The slave cannot follow. It may send nothing more on this connection. */
+  verdictRead(peer: Peer): HaRefusal | null {
+    if (peer.phase !== 'known' || peer.checking) return outOfTurn('VERDICT')
+    peer.phase = 'judged'
+    return null
+  }
+
   /**
    * Returns whether to read this range and hash it for the peer's CHECK. `absent`: the log does not hold
    * all of the range, and the peer is told so.
@@ -233,9 +240,9 @@ export class MasterCore {
     const { heartbeatMs } = this.options
     for (const peer of this.peers) {
       const limitMs = this.silenceMaxMs(peer)
-      const sinceMs = peer.isKnown ? peer.lastReadMs : peer.openedMs
+      const sinceMs = peer.hasProved ? peer.lastReadMs : peer.openedMs
       if (nowMs >= sinceMs + limitMs) {
-        const message = peer.isKnown
+        const message = peer.hasProved
           ? `silent for ${limitMs} ms`
           : `has not said who it is in ${limitMs} ms`
         due.closing.push({ peer, refusal: { code: 'HA_PEER_SILENT', message } })
@@ -253,7 +260,7 @@ export class MasterCore {
     const { heartbeatMs } = this.options
     let nextMs = Number.POSITIVE_INFINITY
     for (const peer of this.peers) {
-      const sinceMs = peer.isKnown ? peer.lastReadMs : peer.openedMs
+      const sinceMs = peer.hasProved ? peer.lastReadMs : peer.openedMs
       nextMs = Math.min(nextMs, sinceMs + this.silenceMaxMs(peer))
       if (!peer.isFollowing) continue
       nextMs = Math.min(nextMs, peer.lastWriteMs + heartbeatMs, this.sync.lapseMs(peer))
@@ -270,7 +277,7 @@ export class MasterCore {
    */
   private silenceMaxMs(peer: Peer): number {
     const { handshakeTimeoutMs, housekeepingMs, sharedSecret } = this.options
-    if (peer.isKnown) return housekeepingMs
+    if (peer.hasProved) return housekeepingMs
     const mayBeApache = peer.phase === 'opening' && sharedSecret === ''
     return mayBeApache ? Math.max(handshakeTimeoutMs, housekeepingMs) : handshakeTimeoutMs
   }

@@ -8,9 +8,10 @@ import { FlowControl, RateMeter } from './flow-control.ts'
  * - `proving`: the master has sent WELCOME, and waits for PROOF.
  * - `known`: the peer may compare logs, and follow.
  * - `following`: the master sends its log to the peer.
+ * - `judged`: the peer has sent a VERDICT, and closes the connection when it has the answer.
  * - `closed`: the connection is gone.
  */
-type PeerPhase = 'opening' | 'greeting' | 'proving' | 'known' | 'following' | 'closed'
+type PeerPhase = 'opening' | 'greeting' | 'proving' | 'known' | 'following' | 'judged' | 'closed'
 
 /** The state of one connection, as far as the master knows it. Only the core changes it. */
 export class Peer {
@@ -63,7 +64,11 @@ export class Peer {
     return this.phase === 'following'
   }
 
-  /** Whether the peer has shown who it is. Apache's slaves need not, and count as known once they follow. */
+  get hasProved(): boolean {
+    return this.isKnown || this.phase === 'judged'
+  }
+
+  /** Whether the peer has shown who it is, and may follow. Apache's slaves need not, and count as known once they follow. */
   get isKnown(): boolean {
     return this.phase === 'known' || this.phase === 'following'
   }

@@ -18,22 +18,19 @@ function run(bounds: PrefixBounds, fork: number): { outcome: PrefixStep; steps: 
 
 const size = fc.oneof(fc.nat(100), fc.nat(10_000_000))
 
-test('the search finds the fork, or that there is none, or that it is too far, as plain comparing does', () => {
+test('the search finds the fork, or that there is none, or that nothing is common, as plain comparing does', () => {
   fc.assert(
     fc.property(
       fc.nat(5_000),
       size,
       size,
       size,
-      fc.oneof(fc.nat(1_000_000), fc.constant(Number.POSITIVE_INFINITY)),
       fc.constantFrom(7, 100_000, 1 << 20),
-      (floor, common, ours, theirs, tailMax, windowMax) => {
+      (floor, common, ours, theirs, windowMax) => {
         const fork = floor + common
-        const bounds = { floor, end: fork + ours, masterEnd: fork + theirs, tailMax, windowMax }
-        // With a window of a few bytes only a few of them: the search is linear in windows.
-        if (windowMax === 7 && ours > 10_000) return
+        const bounds = { floor, end: fork + ours, masterEnd: fork + theirs, windowMax }
         const { outcome } = run(bounds, fork)
-        if (common === 0 || ours > tailMax) deepEqual(outcome, { kind: 'too-far' })
+        if (common === 0) deepEqual(outcome, { kind: 'unrelated' })
         else if (ours === 0) deepEqual(outcome, { kind: 'agreed' })
         else deepEqual(outcome, { kind: 'differs', at: fork })
       },
@@ -41,15 +38,12 @@ test('the search finds the fork, or that there is none, or that it is too far, a
   )
 })
 
-test('equal logs cost one comparison, a fork a gigabyte back about a thousand', () => {
+test('equal logs cost one comparison, a fork many gigabytes back about forty', () => {
   const GIB = 2 ** 30
-  const bounds = { floor: 0, tailMax: GIB, windowMax: 1 << 20 }
+  const bounds = { floor: 0, windowMax: 1 << 20 }
   const same = run({ ...bounds, end: 5 * GIB, masterEnd: 6 * GIB }, 5 * GIB)
   deepEqual(same, { outcome: { kind: 'agreed' }, steps: 1 })
-  const far = run({ ...bounds, end: 5 * GIB, masterEnd: 5 * GIB }, 4 * GIB)
+  const far = run({ ...bounds, end: 50 * GIB, masterEnd: 50 * GIB }, 4 * GIB)
   deepEqual(far.outcome, { kind: 'differs', at: 4 * GIB })
-  ok(far.steps < 1_100, String(far.steps))
-  const tooFar = run({ ...bounds, end: 50 * GIB, masterEnd: 50 * GIB }, 4 * GIB)
-  deepEqual(tooFar.outcome, { kind: 'too-far' })
-  ok(tooFar.steps < 1_100)
+  ok(far.steps < 45, String(far.steps))
 })

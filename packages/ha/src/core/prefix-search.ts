@@ -11,8 +11,8 @@ export type PrefixStep =
   | { readonly kind: 'agreed' }
   /** The logs are the same below `at`. From there on they differ, or the master's log has ended. */
   | { readonly kind: 'differs'; readonly at: number }
-  /** The logs have nothing in common, or more than `tailMax` would have to be cut. */
-  | { readonly kind: 'too-far' }
+  /** The logs have nothing in common. */
+  | { readonly kind: 'unrelated' }
 
 export interface PrefixBounds {
   /** Lowest offset that both logs hold. */
@@ -20,8 +20,6 @@ export interface PrefixBounds {
   /** End of the slave's log, and of the master's. */
   readonly end: number
   readonly masterEnd: number
-  /** haDivergedTailMax, bytes: the search gives up as soon as more than this would have to be cut. */
-  readonly tailMax: number
   /** Largest window, bytes. */
   readonly windowMax: number
 }
@@ -32,7 +30,8 @@ export interface PrefixBounds {
  * Windows are compared backwards from the lower of both ends, each twice as large as the one before (up to `windowMax`),
  * until one is the same in both logs. Everything below that window is the same, too: records contain their own offset and
  * time, so that two logs with the same records in one place have grown from the same log. Then halving finds the first
- * byte that differs, above that window.
+ * byte that differs, above that window. When even the largest window differs, halving begins at `floor`, and compares only
+ * the last window of each half.
  *
  *   floor ────────────── agrees ─┬── differs ──┬── differs ──┐ lower end ┈┈ end
  *                                 low        high
@@ -43,7 +42,7 @@ export class PrefixSearch {
   /** The window to compare. While halving: the range that holds the first byte that differs. */
   private low: number
   private high: number
-  /** While halving, [low, middle) is compared; −1 before that. */
+  /** While halving, the end of [low, middle) is compared; −1 before that. */
   private middle = -1
   /** Upper end of the previous window, which differs. */
   private differsTo: number
@@ -56,7 +55,7 @@ export class PrefixSearch {
     this.low = this.commonEnd
     this.high = this.commonEnd
     this.differsTo = this.commonEnd
-    if (this.commonEnd <= bounds.floor) this.outcome = { kind: 'too-far' }
+    if (this.commonEnd <= bounds.floor) this.outcome = { kind: 'unrelated' }
     else this.stepBack()
   }
 
@@ -64,22 +63,24 @@ export class PrefixSearch {
   get step(): PrefixStep {
     if (this.outcome !== null) return this.outcome
     const to = this.middle >= 0 ? this.middle : this.high
-    return { kind: 'compare', from: this.low, length: to - this.low }
+    const from = Math.max(this.low, to - this.bounds.windowMax)
+    return { kind: 'compare', from, length: to - from }
   }
 
   /** Takes the result of the comparison that `step` asked for. */
   answer(isSame: boolean): void {
     assert(this.outcome === null, 'an answer that nobody asked for')
+    const { floor, windowMax } = this.bounds
+    const isLast = this.low === floor || this.high - this.low === windowMax
     if (this.middle >= 0) this.halve(isSame)
-    else if (!isSame && this.low === this.bounds.floor) this.startHalving(this.low, this.high)
+    else if (!isSame && isLast) this.startHalving(floor, this.high)
     else if (!isSame) this.stepBack()
     else if (this.high === this.commonEnd) this.finish(this.commonEnd)
     else this.startHalving(this.high, this.differsTo)
   }
 
   private stepBack(): void {
-    const { end, floor, tailMax, windowMax } = this.bounds
-    if (end - this.high > tailMax) this.outcome = { kind: 'too-far' }
+    const { floor, windowMax } = this.bounds
     this.differsTo = this.high
     this.high = this.low
     this.low = Math.max(floor, this.high - Math.min(this.window, windowMax))
@@ -101,13 +102,13 @@ export class PrefixSearch {
 
   private chooseMiddle(): void {
     if (this.high - this.low === 1) this.finish(this.low)
-    else this.middle = this.low + ((this.high - this.low) >> 1)
+    else this.middle = this.low + Math.floor((this.high - this.low) / 2)
   }
 
   private finish(at: number): void {
-    const { end, floor, tailMax } = this.bounds
+    const { end, floor } = this.bounds
     if (at === end) this.outcome = { kind: 'agreed' }
-    else if (at === floor || end - at > tailMax) this.outcome = { kind: 'too-far' }
+    else if (at === floor) this.outcome = { kind: 'unrelated' }
     else this.outcome = { kind: 'differs', at }
   }
 }

@@ -17,6 +17,8 @@ class SlaveScript implements Script {
 
   run(command: Command): string[] {
     const answers = this.answer(command)
+    const judged = this.core.actions.find((action) => action.kind === 'verdict')
+    if (judged !== undefined) this.core.verdictTold(judged.verdict, this.nowMs)
     for (const action of this.core.actions.splice(0)) answers.push(`> ${describe(action)}`)
     const { state, problem, masterOffset } = this.core
     const text = `= ${state} master=${masterOffset}${problem === null ? '' : ` ${problem.code}: ${problem.message}`}`
@@ -77,7 +79,7 @@ class SlaveScript implements Script {
         core.compared(word === 'gone' ? null : word === 'same', nowMs)
         break
       case 'boundary':
-        core.boundaryFound(Number(word), nowMs)
+        core.boundaryFound(Number(word))
         break
       case 'refused':
         core.refuse({ code: word, message: 'by the master' }, nowMs)

@@ -1,5 +1,11 @@
 import { assert } from '@apogee/base'
-import { HA_CHECK_MAX, type HaGreeting, type HaRefusal, type HaStoreNote } from '@apogee/protocol'
+import {
+  HA_CHECK_MAX,
+  type HaGreeting,
+  type HaRefusal,
+  type HaStoreNote,
+  type HaVerdict,
+} from '@apogee/protocol'
 import type { HaProtocol, HaSlaveOptions } from '../ha-options.ts'
 import type { HaSlaveState } from '../ha-status.ts'
 import { checkIdentity } from './identity-check.ts'
@@ -41,6 +47,10 @@ export type SlaveAction =
   | { readonly kind: 'start-at'; readonly offset: number }
   | { readonly kind: 'follow'; readonly offset: number }
   | { readonly kind: 'diverged'; readonly at: number; readonly end: number }
+  /** Tell the master why this log cannot follow its log, and call `verdictTold`. This log's own part begins at `from`. */
+  | { readonly kind: 'verdict'; readonly verdict: HaVerdict['kind']; readonly from: number }
+  /** The next bytes have expired at the master: the log must be emptied. */
+  | { readonly kind: 'reseed' }
 
 /**
  * A slave's side of replication, without I/O. Each input may add to `actions`, which the driver takes after each input. The
@@ -72,19 +82,28 @@ export class SlaveCore {
   readonly actions: SlaveAction[] = []
   private readonly options: HaSlaveOptions
   private readonly fileSize: number
+  private readonly mayReseed: (master: HaStoreNote) => boolean
   private log: SlaveLog = { minOffset: 0, end: 0, isEmpty: true, isBegun: false }
   /** A connection is being made. */
   private connecting = false
   private search: PrefixSearch | null = null
   /** Lowest offset that both logs hold. Only valid while checking. */
   private floor = 0
+  /** End of the master's log in the WELCOME of this connection. */
+  private masterEnd = 0
   /** Time at which the next connection is due; Infinity: none is wanted, or there is one. */
   private connectAtMs = Number.POSITIVE_INFINITY
   private handshakeSinceMs = 0
   /** The driver reads nothing from the master, since the store is full. */
   private paused = false
 
-  constructor(options: HaSlaveOptions, fileSize: number) {
+  /** `mayReseed`: whether this log may be emptied for that of a master with which it has no overlap. */
+  constructor(
+    options: HaSlaveOptions,
+    fileSize: number,
+    mayReseed: (master: HaStoreNote) => boolean = () => false,
+  ) {
+    this.mayReseed = mayReseed
     this.options = options
     this.fileSize = fileSize
   }
@@ -184,7 +203,7 @@ export class SlaveCore {
    * closes, the driver handles everything that arrives on it, and this core must not take that for silence.
    */
   lent(nowMs: number): void {
-    const message = 'the master lost power, and takes back what it lacks'
+    const message = 'the master is starting, and takes back what it lacks'
     this.problem = { code: 'HA_MASTER_TAKES_BACK', message }
     this.pausedReading(true, nowMs)
   }
@@ -217,7 +236,7 @@ export class SlaveCore {
       this.refuse(refusal, nowMs)
       return
     }
-    this.masterOffset = welcome.endOffset
+    this.masterOffset = this.masterEnd = welcome.endOffset
     this.masterId = welcome.brokerId
     this.state = 'checking'
     this.actions.push({ kind: 'proof' })
@@ -234,22 +253,32 @@ export class SlaveCore {
       return
     }
     search.answer(isSame)
-    this.searchOn(search, nowMs)
+    this.searchOn(search)
   }
 
   /** Takes the last record boundary at or below the first byte that differs: the log has to be cut there. */
-  boundaryFound(offset: number, nowMs: number): void {
+  boundaryFound(offset: number): void {
     assert(this.state === 'checking', 'a boundary out of turn', this.state)
     const { end } = this.log
-    if (offset <= this.floor || end - offset > this.options.divergedTailMax) {
-      this.tooFar(nowMs)
-      return
-    }
-    this.disconnect()
-    this.state = 'stopped'
+    if (offset <= this.floor) return this.judge('unrelated')
+    if (end - offset > this.options.divergedTailMax) return this.judge('diverged', offset)
+    this.stop()
     const message = `the log differs from the master's from ${offset} on, to its end at ${end}`
     this.problem = { code: 'HA_DIVERGED', message }
     this.actions.push({ kind: 'diverged', at: offset, end })
+  }
+
+  /** Ends the connection after a `verdict`. The log stays as it is, and the slave compares it again after retryMs. */
+  verdictTold(verdict: HaVerdict['kind'], nowMs: number): void {
+    const ends = `the log, which ends at ${this.log.end},`
+    const masters = `the master's, which ends at ${this.masterEnd}`
+    if (verdict === 'ahead') {
+      const message = `${ends} continues ${masters}: the master is asked to take the rest`
+      this.refuse({ code: 'HA_MASTER_BEHIND', message }, nowMs)
+    } else {
+      const message = `${ends} has a part that is not in ${masters}: an operator must choose the side to keep`
+      this.refuse({ code: 'HA_DIVERGED_TOO_FAR', message }, nowMs)
+    }
   }
 
   /**
@@ -337,22 +366,19 @@ export class SlaveCore {
       return
     }
     const masterIsEmpty = master.endOffset === master.minOffset
-    if (!masterIsEmpty && end <= master.minOffset) {
-      this.logGone(master.minOffset, nowMs)
-      return
-    }
+    if (masterIsEmpty && this.masterStore?.takesBack) return this.judge('ahead')
+    if (!masterIsEmpty && end <= master.minOffset) return this.logGone(master.minOffset, nowMs)
     this.floor = Math.max(minOffset, master.minOffset)
-    const { divergedTailMax: tailMax } = this.options
-    const bounds = { floor: this.floor, end, masterEnd: master.endOffset, tailMax }
+    const bounds = { floor: this.floor, end, masterEnd: master.endOffset }
     this.search = new PrefixSearch({ ...bounds, windowMax: HA_CHECK_MAX })
-    this.searchOn(this.search, nowMs)
+    this.searchOn(this.search)
   }
 
   private startEmpty({ minOffset, endOffset }: HaGreeting, nowMs: number): void {
     const { end, isBegun } = this.log
     if (isBegun) {
       if (end < minOffset) this.logGone(minOffset, nowMs)
-      else if (end > endOffset) this.tooFar(nowMs)
+      else if (end > endOffset) this.judge('unrelated')
       else this.followFrom(end)
       return
     }
@@ -362,7 +388,7 @@ export class SlaveCore {
     this.followFrom(offset)
   }
 
-  private searchOn(search: PrefixSearch, nowMs: number): void {
+  private searchOn(search: PrefixSearch): void {
     const { step } = search
     switch (step.kind) {
       case 'compare':
@@ -372,10 +398,11 @@ export class SlaveCore {
         this.followFrom(this.log.end)
         break
       case 'differs':
-        this.actions.push({ kind: 'find-boundary', offset: step.at })
+        if (step.at === this.masterEnd && this.masterStore?.takesBack) this.judge('ahead', step.at)
+        else this.actions.push({ kind: 'find-boundary', offset: step.at })
         break
-      case 'too-far':
-        this.tooFar(nowMs)
+      case 'unrelated':
+        this.judge('unrelated')
     }
   }
 
@@ -386,14 +413,20 @@ export class SlaveCore {
   }
 
   private logGone(masterMinOffset: number, nowMs: number): void {
-    const message = `the log ends at ${this.log.end}, and the master's begins at ${masterMinOffset}: empty the slave's store`
-    this.refuse({ code: 'HA_LOG_GONE', message }, nowMs)
+    const { masterStore } = this
+    const message = `the log ends at ${this.log.end}, and the master's begins at ${masterMinOffset}`
+    if (masterStore === null || this.options.isReversed) {
+      this.refuse({ code: 'HA_LOG_GONE', message: `${message}: empty the slave's store` }, nowMs)
+    } else if (this.mayReseed(masterStore)) {
+      this.stop()
+      this.problem = { code: 'HA_LOG_GONE', message: `${message}: the slave reseeds` }
+      this.actions.push({ kind: 'reseed' })
+    } else this.judge('unrelated')
   }
 
-  private tooFar(nowMs: number): void {
-    const { end } = this.log
-    const message = `the log, which ends at ${end}, has too little in common with the master's, which ends at ${this.masterOffset}: empty the slave's store, or look for the right master`
-    this.refuse({ code: 'HA_DIVERGED_TOO_FAR', message }, nowMs)
+  private judge(verdict: HaVerdict['kind'], from = this.log.minOffset): void {
+    this.search = null
+    this.actions.push({ kind: 'verdict', verdict, from })
   }
 
   private retry(problem: HaRefusal, state: 'connecting' | 'refused', nowMs: number): void {

@@ -4,7 +4,6 @@ import { TailSearch } from './tail-search.ts'
 
 test('a master waits for all slaves that followed it, and for nobody else', () => {
   const search = new TailSearch({ known: [1, 3], needed: 1 })
-  equal(search.mayAnswer(2), false, 'what this one holds beyond the end was given up')
   search.compared(1, 'held')
   equal(search.isDone, false)
   search.compared(3, 'failed')
@@ -21,8 +20,29 @@ test('without slaves nothing is waited for', () => {
 
 test('a store that never noted its slaves waits for as many as an acknowledgement needs', () => {
   const search = new TailSearch({ known: null, needed: 1 })
-  equal(search.mayAnswer(7), true)
   equal(search.isDone, false)
   search.compared(7, 'held')
   equal(search.isDone, true)
+})
+
+test('the slave with the longest log is first, as long as the master is patient', () => {
+  const search = new TailSearch({
+    known: [],
+    needed: 0,
+    ahead: new Map([
+      [1, 100],
+      [2, 300],
+    ]),
+  })
+  deepEqual([search.mayAnswer(1, 100, true), search.mayAnswer(1, 100, false)], [false, true])
+  equal(search.mayAnswer(2, 300, true), true)
+  search.compared(2, 'held')
+  deepEqual([search.mayAnswer(1, 100, true), search.awaitsLonger], [true, true])
+  search.compared(1, 'differs')
+  equal(search.isDone, true)
+})
+
+test('no slave but the one that an operator has chosen may answer', () => {
+  const search = new TailSearch({ known: [2], needed: 0, only: 2 })
+  deepEqual([search.mayAnswer(1, 900, false), search.mayAnswer(2, 100, true)], [false, true])
 })

@@ -50,7 +50,6 @@ export function lostTailOptions(plan: HistoryPlan, known: readonly number[]): Lo
     known,
     needed: plan.inSyncReplicas - 1,
     waitMs: 400,
-    tailMax: plan.divergedTailMax,
   }
 }
 

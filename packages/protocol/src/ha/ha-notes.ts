@@ -12,6 +12,8 @@ export interface HaStoreNote {
   readonly storeId: string
   /** Null while the store belongs to no replica set. */
   readonly replicaSetId: string | null
+  /** host:port of the broker's main port, where its tables are; empty when it is not known. */
+  readonly address: string
   /** Whether this side is a master that copies from a slave whose log continues its own. */
   readonly takesBack: boolean
 }
@@ -49,24 +51,31 @@ export function encodeHaNote(note: HaStoreNote | HaVerdict): Buffer {
 }
 
 export function decodeHaStoreNote(payload: Buffer): Decoded<HaStoreNote> {
-  const { replicaSetId = null, storeId, takesBack } = membersOf(payload)
+  const { address, replicaSetId = null, storeId, takesBack } = membersOf(payload.toString())
   if (!isId(storeId) || (replicaSetId !== null && !isId(replicaSetId))) return malformed('STORE')
-  return { storeId, replicaSetId, takesBack: takesBack === true }
+  const main = typeof address === 'string' ? address : ''
+  return { storeId, replicaSetId, address: main, takesBack: takesBack === true }
 }
 
 export function decodeHaVerdict(payload: Buffer): Decoded<HaVerdict> {
-  const { kind, part: members } = membersOf(payload)
-  const { from, end, messages, countedTo, firstMs, lastMs } = (members ?? {}) as HaLogPart
-  const part = { from, end, messages, countedTo, firstMs, lastMs }
-  const isPart = Object.values(part).every((value) => Number.isSafeInteger(value) && value >= 0)
-  if (!KINDS.includes(kind) || !isPart || end < from) return malformed('VERDICT')
+  const { kind, part: members } = membersOf(payload.toString())
+  const part = decodeHaLogPart(members)
+  if (!KINDS.includes(kind) || part === null) return malformed('VERDICT')
   return { kind: kind as HaVerdict['kind'], part }
 }
 
+/** Returns null when a value from JSON is no HaLogPart. */
+export function decodeHaLogPart(members: unknown): HaLogPart | null {
+  const { from, end, messages, countedTo, firstMs, lastMs } = (members ?? {}) as HaLogPart
+  const part = { from, end, messages, countedTo, firstMs, lastMs }
+  const isPart = Object.values(part).every((value) => Number.isSafeInteger(value) && value >= 0)
+  return isPart && end >= from ? part : null
+}
+
 /** Returns no members for anything but a JSON object, so that the caller finds the required ones missing. */
-function membersOf(payload: Buffer): Record<string, unknown> {
+export function membersOf(json: string): Record<string, unknown> {
   try {
-    return Object(JSON.parse(payload.toString())) as Record<string, unknown>
+    return Object(JSON.parse(json)) as Record<string, unknown>
   } catch {
     return {}
   }

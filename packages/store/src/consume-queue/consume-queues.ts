@@ -130,6 +130,11 @@ export class ConsumeQueues {
     for (const queue of this.table.all()) queue.recordsFrom = this.deletedEnds.get(queue.topic) ?? 0
   }
 
+  /** Counts the records that the queues have now among those that they had when they were opened. */
+  reopen(): void {
+    for (const queue of this.table.all()) queue.openedEnd = queue.end
+  }
+
   isLoaded(topic: string, queueId: number): boolean {
     return this.table.get(topic, queueId) !== null
   }

@@ -1,5 +1,6 @@
 // Checks masters and slaves by what they report about each other.
 import { type ReplicaStatus, raftMembers, runningMembers } from '@apogee/admin'
+import { divergenceHint } from '@apogee/protocol'
 import { parseAddress } from '@apogee/remoting'
 import { addressKind } from './advertised-address.ts'
 import { type Check, ok, problem, skipped, warning } from './check.ts'
@@ -14,6 +15,7 @@ const LAG_WARNING_BYTES = 64 * 1024 * 1024
 export function checkReplication(replicas: readonly ReplicaStatus[]): Check[] {
   return replicas.flatMap((replica) => {
     if (!replica.isUp) return []
+    if (replica.problem?.includes(divergenceHint(replica.brokerName))) return [diverged(replica)]
     if (replica.brokerId !== 0) return [checkSlave(replica)]
     return replica.role === 'SYNC_MASTER' ? [checkSyncMaster(replica)] : []
   })
@@ -47,6 +49,12 @@ export interface GroupMaster {
   readonly brokerName: string
   /** The broker's information about itself; null when it did not answer. */
   readonly runtime: ReadonlyMap<string, string> | null
+}
+
+/** Master and slave both report a divergence, and end their text with the commands that resolve it. */
+function diverged(replica: ReplicaStatus): Check {
+  const hint = divergenceHint(replica.brokerName)
+  return problem('replication', targetOf(replica), replica.problem!.replace(`: ${hint}`, ''), hint)
 }
 
 function checkSlave(replica: ReplicaStatus): Check {
@@ -92,6 +100,9 @@ function hintOf({ address, brokerName, masterHaAddress, problem: reason }: Repli
   }
   if (isLoopback(masterHaAddress) && !isLoopback(address)) {
     return `the master advertises a loopback address to its slaves: set brokerIP2 (or brokerIP1) ${master}`
+  }
+  if (reason?.startsWith('HA_MASTER_')) {
+    return 'the master copies what only this slave has, and the slave follows it after that: look again in a moment'
   }
   if (reason !== null && /DIVERGED|LOG_GONE/.test(reason)) {
     return "its log and the master's cannot be brought together: keep its store aside and start it with an empty one"

@@ -1,5 +1,14 @@
 import { isMalformed } from '@apogee/base'
-import { decodeBody, HARuntimeInfo, KVTable, RequestCode } from '@apogee/protocol'
+import {
+  decodeBody,
+  divergencesOf,
+  GIVE_UP_DIVERGED_LOG,
+  GiveUpDivergedLogRequestHeader,
+  HARuntimeInfo,
+  type HaDivergence,
+  KVTable,
+  RequestCode,
+} from '@apogee/protocol'
 import type { Response } from '@apogee/remoting'
 import type { BrokerConfigValues } from '../../config/config-table.ts'
 import {
@@ -117,6 +126,35 @@ export class ReplicaPair {
     await this.runtimeInfo(this.master).catch((error: Error & { code?: string }) => {
       if (error.code !== 'REMOTING_CLOSED') throw error
     })
+  }
+
+  /** Waits until the broker reports a divergence, and returns it. */
+  async divergence(node: BrokerNode): Promise<HaDivergence> {
+    const { ha } = node.services
+    await this.cluster.until(() => ha.group === null && ha.conflicts.divergences.length > 0)
+    return divergencesOf(await this.runtimeInfo(node))[0]!
+  }
+
+  /** Makes the broker give up its side of a divergence, as an operator's command does, and restarts it. */
+  async giveUp(node: BrokerNode): Promise<void> {
+    const { master, slave, slaveId } = await this.divergence(node)
+    const { from } = node.values.brokerRole === 'SLAVE' ? slave : master!
+    const restarted = this.restartWish(node)
+    const header = GiveUpDivergedLogRequestHeader
+    await this.cluster.call(node.address, GIVE_UP_DIVERGED_LOG, header, { slaveId, from })
+    await restarted()
+  }
+
+  /** Returns a function that waits until the broker has asked for a restart in place, and then starts it. */
+  restartWish(node: BrokerNode): () => Promise<void> {
+    let isWished = false
+    node.broker!.onRestartNeeded(() => {
+      isWished = true
+    })
+    return async () => {
+      await this.cluster.until(() => isWished)
+      await node.start()
+    }
   }
 
   cut(): void {

@@ -1,0 +1,214 @@
+import type { Clock } from '@apogee/env'
+import type { MasterConflicts, SlaveConflicts } from '@apogee/ha'
+import {
+  divergenceHint,
+  divergenceText,
+  type HaDivergence,
+  type HaLogPart,
+  type HaStoreNote,
+  type HaVerdict,
+} from '@apogee/protocol'
+import type { Logger } from '@apogee/remoting'
+import type { MessageStore } from '@apogee/store'
+import type { TableOwners } from '../broker-tables.ts'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import { countPart, uncountedPart } from './log-part.ts'
+import { type LogCut, reseedOf, restartOf } from './mend-log.ts'
+import { hasExpiredAt } from './take-back-tail.ts'
+
+const DIVERGED = 'HA_DIVERGED_TOO_FAR'
+
+/** A slave repeats its comparison every second. A result counts as current for this long. */
+const CURRENT_MS = 15_000
+/** Time for the answer to an operator's request to leave, before the broker closes its connections. */
+const ANSWER_MS = 100
+
+export interface LogConflictsDeps extends TableOwners {
+  clock: Clock
+  log: Logger
+  store: MessageStore
+  /** Restarts the broker in place, with this change of its log. */
+  mend: (cut: LogCut) => void
+  /** See RecordCopies.isWholeAgain. */
+  isWholeAgain: (offset: number) => Promise<boolean>
+  /** Whether this broker is a master that copies from a slave whose log continues its own. */
+  takesBack: boolean
+}
+
+/**
+ * Decides what a master or a slave does when the slave's log is no prefix of the master's. A master that is only older
+ * restarts to take the rest, and a replica whose messages have all expired at the other one reseeds. Everything else is a
+ * divergence: both brokers report it, and change nothing until an operator chooses a side.
+ */
+export class LogConflicts {
+  private readonly config: BrokerConfig
+  private readonly deps: LogConflictsDeps
+  /** By the slave's brokerId, with the monotonic time of the last comparison. */
+  private readonly found = new Map<number, { divergence: HaDivergence; atMs: number }>()
+  private readonly startEnd: number
+  /** On a slave: the offset at which both brokers have last checked their disks for damage. */
+  private checkedAt = -1
+  private isMending = false
+
+  constructor(config: BrokerConfig, deps: LogConflictsDeps) {
+    this.config = config
+    this.deps = deps
+    this.startEnd = deps.store.maxPhysicalOffset
+  }
+
+  get takesBack(): boolean {
+    return this.deps.takesBack
+  }
+
+  /** The divergences that the latest comparisons have shown. */
+  get divergences(): HaDivergence[] {
+    const sinceMs = this.deps.clock.monotonicMs() - CURRENT_MS
+    for (const [slaveId, { atMs }] of this.found) if (atMs < sinceMs) this.found.delete(slaveId)
+    return [...this.found.values()].map(({ divergence }) => divergence)
+  }
+
+  /** The divergences as a problem for operators; null when there are none. */
+  get problem(): { code: string; message: string } | null {
+    const { divergences } = this
+    return divergences.length === 0 ? null : { code: DIVERGED, message: this.textOf(divergences) }
+  }
+
+  /** The slave with this brokerId follows. */
+  agreed(slaveId: number): void {
+    if (this.found.delete(slaveId)) this.deps.log.info({ event: 'divergence_resolved', slaveId })
+  }
+
+  readonly ofMaster: MasterConflicts = {
+    judged: (slaveId, verdict, store) => this.judgedBySlave(slaveId, verdict, store),
+    // Such a slave has not compared the logs. Its log cannot continue one to which this master has added.
+    takesFrom: (slaveId) =>
+      this.deps.store.maxPhysicalOffset === this.startEnd && this.restartFor(slaveId),
+  }
+
+  readonly ofSlave: SlaveConflicts = {
+    mayReseed: ({ replicaSetId }) => {
+      const { identity, replicaState } = this.deps
+      return (
+        replicaState.origin !== 'own' && (identity.replicaSetId ?? replicaSetId) === replicaSetId
+      )
+    },
+    reseed: ({ replicaSetId }) => {
+      const { identity, replicaState, store } = this.deps
+      const isCopy = replicaState.origin === 'copied' && identity.replicaSetId === replicaSetId
+      this.mend(reseedOf(store.replication, isCopy ? 'nothing' : 'for-good'))
+    },
+    describe: async (kind, from) => {
+      const { isWholeAgain, store } = this.deps
+      if (kind === 'ahead') return uncountedPart(from, store.maxPhysicalOffset)
+      const isNew = from !== this.checkedAt
+      this.checkedAt = from
+      if (isNew && (await isWholeAgain(from))) return null
+      const known = this.found.get(this.config.values.brokerId)?.divergence.slave ?? null
+      return await countPart(store.replication, from, known)
+    },
+    judged: ({ kind, part: slave }, master) => {
+      this.deps.replicaState.compared('own')
+      const slaveId = this.config.values.brokerId
+      if (kind === 'ahead') this.found.delete(slaveId)
+      else this.report({ slaveId, hasCommonPart: kind === 'diverged', master, slave })
+    },
+  }
+
+  /**
+   * Gives up this broker's side of a divergence, because an operator has chosen the other side. `from` is where the
+   * operator has seen this broker's part begin. Returns why that is refused, or null.
+   */
+  giveUp(slaveId: number, from: number): string | null {
+    const divergence = this.divergences.find((one) => one.slaveId === slaveId)
+    const isSlave = this.config.values.brokerRole === 'SLAVE'
+    if (
+      divergence === undefined ||
+      (isSlave ? divergence.slave : divergence.master)?.from !== from
+    ) {
+      return `this broker knows of no divergence with slave ${slaveId} at offset ${from}: run the command again`
+    }
+    const { clock, log } = this.deps
+    const text = `an operator gives up this broker's side: ${divergenceText(divergence)}`
+    log.warn({ event: 'divergence_side_given_up', ...divergence }, text)
+    clock.after(ANSWER_MS, () => this.truncate(divergence, from, isSlave))
+    return null
+  }
+
+  private truncate({ hasCommonPart, slaveId }: HaDivergence, at: number, isSlave: boolean): void {
+    if (this.isMending) return
+    const { deleted, deletedGroups, offsets, replicaState, slaveOffsets, store, topics } = this.deps
+    const { appended: end, minOffset } = store.replication
+    // A topic that only this side has deleted has lost its queues, also those in the common part.
+    const hasDeleted = [...deleted.entries()].some(([, logEnd]) => logEnd >= at)
+    const isReseed = !hasCommonPart || hasDeleted || at <= minOffset
+    if (isReseed) deleted.fit(end, end)
+    deletedGroups.clear()
+    if (isSlave) {
+      // These offsets count messages of this side, and must not reach the master.
+      slaveOffsets.clear()
+      offsets.replaceAll([], null)
+      const names = [...topics.all()].map(({ topicName }) => topicName)
+      topics.delete(names.filter((name) => !topics.isSystemTopic(name)))
+      replicaState.compared('unproven')
+    } else replicaState.beginTakeBack({ brokerId: slaveId, isChosen: true })
+    this.mend({ at: Math.max(at, minOffset), end, isReseed, keeps: 'for-good' })
+  }
+
+  private async judgedBySlave(
+    slaveId: number,
+    { kind, part: slave }: HaVerdict,
+    slaveStore: HaStoreNote | null,
+  ): Promise<HaLogPart> {
+    const { replicaState, store } = this.deps
+    const { appended, minOffset } = store.replication
+    const from = kind === 'unrelated' ? minOffset : slave.from
+    if (kind === 'ahead') {
+      // If the master has appended since the comparison, the next one finds the divergence.
+      if (appended === from || appended === minOffset) this.restartFor(slaveId)
+      return uncountedPart(appended, appended)
+    }
+    const replicaSetId = slaveStore?.replicaSetId ?? null
+    const other = { replicaSetId, minOffset: slave.from, firstMs: slave.firstMs }
+    if (kind === 'unrelated' && this.takesBack && hasExpiredAt(other, this.deps)) {
+      replicaState.beginTakeBack({ brokerId: slaveId, isChosen: false })
+      this.mend(reseedOf(store.replication, 'for-good'))
+      return uncountedPart(from, appended)
+    }
+    const known = this.found.get(slaveId)?.divergence.master ?? null
+    const master = await countPart(store.replication, from, known)
+    this.report({ slaveId, hasCommonPart: kind === 'diverged', master, slave })
+    return master
+  }
+
+  /** Restarts the master, which then asks this slave for the end of the log. Returns false when it takes nothing back. */
+  private restartFor(slaveId: number): boolean {
+    const { log, replicaState, store } = this.deps
+    if (!this.takesBack || this.isMending) return this.isMending
+    const text = "a slave's log continues this one: the master restarts in place to take the rest"
+    log.warn({ event: 'slave_ahead', code: 'HA_MASTER_BEHIND', slaveId }, text)
+    replicaState.beginTakeBack({ brokerId: slaveId, isChosen: false })
+    this.mend(restartOf(store.replication))
+    return true
+  }
+
+  private mend(cut: LogCut): void {
+    if (this.isMending) return
+    this.isMending = true
+    this.deps.mend(cut)
+  }
+
+  /** Remembers a divergence, and logs it when it is new. */
+  private report(divergence: HaDivergence): void {
+    const { clock, log } = this.deps
+    const { slave, slaveId } = divergence
+    const before = this.divergences.find((one) => one.slaveId === slaveId)
+    this.found.set(slaveId, { divergence, atMs: clock.monotonicMs() })
+    if (before?.slave.from === slave.from) return
+    log.error({ event: 'logs_diverged', code: DIVERGED, ...divergence }, this.textOf([divergence]))
+  }
+
+  private textOf(divergences: readonly HaDivergence[]): string {
+    const hint = divergenceHint(this.config.values.brokerName)
+    return `${divergences.map(divergenceText).join('. ')}. Nothing was deleted: ${hint}`
+  }
+}

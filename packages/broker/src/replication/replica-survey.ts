@@ -1,0 +1,150 @@
+import { isMalformed } from '@apogee/base'
+import type { Clock } from '@apogee/env'
+import {
+  type BodyCodec,
+  ClusterInfo,
+  decodeBody,
+  encodeHeader,
+  GetBrokerMemberGroupRequestHeader,
+  GetBrokerMemberGroupResponseBody,
+  KVTable,
+  RequestCode,
+  ResponseCode,
+} from '@apogee/protocol'
+import { type ClientRequest, hostAndPort, type RemotingClient } from '@apogee/remoting'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import { nameServers } from '../config/name-server-addresses.ts'
+import { askIdentity } from '../peers/peer-identity.ts'
+import { APOGEE_HA_VERSION } from './replication-info.ts'
+
+/** How long a registered broker has to describe itself. */
+const BROKER_TIMEOUT_MS = 2000
+
+type Client = Pick<RemotingClient, 'invoke'>
+
+/** A broker's description of its store, from GET_BROKER_RUNTIME_INFO (28). */
+export interface StoreFacts {
+  readonly isApogee: boolean
+  /** Null for Apache's brokers and earlier versions. */
+  readonly storeId: string | null
+  readonly replicaSetId: string | null
+  readonly minOffset: number
+  readonly end: number
+  /** Store time of the first message, ms; −1 without one. */
+  readonly firstMs: number
+}
+
+export interface ListedSlave {
+  readonly brokerId: number
+  readonly address: string
+  /** Null when the slave does not answer. */
+  readonly facts: StoreFacts | null
+}
+
+export interface Survey {
+  /** False when no NameServer has answered. */
+  readonly isAnswered: boolean
+  /** Another broker runs as the master of this name, so that the slaves are not this broker's. */
+  readonly hasOtherMaster: boolean
+  readonly slaves: readonly ListedSlave[]
+}
+
+/**
+ * Asks the NameServers which brokers have this broker's name, and these brokers how long their logs are. A NameServer that
+ * has not answered within `timeoutMs` is left out.
+ */
+export async function surveyReplicas(
+  config: BrokerConfig,
+  { client, clock }: { client: Client; clock: Clock },
+  timeoutMs: number,
+): Promise<Survey> {
+  const { brokerIP1, listenPort, namesrvAddr } = config.values
+  const lists = await Promise.all(
+    nameServers(namesrvAddr).map((address) =>
+      within(clock, timeoutMs, membersAt(address, config, client, timeoutMs)),
+    ),
+  )
+  const listed = new Map(
+    lists.flatMap((list) => [...(list ?? [])].map(([id, address]) => [address, id] as const)),
+  )
+  listed.delete(hostAndPort(brokerIP1, listenPort))
+  const brokers = await Promise.all(
+    [...listed].map(async ([address, brokerId]) => {
+      const facts = await within(clock, BROKER_TIMEOUT_MS, storeFactsAt(address, config, client))
+      return { brokerId, address, facts }
+    }),
+  )
+  return {
+    isAnswered: lists.some((list) => list !== null),
+    hasOtherMaster: brokers.some(({ brokerId, facts }) => brokerId === 0 && facts !== null),
+    slaves: brokers.filter(({ brokerId }) => brokerId !== 0),
+  }
+}
+
+/** Resolves to null when the broker at `address` does not answer, or says that it has another name. */
+export async function storeFactsAt(
+  address: string,
+  { values }: BrokerConfig,
+  client: Client,
+): Promise<StoreFacts | null> {
+  const { brokerClusterName: clusterName, brokerName } = values
+  const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO }
+  const [peer, runtime] = await Promise.all([
+    askIdentity(client, address, BROKER_TIMEOUT_MS).catch(() => null),
+    ask(client, address, request, KVTable, BROKER_TIMEOUT_MS),
+  ])
+  if (peer?.clusterName !== clusterName || peer.brokerName !== brokerName || runtime === null)
+    return null
+  const info = runtime.table
+  return {
+    isApogee: info.has(APOGEE_HA_VERSION),
+    storeId: info.get('storeId') ?? null,
+    replicaSetId: info.get('replicaSetId') ?? null,
+    minOffset: Number(info.get('commitLogMinOffset')),
+    end: Number(info.get('commitLogMaxOffset')),
+    firstMs: Number(info.get('earliestMessageTimeStamp')),
+  }
+}
+
+/** Resolves to the addresses by brokerId; null when the NameServer does not answer. */
+async function membersAt(
+  nameServer: string,
+  { values }: BrokerConfig,
+  client: Client,
+  timeoutMs: number,
+): Promise<ReadonlyMap<number, string> | null> {
+  const { brokerClusterName: clusterName, brokerName } = values
+  const fields = encodeHeader(GetBrokerMemberGroupRequestHeader, { clusterName, brokerName })
+  const request = { code: RequestCode.GET_BROKER_MEMBER_GROUP, fields }
+  const body = await ask(client, nameServer, request, GetBrokerMemberGroupResponseBody, timeoutMs)
+  if (body !== null) return body.brokerMemberGroup?.brokerAddrs ?? new Map()
+  // NameServers before RocketMQ 5 do not know that request.
+  const all = { code: RequestCode.GET_BROKER_CLUSTER_INFO }
+  const info = await ask(client, nameServer, all, ClusterInfo, timeoutMs)
+  return info && (info.brokerAddrTable.get(brokerName)?.brokerAddrs ?? new Map())
+}
+
+/** Resolves to null when there is no valid answer. The caller goes on without this server. */
+async function ask<T>(
+  client: Client,
+  address: string,
+  request: ClientRequest,
+  codec: BodyCodec<T>,
+  timeoutMs: number,
+): Promise<T | null> {
+  const answer = await client.invoke(address, request, timeoutMs).catch(() => null)
+  if (answer?.code !== ResponseCode.SUCCESS) return null
+  const body = decodeBody(codec, answer.body)
+  return isMalformed(body) ? null : body
+}
+
+/** Limits the whole of `asking`, which may consist of a lookup and several requests. */
+function within<T>(clock: Clock, ms: number, asking: Promise<T | null>): Promise<T | null> {
+  return new Promise((resolve) => {
+    const timer = clock.after(ms, () => resolve(null))
+    void asking.then((answer) => {
+      timer.cancel()
+      resolve(answer)
+    })
+  })
+}

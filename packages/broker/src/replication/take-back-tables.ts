@@ -1,0 +1,160 @@
+import type { SubscriptionGroupConfig, TopicConfig } from '@apogee/protocol'
+import type { MessageStore } from '@apogee/store'
+import type { TableOwners } from '../broker-tables.ts'
+import { offsetEntries } from '../persist/tables.ts'
+import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
+import { TimerProgress } from '../timer/core/timer-progress.ts'
+import type { TimerMessageService } from '../timer/timer-message-service.ts'
+import type { DataVersionFields } from '../versions/data-version.ts'
+import type { DeletionRecords } from './deletion-records.ts'
+import { QueueStarts } from './queue-starts.ts'
+import type { FetchedTable, MasterTables } from './slave/master-tables.ts'
+
+export interface TakeBackOwners extends TableOwners {
+  store: MessageStore
+  schedule: ScheduleMessageService
+  timers: TimerMessageService
+}
+
+export interface SlaveTables {
+  readonly tables: MasterTables
+  /** False for earlier versions. */
+  readonly hasDeletionRecords: boolean
+}
+
+/**
+ * How the master's tables stand to the slave's, by the evidence of the logs.
+ *
+ * - `equal`: the logs were equal. Only the versions of the tables can show that the master is older.
+ * - `lost-end`: a power cut took the end of the log. Offsets and progress may be older, but topics and groups were synced.
+ * - `older`: the master's store is a backup, or is empty.
+ * - `replaced`: an operator has chosen the slave's side.
+ */
+export type TableStanding = 'equal' | 'lost-end' | 'older' | 'replaced'
+
+/**
+ * Gives a starting master what the tables of a slave have and its own lack. The master's log must equal the slave's, since
+ * progress counts records of the log. `loaded` is the version of the topics in the master's file. Resolves to false when the
+ * master was not older. Rejects as MasterTables does; a second call, with a new MasterTables, completes the work.
+ */
+export async function takeBackTables(
+  owners: TakeBackOwners,
+  { tables: slave, hasDeletionRecords }: SlaveTables,
+  standing: TableStanding,
+  loaded: DataVersionFields,
+): Promise<boolean> {
+  const records = hasDeletionRecords ? await slave.deletionRecords() : null
+  const topics = (await slave.topics(''))!
+  const groups = (await slave.groups(''))!
+  const isReplaced = standing === 'replaced'
+  // A former master that is a slave now may have a longer log, but the tables of its successor are the later ones.
+  const isOlder = standing === 'older' && topics.version.stateVersion >= loaded.stateVersion
+  const slaveWins = isReplaced || isOlder || isNewer(topics.version, loaded)
+  if (slaveWins || isNewer(groups.version, owners.groups.dataVersion)) {
+    mergeGroups(owners, groups, records?.groups ?? new Map(), isReplaced)
+  } else if (standing === 'equal') return false
+  const deletions = records?.topics ?? topics.deletions
+  mergeTopics(owners, { ...topics, deletions }, slaveWins, isReplaced)
+  // After a deletion of which the slave has not heard, its offsets count messages of the deleted topic.
+  const isStale = (topic: string): boolean =>
+    !slaveWins && (owners.deleted.endOf(topic) ?? -1) > (deletions.get(topic) ?? -1)
+  await mergeOffsets(owners, slave, isReplaced, isStale)
+  await mergeProgress(owners, slave, isReplaced)
+  const modes = slaveWins ? await slave.modes() : null
+  if (modes !== null) owners.modes.replaceAll(modes)
+  const starts = new QueueStarts(owners)
+  while (!(await starts.copy((topic) => slave.stats(topic), owners.store.maxPhysicalOffset))) {
+    // Each call copies some of the topics.
+  }
+  return true
+}
+
+function isNewer(version: DataVersionFields, than: DataVersionFields): boolean {
+  if (version.stateVersion !== than.stateVersion) return version.stateVersion > than.stateVersion
+  return version.counter > than.counter && version.timestamp >= than.timestamp
+}
+
+function mergeGroups(
+  { deletedGroups, groups, offsets }: TakeBackOwners,
+  { forbidden, rows, version }: FetchedTable<SubscriptionGroupConfig>,
+  deletions: DeletionRecords['groups'],
+  isReplaced: boolean,
+): void {
+  for (const [group, deletion] of deletions) {
+    const news = deletedGroups.merge(group, deletion)
+    if (news.group) groups.delete(group)
+    if (news.offsets) offsets.removeOffset(group)
+  }
+  if (isReplaced) groups.replaceAll([], new Map(), version)
+  const own = [...groups.allForbidden()].filter(([group]) => !rows.has(group))
+  groups.take(rows.values(), new Map([...own, ...forbidden]))
+}
+
+/** A topic that the slave lacks stays, unless the slave knows of its deletion or an operator has chosen the slave. */
+function mergeTopics(
+  { deleted, offsets, topics }: TakeBackOwners,
+  { deletions, rows, version }: FetchedTable<TopicConfig>,
+  slaveWins: boolean,
+  isReplaced: boolean,
+): void {
+  for (const [topic, end] of slaveWins ? deletions : []) {
+    if (end <= (deleted.endOf(topic) ?? -1)) continue
+    deleted.add(topic, end)
+    offsets.cleanOffsetByTopic(topic)
+    if (!rows.has(topic)) topics.delete([topic])
+  }
+  if (isReplaced) {
+    const names = [...topics.all()].map(({ topicName }) => topicName)
+    topics.delete(names.filter((name) => !rows.has(name) && !topics.isSystemTopic(name)))
+  }
+  const isLacking = ({ topicName }: TopicConfig): boolean =>
+    topics.select(topicName) === undefined && deleted.endOf(topicName) === undefined
+  topics.take([...rows.values()].filter((row) => slaveWins || isLacking(row)))
+  // NameServers refuse a master whose state version is below that of another one, such as a master that was replaced.
+  const { dataVersion } = topics
+  dataVersion.stateVersion = Math.max(dataVersion.stateVersion, version.stateVersion)
+  dataVersion.counter = Math.max(dataVersion.counter, version.counter)
+  topics.touch()
+}
+
+async function mergeOffsets(
+  { offsets }: TakeBackOwners,
+  slave: MasterTables,
+  isReplaced: boolean,
+  isStale: (topic: string) => boolean,
+): Promise<void> {
+  const entries = offsetEntries((await slave.offsets(true))!.table.offsetTable)
+  if (isReplaced) return offsets.replaceAll(entries, null)
+  const higher = entries.flatMap(({ group, offsets: theirs, topic }) => {
+    if (isStale(topic)) return []
+    const own = new Map(offsets.entryOf(group, topic)[0]?.offsets)
+    const ahead = [...theirs].filter(([queueId, offset]) => offset > (own.get(queueId) ?? -1))
+    return [{ group, topic, offsets: ahead }]
+  })
+  offsets.merge(higher)
+}
+
+async function mergeProgress(
+  { schedule, timers }: TakeBackOwners,
+  slave: MasterTables,
+  isReplaced: boolean,
+): Promise<void> {
+  const levels = new Map(isReplaced ? [] : schedule.offsets())
+  for (const [level, offset] of (await slave.delays())!.table.offsetTable) {
+    levels.set(level, Math.max(offset, levels.get(level) ?? 0))
+  }
+  schedule.load(levels, null)
+  schedule.onChange()
+  const { text } = (await slave.timers())!.table
+  if (text === null) return
+  const { progress } = timers
+  const other = new TimerProgress()
+  other.load(text)
+  // The changes of the clock come from the side that has delivered more. The statements of both sides are true.
+  const statements = isReplaced ? [] : [...progress.delivered, ...other.delivered]
+  if (isReplaced || other.from >= progress.from) progress.load(text)
+  for (const statement of statements) progress.add(statement)
+  timers.onChange()
+  // The checkpoint for Apache's broker may count messages of the part that the master has given up.
+  if (isReplaced) timers.forgetApacheFiles()
+}
