@@ -203,7 +203,7 @@ export async function storeServices(
     const peers = new PeerClient({ client, clock, log })
     const replicas = peers.to(() => anyReplica(memory))
     const claim = new OwnClaim({ ...memory, clock, store })
-    const outer = new BrokerOuterApi(config, { client, clock, log, topics })
+    const outer = new BrokerOuterApi(config, { claim, client, clock, log, topics })
     const { cut: startCut, takesBack } = await settleTables(memory, deps, {
       client,
       ...opened,

@@ -1,6 +1,12 @@
 import { ApogeeError } from '@apogee/base'
 import type { Timer } from '@apogee/env'
-import { HandlerRegistry, hostAndPort, PeerMemory, RemotingServer } from '@apogee/remoting'
+import {
+  type Handler,
+  HandlerRegistry,
+  hostAndPort,
+  PeerMemory,
+  RemotingServer,
+} from '@apogee/remoting'
 import { allHandlers } from './broker-handlers.ts'
 import {
   fastPort,
@@ -19,12 +25,14 @@ import {
 import { flushTables } from './broker-tables.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { Metric } from './metrics/broker-metrics.ts'
+import { MasterAdmission } from './name-servers/master-admission.ts'
+import type { BrokerAddresses } from './name-servers/registration.ts'
 import { refuseMisdirected } from './peers/addressee.ts'
 import { RequestForwarder } from './replication/group/request-forwarder.ts'
 import { RoleChanges } from './replication/group/role-changes.ts'
 import { startReplication, stopReplication } from './replication/ha-services.ts'
-import { forRole, giveWay } from './replication/master-only.ts'
-import { keptTailPath, type LogCut, logCut, mendLog } from './replication/mend-log.ts'
+import { forRole, forUnadmitted, install } from './replication/master-only.ts'
+import { keptTailPath, type LogCut, logCut, mendLog, restartOf } from './replication/mend-log.ts'
 
 /** The ports that a started broker listens on. */
 export interface BrokerPorts {
@@ -63,6 +71,8 @@ export class Broker {
   private timer: Timer | null = null
   /** Null unless the broker belongs to a Raft group. */
   private roles: RoleChanges | null = null
+  /** Null unless the broker is a master outside a Raft group. */
+  private admission: MasterAdmission | null = null
   private leaving: Promise<void> | null = null
   private stopping: Promise<void> | null = null
   /** The fast port in use; null until the broker listens there. */
@@ -131,11 +141,15 @@ export class Broker {
       const ports = { port, fastPort: () => this.openFastPort }
       const handlerDeps = { env, log, machine, ...ports, brokerAddr, keepConfig }
       const handlers = allHandlers(services, handlerDeps)
-      this.registry.add(...forRole(handlers, this.config))
+      const isMaster = ha.group === null && this.config.values.brokerRole !== 'SLAVE'
+      const first = isMaster
+        ? forUnadmitted(handlers, this.config, null)
+        : forRole(handlers, this.config)
+      this.registry.add(...first)
       if (early === 0) await this.listen(asked, this.registry)
       const mainPortOnly = handlers.filter((one) => one.mainPortOnly).map(({ code }) => code)
       const fastRegistry = this.registry.without(mainPortOnly)
-      services.outer.onReplaced = (by) => this.replaced(services, [this.registry, fastRegistry], by)
+      const registries = [this.registry, fastRegistry]
       this.openFastPort = await this.listen(fastPort(port, asked), fastRegistry)
       const haServerAddr = hostAndPort(
         this.config.values.brokerIP2,
@@ -143,13 +157,12 @@ export class Broker {
       )
       const addresses = { brokerAddr, haServerAddr }
       this.run(services)
-      if (services.outer.replacedBy !== null) services.outer.onReplaced(services.outer.replacedBy)
+      if (isMaster) await this.admit(services, addresses, handlers, registries)
       else if (ha.group === null) services.outer.start(addresses)
       else {
         const forwarding = { ...services, clock: env.clock, log, member: ha, handlers }
         const forwarder = new RequestForwarder(this.config, forwarding)
         this.registry.add(forwarder.handler)
-        const registries = [this.registry, fastRegistry]
         const deps = { services, member: ha, forwarder, handlers, registries, addresses, log }
         this.roles = new RoleChanges(deps)
         ha.changed = () => this.roles?.look()
@@ -220,17 +233,33 @@ export class Broker {
     return () => server.stop(0)
   }
 
-  /**
-   * Stops taking messages because another broker, at `by`, has become the master of this broker's name. Messages that this
-   * broker has stored since then exist only in its own log.
-   */
-  private replaced(services: BrokerServices, registries: HandlerRegistry[], by: string): void {
-    const { brokerName } = this.config.values
-    const text =
-      'another broker is the master of this name: this one takes no messages any more; make it a slave, or give it a name of its own'
-    this.deps.log.error({ event: 'master_replaced', code: 'BROKER_REPLACED', brokerName, by }, text)
-    for (const registry of registries) giveWay(registry, this.config, by)
-    services.masterServices.stepDown()
+  /** Makes a master outside a Raft group serve for as long as no other broker has the better claim to its name. */
+  private admit(
+    services: BrokerServices,
+    addresses: BrokerAddresses,
+    handlers: readonly Handler[],
+    registries: readonly HandlerRegistry[],
+  ): Promise<void> {
+    const { env, log } = this.deps
+    let isServing = false
+    const serve = (): void => {
+      isServing = true
+      services.masterServices.start()
+      install(registries, handlers)
+    }
+    const giveWay = (by: string): void => {
+      install(registries, forUnadmitted(handlers, this.config, by))
+      if (isServing) services.masterServices.stepDown()
+      isServing = false
+    }
+    const restart = (): boolean => {
+      if (this.restartListeners.length === 0) return false
+      this.diverged(restartOf(services.store.replication))
+      return true
+    }
+    const deps = { ...services, env, log, addresses, serve, giveWay, restart }
+    this.admission = new MasterAdmission(this.config, deps)
+    return this.admission.start()
   }
 
   private run(services: BrokerServices): void {
@@ -244,7 +273,6 @@ export class Broker {
       if (keys.includes('brokerPermission')) services.topics.touch()
     })
     services.stats.start()
-    if (this.config.values.brokerRole !== 'SLAVE') services.masterServices.start()
     services.slave?.start()
     this.housekeep(services)
   }
@@ -300,6 +328,7 @@ export class Broker {
 
   private async sendClientsAway(services: BrokerServices): Promise<void> {
     const { ha, outer } = services
+    this.admission?.stop()
     await ha.group?.retire()
     if (this.config.values.brokerId === 0 && outer.nameServerCount > 0) {
       await outer.retire()
@@ -353,6 +382,7 @@ export class Broker {
 
   private async shutDown(graceMs: number): Promise<void> {
     this.timer?.cancel()
+    this.admission?.stop()
     const services = this.open
     if (services === null) {
       await Promise.all(this.servers.map((server) => server.stop(0)))

@@ -1,6 +1,7 @@
 import type { Clock } from '@apogee/env'
 import type { Connection, Logger } from '@apogee/remoting'
 import { MasterClaims } from './core/master-claims.ts'
+import { PlaceConflicts } from './core/place-conflicts.ts'
 import { RouteTable } from './core/route-table.ts'
 import type { RouteDecision, RouteTableOptions } from './core/route-types.ts'
 import type { Routes } from './handlers/services.ts'
@@ -18,6 +19,7 @@ interface RouteDriverDeps {
 export class RouteDriver implements Routes {
   readonly table: RouteTable
   readonly claims: MasterClaims = new MasterClaims()
+  readonly conflicts: PlaceConflicts = new PlaceConflicts()
   private readonly deps: RouteDriverDeps
   /** The connections that brokers have registered over. The limit on connections bounds this map, too. */
   private readonly watched = new Map<number, Connection>()
@@ -39,6 +41,7 @@ export class RouteDriver implements Routes {
     this.watched.set(connection.id, connection)
     connection.onClose(() => {
       this.watched.delete(connection.id)
+      this.conflicts.connectionLost(connection.id)
       if (!this.isStopped) this.change((table) => table.connectionLost(connection.id))
     })
   }

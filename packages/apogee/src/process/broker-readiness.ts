@@ -19,7 +19,9 @@ export function brokerNotReady({ services }: Broker): string | null {
     if (isLeading && config.values.brokerId !== 0) return 'is still taking over as the master'
   }
   const { refusedFor, registeredCount } = outer
-  if (refusedFor !== null) return `is refused as the master, which is the broker at ${refusedFor}`
+  const { brokerId } = config.values
+  const place = brokerId === 0 ? 'the master' : `the slave with brokerId=${brokerId}`
+  if (refusedFor !== null) return `is refused as ${place}, which is the broker at ${refusedFor}`
   if (config.values.namesrvAddr !== '' && registeredCount === 0) {
     return 'not registered with any NameServer'
   }

@@ -6,6 +6,7 @@ import {
   decodeRegisterBrokerBody,
   encodeBody,
   KVTable,
+  NO_CLAIM,
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
@@ -105,6 +106,7 @@ function setUp(values: Partial<BrokerConfigValues> = {}, log: Logger = silentLog
   const topics = new TopicConfigManager(config, { clock, log: silentLogger })
   const servers = new Map(['a:1', 'b:2'].map((name) => [name, new FakeNameServer(clock)]))
   const outer = new BrokerOuterApi(config, {
+    claim: { current: NO_CLAIM, onChange: () => {}, setServing: () => {} },
     client: {
       connection: (address) => servers.get(address)!.connection(),
       resolve: (address, done) => done(null, [address]),

@@ -1,13 +1,20 @@
 import type { Clock, Timer } from '@apogee/env'
-import { type ExtFields, encodeHeader, UnRegisterBrokerRequestHeader } from '@apogee/protocol'
+import {
+  type ExtFields,
+  encodeClaim,
+  encodeHeader,
+  judgeClaim,
+  UnRegisterBrokerRequestHeader,
+} from '@apogee/protocol'
 import type { Logger, RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { KnownMaster } from './known-master.ts'
-import { NameServerLink } from './name-server-link.ts'
+import { type Holder, NameServerLink } from './name-server-link.ts'
 import { NameServerList } from './name-server-list.ts'
+import type { OwnClaim } from './own-claim.ts'
 import { type BrokerAddresses, RegistrationBuilder } from './registration.ts'
 
 const PERIOD_MIN_MS = 10_000
@@ -34,9 +41,7 @@ export class BrokerOuterApi {
   readonly master: KnownMaster = new KnownMaster()
   /** Called when `master` has changed. */
   onMaster: () => void = () => {}
-  /** Called once when another master has replaced this one, with the address of the other. */
-  onReplaced: (by: string) => void = () => {}
-  /** host:port of the master that has replaced this one; null when there is none. */
+  /** host:port of the master to which this one has given way; null when there is none. MasterAdmission sets it. */
   replacedBy: string | null = null
   private readonly config: BrokerConfig
   private readonly deps: OuterDeps
@@ -46,6 +51,7 @@ export class BrokerOuterApi {
   private isOpen = false
   /** Callers of `waitUntilTold` that wait for the first lookups of names. */
   private readonly awaitingLookups = new Set<() => void>()
+  private readonly answerListeners = new Set<() => void>()
   private addresses: BrokerAddresses | null = null
   private builder: RegistrationBuilder | null = null
   private timer: Timer | null = null
@@ -59,6 +65,7 @@ export class BrokerOuterApi {
       isReached: (server) => this.links.some((link) => link.address === server && link.registered),
       onChange: () => this.followList(),
     })
+    deps.claim.onChange = () => this.registerNow()
     config.onChange((keys) => {
       if (!this.isOpen || !keys.includes('namesrvAddr')) return
       this.list.replace(nameServers(config.values.namesrvAddr))
@@ -87,7 +94,7 @@ export class BrokerOuterApi {
     this.addresses = addresses
     const { topics } = this.deps
     const isFirst = this.builder === null
-    this.builder = new RegistrationBuilder(this.config, topics, addresses)
+    this.builder = new RegistrationBuilder(this.config, topics, addresses, this.deps.claim)
     this.builder.isRetired = isRetired
     this.isOpen = true
     // A NameServer may still hold the topics from before the last stop. It takes the new ones only with a new version.
@@ -104,7 +111,7 @@ export class BrokerOuterApi {
   /** Registers with the NameServers that are new in the list, and unregisters from those that have left it. */
   private followList(): void {
     const { servers, isResolving } = this.list
-    if (this.isOpen && this.replacedBy === null) {
+    if (this.isOpen) {
       // A name that is being resolved may stand for a NameServer that was listed by its address before.
       const dropped = this.links.filter(({ address }) => !servers.delete(address) && !isResolving)
       this.links = this.links.filter((link) => !dropped.includes(link))
@@ -130,8 +137,27 @@ export class BrokerOuterApi {
 
   /** Registers this broker at once, after its Raft group has given it another role. */
   roleChanged(): void {
+    this.deps.claim.setServing(false)
+    for (const link of this.links) link.holder = null
+    this.registerNow()
+  }
+
+  /** Registers all topics at once, unless the broker is not to be registered. */
+  registerNow(): void {
+    if (!this.isOpen) return
     this.timer?.cancel()
     this.registerAll()
+  }
+
+  /** Calls `listener` whenever a NameServer has accepted or refused this broker. Returns a function that ends this. */
+  onAnswer(listener: () => void): () => void {
+    this.answerListeners.add(listener)
+    return () => this.answerListeners.delete(listener)
+  }
+
+  /** The brokers that NameServers have in the place of this one, according to their last answers. */
+  get holders(): Holder[] {
+    return this.links.flatMap(({ holder }) => holder ?? [])
   }
 
   /** While true, a slave registers more often, to hear of a master soon. */
@@ -148,11 +174,15 @@ export class BrokerOuterApi {
     return this.links.filter((link) => link.registered).length
   }
 
-  /** host:port of the master that has this broker's place at all NameServers that answer; null when there is none. */
+  /** host:port of the broker that has this broker's place at all NameServers that answer; null when there is none. */
   get refusedFor(): string | null {
-    const answering = this.links.filter((link) => link.registered)
-    const isRefused = answering.every((link) => link.refusedFor !== null)
-    return this.replacedBy ?? (isRefused ? (answering[0]?.refusedFor?.masterAddr ?? null) : null)
+    return this.replacedBy ?? (this.registeredCount > 0 ? null : (this.holders[0]?.address ?? null))
+  }
+
+  /** The `holders` that have succeeded this master. */
+  get successors(): Holder[] {
+    const { current } = this.deps.claim
+    return this.holders.filter(({ claim }) => judgeClaim(current, claim) === 'superseded')
   }
 
   /** A name that has no address yet counts as one NameServer. 0 after `stop`. */
@@ -160,11 +190,11 @@ export class BrokerOuterApi {
     return this.links.length + this.list.unknownCount
   }
 
-  /** Resolves when every NameServer that can be reached has taken all changes made so far, after 3 s in any case. */
-  waitUntilTold(): Promise<void> {
+  /** Resolves when every NameServer that can be reached has taken all changes made so far, after `limitMs` in any case. */
+  waitUntilTold(limitMs: number = TOLD_MAX_MS): Promise<void> {
     if (this.nameServerCount === 0) return Promise.resolve()
     return new Promise((resolve) => {
-      const timer = this.deps.clock.after(TOLD_MAX_MS, () => {
+      const timer = this.deps.clock.after(limitMs, () => {
         this.awaitingLookups.delete(awaitAnswers)
         resolve()
       })
@@ -199,6 +229,7 @@ export class BrokerOuterApi {
     const links = this.links
     this.links = []
     this.isOpen = false
+    this.deps.claim.setServing(false)
     this.list.replace([])
     const goodbyes = links.map(
       (link) => new Promise<void>((resolve) => link.unregister(this.goodbye(), resolve)),
@@ -210,7 +241,8 @@ export class BrokerOuterApi {
     const { brokerName, brokerClusterName: clusterName, brokerId } = this.config.values
     const { brokerAddr } = this.addresses!
     const header = { brokerName, brokerAddr, clusterName, brokerId }
-    return encodeHeader(UnRegisterBrokerRequestHeader, header)
+    const fields = encodeHeader(UnRegisterBrokerRequestHeader, header)
+    return new Map([...fields, ...encodeClaim(this.deps.claim.current)])
   }
 
   private get isSlave(): boolean {
@@ -236,33 +268,13 @@ export class BrokerOuterApi {
       master: (masterAddr, haServerAddr) => {
         if (this.isSlave && this.master.answered(address, masterAddr, haServerAddr)) this.onMaster()
       },
-      refused: () => this.refused(),
+      answered: (isAccepted) => this.answered(isAccepted),
     })
   }
 
-  /**
-   * Gives way if another broker is the right master of this broker's name. Called when a NameServer has refused this one.
-   *
-   * A master with a higher state version is right, even if only one NameServer knows it. When both have the same version,
-   * each NameServer keeps the master that it has heard of first. This broker then gives way only if all NameServers refuse
-   * it.
-   */
-  private refused(): void {
-    // The leader of a Raft group learns from its group that it was replaced.
-    const isGroup = this.config.values.enableDLegerCommitLog
-    if (this.isSlave || isGroup || this.replacedBy !== null) return
-    const { stateVersion } = this.deps.topics.dataVersion
-    const claims = this.links.map(({ refusedFor }) => refusedFor)
-    const newer = claims.find((other) => other !== null && other.stateVersion > stateVersion)
-    const isUnanimous = !claims.includes(null) && this.list.unknownCount === 0
-    const other = newer ?? (isUnanimous ? claims[0] : undefined)
-    if (!other) return
-    this.replacedBy = other.masterAddr
-    this.timer?.cancel()
-    // Stop registering. Otherwise this broker would become the master again as soon as the other one is away for a moment.
-    // There is nothing to unregister: a NameServer that has refused this broker has no entry for its address.
-    for (const link of this.links) link.abandon()
-    this.onReplaced(other.masterAddr)
+  private answered(isAccepted: boolean): void {
+    if (isAccepted) this.deps.claim.setServing(!this.isSlave && !this.builder!.isRetired)
+    for (const listener of [...this.answerListeners]) listener()
   }
 
   private registerAll(): void {
@@ -298,4 +310,5 @@ export interface OuterDeps {
   clock: Clock
   log: Logger
   topics: TopicConfigManager
+  claim: Pick<OwnClaim, 'current' | 'onChange' | 'setServing'>
 }

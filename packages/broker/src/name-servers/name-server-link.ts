@@ -2,10 +2,14 @@ import { type ApogeeError, isMalformed } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
   decodeBody,
+  decodeClaim,
+  type ExtFields,
+  HOLDER_ADDR,
   KVTable,
   MASTER_STATE_VERSION,
   RequestCode,
   ResponseCode,
+  type StoreClaim,
 } from '@apogee/protocol'
 import {
   type Connection,
@@ -44,14 +48,14 @@ export interface LinkDeps {
    * Called after each accepted registration with the addresses of a slave's master; null when the NameServer knows none.
    */
   master: (masterAddr: string | null, haServerAddr: string | null) => void
-  /** Called when this NameServer has another master of this broker's name, see `refusedFor`. */
-  refused: () => void
+  /** Called when the NameServer has accepted a registration, or has given the place to another broker: see `holder`. */
+  answered: (isAccepted: boolean) => void
 }
 
-/** Another broker that is registered as the master of this broker's name. */
-export interface OtherMaster {
-  readonly masterAddr: string
-  readonly stateVersion: number
+/** Another broker that is in the way of this one. */
+export interface Holder {
+  readonly address: string
+  readonly claim: StoreClaim
 }
 
 /**
@@ -61,8 +65,8 @@ export interface OtherMaster {
  */
 export class NameServerLink {
   readonly address: string
-  /** The master that this NameServer has instead of this broker; null when there is none. */
-  refusedFor: OtherMaster | null = null
+  /** The broker that this NameServer had in the place of this one at its last answer; null when there was none. */
+  holder: Holder | null = null
   private readonly deps: LinkDeps
   private wantsFull = false
   private readonly changed = new Map<string, TopicConfig>()
@@ -172,6 +176,13 @@ export class NameServerLink {
   }
 
   private taken(response: Response): void {
+    const { fields } = response
+    const holder = holderIn(fields)
+    if (holder !== null) {
+      this.refused(holder, fields)
+      return
+    }
+    this.holder = null
     if (!this.isRegistered) {
       this.deps.log.info({ event: 'registered', nameServer: this.address })
       this.warnOfLoopback()
@@ -183,13 +194,8 @@ export class NameServerLink {
     const told = this.current
     this.current = []
     for (const done of told) done()
-    const { fields } = response
-    const masterAddr = fields.get('masterAddr') ?? null
-    this.deps.master(masterAddr, fields.get('haServerAddr') ?? null)
-    const stateVersion = fields.get(MASTER_STATE_VERSION)
-    const isRefused = masterAddr !== null && stateVersion !== undefined
-    this.refusedFor = isRefused ? { masterAddr, stateVersion: Number(stateVersion) } : null
-    if (isRefused) this.deps.refused()
+    this.deps.master(fields.get('masterAddr') ?? null, fields.get('haServerAddr') ?? null)
+    if (!this.stopped) this.deps.answered(true)
     if (response.body.length > 0) {
       const table = decodeBody(KVTable, response.body)
       if (isMalformed(table)) {
@@ -198,6 +204,27 @@ export class NameServerLink {
       } else this.deps.ordered(table.table.keys())
     }
     this.run()
+  }
+
+  /** Asks again soon, because the holder may be dead without the NameServer knowing it yet. */
+  private refused(holder: Holder, fields: ExtFields): void {
+    if (holder.address !== this.holder?.address) {
+      const text =
+        'another broker has this brokerName and brokerId: `apogee doctor` says what to do'
+      const event = {
+        event: 'not_registered',
+        nameServer: this.address,
+        code: 'BROKER_PLACE_TAKEN',
+      }
+      this.deps.log.warn({ ...event, holder: holder.address }, text)
+    }
+    this.holder = holder
+    this.isRegistered = false
+    this.retryAfter(RETRY_MIN_MS)
+    this.release()
+    const haServerAddr = fields.get('haServerAddr')
+    if (haServerAddr !== undefined) this.deps.master(fields.get('masterAddr') ?? null, haServerAddr)
+    if (!this.stopped) this.deps.answered(false)
   }
 
   private beatLater(): void {
@@ -221,7 +248,7 @@ export class NameServerLink {
       if (response?.code !== ResponseCode.SUCCESS) return
       const wasForgotten = this.isForgotten
       this.isForgotten = response.body.length === 0
-      if (this.isForgotten && !wasForgotten && this.refusedFor === null) this.registerAll()
+      if (this.isForgotten && !wasForgotten) this.registerAll()
     })
   }
 
@@ -242,6 +269,7 @@ export class NameServerLink {
       this.deps.log.warn({ event: 'not_registered', nameServer: this.address, code, reason })
     }
     this.isRegistered = false
+    this.holder = null
     const isAway = code === RemotingError.CONNECT_FAILED || code === RemotingError.CLOSED
     this.retryAfter(
       isAway ? RECONNECT_MS : Math.min(RETRY_MIN_MS * 2 ** this.failures++, RETRY_MAX_MS),
@@ -315,6 +343,15 @@ export class NameServerLink {
       message,
     })
   }
+}
+
+/** NameServers of earlier versions name only a master, with its state version. */
+function holderIn(fields: ExtFields): Holder | null {
+  const stateVersion = fields.get(MASTER_STATE_VERSION)
+  const master = stateVersion === undefined ? undefined : fields.get('masterAddr')
+  const address = fields.get(HOLDER_ADDR) ?? master
+  if (address === undefined) return null
+  return { address, claim: { ...decodeClaim(fields), stateVersion: Number(stateVersion ?? 0) } }
 }
 
 /** Whether both ends of the connection have the same address, and so are on the same machine. */

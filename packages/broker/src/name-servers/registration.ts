@@ -2,12 +2,14 @@ import {
   DataVersion,
   type ExtFields,
   encodeBody,
+  encodeClaim,
   encodeHeader,
   encodeRegisterBrokerBody,
   PermName,
   QueryDataVersionRequestHeader,
   RegisterBrokerRequestHeader,
   registerBodyCrc32,
+  type StoreClaim,
 } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
@@ -34,12 +36,19 @@ export class RegistrationBuilder {
   private readonly config: BrokerConfig
   private readonly topics: TopicConfigManager
   private readonly addresses: BrokerAddresses
+  private readonly claim: { readonly current: StoreClaim }
   private full: Registration | null = null
   private fullKey = ''
   /** While true, topics are registered as not writable: the broker is about to stop, or does not take messages yet. */
   isRetired = false
 
-  constructor(config: BrokerConfig, topics: TopicConfigManager, addresses: BrokerAddresses) {
+  constructor(
+    config: BrokerConfig,
+    topics: TopicConfigManager,
+    addresses: BrokerAddresses,
+    claim: { readonly current: StoreClaim },
+  ) {
+    this.claim = claim
     this.config = config
     this.topics = topics
     this.addresses = addresses
@@ -47,7 +56,11 @@ export class RegistrationBuilder {
 
   /** Builds a registration of the `changed` topics, or of all when null. A NameServer must get a full one first. */
   build(changed: readonly TopicConfig[] | null): Registration {
-    if (changed !== null) return this.encode(changed)
+    const { body, fields } = changed === null ? this.allTopics() : this.encode(changed)
+    return { body, fields: new Map([...fields, ...encodeClaim(this.claim.current)]) }
+  }
+
+  private allTopics(): Registration {
     const { stateVersion, timestamp, counter } = this.topics.dataVersion
     const { brokerId, compressedRegister } = this.config.values
     const key = `${brokerId},${stateVersion},${timestamp},${counter},${this.permission},${compressedRegister}`

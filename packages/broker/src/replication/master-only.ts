@@ -38,12 +38,29 @@ export function forNobody(handlers: readonly Handler[], { values }: BrokerConfig
   })
 }
 
-/** Makes a master that was replaced by the one at `by` refuse the same requests as a slave. */
-export function giveWay(registry: HandlerRegistry, { values }: BrokerConfig, by: string): void {
-  const who = `broker ${values.brokerName} was replaced by the one at ${by}`
-  for (const one of registry.list()) {
-    const refusal = refusing(one, who)
-    if (refusal !== one) registry.replace(refusal)
+/**
+ * Returns the handlers for a master that may not serve, which refuses the same requests as a slave. `by` is the master to
+ * which it has given way; null while it does not know of one.
+ */
+export function forUnadmitted(
+  handlers: readonly Handler[],
+  { values }: BrokerConfig,
+  by: string | null,
+): Handler[] {
+  const why = by === null ? 'is not registered yet' : `was replaced by the one at ${by}`
+  return handlers.map((one) => refusing(one, `broker ${values.brokerName} ${why}`))
+}
+
+/** Puts handlers in the place of those that the registries have for the same requests. */
+export function install(
+  registries: readonly HandlerRegistry[],
+  handlers: readonly Handler[],
+): void {
+  for (const registry of registries) {
+    for (const one of handlers) {
+      const present = registry.get(one.code)
+      if (present !== undefined && present !== one) registry.replace(one)
+    }
   }
 }
 

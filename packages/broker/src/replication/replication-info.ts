@@ -13,6 +13,7 @@ export interface ReplicationInfoDeps {
   store: MessageStore
   ha: HaServices
   identity: StoreIdentity
+  claim: { readonly hasMessages: boolean }
   masterWatch: MasterWatch
   /** The service of a slave, which knows of problems that keep replication from starting. */
   slave: { readonly problem: HaSlaveStatus['problem'] } | null
@@ -29,6 +30,7 @@ export const APOGEE_HA_VERSION = 'apogeeHaVersion'
  * Apache's broker has too are named as there.
  */
 export function replicationInfo({
+  claim,
   config,
   ha,
   identity,
@@ -44,6 +46,7 @@ export function replicationInfo({
     ['brokerId', String(brokerId)],
     ['confirmedOffset', String(confirmed)],
     ['storeId', identity.storeId],
+    ['hasMessages', String(claim.hasMessages)],
   ]
   if (identity.replicaSetId !== null) both.push(['replicaSetId', identity.replicaSetId])
   if (ha.group !== null) both.push(...groupInfo(ha.group))

@@ -169,8 +169,10 @@ export class TakeBack {
     const done = await answer(greeting(this.config))
     await store.setReplica(true)
     const search = this.lostTail(plan)
-    outer.onReplaced = () => search.finish()
-    const { taken, missing } = await search.run().finally(done)
+    const unlisten = outer.onAnswer(() => {
+      if (outer.successors.length > 0) search.finish()
+    })
+    const { taken, missing } = await search.run().finally(unlisten).finally(done)
     // The system chooses another replication port when the master serves.
     if (this.config.values.haListenPort === 0) await outer.stop()
     await store.setReplica(false)

@@ -1,5 +1,5 @@
 import { assert } from '@apogee/base'
-import type { BrokerData, DataVersion } from '@apogee/protocol'
+import type { BrokerData, DataVersion, StoreClaim } from '@apogee/protocol'
 import { MASTER_ID } from './route-types.ts'
 
 /** One live broker process: an address under one id of a broker name. */
@@ -13,7 +13,15 @@ export interface BrokerMember {
   readonly dataVersion: DataVersion
   readonly filterServers: readonly string[]
   readonly connectionId: number
+  readonly claim: StoreClaim
+  /** When this store got its id, as far as the NameServer or the broker knows. */
+  readonly heldSinceMs: number
   lastSeenMs: number
+}
+
+/** Returns the claim of a member as of now. */
+export function claimOf({ claim, heldSinceMs }: BrokerMember, nowMs: number): StoreClaim {
+  return { ...claim, servingMs: Math.round(nowMs - heldSinceMs) }
 }
 
 /** All processes of one broker name. */

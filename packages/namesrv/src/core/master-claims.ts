@@ -17,8 +17,8 @@ const REFUSED_MAX = 8
 const NAMES_MAX = 1000
 
 /**
- * Decides between two brokers that both want to be the master of one name, because a configuration was copied or an old
- * master came back.
+ * Decides between two brokers that both want to be the master of one name, and whose stores cannot be told apart: both
+ * have the same store id, or neither tells one. `blockerOf` decides between all others.
  *
  * - A newer state version wins; the route table sees to that.
  * - With equal versions the newcomer gets the place, as with Apache's NameServer, since that is how a master moves to

@@ -1,3 +1,4 @@
+import { NO_CLAIM, type StoreClaim } from '@apogee/protocol'
 import { type BrokerGroup, type BrokerMember, memberAt, minBrokerId } from './broker-table.ts'
 import type { RouteTable } from './route-table.ts'
 import {
@@ -50,10 +51,16 @@ export function registerBroker(
   return outcomeFor(group, brokerId)
 }
 
-/** Whether the id belongs to another address with a newer state version. */
+/** Returns the claim of a registration. Every broker tells its state version, also one that tells nothing else. */
+export function claimIn({ claim = NO_CLAIM, dataVersion }: BrokerRegistration): StoreClaim {
+  return { ...claim, stateVersion: dataVersion.stateVersion }
+}
+
+/** Whether the id belongs to another address with a newer state version. `blockerOf` decides between different stores. */
 function isStaleClaim(owner: BrokerMember, registration: BrokerRegistration): boolean {
   return (
     owner.brokerAddr !== registration.brokerAddr &&
+    owner.claim.storeId === claimIn(registration).storeId &&
     owner.dataVersion.stateVersion > registration.dataVersion.stateVersion
   )
 }
@@ -97,6 +104,9 @@ function memberOf(
   previous: BrokerMember | null,
   nowMs: number,
 ): BrokerMember {
+  const claim = claimIn(registration)
+  const isHeld =
+    previous?.brokerId === registration.brokerId && previous.claim.storeId === claim.storeId
   return {
     clusterName: registration.clusterName,
     brokerName: registration.brokerName,
@@ -107,6 +117,8 @@ function memberOf(
     dataVersion: registration.dataVersion,
     filterServers: registration.filterServers ?? previous?.filterServers ?? [],
     connectionId: registration.connectionId,
+    claim,
+    heldSinceMs: Math.min(isHeld ? previous.heldSinceMs : nowMs, nowMs - (claim.servingMs ?? 0)),
     lastSeenMs: nowMs,
   }
 }
@@ -128,7 +140,10 @@ function mergeTopics(
     deleteMissingTopics(table, registration)
   }
   const isChanged =
-    isFirst || previous === null || !sameDataVersion(previous.dataVersion, dataVersion)
+    isFirst ||
+    previous === null ||
+    previous.claim.storeId !== claimIn(registration).storeId ||
+    !sameDataVersion(previous.dataVersion, dataVersion)
   const isReadOnly = registration.brokerId !== MASTER_ID && group.enableActingMaster
   for (const topic of registration.topics) {
     if (!isChanged && table.topics.has(topic.topicName, brokerName)) continue

@@ -1,4 +1,4 @@
-import type { DataVersion, TopicConfig, TopicQueueMappingInfo } from '@apogee/protocol'
+import type { DataVersion, StoreClaim, TopicConfig, TopicQueueMappingInfo } from '@apogee/protocol'
 
 // The inputs and the decisions of the route table. The objects that the table holds and returns have RocketMQ's own types
 // (QueueData, BrokerData, TopicRouteData, …), which belong to @apogee/protocol. The table never changes them.
@@ -49,6 +49,8 @@ export interface BrokerRegistration {
   readonly filterServers: readonly string[] | null
   /** The connection that the registration came over. When it closes, the broker is removed. */
   readonly connectionId: number
+  /** Missing = the broker does not tell which store it has. */
+  readonly claim?: StoreClaim
 }
 
 /** The result of a REGISTER_BROKER. */

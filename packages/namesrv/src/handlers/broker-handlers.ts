@@ -1,11 +1,16 @@
 import { isMalformed } from '@apogee/base'
 import {
   BrokerHeartbeatRequestHeader,
+  CLAIMANT_ADDR,
   DataVersion,
   decodeBody,
+  decodeClaim,
   encodeBody,
+  encodeClaim,
   GetBrokerMemberGroupRequestHeader,
   GetBrokerMemberGroupResponseBody,
+  HOLDER_ADDR,
+  judgeClaim,
   KVTable,
   MASTER_STATE_VERSION,
   QueryDataVersionRequestHeader,
@@ -26,7 +31,9 @@ import {
   succeedWith,
   success,
 } from '@apogee/remoting'
-import { registerBroker } from '../core/register-broker.ts'
+import { type BrokerMember, claimOf } from '../core/broker-table.ts'
+import { blockerOf } from '../core/place-conflicts.ts'
+import { claimIn, registerBroker } from '../core/register-broker.ts'
 import { type BrokerRegistration, MASTER_ID, type RegisterOutcome } from '../core/route-types.ts'
 import { memberAddrs } from '../core/route-view.ts'
 import { ORDER_TOPIC_CONFIG } from '../kv/kv-table.ts'
@@ -57,7 +64,11 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
       lane: 'heartbeat',
       permission: 'admin',
       header: UnRegisterBrokerRequestHeader,
-      handle({ header: { brokerName, brokerAddr } }) {
+      handle({ fields, header: { brokerName, brokerAddr } }) {
+        const { storeId } = decodeClaim(fields)
+        const held = services.routes.table.brokers.member(brokerName, brokerAddr)?.claim.storeId
+        // A copied configuration can name the address of the broker that it was copied from.
+        if (storeId !== null && storeId !== (held ?? storeId)) return success()
         services.routes.change((table) => table.unregister(brokerName, brokerAddr))
         return success()
       },
@@ -84,13 +95,7 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
       lane: 'admin',
       permission: 'admin',
       header: GetBrokerMemberGroupRequestHeader,
-      handle({ header: { clusterName, brokerName } }) {
-        const brokerAddrs = memberAddrs(services.routes.table, brokerName)
-        const refused = services.routes.claims.refused(brokerName)
-        const refusedAddrs = refused.length === 0 ? null : refused
-        const brokerMemberGroup = { cluster: clusterName, brokerName, brokerAddrs, refusedAddrs }
-        return success(encodeBody(GetBrokerMemberGroupResponseBody, { brokerMemberGroup }))
-      },
+      handle: (request) => memberGroup(services, request),
     }),
   ]
 }
@@ -108,6 +113,7 @@ function answerRegistration(
   if (isMalformed(content)) return refuseBody(content)
   services.routes.watch(connection)
   const outcome = register(services, {
+    claim: decodeClaim(request.fields),
     clusterName: header.clusterName,
     brokerName: header.brokerName,
     brokerAddr: header.brokerAddr,
@@ -120,7 +126,7 @@ function answerRegistration(
     ...content,
   })
   if (outcome.kind === 'refused') return refuse(ResponseCode.SYSTEM_ERROR, outcome.reason)
-  if (outcome.kind === 'ignored') return ignored(services, header)
+  if (outcome.kind === 'ignored') return ignored(services, header, outcome.holder)
   const { masterAddr, haServerAddr } = outcome
   return succeedWith(
     RegisterBrokerResponseHeader,
@@ -129,36 +135,94 @@ function answerRegistration(
   )
 }
 
-function register({ routes }: NamesrvServices, registration: BrokerRegistration): RegisterOutcome {
+type Outcome =
+  | Exclude<RegisterOutcome, { kind: 'ignored' }>
+  | { readonly kind: 'ignored'; readonly holder: BrokerMember }
+
+function register({ routes }: NamesrvServices, registration: BrokerRegistration): Outcome {
   return routes.change((table, nowMs) => {
-    const owner = table.brokers.group(registration.brokerName)?.members.get(MASTER_ID) ?? null
-    if (routes.claims.mayTake(registration, owner))
-      return registerBroker(table, registration, nowMs)
-    table.report('broker_register_conflict', registration)
-    return { kind: 'ignored' }
+    const { brokerAddr, brokerId, brokerName, connectionId } = registration
+    const claimant = { ...registration, claim: claimIn(registration) }
+    const group = table.brokers.group(brokerName)
+    const owner = group?.members.get(brokerId) ?? null
+    const blocker = blockerOf(claimant, group, nowMs)
+    const twin = owner?.claim.storeId === claimant.claim.storeId ? owner : null
+    if (blocker === null && routes.claims.mayTake(registration, twin)) {
+      const outcome = registerBroker(table, registration, nowMs)
+      if (outcome.kind === 'registered') routes.conflicts.settle(claimant)
+      if (outcome.kind !== 'ignored') return outcome
+    } else {
+      const previous = table.brokers.member(brokerName, brokerAddr)
+      if (previous?.connectionId === connectionId) table.leave([previous], 'broker_unregistered')
+      // A refused broker asks again every second.
+      if (!routes.conflicts.has(claimant)) table.report('broker_register_conflict', registration)
+    }
+    routes.conflicts.note(claimant)
+    return { kind: 'ignored', holder: blocker ?? owner! }
   })
 }
 
 /**
- * Answers a registration that was ignored. This is a success, as with Apache's NameServer. A refused master also gets the
- * address and the state version of the master.
+ * Answers a registration that was ignored. This is a success, as with Apache's NameServer, with extra fields about the
+ * holder of the place. A refused slave still hears of its master, so that it can copy the log until its id is free.
  */
 function ignored(
   services: NamesrvServices,
-  { brokerId, brokerName }: RegisterBrokerRequestHeader,
+  { brokerId, brokerName, clusterName }: RegisterBrokerRequestHeader,
+  holder: BrokerMember,
 ): Answer {
-  const group = services.routes.table.brokers.group(brokerName)
-  const owner = brokerId === MASTER_ID ? group?.members.get(MASTER_ID) : undefined
+  const { routes } = services
+  const master = routes.table.brokers.group(brokerName)?.members.get(MASTER_ID)
+  const isMaster = brokerId === MASTER_ID
+  const told = isMaster || master?.clusterName === clusterName ? master : undefined
   const answer = succeedWith(
     RegisterBrokerResponseHeader,
-    { masterAddr: owner?.brokerAddr ?? null, haServerAddr: null },
+    {
+      masterAddr: told?.brokerAddr ?? null,
+      haServerAddr: isMaster ? null : (told?.haServerAddr ?? null),
+    },
     orderConfig(services),
   )
-  if (owner !== undefined) {
-    const version = String(owner.dataVersion.stateVersion)
-    answer.fields = new Map([...answer.fields!, [MASTER_STATE_VERSION, version]])
+  const claim = encodeClaim(routes.change((_, nowMs) => claimOf(holder, nowMs)))
+  const fields = new Map([...answer.fields!, ...claim, [HOLDER_ADDR, holder.brokerAddr]])
+  if (isMaster && master !== undefined) {
+    fields.set(MASTER_STATE_VERSION, String(master.dataVersion.stateVersion))
   }
-  return answer
+  return { ...answer, fields }
+}
+
+/** Lists the members of a name and its conflicts. A master that waits for its place names itself in this request. */
+function memberGroup(
+  { routes }: NamesrvServices,
+  { connection, fields, header }: Request<GetBrokerMemberGroupRequestHeader>,
+): Answer {
+  const { brokerName, clusterName } = header
+  const group = routes.table.brokers.group(brokerName)
+  const master = group?.members.get(MASTER_ID)
+  const brokerAddr = fields.get(CLAIMANT_ADDR)
+  const found = routes.change((_, nowMs) => {
+    const claim = decodeClaim(fields)
+    const isRival =
+      brokerAddr !== undefined && master !== undefined && master.brokerAddr !== brokerAddr
+    if (isRival && judgeClaim(claim, claimOf(master, nowMs)) !== 'wins') {
+      routes.watch(connection)
+      const place = { clusterName, brokerName, brokerId: MASTER_ID }
+      routes.conflicts.note({ ...place, brokerAddr, connectionId: connection.id, claim })
+    }
+    return routes.conflicts.of(group, nowMs)
+  })
+  const masters = found.filter(({ refused }) => refused.brokerId === MASTER_ID)
+  // MasterClaims also remembers brokers of earlier versions, which give up their connection when they are refused.
+  const remembered = master?.claim.storeId === null ? routes.claims.refused(brokerName) : []
+  const refused = new Set([...remembered, ...masters.map((one) => one.refused.brokerAddr)])
+  const brokerMemberGroup = {
+    cluster: clusterName,
+    brokerName,
+    brokerAddrs: memberAddrs(routes.table, brokerName),
+    refusedAddrs: refused.size === 0 ? null : [...refused],
+    conflicts: found.length === 0 && brokerAddr === undefined ? null : found,
+  }
+  return success(encodeBody(GetBrokerMemberGroupResponseBody, { brokerMemberGroup }))
 }
 
 /**

@@ -3,6 +3,7 @@ import { ResponseCode } from '@apogee/protocol'
 import { type Answer, type Connection, type Logger, refuse } from '@apogee/remoting'
 import type { NamesrvSettings } from '../config/namesrv-settings.ts'
 import type { MasterClaims } from '../core/master-claims.ts'
+import type { PlaceConflicts } from '../core/place-conflicts.ts'
 import type { RouteTable } from '../core/route-table.ts'
 import type { KvStore } from '../kv/kv-store.ts'
 
@@ -11,6 +12,7 @@ export interface Routes {
   readonly table: RouteTable
   /** Decides between brokers that want to be the master of the same name. */
   readonly claims: MasterClaims
+  readonly conflicts: PlaceConflicts
   /** Changes the table, then carries out its decisions. */
   change<T>(input: (table: RouteTable, nowMs: number) => T): T
   /** Watches a connection: when it closes, the brokers that registered over it are removed. */

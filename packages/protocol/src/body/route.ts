@@ -4,6 +4,7 @@ import {
   int,
   intMapOf,
   list,
+  long,
   mapOf,
   nullable,
   record,
@@ -72,6 +73,30 @@ export const ClusterInfo: BodyCodec<ClusterInfo> = record<ClusterInfo>({
   clusterAddrTable: mapOf(list(text())),
 })
 
+/** Apogee only: one of two brokers that want the same place. Facts that the broker does not tell are null. */
+export interface ConflictSide {
+  clusterName: string
+  brokerId: number
+  brokerAddr: string
+  storeId: string | null
+  replicaSetId: string | null
+  hasMessages: boolean | null
+}
+const ConflictSide: BodyCodec<ConflictSide> = record<ConflictSide>({
+  clusterName: text(),
+  brokerId: long(),
+  brokerAddr: text(),
+  storeId: nullable(text()),
+  replicaSetId: nullable(text()),
+  hasMessages: nullable(bool()),
+})
+
+/** Apogee only: a running broker that a NameServer refuses, and the registered broker that is in its way. */
+export interface BrokerConflict {
+  refused: ConflictSide
+  holder: ConflictSide
+}
+
 /** Java: BrokerMemberGroup. */
 export interface BrokerMemberGroup {
   cluster: string
@@ -82,12 +107,17 @@ export interface BrokerMemberGroup {
    * there are none.
    */
   refusedAddrs: string[] | null
+  /** Apogee only. Null when there are none, except for a claimant: a list tells it that this NameServer compares claims. */
+  conflicts: BrokerConflict[] | null
 }
 export const BrokerMemberGroup: BodyCodec<BrokerMemberGroup> = record<BrokerMemberGroup>({
   cluster: text(),
   brokerName: text(),
   brokerAddrs: intMapOf(text()),
   refusedAddrs: nullable(list(text())),
+  conflicts: nullable(
+    list(record<BrokerConflict>({ refused: ConflictSide, holder: ConflictSide })),
+  ),
 })
 
 /** GET_BROKER_MEMBER_GROUP (901). */

@@ -59,6 +59,13 @@ export const RegisterBrokerResponseHeader = {
  * telling it, and Apache's brokers ignore both fields.
  */
 export const MASTER_STATE_VERSION = 'masterStateVersion'
+/**
+ * An extra field in the answer to a broker that was refused its brokerId: the address of the broker that is in its way. The
+ * fields of that broker's StoreClaim come with it.
+ */
+export const HOLDER_ADDR = 'holderAddr'
+/** An extra field of GET_BROKER_MEMBER_GROUP, with those of a StoreClaim: the address of a broker that wants to be master. */
+export const CLAIMANT_ADDR = 'claimantAddr'
 export type RegisterBrokerResponseHeader = HeaderOf<typeof RegisterBrokerResponseHeader>
 
 /** UNREGISTER_BROKER (104). */

@@ -13,6 +13,7 @@ import {
 } from '@apogee/protocol'
 import { fastAddress, isLoopbackOfElsewhere, unreachableHint } from './advertised-address.ts'
 import { type Check, ok, problem, skipped, warning } from './check.ts'
+import { checkReplicaSets, conflictCheck, conflictsOf } from './identity-checks.ts'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 import { checkClock, checkDisk, checkVersions, type RuntimeInfo } from './runtime-checks.ts'
 
@@ -52,6 +53,7 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
   if (alike !== null) checks.push(alike)
   const statuses = brokers.map((broker, i) => ({ ...broker, runtime: seen[i]!.runtime }))
   checks.push(...checkReplication(replicaStatuses(statuses)), ...checkGroups(statuses))
+  checks.push(...checkReplicaSets(statuses))
   return [...checks, ...(await examineTopics(deps, brokers))]
 }
 
@@ -138,43 +140,36 @@ export function checkMasters(brokers: readonly BrokerTarget[]): Check[] {
 }
 
 /**
- * Finds brokers that were refused as the master of a brokerName which has a master already: an old master that came
- * back after a promotion, or a copied configuration. No list of brokers contains them.
+ * Finds brokers that were refused a brokerId which another broker has: an old master that came back after a promotion, or a
+ * copied configuration. No list of brokers contains them.
  */
 async function checkRivals(
   { admin, nameservers, timeoutMs }: ExamineDeps,
   brokers: readonly BrokerTarget[],
 ): Promise<Check[]> {
-  const masters = brokers.filter(({ brokerId }) => brokerId === 0)
-  const refused = new Map<string, BrokerTarget>()
+  const names = new Map(brokers.map(({ brokerName, clusterName }) => [brokerName, clusterName]))
+  const checks = new Map<string, Check>()
   for (const nameserver of nameservers) {
-    const questions = masters.map(async (master) => {
-      const { brokerName, clusterName } = master
+    const questions = [...names].map(async ([brokerName, clusterName]) => {
       const request = {
         code: RequestCode.GET_BROKER_MEMBER_GROUP,
         header: GetBrokerMemberGroupRequestHeader,
         values: { clusterName, brokerName },
         timeoutMs,
       }
-      const answer = await admin.transport.callBody(
+      const { brokerMemberGroup: group } = await admin.transport.callBody(
         nameserver,
         request,
         GetBrokerMemberGroupResponseBody,
       )
-      const addresses = answer.brokerMemberGroup?.refusedAddrs ?? []
-      for (const address of addresses) refused.set(address, master)
+      for (const conflict of group === null ? [] : conflictsOf(group, brokers)) {
+        checks.set(conflict.refused.brokerAddr, conflictCheck(brokerName, conflict))
+      }
     })
     // NameServers before RocketMQ 5 do not know this request. A NameServer that does not answer has a check of its own.
     await Promise.allSettled(questions)
   }
-  // NameServers remember a refusal. A broker that is registered by now has come back as a slave.
-  for (const { address } of brokers) refused.delete(address)
-  return [...refused].map(([address, { address: master, brokerName }]) => {
-    const text = `wants to be the master ${brokerName}/0, which is ${master}: it is refused, and takes no messages`
-    const hint =
-      'stop it; then start it as a slave of the master, or with a brokerName and an empty store of its own'
-    return problem('master', address, text, hint)
-  })
+  return [...checks.values()]
 }
 
 interface BrokerSeen {

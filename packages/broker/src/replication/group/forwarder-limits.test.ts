@@ -267,3 +267,15 @@ test('each master that was replaced has its time to answer, also one that leads 
   }
   deepEqual(textsOf(first), ['a', 'b'])
 })
+
+test('a broker of another replica set at the address of the master serves nothing', async () => {
+  const scene = new Scene(SEED + 50)
+  const [follower, stranger, next] = scene.members as [Member, Member, Member]
+  stranger.identity.replicaSetId = 'theirs'
+  for (const member of [stranger, follower]) member.follow(stranger)
+  const answer = scene.send(follower, 'one')
+  await scene.pass(500)
+  for (const member of [next, follower]) member.follow(next)
+  deepEqual(await scene.codes([answer]), [SUCCESS])
+  deepEqual([textsOf(stranger), textsOf(next)], [[], ['one']])
+})

@@ -4,7 +4,7 @@ import { followerId } from '../../config/raft-group.ts'
 import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
 import type { BrokerAddresses } from '../../name-servers/registration.ts'
 import { recoverTopics, type TopicRecoveryDeps } from '../../topic/topic-recovery.ts'
-import { forNobody, forRole } from '../master-only.ts'
+import { forNobody, forRole, install } from '../master-only.ts'
 import type { MasterServices } from '../master-services.ts'
 import type { GroupMember } from './group-member.ts'
 import type { RequestForwarder } from './request-forwarder.ts'
@@ -22,6 +22,7 @@ export type GroupRole = 'joining' | 'follower' | 'leader'
 export interface RoleServices extends Omit<TopicRecoveryDeps, 'log'> {
   config: BrokerConfig
   outer: BrokerOuterApi
+  claim: { readonly hasMessages: boolean }
   masterServices: MasterServices
   pop: { writeAcks(): void }
 }
@@ -54,6 +55,7 @@ export class RoleChanges {
   constructor(deps: RoleChangesDeps) {
     this.deps = deps
     deps.forwarder.onDrained = () => this.look()
+    deps.services.outer.onAnswer(() => this.look())
     deps.member.leaves = () => deps.services.pop.writeAcks()
     this.serve()
   }
@@ -70,7 +72,9 @@ export class RoleChanges {
   }
 
   private get mayServe(): boolean {
-    const { forwarder, member } = this.deps
+    const { forwarder, member, services } = this.deps
+    // An empty group whose name belongs to other brokers must stay empty: with messages, it could claim that name.
+    if (services.outer.holders.length > 0 && !services.claim.hasMessages) return false
     return this.hasBegun && !member.node.isHandingOver && forwarder.isDrained
   }
 
@@ -133,12 +137,7 @@ export class RoleChanges {
         ? forNobody(handlers, services.config)
         : forRole(handlers, services.config)
     const current = this.isServing ? served : served.map((one) => forwarder.insteadOf(one))
-    for (const registry of registries) {
-      for (const one of current) {
-        const present = registry.get(one.code)
-        if (present !== undefined && present !== one) registry.replace(one)
-      }
-    }
+    install(registries, current)
     forwarder.look(this.isServing)
   }
 

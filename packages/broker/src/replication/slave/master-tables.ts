@@ -162,7 +162,7 @@ export class MasterTables {
       [KNOWN_VERSION_FIELD, known],
       [DELETION_RECORDS_FIELD, String(this.deletionsEnd)],
     ])
-    const response = await this.ask(RequestCode.GET_ALL_TOPIC_CONFIG, fields, TABLE_TIMEOUT_MS)
+    const response = await this.ask(RequestCode.GET_ALL_TOPIC_CONFIG, fields, TIMEOUT_MS)
     if (isUnchanged(response, known)) return null
     const records = this.read(() => decodeDeletionRecords(response.body))
     this.deletionVersion = response.fields.get(TABLE_VERSION_FIELD) ?? ''

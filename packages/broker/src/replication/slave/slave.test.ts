@@ -309,7 +309,8 @@ test('an offset of a group that a slave may not make waits for its consumers', a
   await master.stop()
   slave.services.groups.update([subscriptionGroup('new')])
   equal(await cluster.commit(slave, 'new', 'orders', 3), ResponseCode.SUCCESS)
-  await master.start()
+  // Otherwise the master would take the group back from its slave as it starts.
+  await master.start({ haTakeBackTimeout: 0 })
   await cluster.pass(10_000)
   equal(await cluster.offset(master, 'new', 'orders'), -1)
   equal(slave.services.slaveOffsets.size, 1)

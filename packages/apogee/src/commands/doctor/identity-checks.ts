@@ -1,0 +1,102 @@
+// The checks of `apogee doctor` for brokers that share a brokerName without being copies of each other.
+import type { BrokerTarget } from '@apogee/admin'
+import type { BrokerConflict, BrokerMemberGroup, ConflictSide } from '@apogee/protocol'
+import { type Check, problem } from './check.ts'
+import type { RuntimeInfo } from './runtime-checks.ts'
+
+type Side = Pick<ConflictSide, 'brokerAddr' | 'hasMessages'>
+
+const OWN_NAME = 'start it with a brokerName of its own'
+
+/** Returns the conflicts that a NameServer reports for a name. Of some refused masters it knows only the address. */
+export function conflictsOf(
+  { brokerAddrs, cluster: clusterName, conflicts, refusedAddrs }: BrokerMemberGroup,
+  registered: readonly BrokerTarget[],
+): BrokerConflict[] {
+  const master = brokerAddrs.get(0)
+  if (master === undefined) return conflicts ?? []
+  const unknown = { clusterName, brokerId: 0, storeId: null, replicaSetId: null, hasMessages: null }
+  // NameServers remember such a refusal. A broker that is registered by now has come back as a slave.
+  const bare = (refusedAddrs ?? [])
+    .filter((refused) => !registered.some(({ address }) => address === refused))
+    .map((brokerAddr) => ({
+      refused: { ...unknown, brokerAddr },
+      holder: { ...unknown, brokerAddr: master },
+    }))
+  return [...bare, ...(conflicts ?? [])]
+}
+
+/** Describes a broker that the NameServers refuse because another one has its place. */
+export function conflictCheck(brokerName: string, { holder, refused }: BrokerConflict): Check {
+  const { brokerAddr, brokerId } = refused
+  const place = `${brokerId === 0 ? 'the master' : 'the slave'} ${brokerName}/${brokerId}`
+  const rival =
+    holder.brokerId === brokerId
+      ? `which is ${holder.brokerAddr}`
+      : `but ${brokerName}/${holder.brokerId} is ${holder.brokerAddr}, which has another log`
+  const clusters =
+    holder.clusterName === refused.clusterName
+      ? ''
+      : ` (in cluster ${refused.clusterName}, the other in ${holder.clusterName})`
+  const outcome = brokerId === 0 ? 'takes no messages' : 'gets no consumers'
+  const text = `wants to be ${place}, ${rival}${clusters}: it is refused, and ${outcome}; ${dataOf([holder, refused])}`
+  return problem(
+    brokerId === 0 ? 'master' : 'replication',
+    brokerAddr,
+    text,
+    hintOf(holder, refused),
+  )
+}
+
+function hintOf(holder: ConflictSide, refused: ConflictSide): string {
+  if (holder.clusterName !== refused.clusterName) {
+    return `a brokerName must be unique among all clusters of a NameServer: stop it, and ${OWN_NAME}`
+  }
+  if (holder.brokerAddr === refused.brokerAddr) {
+    return 'two machines advertise this address: stop the one that does not have it, and correct its brokerIP1 and brokerName'
+  }
+  if (holder.storeId !== null && holder.storeId === refused.storeId) {
+    return `both run on copies of one store folder: stop it; then start it with an empty store as a slave, or ${OWN_NAME}`
+  }
+  const areCopies = holder.replicaSetId !== null && holder.replicaSetId === refused.replicaSetId
+  if (refused.hasMessages === true && holder.hasMessages !== false && !areCopies) {
+    return `the two have different messages, so delete neither store: stop it, and ${OWN_NAME} to consume its messages; or stop ${holder.brokerAddr} to give it the place`
+  }
+  if (refused.brokerId !== 0) return 'stop it, or give it a brokerId that no other slave has'
+  return 'stop it; then start it as a slave of the master, or with a brokerName and an empty store of its own'
+}
+
+/** Finds registered brokers of one name that belong to different replica sets: consumers would get different messages. */
+export function checkReplicaSets(
+  brokers: readonly (BrokerTarget & { readonly runtime: RuntimeInfo | null })[],
+): Check[] {
+  const members = brokers.flatMap(({ address: brokerAddr, brokerId, brokerName, runtime }) => {
+    const replicaSetId = runtime?.get('replicaSetId')
+    const hasMessages = runtime?.get('hasMessages') === 'true'
+    return replicaSetId === undefined
+      ? []
+      : [{ brokerAddr, brokerId, brokerName, replicaSetId, hasMessages }]
+  })
+  return [...Map.groupBy(members, ({ brokerName }) => brokerName)].flatMap(([name, group]) => {
+    const [first, ...others] = group.toSorted((a, b) => a.brokerId - b.brokerId)
+    return others
+      .filter(({ replicaSetId }) => replicaSetId !== first!.replicaSetId)
+      .map((other) => {
+        const text = `belongs to another replica set than ${name}/${first!.brokerId} ${first!.brokerAddr}, so their logs are not copies of each other; ${dataOf([first!, other])}`
+        const empty = [other, first!].find(({ hasMessages }) => !hasMessages)
+        const hint =
+          empty === undefined
+            ? `delete neither store: stop the broker that does not belong to ${name}, and ${OWN_NAME} to consume its messages`
+            : `stop ${empty.brokerAddr}, and start it again with an empty store once the other one is the master`
+        return problem('replication', `${name}/${other.brokerId} ${other.brokerAddr}`, text, hint)
+      })
+  })
+}
+
+function dataOf(sides: readonly Side[]): string {
+  const stateOf = ({ hasMessages }: Side): string => {
+    if (hasMessages === null) return 'does not tell whether it has messages'
+    return hasMessages ? 'has messages' : 'is empty'
+  }
+  return sides.map((side) => `${side.brokerAddr} ${stateOf(side)}`).join(', and ')
+}

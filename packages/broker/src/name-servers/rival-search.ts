@@ -1,0 +1,111 @@
+import { isMalformed } from '@apogee/base'
+import {
+  CLAIMANT_ADDR,
+  decodeBody,
+  encodeClaim,
+  encodeHeader,
+  GetBrokerMemberGroupRequestHeader,
+  GetBrokerMemberGroupResponseBody,
+  NO_CLAIM,
+  RequestCode,
+  ResponseCode,
+  type StoreClaim,
+} from '@apogee/protocol'
+import type { RemotingClient } from '@apogee/remoting'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import { nameServers } from '../config/name-server-addresses.ts'
+import { askIdentity } from '../peers/peer-identity.ts'
+import type { Holder } from './name-server-link.ts'
+
+/** Timeout of each question. A server that is silent for longer delays the start of a master no further. */
+const TIMEOUT_MS = 1000
+
+interface Listing {
+  /** The addresses of masters, and for each whether all NameServers that name it compare claims. */
+  readonly named: Map<string, boolean>
+  hasSlaves: boolean
+}
+
+export interface RivalSearchDeps {
+  client: Pick<RemotingClient, 'invoke'>
+  claim: { readonly current: StoreClaim }
+  /** host:port of this broker. */
+  brokerAddr: string
+}
+
+/**
+ * Finds other live masters of this broker's name, without registering. A registration alone would not do: Apache's
+ * NameServer gives the place to whoever asks last, and a NameServer that has just restarted to whoever asks first.
+ */
+export class RivalSearch {
+  private readonly config: BrokerConfig
+  private readonly deps: RivalSearchDeps
+
+  constructor(config: BrokerConfig, deps: RivalSearchDeps) {
+    this.config = config
+    this.deps = deps
+  }
+
+  /**
+   * Returns the masters that the NameServers name and that answer, and the one at `known` if it still serves. `hasOrphans`:
+   * the NameServers name slaves, but no master.
+   */
+  async find(known: string | null): Promise<{ rivals: Holder[]; hasOrphans: boolean }> {
+    const { hasSlaves, named } = await this.announce()
+    const rivals = await Promise.all(
+      [...new Set([...named.keys(), known ?? this.deps.brokerAddr])].map(async (address) => {
+        if (address === this.deps.brokerAddr) return []
+        const claim = await this.probe(address, named.get(address))
+        return claim === null ? [] : [{ address, claim }]
+      }),
+    )
+    return { rivals: rivals.flat(), hasOrphans: hasSlaves && named.size === 0 }
+  }
+
+  /**
+   * Asks all NameServers for the master, and names this broker in the question, so that `apogee doctor` finds it although
+   * it is not registered.
+   */
+  async announce(): Promise<Listing> {
+    const { brokerClusterName: clusterName, brokerName, namesrvAddr } = this.config.values
+    const { brokerAddr, claim, client } = this.deps
+    const fields = new Map([
+      ...encodeHeader(GetBrokerMemberGroupRequestHeader, { clusterName, brokerName }),
+      ...encodeClaim(claim.current),
+      [CLAIMANT_ADDR, brokerAddr],
+    ])
+    const request = { code: RequestCode.GET_BROKER_MEMBER_GROUP, fields }
+    const listing: Listing = { named: new Map(), hasSlaves: false }
+    const { named } = listing
+    const ask = async (nameServer: string): Promise<void> => {
+      // The registration reports a NameServer that is away. Those before RocketMQ 5 do not know the request.
+      const response = await client.invoke(nameServer, request, TIMEOUT_MS).catch(() => null)
+      if (response?.code !== ResponseCode.SUCCESS) return
+      const body = decodeBody(GetBrokerMemberGroupResponseBody, response.body)
+      const group = isMalformed(body) ? null : body.brokerMemberGroup
+      if (group === null) return
+      listing.hasSlaves ||= [...group.brokerAddrs.keys()].some((brokerId) => brokerId !== 0)
+      const address = group.brokerAddrs.get(0)
+      if (address === undefined) return
+      named.set(address, group.conflicts !== null && named.get(address) !== false)
+    }
+    await Promise.all(nameServers(namesrvAddr).map(ask))
+    return listing
+  }
+
+  /** Returns the claim of the master at an address; null when there is none. `isGuarded`: see Listing. */
+  private async probe(address: string, isGuarded: boolean | undefined): Promise<StoreClaim | null> {
+    const { current: own } = this.deps.claim
+    const peer = await askIdentity(this.deps.client, address, TIMEOUT_MS).catch(() => null)
+    if (peer === null) {
+      // The master may only be paused, and its NameServer would hand its place to this empty store.
+      const isAtRisk = isGuarded === false && own.hasMessages === false && own.servingMs === null
+      return isAtRisk ? NO_CLAIM : null
+    }
+    if (peer.brokerName !== this.config.values.brokerName || peer.brokerId !== 0) return null
+    const { servingMs, storeId } = peer.claim
+    if (storeId === null || servingMs !== null) return peer.claim
+    // A master that does not serve counts only while it is registered, and unless it is this broker under another address.
+    return isGuarded === undefined || storeId === own.storeId ? null : peer.claim
+  }
+}
