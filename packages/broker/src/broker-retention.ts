@@ -21,7 +21,7 @@ interface RetentionDeps {
   store: MessageStore
   clock: Clock
   log: Logger
-  client: RemotingClient
+  replicas: Pick<RemotingClient, 'invoke'>
   outer: Pick<BrokerOuterApi, 'master'>
   group: GroupMember | null
   snapshot: SnapshotPlace

@@ -243,7 +243,7 @@ export async function storeServices(
       timers,
       transactions,
       pop,
-      ...withRetention(config, services, { ...opened, clock, log, client, outer, group }),
+      ...withRetention(config, services, { ...opened, clock, log, replicas, outer, group }),
       claim,
       client,
       peers,

@@ -92,7 +92,7 @@ export const retentionKeys = {
     min: 1,
     unit: 'hours',
     reloadable: true,
-    help: 'A file of the log is kept this long after its last message.',
+    help: 'A file of the log is kept this long after its last message, and until the delayed messages, undecided transactions and messages in flight by POP in it are done or copied.',
   },
   deleteWhen: {
     type: 'string',
@@ -116,7 +116,7 @@ export const retentionKeys = {
     reloadable: true,
     apache: true,
     why: 'A full disk refuses new messages instead of deleting ones that nobody may have read yet.',
-    help: 'The oldest files are deleted before their time while the disk is fuller than diskSpaceCleanForciblyRatio.',
+    help: 'The oldest files are deleted before their time while the disk is fuller than diskSpaceCleanForciblyRatio. Unread messages are lost with them; delayed messages, undecided transactions and messages in flight by POP are copied first.',
   },
   diskSpaceCleanForciblyRatio: {
     type: 'int',
@@ -134,7 +134,7 @@ export const retentionKeys = {
     max: 100,
     unit: 'percent',
     reloadable: true,
-    help: 'New messages are refused while the disk is fuller than this.',
+    help: 'New messages of producers are refused while the disk is fuller than this. The rest of the disk is reserved for consumers, delayed messages, transactions and replication.',
   },
   cleanResourceInterval: {
     type: 'int',

@@ -58,7 +58,7 @@ export class PopRenewals {
     if (this.isRunning) return false
     if (points.length === 0) return !isReading
     this.isRunning = true
-    this.run(points)
+    this.run(points, end)
       .catch((err: unknown) => log.error({ event: 'pop_messages_not_renewed', end, err }))
       .finally(() => (this.isRunning = false))
     return false
@@ -80,24 +80,25 @@ export class PopRenewals {
     clock.after(PAUSE_MS + 1, () => polling.more(queue.group, queue.topic))
   }
 
-  private async run(points: readonly CheckPoint[]): Promise<void> {
+  private async run(points: readonly CheckPoint[], end: number): Promise<void> {
     const { log, reviveLog } = this.deps
     let count = 0
     for (let at = 0; at < points.length && !reviveLog.isOver; at += AT_ONCE) {
       const stored: Promise<boolean>[] = []
       for (const point of points.slice(at, at + AT_ONCE)) {
-        stored.push(this.renew(point, await this.read(point)))
+        stored.push(this.renew(point, await this.read(point, end)))
       }
       count += (await Promise.all(stored)).filter(Boolean).length
     }
     if (count > 0) log.info({ event: 'pop_messages_renewed', checkPoints: count })
   }
 
-  /** Returns the records of the messages that are not done, by queue offset. Gives up those that are lost. */
-  private async read(point: CheckPoint): Promise<Map<number, Buffer>> {
+  /** Returns the records of the messages that need a copy, by queue offset. Gives up those that are lost. */
+  private async read(point: CheckPoint, end: number): Promise<Map<number, Buffer>> {
     const { doneWriter, inFlight, log, reviveLog, store } = this.deps
     const records = new Map<number, Buffer>()
     for (const queueOffset of point.offsetsOf(~point.done)) {
+      if ((point.copies?.get(queueOffset) ?? -1) >= end) continue
       const key = point.popTime + queueOffset
       const record = await recordInFlight(store, point, queueOffset).catch((error: unknown) => {
         this.unread.failed(key, error)

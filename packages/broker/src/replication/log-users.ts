@@ -23,7 +23,8 @@ export interface LogUsersDeps {
   store: Pick<MessageStore, 'commitLog' | 'replication'>
   clock: Clock
   log: Logger
-  client: Pick<RemotingClient, 'invoke'>
+  /** Reaches only brokers that have a copy of this broker's log. */
+  replicas: Pick<RemotingClient, 'invoke'>
   masterServices: MasterServices
   /** Null outside of a Raft group. */
   group: LogUser | null
@@ -63,11 +64,9 @@ export class LogUsers {
   }
 
   /** Handles the question of a replica. Returns the lines that the runtime info gets in answer. */
-  answer({ brokerName, releaseBelow }: GetBrokerRuntimeInfoRequestHeader): [string, string][] {
+  answer({ releaseBelow }: GetBrokerRuntimeInfoRequestHeader): [string, string][] {
     const { store } = this.deps
-    const { values } = this.config
-    const isAsked = releaseBelow !== null && brokerName === values.brokerName
-    if (!isAsked || values.brokerRole === 'SLAVE') return []
+    if (releaseBelow === null || this.config.values.brokerRole === 'SLAVE') return []
     const { appended, dispatched, reserveEnd } = store.commitLog
     // The floor of the reserve is for the renewals that free this broker's own disk.
     if (appended >= reserveEnd) return []
@@ -77,21 +76,21 @@ export class LogUsers {
 
   /** Apache's broker and earlier versions ignore the question: they answer with their runtime info only. */
   private async askMaster(releaseBelow: number): Promise<void> {
-    const { client, clock, log, masterAddress } = this.deps
+    const { clock, log, masterAddress, replicas } = this.deps
     const address = masterAddress()
     if (address === null || clock.monotonicMs() < this.askedMs + ASK_MS) return
     this.askedMs = clock.monotonicMs()
-    const { brokerName } = this.config.values
-    const fields = encodeHeader(GetBrokerRuntimeInfoRequestHeader, { brokerName, releaseBelow })
+    const fields = encodeHeader(GetBrokerRuntimeInfoRequestHeader, { releaseBelow })
     const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO, fields }
     try {
-      const { body, code } = await client.invoke(address, request, TIMEOUT_MS)
+      const { body, code } = await replicas.invoke(address, request, TIMEOUT_MS)
       const info = code === ResponseCode.SUCCESS ? decodeBody(KVTable, body) : null
       const table = info === null || isMalformed(info) ? null : info.table
       this.releasedBelow = Number(table?.get(RELEASED_KEY)) || 0
     } catch (err) {
       this.releasedBelow = 0
-      log.warn({ event: 'log_release_not_asked', master: address, err })
+      // The warning `log_file_referenced` tells the operator when the file stays because of this.
+      log.debug({ event: 'log_release_not_asked', master: address, err })
     }
   }
 }

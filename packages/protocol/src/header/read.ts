@@ -73,11 +73,10 @@ export type ViewMessageRequestHeader = HeaderOf<typeof ViewMessageRequestHeader>
 /** GET_BROKER_RUNTIME_INFO (28). */
 export const GetBrokerRuntimeInfoRequestHeader = {
   /**
-   * Apogee only: a replica of the master with this `brokerName` must delete its log below `releaseBelow`, and asks the
-   * master to renew the records that are still needed there.
+   * Apogee only: a replica must delete its log below this offset, and asks its master to renew the records that are still
+   * needed there.
    */
   releaseBelow: 'long?',
-  brokerName: 'string?',
 } as const
 export type GetBrokerRuntimeInfoRequestHeader = HeaderOf<typeof GetBrokerRuntimeInfoRequestHeader>
 

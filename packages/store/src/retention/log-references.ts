@@ -39,9 +39,14 @@ export class LogReferences {
     this.deps = deps
   }
 
-  /** The cause that holds up a deletion which the disk needs; null when there is none. May throw a DiskError. */
+  /** The cause that holds up a deletion which the disk needs; null when there is none. */
   get cause(): LogReference | null {
-    return this.holdup?.user.reference(this.holdup.end) ?? null
+    try {
+      return this.holdup?.user.reference(this.holdup.end) ?? null
+    } catch (err) {
+      this.deps.log.warn({ event: 'log_references_unread', err })
+      return { kind: 'records whose queue cannot be read', count: 0, untilMs: null }
+    }
   }
 
   /** Notes that the disk needs the log below `end` to be deleted, and that `user` still needs it. */

@@ -97,6 +97,8 @@ test('disks that fill up are told before they stop the broker', () => {
   const config = new Map([['diskSpaceWarningLevelRatio', '60']])
   equal(checkDisk('b', used, config).status, 'problem')
   match(checkDisk('b', used, config).hint!, /from about 60 %/)
+  used.set('commitLogReferencedBy', 'messages with a delay level (3)')
+  match(checkDisk('b', used, config).message, /still referenced by messages with a delay level/)
 })
 
 test('brokers of different versions are pointed at', () => {

@@ -60,7 +60,9 @@ export function checkDisk(
   const used = diskUsed(runtime)
   if (used === null) return skipped('disk', target, 'does not tell how full its disk is')
   const capacity = runtime.get('commitLogDirCapacity')
-  const text = `disk is ${(used * 100).toFixed(0)} % full${capacity === undefined ? '' : ` (${capacity.replace(/\.$/, '')})`}`
+  const referencedBy = runtime.get('commitLogReferencedBy')
+  const holdup = referencedBy ? `; the oldest file is still referenced by ${referencedBy}` : ''
+  const text = `disk is ${(used * 100).toFixed(0)} % full${capacity === undefined ? '' : ` (${capacity.replace(/\.$/, '')})`}${holdup}`
   const refusing = Number(config.get('diskSpaceWarningLevelRatio')) || DISK_PROBLEM
   const deleting = Number(config.get('diskMaxUsedSpaceRatio')) || DISK_WARNING
   if (used * 100 >= refusing) {

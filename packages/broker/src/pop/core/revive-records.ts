@@ -66,7 +66,8 @@ export function checkPointText(point: CheckPoint, brokerName: string): string {
   for (const offset of offsets) diffs += `${diffs === '' ? '' : ','}${offset - startOffset}`
   const names = `"bn":${JSON.stringify(brokerName)},"c":${JSON.stringify(queue.group)}`
   const place = `"q":${queue.queueId},"ro":0,"so":${startOffset}${isSuspended ? ',"sp":true' : ''},"t":${JSON.stringify(queue.topic)}`
-  const copied = copies === null ? '' : `"cp":[${offsets.map((one) => copies.get(one) ?? 0)}],`
+  const positions = copies && offsets.map((one) => copies.get(one) ?? 0).join(',')
+  const copied = positions === null ? '' : `"cp":[${positions}],`
   return `{"bm":${point.done},${names},${copied}"d":[${diffs}],"it":${invisibleMs},"n":${offsets.length},"pt":${popTime},${place}}`
 }
 

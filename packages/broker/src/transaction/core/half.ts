@@ -64,7 +64,7 @@ export function actionFor(half: Half, policy: HalfPolicy, blocking: boolean): Ha
   // future: when the wall clock was set, a message can look far too old or not yet born.
   if (Math.abs(ageMs) > immunityMs && policy.hasProducer(half.group)) return 'check'
   // Setting the wall clock must not make a message too old, so the time must also have passed on the monotonic clock.
-  // A message whose log file is about to be deleted is given up early, because it would be lost otherwise.
+  // A message whose log file is about to expire is nearly as old as that, and is given up instead of being copied again.
   const sureMs = Math.min(ageMs, policy.monotonicMs - half.seenMs)
   if (sureMs > policy.reservedMs || half.physicalOffset < policy.expiringBelow) return 'discard'
   return blocking ? 'renew' : 'wait'
