@@ -39,6 +39,7 @@ import { PeerClient } from './peers/peer-client.ts'
 import type { Ready, TableFile } from './persist/table-file.ts'
 import { PopService } from './pop/pop-service.ts'
 import { LongPolling } from './pull/long-polling.ts'
+import { lacksEndOf } from './replication/apache-master-log.ts'
 import { advanceToProgress } from './replication/emptied-queues.ts'
 import { GroupMember } from './replication/group/group-member.ts'
 import { SnapshotPlace } from './replication/group/group-references.ts'
@@ -352,7 +353,14 @@ async function settleTables(
   if (isMaster) {
     if (replicaState.wasSlave) topics.takeOver()
     const parts = { ...memory, answer, client, files, outer, schedule, store, timers }
-    result = await new TakeBack(config, { ...parts, env, log, endMissing: report.endMissing }).run()
+    const flush = (): Promise<Error[]> => flushTables(files)
+    result = await new TakeBack(config, {
+      ...parts,
+      env,
+      log,
+      flush,
+      endMissing: report.endMissing,
+    }).run()
     advanceToProgress({ ...memory, schedule, store, timers }, log)
     boundOffsets(memory.offsets, store, { clock: env.clock, crashed: report.crashed })
   }
@@ -439,6 +447,8 @@ function slaveService(
     ...common,
     committed,
     replication: ha.slave,
+    lacksOwnEnd: (address, runtime) =>
+      lacksEndOf(parts.store.replication, { address, runtime }, parts.client),
     watch,
     recoverTopics: () => recoverTopics({ ...parts, log: common.log }),
   })

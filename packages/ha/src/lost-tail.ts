@@ -79,7 +79,7 @@ const FINAL: ReadonlySet<string> = new Set(['HA_DIVERGED', 'HA_DIVERGED_TOO_FAR'
 
 /**
  * Recovers the end of a master's log, which a power cut, a restored backup or an empty volume has taken. The lost end may
- * hold records that were acknowledged, and the slaves still have them. Therefore the master does this before it serves anybody.
+ * hold records that were acknowledged, and the slaves still have them. So the master does this before it serves.
  *
  * The slaves connect to the replication port as usual. The master answers with HA_LOST_TAIL_MAGIC, and from there on the
  * two change places on the same connection: the master compares the logs and copies whatever continues its own, as a slave
@@ -165,8 +165,8 @@ export class LostTail {
   }
 
   /**
-   * Ends the search when its time is up, unless bytes or copies of damaged records have arrived in the meantime: then a copy
-   * is in progress, and it waits again. `idleMs`: how long nothing has arrived so far.
+   * Ends the search when its time is up, unless bytes or copies of damaged records have arrived in the meantime: then a
+   * copy is in progress, and it waits again. `idleMs`: how long nothing has arrived so far.
    */
   private wait(idleMs = 0): void {
     const { waitMs, shortWaitMs = waitMs } = this.options

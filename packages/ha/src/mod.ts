@@ -1,5 +1,6 @@
 export { type Addresses, type Members, sameAddresses } from '@apogee/raft'
 export { parseAllowedPeers } from './core/allowed-peers.ts'
+export { LogRecords } from './group/log-records.ts'
 export type { PeerStatus } from './group/peers.ts'
 export { RaftNode } from './group/raft-node.ts'
 export { isInGroup, type LastPart, lastPartOf, leaveGroup } from './group/state-files.ts'

@@ -3,7 +3,6 @@ import type { HaStoreNote } from '@apogee/protocol'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { allowedNetworks } from '../config/contradictions.ts'
 import type { StoreIdentity } from '../versions/store-identity.ts'
-import type { TakeBackPlan } from './take-back-plan.ts'
 
 const MIB = 1 << 20
 /**
@@ -40,7 +39,10 @@ export function haMasterOptions(values: BrokerConfigValues): HaMasterOptions {
 }
 
 /** Returns the options for a master that takes back the lost end of its log. */
-export function lostTailOptions(values: BrokerConfigValues, plan: TakeBackPlan): LostTailOptions {
+export function lostTailOptions(
+  values: BrokerConfigValues,
+  plan: Pick<LostTailOptions, 'known' | 'needed' | 'waitMs'>,
+): LostTailOptions {
   return {
     ...common(values),
     ...plan,

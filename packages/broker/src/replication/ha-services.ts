@@ -4,8 +4,8 @@ import { HaMaster, type HaPeerStatus, HaSlave } from '@apogee/ha'
 import type { HaStoreNote } from '@apogee/protocol'
 import { hostAndPort, RemotingError } from '@apogee/remoting'
 import type { LogReplication } from '@apogee/store'
-import type { TableFiles } from '../broker-tables.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { TableFile } from '../persist/table-file.ts'
 import type { GroupMember } from './group/group-member.ts'
 import { haMasterOptions, haSlaveOptions, storeNoteOf } from './ha-options.ts'
 import { LogConflicts, type LogConflictsDeps } from './log-conflicts.ts'
@@ -25,7 +25,7 @@ export interface ReplicationPair {
 
 export interface HaServiceDeps extends Omit<LogConflictsDeps, 'clock'> {
   env: Env
-  files: TableFiles
+  files: { readonly replicaState: TableFile }
   /** The main port in use. */
   port: number
 }

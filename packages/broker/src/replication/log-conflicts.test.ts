@@ -185,3 +185,23 @@ test('a slave that has diverged does not reseed when the common part expires', a
   equal((await pair.divergence(slave)).hasCommonPart, false)
   equal(slave.services.store.maxOffset('orders', 0), 2)
 })
+
+test("in Apache's protocol a slave follows neither a shorter log nor one that has outgrown its own", async () => {
+  const pair = await new ReplicaPair(
+    SEED + 2,
+    { haTakeBackTimeout: 0 },
+    { haPeerProtocol: 'apache' },
+  ).start()
+  const { cluster, master, slave } = pair
+  await pair.send('only here')
+  await pair.untilSame()
+  master.simHost.replaceDisk()
+  await master.start()
+  await cluster.createTopic(master, 'orders')
+  for (const texts of [[], ['other', 'and more']]) {
+    for (const text of texts) await pair.send(text)
+    await cluster.pass(12_000)
+    match((await pair.runtimeInfo(slave)).get('replicationProblem')!, /^HA_DIVERGED_TOO_FAR: /)
+    equal(slave.services.store.maxOffset('orders', 0), 1)
+  }
+})

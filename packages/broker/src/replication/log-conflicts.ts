@@ -9,12 +9,10 @@ import {
   type HaVerdict,
 } from '@apogee/protocol'
 import type { Logger } from '@apogee/remoting'
-import type { MessageStore } from '@apogee/store'
-import type { TableOwners } from '../broker-tables.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { countPart, uncountedPart } from './log-part.ts'
 import { type LogCut, reseedOf, restartOf } from './mend-log.ts'
-import { hasExpiredAt } from './take-back-tail.ts'
+import type { ReplicaOwners } from './replica-owners.ts'
 
 const DIVERGED = 'HA_DIVERGED_TOO_FAR'
 
@@ -23,16 +21,29 @@ const CURRENT_MS = 15_000
 /** Time for the answer to an operator's request to leave, before the broker closes its connections. */
 const ANSWER_MS = 100
 
-export interface LogConflictsDeps extends TableOwners {
+export interface LogConflictsDeps extends ReplicaOwners {
   clock: Clock
   log: Logger
-  store: MessageStore
   /** Restarts the broker in place, with this change of its log. */
   mend: (cut: LogCut) => void
   /** See RecordCopies.isWholeAgain. */
   isWholeAgain: (offset: number) => Promise<boolean>
   /** Whether this broker is a master that copies from a slave whose log continues its own. */
   takesBack: boolean
+}
+
+/**
+ * Whether all messages of this master are older than the first one of another store of its replica set, whose retention
+ * has deleted them. The master is then a backup that is too old to be continued.
+ */
+export function hasExpiredAt(
+  other: { firstMs: number; minOffset: number; replicaSetId: string | null },
+  { identity, store }: ReplicaOwners,
+): boolean {
+  const { appended, minOffset } = store.replication
+  const isSameSet = other.replicaSetId !== null && other.replicaSetId === identity.replicaSetId
+  const isBelow = minOffset < appended && appended <= other.minOffset
+  return isSameSet && isBelow && store.lastStoreTimestamp <= other.firstMs
 }
 
 /**

@@ -6,7 +6,7 @@ export interface PendingTakeBack {
 }
 
 /**
- * What a slave knows of the messages in its log.
+ * The origin of the messages in a slave's log, as far as the slave knows it.
  *
  * - `copied`: the last comparison showed that the master has all of them.
  * - `own`: the log has messages that the master lacks, or nothing says that it was ever a copy.

@@ -61,7 +61,7 @@ export function planTakeBack(values: Values, facts: TakeBackFacts): TakeBackPlan
     if (isNobody && (known !== null || needed === 0)) return null
     return { ...common, known, ahead, shortWaitMs: waitMs }
   }
-  // No slave can reach a main port that the system has just chosen. One that is ahead makes the master restart later.
+  // No slave can reach a main port that the system has just chosen. A slave that is ahead causes a restart later.
   if (values.listenPort === 0) return null
   if (!isNobody) return { ...common, known: [...unsure], ahead, shortWaitMs }
   if (!isNew || survey.isAnswered || needed === 0) return null

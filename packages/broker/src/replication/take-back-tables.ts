@@ -1,6 +1,4 @@
 import type { SubscriptionGroupConfig, TopicConfig } from '@apogee/protocol'
-import type { MessageStore } from '@apogee/store'
-import type { TableOwners } from '../broker-tables.ts'
 import { offsetEntries } from '../persist/tables.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import { TimerProgress } from '../timer/core/timer-progress.ts'
@@ -8,10 +6,10 @@ import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import type { DataVersionFields } from '../versions/data-version.ts'
 import type { DeletionRecords } from './deletion-records.ts'
 import { QueueStarts } from './queue-starts.ts'
+import type { ReplicaOwners } from './replica-owners.ts'
 import type { FetchedTable, MasterTables } from './slave/master-tables.ts'
 
-export interface TakeBackOwners extends TableOwners {
-  store: MessageStore
+export interface TakeBackOwners extends ReplicaOwners {
   schedule: ScheduleMessageService
   timers: TimerMessageService
 }
@@ -34,8 +32,8 @@ export type TableStanding = 'equal' | 'lost-end' | 'older' | 'replaced'
 
 /**
  * Gives a starting master what the tables of a slave have and its own lack. The master's log must equal the slave's, since
- * progress counts records of the log. `loaded` is the version of the topics in the master's file. Resolves to false when the
- * master was not older. Rejects as MasterTables does; a second call, with a new MasterTables, completes the work.
+ * progress counts records of the log. `loaded` is the version of the topics in the master's file. Resolves to false when
+ * the master was not older. Rejects as MasterTables does; a second call, with a new MasterTables, completes the work.
  */
 export async function takeBackTables(
   owners: TakeBackOwners,

@@ -12,13 +12,13 @@ import {
   success,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
-import { flushTables, type TableFiles } from '../broker-tables.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
+import type { TableFile } from '../persist/table-file.ts'
 import type { DataVersionFields } from '../versions/data-version.ts'
-import type { StoreIdentity } from '../versions/store-identity.ts'
 import { lostTailOptions, storeNoteOf } from './ha-options.ts'
-import { type LogCut, reseedOf } from './mend-log.ts'
+import { hasExpiredAt } from './log-conflicts.ts'
+import { type LogCut, reseedOf, restartOf } from './mend-log.ts'
 import type { PendingTakeBack } from './replica-state.ts'
 import { type StoreFacts, type Survey, storeFactsAt, surveyReplicas } from './replica-survey.ts'
 import { APOGEE_HA_VERSION } from './replication-info.ts'
@@ -47,7 +47,9 @@ export interface TakeBackDeps extends TakeBackOwners {
   log: Logger
   client: RemotingClient
   outer: BrokerOuterApi
-  files: TableFiles
+  files: { readonly replicaState: TableFile }
+  /** Writes all tables, and resolves to the errors. */
+  flush: () => Promise<Error[]>
   /** See RecoveryReport. */
   endMissing: boolean
   /**
@@ -70,20 +72,6 @@ interface TableSource {
   /** Its main port may be at any of these. */
   readonly addresses: readonly string[]
   readonly store: Pick<StoreFacts, 'replicaSetId' | 'storeId'> | null
-}
-
-/**
- * Whether all messages of this master are older than the first one of another store of its replica set, whose retention
- * has deleted them. The master is then a backup that is too old to be continued.
- */
-export function hasExpiredAt(
-  other: Pick<StoreFacts, 'firstMs' | 'minOffset' | 'replicaSetId'>,
-  { identity, store }: { identity: StoreIdentity; store: MessageStore },
-): boolean {
-  const { appended, minOffset } = store.replication
-  const isSameSet = other.replicaSetId !== null && other.replicaSetId === identity.replicaSetId
-  const isBelow = minOffset < appended && appended <= other.minOffset
-  return isSameSet && isBelow && store.lastStoreTimestamp <= other.firstMs
 }
 
 /**
@@ -115,15 +103,18 @@ export class TakeBack {
   /** Rejects when a port cannot be listened on, or the log has failed. */
   async run(): Promise<TakeBackResult> {
     const { config, deps, pending } = this
-    const { files, replicaState, store } = deps
+    const { replicaState, store } = deps
     if (this.waitMs === 0) return await this.settle([], false)
     const survey = await this.survey()
     if (survey.hasOtherMaster) return { takesBack: true, cut: null }
     const later = survey.slaves.find(({ facts }) => facts !== null && hasExpiredAt(facts, deps))
     if (later !== undefined && !pending?.isChosen) {
-      replicaState.beginTakeBack({ brokerId: later.brokerId, isChosen: false })
-      await files.replicaState.saveSoon()
-      return { takesBack: true, cut: reseedOf(store.replication, 'for-good') }
+      return await this.restartFor(later.brokerId, reseedOf(store.replication, 'for-good'))
+    }
+    const longer = survey.slaves.find(({ facts }) => facts?.isApogee && facts.end > this.startEnd)
+    // Slaves cannot reach a main port that the system has just chosen. After a restart in place, the port is fixed.
+    if (longer !== undefined && pending === null && config.values.listenPort === 0) {
+      return await this.restartFor(longer.brokerId, restartOf(store.replication))
     }
     this.warnOfApache(survey)
     const isNew = this.startEnd === 0 && deps.identity.replicaSetId === null
@@ -134,6 +125,13 @@ export class TakeBack {
     if (source !== null) await this.copyTables(source)
     const isInVain = pending !== null && this.hasMetLonger && !this.hasTaken
     return await this.settle(missing, !isInVain && config.values.haTakeBackTimeout > 0)
+  }
+
+  private async restartFor(brokerId: number, cut: LogCut): Promise<TakeBackResult> {
+    const { files, replicaState } = this.deps
+    replicaState.beginTakeBack({ brokerId, isChosen: false })
+    await files.replicaState.saveSoon()
+    return { takesBack: true, cut }
   }
 
   private get hasTaken(): boolean {
@@ -296,7 +294,7 @@ export class TakeBack {
     const result = { takesBack, cut: null }
     if (replicaState.takeBack !== null) {
       await new Promise((resolve) => store.whenDurable(resolve))
-      if ((await flushTables(files)).length > 0) return result
+      if ((await this.deps.flush()).length > 0) return result
     }
     replicaState.endSettled(missing)
     if ((await files.replicaState.saveSoon()) === null) store.endSettled()

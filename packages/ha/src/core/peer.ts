@@ -68,7 +68,7 @@ export class Peer {
     return this.isKnown || this.phase === 'judged'
   }
 
-  /** Whether the peer has shown who it is, and may follow. Apache's slaves need not, and count as known once they follow. */
+  /** Whether the peer has shown who it is, and may follow. Apache's slaves count as known once they follow. */
   get isKnown(): boolean {
     return this.phase === 'known' || this.phase === 'following'
   }

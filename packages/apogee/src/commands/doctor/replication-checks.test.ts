@@ -1,6 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ReplicaStatus } from '@apogee/admin'
+import { divergenceHint } from '@apogee/protocol'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 
 function replica(more: Partial<ReplicaStatus>): ReplicaStatus {
@@ -49,6 +50,18 @@ test('a slave that does not follow is told why, and what to set', () => {
   match(hintOf({ state: 'refused', problem: 'HA_SECRET_WRONG: x' }), /haSharedSecret/)
   const alone = { state: 'connecting', masterHaAddress: null, problem: 'RAFT_NO_LEADER: x' }
   match(hintOf(alone), /`apogee broker members -b a` shows .* dLegerPeers/)
+})
+
+test('a divergence is a problem of the master and of the slave, with the command that resolves it', () => {
+  const problem = `HA_DIVERGED_TOO_FAR: 2 messages. Nothing was deleted: ${divergenceHint('a')}`
+  for (const brokerId of [0, 1]) {
+    const [check] = checkReplication([replica({ brokerId, problem })])
+    deepEqual(
+      [check!.status, check!.message],
+      ['problem', 'HA_DIVERGED_TOO_FAR: 2 messages. Nothing was deleted'],
+    )
+    match(check!.hint!, /`apogee broker resolve-divergence -b a --keep master`/)
+  }
 })
 
 test('a synchronous master without a slave in sync is a problem, an asynchronous one is not', () => {

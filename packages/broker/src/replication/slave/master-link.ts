@@ -54,6 +54,8 @@ export interface MasterLinkDeps {
   replication: LogFollower
   /** Returns the master's addresses as the NameServers report them. */
   master: () => MasterAddresses | null
+  /** See lacksEndOf. */
+  lacksOwnEnd?: (address: string, runtime: ReadonlyMap<string, string>) => Promise<boolean>
 }
 
 /**
@@ -164,7 +166,7 @@ export class MasterLink {
     if (info === null || isMalformed(info)) throw new Error(`answer ${code}`)
     const protocol = info.table.has(APOGEE_HA_VERSION) ? 'apogee' : 'apache'
     const isChecked = protocol === 'apogee' && this.config.values.haPeerProtocol !== 'apache'
-    const unfit = isChecked ? null : await this.unfitness(masterAddr)
+    const unfit = isChecked ? null : await this.unfitness(masterAddr, info.table)
     return { masterAddr, protocol, unfit, atMs: clock.monotonicMs() }
   }
 
@@ -172,13 +174,17 @@ export class MasterLink {
    * Compares what the handshake of Apogee's protocol would compare. In Apache's, another size of the files would not show
    * before the master has filled its first file, and another broker not at all to an empty slave.
    */
-  private async unfitness(masterAddr: string): Promise<TargetFacts['unfit']> {
+  private async unfitness(
+    masterAddr: string,
+    runtime: ReadonlyMap<string, string>,
+  ): Promise<TargetFacts['unfit']> {
     const { brokerClusterName: clusterName, brokerName } = this.config.values
     const peer = await askIdentity(this.deps.client, masterAddr, ASK_TIMEOUT_MS)
     if (mismatch({ clusterName, brokerName, brokerId: 0 }, peer) !== null)
       return 'HA_IDENTITY_WRONG'
     const { mappedFileSizeCommitLog: fileSize } = this.config.values
-    return (peer.fileSize ?? fileSize) === fileSize ? null : 'HA_FILE_SIZE_DIFFERS'
+    if ((peer.fileSize ?? fileSize) !== fileSize) return 'HA_FILE_SIZE_DIFFERS'
+    return (await this.deps.lacksOwnEnd?.(masterAddr, runtime)) ? 'HA_DIVERGED_TOO_FAR' : null
   }
 
   private said(answer: MasterAnswer): void {

@@ -13,8 +13,8 @@ export interface TargetFacts {
   readonly hasSecret: boolean
   /** The protocol that the master at `masterAddr` named when it was asked; null when it must be asked (again). */
   readonly answered: HaProtocol | null
-  /** Set when the broker at `masterAddr` has told that it is not this slave's master, or has files of another size. */
-  readonly unfit: 'HA_IDENTITY_WRONG' | 'HA_FILE_SIZE_DIFFERS' | null
+  /** Set when the broker at `masterAddr` has told that it is not this slave's master, or has a log that does not fit. */
+  readonly unfit: 'HA_IDENTITY_WRONG' | 'HA_FILE_SIZE_DIFFERS' | 'HA_DIVERGED_TOO_FAR' | null
 }
 
 /**
@@ -31,6 +31,7 @@ export type TargetProblem =
   | 'HA_SECRET_NEEDS_APOGEE'
   | 'HA_FILE_SIZE_DIFFERS'
   | 'HA_IDENTITY_WRONG'
+  | 'HA_DIVERGED_TOO_FAR'
 
 /** Explains each problem to an operator. */
 export const targetProblems: Readonly<Record<TargetProblem, string>> = {
@@ -40,6 +41,8 @@ export const targetProblems: Readonly<Record<TargetProblem, string>> = {
     "the master is Apache's, which cannot prove that it knows haSharedSecret; haPeerProtocol=apache follows it without",
   HA_FILE_SIZE_DIFFERS:
     'the files of the log must have the same size as at the master: set mappedFileSizeCommitLog to the value of its broker.conf, and start this broker with an empty store',
+  HA_DIVERGED_TOO_FAR:
+    "this slave has messages that its master lacks, and Apache's protocol cannot give them back: to keep them, make this slave the master; to give them up, start it with an empty store",
   HA_IDENTITY_WRONG:
     "the broker at the master's address has another brokerClusterName or brokerName, or is no master: start the master of this slave, or correct these keys",
 }

@@ -1,0 +1,24 @@
+import type { MessageStore } from '@apogee/store'
+import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import type { DeletedGroups } from '../subscription/deleted-groups.ts'
+import type { MessageRequestModes } from '../subscription/message-request-modes.ts'
+import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
+import type { DeletedTopics } from '../topic/deleted-topics.ts'
+import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
+import type { StoreIdentity } from '../versions/store-identity.ts'
+import type { ReplicaState } from './replica-state.ts'
+import type { SlaveOffsets } from './slave/slave-offsets.ts'
+
+/** The store, and the tables that change with its log when a master and a slave bring their logs together. */
+export interface ReplicaOwners {
+  store: MessageStore
+  identity: StoreIdentity
+  replicaState: ReplicaState
+  topics: TopicConfigManager
+  deleted: DeletedTopics
+  groups: SubscriptionGroupManager
+  deletedGroups: DeletedGroups
+  modes: MessageRequestModes
+  offsets: ConsumerOffsetManager
+  slaveOffsets: SlaveOffsets
+}
