@@ -1,7 +1,7 @@
 // Tests a master of the role ASYNC_MASTER with its slave: the copy, reads while the master is dead, offsets that return
-// to the master, and a master that comes back with a shorter, a different or an empty log.
+// to the master, and a master that comes back with a shorter or an empty log.
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -15,7 +15,7 @@ import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { assertSameLogs } from './compare-logs.ts'
 import { loseTheTail } from './lost-tail.ts'
 import { sendOnce, sendWhole } from './one-send.ts'
-import { haStatus, ReplicaCluster, type ReplicaNode } from './replica-cluster.ts'
+import { haStatus, ReplicaCluster } from './replica-cluster.ts'
 
 const SEED = Number(process.env['CLUSTER_SEED'] ?? Date.now() % 1_000_000)
 const OK = 0
@@ -56,10 +56,6 @@ async function client(name: string): Promise<ClientProgram> {
   const made = await startApogeeClient(cluster.namesrv.address, dir, name)
   clients.push(made)
   return made
-}
-
-function logOf(node: ReplicaNode): string {
-  return readFileSync(join(node.dir, 'logs', 'broker.out'), 'utf8')
 }
 
 async function copiesFromTheFirstMessage(t: TestContext): Promise<void> {
@@ -149,7 +145,7 @@ async function servesReads(t: TestContext): Promise<void> {
 
 async function lostTail(t: TestContext): Promise<void> {
   await start()
-  const { master, slave } = cluster
+  const { master } = cluster
   const history = new History()
   await loadFor(1500, history)
   await cluster.waitUntilInSync()
@@ -157,7 +153,25 @@ async function lostTail(t: TestContext): Promise<void> {
   const lost = loseTheTail(master.storeDir, 0.2)
   t.diagnostic(`the master lost ${lost} bytes of its log, as in a power cut`)
   await master.server.start()
-  // The master now has other messages at the positions of the lost ones.
+  await assertNothingIsLost(history)
+}
+
+async function emptiedMaster(): Promise<void> {
+  await start()
+  const { master } = cluster
+  const history = new History()
+  await loadFor(500, history)
+  await cluster.waitUntilInSync()
+  await master.server.kill()
+  rmSync(master.storeDir, { recursive: true })
+  await master.server.start()
+  await assertNothingIsLost(history)
+}
+
+/** Checks that the master has taken back all that its slave had, and that the slave follows it with further messages. */
+async function assertNothingIsLost(history: History): Promise<void> {
+  const { master, slave } = cluster
+  deepEqual(history.judge(await readAll(master.server.address)), [])
   const later = new History()
   await loadFor(500, later, 1_000_000)
   await cluster.waitUntilInSync()
@@ -167,29 +181,6 @@ async function lostTail(t: TestContext): Promise<void> {
   // This history does not know the earlier messages, so only these kinds of problems count.
   const broken = later.judge(shown).filter(({ kind }) => BROKEN.has(kind))
   deepEqual(broken, [])
-  const kept = readdirSync(join(slave.storeDir, 'diverged'))
-  equal(kept.length, 1, 'the tail that only the slave had is kept aside')
-  match(logOf(slave), new RegExp(`diverged/${kept[0]}`), 'the operator is told where')
-}
-
-async function emptiedMaster(): Promise<void> {
-  await start()
-  const { master, slave } = cluster
-  const history = new History()
-  await loadFor(500, history)
-  await cluster.waitUntilInSync()
-  await master.server.kill()
-  rmSync(master.storeDir, { recursive: true })
-  await master.server.start()
-  await cluster.createTopic(topic, queues)
-  await until('the slave logs the reason', SETTLE_MS, () =>
-    /HA_DIVERGED_TOO_FAR/.test(logOf(slave)),
-  )
-  // The slave knows no topics until it has heard of the one that was just created on its master.
-  const { address } = slave.server
-  await until('the slave knows the topic again', SETTLE_MS, () => readAll(address).then(() => true))
-  // The slave has the only copy that is left, and must not change it.
-  deepEqual(history.judge(await readAll(address)), [])
   equal(existsSync(join(slave.storeDir, 'diverged')), false)
 }
 
@@ -208,9 +199,6 @@ describe(`asynchronous replication, seed ${SEED}`, () => {
     'the master is killed: its slave is read, and what is committed there counts when it is back',
     servesReads,
   )
-  test(
-    'a master that lost its unflushed tail: the slave follows it, and keeps the tail aside',
-    lostTail,
-  )
-  test('a master that comes back empty: the slave keeps everything and says so', emptiedMaster)
+  test('a master that lost its unflushed tail takes it back from the slave', lostTail)
+  test('a master that comes back empty takes everything back from the slave', emptiedMaster)
 })

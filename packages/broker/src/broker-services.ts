@@ -205,7 +205,8 @@ export async function storeServices(
     const replicas = peers.to(() => anyReplica(memory))
     const claim = new OwnClaim({ ...memory, clock, store })
     const outer = new BrokerOuterApi(config, { claim, client, clock, log, topics })
-    const { cut: startCut, takesBack } = await settleTables(memory, deps, {
+    const { cut: startCut, ...takenBack } = await settleTables(memory, deps, {
+      port: storePort,
       client,
       ...opened,
       files,
@@ -218,7 +219,7 @@ export async function storeServices(
     const pop = popService(memory, store, deps, storePort)
     const isWholeAgain = (at: number): Promise<boolean> => copies.isWholeAgain(store, at)
     const ha = replicationOf(
-      { ...memory, files, takesBack, isWholeAgain },
+      { ...memory, ...takenBack, files, isWholeAgain },
       deps,
       opened,
       storePort,
@@ -338,21 +339,22 @@ async function settleTables(
     client,
     files,
     outer,
+    port,
     report,
     schedule,
     store,
     timers,
   }: OpenedStore &
     Pick<BrokerServices, 'client' | 'files' | 'outer' | 'schedule' | 'timers'> &
-    Pick<ServiceHooks, 'answer'>,
+    Pick<TakeBackDeps, 'answer' | 'port'>,
 ): Promise<TakeBackResult> {
   const { config, identity, replicaState, slaveOffsets, topics } = memory
   identity.open()
   const isMaster = config.values.brokerRole !== 'SLAVE'
-  let result: TakeBackResult = { takesBack: false, cut: null }
+  let result: TakeBackResult = { takesBack: false, cut: null, haPort: null }
   if (isMaster) {
     if (replicaState.wasSlave) topics.takeOver()
-    const parts = { ...memory, answer, client, files, outer, schedule, store, timers }
+    const parts = { ...memory, answer, client, files, outer, port, schedule, store, timers }
     const flush = (): Promise<Error[]> => flushTables(files)
     result = await new TakeBack(config, {
       ...parts,
@@ -381,7 +383,7 @@ async function settleTables(
 }
 
 function replicationOf(
-  parts: MemoryServices & Pick<HaServiceDeps, 'files' | 'isWholeAgain' | 'takesBack'>,
+  parts: MemoryServices & Pick<HaServiceDeps, 'files' | 'haPort' | 'isWholeAgain' | 'takesBack'>,
   { env, keepConfig, log }: BrokerDeps,
   { committed, groupTables: tables, store }: OpenedStore,
   port: number,

@@ -223,11 +223,14 @@ export class Broker {
   }
 
   /**
-   * Serves `registry` on the main port while the broker cannot serve there yet; the result ends that. With `port` 0 it does
-   * nothing: no client can know a port that the system is still to choose.
+   * Serves `registry` on the main port while the broker cannot serve there yet; the result ends that. With `port` 0 the
+   * broker listens already.
    */
   private async answerEarly(port: number, registry: HandlerRegistry): Promise<() => Promise<void>> {
-    if (port === 0) return () => Promise.resolve()
+    if (port === 0) {
+      this.registry.add(...registry.list())
+      return () => Promise.resolve(this.registry.clear())
+    }
     await this.listen(port, registry)
     const server = this.servers.pop()!
     return () => server.stop(0)

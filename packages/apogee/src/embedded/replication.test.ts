@@ -1,4 +1,4 @@
-import { deepEqual, equal, match, ok, rejects, throws } from 'node:assert/strict'
+import { deepEqual, equal, ok, rejects, throws } from 'node:assert/strict'
 import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -201,7 +201,7 @@ test('a slow link makes an asynchronous slave lag, and a synchronous acknowledge
   }
 })
 
-test('a slave whose master has lost its tail keeps that aside, starts anew by itself and follows', async () => {
+test('a master that has lost its tail takes it back from its slave before it serves', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'apogee-diverged-'))
   const events: string[] = []
   const note = (fields: object): void =>
@@ -235,15 +235,16 @@ test('a slave whose master has lost its tail keeps that aside, starts anew by it
     cpSync(join(folder, 'aside'), join(folder, 'broker-a'), { recursive: true })
     const { address } = slave!
     await master!.restart()
-    ok(events.includes('log_diverged'))
+    ok(events.includes('tail_settled'))
     ok(slave!.isRunning)
     await cluster.inSync()
     equal(slave!.address, address)
     await send('new', 2)
-    const all = ['kept0', 'kept1', 'kept2', 'kept3', 'kept4', 'new0', 'new1']
+    const five = (prefix: string): string[] => [0, 1, 2, 3, 4].map((i) => `${prefix}${i}`)
+    const all = [...five('kept'), ...five('lost'), 'new0', 'new1']
     deepEqual(await bodies(cluster, 'master'), all)
     deepEqual(await bodies(cluster, 'slave'), all)
-    match(readdirSync(join(folder, 'broker-a-1', 'diverged')).join(), /^\d+-\d+\.log$/)
+    equal(readdirSync(join(folder, 'broker-a-1')).includes('diverged'), false)
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }

@@ -1,12 +1,12 @@
-import { deepEqual, equal, ok } from 'node:assert/strict'
+import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ApogeeProcess, testFolder } from '../testing/apogee-process.ts'
+import { ApogeeProcess, runToEnd, testFolder } from '../testing/apogee-process.ts'
 import { RawClient } from '../testing/raw-client.ts'
 
-test('a slave whose log was cut starts anew in its process: same ports, same configuration, told in the log', async (t) => {
+test('a slave whose side an operator gives up starts anew in its process: same ports, same configuration, told in the log', async (t) => {
   const folder = testFolder(t)
   const client = new RawClient()
   t.after(() => client.close())
@@ -56,10 +56,22 @@ test('a slave whose log was cut starts anew in its process: same ports, same con
   rmSync(store, { recursive: true })
   cpSync(join(folder, 'aside'), store, { recursive: true })
 
+  // A master without a NameServer does not find its slave, and takes other messages.
+  master = await ApogeeProcess.serve(t, ['broker', '--port', '0', ...small, '--store', store])
+  await send('new')
+  master.kill('SIGTERM')
+  await master.ended
   master = await startMaster()
+  await slave.event('logs_diverged')
+  const where = ['-n', `127.0.0.1:${namesrv.ports.namesrv}`]
+  const doctor = await runToEnd(['doctor', ...where])
+  equal(doctor.code, 1)
+  match(doctor.text, /resolve-divergence/)
+  const keep = ['-b', 'broker-a', '--keep', 'master', '--yes']
+  const resolved = await runToEnd(['broker', 'resolve-divergence', ...keep, ...where])
+  match(resolved.text, /only slave 1 has 1 message .*\n.*agree again/)
   const { port } = await slave.event('broker_restarted')
   equal(port, slave.ports.broker)
-  await send('new')
   await has(slave, ['kept', 'new'])
   equal(readdirSync(join(folder, 'slave', 'diverged')).length, 1)
   ok((await fetch(`http://127.0.0.1:${slave.ports.http}/readyz`)).ok)

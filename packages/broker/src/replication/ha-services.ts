@@ -28,6 +28,8 @@ export interface HaServiceDeps extends Omit<LogConflictsDeps, 'clock'> {
   files: { readonly replicaState: TableFile }
   /** The main port in use. */
   port: number
+  /** See TakeBackResult. */
+  haPort: number | null
 }
 
 /** Pause before the master saves again which slaves follow it. */
@@ -42,14 +44,17 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
   const storeNote = (): HaStoreNote => storeNoteOf(identity, address, conflicts.takesBack)
   const common = { env, log, replication: store.replication, storeNote }
   if (values.brokerRole !== 'SLAVE') {
-    const master = new HaMaster(haMasterOptions(values), {
-      ...common,
-      conflicts: conflicts.ofMaster,
-      onFollows: (brokerId) => {
-        conflicts.agreed(brokerId)
-        return saveFollower(brokerId, deps)
+    const master = new HaMaster(
+      { ...haMasterOptions(values), port: deps.haPort ?? values.haListenPort },
+      {
+        ...common,
+        conflicts: conflicts.ofMaster,
+        onFollows: (brokerId) => {
+          conflicts.agreed(brokerId)
+          return saveFollower(brokerId, deps)
+        },
       },
-    })
+    )
     return { master, slave: null, group: null, conflicts, changed: () => {} }
   }
   const slave = new HaSlave(haSlaveOptions(values), {

@@ -51,14 +51,14 @@ export interface Survey {
 
 /**
  * Asks the NameServers which brokers have this broker's name, and these brokers how long their logs are. A NameServer that
- * has not answered within `timeoutMs` is left out.
+ * has not answered within `timeoutMs` is left out. `port` is this broker's main port.
  */
 export async function surveyReplicas(
   config: BrokerConfig,
-  { client, clock }: { client: Client; clock: Clock },
+  { client, clock, port }: { client: Client; clock: Clock; port: number },
   timeoutMs: number,
 ): Promise<Survey> {
-  const { brokerIP1, listenPort, namesrvAddr } = config.values
+  const { brokerIP1, namesrvAddr } = config.values
   const lists = await Promise.all(
     nameServers(namesrvAddr).map((address) =>
       within(clock, timeoutMs, membersAt(address, config, client, timeoutMs)),
@@ -67,7 +67,7 @@ export async function surveyReplicas(
   const listed = new Map(
     lists.flatMap((list) => [...(list ?? [])].map(([id, address]) => [address, id] as const)),
   )
-  listed.delete(hostAndPort(brokerIP1, listenPort))
+  listed.delete(hostAndPort(brokerIP1, port))
   const brokers = await Promise.all(
     [...listed].map(async ([address, brokerId]) => {
       const facts = await within(clock, BROKER_TIMEOUT_MS, storeFactsAt(address, config, client))

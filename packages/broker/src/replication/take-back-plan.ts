@@ -61,8 +61,8 @@ export function planTakeBack(values: Values, facts: TakeBackFacts): TakeBackPlan
     if (isNobody && (known !== null || needed === 0)) return null
     return { ...common, known, ahead, shortWaitMs: waitMs }
   }
-  // No slave can reach a main port that the system has just chosen. A slave that is ahead causes a restart later.
-  if (values.listenPort === 0) return null
+  // A port that the system chooses means a test or a local cluster, whose slaves start only when their master has.
+  if (values.listenPort === 0 && ahead.size === 0) return null
   if (!isNobody) return { ...common, known: [...unsure], ahead, shortWaitMs }
   if (!isNew || survey.isAnswered || needed === 0) return null
   return { ...common, known: null, ahead, shortWaitMs: Math.min(waitMs, BLIND_WAIT_MS) }

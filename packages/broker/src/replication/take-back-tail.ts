@@ -18,7 +18,7 @@ import type { TableFile } from '../persist/table-file.ts'
 import type { DataVersionFields } from '../versions/data-version.ts'
 import { lostTailOptions, storeNoteOf } from './ha-options.ts'
 import { hasExpiredAt } from './log-conflicts.ts'
-import { type LogCut, reseedOf, restartOf } from './mend-log.ts'
+import { type LogCut, reseedOf } from './mend-log.ts'
 import type { PendingTakeBack } from './replica-state.ts'
 import { type StoreFacts, type Survey, storeFactsAt, surveyReplicas } from './replica-survey.ts'
 import { APOGEE_HA_VERSION } from './replication-info.ts'
@@ -50,6 +50,8 @@ export interface TakeBackDeps extends TakeBackOwners {
   files: { readonly replicaState: TableFile }
   /** Writes all tables, and resolves to the errors. */
   flush: () => Promise<Error[]>
+  /** The main port in use. */
+  port: number
   /** See RecoveryReport. */
   endMissing: boolean
   /**
@@ -64,6 +66,8 @@ export interface TakeBackResult {
   readonly takesBack: boolean
   /** A change of the log that needs a restart in place before the master can serve. */
   readonly cut: LogCut | null
+  /** The replication port that the NameServers were told, which must stay even if the system has chosen it. */
+  readonly haPort: number | null
 }
 
 /** A slave whose log equals the master's, so that its tables fit the master's log. */
@@ -89,6 +93,7 @@ export class TakeBack {
   private readonly waitMs: number
   private readonly held: TailSource[] = []
   private hasMetLonger = false
+  private haPort: number | null = null
 
   constructor(config: BrokerConfig, deps: TakeBackDeps) {
     const { counter, stateVersion, timestamp } = deps.topics.dataVersion
@@ -106,15 +111,12 @@ export class TakeBack {
     const { replicaState, store } = deps
     if (this.waitMs === 0) return await this.settle([], false)
     const survey = await this.survey()
-    if (survey.hasOtherMaster) return { takesBack: true, cut: null }
+    if (survey.hasOtherMaster) return { takesBack: true, cut: null, haPort: null }
     const later = survey.slaves.find(({ facts }) => facts !== null && hasExpiredAt(facts, deps))
     if (later !== undefined && !pending?.isChosen) {
-      return await this.restartFor(later.brokerId, reseedOf(store.replication, 'for-good'))
-    }
-    const longer = survey.slaves.find(({ facts }) => facts?.isApogee && facts.end > this.startEnd)
-    // Slaves cannot reach a main port that the system has just chosen. After a restart in place, the port is fixed.
-    if (longer !== undefined && pending === null && config.values.listenPort === 0) {
-      return await this.restartFor(longer.brokerId, restartOf(store.replication))
+      replicaState.beginTakeBack({ brokerId: later.brokerId, isChosen: false })
+      await deps.files.replicaState.saveSoon()
+      return { takesBack: true, cut: reseedOf(store.replication, 'for-good'), haPort: null }
     }
     this.warnOfApache(survey)
     const isNew = this.startEnd === 0 && deps.identity.replicaSetId === null
@@ -127,23 +129,16 @@ export class TakeBack {
     return await this.settle(missing, !isInVain && config.values.haTakeBackTimeout > 0)
   }
 
-  private async restartFor(brokerId: number, cut: LogCut): Promise<TakeBackResult> {
-    const { files, replicaState } = this.deps
-    replicaState.beginTakeBack({ brokerId, isChosen: false })
-    await files.replicaState.saveSoon()
-    return { takesBack: true, cut }
-  }
-
   private get hasTaken(): boolean {
     return this.deps.store.maxPhysicalOffset > this.startEnd
   }
 
   private survey(): Promise<Survey> {
-    const { client, env, replicaState } = this.deps
+    const { client, env, port, replicaState } = this.deps
     const isSync = this.config.values.brokerRole === 'SYNC_MASTER'
     const expectsSlaves = isSync || this.pending !== null || Boolean(replicaState.slaves?.length)
     const timeoutMs = Math.min(this.waitMs, expectsSlaves ? SURVEY_MS : LONE_SURVEY_MS)
-    return surveyReplicas(this.config, { client, clock: env.clock }, timeoutMs)
+    return surveyReplicas(this.config, { client, clock: env.clock, port }, timeoutMs)
   }
 
   private warnOfApache({ slaves }: Survey): void {
@@ -171,8 +166,6 @@ export class TakeBack {
       if (outer.successors.length > 0) search.finish()
     })
     const { taken, missing } = await search.run().finally(unlisten).finally(done)
-    // The system chooses another replication port when the master serves.
-    if (this.config.values.haListenPort === 0) await outer.stop()
     await store.setReplica(false)
     if (missing.length === 0) log.info({ event: 'tail_settled', taken })
     else {
@@ -192,10 +185,9 @@ export class TakeBack {
       replication: store.replication,
       storeNote: () => storeNoteOf(identity, '', false),
       repair: (copies) => repairRecords({ clock: env.clock, store }, copies),
-      // Slaves find the master at the NameServers. With listenPort 0 they cannot ask it for its protocol yet.
       onListening: (port) => {
-        if (values.listenPort === 0) return
-        const brokerAddr = hostAndPort(values.brokerIP1, values.listenPort)
+        this.haPort = port
+        const brokerAddr = hostAndPort(values.brokerIP1, this.deps.port)
         outer.announce({ brokerAddr, haServerAddr: hostAndPort(values.brokerIP2, port) })
       },
       onLonger: ({ brokerId }) => {
@@ -291,7 +283,7 @@ export class TakeBack {
   /** Ends the take-back once its results are on disk. After a crash before that, the slaves are asked again. */
   private async settle(missing: readonly number[], takesBack: boolean): Promise<TakeBackResult> {
     const { files, replicaState, store } = this.deps
-    const result = { takesBack, cut: null }
+    const result = { takesBack, cut: null, haPort: this.haPort }
     if (replicaState.takeBack !== null) {
       await new Promise((resolve) => store.whenDurable(resolve))
       if ((await this.deps.flush()).length > 0) return result

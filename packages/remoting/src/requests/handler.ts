@@ -123,6 +123,13 @@ export class HandlerRegistry {
     this.add(one)
   }
 
+  /** Removes all handlers. */
+  clear(): void {
+    this.sparse.clear()
+    this.dense.fill(undefined)
+    this.denseHot.fill(undefined)
+  }
+
   get(code: number): Handler | undefined {
     return code >= 0 && code < DENSE_CODES ? this.dense[code] : this.sparse.get(code)
   }
