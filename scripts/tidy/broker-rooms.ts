@@ -10,6 +10,7 @@ import { isTestSupport, type Reach } from './reach.ts'
 const BROKER_ROOMS: readonly string[] = [
   'config',
   'versions',
+  'peers',
   'stats',
   'topic',
   'subscription',

@@ -220,3 +220,14 @@ test('a waiting master restarts for the messages of the slaves when the other ma
   await copy.start()
   deepEqual(await cluster.texts(copy, 'orders'), ['one'])
 })
+
+for (const brokerName of ['broker-a', 'broker-b']) {
+  test(`a ${brokerName} on the machine of a master that has vanished removes the stale route at once`, async () => {
+    const { cluster, master } = await running(SEED + 10)
+    master.simHost.cutPower()
+    master.simHost.replaceDisk()
+    await master.start({ brokerName })
+    equal(master.services.outer.refusedFor, null)
+    equal((await group(cluster)).brokerAddrs.size, brokerName === 'broker-a' ? 1 : 0)
+  })
+}

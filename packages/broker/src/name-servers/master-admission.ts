@@ -14,8 +14,10 @@ const RETRY_MS = 500
 const REVIEW_MS = 10_000
 /** How long the other NameServers have to object once the first has accepted this broker. */
 const OBJECTION_MS = 200
-/** How long a store with messages waits for a first answer, and how long `start` waits in any case. */
-const ANSWER_MS = 3000
+/** How long a store with messages waits for a first answer. Clients that have its route need no NameServer. */
+const ANSWER_MS = 1000
+/** `start` resolves after this time in any case. */
+const START_MAX_MS = 5000
 
 const WAITS =
   'another broker is the master of this name: this one takes no messages while the other lives; stop it, make it a slave, or give it a name of its own'
@@ -66,10 +68,13 @@ export class MasterAdmission {
   start(): Promise<void> {
     const { env, outer } = this.deps
     outer.onAnswer(() => {
-      if (this.state === 'serving' && outer.holders.length > 0) void this.step()
+      if (this.state !== 'serving' || outer.holders.length === 0) return
+      // The word of one NameServer is enough for a successor, which this broker may be unable to reach.
+      this.yieldTo(outer.successors)
+      void this.step()
     })
     return new Promise((resolve) => {
-      const limit = env.clock.after(2 * ANSWER_MS, resolve)
+      const limit = env.clock.after(START_MAX_MS, resolve)
       void this.step().then(() => {
         limit.cancel()
         resolve()
@@ -138,9 +143,7 @@ export class MasterAdmission {
   private async review(): Promise<void> {
     const { outer } = this.deps
     const { rivals } = await this.search.find(outer.holders[0]?.address ?? null)
-    if (this.state !== 'serving') return
-    // The word of one NameServer is enough for a successor, which this broker may be unable to reach.
-    if (this.yieldTo([...outer.successors, ...rivals]) || rivals.length === 0) return
+    if (this.state !== 'serving' || this.yieldTo(rivals) || rivals.length === 0) return
     // This broker wins against the one that has its place.
     if (outer.holders.length === 0) outer.registerNow()
   }

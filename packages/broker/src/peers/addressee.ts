@@ -48,7 +48,10 @@ export function address(fields: ExtFields, addressee: Addressee): ExtFields {
 }
 
 /** Says in what a broker differs from the addressee; null when it does not. */
-export function mismatch(addressee: Addressee, found: Addressee): string | null {
+export function mismatch(
+  addressee: Addressee,
+  found: { readonly [Fact in keyof Addressee]: Addressee[Fact] | null },
+): string | null {
   for (const [fact] of FIELDS) {
     const wanted = addressee[fact] ?? null
     const actual = found[fact] ?? null

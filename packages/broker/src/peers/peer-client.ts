@@ -139,7 +139,7 @@ export class PeerClient {
   }
 }
 
-/** Compares the facts that last as long as a connection. A peer can join a replica set later, so it compares that itself. */
+/** Compares the facts that last as long as a connection. A peer compares the replica set itself, which can change. */
 function differenceOf(addressee: Addressee, peer: PeerIdentity): string | null {
   return mismatch(addressee, { ...peer, storeId: peer.claim.storeId })
 }

@@ -8,13 +8,13 @@ import {
 } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 
-/** The answer of a broker to the question who it is. */
+/** The answer of a broker to the question who it is. Facts that its configuration lacks are null. */
 export interface PeerIdentity {
-  readonly clusterName: string
-  readonly brokerName: string
-  readonly brokerId: number
+  readonly clusterName: string | null
+  readonly brokerName: string | null
+  readonly brokerId: number | null
   readonly claim: StoreClaim
-  /** mappedFileSizeCommitLog; null when the broker does not tell it. */
+  /** mappedFileSizeCommitLog. */
   readonly fileSize: number | null
 }
 
@@ -30,20 +30,17 @@ export async function askIdentity(
   const request = { code: RequestCode.GET_BROKER_CONFIG }
   const { body, code, fields, remark } = await client.invoke(address, request, timeoutMs)
   const config = code === ResponseCode.SUCCESS ? parsePropertiesText(body) : null
-  const value = (key: string): string | undefined =>
-    config === null || isMalformed(config) ? undefined : config.get(key)
-  const clusterName = value('brokerClusterName')
-  const brokerName = value('brokerName')
-  if (clusterName === undefined || brokerName === undefined) {
+  if (config === null || isMalformed(config)) {
     const message = `${address} does not tell which broker it is: answer ${code} ${remark ?? ''}`
     throw new ApogeeError('BROKER_IDENTITY_UNKNOWN', message)
   }
-  const fileSize = value('mappedFileSizeCommitLog')
+  const numberOf = (key: string): number | null =>
+    config.has(key) ? Number(config.get(key)) : null
   return {
-    clusterName,
-    brokerName,
-    brokerId: Number(value('brokerId')),
+    clusterName: config.get('brokerClusterName') ?? null,
+    brokerName: config.get('brokerName') ?? null,
+    brokerId: numberOf('brokerId'),
     claim: decodeClaim(fields),
-    fileSize: fileSize === undefined ? null : Number(fileSize),
+    fileSize: numberOf('mappedFileSizeCommitLog'),
   }
 }

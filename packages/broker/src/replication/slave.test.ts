@@ -326,7 +326,10 @@ test('a slave that must not follow its master says why', async () => {
   match(info.get('replicationProblem') ?? '', /^HA_[A-Z_]+: /)
   ok(!JSON.stringify([...info]).includes('another'))
   // The master is there all the same: readers belong to it, and do not wait for what does not come.
-  await cluster.until(() => slave.services.topics.select('orders') !== undefined)
+  await cluster.until(() => slave.services.masterWatch.isAlive)
+  // The slave has the topic only from the time when it followed.
+  equal(slave.services.topics.select('orders'), undefined)
+  slave.services.topics.take([pair.master.services.topics.select('orders')!])
   const startedMs = pair.nowMs
   const sentAway = await pair.pull(slave, 0, 20_000)
   equal(sentAway.code, ResponseCode.PULL_RETRY_IMMEDIATELY)

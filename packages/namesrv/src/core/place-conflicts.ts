@@ -51,7 +51,7 @@ function isSameBroker(member: BrokerMember, claimant: Claimant): boolean {
   return member.brokerAddr === claimant.brokerAddr && (held === null || claimed === null)
 }
 
-/** The cluster of a replica set can be renamed broker by broker, and brokers that tell no store cannot be told from that. */
+/** A replica set can be moved to another cluster broker by broker. Brokers that tell no store may be doing that. */
 function isOfOtherCluster({ claim, clusterName }: Claimant, master: BrokerMember): boolean {
   if (clusterName === master.clusterName || claim.storeId === null) return false
   return master.claim.storeId !== null && claim.replicaSetId !== master.claim.replicaSetId

@@ -59,6 +59,14 @@ export class RouteTable {
     this.leave(this.brokers.ofConnection(connectionId), 'broker_connection_lost')
   }
 
+  /** Removes the brokers of all names that were registered at this address with another store. */
+  addressTaken(brokerAddr: string, storeId: string | null): void {
+    const stale = [...this.brokers.allGroups()]
+      .flatMap((group) => memberAt(group, brokerAddr) ?? [])
+      .filter(({ claim }) => claim.storeId !== storeId)
+    this.leave(stale, 'broker_address_replaced')
+  }
+
   /** Removes every broker that has been silent for longer than its own timeout, and closes its connection. */
   expire(nowMs: number): void {
     const expired: BrokerMember[] = []

@@ -26,6 +26,7 @@ import {
   type Answer,
   type Handler,
   handler,
+  parseAddress,
   type Request,
   refuse,
   succeedWith,
@@ -112,8 +113,14 @@ function answerRegistration(
   const content = decodeRegistration(body, header.compressed, request.version)
   if (isMalformed(content)) return refuseBody(content)
   services.routes.watch(connection)
+  const claim = decodeClaim(request.fields)
+  const hostOf = (address: string): string | undefined => parseAddress(address)?.host
+  if (claim.storeId !== null && hostOf(header.brokerAddr) === hostOf(connection.remoteAddress)) {
+    // The broker runs at the address that it names, so every other broker that was registered there is dead.
+    services.routes.change((table) => table.addressTaken(header.brokerAddr, claim.storeId))
+  }
   const outcome = register(services, {
-    claim: decodeClaim(request.fields),
+    claim,
     clusterName: header.clusterName,
     brokerName: header.brokerName,
     brokerAddr: header.brokerAddr,

@@ -64,7 +64,7 @@ export const MASTER_STATE_VERSION = 'masterStateVersion'
  * fields of that broker's StoreClaim come with it.
  */
 export const HOLDER_ADDR = 'holderAddr'
-/** An extra field of GET_BROKER_MEMBER_GROUP, with those of a StoreClaim: the address of a broker that wants to be master. */
+/** An extra field of GET_BROKER_MEMBER_GROUP, with those of a StoreClaim: the address of a would-be master. */
 export const CLAIMANT_ADDR = 'claimantAddr'
 export type RegisterBrokerResponseHeader = HeaderOf<typeof RegisterBrokerResponseHeader>
 

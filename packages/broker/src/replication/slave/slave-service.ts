@@ -1,7 +1,11 @@
+import type { ApogeeError } from '@apogee/base'
 import type { Timer } from '@apogee/env'
 import type { HaSlaveStatus } from '@apogee/ha'
+import { RemotingError } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
+import { mismatch } from '../../peers/addressee.ts'
+import { askIdentity } from '../../peers/peer-identity.ts'
 import type { MasterWatch } from '../master-watch.ts'
 import { type LogFollower, MasterLink, type MasterLinkDeps } from './master-link.ts'
 import {
@@ -12,6 +16,7 @@ import {
 
 /** How often the slave checks whether its master is still there. It notices a lost connection at once. */
 const LOOK_MS = 1000
+const PROBE_TIMEOUT_MS = 3000
 
 export interface SlaveServiceDeps
   extends Omit<SlaveSynchronizeDeps, 'answering' | 'replication'>,
@@ -30,25 +35,22 @@ export interface SlaveServiceDeps
  */
 export class SlaveService {
   private readonly deps: SlaveServiceDeps
+  private readonly config: BrokerConfig
   private readonly link: MasterLink
   private readonly synchronize: SlaveSynchronize
   private timer: Timer | null = null
   private wasFollowing = false
+  private isProbing = false
   private isStopped = false
 
   constructor(config: BrokerConfig, deps: SlaveServiceDeps) {
     this.deps = deps
-    const { outer, watch } = deps
+    this.config = config
+    const { outer } = deps
     this.link = new MasterLink(config, { ...deps, master: () => outer.master.addresses })
     this.synchronize = new SlaveSynchronize(config, {
       ...deps,
-      answering: (isAnswering, isSilent) => {
-        watch.isAnswering = isAnswering
-        // After a request timed out, the master counts as silent until it answers again, also when later requests fail for
-        // another reason. An open replication connection does not prove that the master works.
-        watch.isSilent = !isAnswering && (isSilent || watch.isSilent)
-        this.search()
-      },
+      answering: (isAnswering, isSilent) => this.answering(isAnswering, isSilent),
     })
   }
 
@@ -104,8 +106,33 @@ export class SlaveService {
   private lookAgain(): void {
     this.timer = this.deps.clock.after(LOOK_MS, () => {
       this.replicationChanged()
+      void this.probe()
       this.lookAgain()
     })
+  }
+
+  /** Checks whether a master whose log the slave cannot copy is there all the same, because consumers then belong to it. */
+  private async probe(): Promise<void> {
+    const { client, outer } = this.deps
+    const address = outer.master.addresses?.masterAddr
+    if (address === undefined || this.isProbing || this.followed() !== null) return
+    const { brokerClusterName: clusterName, brokerName } = this.config.values
+    this.isProbing = true
+    const [isAnswering, isSilent] = await askIdentity(client, address, PROBE_TIMEOUT_MS).then(
+      (peer) => [mismatch({ clusterName, brokerName, brokerId: 0 }, peer) === null, false] as const,
+      (error: ApogeeError) => [false, error.code === RemotingError.TIMEOUT] as const,
+    )
+    this.isProbing = false
+    if (!this.isStopped && this.followed() === null) this.answering(isAnswering, isSilent)
+  }
+
+  private answering(isAnswering: boolean, isSilent: boolean): void {
+    const { watch } = this.deps
+    watch.isAnswering = isAnswering
+    // After a request timed out, the master counts as silent until it answers again, also when later requests fail for
+    // another reason. An open replication connection does not prove that the master works.
+    watch.isSilent = !isAnswering && (isSilent || watch.isSilent)
+    this.search()
   }
 
   /** Lets the broker ask the NameServers for the master more often while the master is gone. */

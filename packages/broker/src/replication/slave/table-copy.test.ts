@@ -6,7 +6,7 @@ import type { BrokerNode } from './testing/cluster-world.ts'
 
 const SEED = Number(process.env['APOGEE_SEED'] ?? 82_000)
 
-/** A pair whose topic `orders` has three messages, of which the group `g` has consumed two. The master takes nothing back. */
+/** A pair with three messages in `orders`, of which the group `g` has consumed two. The master takes nothing back. */
 async function filledPair(seed: number): Promise<ReplicaPair & { events: string[] }> {
   const pair = new ReplicaPair(seed, { haTakeBackTimeout: 0 })
   const { cluster, master, slave } = pair
