@@ -246,9 +246,9 @@ export const BUGS: readonly PlantedBug[] = [
     shape: 'dledger',
     seed: 42,
     what: 'a broker that has lost its disk has its whole vote at once',
-    file: `${GROUP}/known-stores.ts`,
-    find: 'if (isKnown) return false',
-    replace: 'if (isKnown || !isKnown) return false',
+    file: `${GROUP}/restore-core.ts`,
+    find: 'commit: min, isDoubtful, isNew }',
+    replace: 'commit: min, isDoubtful: isDoubtful && end > 0, isNew: isNew && end > 0 }',
   },
   {
     name: 'half-is-a-majority',

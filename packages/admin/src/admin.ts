@@ -4,6 +4,7 @@ import { BrokerOperations } from './operations/broker-operations.ts'
 import { ClientOperations } from './operations/client-operations.ts'
 import { ClusterOperations } from './operations/cluster-operations.ts'
 import { DivergenceOperations } from './operations/divergence-operations.ts'
+import { GroupDivergenceOperations } from './operations/group-divergence-operations.ts'
 import { MessageOperations } from './operations/message/message-operations.ts'
 import { NamesrvOperations } from './operations/namesrv-operations.ts'
 import { OffsetOperations } from './operations/offset-operations.ts'
@@ -25,6 +26,7 @@ export class Admin {
   readonly brokers: BrokerOperations
   readonly raft: RaftOperations
   readonly divergences: DivergenceOperations
+  readonly groupDivergences: GroupDivergenceOperations
   readonly topics: TopicOperations
   readonly groups: GroupAdmin
   readonly offsets: OffsetOperations
@@ -38,6 +40,7 @@ export class Admin {
     this.cluster = new ClusterOperations(transport)
     this.brokers = new BrokerOperations(transport, this.cluster)
     this.raft = new RaftOperations(transport, this.cluster, this.brokers)
+    this.groupDivergences = new GroupDivergenceOperations(transport, this.brokers)
     this.divergences = new DivergenceOperations(transport, this.brokers)
     this.topics = new TopicOperations(transport, this.cluster)
     this.clients = new ClientOperations(transport, this.cluster, this.brokers, this.topics)

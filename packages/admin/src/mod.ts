@@ -20,7 +20,7 @@ export { type UnsupportedCommand, unsupportedCommands } from './commands/unsuppo
 export { connectAdmin } from './connect-admin.ts'
 export type { Problem } from './operations/answers.ts'
 export type { QueueAt } from './operations/offset-operations.ts'
-export { raftMembers, runningMembers } from './operations/raft-operations.ts'
+export { raftMembers, raftProblems, runningMembers } from './operations/raft-operations.ts'
 export { type ReplicaStatus, replicaStatuses } from './operations/replica-status.ts'
 export type { BrokerTarget } from './operations/where.ts'
 export { AdminTransport, type AdminTransportOptions } from './transport/admin-transport.ts'

@@ -389,12 +389,12 @@ function replicationOf(
   port: number,
   { diverged, failed }: ServiceHooks,
 ): HaServices {
-  const { config, topics } = parts
+  const { config, identity, offsets, topics } = parts
   const common = { env, log, diverged }
   if (tables === null)
     return haServices(config, { ...parts, env, log, store, port, mend: diverged })
   const firstTerm = topics.dataVersion.stateVersion
-  const deps = { ...common, keepConfig, store, port, tables, firstTerm, failed }
+  const deps = { ...common, identity, keepConfig, offsets, store, port, tables, firstTerm, failed }
   const member = new GroupMember(config, deps)
   // Save changed topics and groups, and answer their requests, only once every later master has the change.
   committed.ready = (done) => member.whenCommitted(done)

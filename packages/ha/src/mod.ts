@@ -1,6 +1,8 @@
 export { type Addresses, type Members, sameAddresses } from '@apogee/raft'
 export { parseAllowedPeers } from './core/allowed-peers.ts'
+export { addMemberCommand } from './group/group-problems.ts'
 export { LogRecords } from './group/log-records.ts'
+export type { Edits, MemberEdits } from './group/member-edits.ts'
 export type { PeerStatus } from './group/peers.ts'
 export { RaftNode } from './group/raft-node.ts'
 export { isInGroup, type LastPart, lastPartOf, leaveGroup } from './group/state-files.ts'

@@ -173,7 +173,8 @@ export class RaftOperations {
     }
     const message = `${brokerName} has no master: it elects one when most of its brokers run (${peersText(members)})`
     const hint = `\`apogee broker epochs -b ${shellWord(brokerName)}\` shows which of them answer`
-    return new AdminError(AdminErrorCode.BROKER_NOT_FOUND, message, { hint, retriable: true })
+    const text = [message, ...results.flatMap(({ value }) => raftProblems(value))].join('. ')
+    return new AdminError(AdminErrorCode.BROKER_NOT_FOUND, text, { hint, retriable: true })
   }
 }
 
@@ -193,6 +194,11 @@ export function raftMembers(peers: string = ''): Map<string, string> {
         return [peer.slice(0, dash), peer.slice(dash + 1)]
       }),
   )
+}
+
+/** Returns why a group is not whole, each reason with its code. `said` is what one of its brokers tells about itself. */
+export function raftProblems(said: ReadonlyMap<string, string>): string[] {
+  return [...said].filter(([key]) => key.startsWith('raftProblem_')).map(([, text]) => text)
 }
 
 /** How much of the log each member has stored from which the leader hears. */

@@ -7,16 +7,17 @@ import { type Handler, handler, refuse, success } from '@apogee/remoting'
 import type { HaServices } from '../replication/ha-services.ts'
 import { ADMIN } from './admin-common.ts'
 
-/** GIVE_UP_DIVERGED_LOG, which Apache's broker does not have. */
+/** GIVE_UP_DIVERGED_LOG, which Apache's broker does not have. In a Raft group, `slaveId` names the member that is kept. */
 export function divergenceHandlers({ ha }: { ha: HaServices }): Handler[] {
-  if (ha.group !== null) return []
   return [
     handler({
       ...ADMIN,
       code: GIVE_UP_DIVERGED_LOG,
       header: GiveUpDivergedLogRequestHeader,
       handle: ({ header }) => {
-        const refusal = ha.conflicts.giveUp(header.slaveId, header.from)
+        const { from, slaveId } = header
+        const refusal =
+          ha.group === null ? ha.conflicts.giveUp(slaveId, from) : ha.giveUpFor(slaveId)
         return refusal === null ? success() : refuse(ResponseCode.SYSTEM_ERROR, refusal)
       },
     }),

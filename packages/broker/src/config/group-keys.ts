@@ -13,7 +13,12 @@ export const groupKeys = {
   dLegerPeers: {
     type: 'string',
     default: '',
-    help: 'The brokers of a Raft group reach each other here: n0-host:port;n1-host:port;n2-host:port. All of them start with the same value, which follows the group from then on: brokers join and leave by `apogee broker add-member` and `remove-member`.',
+    help: 'The brokers of a Raft group reach each other here: n0-host:port;n1-host:port;n2-host:port. All of them start with the same value, which follows the group from then on: brokers join and leave by `apogee broker add-member` and `remove-member`. A master also adds the brokers that are new in its own value when it starts.',
+  },
+  dLegerBootstrap: {
+    type: 'bool',
+    default: false,
+    help: 'The Raft group is new, and may begin when only a majority of dLegerPeers runs. Without this key it begins when all of them run. The key has no effect while another member can be reached that has data or does not agree, and the broker turns it off in its file once the group exists.',
   },
   dLegerSelfId: {
     type: 'string',

@@ -85,7 +85,7 @@ export function slaveName({ address, identity }: HaPeerStatus): string {
   return identity === null ? address : String(identity.brokerId)
 }
 
-function groupInfo({ node }: GroupMember): [string, string][] {
+function groupInfo({ clientAddresses, node, problems }: GroupMember): [string, string][] {
   const { addresses = {}, goal, learners } = node.membership
   const stored = node.peers.filter(({ isConnected }) => isConnected && node.isLeading)
   return [
@@ -93,10 +93,16 @@ function groupInfo({ node }: GroupMember): [string, string][] {
     ['raftLearners', learners.join(',')],
     ['raftGoal', goal === undefined ? '' : peersText(goal)],
     ['raftStored', stored.map((peer) => `${peer.id}=${peer.stored}`).join(',')],
+    ['raftClients', peersText(clientAddresses)],
+    ['raftDiverged', peersText(node.admission.problems.diverged)],
     ['raftRole', node.role],
     ['raftTerm', String(node.term)],
     ['raftLeader', node.leader ?? ''],
     ['raftCommitOffset', String(node.commit)],
+    ...problems.map(({ code, message }, place): [string, string] => [
+      `raftProblem_${place}`,
+      `${code}: ${message}`,
+    ]),
   ]
 }
 

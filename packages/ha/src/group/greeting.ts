@@ -2,7 +2,7 @@ import { type Decoded, Malformed } from '@apogee/base'
 import type { Addresses, Members, NodeId } from '@apogee/raft'
 import type { LogGreeting } from './log-comparison.ts'
 import type { LogRecord } from './log-records.ts'
-import type { LogSummary } from './log-summary.ts'
+import type { LogPlace, LogSummary } from './log-summary.ts'
 
 /** The code with which a node is refused that does not belong to the group. */
 export const PEER_UNKNOWN = 'RAFT_PEER_UNKNOWN'
@@ -33,6 +33,21 @@ export interface NodeGreeting extends LogGreeting {
   readonly store?: number | undefined
   /** In the answer to a greeting: the store that the other node had when both met last. Absent: they never met. */
   readonly storeBefore?: number | undefined
+  /** brokerClusterName and brokerName. These and the following members are absent in greetings of earlier versions. */
+  readonly cluster?: string | undefined
+  readonly name?: string | undefined
+  /** The id of the store's replica set, if it has one: see ReplicaSet. */
+  readonly replicaSet?: string | undefined
+  /** The current start of this node: see KeptState.starts. */
+  readonly start?: number | undefined
+  /** In the answer to a greeting: the start of the other node when both met last. */
+  readonly startBefore?: number | undefined
+  /** In the answer to a greeting: the part of the committed log that the other node has acknowledged to this one. */
+  readonly acknowledged?: LogPlace | undefined
+  /** dLegerBootstrap. */
+  readonly bootstraps?: boolean
+  /** Whether this node leads, or hears a leader. */
+  readonly isLed?: boolean
 }
 
 /** The last time that JavaScript has a date for, ms. */
@@ -73,12 +88,22 @@ export function decodeGreeting(bytes: Buffer): Decoded<NodeGreeting> {
     const areTexts = texts.every((one) => typeof one === 'string')
     const areAddresses = Object.values(members).every((one) => /^[^/]+:\d{1,5}$/.test(one))
     const areStores = [store, storeBefore].every(isTime)
-    const isGood = areTexts && areAddresses && areStores && fileSize > 0 && version > 0
+    const areNumbers = areStores && fileSize > 0 && version > 0
+    const isGood = areTexts && areAddresses && areNumbers && hasValidIdentity(found)
     if (isGood && [old, atEnd, beforeEnd, atFork].every(isRecord) && isSummary(log)) return found
   } catch {
     // Not JSON: malformed.
   }
   return new Malformed('RAFT_GREETING_MALFORMED', 'greeting')
+}
+
+function hasValidIdentity(greeting: NodeGreeting): boolean {
+  const { cluster = '', name = '', replicaSet, start = 0, startBefore = 0 } = greeting
+  const { end, term } = greeting.acknowledged ?? { end: 0, term: 0 }
+  const isId = typeof replicaSet === 'string' && /^[0-9a-f]{24}$/.test(replicaSet)
+  const areTexts = typeof cluster === 'string' && typeof name === 'string'
+  const areNumbers = [start, startBefore].every(isTime) && [end, term].every(Number.isSafeInteger)
+  return areTexts && areNumbers && (isId || replicaSet === undefined)
 }
 
 function isTime(ms: number): boolean {
@@ -108,6 +133,14 @@ export function mismatchOf(
   if (other.group !== own.group) {
     const message = `${about} asks for group ${own.group}: dLegerGroup must be the same everywhere`
     return { code: 'RAFT_GROUP_MISMATCH', message }
+  }
+  if (other.cluster !== undefined && other.cluster !== own.cluster) {
+    const message = `${about} belongs to cluster ${other.cluster}, and ${own.id} to ${own.cluster}: check the addresses in dLegerPeers; brokerClusterName must be the same everywhere`
+    return { code: 'RAFT_CLUSTER_MISMATCH', message }
+  }
+  if (other.name !== undefined && other.name !== own.name) {
+    const message = `${about} is a broker of ${other.name}, and ${own.id} of ${own.name}: check the addresses in dLegerPeers; brokerName must be the same everywhere`
+    return { code: 'RAFT_NAME_MISMATCH', message }
   }
   if (other.fileSize === own.fileSize) return null
   const message = `${about} has log files of ${other.fileSize} bytes, and ${own.id} of ${own.fileSize}: mappedFileSizeCommitLog must be the same everywhere`

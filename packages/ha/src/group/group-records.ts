@@ -25,6 +25,11 @@ export class GroupRecords {
     this.deps = deps
   }
 
+  /** The terms of the log as the files of the node's state have them. */
+  get savedTerms(): readonly TermStart[] {
+    return this.deps.kept.terms
+  }
+
   /** Saves the node's state. Returns false when that has failed. */
   save(...state: Parameters<KeptState['save']>): boolean {
     try {

@@ -1,44 +1,64 @@
 import type { Logger } from '@apogee/base'
 import type { NodeId, RaftCore } from '@apogee/raft'
+import type { NodeGreeting } from './greeting.ts'
+import { isBehind } from './log-summary.ts'
 import type { KeptState } from './state-files.ts'
 
 const STORE_LOST =
   'this node had another store before: it does not count for a majority until it has everything from the others'
 
+const STORE_OLDER =
+  'this store was restored from a backup, or has lost synced writes: the node does not count for a majority until it has everything from the others'
+
 interface KnownStoresDeps {
   readonly core: RaftCore
   readonly kept: KeptState
   readonly log: Logger
+  readonly nowMs: () => number
   /** Runs an input of the core, and performs its actions. */
   readonly run: (input: () => void) => void
 }
 
+/** The part of the answer to a greeting that says what this node remembers of the other node's store. */
+type Memory = Pick<NodeGreeting, 'acknowledged' | 'startBefore' | 'storeBefore'>
+
 /**
- * Knows which store each node of the group has. A node that has lost its disk does not know what it had acknowledged, and
- * for whom it has voted. The other nodes remember its old store, and name it when the node connects to them.
+ * Knows which store each node of the group has. A node that has lost its disk, or has got an older copy of it, does not know
+ * what it had acknowledged, and for whom it has voted. The other nodes remember its store, its latest start, and what it has
+ * acknowledged to them, and tell it when it connects.
  */
 export class KnownStores {
   private readonly deps: KnownStoresDeps
+  /** Whether the log says already that this node has lost a store. */
+  private hasToldLoss = false
 
   constructor(deps: KnownStoresDeps) {
     this.deps = deps
   }
 
-  /** The store of this node: see KeptState. */
-  get own(): number {
-    return this.deps.kept.store
+  /** The store of this node, and its current start: see KeptState. */
+  get own(): Pick<NodeGreeting, 'start' | 'store'> {
+    const { starts, store } = this.deps.kept
+    return { store, start: starts.at(-1) }
   }
 
-  /** Returns the store that another node had when it was met last; undefined: it was never met. */
-  of(id: NodeId): number | undefined {
-    return this.deps.kept.storeOf(id)
-  }
-
-  /** Another node has proven who it is. `store` is undefined when its version does not tell. */
-  met(id: NodeId, store: number | undefined): void {
+  memoryOf(id: NodeId): Memory {
     const { core, kept } = this.deps
-    if (store === undefined || store === this.of(id)) return
-    kept.remember(id, store)
+    const acknowledged = core.acknowledgedBy(id)
+    return { storeBefore: kept.storeOf(id), startBefore: kept.startOf(id), acknowledged }
+  }
+
+  /** Whether this node and the one that has sent `welcome` remember each other's stores. */
+  haveMet({ id, store, storeBefore }: NodeGreeting): boolean {
+    const { kept } = this.deps
+    return storeBefore === kept.store && store !== undefined && store === kept.storeOf(id)
+  }
+
+  /** Another node has proven who it is. Earlier versions tell no start, or no store either. */
+  met({ id, start, store }: NodeGreeting): void {
+    const { core, kept } = this.deps
+    if (store === undefined || (store === kept.storeOf(id) && start === kept.startOf(id))) return
+    kept.remember(id, store, start)
     try {
       kept.save(core)
     } catch {
@@ -47,15 +67,47 @@ export class KnownStores {
   }
 
   /**
-   * Another node knows this one with the store `before`. Returns whether that store is gone, and this node begins to say so
-   * in its votes.
+   * Compares this store with what another node remembers of it. Returns whether it has forgotten something, and this node
+   * begins to say so in its votes.
    */
-  isLost(before: number | undefined): boolean {
-    const { core, log, run } = this.deps
-    const isKnown = before === undefined || before === this.own || !core.isNew || core.isDoubtful
-    if (isKnown) return false
-    log.warn({ event: 'raft_store_lost', since: new Date(before).toISOString() }, STORE_LOST)
-    run(() => core.hasLostStore())
+  hasForgotten(welcome: NodeGreeting): boolean {
+    const { core, log, nowMs, run } = this.deps
+    const isLost = this.isLost(welcome)
+    if (core.isNew && core.isDoubtful) return false
+    if (isLost) {
+      run(() => core.hasLostStore())
+      return true
+    }
+    const evidence = this.olderBy(welcome)
+    if (evidence === null) return false
+    const about = { code: 'RAFT_STORE_OLDER', peer: welcome.id, reason: evidence }
+    log.warn({ event: 'raft_store_older', ...about }, STORE_OLDER)
+    run(() => core.hasOlderStore(nowMs()))
     return true
+  }
+
+  private isLost({ storeBefore: before }: Memory): boolean {
+    const { core, kept, log } = this.deps
+    if (before === undefined || before === kept.store || !core.isNew) return false
+    const since = new Date(before).toISOString()
+    if (!this.hasToldLoss) log.warn({ event: 'raft_store_lost', since }, STORE_LOST)
+    this.hasToldLoss = true
+    return true
+  }
+
+  /** Returns what shows that the other node has seen a later state than this store has; null: nothing does. */
+  private olderBy({ acknowledged, startBefore = 0, storeBefore }: Memory): string | null {
+    const { core, kept } = this.deps
+    const { starts, store } = kept
+    const isSameStore = storeBefore === store
+    // Another store that started after this process belongs to a second broker with this id, and not to this one's past.
+    const isPast = isSameStore || startBefore < starts.at(-1)!
+    if (isPast && startBefore > starts[0]! && !starts.includes(startBefore)) {
+      return `this store does not know its start at ${new Date(startBefore).toISOString()}`
+    }
+    const own = { term: core.terms.at(-1)?.term ?? 0, end: core.end }
+    if (!isSameStore || acknowledged === undefined) return null
+    if (own.end >= acknowledged.end && !isBehind(own, acknowledged)) return null
+    return `this node had acknowledged the log up to offset ${acknowledged.end}`
   }
 }

@@ -85,7 +85,7 @@ export class LogComparison {
   }
 
   /** Whether both logs are the same where the shorter one ends; null: there are no records to compare. */
-  private async isSameAtEnd({ atEnd, beforeEnd }: LogGreeting): Promise<boolean | null> {
+  async isSameAtEnd({ atEnd, beforeEnd }: LogGreeting): Promise<boolean | null> {
     const { records } = this
     const isSame = await records.has(atEnd)
     if (isSame !== false || (await records.has(beforeEnd)) !== true) return isSame

@@ -1,7 +1,8 @@
 import { ApogeeError, type Logger } from '@apogee/base'
-import type { RaftCore, RaftMessage } from '@apogee/raft'
+import type { NodeId, RaftCore, RaftMessage } from '@apogee/raft'
 import { type GroupLog, REPLICA_OK } from '@apogee/store'
 import type { GroupRecords } from './group-records.ts'
+import { isApart, summaryOf } from './log-summary.ts'
 
 const NOT_TAKEN = 'this node falls behind until its log takes messages again'
 
@@ -12,8 +13,11 @@ interface LogCopyDeps {
   readonly records: GroupRecords
   /** The log was cut, and `isBeingCut` is false again. */
   readonly onCut: () => void
+  /** Whether the greetings have shown that another node's store belongs to this node's replica set. */
+  readonly isCompared: (id: NodeId) => boolean
   /** See RaftNodeDeps. The node must stop. */
   readonly diverged: (cut: { at: number; end: number }) => void
+  readonly reseed: (isApart: boolean) => void
   readonly failed: (error: ApogeeError) => void
 }
 
@@ -89,15 +93,21 @@ export class LogCopy {
     })
   }
 
-  /** Begins the log at `offset`, since the group has deleted what was before. Only an empty log can do that. */
+  /** Begins the log at `offset`, since the group has deleted what was before. A log that is not empty is discarded first. */
   startAt(offset: number): void {
-    const { appended, minOffset, replica } = this.deps.groupLog.replication
+    const { core, failed, groupLog, isCompared, records, reseed } = this.deps
+    const { appended, minOffset, replica } = groupLog.replication
     this.version++
     if (appended === minOffset) {
-      replica.startAt(offset)
-      return
+      if (records.saveAbout()) replica.startAt(offset)
+    } else if (core.leader === null || !isCompared(core.leader)) {
+      const message = `the group has deleted what follows offset ${appended}, where the log of this node ends, and its leader runs a version that cannot prove that both belong together: upgrade the leader, or start this broker with an empty store`
+      failed(new ApogeeError('RAFT_TOO_FAR_BEHIND', message))
+    } else {
+      // The doubt is saved first, and with the terms of the old log: a crash may leave any part of that log.
+      const { term, vote } = core
+      if (!records.save({ term, vote, isDoubtful: true, isNew: true })) return
+      reseed(isApart(summaryOf(records.savedTerms, minOffset, appended)))
     }
-    const message = `the group has deleted what follows offset ${appended}, where the log of this node ends: remove it from the group, empty its store folder, and add it again`
-    this.deps.failed(new ApogeeError('RAFT_TOO_FAR_BEHIND', message))
   }
 }

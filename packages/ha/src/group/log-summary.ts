@@ -112,6 +112,21 @@ export function areOthers(a: LogSummary, b: LogSummary, { atEnd, atFork }: Agree
   return atFork === false || a.kept > fork || b.kept > fork
 }
 
-function isEmpty({ end, min }: LogSummary): boolean {
+export function isEmpty({ end, min }: LogSummary): boolean {
   return end <= min
+}
+
+/** An offset in a log, with the term of the bytes that end there. */
+export interface LogPlace {
+  readonly term: number
+  readonly end: number
+}
+
+export function lastPlaceOf({ end, terms }: LogSummary): LogPlace {
+  return { term: lastTermOf(terms), end }
+}
+
+/** Whether a log that ends at `a` is less recent than one that ends at `b`, as elections compare them. */
+export function isBehind(a: LogPlace, b: LogPlace): boolean {
+  return a.term === b.term ? a.end < b.end : a.term < b.term
 }

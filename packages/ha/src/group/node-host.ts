@@ -2,8 +2,8 @@ import type { Logger } from '@apogee/base'
 import type { DiskError, Env } from '@apogee/env'
 import type { NodeId, RaftMessage } from '@apogee/raft'
 import type { LogReplication } from '@apogee/store'
+import type { Admission } from './admission.ts'
 import type { NodeGreeting } from './greeting.ts'
-import type { KnownStores } from './known-stores.ts'
 import type { LogComparison } from './log-comparison.ts'
 
 /** The parts of RaftNode that the connections to other nodes use. */
@@ -12,7 +12,7 @@ export interface NodeHost {
   readonly log: Logger
   readonly replication: LogReplication
   readonly logs: LogComparison
-  readonly stores: KnownStores
+  readonly admission: Admission
   readonly sharedSecret: string
   /** Rises whenever bytes of the log may have been replaced by others: a read that is in progress then is dropped. */
   readonly logVersion: number

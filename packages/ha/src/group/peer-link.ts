@@ -7,7 +7,7 @@ import {
   HaFrameType,
   splitHaWelcome,
 } from '@apogee/protocol'
-import type { NodeId, RaftMessage } from '@apogee/raft'
+import type { NodeId, RaftMessage, Refusal } from '@apogee/raft'
 import { CopyPace } from '../copy-pace.ts'
 import { haProof, isSameProof } from '../proof.ts'
 import { FrameMemory } from './frame-memory.ts'
@@ -19,7 +19,8 @@ import {
   PEER_UNKNOWN,
 } from './greeting.ts'
 import type { NodeHost } from './node-host.ts'
-import { OTHER_LOG } from './old-log.ts'
+import { OTHER_LOG, otherLog } from './old-log.ts'
+import { foreignStore } from './replica-set.ts'
 import { encodeMessage, isAppend, logBytesAt, seal } from './wire.ts'
 
 const CONNECT_TIMEOUT_MS = 1000
@@ -70,6 +71,18 @@ export class PeerLink {
   private readonly memory = new FrameMemory()
   /** Code of the last problem that was logged. Cleared when the connection is ready. */
   private problem = ''
+  /** Why the last connection has failed; null while one is ready, and before the first one has failed. */
+  fault: Refusal | null = null
+  /** host:port for clients of the other node, as long as its log is found to differ from this node's; else null. */
+  divergedAt: string | null = null
+  /** Whether `fault` is that of the current connection. */
+  private hasFailed = false
+  /** Whether a process has ever accepted a connection at the other node's address. */
+  wasReached = false
+  /** Whether the greetings of the last ready connection described both logs, which those of earlier versions do not. */
+  isCompared = false
+  /** The replica set that the other node knows of this one; null: its version takes no second greeting. */
+  private announced: string | undefined | null = null
   /** Whether the other node was found to have another log, and has not connected with a fitting one since. */
   isOther = false
   /**
@@ -104,11 +117,13 @@ export class PeerLink {
     const reader = new HaFrameReader('node')
     this.socket = socket
     this.isConnected = false
+    this.hasFailed = false
     this.waitingSinceMs = -1
     socket.events = {
       connected: () => {
         if (socket !== this.socket) return
         this.isConnected = true
+        this.wasReached = true
         this.timer = env.clock.after(GREETING_TIMEOUT_MS, () => {
           if (!this.isReady) this.fail('RAFT_GREETING_LATE', 'it has not shown who it is')
         })
@@ -239,14 +254,15 @@ export class PeerLink {
   /** Ends the greeting with `proof` when the logs of both nodes can belong to one group. */
   private async compare(sent: Sent, other: NodeGreeting, proof: Buffer): Promise<void> {
     const { host, socket } = this
-    const isOther = await host.logs.isOther(sent.greeting, other)
+    const refusal = await this.refusalOf(sent.greeting, other)
     if (socket === null || socket !== this.socket) return
     // Part of this log may have been cut or replaced since the greeting was sent: connect again.
     if (sent.logVersion !== host.logVersion) return socket.destroy()
-    this.isOther = isOther
-    if (isOther) return this.fail(OTHER_LOG.code, OTHER_LOG.message)
+    this.isOther = refusal !== null
+    this.divergedAt = refusal?.code === OTHER_LOG.code ? other.clientAddress : null
+    if (refusal !== null) return this.fail(refusal.code, refusal.message)
     // A vote that waits to be sent may not say yet that a store is gone: connect again.
-    if (host.stores.isLost(other.storeBefore)) return socket.destroy()
+    if (host.admission.stores.hasForgotten(other)) return socket.destroy()
     const kept = other.log?.kept ?? 0
     this.ahead = kept > (sent.greeting.log?.end ?? 0) ? kept : 0
     this.isOutdated = false
@@ -255,8 +271,29 @@ export class PeerLink {
     this.isReady = true
     this.failures = 0
     this.problem = ''
+    this.fault = null
+    this.isCompared = other.log !== undefined
+    this.announced = other.cluster === undefined ? null : sent.greeting.replicaSet
     this.timer?.cancel()
+    this.announce()
     host.connected(this.id, other)
+  }
+
+  /** Resolves to the reason why the stores of both nodes cannot belong to one group; null: they can. */
+  private async refusalOf(own: NodeGreeting, other: NodeGreeting): Promise<Refusal | null> {
+    const { admission, logs } = this.host
+    if (await logs.isOther(own, other)) return otherLog(own, other)
+    const refusal = admission.stores.haveMet(other) ? null : foreignStore(own, other)
+    return refusal === null || (await logs.isSameAtEnd(other)) === true ? null : refusal
+  }
+
+  /** Greets again on the open connection when this node has joined another replica set than the other node knows. */
+  announce(): void {
+    const { announced, host } = this
+    const { id } = host.admission.replicaSet
+    if (!this.isReady || announced === null || announced === id) return
+    this.announced = id
+    this.socket?.write(encodeHaFrame(HaFrameType.NODE_HELLO, 0, encodeGreeting(host.greeting())))
   }
 
   /** This node follows `leader`, or is the leader itself. */
@@ -265,6 +302,8 @@ export class PeerLink {
   }
 
   private fail(code: string, message: string): void {
+    this.fault = { code, message }
+    this.hasFailed = true
     this.tell(code, message)
     this.socket?.destroy()
   }
@@ -278,6 +317,7 @@ export class PeerLink {
   private closed(reason: string): void {
     this.socket = null
     if (!this.isReady) this.failures++
+    if (!this.hasFailed) this.fault = { code: 'RAFT_PEER_AWAY', message: reason }
     this.forgetConnection()
     if (this.isStopped) return
     if (this.problem === '') this.tell('RAFT_PEER_AWAY', reason)

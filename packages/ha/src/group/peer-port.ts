@@ -1,7 +1,7 @@
 import { isMalformed, LimitedLog } from '@apogee/base'
 import { discardSocket, type Listener, type Socket, type Timer } from '@apogee/env'
 import { encodeHaFrame, encodeHaRefusal, HaFrameReader, HaFrameType } from '@apogee/protocol'
-import type { NodeId } from '@apogee/raft'
+import type { NodeId, Refusal } from '@apogee/raft'
 import { type Greetings, haProof, isSameProof } from '../proof.ts'
 import {
   decodeGreeting,
@@ -75,6 +75,15 @@ export class PeerPort {
     this.addresses.delete(id)
   }
 
+  /** Tells a node why its messages are refused, and closes its connection. */
+  refuse(id: NodeId, { code, message }: Refusal): void {
+    const socket = this.current.get(id)
+    if (socket === undefined || !this.sockets.has(socket)) return
+    this.current.delete(id)
+    socket.write(encodeHaFrame(HaFrameType.REFUSED, 0, encodeHaRefusal({ code, message })))
+    socket.end()
+  }
+
   /**
    * Names two brokers that run with the same id, for example after a broker.conf was copied. Each connection of one closes
    * that of the other, so that neither of them knows the reason.
@@ -102,13 +111,15 @@ export class PeerPort {
     this.sockets.add(socket)
     new PeerSession(socket, this.host, this.options, {
       refused: (code, reason) => this.limited.warn('raft_peer_refused', { code, address, reason }),
-      known: ({ clientAddress, id, store }) => {
+      known: (hello) => {
+        const { clientAddress, id } = hello
         this.lookForDouble(id, clientAddress)
         const before = this.current.get(id)
         if (before !== undefined && before.remoteAddress !== address) this.options.onMoved(id)
         before?.destroy()
         this.current.set(id, socket)
-        this.host.stores.met(id, store)
+        this.host.admission.stores.met(hello)
+        this.host.admission.greeted(hello)
         this.host.cameFrom(id)
       },
       closed: () => this.sockets.delete(socket),
@@ -116,12 +127,10 @@ export class PeerPort {
   }
 }
 
-type Known = Pick<NodeGreeting, 'clientAddress' | 'id' | 'store'>
-
 interface SessionEvents {
   refused(code: string, reason: string): void
   /** The peer has proven which node it is. */
-  known(peer: Known): void
+  known(hello: NodeGreeting): void
   closed(): void
 }
 
@@ -133,7 +142,7 @@ class PeerSession {
   private readonly events: SessionEvents
   private readonly reader = new HaFrameReader('node')
   private isGreeted = false
-  private greetings: (Greetings & Known) | null = null
+  private greetings: (Greetings & { readonly peer: NodeGreeting }) | null = null
   private id: NodeId | null = null
   private signedMs = Number.NEGATIVE_INFINITY
   private signTimer: Timer | null = null
@@ -200,9 +209,17 @@ class PeerSession {
       const received = decodeMessage(payload)
       if (isMalformed(received)) this.refuse(received.code, received.detail)
       else this.host.receive(this.id, received.message, received.bytes)
-    } else if (type === HaFrameType.NODE_HELLO && !this.isGreeted) this.helloRead(payload)
+    } else if (type === HaFrameType.NODE_HELLO && this.id !== null) this.announced(payload)
+    else if (type === HaFrameType.NODE_HELLO && !this.isGreeted) this.helloRead(payload)
     else if (type === HaFrameType.NODE_PROOF && this.greetings !== null) this.proofRead(payload)
     else this.refuse('RAFT_FRAME_UNEXPECTED', `frame ${type}`)
+  }
+
+  /** See PeerLink.announce. */
+  private announced(payload: Buffer): void {
+    const hello = decodeGreeting(payload)
+    if (isMalformed(hello)) this.refuse(hello.code, hello.detail)
+    else this.host.admission.greeted({ ...hello, id: this.id! })
   }
 
   private helloRead(payload: Buffer): void {
@@ -212,6 +229,8 @@ class PeerSession {
     const mismatch = mismatchOf(own, hello)
     if (mismatch !== null) return this.refuse(mismatch.code, mismatch.message)
     if (!this.options.isPeer(hello.id)) {
+      if (hello.id !== own.id && hello.log !== undefined)
+        this.host.admission.problems.strangerGreeted(hello)
       const message = `${hello.id} is no member of the group, as ${own.id} knows it`
       return this.refuse(PEER_UNKNOWN, message)
     }
@@ -226,9 +245,9 @@ class PeerSession {
     if (about === null) return this.refuse(OTHER_LOG.code, OTHER_LOG.message)
     // The records may be those of a log that was cut meanwhile: the other node connects again.
     if (logVersion !== this.host.logVersion) return this.socket.destroy()
-    const { clientAddress, id, store } = hello
-    const welcome = encodeGreeting({ ...own, ...about, storeBefore: this.host.stores.of(id) })
-    const greetings = { id, clientAddress, store, hello: bytes, welcome }
+    const memory = this.host.admission.stores.memoryOf(hello.id)
+    const welcome = encodeGreeting({ ...own, ...about, ...memory })
+    const greetings = { peer: hello, hello: bytes, welcome }
     this.greetings = greetings
     const proof = haProof(this.host.sharedSecret, 'accepting node', greetings)
     const answer = Buffer.concat([greetings.welcome, proof])
@@ -236,13 +255,14 @@ class PeerSession {
   }
 
   private proofRead(payload: Buffer): void {
-    const { id } = this.greetings!
+    const { peer } = this.greetings!
+    const { id } = peer
     const expected = haProof(this.host.sharedSecret, 'connecting node', this.greetings!)
     if (!isSameProof(payload, expected)) {
       return this.refuse('RAFT_PROOF_WRONG', `${id} has another haSharedSecret`)
     }
     this.id = id
-    this.events.known(this.greetings!)
+    this.events.known(peer)
   }
 
   private refuse(code: string, message: string): void {

@@ -1,4 +1,4 @@
-import type { Addresses, Members, NodeId, RaftMessage } from '@apogee/raft'
+import type { Addresses, Members, NodeId, RaftMessage, Refusal } from '@apogee/raft'
 import { isFilterEntry, PeerFilter } from '../peer-filter.ts'
 import type { NodeGreeting } from './greeting.ts'
 import type { NodeHost } from './node-host.ts'
@@ -135,9 +135,8 @@ export class Peers {
   }
 
   private allow(): void {
-    const members = [...Object.entries(this.addresses), ...Object.entries(this.newcomers)]
-    const others = members.filter(([id]) => id !== this.options.id)
-    const hosts = others.map(([, address]) => endpointOf(address).host)
+    const members = [...Object.values(this.addresses), ...Object.values(this.newcomers)]
+    const hosts = members.map((address) => endpointOf(address).host)
     this.allowed.replace([...this.options.allowed, ...hosts.filter(isFilterEntry)])
   }
 
@@ -166,6 +165,21 @@ export class Peers {
   /** host:port where clients find a node; null while it is not known. */
   clientAddress(id: NodeId): string | null {
     return this.clientAddresses.get(id) ?? null
+  }
+
+  linkTo(
+    id: NodeId,
+  ): Pick<PeerLink, 'divergedAt' | 'fault' | 'isCompared' | 'wasReached'> | undefined {
+    return this.links.get(id)
+  }
+
+  /** Tells the connected nodes the replica set of this node. */
+  announce(): void {
+    for (const link of this.links.values()) link.announce()
+  }
+
+  refuse(id: NodeId, refusal: Refusal): void {
+    this.port.refuse(id, refusal)
   }
 
   status(matches: ReadonlyMap<NodeId, number>): PeerStatus[] {

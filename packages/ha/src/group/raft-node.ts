@@ -1,4 +1,4 @@
-import type { ApogeeError, Logger } from '@apogee/base'
+import type { Logger } from '@apogee/base'
 import type { DiskError, Env, Timer } from '@apogee/env'
 import type {
   Addresses,
@@ -11,70 +11,28 @@ import type {
   Refusal,
   TermStart,
 } from '@apogee/raft'
-import { type GroupLog, isBadPlace, type LogReplication } from '@apogee/store'
+import { isBadPlace, type LogReplication } from '@apogee/store'
 import { newNonce } from '../proof.ts'
+import { Admission } from './admission.ts'
 import { Fitness } from './fitness.ts'
 import { CONTROL_REVISION, NODE_VERSION, type NodeGreeting, namedMembers } from './greeting.ts'
 import { GroupRecords } from './group-records.ts'
 import { successorOf } from './handover.ts'
-import { KnownStores } from './known-stores.ts'
 import { LogComparison } from './log-comparison.ts'
 import { LogCopy } from './log-copy.ts'
 import { isApart } from './log-summary.ts'
+import { MemberEdits } from './member-edits.ts'
 import type { NodeHost } from './node-host.ts'
+import type { RaftNodeDeps, RaftNodeOptions } from './node-options.ts'
 import { type PeerStatus, Peers } from './peers.ts'
 import { restoreCore } from './restore-core.ts'
+import { RoleLog } from './role-log.ts'
 
 const DOUBTFUL =
   'the log may lack what was synced: until it has that from the others, all must agree on a leader'
 
 const WAITS =
   'messages would be lost if this node led the group: it waits for the other one. If that is lost for good, start this node again'
-
-interface RaftNodeOptions {
-  /** dLegerGroup. */
-  readonly group: string
-  /** dLegerSelfId. */
-  readonly id: NodeId
-  /** dLegerPeers: the nodes that found the group, this one included, with host:port of each. */
-  readonly peers: Addresses
-  /** preferredLeaderId: the first of these nodes that is connected and has the whole log takes over. */
-  readonly preferredLeaders: readonly NodeId[]
-  /** Address to listen on; `port` is the one that `peers` has for this node. */
-  readonly bindAddress: string
-  readonly port: number
-  /** Addresses and networks that may connect besides those of the members. */
-  readonly allowed: readonly string[]
-  readonly sharedSecret: string
-  /** Folder of the files with the node's term, its vote, and the members of the group. */
-  readonly folder: string
-  /** How many takeovers this store has seen as a master's or a slave's, before the group. Terms begin above that. */
-  readonly firstTerm: number
-  /** host:port where clients find this node. */
-  readonly clientAddress: string
-}
-
-interface RaftNodeDeps {
-  readonly env: Env
-  readonly log: Logger
-  readonly groupLog: GroupLog
-  /**
-   * The node's public state has changed: its role, its leader, whether it hands over, the commit, the members, or the
-   * peers.
-   */
-  readonly changed: () => void
-  /**
-   * The group has other records than this node from `at` on, and this node's queues hold records beyond `at` already. The
-   * store must be closed, cut, and opened again.
-   */
-  readonly diverged: (cut: { at: number; end: number }) => void
-  /** The node cannot keep its promises to the group any more: the broker must exit. */
-  readonly failed: (error: ApogeeError) => void
-  /** On the leader: a preferred leader takes over next. It gets what is appended in this call. */
-  readonly handsOver: () => void
-  /** On the leader: a write was committed this long after it was written. One write is measured at a time. */
-  readonly committedIn: (tookMs: number) => void
-}
 
 /**
  * A running node of a Raft group: drives the core (RaftCore), which decides. The core's actions go to the log (LogCopy,
@@ -86,7 +44,8 @@ export class RaftNode implements NodeHost {
   readonly replication: LogReplication
   readonly sharedSecret: string
   readonly logs: LogComparison
-  readonly stores: KnownStores
+  readonly admission: Admission
+  readonly edits: MemberEdits
   /** Whether this node takes messages. A new leader does so only once its queues hold everything that is committed. */
   isLeading = false
   /** Whether another node is about to take over from this one, which takes no messages meanwhile. */
@@ -109,11 +68,12 @@ export class RaftNode implements NodeHost {
   private ledEnd = -1
   private leaseUntilMs = Number.NEGATIVE_INFINITY
   private isRetiring = false
+  /** Whether this node leaves the election to one with a more recent log. */
+  private isDeferring = false
   private readonly fitness: Fitness
   private toldSettled = false
   private toldObstacle: string | null = null
-  /** The changes of role since there was a leader last. */
-  private readonly leaderless = new Set<string>()
+  private readonly roleLog: RoleLog
   private toldRole: RaftRole = 'follower'
   private lastLeader: NodeId | null = null
   private timer: Timer | null = null
@@ -138,29 +98,40 @@ export class RaftNode implements NodeHost {
     this.fitness = new Fitness(groupLog, env.clock.monotonicMs())
     const { core, kept } = restoreCore(options, env, groupLog)
     this.core = core
-    this.stores = new KnownStores({ core, kept, log, run: (input) => this.run(input) })
+    this.roleLog = new RoleLog(log)
+    this.edits = new MemberEdits(core, kept, options.peers)
     const { appended: end } = this.replication
-    if (core.isDoubtful) log.warn({ event: 'raft_log_doubtful', end }, DOUBTFUL)
-    const failed = (error: ApogeeError): void => {
-      this.stop()
-      deps.failed(error)
-    }
-    const diverged: RaftNodeDeps['diverged'] = (cut) => {
-      this.stop()
-      deps.diverged(cut)
+    if (core.isDoubtful && end > 0) log.warn({ event: 'raft_log_doubtful', end }, DOUBTFUL)
+    const failed = this.afterStop(deps.failed)
+    const ends = {
+      failed,
+      diverged: this.afterStop(deps.diverged),
+      reseed: this.afterStop(deps.reseed),
     }
     const records = new GroupRecords({ core, groupLog, kept, failed })
     this.records = records
     const onCut = (): void => this.act()
-    this.copy = new LogCopy({ core, groupLog, log, records, onCut, diverged, failed })
+    const isCompared = (id: NodeId): boolean => this.others.linkTo(id)?.isCompared === true
+    this.copy = new LogCopy({ core, groupLog, log, records, onCut, isCompared, ...ends })
     this.logs = new LogComparison({
       replication: this.replication,
       terms: () => core.terms,
       end: () => core.end,
     })
     this.others = new Peers(options, this)
+    const run = (input: () => void): void => this.run(input)
+    const parts = { clock: env.clock, core, identity: deps.identity, kept, log, run }
+    this.admission = new Admission(options, { ...parts, peers: this.others })
     this.members = core.members
     this.others.follow(this.members)
+  }
+
+  /** Returns a function that stops this node, and then calls `end`. */
+  private afterStop<T>(end: (about: T) => void): (about: T) => void {
+    return (about) => {
+      this.stop()
+      end(about)
+    }
   }
 
   /** Joins the group; rejects when the port cannot be listened on. */
@@ -300,18 +271,15 @@ export class RaftNode implements NodeHost {
     const { clientAddress, group, id } = this.options
     const nonce = Buffer.from(newNonce(this.env.random)).toString('hex')
     const { fileSize } = this.replication
-    const about = {
-      controlRevision: CONTROL_REVISION,
-      ...this.logs.greeting,
-      ...namedMembers(this.core.members),
-    }
-    const { own: store } = this.stores
-    return { version: NODE_VERSION, group, id, fileSize, clientAddress, nonce, store, ...about }
+    const about = { ...this.logs.greeting, ...namedMembers(this.core.members) }
+    const own = { version: NODE_VERSION, group, id, fileSize, clientAddress, nonce }
+    return { ...this.admission.greeting, controlRevision: CONTROL_REVISION, ...own, ...about }
   }
 
   connected(id: NodeId, greeting: NodeGreeting): void {
     const { clientAddress } = greeting
     this.others.connected(id, greeting)
+    this.admission.welcomed(greeting)
     this.log.info({ event: 'raft_peer_reached', peer: id, clientAddress })
     this.run(() => this.checkFitness())
     this.deps.changed()
@@ -333,6 +301,8 @@ export class RaftNode implements NodeHost {
 
   receive(from: NodeId, message: RaftMessage, bytes: Buffer): void {
     if (!this.others.isCurrent(from)) return
+    // This message can discard the log, so this node must have admitted its sender, too. The leader repeats it.
+    if (message.kind === 'restart' && this.others.clientAddress(from) === null) return
     // The caller reuses the memory of `bytes`: an input that has to wait needs a copy.
     const kept = this.copy.isBeingCut || this.isActing ? Buffer.from(bytes) : bytes
     this.run(() => {
@@ -427,7 +397,8 @@ export class RaftNode implements NodeHost {
         this.records.appendMembers(action.members)
         break
       case 'refuse':
-        this.log.warn({ event: 'raft_peer_refused', code: action.code, reason: action.message })
+        this.admission.problems.refuse(action.peer, action)
+        this.others.refuse(action.peer, action)
         break
       case 'committed':
         this.deps.groupLog.commit(action.offset)
@@ -455,32 +426,22 @@ export class RaftNode implements NodeHost {
       this.lastLeader = leader
       this.leaderChanges++
     }
-    if (leader !== null) this.others.ledBy(leader)
+    if (leader !== null) {
+      this.others.ledBy(leader)
+      this.admission.ledBy(leader)
+    }
     this.copy.version++
     this.others.forget()
     this.records.forgetChange()
-    this.logRole({ role, term, leader, reason })
+    this.roleLog.write({ role, term, leader, reason })
     if (wasLeader) {
       this.isLeading = false
       this.deps.groupLog.follow()
       // Only written bytes were sent to other nodes. The rest exists nowhere else, and is cut off.
       if (this.replication.appended > this.ledEnd) this.copy.cut(this.ledEnd)
     } else this.replication.replica.reset()
-    if (this.isRetiring && role === 'follower') this.checkFitness()
+    if ((this.isRetiring || this.isDeferring) && role === 'follower') this.checkFitness()
     this.deps.changed()
-  }
-
-  /**
-   * Writes a line for each change of role. While there is no leader, a node asks for votes once a second, and changes its
-   * role each time: only the first such change is worth a line.
-   */
-  private logRole(line: Omit<RaftAction & { kind: 'role' }, 'kind'>): void {
-    const { leader, reason, role } = line
-    const change = `${role} ${reason}`
-    const isNews = leader !== null || !this.leaderless.has(change)
-    if (leader === null) this.leaderless.add(change)
-    else this.leaderless.clear()
-    this.log[isNews ? 'info' : 'debug']({ event: 'raft_role', ...line })
   }
 
   /** Called when the log has grown, was synced, or has lost its first files. */
@@ -518,7 +479,10 @@ export class RaftNode implements NodeHost {
     const { core, logs, others } = this
     const obstacle = others.obstacle(core.end, () => isApart(logs.summary))
     const isGone = this.isRetiring && core.role === 'follower'
-    const problem = isGone ? 'it stops' : (this.fitness.problem(this.nowMs, core) ?? obstacle)
+    const deferral = this.admission.check(this.nowMs)
+    this.isDeferring = deferral !== null
+    const hindrance = obstacle ?? deferral
+    const problem = isGone ? 'it stops' : (this.fitness.problem(this.nowMs, core) ?? hindrance)
     core.setFit(problem === null, this.nowMs, problem ?? '')
     if (obstacle === this.toldObstacle) return
     this.toldObstacle = obstacle

@@ -36,8 +36,10 @@ export function restoreCore(
   const { appended: end, minOffset: min } = groupLog.replication
   const nowMs = clock.wallMs()
   const kept = new KeptState(new StateFiles(folder, disk), { end, firstTerm, nowMs, peers })
-  const { isNew, members, term, terms, vote } = kept
-  const isDoubtful = kept.isDoubtful || groupLog.isDoubtful
+  const { members, term, terms, vote } = kept
+  // An empty log may be that of a new group, of a lost disk, or of a reseed: see Bootstrap.
+  const isNew = kept.isNew || end === 0
+  const isDoubtful = kept.isDoubtful || groupLog.isDoubtful || end === 0
   const core = new RaftCore(
     {
       id,
@@ -54,5 +56,6 @@ export function restoreCore(
     () => random.below(1 << 30) / (1 << 30),
   )
   if (isDoubtful || kept.isUnsaved) kept.save(core)
+  kept.saveStart(core, nowMs)
   return { core, kept }
 }

@@ -8,7 +8,7 @@ interface StoredState {
   readonly term: number
   readonly vote: NodeId | null
   readonly terms: readonly TermStart[]
-  /** The members of the group in each part of the log; absent as long as they are the nodes of dLegerPeers. */
+  /** The members of the group in each part of the log; absent in the files of early versions. */
   readonly members?: readonly MembersAt[]
   /** See `Restored` in the package raft. */
   readonly isDoubtful?: boolean
@@ -20,10 +20,20 @@ interface StoredState {
   readonly store?: number
   readonly stores?: Stores
   readonly isNew?: boolean
+  readonly starts?: readonly number[]
+  readonly lastStarts?: Stores
+  readonly configured?: readonly NodeId[]
+  readonly former?: readonly NodeId[]
+  /** The node has had a log of the group. It stays a member of this group when its log is emptied. */
+  readonly isFounded?: boolean
 }
 
 /** The store that each other node had when it was met last: see KeptState.store. */
 type Stores = Readonly<Record<NodeId, number>>
+
+/** A peer that has missed more starts than this cannot tell whether the store was set back. */
+const STARTS_MAX = 32
+const FORMER_MAX = 64
 
 const NAMES = ['state-0', 'state-1'] as const
 
@@ -160,9 +170,22 @@ export class KeptState {
    * group since it was last a node of it.
    */
   readonly isUnsaved: boolean
+  /**
+   * The latest starts of this store since it was last doubtful, wall clock, ms, rising. The other nodes remember the last
+   * one that they have seen. A backup lacks the starts that came after it.
+   */
+  starts: readonly number[]
+  /** The ids in dLegerPeers, without the edits that the group has not followed: see MemberEdits. */
+  configured: readonly NodeId[]
+  /** Nodes that the group has removed. */
+  former: readonly NodeId[]
   private readonly files: StateFiles
   private readonly peers: Addresses
   private stores: Stores
+  /** The start of each other node when it was met last. */
+  private lastStarts: Stores
+  private isFounded: boolean
+  private wasDoubtful: boolean
   private about: Pick<StoredState, 'terms'> & { readonly members: readonly MembersAt[] }
 
   /**
@@ -191,8 +214,18 @@ export class KeptState {
     this.isUnsaved = hasReturned || found.store === undefined
     // The stores from before this broker ran alone do not matter any more: the group begins again with its log.
     this.stores = hasReturned ? {} : (found.stores ?? {})
+    this.lastStarts = hasReturned ? {} : (found.lastStarts ?? {})
+    this.starts = found.starts ?? []
+    this.wasDoubtful = this.isDoubtful
     const terms = stored.terms.filter(({ from }) => from < end)
-    this.about = { terms, members: membersOf(stored, peers, end) }
+    const hasChanged = stored.members?.some(({ from }) => from >= 0) === true
+    const hasRun = !hasReturned && (stored.isFounded === true || terms.length > 0)
+    this.isFounded = hasChanged || hasRun
+    const { configured = Object.keys(stored.peers ?? peers), former = [] } = stored
+    this.configured = this.isFounded ? configured : Object.keys(peers)
+    this.former = former
+    const members = this.isFounded ? membersOf(stored, peers, end) : foundersOf(peers)
+    this.about = { terms, members }
   }
 
   get terms(): readonly TermStart[] {
@@ -208,9 +241,30 @@ export class KeptState {
     { isDoubtful, isNew, term, vote }: Pick<RaftCore, 'isDoubtful' | 'isNew' | 'term' | 'vote'>,
     about: KeptState['about'] = this.about,
   ): void {
-    const { peers, store, stores } = this
-    this.files.save({ term, vote, ...about, isDoubtful, peers, isNew, store, stores })
+    const { configured, lastStarts, peers, store, stores } = this
+    // A store that has everything again owes nothing to its past, which absent nodes still remember.
+    const starts = this.wasDoubtful && !isDoubtful ? this.starts.slice(-1) : this.starts
+    const isFounded = this.isFounded || about.terms.length > 0
+    const former = this.isFounded ? formerOf(this.former, this.about.members, about.members) : []
+    const past = { store, stores, starts, lastStarts, configured, former, isFounded }
+    this.files.save({ term, vote, ...about, isDoubtful, peers, isNew, ...past })
     this.about = about
+    this.starts = starts
+    this.former = former
+    this.isFounded = isFounded
+    this.wasDoubtful = isDoubtful
+  }
+
+  /** Adds this start to `starts`. If the disk takes nothing, the node goes on under its last start. */
+  saveStart(state: Parameters<KeptState['save']>[0], nowMs: number): void {
+    const before = this.starts
+    this.starts = [...before, Math.max(nowMs, (before.at(-1) ?? 0) + 1)].slice(-STARTS_MAX)
+    try {
+      this.save(state)
+    } catch {
+      // Peers must not hear of a start that the next one may not find.
+      this.starts = before
+    }
   }
 
   /** Returns the store that another node had when it was met last; undefined: it was never met. */
@@ -218,11 +272,20 @@ export class KeptState {
     return Object.hasOwn(this.stores, id) ? this.stores[id] : undefined
   }
 
-  /** Remembers the store of another node, from the next `save` on also after a restart. */
-  remember(id: NodeId, store: number): void {
+  /** Returns the start of another node when it was met last; undefined: it has told none. */
+  startOf(id: NodeId): number | undefined {
+    return Object.hasOwn(this.lastStarts, id) ? this.lastStarts[id] : undefined
+  }
+
+  /** Remembers the store and the start of another node, from the next `save` on also after a restart. */
+  remember(id: NodeId, store: number, start: number | undefined): void {
     const members = this.about.members.at(-1)?.members.addresses ?? this.stores
-    const known = Object.entries(this.stores).filter(([other]) => Object.hasOwn(members, other))
-    this.stores = { ...Object.fromEntries(known), [id]: store }
+    const isKept = ([other]: [NodeId, number]): boolean =>
+      other !== id && Object.hasOwn(members, other)
+    const others = (known: Stores): Stores =>
+      Object.fromEntries(Object.entries(known).filter(isKept))
+    this.stores = { ...others(this.stores), [id]: store }
+    this.lastStarts = { ...others(this.lastStarts), ...(start !== undefined && { [id]: start }) }
   }
 
   /** Whether the files have the newest term and members already. */
@@ -234,21 +297,33 @@ export class KeptState {
   }
 }
 
+/** Until a node has had a log of its group, the members are the nodes of dLegerPeers. */
+function foundersOf(peers: Addresses): MembersAt[] {
+  return [{ from: -1, members: { voters: Object.keys(peers), learners: [], addresses: peers } }]
+}
+
+/** Returns `former` with the nodes that were members in `before`, and without those that are members at the end of `now`. */
+function formerOf(
+  former: readonly NodeId[],
+  before: readonly MembersAt[],
+  now: readonly MembersAt[],
+): NodeId[] {
+  const idsOf = ({ members }: MembersAt): NodeId[] => [...members.voters, ...members.learners]
+  const current = idsOf(now.at(-1)!)
+  const all = new Set([...former, ...before.flatMap(idsOf)])
+  return [...all].filter((id) => !current.includes(id)).slice(-FORMER_MAX)
+}
+
 /**
- * Returns the members from the files, with the addresses that were changed in dLegerPeers since. As long as the members
- * have never changed, they are the nodes of dLegerPeers.
+ * Returns the members from the files, with the addresses that were changed in dLegerPeers since. Ids that were added there
+ * or removed change nothing here: nodes that took their members from their own files could form two majorities.
  */
-function membersOf(
-  { members, peers: before }: StoredState,
-  peers: Addresses,
-  end: number,
-): MembersAt[] {
-  if (members === undefined || members.every(({ from }) => from < 0)) {
-    const founders = { voters: Object.keys(peers), learners: [], addresses: peers }
-    return [{ from: -1, members: founders }]
-  }
+function membersOf(stored: StoredState, peers: Addresses, end: number): MembersAt[] {
+  const { peers: before, members = foundersOf(before ?? peers) } = stored
   const moved = Object.entries(peers).filter(([id, address]) => before?.[id] !== address)
-  const known = members.filter(({ from }, place) => place === 0 || from < end)
+  // An emptied log is filled by one of the latest members.
+  const emptied = [{ from: -1, members: members.at(-1)!.members }]
+  const known = end === 0 ? emptied : members.filter(({ from }, place) => place === 0 || from < end)
   return known.map(({ from, members: { addresses = {}, ...rest } }) => {
     const here = moved.filter(([id]) => id in addresses)
     return { from, members: { ...rest, addresses: { ...addresses, ...Object.fromEntries(here) } } }

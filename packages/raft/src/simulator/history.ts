@@ -112,9 +112,10 @@ function damage({ node, prng, world }: Where): boolean {
   if (node.core === null || world.counts.has('damages') || world.counts.has('changed pairs')) {
     return false
   }
-  if (prng.chance(0.4) && node.restore()) world.count('restored stores')
-  else if (prng.chance(0.4)) node.crashDamaged()
-  else if (prng.chance(0.4) && isSurvivor(node, world)) return loseOtherDisks(node, world)
+  const kind = prng.below(4)
+  if (kind === 0 && isSurvivor(node, world)) return loseOtherDisks(node, world)
+  if (kind <= 1 && node.restore()) world.count('restored stores')
+  else if (prng.chance(0.5)) node.crashDamaged()
   else {
     node.replaceDisk()
     world.count('new disks')

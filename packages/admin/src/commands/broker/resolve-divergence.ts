@@ -4,21 +4,23 @@ import { type AdminCommand, command } from '../command.ts'
 import { BROKER_NAME } from '../shared/options.ts'
 import { done } from '../shared/output.ts'
 
+const isSide = (keep: string): keep is ResolveOptions['keep'] =>
+  keep === 'master' || keep === 'slave'
+
 /** Codes 28, 106, and GIVE_UP_DIVERGED_LOG. */
 export const brokerResolveDivergence: AdminCommand = command<
-  ResolveOptions & { brokerName: string }
+  Omit<ResolveOptions, 'keep'> & { brokerName: string; keep: string }
 >({
   name: null,
   path: ['broker', 'resolve-divergence'],
-  summary: 'Choose the side to keep when the logs of a master and its slave have diverged',
+  summary: 'Choose the side to keep when the logs of replicas have diverged',
   options: [
     BROKER_NAME,
     {
       flags: '--keep <side>',
       key: 'keep',
-      help: 'the side whose messages stay; the other side moves its own to diverged/ in its store',
+      help: 'master, slave, or a member of a Raft group such as n0: its messages stay; the other side moves its own to diverged/ in its store',
       required: true,
-      choices: ['master', 'slave'],
     },
     {
       flags: '-i, --brokerId <id>',
@@ -30,16 +32,30 @@ export const brokerResolveDivergence: AdminCommand = command<
   examples: [
     'broker resolve-divergence -b broker-a --keep master',
     'broker resolve-divergence -b broker-a --keep slave -i 2',
+    'broker resolve-divergence -b RaftNode00 --keep n0',
   ],
   async loss({ admin }, options) {
-    const divergences = await admin.divergences.plan(options.brokerName, options)
+    const { brokerName, keep } = options
+    if (!isSide(keep)) {
+      const losers = [...(await admin.groupDivergences.plan(brokerName, keep)).keys()].join(', ')
+      if (losers === '') return null
+      return `In ${brokerName}, the whole log of ${losers} moves to diverged/ in its store, where no consumer gets it.`
+    }
+    const divergences = await admin.divergences.plan(brokerName, { ...options, keep })
     if (divergences.length === 0) return null
     const loser = options.keep === 'master' ? 'slave' : 'master'
     return `In ${options.brokerName}, ${divergences.map(divergenceText).join('; ')}. The ${loser} moves its part to diverged/ in its store, where no consumer gets it.`
   },
   async run({ admin }, options) {
     const { brokerName, keep } = options
-    const { divergences, isFollowing } = await admin.divergences.resolve(brokerName, options)
+    if (!isSide(keep)) {
+      const discarded = await admin.groupDivergences.resolve(brokerName, keep)
+      const text = `${brokerName} keeps the log of ${keep}, which ${discarded.join(', ')} will copy; see broker members`
+      const nothing = `no member of ${brokerName} has diverged from ${keep}`
+      return done(discarded.length === 0 ? nothing : text, { brokerName, keep, discarded })
+    }
+    const chosen = { ...options, keep }
+    const { divergences, isFollowing } = await admin.divergences.resolve(brokerName, chosen)
     const value = { brokerName, keep, divergences, isFollowing }
     if (divergences.length === 0) return done(`${brokerName} has no divergence to resolve`, value)
     const state = isFollowing

@@ -79,6 +79,15 @@ test('a broker that did not answer is left to another check', () => {
   deepEqual(checkReplication([replica({ isUp: false })]), [])
 })
 
+test('each problem that a broker of a Raft group reports is a problem', () => {
+  const text = 'RAFT_BOOTSTRAP_WAITING: n0 waits for n2'
+  const checks = checkGroups([{ brokerName: 'raft', runtime: new Map([['raftProblem_0', text]]) }])
+  deepEqual(
+    checks.map(({ message, status }) => [status, message]),
+    [['problem', text]],
+  )
+})
+
 test('a broker of a Raft group that its master does not hear is named, though it is not registered', () => {
   const runtime = new Map([
     ['raftRole', 'leader'],

@@ -1,5 +1,5 @@
 // Checks masters and slaves by what they report about each other.
-import { type ReplicaStatus, raftMembers, runningMembers } from '@apogee/admin'
+import { type ReplicaStatus, raftMembers, raftProblems, runningMembers } from '@apogee/admin'
 import { divergenceHint } from '@apogee/protocol'
 import { parseAddress } from '@apogee/remoting'
 import { addressKind } from './advertised-address.ts'
@@ -21,11 +21,21 @@ export function checkReplication(replicas: readonly ReplicaStatus[]): Check[] {
   })
 }
 
+/** Reports what the brokers of Raft groups say keeps their group from being whole, and the members that are missing. */
+export function checkGroups(brokers: readonly GroupMaster[]): Check[] {
+  const problems = brokers.flatMap(({ brokerName, runtime }) => {
+    const hint = `do what the broker says; \`apogee broker members -b ${brokerName}\` shows the group`
+    const texts = runtime === null ? [] : raftProblems(runtime)
+    return texts.map((text) => problem('replication', `${brokerName}, a Raft group`, text, hint))
+  })
+  return [...problems, ...checkMembers(brokers)]
+}
+
 /**
  * Finds brokers of Raft groups from which their master does not hear. They may not be registered, so that no other check
  * sees them.
  */
-export function checkGroups(masters: readonly GroupMaster[]): Check[] {
+function checkMembers(masters: readonly GroupMaster[]): Check[] {
   return masters.flatMap(({ brokerName, runtime }) => {
     if (runtime?.get('raftRole') !== 'leader') return []
     // Brokers that still copy the log do not count for majorities.

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { RequestCode, ResponseCode } from '@apogee/protocol'
 import type { Response } from '@apogee/remoting'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup } from './testing/broker-group.ts'
+import { BrokerGroup, isLeader } from './testing/broker-group.ts'
 
 const SEED = 18_000
 
@@ -137,7 +137,11 @@ test('a master that was suspended for a minute does not renew locks that others 
   const renewal = ask(group, RequestCode.LOCK_BATCH_MQ, first, 'a', [0])
   host.resume()
   const { body, code } = await renewal
-  deepEqual([code, JSON.parse(body.toString())], [ResponseCode.SUCCESS, { lockOKMQSet: [] }])
+  // The request is refused when it comes before the timer that ends the term, and is passed on to the master otherwise.
+  if (code === ResponseCode.SUCCESS) deepEqual(JSON.parse(body.toString()), { lockOKMQSet: [] })
+  else deepEqual(code, ResponseCode.SERVICE_NOT_AVAILABLE)
+  await cluster.until(() => first.services.ha.group!.node.leader !== null && !isLeader(first))
+  deepEqual(await lock(group, first, 'a'), [])
   await group.stop()
 })
 

@@ -1,6 +1,12 @@
 import type { ApogeeError } from '@apogee/base'
 import type { Clock, Env } from '@apogee/env'
-import { type HaPeerStatus, type HaSlaveStatus, type PeerStatus, RaftNode } from '@apogee/ha'
+import {
+  type HaPeerStatus,
+  type HaSlaveStatus,
+  type Members,
+  type PeerStatus,
+  RaftNode,
+} from '@apogee/ha'
 import { hostAndPort, type Logger } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
@@ -13,10 +19,13 @@ import {
   preferredLeaders,
   raftFolder,
 } from '../../config/raft-group.ts'
+import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { LatencyHistogram } from '../../stats/latency-histogram.ts'
-import type { LogCut } from '../mend-log.ts'
+import type { StoreIdentity } from '../../versions/store-identity.ts'
+import { type LogCut, reseedOf } from '../mend-log.ts'
 import { GroupPeers } from './group-peers.ts'
 import type { GroupTables } from './group-tables.ts'
+import { PeerEdits } from './peer-edits.ts'
 
 /** How long a stopping leader waits for another node to take over. */
 const HAND_OVER_MS = 1000
@@ -29,6 +38,8 @@ export interface GroupMemberDeps {
   log: Logger
   store: MessageStore
   tables: GroupTables
+  identity: StoreIdentity
+  offsets: ConsumerOffsetManager
   /** The main port in use, also when listenPort is 0. */
   port: number
   /** Number of takeovers that the store has seen: see RaftNodeOptions.firstTerm. */
@@ -56,45 +67,39 @@ export class GroupMember {
   forwardedRequests = 0
   private readonly config: BrokerConfig
   private readonly deps: GroupMemberDeps
+  private readonly edits: PeerEdits
+  /** The members, the leader and the role for which the edits of dLegerPeers were checked last. */
+  private checked: readonly [Members | null, string | null, boolean] = [null, null, false]
+  /** Whether dLegerBootstrap is still set in the configuration file. */
+  private bootstraps: boolean
   private isStopped = false
 
   /** Throws a DiskError. */
   constructor(config: BrokerConfig, deps: GroupMemberDeps) {
-    const { env, keepConfig, log, port, store } = deps
+    const { env, identity, keepConfig, log, store } = deps
     const { values } = config
     this.config = config
     this.deps = deps
     this.tables = deps.tables
-    const { brokerIP1, brokerName, dLegerGroup, dLegerSelfId, preferredLeaderId } = values
-    this.node = new RaftNode(
-      {
-        group: dLegerGroup || brokerName,
-        id: dLegerSelfId,
-        peers: peerAddresses(values.dLegerPeers)!,
-        preferredLeaders: preferredLeaders(preferredLeaderId),
-        bindAddress: values.bindAddress,
-        port: groupPeers(values.dLegerPeers)!.get(dLegerSelfId)!.port,
-        allowed: allowedNetworks(values),
-        sharedSecret: values.haSharedSecret,
-        folder: raftFolder(values.storePathRootDir),
-        firstTerm: deps.firstTerm,
-        clientAddress: hostAndPort(brokerIP1, port),
+    this.bootstraps = values.dLegerBootstrap
+    this.node = new RaftNode(nodeOptions(values, deps), {
+      env,
+      log,
+      groupLog: store.joinGroup(values.slaveTimeout),
+      identity,
+      changed: () => {
+        this.followConfig()
+        this.changed()
       },
-      {
-        env,
-        log,
-        groupLog: store.joinGroup(values.slaveTimeout),
-        changed: () => {
-          this.peers.look()
-          this.changed()
-        },
-        diverged: deps.diverged,
-        failed: deps.failed,
-        handsOver: () => this.tellAll(),
-        committedIn: (tookMs) => this.commits.add(tookMs),
-      },
-    )
+      diverged: deps.diverged,
+      reseed: (isApart) => this.reseed(isApart),
+      failed: deps.failed,
+      handsOver: () => this.tellAll(),
+      committedIn: (tookMs) => this.commits.add(tookMs),
+    })
+    this.edits = new PeerEdits(config, { log, node: this.node })
     this.peers = new GroupPeers(config, {
+      edits: { isOpen: () => this.edits.isOpen, written: (all) => this.node.edits.written(all) },
       clock: env.clock,
       log,
       node: this.node,
@@ -110,6 +115,24 @@ export class GroupMember {
 
   get group(): this {
     return this
+  }
+
+  /** host:port for clients of this broker and of the members that it has greeted, also when their logs differ. */
+  get clientAddresses(): Record<string, string> {
+    const { admission, peers } = this.node
+    const { brokerIP1, dLegerSelfId } = this.config.values
+    const connected = peers.filter(({ isConnected }) => isConnected)
+    return {
+      ...admission.problems.diverged,
+      ...Object.fromEntries(connected.map(({ address, id }) => [id, address])),
+      [dLegerSelfId]: hostAndPort(brokerIP1, this.deps.port),
+    }
+  }
+
+  /** The reasons why the group is not whole, as far as this broker knows them. Each says what the operator can do. */
+  get problems(): { readonly code: string; readonly message: string }[] {
+    const { problem } = this.edits
+    return [...(problem === null ? [] : [problem]), ...this.node.admission.problems.all]
   }
 
   /**
@@ -158,8 +181,7 @@ export class GroupMember {
     const { node } = this
     if (node.isLeading) return null
     const { appended } = this.deps.store.replication
-    const reason = node.hasLeft ? NOT_MEMBER : NO_LEADER
-    const problem = node.leader === null ? reason : null
+    const problem = node.leader === null ? this.leaderlessReason : null
     return {
       status: {
         state: problem === null ? 'following' : 'connecting',
@@ -197,6 +219,56 @@ export class GroupMember {
     await this.handOver()
   }
 
+  /**
+   * Moves the log of this broker to diverged/, because the operator keeps that of the member with this brokerId. Returns
+   * null, or the reason why nothing was done.
+   */
+  giveUpFor(brokerId: number): string | null {
+    const ids = Object.keys(this.node.admission.problems.diverged)
+    if (!ids.some((id) => followerId(id) === brokerId)) {
+      return `the log of this broker is not known to differ from that of n${brokerId - 1}`
+    }
+    // Other members that give up their logs must not copy this one meanwhile.
+    this.node.stop()
+    this.reseed(true)
+    return null
+  }
+
+  private get leaderlessReason(): HaSlaveStatus['problem'] {
+    return this.node.hasLeft ? NOT_MEMBER : (this.problems[0] ?? NO_LEADER)
+  }
+
+  /** Keeps the configuration and the group in step. Called on every commit, so it must be cheap when nothing has changed. */
+  private followConfig(): void {
+    const { checked, node } = this
+    const { isLeading, leader, membership } = node
+    if (membership !== checked[0] || leader !== checked[1] || isLeading !== checked[2]) {
+      this.checked = [membership, leader, isLeading]
+      this.edits.check()
+    }
+    this.peers.look()
+    if (this.bootstraps && node.commit > 0) void this.endBootstrap()
+  }
+
+  /** Turns dLegerBootstrap off, because it would let a majority of lost disks found an empty group later. */
+  private async endBootstrap(): Promise<void> {
+    const { keepConfig, log } = this.deps
+    this.bootstraps = false
+    const changes = new Map([['dLegerBootstrap', 'false']])
+    const reason = keepConfig === undefined ? 'there is no file' : await keepConfig(changes)
+    if (reason === null) return
+    const text =
+      'the group exists: remove dLegerBootstrap from the configuration, or brokers that lose their disks can found an empty group while the others are away'
+    log.warn({ event: 'raft_bootstrap_left_on', reason }, text)
+  }
+
+  /** Discards the log. The consumer offsets go with it, because no snapshot names those that were deleted meanwhile. */
+  private reseed(isKept: boolean): void {
+    const { diverged, offsets, store } = this.deps
+    for (const { group, topic } of [...offsets.all()]) offsets.removeTable(topic, group)
+    diverged(reseedOf(store.replication, isKept ? 'for-good' : 'nothing'))
+  }
+
   private tellAll(): void {
     this.leaves()
     this.tables.tell()
@@ -220,6 +292,29 @@ export class GroupMember {
   }
 }
 
+function nodeOptions(
+  values: BrokerConfig['values'],
+  { firstTerm, port }: GroupMemberDeps,
+): ConstructorParameters<typeof RaftNode>[0] {
+  const { brokerName, dLegerPeers, dLegerSelfId } = values
+  return {
+    group: values.dLegerGroup || brokerName,
+    cluster: values.brokerClusterName,
+    name: brokerName,
+    id: dLegerSelfId,
+    peers: peerAddresses(dLegerPeers)!,
+    bootstraps: values.dLegerBootstrap,
+    preferredLeaders: preferredLeaders(values.preferredLeaderId),
+    bindAddress: values.bindAddress,
+    port: groupPeers(dLegerPeers)!.get(dLegerSelfId)!.port,
+    allowed: allowedNetworks(values),
+    sharedSecret: values.haSharedSecret,
+    folder: raftFolder(values.storePathRootDir),
+    firstTerm,
+    clientAddress: hostAndPort(values.brokerIP1, port),
+  }
+}
+
 const NO_LEADER = {
   code: 'RAFT_NO_LEADER',
   message: 'the group has no leader, or this node does not hear it',
@@ -227,7 +322,8 @@ const NO_LEADER = {
 
 const NOT_MEMBER = {
   code: 'RAFT_NOT_MEMBER',
-  message: 'the group does not have this broker as a member: add it, or stop it',
+  message:
+    'the group does not have this broker as a member: add it with `apogee broker add-member`, or stop it',
 }
 
 function later(clock: Clock): Promise<void> {

@@ -18,6 +18,8 @@ export interface GroupPeersDeps {
   clock: Clock
   log: Logger
   node: Pick<RaftNode, 'aimAt' | 'isLeading' | 'isMembershipKept' | 'leaderAddress' | 'membership'>
+  /** Guards an edited dLegerPeers against being overwritten, and hears when the file has the members. */
+  edits?: { isOpen(): boolean; written(peers: Addresses): void }
   /** Saves configuration changes for the next start. Resolves to null, or to the reason why it failed. */
   keep: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
 }
@@ -50,17 +52,20 @@ export class GroupPeers {
     const { dLegerPeers, dLegerSelfId, preferredLeaderId } = config.values
     const isSame = sameAddresses(addresses, peerAddresses(dLegerPeers) ?? {})
     if (isSame || goal !== undefined || !(dLegerSelfId in addresses)) return
+    if (deps.edits?.isOpen() === true) return
     const changes = new Map([['dLegerPeers', peersText(addresses)]])
     const preferred = preferredLeaders(preferredLeaderId)
     const left = preferred.filter((id) => id in addresses)
     if (left.length < preferred.length) changes.set('preferredLeaderId', left.join(';'))
     config.take(changes)
-    void this.keep(changes)
+    void this.keep(changes, addresses)
   }
 
-  private async keep(changes: ReadonlyMap<string, string>): Promise<void> {
-    const reason = (await this.deps.keep?.(changes)) ?? null
-    if (reason === null) return
+  private async keep(changes: ReadonlyMap<string, string>, peers: Addresses): Promise<void> {
+    const { edits, keep } = this.deps
+    if (keep === undefined) return
+    const reason = await keep(changes)
+    if (reason === null) return edits?.written(peers)
     const text = 'the configuration file names other members than the group has: change it by hand'
     const dLegerPeers = changes.get('dLegerPeers')
     this.deps.log.warn({ event: 'raft_members_not_saved', dLegerPeers, reason }, text)

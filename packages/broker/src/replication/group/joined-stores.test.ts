@@ -110,7 +110,7 @@ test('a master leads the group that it forms with two empty brokers', async () =
   }
 })
 
-test('a group gets another leader when the first one dies while an empty broker copies its log', async () => {
+test('a group waits for its leader when that dies while an empty broker copies its log', async () => {
   const stores = new Stores(SEED + 4)
   const { cluster, nodes } = stores
   const [master, second, empty] = nodes as [BrokerNode, BrokerNode, BrokerNode]
@@ -120,13 +120,20 @@ test('a group gets another leader when the first one dies while an empty broker 
   for (let i = 0; i < 20; i++) await stores.send(master, 'x'.repeat(250_000))
   await master.stop()
   const logEnd = (node: BrokerNode): number => node.services.store.watermarks.appended
-  await stores.join(master, second)
-  await stores.until(() => isLeader(master) && logEnd(second) === logEnd(master))
+  await stores.join(...nodes)
+  await stores.leader([master])
+  await stores.untilSame()
+  empty.simHost.replaceDisk()
   await stores.join(empty)
   await stores.until(() => logEnd(empty) > 0)
   ok(logEnd(empty) < logEnd(master))
   master.kill()
-  equal(await stores.leader([second, empty]), second)
+  await stores.pass(5000)
+  ok(![second, empty].some(isLeader))
+  ok(stores.codes.has('RAFT_MEMBERS_AWAITED'))
+  await stores.join(master)
+  await stores.leader()
+  await stores.untilSame()
   stores.end()
 })
 

@@ -156,7 +156,8 @@ export class RoleChanges {
   private leave(): void {
     if (!this.isRegistered) return
     this.isRegistered = false
-    const text = 'the group has removed this broker: stop it, or add it again'
+    const text =
+      'the group does not have this broker as a member: stop it, or add it with `apogee broker add-member`'
     this.deps.log.warn({ event: 'raft_left', code: 'RAFT_LEFT' }, text)
     void this.deps.services.outer.stop()
   }

@@ -12,17 +12,32 @@ export const MASTER = {
 export const SLAVE = { enableDLegerCommitLog: false, brokerRole: 'SLAVE', brokerId: 1 } as const
 const MEMBER = { enableDLegerCommitLog: true, brokerRole: 'ASYNC_MASTER', brokerId: 0 } as const
 
+/** The problems that a member reports, one in each line. */
+export function problemsOf({ services }: BrokerNode): string {
+  return services.ha.group!.problems.map(({ code, message }) => `${code}: ${message}`).join('\n')
+}
+
 /** A Raft group whose brokers can also run without it. */
 export class Stores extends BrokerGroup {
-  /** The codes of all warnings. */
+  /** The codes of all warnings and errors. */
   readonly codes: Set<string> = new Set()
 
-  constructor(seed: number) {
-    super(seed)
+  /** Returns a running group whose brokers all have these messages in the topic `orders`. */
+  static async withMessages(seed: number, size: number, ...texts: string[]): Promise<Stores> {
+    const stores = await new Stores(seed, size).start()
+    const leader = await stores.leader()
+    await stores.cluster.createTopic(leader, 'orders')
+    await stores.send(leader, ...texts)
+    await stores.untilSame()
+    return stores
+  }
+
+  constructor(...group: ConstructorParameters<typeof BrokerGroup>) {
+    super(...group)
     const warn = (fields: object): void => {
       this.codes.add((fields as { code?: string }).code ?? '')
     }
-    this.cluster.log = { ...silentLogger, warn }
+    this.cluster.log = { ...silentLogger, warn, error: warn }
   }
 
   /** Starts brokers as members of the group, in the order given. */

@@ -1,0 +1,49 @@
+import { GIVE_UP_DIVERGED_LOG, GiveUpDivergedLogRequestHeader } from '@apogee/protocol'
+import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
+import type { AdminTransport } from '../transport/admin-transport.ts'
+import type { BrokerOperations } from './broker-operations.ts'
+import { raftMembers } from './raft-operations.ts'
+
+/** Resolves divergences between the members of a Raft group (RAFT_LOG_DIFFERS). */
+export class GroupDivergenceOperations {
+  private readonly transport: AdminTransport
+  private readonly brokers: BrokerOperations
+
+  constructor(transport: AdminTransport, brokers: BrokerOperations) {
+    this.transport = transport
+    this.brokers = brokers
+  }
+
+  /**
+   * Returns the address of each member whose log differs from that of the member `keep`. Rejects with ADMIN_USAGE when
+   * `keep` is no dLegerSelfId, and with ADMIN_BROKER_NOT_FOUND when no registered broker knows where that member runs.
+   */
+  async plan(brokerName: string, keep: string): Promise<Map<string, string>> {
+    if (!/^n\d+$/.test(keep)) {
+      throw usageError(`${keep} is neither master, slave, nor a member of a Raft group such as n0`)
+    }
+    const { results } = await this.brokers.status({ brokerName })
+    // A member that has diverged is not registered, but the others have its address from its greeting.
+    const known = results.flatMap(({ value }) => [...raftMembers(value.get('raftClients'))])
+    const brokerAddr = new Map(known).get(keep)
+    if (brokerAddr === undefined) {
+      const message = `no broker of ${brokerName} knows a running member ${keep}`
+      const hint = 'the member to keep must run, so that the others can copy its log'
+      throw new AdminError(AdminErrorCode.BROKER_NOT_FOUND, message, { hint })
+    }
+    const [kept] = (await this.brokers.status({ brokerAddr })).results
+    return raftMembers(kept!.value.get('raftDiverged'))
+  }
+
+  /** Makes these members move their logs to diverged/, restart in place, and copy the log of `keep`. Resolves to their ids. */
+  async resolve(brokerName: string, keep: string): Promise<string[]> {
+    const losers = await this.plan(brokerName, keep)
+    const request = {
+      code: GIVE_UP_DIVERGED_LOG,
+      header: GiveUpDivergedLogRequestHeader,
+      values: { slaveId: Number(keep.slice(1)) + 1, from: 0 },
+    }
+    await Promise.all([...losers.values()].map((address) => this.transport.call(address, request)))
+    return [...losers.keys()]
+  }
+}

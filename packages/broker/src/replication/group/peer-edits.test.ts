@@ -1,0 +1,103 @@
+import { deepEqual, equal, match, ok } from 'node:assert/strict'
+import { test } from 'node:test'
+import { brokerHost } from '../../testing/server-world.ts'
+import type { BrokerNode } from '../slave/testing/cluster-world.ts'
+import { isLeader, peersOf } from './testing/broker-group.ts'
+import { problemsOf, Stores } from './testing/stores.ts'
+
+const SEED = 64_000
+const ELECTIONS_MS = 5000
+
+const votersOf = (node: BrokerNode): string =>
+  String(node.services.ha.group!.node.membership.voters.toSorted())
+
+/** Returns the brokers that a group lacks to have `size`, and the dLegerPeers of that group. */
+function scaled({ cluster, nodes }: Stores, size: number): [BrokerNode[], string] {
+  const ids = Array.from({ length: size }, (_, i) => `n${i}`)
+  const dLegerPeers = peersOf(
+    ids.map((_, i) => cluster.node(brokerHost(i + 1))),
+    ids,
+  )
+  const raft = { enableDLegerCommitLog: true, dLegerPeers }
+  const all = ids.map((dLegerSelfId, i) =>
+    cluster.node(brokerHost(i + 1), { ...raft, dLegerSelfId }),
+  )
+  return [all.slice(nodes.length), dLegerPeers]
+}
+
+for (const [from, to, areNewFirst] of [
+  [1, 3, true],
+  [1, 3, false],
+  [3, 5, true],
+] as const) {
+  const order = areNewFirst ? 'new' : 'old'
+  test(`an edited dLegerPeers grows a group from ${from} to ${to}, ${order} brokers first`, async () => {
+    const stores = await Stores.withMessages(SEED + to, from, 'one')
+    const [fresh, dLegerPeers] = scaled(stores, to)
+    if (areNewFirst) {
+      await stores.join(...fresh)
+      await stores.pass(ELECTIONS_MS)
+      ok(!fresh.some(isLeader))
+      const command = `apogee broker add-member -b \\S+ -m n${from} -p ${fresh[0]!.host}:40911`
+      match(problemsOf(await stores.leader()), new RegExp(command))
+    }
+    for (const node of stores.nodes) {
+      await node.stop()
+      await node.start({ dLegerPeers })
+      await stores.send(await stores.leader(), 'more')
+    }
+    if (!areNewFirst) await stores.join(...fresh)
+    const all = [...stores.nodes, ...fresh]
+    await stores.until(() => all.every((node) => votersOf(node).split(',').length === to))
+    await stores.until(() => all.every((node) => problemsOf(node) === ''))
+    for (const node of fresh) {
+      await stores.until(() => node.services.store.maxOffset('orders', 0) === 1 + from)
+    }
+    for (const node of all) node.kill()
+  })
+}
+
+test('brokers whose files name fewer members stay one group, and name the commands', async () => {
+  const stores = await Stores.withMessages(SEED, 3, 'one')
+  const [first, ...others] = stores.nodes as [BrokerNode, BrokerNode, BrokerNode]
+  const dLegerPeers = peersOf([first], ['n0'])
+  await first.stop()
+  await first.start({ dLegerPeers })
+  await stores.until(() => first.services.ha.group!.node.leader !== null)
+  equal(votersOf(first), 'n0,n1,n2')
+  equal(first.services.config.values.dLegerPeers, dLegerPeers)
+  ok(stores.codes.has('RAFT_PEERS_EDITED'))
+  match(problemsOf(first), /remove-member -b \S+ -m n1` and `.* -m n2`/)
+  await stores.setPeers(await stores.leader(), dLegerPeers)
+  await stores.until(() => votersOf(first) === 'n0')
+  equal(problemsOf(first), '')
+  for (const node of others) node.kill()
+  await stores.send(await stores.leader([first]), 'two')
+  stores.end()
+})
+
+test('removed brokers with empty stores do not come back through files that are out of date', async () => {
+  const stores = await Stores.withMessages(SEED + 1, 3, 'one')
+  const [first, ...removed] = stores.nodes as [BrokerNode, BrokerNode, BrokerNode]
+  await stores.setPeers(await stores.leader(), peersOf([first], ['n0']))
+  await stores.until(() => votersOf(first) === 'n0' && isLeader(first))
+  for (const node of removed) node.simHost.replaceDisk()
+  await first.stop()
+  await stores.join(...removed, first)
+  await stores.pass(ELECTIONS_MS)
+  deepEqual(stores.nodes.map(isLeader), [true, false, false])
+  deepEqual(Object.keys(first.services.ha.group!.node.membership.addresses!), ['n0'])
+  ok(!stores.codes.has('RAFT_PEERS_EDITED'))
+  stores.end()
+})
+
+test('a broker that has lost its disk takes the members from the group, and not from its file', async () => {
+  const stores = await Stores.withMessages(SEED + 2, 3, 'one')
+  const leader = await stores.leader()
+  const lost = stores.nodes.find((node) => node !== leader)!
+  lost.simHost.replaceDisk()
+  await lost.start({ dLegerPeers: scaled(stores, 5)[1] })
+  await stores.untilSame()
+  equal(votersOf(lost), 'n0,n1,n2')
+  stores.end()
+})

@@ -1,0 +1,118 @@
+import { type Logger, shellWord } from '@apogee/base'
+import type { Clock } from '@apogee/env'
+import type { Addresses, NodeId, RaftCore, Refusal } from '@apogee/raft'
+import type { Bootstrap } from './bootstrap.ts'
+import type { NodeGreeting } from './greeting.ts'
+import { isEmpty } from './log-summary.ts'
+import type { Peers } from './peers.ts'
+
+/** The faults of a connection that only an operator can end. */
+const LASTING = /_MISMATCH$|^RAFT_LOG_DIFFERS$|^RAFT_TOO_FAR_BEHIND$/
+/** A wait is logged after this long, ms. Members that start together have found each other by then. */
+const QUIET_MS = 2000
+/** A node that is refused connects again within this time as long as it runs, ms. */
+const REFUSED_MS = 5000
+const REFUSED_MAX = 16
+
+interface GroupProblemsDeps {
+  readonly bootstrap: Bootstrap
+  readonly clock: Clock
+  readonly core: RaftCore
+  readonly log: Logger
+  readonly peers: Peers
+}
+
+/** Returns the command that adds a broker to the group `name`. */
+export function addMemberCommand(name: string, id: NodeId, address: string): string {
+  return `\`apogee broker add-member -b ${shellWord(name)} -m ${shellWord(id)} -p ${shellWord(address)}\``
+}
+
+/** Tells the operator what keeps a group from being whole, and what to do about it. */
+export class GroupProblems {
+  private readonly id: NodeId
+  private readonly name: string
+  private readonly deps: GroupProblemsDeps
+  private readonly startedMs: number
+  /** Nodes that this one has refused lately. */
+  private readonly refused = new Map<NodeId, Refusal & { readonly untilMs: number }>()
+  private loggedWait = ''
+
+  constructor({ id, name }: { id: NodeId; name: string }, deps: GroupProblemsDeps) {
+    this.id = id
+    this.name = name
+    this.deps = deps
+    this.startedMs = deps.clock.monotonicMs()
+  }
+
+  get all(): Refusal[] {
+    const { clock, core, peers } = this.deps
+    const nowMs = clock.monotonicMs()
+    const members = Object.keys(core.members.addresses ?? {})
+    const faults = members.flatMap((id) => peers.linkTo(id)?.fault ?? [])
+    const isOpen = (id: NodeId, { code }: Refusal): boolean =>
+      code !== 'RAFT_JOIN_REFUSED' || !members.includes(id)
+    const refused = [...this.refused].filter(([id, one]) => one.untilMs > nowMs && isOpen(id, one))
+    const { wait } = this
+    return [
+      ...faults.filter(({ code }) => LASTING.test(code)),
+      ...refused.map(([, one]) => one),
+      ...(wait === null ? [] : [wait]),
+    ]
+  }
+
+  /** host:port for clients of each member whose log differs from this node's. */
+  get diverged(): Addresses {
+    const { core, peers } = this.deps
+    const ids = Object.keys(core.members.addresses ?? {})
+    const found = ids.map((id) => [id, peers.linkTo(id)?.divergedAt ?? null])
+    return Object.fromEntries(found.filter(([, address]) => address !== null))
+  }
+
+  /** Why this node, which is doubtful, has no leader; null when it has one, or is not doubtful. */
+  get wait(): Refusal | null {
+    const { bootstrap, core, peers } = this.deps
+    if (core.leader !== null || !core.isDoubtful) return null
+    const { addresses = {}, voters } = core.members
+    if (bootstrap.isWaiting && !bootstrap.hasSeenData) {
+      const add = addMemberCommand(this.name, this.id, addresses[this.id] ?? '')
+      const message = `${this.id} has an empty store, and founds a group only when all members say that they are new. It waits for ${bootstrap.waitsFor}. Start them; if the group is new and must begin without them, set dLegerBootstrap=true; if the group exists without ${this.id}, run ${add}`
+      return { code: 'RAFT_BOOTSTRAP_WAITING', message }
+    }
+    const away = voters.filter((id) => id !== this.id && peers.clientAddress(id) === null)
+    if (away.length === 0) return null
+    const names = away.map((id) => `${id} at ${addresses[id]}`).join(', ')
+    const message = `${this.id} may lack messages that it had acknowledged, so the election needs more members: start ${names}. Start a member whose disk is lost with an empty store. When all members run, the best log that is left wins`
+    return { code: 'RAFT_MEMBERS_AWAITED', message }
+  }
+
+  /** Logs for whom this node waits, whenever that changes. */
+  logWait(nowMs: number): void {
+    const { wait } = this
+    if (wait === null || wait.message === this.loggedWait) return
+    if (nowMs < this.startedMs + QUIET_MS) return
+    this.loggedWait = wait.message
+    this.deps.log.warn({ event: 'raft_waits_for_members', code: wait.code }, wait.message)
+  }
+
+  /** A node that is no member has greeted this one. With an empty log, it is a new broker that nobody has added. */
+  strangerGreeted({ id, log, members = {} }: NodeGreeting): void {
+    if (log === undefined || !isEmpty(log) || !Object.hasOwn(members, id)) return
+    const add = addMemberCommand(this.name, id, members[id]!)
+    const message = `${id} runs with an empty store, but is no member of the group, and an edit of its own dLegerPeers does not make it one: run ${add}, or stop it`
+    this.refuse(id, { code: 'RAFT_JOIN_REFUSED', message })
+  }
+
+  /** Reports a refused node for as long as it keeps coming, and logs it when it is new. */
+  refuse(peer: NodeId, refusal: Refusal): void {
+    const { clock, log } = this.deps
+    const { refused } = this
+    const nowMs = clock.monotonicMs()
+    for (const [id, { untilMs }] of refused) if (untilMs <= nowMs) refused.delete(id)
+    const { code, message } = refusal
+    if (!refused.has(peer)) {
+      if (refused.size >= REFUSED_MAX) return
+      log.error({ event: 'raft_peer_refused', code, peer }, message)
+    }
+    refused.set(peer, { code, message, untilMs: nowMs + REFUSED_MS })
+  }
+}

@@ -1,0 +1,63 @@
+import type { Addresses, NodeId, RaftCore } from '@apogee/raft'
+import type { KeptState } from './state-files.ts'
+
+/** The edits of dLegerPeers that the group has not followed. */
+export interface Edits {
+  /** Nodes that were never members. */
+  readonly added: Addresses
+  /** Nodes that the group has removed. A file that is out of date can name them, too. */
+  readonly readded: Addresses
+  readonly removed: readonly NodeId[]
+}
+
+/**
+ * Tells an edited dLegerPeers from one that is out of date. Both differ from the members of the group, but only the edited
+ * one differs from the ids that the configuration had before (KeptState.configured).
+ */
+export class MemberEdits {
+  private readonly core: RaftCore
+  private readonly kept: KeptState
+  /** dLegerPeers as the next start will find it. */
+  private peers: Addresses
+
+  constructor(core: RaftCore, kept: KeptState, peers: Addresses) {
+    this.core = core
+    this.kept = kept
+    this.peers = peers
+  }
+
+  /** Returns the open edits. An edit that the group has followed is done, and does not come back with a later change. */
+  open(): Edits {
+    const { core, kept, peers } = this
+    const { addresses = {}, goal = addresses } = core.members
+    const added = Object.keys(peers).filter((id) => !kept.configured.includes(id))
+    const removed = kept.configured.filter((id) => !(id in peers))
+    if (core.isMembershipCommitted) {
+      const stay = kept.configured.filter((id) => id in peers || id in goal)
+      this.save([...stay, ...added.filter((id) => id in goal)])
+    }
+    const missing = Object.entries(peers).filter(([id]) => added.includes(id) && !(id in goal))
+    return {
+      added: Object.fromEntries(missing.filter(([id]) => !kept.former.includes(id))),
+      readded: Object.fromEntries(missing.filter(([id]) => kept.former.includes(id))),
+      removed: removed.filter((id) => id in goal),
+    }
+  }
+
+  /** The broker has written these members into its configuration file. */
+  written(peers: Addresses): void {
+    this.peers = peers
+    this.save(Object.keys(peers))
+  }
+
+  private save(configured: readonly NodeId[]): void {
+    const { core, kept } = this
+    if (String(configured) === String(kept.configured)) return
+    kept.configured = configured
+    try {
+      kept.save(core)
+    } catch {
+      // The next state that is saved has it, too.
+    }
+  }
+}

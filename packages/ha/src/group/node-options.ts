@@ -1,0 +1,55 @@
+import type { ApogeeError, Logger } from '@apogee/base'
+import type { Env } from '@apogee/env'
+import type { Addresses, NodeId } from '@apogee/raft'
+import type { GroupLog } from '@apogee/store'
+import type { AdmissionOptions } from './admission.ts'
+import type { ReplicaSetIdentity } from './replica-set.ts'
+
+export interface RaftNodeOptions extends AdmissionOptions {
+  /** dLegerGroup. */
+  readonly group: string
+  /** dLegerPeers: the nodes that found the group, this one included, with host:port of each. */
+  readonly peers: Addresses
+  /** preferredLeaderId: the first of these nodes that is connected and has the whole log takes over. */
+  readonly preferredLeaders: readonly NodeId[]
+  /** Address to listen on; `port` is the one that `peers` has for this node. */
+  readonly bindAddress: string
+  readonly port: number
+  /** Addresses and networks that may connect besides those of the members. */
+  readonly allowed: readonly string[]
+  readonly sharedSecret: string
+  /** Folder of the files with the node's term, its vote, and the members of the group. */
+  readonly folder: string
+  /** How many takeovers this store has seen as a master's or a slave's, before the group. Terms begin above that. */
+  readonly firstTerm: number
+  /** host:port where clients find this node. */
+  readonly clientAddress: string
+}
+
+export interface RaftNodeDeps {
+  readonly env: Env
+  readonly log: Logger
+  readonly groupLog: GroupLog
+  readonly identity: ReplicaSetIdentity
+  /**
+   * The node's public state has changed: its role, its leader, whether it hands over, the commit, the members, or the
+   * peers.
+   */
+  readonly changed: () => void
+  /**
+   * The group has other records than this node from `at` on, and this node's queues hold records beyond `at` already. The
+   * store must be closed, cut, and opened again.
+   */
+  readonly diverged: (cut: { at: number; end: number }) => void
+  /**
+   * The leader has deleted the part of the log that this node needs next. The store must be closed, emptied, and opened
+   * again. `isApart`: the log ends with messages about which no group has decided, and which may exist nowhere else.
+   */
+  readonly reseed: (isApart: boolean) => void
+  /** The node cannot keep its promises to the group any more: the broker must exit. */
+  readonly failed: (error: ApogeeError) => void
+  /** On the leader: a preferred leader takes over next. It gets what is appended in this call. */
+  readonly handsOver: () => void
+  /** On the leader: a write was committed this long after it was written. One write is measured at a time. */
+  readonly committedIn: (tookMs: number) => void
+}
