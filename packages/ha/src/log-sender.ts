@@ -53,6 +53,7 @@ export class LogSender {
     this.deps = deps
     this.pace = new CopyPace(deps.clock, () => this.pump())
     this.headSize = deps.peer.protocol === 'apache' ? APACHE_TRANSFER_HEADER_SIZE : HA_DATA_AT
+    deps.replication.resumeAt?.(deps.peer.sent)
   }
 
   /** Sends frames until the log has nothing more, or a limit is reached. */

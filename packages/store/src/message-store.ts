@@ -265,6 +265,11 @@ export class MessageStore {
     return this.openParts.steppedOver.isOpen
   }
 
+  /** The end of the last part of the log that replicas get as hole records; 0 without one. */
+  get holesEnd(): number {
+    return this.openParts.holes.end
+  }
+
   /** Number of different damaged records found since the start, and how many of them were repaired. */
   get damage(): { found: number; mended: number } {
     const { found, mended } = this.openParts.damaged

@@ -76,7 +76,14 @@ export class RecordCopies {
     store: Pick<MessageStore, 'readRecordAnew'>,
     offset: number,
   ): Promise<boolean> {
-    const ours = await store.readRecordAnew(offset, 0).catch(() => null)
+    const read = (size: number): Promise<Buffer | null> =>
+      store.readRecordAnew(offset, size).catch(() => null)
+    // When the head of the record is damaged here, only the other copy tells its size.
+    const readBySize = async (): Promise<Buffer | null> => {
+      const copy = await this.ask({ offset, isForCopy: true }).catch(() => null)
+      return copy && (await read(copy.length))
+    }
+    const ours = (await read(0)) ?? (await readBySize())
     // `differentSize` makes the master read its disk, as the comparison did. Its memory may still have a good copy.
     const theirs =
       ours && (await this.ask({ offset, differentSize: ours.length }).catch(() => null))

@@ -63,6 +63,8 @@ export class PeerLink {
   private isConnected = false
   private isBlocked = false
   private isReading = false
+  /** The end of the last bytes of the log that were sent. */
+  private sentEnd = -1
   private isStopped = false
   private readonly pace: CopyPace
   /** Time since which messages were sent without a heartbeat in return; −1: none are. */
@@ -341,6 +343,8 @@ export class PeerLink {
       const frame = encodeMessage(message, this.memory.take)
       if (isAppend(message) && message.length > 0) {
         const at = logBytesAt(message)
+        if (message.from !== this.sentEnd) this.host.replication.resumeAt?.(message.from)
+        this.sentEnd = message.from + message.length
         this.readInto(frame, message.from, at, at + message.length)
       } else this.write(frame)
     }

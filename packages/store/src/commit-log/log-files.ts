@@ -58,7 +58,7 @@ export class LogFiles {
       ) {
         throw new ApogeeError(
           'STORE_CORRUPT',
-          `commit log file ${name} does not follow ${previous}`,
+          `commit log file ${name} does not follow ${previous}: restore the missing file, or create it as an empty file of ${this.fileSize} bytes to go on without its messages`,
         )
       }
       this.starts.push(start)

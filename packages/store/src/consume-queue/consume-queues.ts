@@ -1,5 +1,6 @@
 import { assert } from '@apogee/base'
 import type { Done } from '@apogee/env'
+import { RECORD_MIN_SIZE } from '@apogee/protocol'
 import { advanceQueue } from './advance-queue.ts'
 import { ConsumeQueue } from './consume-queue.ts'
 import { FlushRun, settle } from './flush-run.ts'
@@ -158,7 +159,13 @@ export class ConsumeQueues {
     checkTopic(topic)
     const isDeleted =
       this.deletedInRun.has(topic) || physicalOffset < (this.deletedEnds.get(topic) ?? 0)
-    if (isDeleted || !this.context.disk.exists(this.context.folderOf(topic, queueId))) return true
+    if (isDeleted) return true
+    if (!this.context.disk.exists(this.context.folderOf(topic, queueId))) {
+      // The topic was deleted long ago, unless the queue of another topic has the record: then its name is damaged.
+      return !this.topics().some((other) =>
+        this.hasUnit(other, queueId, queueOffset, physicalOffset),
+      )
+    }
     return placeOnDisk(this.context, topic, queueId, queueOffset) === physicalOffset
   }
 
@@ -251,6 +258,19 @@ export class ConsumeQueues {
     const queue = this.queue(topic, queueId)
     beginAnew(queue, 0)
     settle(this.context, queue)
+  }
+
+  /** Tells that a part of the log with this many bytes is missing, so that a queue may lack as many units as fit into it. */
+  allowGaps(bytes: number): void {
+    this.context.options.holeUnitsMax += Math.ceil(bytes / RECORD_MIN_SIZE)
+  }
+
+  /** Whether a queue has the record at `physicalOffset` at this offset. Loads no queue. Throws a DiskError. */
+  hasUnit(topic: string, queueId: number, queueOffset: number, physicalOffset: number): boolean {
+    const queue = this.table.get(topic, queueId)
+    if (queue !== null)
+      return queue.unitNow(queueOffset) && this.unit.physicalOffset === physicalOffset
+    return placeOnDisk(this.context, topic, queueId, queueOffset) === physicalOffset
   }
 
   /** See advanceQueue. Throws as `queue` does. */

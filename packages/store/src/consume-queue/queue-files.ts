@@ -174,6 +174,7 @@ function inLog(context: QueueContext, topic: string, queueId: number, offset: nu
   const size = readInt32(probe, 8)
   if (!isUnit(probe, 0)) return false
   if (size === FILLER_SIZE || physicalOffset < context.logMin) return true
+  if (physicalOffset + size > context.loadEnd) return false
   return context.verify?.(physicalOffset, size, topic, queueId, offset) ?? true
 }
 

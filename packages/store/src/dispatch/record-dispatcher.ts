@@ -7,6 +7,7 @@ import {
   SystemTopic,
   scanProperties,
 } from '@apogee/protocol'
+import { holeEndOf } from '../commit-log/hole-record.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { fillHole } from '../consume-queue/fill-hole.ts'
@@ -33,6 +34,8 @@ const UNKNOWN_LEVEL_DELAY_MS = 1000
 export type ControlListener = (body: Buffer, from: number, end: number) => void
 
 export class RecordDispatcher {
+  /** Called for each hole record, with the part of the log that it stands for. */
+  onHole: (from: number, to: number) => void = () => {}
   private readonly queues: ConsumeQueues
   private readonly index: IndexService | null
   /** The delay of level n stands at index n − 1, ms. */
@@ -60,6 +63,9 @@ export class RecordDispatcher {
     if (hasQueue(view.sysFlag)) {
       const queue = this.queueOf(buffer, view)
       if (queue !== null) this.putUnit(queue, buffer, view)
+    } else if (holeEndOf(buffer, view) >= 0) {
+      this.queues.allowGaps(view.queueOffset - view.physicalOffset)
+      this.onHole(view.physicalOffset, view.queueOffset)
     } else if (this.control !== null) this.tell(this.control, buffer, view)
     if (withIndex) this.putKeys(buffer, view)
   }

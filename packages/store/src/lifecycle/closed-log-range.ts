@@ -5,7 +5,7 @@ import { planOf } from './recover-store.ts'
 import { createStoredParts, lockStore, type StoreDeps } from './store-parts.ts'
 
 /** Recovery reports these to the consume queues. The log's end does not depend on them. */
-const NO_QUEUES = { gapFound: false, beginRecovery() {}, endRecovery() {} }
+const NO_QUEUES = { gapFound: false, allowGaps() {}, beginRecovery() {}, endRecovery() {} }
 const NO_DISPATCHER = { dispatch() {} }
 
 /**

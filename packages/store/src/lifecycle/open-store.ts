@@ -45,6 +45,7 @@ export async function closeStore(parts: OpenStore): Promise<void> {
   parts.dispatchLoop.stop()
   parts.catchUp.stop()
   parts.steppedOver.stop()
+  parts.holes.stop()
   parts.damaged.mendFrom(null)
   await parts.maintenance.stop()
   await parts.checkpointing.whenWritten()

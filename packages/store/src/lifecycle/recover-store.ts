@@ -86,10 +86,14 @@ export function recoverStore(parts: StoredParts): Recovered {
   queues.startFrom(plan.from)
   const lowered = new LoweredCheckpoint(parts, own)
   if (plan.whole) lowered.forQueues()
+  const holes: LogRange[] = []
+  const dispatcher = new RecordDispatcher(queues, null, options.delayMs, deps.control)
+  dispatcher.onHole = (from, to) => holes.push([from, to])
+  for (const [from, to] of own?.missing ?? []) queues.allowGaps(to - from)
   const recovered = recoverLog(
     files,
     queues,
-    new RecordDispatcher(queues, null, options.delayMs, deps.control),
+    dispatcher,
     { ...plan, onlyKilled: last.onlyKilled, isSynced: sync, beforeWhole: lowered.forQueues },
     deps.log,
   )
@@ -108,7 +112,7 @@ export function recoverStore(parts: StoredParts): Recovered {
     beforeDrop: lowered.forIndex,
   })
   const flushed = sync ? recovered.end : Math.min(plan.durableThrough, recovered.end)
-  const missing = missingOf(recovered, own?.missing ?? [])
+  const missing = [...missingOf(recovered, own?.missing ?? []), ...holes]
   const { endMissing } = last
   return { ...recovered, crashed, endMissing, from: plan.from, flushed, cut, missing }
 }

@@ -63,13 +63,13 @@ export function createStoredParts(
   const files = new LogFiles(folder, options.commitLogFileSize, disk, isSynced)
   const abort = new AbortFile(disk, root)
   files.load(abort.read().crashed)
-  const queues = new ConsumeQueues(
+  const queues: ConsumeQueues = new ConsumeQueues(
     {
       folder: `${root}/consumequeue`,
       fileSize: options.consumeQueueFileSize,
       isReplica: () => options.replica,
     },
-    { ...deps, verify: recordVerifier(files) },
+    { ...deps, verify: recordVerifier(files, (...unit) => queues.hasUnit(...unit)) },
   )
   const index = new IndexService(
     { folder: `${root}/index`, slots: options.indexSlots, entries: options.indexEntries },

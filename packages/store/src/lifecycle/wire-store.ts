@@ -15,6 +15,7 @@ import { DamagedRecords } from '../read/damaged-records.ts'
 import type { ReadDeps } from '../read/get-message.ts'
 import { LogProbe } from '../read/log-probe.ts'
 import { LogReader } from '../read/log-reader.ts'
+import { LogHoles } from '../recovery/log-holes.ts'
 import { SteppedOver } from '../recovery/stepped-over.ts'
 import { ReplicaAppender } from '../replication/replica-appender.ts'
 import { ProgressListeners, StoreReplication } from '../replication/store-replication.ts'
@@ -41,6 +42,7 @@ export interface OpenStore extends StoredParts {
   readonly catchUp: IndexCatchUp
   readonly dispatchLoop: DispatchLoop
   readonly steppedOver: SteppedOver
+  readonly holes: LogHoles
   readonly checkpointing: Checkpointing
   readonly maintenance: Maintenance
   readonly replication: StoreReplication
@@ -85,13 +87,32 @@ export function wireStore(
     progress,
   })
   const steppedOver = new SteppedOver(missing, { ...common, dispatcher, mended: progress })
+  const holes = wireHoles(stored, { tail, log, reader, probe, steppedOver }, dispatcher)
 
   const checkpointing = new Checkpointing(stored, log, tailDispatcher, catchUp, steppedOver)
   const maintenance = wireMaintenance(stored, log, reader, checkpointing, progress)
-  const parts = { tail, log, damaged, tailDispatcher, maintenance }
+  const parts = { tail, log, damaged, holes, tailDispatcher, maintenance }
   const replication = wireReplication(stored, parts, listeners)
   const others = { report, reader, readDeps, catchUp, dispatchLoop, steppedOver, checkpointing }
   return { ...stored, ...parts, ...others, probe, replication }
+}
+
+function wireHoles(
+  { deps, files, options }: StoredParts,
+  parts: Pick<OpenStore, 'tail' | 'log' | 'reader' | 'probe' | 'steppedOver'>,
+  dispatcher: RecordDispatcher,
+): LogHoles {
+  const { clock, log } = deps
+  dispatcher.onHole = (from, to) => {
+    const text =
+      'the master lacks this part of the log: its messages are skipped until a broker with a good copy returns'
+    log.error({ event: 'log_hole_copied', code: 'LOG_HOLE', from, to }, text)
+    parts.steppedOver.add(from, to)
+  }
+  const onError = (err: Error): void =>
+    log.warn({ event: 'config_file_failed', table: 'logHoles', err })
+  const file = new ConfigFile(`${options.root}/config/logHoles.json`, { ...deps, onError })
+  return new LogHoles({ ...parts, clock, log, files, file, written: () => parts.log.written })
 }
 
 function wireLog(
@@ -186,7 +207,7 @@ function wireMaintenance(
 
 function wireReplication(
   { deps, files, options, queues }: StoredParts,
-  parts: Pick<OpenStore, 'tail' | 'log' | 'damaged' | 'tailDispatcher' | 'maintenance'>,
+  parts: Pick<OpenStore, 'tail' | 'log' | 'damaged' | 'holes' | 'tailDispatcher' | 'maintenance'>,
   listeners: ProgressListeners,
 ): StoreReplication {
   const { damaged, log, maintenance, tail, tailDispatcher } = parts
@@ -210,6 +231,7 @@ function wireReplication(
     tail,
     log,
     replica,
+    holes: parts.holes,
     listeners,
     // An empty log that begins at a later offset has no file yet.
     minOffset: () => (files.empty ? log.written : files.minOffset),

@@ -1,5 +1,6 @@
 import type { Clock } from '@apogee/env'
 import { RecordView, recordCrcHolds } from '@apogee/protocol'
+import { holeEndOf } from '../commit-log/hole-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import type { Tail } from '../commit-log/tail.ts'
 import type { StoreLogger } from '../store-logger.ts'
@@ -149,13 +150,14 @@ export class DamagedRecords {
   }
 }
 
-/** Whether these bytes are the record at `offset`, and its checksum is right. */
+/** Whether these bytes are the record at `offset`, and its checksum is right. A hole record is no copy of a record. */
 export function isWholeRecord(
   record: Uint8Array,
   offset: number,
   view: RecordView = new RecordView(),
 ): boolean {
-  return isRecordOf(record, 0, record.length, offset, view) && recordCrcHolds(view, record)
+  if (!isRecordOf(record, 0, record.length, offset, view)) return false
+  return recordCrcHolds(view, record) && holeEndOf(record, view) < 0
 }
 
 /** Replaces a damaged record with good bytes, on disk and in memory. */

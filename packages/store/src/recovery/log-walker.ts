@@ -101,6 +101,22 @@ export class LogWalker {
   }
 
   /**
+   * Returns where the record or the blank end of a file at `at` ends, if a replica can copy it, whatever its checksum says;
+   * −1 otherwise.
+   */
+  endOfCopyable(): number {
+    const { at, files, unread, view } = this
+    const status = this.inspect(at)
+    const end = at + view.totalSize
+    if (status === RECORD_BLANK) {
+      const isRead = unread.errorIn(at, end) === null
+      return isRead && end === files.startOf(at) + files.fileSize ? end : -1
+    }
+    if (status !== RECORD_OK || view.physicalOffset !== at) return -1
+    return unread.errorIn(at, end) === null && hasPlace(this.buffer, view) ? end : -1
+  }
+
+  /**
    * Returns the error of the disk if it does not give back the whole record at `at` and the head of the next one, which
    * decides in doubt whether this one is whole; `null` if it does.
    */

@@ -60,7 +60,7 @@ export interface RecoveredLog {
  */
 export function recoverLog(
   files: LogFiles,
-  queues: Pick<ConsumeQueues, 'beginRecovery' | 'endRecovery' | 'gapFound'>,
+  queues: Pick<ConsumeQueues, 'allowGaps' | 'beginRecovery' | 'endRecovery' | 'gapFound'>,
   dispatcher: Pick<RecordDispatcher, 'dispatch'>,
   options: RecoverLogOptions,
   log: StoreLogger,
@@ -88,6 +88,7 @@ export function recoverLog(
     }
     const damage = { from: walker.at, to }
     result.damaged.push(damage)
+    queues.allowGaps(to - walker.at)
     log.error(
       { event: 'log_damaged', ...damage },
       'the commit log is damaged inside; kept as it is',

@@ -1,3 +1,4 @@
+import { readInt32 } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
   inspectRecord,
@@ -8,6 +9,7 @@ import {
 } from '@apogee/protocol'
 import type { LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
+import { hasPlace, isTorn, RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
 import type { Tail } from '../commit-log/tail.ts'
 import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { type FetchRecord, isWholeRecord, rewriteRecord } from '../read/damaged-records.ts'
@@ -30,12 +32,12 @@ interface SteppedOverDeps {
 
 interface Range {
   from: number
-  readonly to: number
+  to: number
 }
 
 /**
- * Repairs the damaged parts of the log that recovery has skipped, now or at an earlier start. Their records are in no
- * queue, so no reader would ever notice them. They are requested again and again until another copy of the log provides
+ * Repairs the damaged parts of the log that recovery has skipped, now or at an earlier start, and holes (LogHoles). Their
+ * records may be in no queue, so no reader would notice them. They are requested again and again until a copy provides
  * them, then written in their places and dispatched.
  */
 export class SteppedOver {
@@ -44,10 +46,13 @@ export class SteppedOver {
   private timer: Timer | null = null
   private retryMs = RETRY_MIN_MS
   private isStopped = false
+  private isMending = false
+  private source: { fetch: FetchRecord; sameBelow: () => number } | null = null
 
   constructor(missing: readonly LogRange[], deps: SteppedOverDeps) {
     this.deps = deps
-    this.ranges = missing.map(([from, to]) => ({ from, to }))
+    this.ranges = []
+    for (const [from, to] of missing) this.add(from, to)
     this.forgetDeleted()
   }
 
@@ -61,18 +66,38 @@ export class SteppedOver {
     return this.ranges.length > 0
   }
 
+  /** Adds a part that is missing. Parts that touch become one, because a record may lie across their border. */
+  add(from: number, to: number): void {
+    const near = this.ranges.filter((one) => one.from <= to && from <= one.to)
+    if (near.some((one) => one.from <= from && to <= one.to)) return
+    const merged = {
+      from: Math.min(from, ...near.map((one) => one.from)),
+      to: Math.max(to, ...near.map((one) => one.to)),
+    }
+    const others = this.ranges.filter((one) => !near.includes(one))
+    this.ranges = [...others, merged].sort((a, b) => a.from - b.from)
+    this.retryMs = RETRY_MIN_MS
+    if (this.source !== null && !this.isMending)
+      this.mendFrom(this.source.fetch, this.source.sameBelow)
+  }
+
   /**
    * Begins to ask `fetch` for the missing records. Other copies have the same log as this one below the offset that
    * `sameBelow` returns.
    */
   mendFrom(fetch: FetchRecord, sameBelow: () => number): void {
+    this.source = { fetch, sameBelow }
     this.timer?.cancel()
     if (this.isStopped || !this.isOpen) return
     this.timer = this.deps.clock.after(this.retryMs, () => {
       // Nothing is requested until the other copies are known to have the same log there: do not slow down before that.
       const isAsked = this.ranges.some(({ to }) => to <= sameBelow())
       this.retryMs = isAsked ? Math.min(this.retryMs * 2, RETRY_MAX_MS) : RETRY_MIN_MS
-      void this.mend(fetch, sameBelow()).then(() => this.mendFrom(fetch, sameBelow))
+      this.isMending = true
+      void this.mend(fetch, sameBelow()).then(() => {
+        this.isMending = false
+        this.mendFrom(this.source!.fetch, this.source!.sameBelow)
+      })
     })
   }
 
@@ -111,16 +136,31 @@ export class SteppedOver {
     const view = new RecordView()
     const isWhole = (copy: Uint8Array): boolean =>
       copy.length <= to - offset && isWholeRecord(copy, offset, view)
-    const bytes = await fetch(offset, to - offset, isWhole)
+    const own = await this.readOwn(offset, to)
+    const bytes = own !== null && isWhole(own) ? own : await fetch(offset, to - offset, isWhole)
     if (bytes === null || !isWhole(bytes) || this.isStopped) return false
     const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-    await rewriteRecord(this.deps, offset, record)
+    if (bytes !== own) await rewriteRecord(this.deps, offset, record)
     // The store may have closed its queues meanwhile.
     if (this.isStopped) return false
     dispatcher.putBack(record, view)
-    log.warn({ event: 'record_mended', offset, size: record.length }, 'written anew from a copy')
+    const text = bytes === own ? 'the disk gives it back again' : 'written anew from a copy'
+    log.warn({ event: 'record_mended', offset, size: record.length }, text)
     range.from += record.length
     return true
+  }
+
+  /** Returns the bytes on this broker's disk that claim to be a record at `offset`. A disk may recover from read errors. */
+  private async readOwn(offset: number, to: number): Promise<Buffer | null> {
+    const { reader } = this.deps
+    const head = await reader.fetchAlone(offset, 4).catch(() => null)
+    const size = head === null || this.isStopped ? 0 : readInt32(head, 0)
+    if (size < RECORD_MIN_SIZE || size > Math.min(to - offset, RECORD_SIZE_MAX)) return null
+    const record = await reader.fetchAlone(offset, size).catch(() => null)
+    // Recovery has stepped over records with zeros in their properties, although their checksums are right.
+    const view = new RecordView()
+    const isWhole = record !== null && isWholeRecord(record, offset, view) && hasPlace(record, view)
+    return isWhole && !isTorn(record, view, offset % this.deps.files.fileSize) ? record : null
   }
 
   /** Moves the range to the next file of the log when only the padding of a file is left in front of it. */

@@ -1,8 +1,10 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import {
   bodySizeOffset,
+  RECORD_MAGIC_BLANK,
   RECORD_MAGIC_V1,
   RECORD_MAGIC_V2,
+  RECORD_MIN_SIZE,
   RECORD_PHYSICAL_OFFSET,
   RECORD_QUEUE_ID,
   RECORD_QUEUE_OFFSET,
@@ -17,20 +19,49 @@ import { isBadPlace } from '../read/unread-records.ts'
 const HEAD_SIZE = 116
 const TOPIC_SIZE_MAX = 258
 
+/** The search for the record in front of a place reads this much at once, and gives up behind the largest record. */
+const SEARCH_STEP = 64 << 10
+const SEARCH_BYTES_MAX = 17 << 20
+const MAGIC_PREFIX = Buffer.from([0xda, 0xa3, 0x20])
+
 type VerifyRecord = NonNullable<ConsumeQueuesDeps['verify']>
+/** See ConsumeQueues.hasUnit. */
+type HasUnit = (topic: string, queueId: number, queueOffset: number, place: number) => boolean
+
+/** The fields of a record that say where it belongs. `topic` is null when it cannot be the name of a topic. */
+interface RecordPlace {
+  size: number
+  topic: string | null
+  queueId: number
+  queueOffset: number
+}
 
 /**
  * Returns a function that tells whether the log has a record with the given coordinates. It reads the record's head and
  * topic, synchronously. Recovery uses it for the last unit of a queue, which may contain anything after a crash.
  *
- * A record on a place of the disk that cannot be read counts as right. Otherwise its queue could not be opened, or would
- * lose a message that the disk or another broker may still give back.
+ * A record that is damaged, or on a place of the disk that cannot be read, counts as right. Otherwise its queue would give
+ * its offset to another message, although the disk or another broker may still give it back. A unit is wrong only when
+ * another record has taken its place.
  */
-export function recordVerifier(files: LogFiles): VerifyRecord {
-  const isRight = readingVerifier(files)
+export function recordVerifier(files: LogFiles, hasUnit: HasUnit): VerifyRecord {
   return (physicalOffset, size, topic, queueId, queueOffset) => {
+    const fileEnd = files.startOf(physicalOffset) + files.fileSize
+    if (size < RECORD_MIN_SIZE || physicalOffset + size > fileEnd) return false
     try {
-      return isRight(physicalOffset, size, topic, queueId, queueOffset)
+      if (files.readable(physicalOffset) === null) return false
+      const found = placeAt(files, physicalOffset, size)
+      if (found === null) return !isInsideRecord(files, physicalOffset)
+      const same = [
+        found.topic === topic,
+        found.queueId === queueId,
+        found.queueOffset === queueOffset,
+      ]
+      const differences = same.filter((isSame) => !isSame).length
+      if (differences !== 1 || found.size !== size) return differences === 0
+      // No checksum covers these fields. The record is another one only if the queue that it names has it.
+      if (found.topic === null || found.queueId < 0) return true
+      return !hasUnit(found.topic, found.queueId, found.queueOffset, physicalOffset)
     } catch (error) {
       if (isBadPlace(error)) return true
       throw error
@@ -38,29 +69,53 @@ export function recordVerifier(files: LogFiles): VerifyRecord {
   }
 }
 
-function readingVerifier(files: LogFiles): VerifyRecord {
-  const head = Buffer.allocUnsafeSlow(HEAD_SIZE)
-  const tail = Buffer.allocUnsafeSlow(TOPIC_SIZE_MAX)
-  return (physicalOffset, size, topic, queueId, queueOffset) => {
-    if (!readInto(files, head, physicalOffset, Math.min(HEAD_SIZE, size))) return false
-    const magic = readInt32(head, 4)
-    const wide = magic === RECORD_MAGIC_V2
-    if (!wide && magic !== RECORD_MAGIC_V1) return false
-    const fits =
-      readInt32(head, 0) === size &&
-      readInt32(head, RECORD_QUEUE_ID) === queueId &&
-      readInt64(head, RECORD_QUEUE_OFFSET) === queueOffset &&
-      readInt64(head, RECORD_PHYSICAL_OFFSET) === physicalOffset
-    if (!fits) return false
-    const bodyAt = bodySizeOffset(readInt32(head, RECORD_SYS_FLAG))
-    const topicAt = bodyAt + 4 + readInt32(head, bodyAt)
-    const length = Math.min(TOPIC_SIZE_MAX, size - topicAt)
-    if (topicAt < bodyAt || length < 2 || !readInto(files, tail, physicalOffset + topicAt, length))
-      return false
-    const topicSize = wide ? (tail[0]! << 8) | tail[1]! : tail[0]!
-    const start = wide ? 2 : 1
-    return tail.toString('utf8', start, start + topicSize) === topic
+/** Returns null when no head of a record stands at `offset`. */
+function placeAt(files: LogFiles, offset: number, size: number): RecordPlace | null {
+  const head = Buffer.alloc(HEAD_SIZE)
+  if (!readInto(files, head, offset, Math.min(HEAD_SIZE, size)) || !isHead(head, 0, offset))
+    return null
+  const bodyAt = bodySizeOffset(readInt32(head, RECORD_SYS_FLAG))
+  const topicAt = bodyAt + 4 + readInt32(head, bodyAt)
+  const tail = Buffer.alloc(TOPIC_SIZE_MAX)
+  const length = Math.min(TOPIC_SIZE_MAX, size - topicAt)
+  const isRead = topicAt >= bodyAt && length >= 2 && readInto(files, tail, offset + topicAt, length)
+  const start = readInt32(head, 4) === RECORD_MAGIC_V2 ? 2 : 1
+  const topic = tail.toString('utf8', start, start + tail.readUIntBE(0, start))
+  return {
+    size: readInt32(head, 0),
+    topic: isRead && /^[^\0- ./\\][^\0- /\\]{0,254}$/.test(topic) ? topic : null,
+    queueId: readInt32(head, RECORD_QUEUE_ID),
+    queueOffset: readInt64(head, RECORD_QUEUE_OFFSET),
   }
+}
+
+function isHead(bytes: Buffer, at: number, offset: number): boolean {
+  const magic = readInt32(bytes, at + 4)
+  const isRecord = magic === RECORD_MAGIC_V1 || magic === RECORD_MAGIC_V2
+  return isRecord && readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === offset
+}
+
+/** Whether `offset` lies inside of an earlier record, or of the blank end of its file. Otherwise the log is damaged there. */
+function isInsideRecord(files: LogFiles, offset: number): boolean {
+  const first = Math.max(files.startOf(offset), offset - SEARCH_BYTES_MAX)
+  const bytes = Buffer.alloc(SEARCH_STEP + HEAD_SIZE)
+  for (let end = offset; end > first; end -= SEARCH_STEP) {
+    const start = Math.max(first, end - SEARCH_STEP)
+    readInto(
+      files,
+      bytes,
+      start,
+      Math.min(bytes.length, files.startOf(start) + files.fileSize - start),
+    )
+    for (let at = end - start - 1; at >= 0; at--) {
+      at = bytes.lastIndexOf(MAGIC_PREFIX, at + 4) - 4
+      if (at < 0 || !isHead(bytes, at, start + at)) continue
+      const behind = start + at + readInt32(bytes, at)
+      if (behind > offset) return true
+      return readInto(files, bytes, behind, 8) && readInt32(bytes, 4) === RECORD_MAGIC_BLANK
+    }
+  }
+  return false
 }
 
 /**

@@ -58,6 +58,11 @@ export interface LogReplication {
    * it.
    */
   keepFrom(offset: number): void
+  /**
+   * Tells that a replica begins to copy at `offset`, or asks for it again. When the log is damaged there and no other copy
+   * can repair it, `read` gives hole records for the damaged part a few seconds later.
+   */
+  resumeAt?(offset: number): void
 
   // For the slave:
   readonly replica: ReplicaWriter

@@ -8,6 +8,7 @@ import {
   RECORD_MAGIC_V2,
   RECORD_MIN_SIZE,
 } from '@apogee/protocol'
+import { fillWithHole, type Hole } from '../commit-log/hole-record.ts'
 import { type LogFiles, notInLog } from '../commit-log/log-files.ts'
 import type { Tail } from '../commit-log/tail.ts'
 
@@ -18,6 +19,8 @@ const WINDOW_SIZE = 1 << 20
 export interface RawLog {
   files: LogFiles
   tail: Tail
+  /** See LogHoles. */
+  holes?: { next(offset: number): Hole | null; check(offset: number, hasFailed: boolean): void }
   minOffset(): number
   written(): number
 }
@@ -36,10 +39,20 @@ export function readLog(
   const { files, tail } = log
   const written = log.written()
   if (offset < log.minOffset() || offset > written) return done(notInLog(offset), 0)
-  const end = Math.min(offset + length, files.startOf(offset) + files.fileSize, written)
+  const hole = log.holes?.next(offset) ?? null
+  const isInHole = hole !== null && hole.from <= offset
+  const border = hole === null ? written : isInHole ? hole.to : hole.from
+  const end = Math.min(offset + length, files.startOf(offset) + files.fileSize, written, border)
   if (end <= offset) return done(null, 0)
+  if (isInHole) {
+    fillWithHole(hole, files.fileSize, offset, into.subarray(at, at + end - offset))
+    return done(null, end - offset)
+  }
   if (offset < tail.startOr(Number.POSITIVE_INFINITY)) {
-    return readFile(files, offset, into, at, end - offset, done)
+    return readFile(files, offset, into, at, end - offset, (error, bytesRead) => {
+      if (error !== null) log.holes?.check(offset, true)
+      done(error, bytesRead)
+    })
   }
   copyTail(tail, offset, end, into, at)
   done(null, end - offset)

@@ -70,6 +70,10 @@ export class StoreReplication implements LogReplication {
     readLog(this.deps, offset, into, at, length, done)
   }
 
+  resumeAt(offset: number): void {
+    this.deps.holes?.check(offset, false)
+  }
+
   boundaryAtOrBelow(offset: number): Promise<number> {
     return boundaryAtOrBelow(this.deps, offset)
   }

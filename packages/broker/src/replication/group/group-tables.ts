@@ -239,6 +239,8 @@ export class GroupTables {
    */
   tell(): void {
     if (!this.isLeading) return
+    // The control records in a hole do not reach a node that copies the log.
+    this.snapshots!.renewBelow(this.deps!.store.holesEnd)
     this.snapshots!.run()
     for (const table of this.tables) table.flush?.()
   }

@@ -1,0 +1,158 @@
+import { readInt32 } from '@apogee/base'
+import type { Clock } from '@apogee/env'
+import { RECORD_MAGIC, RECORD_MAGIC_BLANK, RecordView } from '@apogee/protocol'
+import type { Hole } from '../commit-log/hole-record.ts'
+import type { LogFiles } from '../commit-log/log-files.ts'
+import { hasPlace, RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
+import type { Tail } from '../commit-log/tail.ts'
+import type { ConfigFile } from '../config-file/config-file.ts'
+import type { LogProbe } from '../read/log-probe.ts'
+import type { LogReader } from '../read/log-reader.ts'
+import { isRecordOf } from '../read/record-check.ts'
+import type { StoreLogger } from '../store-logger.ts'
+import { type FoundHole, findHoles } from './find-holes.ts'
+import type { SteppedOver } from './stepped-over.ts'
+
+/** How long the repair from another copy is tried before replicas get hole records. A disk may also recover by itself. */
+const REPAIR_MS = 2000
+const RECOVER_MS = 15_000
+/** Pause before a file without new holes is searched again. */
+const SEARCH_AGAIN_MS = 60_000
+
+const SKIPPED =
+  'no broker has a good copy of this part of the log: replicas step over it, and its messages are lost unless a copy returns'
+
+interface LogHolesDeps {
+  clock: Clock
+  log: StoreLogger
+  files: LogFiles
+  tail: Tail
+  reader: LogReader
+  probe: Pick<LogProbe, 'isReadable'>
+  steppedOver: SteppedOver
+  /** config/logHoles.json: `[{"from":0,"to":512,"storeMs":1700000000000}]`. */
+  file: ConfigFile
+  written: () => number
+}
+
+/**
+ * The parts of the log that replicas get as hole records, because they are damaged or unreadable and no other copy has
+ * them. The log itself stays as it is, and SteppedOver goes on asking for a copy. The list is saved, because later
+ * comparisons with a replica must see the same bytes.
+ */
+export class LogHoles {
+  private readonly deps: LogHolesDeps
+  private holes: Hole[]
+  /** The file that was searched last, when its holes were first found, and when it may be searched again. */
+  private last = { start: -1, foundMs: 0, againMs: 0 }
+  private isChecking = false
+  /** The offset of a read that has failed during the check under way; −1 without one. */
+  private failedAt = -1
+  private isStopped = false
+
+  /** Throws what ConfigFile.load throws. */
+  constructor(deps: LogHolesDeps) {
+    this.deps = deps
+    const saved = deps.file.load((text) => [...(JSON.parse(text) as Hole[])]) ?? []
+    this.holes = saved.filter((hole) => this.unrepaired(hole) !== null)
+  }
+
+  /** The end of the last hole; 0 without one. */
+  get end(): number {
+    return this.holes.at(-1)?.to ?? 0
+  }
+
+  stop(): void {
+    this.isStopped = true
+  }
+
+  /** Returns the first hole that ends above `offset`; null when there is none. */
+  next(offset: number): Hole | null {
+    for (const hole of this.holes) {
+      const left = hole.to > offset ? this.unrepaired(hole) : null
+      if (left !== null) return left
+    }
+    return null
+  }
+
+  /** See LogReplication.resumeAt. `hasFailed`: a read at `offset` has failed, so the hole may be further on. */
+  check(offset: number, hasFailed: boolean): void {
+    const { clock, files, log, tail, written } = this.deps
+    const isOnDisk =
+      offset >= files.minOffset && offset < Math.min(written(), tail.startOr(Infinity))
+    if (this.isChecking && hasFailed) this.failedAt = offset
+    if (this.isChecking || this.isStopped || !isOnDisk) return
+    const start = files.startOf(offset)
+    if (start === this.last.start && clock.monotonicMs() < this.last.againMs) return
+    this.isChecking = true
+    void this.isSuspect(offset, hasFailed)
+      .then((isSuspect) => (isSuspect ? this.search(start) : undefined))
+      .catch((err: unknown) => log.warn({ event: 'log_not_searched', offset: start, err }))
+      .finally(() => {
+        const { failedAt } = this
+        this.isChecking = false
+        this.failedAt = -1
+        if (failedAt >= 0) this.check(failedAt, true)
+      })
+  }
+
+  /** Returns the part of a hole that is not repaired yet. */
+  private unrepaired(hole: Hole): Hole | null {
+    const range = this.deps.steppedOver.missing.find(
+      ([from, to]) => from < hole.to && hole.from < to,
+    )
+    return range === undefined ? null : { ...hole, from: Math.max(hole.from, range[0]) }
+  }
+
+  private async isSuspect(offset: number, hasFailed: boolean): Promise<boolean> {
+    const { probe, reader } = this.deps
+    if (hasFailed) return await probe.isReadable()
+    if ((this.next(offset)?.from ?? Infinity) <= offset) return false
+    const head = await reader.fetchAlone(offset, 8).catch(() => null)
+    if (head === null) return await probe.isReadable()
+    const size = readInt32(head, 0)
+    if (readInt32(head, RECORD_MAGIC) === RECORD_MAGIC_BLANK) {
+      return (offset + size) % this.deps.files.fileSize !== 0
+    }
+    if (size <= 0 || size > RECORD_SIZE_MAX || this.isStopped) return true
+    const record = await reader.fetchAlone(offset, size).catch(() => null)
+    const view = new RecordView()
+    return record === null || !isRecordOf(record, 0, size, offset, view) || !hasPlace(record, view)
+  }
+
+  /** Searches a file. A hole is first given to SteppedOver, and is published when a later search still finds it. */
+  private async search(start: number): Promise<void> {
+    const { clock, files, steppedOver, written } = this.deps
+    if (this.isStopped) return
+    const end = Math.min(start + files.fileSize, written())
+    const before = this.last
+    this.last = { start, foundMs: Infinity, againMs: clock.monotonicMs() + SEARCH_AGAIN_MS }
+    const all = await findHoles({ clock, files, isStopped: () => this.isStopped }, start, end)
+    const found = all.filter(({ from, to }) => (this.next(from)?.from ?? to) > from)
+    if (found.length === 0 || this.isStopped) return
+    for (const { from, to } of found) steppedOver.add(from, to)
+    const nowMs = clock.monotonicMs()
+    const foundMs = Math.min(nowMs, before.start === start ? before.foundMs : nowMs)
+    const dueMs = foundMs + (found.some((one) => one.isUnreadable) ? RECOVER_MS : REPAIR_MS)
+    if (nowMs < dueMs) this.last = { start, foundMs, againMs: dueMs }
+    else {
+      this.last.againMs = nowMs + REPAIR_MS
+      await this.publish(found)
+    }
+  }
+
+  private async publish(found: readonly FoundHole[]): Promise<void> {
+    const { file, log } = this.deps
+    const isApart = (hole: Hole): boolean =>
+      this.unrepaired(hole) !== null &&
+      !found.some(({ from, to }) => from < hole.to && hole.from < to)
+    const added = found.map(({ from, storeMs, to }) => ({ from, to, storeMs }))
+    const holes = [...this.holes.filter(isApart), ...added].sort((a, b) => a.from - b.from)
+    const error = await new Promise((resolve) => file.save(JSON.stringify(holes), resolve))
+    // A failing disk may not take the list. The replica needs the log all the more then.
+    if (error !== null) log.warn({ event: 'log_holes_not_saved', err: error })
+    this.holes = holes
+    for (const { from, to } of added)
+      log.error({ event: 'log_hole', code: 'LOG_HOLE', from, to }, SKIPPED)
+  }
+}
