@@ -46,6 +46,7 @@ import { SnapshotPlace } from './replication/group/group-references.ts'
 import { GroupTables } from './replication/group/group-tables.ts'
 import { LockOwners } from './replication/group/lock-owners.ts'
 import { OffsetHandover, type OffsetHandoverDeps } from './replication/group/offset-handover.ts'
+import { OffsetQuorum } from './replication/group/offset-quorum.ts'
 import { OffsetResets } from './replication/group/offset-resets.ts'
 import { type HaServiceDeps, type HaServices, haServices } from './replication/ha-services.ts'
 import type { LogUsers } from './replication/log-users.ts'
@@ -226,7 +227,13 @@ export async function storeServices(
       hooks,
     )
     if (ha.group !== null) {
-      const common = { clock, log, client: replicas, committed: memory.slaveOffsets }
+      const common = {
+        clock,
+        log,
+        client: replicas,
+        committed: memory.slaveOffsets,
+        offsets: memory.offsets,
+      }
       joinGroup(ha.group, config, { ...common, store, schedule, timers, files })
     }
     const masterWatch = new MasterWatch(ha)
@@ -407,11 +414,12 @@ function joinGroup(
   config: BrokerConfig,
   {
     files,
+    offsets,
     schedule,
     store,
     timers,
     ...common
-  }: Pick<BrokerServices, 'files' | 'schedule' | 'store' | 'timers'> &
+  }: Pick<BrokerServices, 'files' | 'offsets' | 'schedule' | 'store' | 'timers'> &
     Omit<OffsetHandoverDeps, 'applied' | 'node'>,
 ): void {
   const applied = (): number => store.watermarks.dispatched
@@ -423,6 +431,12 @@ function joinGroup(
     hasLegacyMember: () => node.peers.some(({ controlRevision }) => controlRevision === 0),
     refusal: () => node.refusal(),
     handover: new OffsetHandover(config, { ...common, node, applied }),
+    quorum: new OffsetQuorum({
+      ...common,
+      node,
+      offsets,
+      saveCommitted: () => files.slaveOffsets.saveSoon(),
+    }),
     save: async () => {
       const [failed] = await flushTables(files)
       if (failed) throw failed

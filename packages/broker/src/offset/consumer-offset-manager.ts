@@ -1,5 +1,6 @@
 import type { Clock } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
+import type { ExtFields } from '@apogee/protocol'
+import type { Answer, Logger } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { DataVersion, type DataVersionFields } from '../versions/data-version.ts'
 import type { OffsetBounds } from './offset-bounds.ts'
@@ -31,6 +32,19 @@ export type CommitListener = (
   before: number,
 ) => void
 
+/** The other brokers on which the answer to a commit or a query depends. `fields` are those of the request. */
+export interface OffsetReplicas {
+  /** Whether this broker's own table decides. */
+  readonly isLeader: boolean
+  /**
+   * Resolves to the answer to a commit that this broker has just stored in memory. `again` repeats the commit, but lowers
+   * no offset; it is called when this broker has become the leader in the meantime.
+   */
+  commit(fields: ExtFields, isLowered: boolean, again: () => void): Promise<Answer>
+  /** Resolves to the answer to a query. `local` gives the answer of this broker's own table. */
+  query(fields: ExtFields, local: () => Answer | Promise<Answer>): Promise<Answer>
+}
+
 /**
  * How far each group has consumed each queue. A commit is in memory at once and on disk within flushConsumerOffsetInterval;
  * a clean stop writes all offsets. Offsets may go back, since clients reset them. Limit: offsetsMax. Java:
@@ -57,6 +71,8 @@ export class ConsumerOffsetManager {
    * master of a Raft group.
    */
   whenKept: (() => Promise<boolean>) | null = null
+  /** Set in a Raft group. */
+  replicas: OffsetReplicas | null = null
   private readonly config: BrokerConfig
   private readonly log: Logger
   private readonly committed: OffsetTable = new Map()

@@ -5,20 +5,30 @@ import {
   ResponseCode,
   UpdateConsumerOffsetRequestHeader,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, refuse, succeedWith, success } from '@apogee/remoting'
+import {
+  type Answer,
+  type Handler,
+  handler,
+  type Request,
+  refuse,
+  succeedWith,
+  success,
+} from '@apogee/remoting'
 import { type MessageStore, QueueUnits } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import { illegalTopic } from '../topic/illegal-topic.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { FORWARD_ONLY_FIELD } from '../versions/table-version.ts'
-import type { ConsumerOffsetManager } from './consumer-offset-manager.ts'
+import type { ConsumerOffsetManager, LoadedOffsets } from './consumer-offset-manager.ts'
 
 export interface ConsumerOffsetDeps {
   config: BrokerConfig
   topics: TopicConfigManager
   groups: SubscriptionGroupManager
   offsets: ConsumerOffsetManager
+  /** The offsets that were committed to this follower and that the log does not have yet. */
+  slaveOffsets: { among(entries: LoadedOffsets[]): readonly { readonly offset: number }[] }
   store: MessageStore
 }
 
@@ -30,16 +40,57 @@ export function consumerOffsetHandlers(deps: ConsumerOffsetDeps): Handler[] {
       lane: 'ack',
       permission: 'client',
       header: UpdateConsumerOffsetRequestHeader,
-      handle: ({ fields, header }) => updateOffset(deps, header, fields.has(FORWARD_ONLY_FIELD)),
+      handle: (request) => commit(deps, request),
     }),
     handler({
       code: RequestCode.QUERY_CONSUMER_OFFSET,
       lane: 'ack',
       permission: 'client',
       header: QueryConsumerOffsetRequestHeader,
-      handle: ({ header }) => queryOffset(deps, header),
+      handle: (request) => query(deps, request),
     }),
   ]
+}
+
+/** In a Raft group, a commit that expects an answer gets it when the offset is durable: see OffsetReplicas. */
+function commit(
+  deps: ConsumerOffsetDeps,
+  { fields, header, oneway }: Request<UpdateConsumerOffsetRequestHeader>,
+): Answer | Promise<Answer> {
+  const { offsets } = deps
+  const { replicas } = offsets
+  const isFromReplica = fields.has(FORWARD_ONLY_FIELD)
+  if (replicas === null || oneway) return updateOffset(deps, header, isFromReplica)
+  if (isFromReplica && !replicas.isLeader) {
+    return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, 'this broker does not lead its Raft group')
+  }
+  const before = offsets.queryOffset(header.consumerGroup, header.topic, header.queueId)
+  const answer = updateOffset(deps, header, isFromReplica)
+  if (answer.code !== ResponseCode.SUCCESS) return answer
+  const again = (): void => void updateOffset(deps, header, true)
+  return replicas
+    .commit(fields, header.commitOffset < before, again)
+    .then((durable) =>
+      durable.code === ResponseCode.SUCCESS ? { ...answer, ...durable } : durable,
+    )
+}
+
+function query(
+  deps: ConsumerOffsetDeps,
+  { fields, header }: Request<QueryConsumerOffsetRequestHeader>,
+): Answer | Promise<Answer> {
+  const { replicas } = deps.offsets
+  const isOwn = replicas === null || (replicas.isLeader && !fields.has(FORWARD_ONLY_FIELD))
+  if (isOwn) return queryOffset(deps, header)
+  const { consumerGroup: group, queueId, topic } = header
+  return replicas
+    .query(fields, () => queryOffset(deps, header))
+    .then((answer) => {
+      // A commit to this follower may not have reached the leader yet.
+      const [own] = deps.slaveOffsets.among([{ group, topic, offsets: [[queueId, 0]] }])
+      const isBehind = own !== undefined && own.offset > Number(answer.fields?.get('offset'))
+      return isBehind && !replicas.isLeader ? queryOffset(deps, header) : answer
+    })
 }
 
 function updateOffset(
@@ -64,10 +115,11 @@ function updateOffset(
   if (useServerSideResetOffset && deps.offsets.hasOffsetReset(topic, group, queueId)) {
     return { code: ResponseCode.SUCCESS, remark: 'Offset has been previously reset' }
   }
-  if (isForwardOnly && deps.offsets.queryOffset(group, topic, queueId) >= commitOffset) {
-    return success()
-  }
-  if (deps.offsets.commitOffset(group, topic, queueId, commitOffset)) return success()
+  const known = isForwardOnly ? deps.offsets.queryOffset(group, topic, queueId) : -1
+  // In a Raft group the known offset is committed again, because the log may not have it yet.
+  if (known >= commitOffset && deps.offsets.replicas === null) return success()
+  const offset = Math.max(known, commitOffset)
+  if (deps.offsets.commitOffset(group, topic, queueId, offset)) return success()
   return refuse(ResponseCode.SYSTEM_ERROR, 'offsetsMax reached, the offset was not stored')
 }
 

@@ -19,7 +19,10 @@ export const LOG_END_FIELD = 'logEnd'
 /** Response to request code 60: the progress of timer messages, which says more than Apache's checkpoint. */
 export const TIMER_PROGRESS_FIELD = 'timerProgress'
 
-/** Request code 15 from a slave: the master ignores offsets that are not higher than its own. Apache ignores the field. */
+/**
+ * Request code 15 from a slave: the master ignores offsets that are not higher than its own. Apache ignores the field. In a
+ * Raft group it marks the codes 14 and 15 of a follower, which only the leader serves.
+ */
 export const FORWARD_ONLY_FIELD = 'forwardOnly'
 
 export interface VersionedTable {

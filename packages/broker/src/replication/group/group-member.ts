@@ -89,6 +89,7 @@ export class GroupMember {
       identity,
       changed: () => {
         this.followConfig()
+        this.tables.leaderChanged()
         this.changed()
       },
       diverged: deps.diverged,

@@ -65,13 +65,13 @@ test('an offset committed to the only broker that is left reaches the next maste
   await group.stop()
 })
 
-test('an offset committed to a master that was already cut off reaches the next master', async () => {
+test('an offset committed to a master that was already cut off is not confirmed, but reaches the next master', async () => {
   const { first, group, others } = await startedAt(SEED + 1, 2)
   const { cluster } = group
   const { network } = cluster.world
   const hosts = others.map(({ host }) => host)
   network.partition([first.host], hosts)
-  equal(await cluster.commit(first, 'g', 'orders', 9), ResponseCode.SUCCESS)
+  equal(await cluster.commit(first, 'g', 'orders', 9), ResponseCode.SERVICE_NOT_AVAILABLE)
   const next = await group.leader(others)
   equal(await cluster.offset(next, 'g', 'orders'), 2)
   network.heal()
@@ -118,11 +118,11 @@ test('an offset that moved back just before a follower returns stays so', async 
   network.partition([alone.host], [first.host, other.host])
   await cluster.pass(3000)
   equal(await cluster.commit(alone, 'g', 'orders', 9), ResponseCode.SUCCESS)
-  equal(await cluster.commit(first, 'g', 'orders', 8), ResponseCode.SUCCESS)
-  // Offsets go into the log once a second: the next ones are far away.
+  first.services.offsets.commitOffset('g', 'orders', 0, 8)
+  // Commits without an answer go into the log once a second: the next ones are far away.
   const end = first.services.store.watermarks.appended
   await cluster.until(() => first.services.store.watermarks.appended > end)
-  equal(await cluster.commit(first, 'g', 'orders', 6), ResponseCode.SUCCESS)
+  first.services.offsets.commitOffset('g', 'orders', 0, 6)
   await cluster.pass(50)
   network.heal()
   await untilAllHave(group, 6)

@@ -86,6 +86,9 @@ export class GroupOffsets implements ReplicatedTable {
   private sentEnd = 0
   /** The end of the last record of offsets. */
   private writtenEnd = 0
+  /** The callers of `whenKept` whose records are not written yet, and whether those of earlier callers are in flight. */
+  private batch: { committed: Promise<boolean>; settle: (isKept: boolean) => void } | null = null
+  private isInFlight = false
   /** Tells which keys, `topic@group`, have offsets. */
   private readonly known = {
     has: (key: string): boolean => {
@@ -164,6 +167,8 @@ export class GroupOffsets implements ReplicatedTable {
     const unsure = [...sent, ...commits]
     for (const changes of [sent, commits, back, gone, pending]) changes.clear()
     this.writtenEnd = 0
+    this.batch?.settle(false)
+    this.batch = null
     // Consumers pick up a reset at the next master. `resets` follows that.
     offsets.forgetResets()
     offsets.onPending = null
@@ -213,12 +218,35 @@ export class GroupOffsets implements ReplicatedTable {
     this.sentEnd = deps.log.end()
   }
 
+  /** Group commit: all callers of one turn, or of the time while a batch is in flight, share the records of one batch. */
   private whenKept(): Promise<boolean> {
+    if (this.batch === null) {
+      let settle = (_: boolean): void => {}
+      const committed = new Promise<boolean>((resolve) => {
+        settle = resolve
+      })
+      this.batch = { committed, settle }
+      if (!this.isInFlight) this.deps.clock.soon(() => this.writeBatch())
+    }
+    return this.batch.committed
+  }
+
+  private writeBatch(): void {
+    const { back, batch, commits, deps, gone, pending } = this
+    if (batch === null || this.isInFlight) return
+    this.batch = null
     this.flush()
-    const { back, commits, deps, gone, pending, writtenEnd: end } = this
     const isWritten = [back, commits, gone, pending].every(({ size }) => size === 0)
-    if (!isWritten || deps.log.isKept(end)) return Promise.resolve(isWritten)
-    return new Promise((done) => deps.log.whenKept(end, done))
+    if (!isWritten || deps.log.isKept(this.writtenEnd)) {
+      batch.settle(isWritten)
+      return
+    }
+    this.isInFlight = true
+    deps.log.whenKept(this.writtenEnd, (isKept) => {
+      this.isInFlight = false
+      batch.settle(isKept)
+      if (this.batch !== null) deps.clock.soon(() => this.writeBatch())
+    })
   }
 
   /** Under a master that writes no resets to the log, consumers may pick up those that are known here. */

@@ -20,6 +20,7 @@ import { GroupSubscriptions } from './group-subscriptions.ts'
 import { GroupTopics } from './group-topics.ts'
 import type { LockOwners } from './lock-owners.ts'
 import type { OffsetHandover } from './offset-handover.ts'
+import type { OffsetQuorum } from './offset-quorum.ts'
 import type { OffsetResets } from './offset-resets.ts'
 import { SnapshotWriter } from './snapshot-writer.ts'
 
@@ -59,6 +60,7 @@ export interface GroupTablesDeps {
   /** Why this broker does not act as the master at the moment; null when it does. */
   refusal: () => string | null
   handover: Pick<OffsetHandover, 'look' | 'stop'>
+  quorum: OffsetQuorum
   /** Writes all tables to their files. */
   save: () => Promise<void>
 }
@@ -166,6 +168,7 @@ export class GroupTables {
       },
     })
     offsets.open()
+    memory.offsets.replicas = deps.quorum
   }
 
   private controlLog({ replication }: MessageStore): ControlLog {
@@ -250,6 +253,11 @@ export class GroupTables {
     if (this.isLeading) this.snapshots!.renewBelow(offset)
   }
 
+  /** Must be called when the leader of the group may have changed. */
+  leaderChanged(): void {
+    this.deps?.quorum.leaderChanged()
+  }
+
   /**
    * Deletes topics on all nodes; only the master can. Resolves to false when this broker is not the master any more: then
    * it is unknown whether the topics will be deleted.
@@ -262,6 +270,7 @@ export class GroupTables {
   leave(): void {
     this.endTerm()
     this.deps?.handover.stop()
+    this.deps?.quorum.stop()
   }
 
   /** Ends all work on the tables. Called when the broker stops and the tables are in their files. */

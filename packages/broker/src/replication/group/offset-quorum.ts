@@ -1,0 +1,200 @@
+import type { Clock, DiskError } from '@apogee/env'
+import type { RaftNode } from '@apogee/ha'
+import { type ExtFields, RequestCode, ResponseCode } from '@apogee/protocol'
+import {
+  type Answer,
+  type Logger,
+  type RemotingClient,
+  type Response,
+  refuse,
+  success,
+} from '@apogee/remoting'
+import type { ConsumerOffsetManager, OffsetReplicas } from '../../offset/consumer-offset-manager.ts'
+import { FORWARD_ONLY_FIELD } from '../../versions/table-version.ts'
+
+export interface OffsetQuorumLimits {
+  /** Requests that wait for the quorum or for a leader; further ones are refused. */
+  waitersMax: number
+  /** How long a request waits in all. Clients give up after three seconds or more. */
+  timeoutMs: number
+  /** For how long after the last leader was lost requests wait for the election. */
+  electionMs: number
+  /** How long the leader has to answer one attempt. A leader that hangs is replaced within this time. */
+  attemptMs: number
+}
+
+const LIMITS: OffsetQuorumLimits = {
+  waitersMax: 50_000,
+  timeoutMs: 2500,
+  electionMs: 2000,
+  attemptMs: 1000,
+}
+const RETRY_MS = 20
+
+const NOT_COMMITTED = refuse(
+  ResponseCode.SERVICE_NOT_AVAILABLE,
+  '[OFFSET_NOT_COMMITTED] no quorum of the Raft group has confirmed the offset: try again',
+)
+const BUSY = refuse(
+  ResponseCode.SYSTEM_BUSY,
+  '[OFFSET_WAITERS_MAX] too many offsets wait for the quorum of the Raft group: try again',
+)
+/** The leader's answers after which another attempt may succeed. OffsetHandover creates a group that the leader lacks. */
+const TRANSIENT: ReadonlySet<number> = new Set([
+  ResponseCode.SERVICE_NOT_AVAILABLE,
+  ResponseCode.SYSTEM_BUSY,
+  ResponseCode.SUBSCRIPTION_GROUP_NOT_EXIST,
+])
+
+export interface OffsetQuorumDeps {
+  client: Pick<RemotingClient, 'invoke'>
+  clock: Clock
+  log: Logger
+  node: Pick<RaftNode, 'hasLeft' | 'leader' | 'leaderAddress' | 'refusal' | 'role'>
+  offsets: Pick<ConsumerOffsetManager, 'whenKept'>
+  /** Saves the offsets that consumers have committed to this follower. */
+  saveCommitted: () => Promise<DiskError | null>
+  limits?: Partial<OffsetQuorumLimits>
+}
+
+/**
+ * Answers commits (15) and queries (14) of consumer offsets in a Raft group.
+ *
+ * The leader answers a commit when the quorum has it. A follower sends commits and queries to the leader, and waits for an
+ * election. When the group stays without a leader, consumers must be able to go on: the follower then answers a commit
+ * when the offset is synced on its own disk, and OffsetHandover gives it to the next leader.
+ */
+export class OffsetQuorum implements OffsetReplicas {
+  private readonly deps: OffsetQuorumDeps
+  private readonly limits: OffsetQuorumLimits
+  private waiters = 0
+  /** When the last leader was lost, by the monotonic clock; null while there is one. */
+  private lostMs: number | null
+  private isStopped = false
+
+  constructor(deps: OffsetQuorumDeps) {
+    this.deps = deps
+    this.limits = { ...LIMITS, ...deps.limits }
+    this.lostMs = deps.clock.monotonicMs()
+  }
+
+  get isLeader(): boolean {
+    return this.deps.offsets.whenKept !== null && this.deps.node.refusal() === null
+  }
+
+  /** Must be called when the leader may have changed. */
+  leaderChanged(): void {
+    const { clock, node } = this.deps
+    this.lostMs = node.leader === null ? (this.lostMs ?? clock.monotonicMs()) : null
+  }
+
+  /** Ends all waits. */
+  stop(): void {
+    this.isStopped = true
+  }
+
+  commit(fields: ExtFields, isLowered: boolean, again: () => void): Promise<Answer> {
+    return this.limited(async (endMs) => {
+      const wasLeader = this.deps.offsets.whenKept !== null
+      if (wasLeader) {
+        if (await this.untilCommitted(endMs)) return success()
+        // The next leader takes only higher offsets from a follower.
+        if (isLowered || fields.has(FORWARD_ONLY_FIELD)) return NOT_COMMITTED
+      }
+      const code = RequestCode.UPDATE_CONSUMER_OFFSET
+      const found = await this.askLeader(code, fields, endMs)
+      if (found === 'self') {
+        again()
+        return (await this.untilCommitted(endMs)) ? success() : NOT_COMMITTED
+      }
+      // A leader that is cut off must not answer from its own disk: the others may have another leader.
+      if (found === 'timeout' || (found === 'none' && wasLeader)) return NOT_COMMITTED
+      if (found !== 'none') return answerOf(found)
+      return (await this.deps.saveCommitted()) === null ? success() : NOT_COMMITTED
+    })
+  }
+
+  query(fields: ExtFields, local: () => Answer | Promise<Answer>): Promise<Answer> {
+    return this.limited(async (endMs) => {
+      if (fields.has(FORWARD_ONLY_FIELD)) {
+        // A follower must not show an offset that the next leader may lack.
+        const answer = this.isLeader ? await local() : NOT_COMMITTED
+        return answer !== NOT_COMMITTED && (await this.untilCommitted(endMs))
+          ? answer
+          : NOT_COMMITTED
+      }
+      const found = await this.askLeader(RequestCode.QUERY_CONSUMER_OFFSET, fields, endMs)
+      const isFound = typeof found !== 'string' && found.code === ResponseCode.SUCCESS
+      return isFound ? answerOf(found) : await local()
+    })
+  }
+
+  private async limited(work: (endMs: number) => Promise<Answer>): Promise<Answer> {
+    if (this.waiters >= this.limits.waitersMax) return BUSY
+    this.waiters++
+    try {
+      return await work(this.deps.clock.monotonicMs() + this.limits.timeoutMs)
+    } finally {
+      this.waiters--
+    }
+  }
+
+  private untilCommitted(endMs: number): Promise<boolean> {
+    const { clock, offsets } = this.deps
+    const committed = offsets.whenKept?.() ?? Promise.resolve(false)
+    return new Promise((resolve) => {
+      const timer = clock.after(Math.max(0, endMs - clock.monotonicMs()), () => resolve(false))
+      void committed.then((isCommitted) => {
+        timer.cancel()
+        resolve(isCommitted)
+      })
+    })
+  }
+
+  /** Resolves to `self` when this broker is the leader, and to `none` when the group stays without one. */
+  private async askLeader(
+    code: number,
+    asked: ExtFields,
+    endMs: number,
+  ): Promise<Response | 'none' | 'self' | 'timeout'> {
+    const { clock, node } = this.deps
+    const fields = new Map(asked).set(FORWARD_ONLY_FIELD, 'true')
+    while (!this.isStopped && !node.hasLeft) {
+      if (this.isLeader) return 'self'
+      const nowMs = clock.monotonicMs()
+      const { lostMs } = this
+      if (lostMs !== null && nowMs >= Math.min(endMs, lostMs + this.limits.electionMs))
+        return 'none'
+      if (nowMs >= endMs) break
+      const response = await this.attempt({ code, fields }, endMs - nowMs)
+      if (response !== null) return response
+      await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve))
+    }
+    return 'timeout'
+  }
+
+  /** Resolves to null when the request must be repeated. */
+  private async attempt(
+    request: { code: number; fields: ExtFields },
+    leftMs: number,
+  ): Promise<Response | null> {
+    const { client, log, node } = this.deps
+    const address = node.role === 'leader' ? null : node.leaderAddress
+    if (address === null) return null
+    try {
+      const response = await client.invoke(
+        address,
+        request,
+        Math.min(leftMs, this.limits.attemptMs),
+      )
+      return TRANSIENT.has(response.code) ? null : response
+    } catch (err) {
+      log.debug({ event: 'offset_not_forwarded', master: address, err })
+      return null
+    }
+  }
+}
+
+function answerOf({ code, fields, remark }: Response): Answer {
+  return { code, fields, ...(remark === null ? {} : { remark }) }
+}
