@@ -28,6 +28,7 @@ import type { Metric } from './metrics/broker-metrics.ts'
 import { MasterAdmission } from './name-servers/master-admission.ts'
 import type { BrokerAddresses } from './name-servers/registration.ts'
 import { refuseMisdirected } from './peers/addressee.ts'
+import { replicationHost } from './peers/replication-host.ts'
 import { RequestForwarder } from './replication/group/request-forwarder.ts'
 import { RoleChanges } from './replication/group/role-changes.ts'
 import { startReplication, stopReplication } from './replication/ha-services.ts'
@@ -266,6 +267,7 @@ export class Broker {
   }
 
   private run(services: BrokerServices): void {
+    services.client.otherHost = (address) => replicationHost(services, address)
     services.store.onFailure((error) => {
       this.failed('store_failed', error)
     })

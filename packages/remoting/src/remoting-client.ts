@@ -1,7 +1,7 @@
 import { ApogeeError, type Logger } from '@apogee/base'
 import { type ConnectOptions, type Env, isHostName, LOOKUP_TIMEOUT_MS } from '@apogee/env'
 import type { ExtFields } from '@apogee/protocol'
-import { CLIENT_CLOSED, type Connection } from './connection/connection.ts'
+import { CLIENT_CLOSED, type Connection, WRONG_PEER } from './connection/connection.ts'
 import { RemotingError, type Response } from './connection/requests-in-flight.ts'
 import { ConnectionLoop } from './connection-loop.ts'
 import { hostAndPort, isLoopbackHost, parseAddress } from './host-address.ts'
@@ -12,8 +12,8 @@ import { HandlerRegistry } from './requests/handler.ts'
 
 /** How long `close` waits for servers to close their side. */
 const CLOSE_GRACE_MS = 1_000
-/** Addresses from `resolve` whose names are remembered for TLS. */
-const SERVER_NAMES_MAX = 1_024
+/** Addresses whose name for TLS, or whose route, is remembered. */
+const ADDRESSES_MAX = 1_024
 
 interface RemotingClientDeps {
   env: Pick<Env, 'clock' | 'net'>
@@ -39,12 +39,19 @@ export interface ClientRequest {
  * was lost (Java: NettyRemotingClient).
  */
 export class RemotingClient {
+  /**
+   * Returns another host at which the server of an address listens on the same port; null when none is known. That host is
+   * tried first. After each failure to connect, the next connection takes the other one of the two routes.
+   */
+  otherHost: (address: string) => string | null = () => null
   private readonly options: RemotingClientOptions
   private readonly deps: RemotingClientDeps
   private readonly loop: ConnectionLoop
   private readonly byAddress = new Map<string, Connection>()
   /** The host name from which `resolve` has got an address. The server's certificate is checked against that name. */
   private readonly serverNames = new Map<string, string>()
+  /** Addresses whose `otherHost` has failed last. */
+  private readonly direct = new Set<string>()
   private isClosed = false
   private closing: Promise<void> | null = null
   private allGone: (() => void) | null = null
@@ -94,18 +101,29 @@ export class RemotingClient {
       throw new ApogeeError(RemotingError.CONNECT_FAILED, `no host:port: ${address.slice(0, 80)}`)
     }
     const { connectTimeoutMs, tls } = this.options
-    const connect: ConnectOptions = { ...target, timeoutMs: connectTimeoutMs }
+    const otherHost = this.otherHost(address) ?? target.host
+    const host = this.direct.has(address) ? target.host : otherHost
+    const connect: ConnectOptions = { host, port: target.port, timeoutMs: connectTimeoutMs }
     const servername = this.serverNames.get(address)
     if (tls !== undefined) connect.tls = servername === undefined ? tls : { servername, ...tls }
     const connection = this.loop.add(this.deps.env.net.connect(connect), false)
     connection.name = address
-    if (isHostName(target.host)) connection.lookupTimeoutMs = LOOKUP_TIMEOUT_MS
+    connection.hasOtherRoute = otherHost !== target.host
+    if (isHostName(host)) connection.lookupTimeoutMs = LOOKUP_TIMEOUT_MS
     this.byAddress.set(address, connection)
     connection.onClose(() => {
       if (this.byAddress.get(address) === connection) this.byAddress.delete(address)
+      const hasFailed = !connection.established || connection.closeReason === WRONG_PEER
+      if (hasFailed && connection.hasOtherRoute) this.switchRoute(address)
     })
     this.deps.opened?.(connection)
     return connection
+  }
+
+  private switchRoute(address: string): void {
+    if (this.direct.delete(address)) return
+    if (this.direct.size >= ADDRESSES_MAX) this.direct.clear()
+    this.direct.add(address)
   }
 
   /**
@@ -128,7 +146,7 @@ export class RemotingClient {
         this.serverNames.set(server, target.host)
       }
       for (const oldest of this.serverNames.keys()) {
-        if (this.serverNames.size <= SERVER_NAMES_MAX) break
+        if (this.serverNames.size <= ADDRESSES_MAX) break
         this.serverNames.delete(oldest)
       }
       done(error, servers)

@@ -21,6 +21,7 @@ import { queueLag } from '../http/queue-lag.ts'
 import { advertisedHost } from './advertised-host.ts'
 import { brokerNotReady } from './broker-readiness.ts'
 import { checkOpenFiles } from './open-files.ts'
+import { withReplicationAddress } from './replication-address.ts'
 import type { Part, PartDeps } from './server-process.ts'
 import type { Shutdown } from './shutdown.ts'
 
@@ -62,7 +63,9 @@ export async function startBroker(
   }
   checkOpenFiles(values.connectionsMax, deps.log)
   const hostAddress = await advertisedHost(values.brokerIP1, firstAddress(), deps.log)
-  const running = new RunningBroker(settings.config, file, hostAddress, deps)
+  const net = await withReplicationAddress(values, deps.env.net, deps.log)
+  const env = { ...deps.env, net }
+  const running = new RunningBroker(settings.config, file, hostAddress, { ...deps, env })
   const ports = await running.start().catch((error: unknown) => {
     throw withCode(error)
   })

@@ -7,6 +7,7 @@ import {
   type RemotingClient,
   RemotingError,
   type Response,
+  WRONG_PEER,
 } from '@apogee/remoting'
 import {
   type Addressee,
@@ -87,7 +88,7 @@ export class PeerClient {
     const connection = this.deps.client.connection(address)
     const peer = this.known.get(connection) ?? (await this.identify(connection, timeoutMs))
     const difference = differenceOf(addressee, peer)
-    if (difference !== null) throw this.wrong(address, difference)
+    if (difference !== null) throw this.wrongPeer(connection, difference)
     return { connection, peer }
   }
 
@@ -107,7 +108,7 @@ export class PeerClient {
     if (peer !== undefined) {
       const difference = differenceOf(addressee, peer)
       if (difference === null) return connection
-      this.wrong(address, difference)
+      this.wrongPeer(connection, difference)
     } else if (!this.asking.has(connection)) {
       this.identify(connection, CHECK_TIMEOUT_MS).catch((error) => this.unknown(address, error))
     }
@@ -130,6 +131,11 @@ export class PeerClient {
 
   private unknown(address: string, { message: reason }: Error): void {
     this.deps.log.debug({ event: 'peer_not_identified', address, reason })
+  }
+
+  private wrongPeer(connection: Connection, difference: string): ApogeeError {
+    if (connection.hasOtherRoute) connection.abort(WRONG_PEER)
+    return this.wrong(connection.name, difference)
   }
 
   private wrong(address: string, difference: string): ApogeeError {

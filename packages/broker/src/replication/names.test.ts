@@ -81,3 +81,45 @@ test('a master and a slave that know each other by name follow each other to new
   await cluster.pass(3_000)
   deepEqual(await cluster.texts(moved, 'orders'), ['one', 'two'])
 })
+
+/** An address for clients that no broker reaches. */
+function outside({ host }: BrokerNode): string {
+  return host.replace('10.0.0.', '192.0.2.')
+}
+
+test('a slave that reaches only brokerIP2 copies log and tables, and both fetch records', async () => {
+  const cluster = new ClusterWorld(SEED)
+  await cluster.startNameServers()
+  const [master, slave] = [cluster.node('10.0.0.1'), cluster.slave('10.0.0.2')]
+  for (const node of [master, slave])
+    await node.start({ brokerIP1: outside(node), brokerIP2: node.host })
+  await cluster.createTopic(master, 'orders')
+  await cluster.send(master, 'orders', 'one')
+  await cluster.commit(master, 'billing', 'orders', 1)
+  await cluster.pass(3_000)
+  deepEqual(await cluster.texts(slave, 'orders'), ['one'])
+  equal(await cluster.offset(slave, 'billing', 'orders'), 1)
+  for (const { services } of [master, slave]) {
+    ok((await cluster.settle(services.copies.fetch(0, 0, () => true))) !== null)
+  }
+})
+
+test('a slave asks at the address for clients when the main port is closed at brokerIP2', async () => {
+  const cluster = new ClusterWorld(SEED)
+  await cluster.startNameServers()
+  const [master, slave] = [cluster.node('10.0.0.1'), cluster.slave('10.0.0.2')]
+  await master.start({ brokerIP2: '192.0.2.1' })
+  await slave.start()
+  await cluster.until(() => slave.services.client.peek(master.address)?.established === true, 6_000)
+})
+
+test('a follower that reaches only the address in dLegerPeers forwards sends', async () => {
+  const group = new BrokerGroup(SEED)
+  for (const node of group.nodes) node.values.brokerIP1 = outside(node)
+  await group.start()
+  const leader = await group.leader()
+  await group.cluster.createTopic(leader, 'orders')
+  await group.cluster.pass(1_000)
+  const follower = group.nodes.find((node) => node !== leader)!
+  equal((await group.cluster.send(follower, 'orders', 'one')).code, ResponseCode.SUCCESS)
+})

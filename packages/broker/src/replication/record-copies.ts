@@ -36,6 +36,8 @@ export interface RecordCopiesDeps {
  * group. Apache's brokers and Apogee's both answer VIEW_MESSAGE_BY_ID with the bytes at an offset of the log.
  */
 export class RecordCopies {
+  /** The brokerId of each slave by its address for clients, as a NameServer has listed them last. */
+  slaveIds: ReadonlyMap<string, number> = new Map()
   private readonly config: BrokerConfig
   private readonly deps: RecordCopiesDeps
 
@@ -116,6 +118,7 @@ export class RecordCopies {
       const body = decodeBody(GetBrokerMemberGroupResponseBody, answer.body)
       if (isMalformed(body)) continue
       const members = [...(body.brokerMemberGroup?.brokerAddrs ?? [])]
+      this.slaveIds = new Map(members.map(([brokerId, address]) => [address, brokerId]))
       return members
         .filter(([brokerId]) => brokerId !== 0)
         .slice(0, SLAVES_MAX)

@@ -75,6 +75,8 @@ const PAUSES_HANDLING = Pause.OUTPUT | Pause.UNANSWERED
 
 /** The close reason that `RemotingClient.close` gives. */
 export const CLIENT_CLOSED = 'client_closed'
+/** The close reason for a connection that has led to another server than the expected one. */
+export const WRONG_PEER = 'wrong_peer'
 
 /**
  * One socket that carries requests in both directions. A handler writes its reply straight into pooled memory: `reserve`,
@@ -91,6 +93,8 @@ export class Connection extends ConnectionMemory {
   localAddress = ''
   /** The address that the user of RemotingClient asked for; empty on accepted connections. */
   name = ''
+  /** Whether RemotingClient knows two ways to `name`. After `abort(WRONG_PEER)` the next connection takes the other. */
+  hasOtherRoute = false
   /** Monotonic time of the last bytes received: it shows a half-open connection, and dates the requests of hot handlers. */
   receivedMs: number
 
