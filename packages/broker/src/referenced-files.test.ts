@@ -136,3 +136,25 @@ test('a group that always has messages of the oldest file in flight does not kee
   )
   await scene.stop()
 })
+
+test('a half message and a message in flight that the disk never gives back do not keep their file for ever', async () => {
+  const scene = await new RetentionScene('single', 2107).start()
+  const { cluster, master, warnings } = scene
+  await LEAVE['messages in flight by POP']!(scene)
+  await scene.prepare('half')
+  await scene.fill(2)
+  await master.stop()
+  await master.start()
+  await cluster.pass(1000)
+  master.simHost.disk.faults.failWhen(
+    ({ kind, path }) => kind.startsWith('read') && path.endsWith(`commitlog/${'0'.repeat(20)}`),
+    { code: 'EIO' },
+  )
+  // The blocks that were read at the start must not answer for the disk.
+  await cluster.settle(master.services.store.readRecordAnew(0, 0).catch(() => null))
+  scene.force(master)
+  const tookMs = await cluster.until(() => startOf(master) > 0, 1_300_000, 20_000)
+  ok(tookMs >= 600_000, `${tookMs} ms`)
+  ok(warnings.some(({ event }) => event === 'pop_message_gone'))
+  await scene.stop()
+})

@@ -89,3 +89,15 @@ test('a group whose devices are all full elects a leader once files have expired
   equal((await scene.send('taken')).code, SUCCESS)
   await scene.stop()
 })
+
+test('fast producers do not fill the reserve between two regular measurements', async () => {
+  const scene = await new RetentionScene('single', 2115, { cleanResourceInterval: 60_000 }).start()
+  const { cluster, master } = scene
+  await scene.fill(20)
+  await scene.use(0.8, master)
+  master.services.store.deleteExpiredNow()
+  while ((await scene.send('x'.repeat(10_000))).code === SUCCESS) await cluster.pass(50)
+  const ratio = Number(master.services.store.runtimeInfo().get('commitLogDiskRatio'))
+  ok(ratio > 0.9 && ratio < 0.93, `${ratio}`)
+  await scene.stop()
+})

@@ -33,8 +33,8 @@ export interface LogUsersDeps {
 }
 
 /**
- * Decides whether a file of the log is still referenced, by the Raft group or by the services of a master. Only a master can
- * renew records, so a slave or a follower that needs space before its master does asks the master to renew them.
+ * Decides whether a file of the log is still referenced, by the Raft group or by the services of a master. Only a master
+ * can renew records, so a slave or a follower that needs space before its master does asks the master to renew them.
  */
 export class LogUsers {
   private readonly config: BrokerConfig

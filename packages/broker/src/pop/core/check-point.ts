@@ -21,7 +21,7 @@ export class PopQueue {
   isMarked = false
   /** A read of the queue is under way. The next read must wait, because it begins where this one ends. */
   isReading = false
-  /** After a failed read, and while its oldest file is being deleted, the queue is not read again before this monotonic time. */
+  /** The queue is not read before this monotonic time: a read has failed, or its oldest file is being deleted. */
   unreadableUntilMs = 0
 
   constructor(topic: string, group: string, queueId: number) {
