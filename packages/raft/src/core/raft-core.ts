@@ -311,7 +311,7 @@ export class RaftCore {
   hasOlderStore(nowMs: number): void {
     const { state } = this
     state.isNew = true
-    state.heardCommit = 0
+    state.firstHeardCommit = 0
     // The restored vote may not be the last one: it must neither make this node count for a leader, nor be given again.
     state.vote = state.options.id
     state.setDoubtful(true)

@@ -106,6 +106,11 @@ export class RaftState {
   commit: number
   /** Highest commit that a leader has told. This node's log may not reach that far. */
   heardCommit = 0
+  /**
+   * The first commit that a leader has told since this node started or became doubtful; 0: none has. It includes everything
+   * that the node may have forgotten. Later commits are no goal, because a slow disk under load would never reach one.
+   */
+  firstHeardCommit = 0
   /** The log agrees with that of this term's leader up to here. */
   matched: number
   /** Whether this node may lead: see RaftCore.setFit. */
@@ -183,6 +188,7 @@ export class RaftState {
   /** A leader has said that the log is committed up to `offset`. */
   heardOfCommit(offset: number): void {
     this.heardCommit = Math.max(this.heardCommit, offset)
+    this.firstHeardCommit ||= offset
     this.followCommit()
   }
 
@@ -192,7 +198,7 @@ export class RaftState {
    */
   followCommit(): void {
     this.commitTo(Math.min(this.heardCommit, this.matched, this.stored))
-    if (this.heardCommit > 0 && this.commit >= this.heardCommit) this.endDoubt()
+    if (this.firstHeardCommit > 0 && this.commit >= this.firstHeardCommit) this.endDoubt()
   }
 
   commitTo(offset: number): void {
@@ -202,7 +208,7 @@ export class RaftState {
   }
 
   /**
-   * Called when everything that the leader has committed is committed here. If that includes a record of the leader's term,
+   * Called when everything up to `firstHeardCommit` is committed here. If that includes a record of the leader's term,
    * this log lacks nothing on which other nodes rely:
    *
    * - The record that begins the term stands behind everything that was committed in earlier terms.

@@ -130,6 +130,11 @@ export class GroupMember {
     }
   }
 
+  /** Whether dLegerPeers has an edit that waits for the operator. */
+  get hasRefusedEdit(): boolean {
+    return this.edits.isRefused
+  }
+
   /** The reasons why the group is not whole, as far as this broker knows them. Each says what the operator can do. */
   get problems(): { readonly code: string; readonly message: string }[] {
     const { problem } = this.edits

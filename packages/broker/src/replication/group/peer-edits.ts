@@ -30,6 +30,11 @@ export class PeerEdits {
     return Object.keys({ ...added, ...readded }).length + removed.length > 0
   }
 
+  /** Whether the last `check` has found a `problem`. */
+  get isRefused(): boolean {
+    return this.logged !== ''
+  }
+
   /** The edits that wait for the operator, with the commands that carry them out; null when there are none. */
   get problem(): { code: string; message: string } | null {
     const { brokerName, dLegerSelfId } = this.config.values

@@ -90,12 +90,13 @@ test('the store of another replica set neither reseeds nor changes a term', asyn
 
 test('the largest message is replicated, also to brokers whose own limit is lower', async () => {
   const group = new BrokerGroup(SEED + 2, 2, { mappedFileSizeCommitLog: 32 << 20 })
-  const [large] = group.nodes as [BrokerNode]
+  const [large, follower] = group.nodes as [BrokerNode, BrokerNode]
   large.values = { ...large.values, maxMessageSize: 16_000_000 }
   await group.start()
   await group.lead(large)
   await group.cluster.createTopic(large, 'orders')
   const request = sendRequest({ topic: 'orders' }, Buffer.alloc(16_000_000, 'x'))
-  equal((await group.cluster.ask(large.address, request)).code, ResponseCode.SUCCESS)
+  // The follower passes the request on, and then gets the record.
+  equal((await group.cluster.ask(follower.address, request)).code, ResponseCode.SUCCESS)
   for (const node of group.nodes) node.kill()
 })

@@ -69,6 +69,17 @@ export class RoleChanges {
     if (role !== this.role) this.become(role)
     else if (this.isServing !== this.mayServe) this.serve()
     else if (!this.isServing) this.deps.forwarder.look()
+    if (this.isRegistered !== this.mayRegister) this.register()
+  }
+
+  /**
+   * A joining broker registers only when its edited dLegerPeers may be the reason why it has no leader: doctor finds brokers
+   * through the NameServers, and no other member may be left to report that.
+   */
+  private get mayRegister(): boolean {
+    const { hasRefusedEdit, node } = this.deps.member
+    if (this.role !== 'joining') return true
+    return !node.hasLeft && (this.isRegistered || (hasRefusedEdit && node.leader === null))
   }
 
   private get mayServe(): boolean {
@@ -143,7 +154,7 @@ export class RoleChanges {
 
   private register(): void {
     const { addresses, services } = this.deps
-    if (this.role === 'joining') this.leave()
+    if (!this.mayRegister) this.leave()
     else if (this.isRegistered) {
       // A broker that stops has left its NameServers already, and its role may change once more after that.
       if (services.outer.nameServerCount > 0) services.outer.roleChanged()

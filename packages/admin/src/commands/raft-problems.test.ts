@@ -1,0 +1,60 @@
+import { deepEqual, match, rejects } from 'node:assert/strict'
+import { test } from 'node:test'
+import { raftProblems } from '../operations/raft-operations.ts'
+import { AdminWorld } from '../testing/admin-world.ts'
+
+const WHERE = { brokerName: 'raft' }
+const RAFT = {
+  ...WHERE,
+  enableDLegerCommitLog: true,
+  dLegerPeers: 'n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911',
+}
+
+test('broker members says for whom a new group waits, and which command an edited dLegerPeers needs', async () => {
+  const world = new AdminWorld(31)
+  await world.startNameServer()
+  for (const i of [0, 1]) await world.startBroker(i + 1, { ...RAFT, dLegerSelfId: `n${i}` })
+  const waits = /RAFT_BOOTSTRAP_WAITING: .* waits for n2 at 10.0.0.3:40911/
+  await rejects(world.rows('broker members', WHERE), waits)
+  await world.startBroker(3, { ...RAFT, dLegerSelfId: 'n2' })
+  await world.rows('broker members', WHERE)
+  await world.pass(500)
+  for (const host of ['10.0.0.1', '10.0.0.2', '10.0.0.3']) world.machine(host).kill()
+  await world.startBroker(1, { ...RAFT, dLegerSelfId: 'n0', dLegerPeers: 'n0-10.0.0.1:40911' })
+  await world.pass(1500)
+  const edited = /RAFT_PEERS_EDITED: .*`apogee broker remove-member -b raft -m n1`/
+  await rejects(world.rows('broker members', WHERE), edited)
+})
+
+test('resolve-divergence keeps the log of one member of a Raft group', async () => {
+  const world = new AdminWorld(32)
+  await world.startNameServer()
+  const start = (i: number): ReturnType<typeof world.startBroker> =>
+    world.startBroker(i + 1, { ...RAFT, dLegerSelfId: `n${i}` })
+  // Two brokers have been groups of their own, and then masters.
+  for (const i of [0, 1]) {
+    const dLegerSelfId = `n${i}`
+    const dLegerPeers = `${dLegerSelfId}-10.0.0.${i + 1}:40911`
+    const alone = await world.startBroker(i + 1, { ...RAFT, dLegerSelfId, dLegerPeers })
+    await world.until(() => alone.services!.config.values.brokerId === 0)
+    await world.settle(alone.stop(0))
+    await world.settle((await world.startBroker(i + 1, WHERE)).stop(0))
+  }
+  const [loser, kept] = [await start(0), await start(1), await start(2)]
+  let isEmptied = false
+  loser.onRestartNeeded(() => {
+    isEmptied = true
+  })
+  await world.pass(3000)
+  const { results } = await world.settle(
+    world.admin.brokers.status({ brokerAddr: '10.0.0.2:10911' }),
+  )
+  const [problem] = raftProblems(results[0]!.value)
+  match(problem!, /^RAFT_LOG_DIFFERS: .*n1 has the offsets 0 to \d+ .* -b raft --keep n1`/)
+  await rejects(world.run('broker resolve-divergence', { ...WHERE, keep: 'both' }), /neither/)
+  await world.run('broker resolve-divergence', { ...WHERE, keep: 'n1' })
+  await world.until(() => isEmptied)
+  const { identity } = (await start(0)).services!
+  await world.until(() => kept.services!.config.values.brokerId === 0)
+  deepEqual(identity.replicaSetId, kept.services!.identity.replicaSetId)
+})
