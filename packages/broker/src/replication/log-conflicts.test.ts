@@ -40,6 +40,7 @@ async function diverge(hasCommonPart: boolean, errors: string[] = []): Promise<R
   await cluster.commit(master, 'g', 'orders', 1)
   await cluster.until(() => slave.services.offsets.queryOffset('g', 'orders', 0) === 1)
   await slave.stop()
+  await master.stop()
   if (hasCommonPart) master.simHost.restore(backup)
   else master.simHost.replaceDisk()
   await master.start()
@@ -158,6 +159,7 @@ for (const version of ['this', 'an earlier'] as const) {
 test('a slave of another replica set never reseeds by itself', async () => {
   const pair = await leftBehind()
   const { cluster, master, slave } = pair
+  await master.stop()
   master.simHost.replaceDisk()
   await master.start()
   await cluster.createTopic(master, 'orders')

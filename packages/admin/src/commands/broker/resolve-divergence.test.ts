@@ -27,6 +27,7 @@ test('resolve-divergence says what each side has, and gives the log of the kept 
   await world.until(() => countAt(kept) === 3)
   equal(await world.loss(command, options), null)
   await kept.stop()
+  await master.stop()
   master.simHost.replaceDisk()
   await world.settle(supervise(master))
   await world.pass(1000)
