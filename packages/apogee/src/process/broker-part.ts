@@ -28,6 +28,7 @@ import type { Shutdown } from './shutdown.ts'
 /** How long a start waits for the first answer of a NameServer before it says that it serves. */
 const REGISTERED_MS = 500
 const LOOK_MS = 3
+const ALIVE_MS = 3_600_000
 const LARGE_LOG_BYTES = 32 * 1024 * 1024
 const ANYWHERE = '0.0.0.0'
 
@@ -114,6 +115,8 @@ class RunningBroker {
   private readonly hostAddress: string | undefined
   private readonly deps: BrokerPartDeps
   private starting: Promise<BrokerPorts> | null = null
+  /** Keeps the process alive during a restart in place, when no port is open and the broker may wait only for timers. */
+  private alive: NodeJS.Timeout | undefined
 
   constructor(
     config: BrokerConfig,
@@ -133,13 +136,16 @@ class RunningBroker {
     this.starting = hasLargeLog(env, broker.config.values.storePathCommitLog)
       ? whileBlocked('starting', () => broker.start())
       : broker.start()
-    return this.starting
+    return this.starting.then((ports) => {
+      this.alive ??= setInterval(() => {}, ALIVE_MS)
+      return ports
+    })
   }
 
   async stop(graceMs: number): Promise<void> {
     // A broker cannot be stopped while it starts. When its start fails, the caller of `start` reports the error.
     await this.starting?.catch(() => undefined)
-    await this.broker.stop(graceMs)
+    await this.broker.stop(graceMs).finally(() => clearInterval(this.alive))
   }
 
   /** Returns why the broker does not serve; null when it does. */

@@ -147,7 +147,8 @@ export class LogConflicts {
 
   private truncate({ hasCommonPart, slaveId }: HaDivergence, at: number, isSlave: boolean): void {
     if (this.isMending) return
-    const { deleted, deletedGroups, offsets, replicaState, slaveOffsets, store, topics } = this.deps
+    const { deleted, deletedGroups, groups, offsets, replicaState, slaveOffsets, store, topics } =
+      this.deps
     const { appended: end, minOffset } = store.replication
     // A topic that only this side has deleted has lost its queues, also those in the common part.
     const hasDeleted = [...deleted.entries()].some(([, logEnd]) => logEnd >= at)
@@ -158,6 +159,7 @@ export class LogConflicts {
       // These offsets count messages of this side, and must not reach the master.
       slaveOffsets.clear()
       offsets.replaceAll([], null)
+      for (const { groupName } of [...groups.all()]) groups.delete(groupName)
       const names = [...topics.all()].map(({ topicName }) => topicName)
       topics.delete(names.filter((name) => !topics.isSystemTopic(name)))
       replicaState.compared('unproven')

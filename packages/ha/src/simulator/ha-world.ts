@@ -7,6 +7,7 @@ import type { HaSlaveStatus } from '../ha-status.ts'
 import { LostTail } from '../lost-tail.ts'
 import { Attackers } from './attackers.ts'
 import { demand } from './breach.ts'
+import { masterConflicts, slaveConflicts, storeNoteOf } from './conflicts.ts'
 import { WatchedReplication } from './forwarding-replication.ts'
 import {
   addressOf,
@@ -65,8 +66,8 @@ export class HaWorld {
   private readonly work: Set<Promise<void>>[] = []
   private failure: unknown = null
   private nextId = 1
-  /** Whether the master's machine has lost power, and the end of its log has not been settled since. */
-  private hadPowerCut = false
+  /** Whether the master's log may lack an end that slaves have, which has not been settled since. */
+  private mayBeOlder = false
   /** brokerIds of the slaves that have followed since the end of the master's log was last settled. */
   private readonly known = new Set<number>()
   /** Whether each slave is told to follow the master. */
@@ -117,7 +118,7 @@ export class HaWorld {
     } catch (error) {
       return this.failed(node, error)
     }
-    if (node.index === 0 && this.hadPowerCut) this.takeBack(node)
+    if (node.index === 0 && this.mayBeOlder) this.takeBack(node)
     else this.start(node)
   }
 
@@ -139,11 +140,8 @@ export class HaWorld {
       if (!isCurrent()) return
       this.note(`master took back ${taken} bytes, and did not hear ${missing.join(' ')}`)
       if (taken > 0) this.count('taken back')
-      const heard = this.nodes.filter(
-        ({ index }) => answered.includes(index) && this.known.has(index),
-      )
-      this.checkMaster(heard)
-      this.hadPowerCut = false
+      this.checkMaster(this.nodes.filter(({ index }) => answered.includes(index)))
+      this.mayBeOlder = false
       this.known.clear()
       this.start(node)
     })
@@ -169,24 +167,39 @@ export class HaWorld {
     this.note(`${node.name} ${power ? 'loses power' : 'is killed'}`)
     if (node.index === 0) {
       this.truth.masterGone()
-      if (power) this.hadPowerCut = true
-      else if (!this.hadPowerCut) this.checkMaster(null)
+      if (power) this.mayBeOlder = true
+      else if (!this.mayBeOlder) this.checkMaster(null)
     } else if (before !== null) this.truth.slaveLost(node, safe, before)
   }
 
-  /** Stops the node cleanly, and starts it again in a new process. */
-  restart(node: SimNode): void {
+  /** Stops the node cleanly, and starts it again in a new process. `change` works on its closed log. */
+  restart(node: SimNode, change?: () => Promise<void>): void {
     this.note(`${node.name} restarts`)
     this.during(node, async (isCurrent) => {
       node.stopReplication()
       await node.log.close()
+      if (isCurrent() && change !== undefined) await change()
       if (!isCurrent()) return
       this.crash(node, false)
       this.boot(node)
     })
   }
 
-  /** Empties the slave's store, as an operator would. */
+  /** Starts the master again with a backup that has `share` of its messages; with 0, with an empty volume. */
+  restore(share: number): void {
+    const { master, truth } = this
+    if (!master.isServing || master.isPaused) return
+    this.mayBeOlder = truth.isRestored = true
+    this.restart(master, async () => {
+      const held = master.log.held(false)
+      const stored = truth.messages.filter((message) => master.log.has(held, message))
+      const at = stored[Math.floor(stored.length * share)]?.offset ?? 0
+      if (at > held.start) await master.log.cut({ at, end: held.end })
+      else master.log.wipe()
+    })
+  }
+
+  /** Empties the slave's store, as an operator or a reseed does. */
   wipe(node: SimNode): void {
     this.note(`${node.name} is emptied`)
     this.count('wiped')
@@ -297,6 +310,7 @@ export class HaWorld {
     const { plan, options } = this
     const env = node.tracked!
     const log = this.logger(node)
+    const { life } = node
     if (node.index === 0) {
       const watched = new WatchedReplication(node.replication, (offset, available) => {
         this.note(`replicated up to ${offset}, ${available ? 'available' : 'not available'}`)
@@ -307,6 +321,8 @@ export class HaWorld {
         env,
         log,
         replication,
+        storeNote: () => storeNoteOf(node),
+        conflicts: masterConflicts(node, () => env.clock.soon(() => this.restartForSlave(life))),
         onFollows: (brokerId) => void this.known.add(brokerId),
       })
       this.track(
@@ -315,17 +331,32 @@ export class HaWorld {
       )
     } else {
       const replication = options.sabotage?.slave?.(node.replication) ?? node.replication
-      const { life } = node
       node.slave = new HaSlave(slaveOptions(plan, node.index), {
         env,
         log,
         replication,
+        storeNote: () => storeNoteOf(node),
+        conflicts: slaveConflicts(node, () => this.guard(() => this.reseed(node))),
         onDiverged: (cut) => this.guard(() => this.diverged(node, life, cut)),
         onChange: (status) => this.changed(node, life, status),
       })
       this.follow(node)
     }
     options.sabotage?.started?.(node)
+  }
+
+  private restartForSlave(life: number): void {
+    const { master } = this
+    if (master.life !== life || !master.isServing) return
+    this.count('restarted for a slave')
+    this.mayBeOlder = true
+    for (const { index } of this.truth.slaves) this.known.add(index)
+    this.restart(master)
+  }
+
+  private reseed(node: SimNode): void {
+    this.count('reseeded')
+    this.wipe(node)
   }
 
   private follow(node: SimNode): void {

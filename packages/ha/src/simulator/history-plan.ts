@@ -33,8 +33,8 @@ export interface HistoryPlan {
   highWaterMark: number
   latencyMs: readonly [number, number]
   /**
-   * Whether the master's machine may lose power. Not with Apache's slaves: in their protocol, a master
-   * cannot copy the lost end of its log from them.
+   * Whether the master's machine may lose power, or its store be restored. Not with Apache's slaves: in their protocol,
+   * a master cannot copy the lost end of its log from them.
    */
   masterPowerCuts: boolean
 }
@@ -58,6 +58,8 @@ export type Op =
   | { kind: 'slow'; node: NodeIndex; factor: number }
   | { kind: 'full'; node: NodeIndex; on: boolean }
   | { kind: 'retain' }
+  /** The master starts again with a backup that has this share of its messages; with 0, with an empty volume. */
+  | { kind: 'restore'; share: number }
   | { kind: 'follow'; node: NodeIndex; on: boolean }
   /** An attacker connects and sends `bytes`, in hexadecimal digits. */
   | { kind: 'intrude'; fromInside: boolean; bytes: string }
@@ -94,7 +96,7 @@ export function drawPlan(prng: Prng, shape: HistoryShape): HistoryPlan {
     frameBytes: pick(prng, [256, 1024, 4096, 65536]),
     apacheFrameBytes: pick(prng, [100, 512, 32768]),
     gapMax: prng.chance(0.15) ? 1500 : 1 << 28,
-    divergedTailMax: prng.chance(0.1) ? 1000 : 1 << 30,
+    divergedTailMax: pick(prng, [0, 0, 0, 1000, 1 << 30, 1 << 30]),
     bytesPerSecondMax: prng.chance(0.1) ? 100_000 : Number.POSITIVE_INFINITY,
     pendingMax: pick(prng, [1500, 6000]),
     fragmentMax,
@@ -154,6 +156,7 @@ function drawFault(prng: Prng, plan: HistoryPlan): [op: Op, undo: Op | null] {
   const slave = 1 + prng.below(plan.slaves.length)
   const node = prng.below(plan.slaves.length + 1)
   const way: Way = prng.below(2) === 0 ? 'up' : 'down'
+  if (plan.masterPowerCuts && prng.chance(0.05)) return [drawRestore(prng), null]
   switch (prng.below(16)) {
     case 0:
     case 1:
@@ -205,6 +208,10 @@ function drawFault(prng: Prng, plan: HistoryPlan): [op: Op, undo: Op | null] {
     default:
       return [drawIntrusion(prng, plan), null]
   }
+}
+
+function drawRestore(prng: Prng): Op {
+  return { kind: 'restore', share: pick(prng, [0, 0, 0.3, 0.8]) }
 }
 
 /**

@@ -87,6 +87,7 @@ export class History {
     world.note(JSON.stringify(op))
     world.count(op.kind)
     if (op.kind === 'retain') return this.retain()
+    if (op.kind === 'restore') return world.restore(op.share)
     if (op.kind === 'intrude') {
       const attack = { name: 'random bytes', pieces: [Buffer.from(op.bytes, 'hex')], pauseMs: 0 }
       return world.attackers.attack(op.fromInside ? INSIDE : OUTSIDE, attack)

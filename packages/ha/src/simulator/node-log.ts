@@ -63,6 +63,13 @@ export function holdsSame(a: Held, b: Held, end: number): boolean {
   return start >= end ? start === end : a.bytes(start, end).equals(b.bytes(start, end))
 }
 
+/** Whether `longer` has all of `shorter` that it could have, and more. An empty log is continued by every other. */
+export function continues(longer: Held, shorter: Held): boolean {
+  if (shorter.start === shorter.end) return longer.start < longer.end
+  const isOverlapping = longer.start < shorter.end && shorter.end < longer.end
+  return isOverlapping && holdsSame(longer, shorter, shorter.end)
+}
+
 /** Returns a copy of what is held at the moment. */
 export function copyHeld({ start, end, bytes }: Held): Held {
   const copy = Buffer.from(bytes(start, Math.max(start, end)))

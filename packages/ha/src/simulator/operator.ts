@@ -2,6 +2,7 @@ import { readInt32 } from '@apogee/base'
 import { RECORD_TOTAL_SIZE } from '@apogee/protocol'
 import { demand } from './breach.ts'
 import type { HaWorld } from './ha-world.ts'
+import { continues } from './node-log.ts'
 import type { SimNode } from './sim-node.ts'
 
 /** How long a slave must be refused before the operator acts, ms. */
@@ -64,6 +65,8 @@ export class Operator {
     // master only closes the connection: then the logs themselves tell whether the slave can follow.
     const isApache = this.world.plan.slaves[slave.index - 1]!.protocol === 'apache'
     if (status.state !== 'refused' && !(isApache && this.isHopeless(slave))) return
+    // The brokers settle this by themselves.
+    if (status.problem?.code === 'HA_MASTER_BEHIND') return
     const since = this.refusedSince.get(slave) ?? this.world.nowMs
     this.refusedSince.set(slave, since)
     if (this.world.nowMs - since < PATIENCE_MS) return
@@ -77,6 +80,9 @@ export class Operator {
   private isHopeless(slave: SimNode): boolean {
     const mine = slave.log.held(false)
     const theirs = this.world.master.log.held(false)
+    const isApache = this.world.plan.slaves[slave.index - 1]!.protocol === 'apache'
+    // A slave of Apogee reseeds by itself, and its master takes a log that continues its own.
+    if (!isApache && (mine.end <= theirs.start || continues(mine, theirs))) return false
     if (mine.end < theirs.start) return true
     const from = Math.max(mine.start, theirs.start)
     const to = Math.min(mine.end, theirs.end)

@@ -27,10 +27,13 @@ const SEEN: Readonly<Record<string, number>> = {
   retained: 25,
   diverged: 1500,
   'taken back': 50,
+  restore: 10,
+  'restarted for a slave': 250,
+  reseeded: 250,
   wiped: 50,
   HA_CONNECTION_LOST: 2,
   HA_PEER_SILENT: 50,
-  HA_LOG_GONE: 100,
+  HA_LOG_GONE: 200,
   HA_DIVERGED_TOO_FAR: 100,
 }
 

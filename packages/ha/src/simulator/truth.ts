@@ -10,7 +10,7 @@ import {
 import { demand } from './breach.ts'
 import { SLAVE_TIMEOUT_MS } from './history-options.ts'
 import type { HistoryPlan } from './history-plan.ts'
-import { type Appended, type Held, holdsSame } from './node-log.ts'
+import { type Appended, continues, type Held, holdsSame } from './node-log.ts'
 import type { SimNode } from './sim-node.ts'
 
 /** A message that was appended on the master, and how it was answered. */
@@ -47,6 +47,8 @@ const IN_STEP_MS = 150
 export class Truth {
   readonly messages: Message[] = []
   readonly nodes: readonly SimNode[]
+  /** Whether the master has started from a backup or an empty volume, and has not asked its slaves since. */
+  isRestored = false
   private readonly plan: HistoryPlan
   private readonly nowMs: () => number
   private readonly losses: Loss[] = []
@@ -166,7 +168,7 @@ export class Truth {
 
   /**
    * The master is back, and must hold what it has acknowledged. A message may only be missing if the
-   * master lost it with its power (without SYNC_FLUSH), and if no slave that it could ask holds it.
+   * master lost it with its power (without SYNC_FLUSH) or its store, and if no slave that it could ask continues its log.
    * `heard`: these slaves; null when the power was not cut.
    */
   masterBack(heard: readonly SimNode[] | null): void {
@@ -174,19 +176,18 @@ export class Truth {
     for (const message of this.messages) {
       if (message.isExcused || message.offset < held.start) continue
       if (this.master.log.has(held, message)) continue
-      const isPromised = this.isPromised(message, heard !== null)
+      const isPromised = !this.isRestored && this.isPromised(message, heard !== null)
       demand(!isPromised, 'the master lost', message.id, message.offset)
       // A slave whose log began at the master's last file may begin behind the master's end. Nobody has the bytes in
       // between, so that its copy does not continue the master's log.
       const holder = heard?.find((slave) => {
         const copy = slave.held()
-        return copy.start <= held.end && slave.log.has(copy, message)
+        return continues(copy, held) && slave.log.has(copy, message)
       })
-      // A master that lacks more than divergedTailMax takes nothing back.
-      const isBounded = this.plan.divergedTailMax < 1 << 20
-      demand(holder === undefined || isBounded, 'not taken back', message.id, holder?.name)
+      demand(holder === undefined, 'not taken back', message.id, holder?.name)
       message.isExcused = true
     }
+    this.isRestored = false
   }
 
   /** Checks that every message that was answered with STORED is on enough slaves, in case the master never comes back. */
