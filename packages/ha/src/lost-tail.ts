@@ -48,6 +48,8 @@ export interface TailSource {
   readonly end: number
   /** Null for earlier versions, which do not tell it. */
   readonly store: HaStoreNote | null
+  /** The IP address from which it has connected. */
+  readonly host: string
 }
 
 interface LostTailDeps extends HaDeps {
@@ -311,7 +313,7 @@ export class LostTail {
   }
 
   private judge(slave: HaSlave): void {
-    const source = sourceOf(slave)
+    const source = sourceOf(slave, this.socket)
     const { brokerId, end } = source
     if (!this.search.mayAnswer(brokerId, end, this.isPatient)) this.compared(slave, 'failed')
     else if (end > this.deps.replication.appended) {
@@ -337,7 +339,7 @@ export class LostTail {
     const { masterId: brokerId } = slave
     const { appended } = this.deps.replication
     this.deps.log.info({ event: 'ha_tail_compared', brokerId, outcome, end: appended })
-    if (outcome === 'held') this.deps.onHeld?.(sourceOf(slave))
+    if (outcome === 'held') this.deps.onHeld?.(sourceOf(slave, this.socket))
     this.leave()
     this.heard(brokerId, outcome)
   }
@@ -378,8 +380,13 @@ class MadeConnection implements Net {
   }
 }
 
-function sourceOf({ masterId, masterStore, status }: HaSlave): TailSource {
-  return { brokerId: masterId, end: status.masterOffset, store: masterStore }
+function sourceOf({ masterId, masterStore, status }: HaSlave, socket: Socket | null): TailSource {
+  return {
+    host: socket?.remoteAddress ?? '',
+    brokerId: masterId,
+    end: status.masterOffset,
+    store: masterStore,
+  }
 }
 
 function slaveOptions(options: LostTailOptions): HaSlaveOptions {

@@ -27,7 +27,7 @@ interface Listing {
 }
 
 export interface RivalSearchDeps {
-  client: Pick<RemotingClient, 'invoke'>
+  client: Pick<RemotingClient, 'expand' | 'invoke'>
   claim: { readonly current: StoreClaim }
   /** host:port of this broker. */
   brokerAddr: string
@@ -89,7 +89,10 @@ export class RivalSearch {
       if (address === undefined) return
       named.set(address, group.conflicts !== null && named.get(address) !== false)
     }
-    await Promise.all(nameServers(namesrvAddr).map(ask))
+    // Names are resolved before the timeouts begin, which slow DNS would use up.
+    const servers = await client.expand(nameServers(namesrvAddr))
+    await Promise.all(servers.map(ask))
+    await client.expand([...named.keys()].filter((address) => address !== brokerAddr))
     return listing
   }
 

@@ -87,7 +87,7 @@ function outside({ host }: BrokerNode): string {
   return host.replace('10.0.0.', '192.0.2.')
 }
 
-test('a slave that reaches only brokerIP2 copies log and tables, and both fetch records', async () => {
+test('a slave that reaches only brokerIP2 copies log and tables, and gives them back', async () => {
   const cluster = new ClusterWorld(SEED)
   await cluster.startNameServers()
   const [master, slave] = [cluster.node('10.0.0.1'), cluster.slave('10.0.0.2')]
@@ -95,13 +95,35 @@ test('a slave that reaches only brokerIP2 copies log and tables, and both fetch 
     await node.start({ brokerIP1: outside(node), brokerIP2: node.host })
   await cluster.createTopic(master, 'orders')
   await cluster.send(master, 'orders', 'one')
-  await cluster.commit(master, 'billing', 'orders', 1)
+  await cluster.commit(master, 'TOOLS_CONSUMER', 'orders', 1)
   await cluster.pass(3_000)
   deepEqual(await cluster.texts(slave, 'orders'), ['one'])
-  equal(await cluster.offset(slave, 'billing', 'orders'), 1)
+  equal(await cluster.offset(slave, 'TOOLS_CONSUMER', 'orders'), 1)
   for (const { services } of [master, slave]) {
     ok((await cluster.settle(services.copies.fetch(0, 0, () => true))) !== null)
   }
+  master.simHost.replaceDisk()
+  await master.start()
+  deepEqual(await cluster.texts(master, 'orders'), ['one'])
+  equal(await cluster.offset(master, 'TOOLS_CONSUMER', 'orders'), 1)
+})
+
+test('a master with an empty volume finds its slave by name while DNS takes 5 s', async () => {
+  const cluster = new ClusterWorld(SEED)
+  const { network } = cluster.world
+  network.setName('ns', cluster.nameServerHosts)
+  network.setName('slave', ['10.0.0.2'])
+  await cluster.startNameServers()
+  const [master, slave] = [cluster.node('10.0.0.1'), cluster.slave('10.0.0.2')]
+  await master.start({ namesrvAddr: 'ns:9876' })
+  await slave.start({ brokerIP1: 'slave' })
+  await cluster.createTopic(master, 'orders')
+  await cluster.send(master, 'orders', 'one')
+  await cluster.pass(3_000)
+  master.simHost.replaceDisk()
+  network.delayLookups(5_000)
+  await master.start()
+  deepEqual(await cluster.texts(master, 'orders'), ['one'])
 })
 
 test('a slave asks at the address for clients when the main port is closed at brokerIP2', async () => {

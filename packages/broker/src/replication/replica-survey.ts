@@ -55,12 +55,18 @@ export interface Survey {
  */
 export async function surveyReplicas(
   config: BrokerConfig,
-  { client, clock, port }: { client: Client; clock: Clock; port: number },
+  {
+    client,
+    clock,
+    port,
+  }: { client: Pick<RemotingClient, 'expand' | 'invoke'>; clock: Clock; port: number },
   timeoutMs: number,
 ): Promise<Survey> {
   const { brokerIP1, namesrvAddr } = config.values
+  // Names are resolved before the timeouts begin, which slow DNS would use up.
+  const servers = await client.expand(nameServers(namesrvAddr))
   const lists = await Promise.all(
-    nameServers(namesrvAddr).map((address) =>
+    servers.map((address) =>
       within(clock, timeoutMs, membersAt(address, config, client, timeoutMs)),
     ),
   )
@@ -68,6 +74,7 @@ export async function surveyReplicas(
     lists.flatMap((list) => [...(list ?? [])].map(([id, address]) => [address, id] as const)),
   )
   listed.delete(hostAndPort(brokerIP1, port))
+  await client.expand([...listed.keys()])
   const brokers = await Promise.all(
     [...listed].map(async ([address, brokerId]) => {
       const facts = await within(clock, BROKER_TIMEOUT_MS, storeFactsAt(address, config, client))

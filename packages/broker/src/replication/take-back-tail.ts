@@ -7,6 +7,7 @@ import {
   handler,
   hostAndPort,
   type Logger,
+  parseAddress,
   type RemotingClient,
   refuse,
   success,
@@ -209,11 +210,11 @@ export class TakeBack {
     if (compared !== undefined) {
       const { brokerId, store: note } = compared
       const listed = slaves.filter((one) => one.brokerId === brokerId).map((one) => one.address)
-      return {
-        brokerId,
-        addresses: note?.address ? [...listed, note.address] : listed,
-        store: note,
-      }
+      const forClients = note?.address ? [...listed, note.address] : listed
+      // This master may be unable to reach the network of the clients.
+      const ports = forClients.flatMap((address) => parseAddress(address)?.port ?? [])
+      const nearby = ports.map((port) => hostAndPort(compared.host, port))
+      return { brokerId, addresses: [...new Set([...forClients, ...nearby])], store: note }
     }
     if (this.pending?.isChosen) return null
     // Without a comparison, only the replica set says that a log of the same length is the same log.

@@ -136,6 +136,9 @@ export class Peers {
 
   private allow(): void {
     const members = [...Object.values(this.addresses), ...Object.values(this.newcomers)]
+    // Few names are resolved at a time, and an election waits for those of the others.
+    const own = this.addresses[this.options.id]
+    members.sort((a, b) => Number(a === own) - Number(b === own))
     const hosts = members.map((address) => endpointOf(address).host)
     this.allowed.replace([...this.options.allowed, ...hosts.filter(isFilterEntry)])
   }
