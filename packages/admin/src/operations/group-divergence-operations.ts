@@ -35,7 +35,7 @@ export class GroupDivergenceOperations {
     return raftMembers(kept!.value.get('raftDiverged'))
   }
 
-  /** Makes these members move their logs to diverged/, restart in place, and copy the log of `keep`. Resolves to their ids. */
+  /** Makes the members of `plan` move their logs to diverged/, and copy the log of `keep`. Resolves to their ids. */
   async resolve(brokerName: string, keep: string): Promise<string[]> {
     const losers = await this.plan(brokerName, keep)
     const request = {

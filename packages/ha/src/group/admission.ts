@@ -6,7 +6,7 @@ import { Bootstrap } from './bootstrap.ts'
 import type { NodeGreeting } from './greeting.ts'
 import { GroupProblems } from './group-problems.ts'
 import { KnownStores } from './known-stores.ts'
-import type { Peers } from './peers.ts'
+import type { PeerView } from './peer-view.ts'
 import { ReplicaSet, type ReplicaSetIdentity } from './replica-set.ts'
 import type { KeptState } from './state-files.ts'
 
@@ -26,7 +26,7 @@ interface AdmissionDeps {
   readonly identity: ReplicaSetIdentity
   readonly kept: KeptState
   readonly log: Logger
-  readonly peers: Peers
+  readonly peers: PeerView
   /** Runs an input of the core, and performs its actions. */
   readonly run: (input: () => void) => void
 }
@@ -98,7 +98,7 @@ export class Admission {
     log.warn({ event: 'raft_elected_in_doubt', ...about }, ELECTED_IN_DOUBT)
   }
 
-  /** Does what is due, as an input of the core. Returns why this node leaves the next election to another; null: it does not. */
+  /** Does what is due, as an input of the core. Returns why this node leaves the election to another one, or null. */
   check(nowMs: number): string | null {
     const { core, peers } = this.deps
     const isLed = core.role === 'leader' || (core.leader !== null && nowMs < core.nextDeadlineMs)

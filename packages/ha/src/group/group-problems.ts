@@ -4,7 +4,7 @@ import type { Addresses, NodeId, RaftCore, Refusal } from '@apogee/raft'
 import type { Bootstrap } from './bootstrap.ts'
 import type { NodeGreeting } from './greeting.ts'
 import { isEmpty } from './log-summary.ts'
-import type { Peers } from './peers.ts'
+import type { PeerView } from './peer-view.ts'
 
 /** The faults of a connection that only an operator can end. */
 const LASTING = /_MISMATCH$|^RAFT_LOG_DIFFERS$|^RAFT_TOO_FAR_BEHIND$/
@@ -19,7 +19,7 @@ interface GroupProblemsDeps {
   readonly clock: Clock
   readonly core: RaftCore
   readonly log: Logger
-  readonly peers: Peers
+  readonly peers: PeerView
 }
 
 /** Returns the command that adds a broker to the group `name`. */

@@ -23,9 +23,9 @@ interface KnownStoresDeps {
 type Memory = Pick<NodeGreeting, 'acknowledged' | 'startBefore' | 'storeBefore'>
 
 /**
- * Knows which store each node of the group has. A node that has lost its disk, or has got an older copy of it, does not know
- * what it had acknowledged, and for whom it has voted. The other nodes remember its store, its latest start, and what it has
- * acknowledged to them, and tell it when it connects.
+ * Knows which store each node of the group has. A node that has lost its disk, or has got an older copy of it, does not
+ * know what it had acknowledged, and for whom it has voted. The other nodes remember its store, its latest start, and what
+ * it has acknowledged to them, and tell it when it connects.
  */
 export class KnownStores {
   private readonly deps: KnownStoresDeps

@@ -93,7 +93,7 @@ export class LogCopy {
     })
   }
 
-  /** Begins the log at `offset`, since the group has deleted what was before. A log that is not empty is discarded first. */
+  /** Begins the log at `offset`, since the group has deleted what was before. Discards a log that is not empty. */
   startAt(offset: number): void {
     const { core, failed, groupLog, isCompared, records, reseed } = this.deps
     const { appended, minOffset, replica } = groupLog.replication

@@ -19,7 +19,8 @@ import {
   PEER_UNKNOWN,
 } from './greeting.ts'
 import type { NodeHost } from './node-host.ts'
-import { OTHER_LOG, otherLog } from './old-log.ts'
+import { OTHER_LOG } from './old-log.ts'
+import { otherLog } from './other-log.ts'
 import { foreignStore } from './replica-set.ts'
 import { encodeMessage, isAppend, logBytesAt, seal } from './wire.ts'
 

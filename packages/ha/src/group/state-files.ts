@@ -302,7 +302,9 @@ function foundersOf(peers: Addresses): MembersAt[] {
   return [{ from: -1, members: { voters: Object.keys(peers), learners: [], addresses: peers } }]
 }
 
-/** Returns `former` with the nodes that were members in `before`, and without those that are members at the end of `now`. */
+/**
+ * Returns `former` with the nodes that were members in `before`, and without those that are members at the end of `now`.
+ */
 function formerOf(
   former: readonly NodeId[],
   before: readonly MembersAt[],

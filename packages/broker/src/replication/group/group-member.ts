@@ -244,7 +244,9 @@ export class GroupMember {
     return this.node.hasLeft ? NOT_MEMBER : (this.problems[0] ?? NO_LEADER)
   }
 
-  /** Keeps the configuration and the group in step. Called on every commit, so it must be cheap when nothing has changed. */
+  /**
+   * Keeps the configuration and the group in step. Called on every commit, so it must be cheap when nothing has changed.
+   */
   private followConfig(): void {
     const { checked, node } = this
     const { isLeading, leader, membership } = node

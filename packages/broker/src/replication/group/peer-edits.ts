@@ -9,9 +9,9 @@ export interface PeerEditsDeps {
 }
 
 /**
- * Handles a dLegerPeers whose ids were edited while the broker was stopped. The leader adds the new brokers of its own file:
- * they join as learners, which count for no majority until they have the log. Every other edit needs a command, because a
- * rolled-back or outdated file must neither cost the group a copy nor bring a removed broker back.
+ * Handles a dLegerPeers whose ids were edited while the broker was stopped. The leader adds the new brokers of its own
+ * file: they join as learners, which count for no majority until they have the log. Every other edit needs a command,
+ * because a rolled-back or outdated file must neither cost the group a copy nor bring a removed broker back.
  */
 export class PeerEdits {
   private readonly config: BrokerConfig

@@ -73,8 +73,8 @@ export class RoleChanges {
   }
 
   /**
-   * A joining broker registers only when its edited dLegerPeers may be the reason why it has no leader: doctor finds brokers
-   * through the NameServers, and no other member may be left to report that.
+   * A joining broker registers only when its edited dLegerPeers may be the reason why it has no leader: doctor finds
+   * brokers through the NameServers, and no other member may be left to report that.
    */
   private get mayRegister(): boolean {
     const { hasRefusedEdit, node } = this.deps.member
