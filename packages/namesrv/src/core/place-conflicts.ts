@@ -51,10 +51,9 @@ function isSameBroker(member: BrokerMember, claimant: Claimant): boolean {
   return member.brokerAddr === claimant.brokerAddr && (held === null || claimed === null)
 }
 
-/** A replica set can be moved to another cluster broker by broker. Brokers that tell no store may be doing that. */
+/** A replica set can be moved to another cluster broker by broker, so the name of the cluster alone decides nothing. */
 function isOfOtherCluster({ claim, clusterName }: Claimant, master: BrokerMember): boolean {
-  if (clusterName === master.clusterName || claim.storeId === null) return false
-  return master.claim.storeId !== null && claim.replicaSetId !== master.claim.replicaSetId
+  return clusterName !== master.clusterName && isForeign(claim, master.claim)
 }
 
 /** A replica of the master wins against a foreign store; otherwise only a store with messages against an empty one. */
