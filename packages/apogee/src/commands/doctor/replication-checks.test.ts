@@ -81,7 +81,8 @@ test('a broker that did not answer is left to another check', () => {
 
 test('each problem that a broker of a Raft group reports is a problem', () => {
   const text = 'RAFT_BOOTSTRAP_WAITING: n0 waits for n2'
-  const checks = checkGroups([{ brokerName: 'raft', runtime: new Map([['raftProblem_0', text]]) }])
+  const broker = { brokerName: 'raft', runtime: new Map([['raftProblem_0', text]]) }
+  const checks = checkGroups([broker, broker])
   deepEqual(
     checks.map(({ message, status }) => [status, message]),
     [['problem', text]],

@@ -28,7 +28,9 @@ export function checkGroups(brokers: readonly GroupMaster[]): Check[] {
     const texts = runtime === null ? [] : raftProblems(runtime)
     return texts.map((text) => problem('replication', `${brokerName}, a Raft group`, text, hint))
   })
-  return [...problems, ...checkMembers(brokers)]
+  // Several members can report the same problem.
+  const distinct = new Map(problems.map((one) => [`${one.target} ${one.message}`, one]))
+  return [...distinct.values(), ...checkMembers(brokers)]
 }
 
 /**
