@@ -1,7 +1,7 @@
-import type { Broker } from '@apogee/broker'
+import type { Broker, BrokerConfigValues } from '@apogee/broker'
 import type { BrokerNode } from '@apogee/broker/testing'
 import type { Clock } from '@apogee/env'
-import type { SimHost } from '@apogee/env/sim'
+import type { SimDisk, SimHost } from '@apogee/env/sim'
 import type { Trace } from './trace.ts'
 
 /** Delay until a supervisor such as systemd starts an ended process again. */
@@ -12,8 +12,8 @@ export class BrokerProcess {
   readonly name: string
   readonly host: SimHost
   broker: Broker | null = null
-  isPaused = false
-  private readonly node: BrokerNode
+  /** Replaced when the machine gets another address. */
+  node: BrokerNode
   private readonly clock: Clock
   private readonly trace: Trace
   /** Incremented at each start and each end. A late callback of an earlier life compares it and does nothing. */
@@ -21,6 +21,10 @@ export class BrokerProcess {
   private isStopping = false
   /** Number of faults that keep the process down. */
   private holds = 0
+  /** The faults that pause the process. */
+  private readonly pauses = new Set<object>()
+  /** The last two backups, the older one first. */
+  private backups: SimDisk[] = []
   /** Whether a power cut can damage a sector with synced bytes. */
   private readonly isDamagedByCuts: boolean
 
@@ -39,6 +43,14 @@ export class BrokerProcess {
 
   get address(): string {
     return this.node.host
+  }
+
+  get values(): Partial<BrokerConfigValues> {
+    return this.node.values
+  }
+
+  get isPaused(): boolean {
+    return this.pauses.size > 0
   }
 
   get isUp(): boolean {
@@ -67,6 +79,7 @@ export class BrokerProcess {
   /** Ends the process or the machine. It stays down until `release`. */
   hold(end: 'kill' | 'power-cut'): void {
     this.holds++
+    this.pauses.clear()
     this.life++
     this.broker = null
     if (!this.host.isRunning) return
@@ -77,6 +90,26 @@ export class BrokerProcess {
   release(): void {
     this.holds--
     this.start()
+  }
+
+  /** Pauses the process as SIGSTOP does. Returns the function that ends this pause. */
+  pause(): () => void {
+    const pause = {}
+    this.pauses.add(pause)
+    this.host.pause()
+    return () => {
+      if (this.pauses.delete(pause) && !this.isPaused) this.host.resume()
+    }
+  }
+
+  backUp(): void {
+    this.backups = [...this.backups.slice(-1), this.host.backUp()]
+  }
+
+  /** Puts the older of the two last backups in the place of the store. The process must be down. */
+  restoreBackup(): void {
+    this.host.restore(this.backups[0]!)
+    this.host.disk.setCapacity(2 ** 40)
   }
 
   /** Stops the broker as SIGTERM does. */

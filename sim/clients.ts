@@ -2,7 +2,7 @@ import type { Prng } from '@apogee/base'
 import { type Producer, RocketMQ, type SendResult, type TransactionProducer } from '@apogee/client'
 import type { Clock } from '@apogee/env'
 import type { Cluster } from './cluster.ts'
-import { TOPIC } from './names.ts'
+import { nameOf, TOPIC } from './names.ts'
 import type { Due } from './timer-truth.ts'
 import { placeOf, type Truth } from './truth.ts'
 
@@ -10,6 +10,8 @@ const KEYS = 3
 const DELAY_LEVEL = 1
 /** Longest wait for the time of a message. */
 const WAIT_MAX_MS = 4000
+/** Without compression, so that a message takes its whole size in the log. */
+const SENDING = { timeoutMs: 2000, compress: false, maxMessageSize: 2 ** 24 } as const
 
 export const pause = (clock: Clock, ms: number): Promise<void> =>
   new Promise((resolve) => clock.after(ms, resolve))
@@ -35,19 +37,30 @@ interface ProducerOptions {
   readonly hasTimers: boolean
   /** How often a send is tried again. A retry can store a message twice. */
   readonly retries: number
+  /** Messages are made longer by up to so many bytes. */
+  readonly paddingMax: number
   readonly prng: Prng
   readonly isOver: () => boolean
 }
 
-/** Sends one message after the other until `isOver`. Each body is `producer/number`. */
+/** Sends one message after the other until `isOver`. Each body begins with `producer/number`. */
 export async function produce(
   cluster: Cluster,
   truth: Truth,
-  { hasTimers, hasTransactions, isOver, pauseMs, place, prng, retries }: ProducerOptions,
+  {
+    hasTimers,
+    hasTransactions,
+    isOver,
+    paddingMax,
+    pauseMs,
+    place,
+    prng,
+    retries,
+  }: ProducerOptions,
 ): Promise<void> {
   const { clock, mq } = startClient(cluster, `10.0.2.${place + 1}`)
   const transactions = hasTransactions ? await startTransactions(mq, truth, prng, retries) : null
-  const producer = transactions?.producer ?? (await mq.producer({ timeoutMs: 2000, retries }))
+  const producer = transactions?.producer ?? (await mq.producer({ ...SENDING, retries }))
   const recalls: Promise<void>[] = []
   for (let number = 0; !isOver(); number++) {
     const body = `p${place}/${number}`
@@ -62,14 +75,16 @@ export async function produce(
       shardingKey,
       isTransaction ? 'transaction' : isDelayed ? 'delayed' : 'plain',
     )
+    const bytes = body.padEnd(cluster.nextBodyBytes || (paddingMax && prng.below(paddingMax)))
+    cluster.nextBodyBytes = 0
     if (due !== null) truth.timers.recordSend(body, due)
     try {
       if (isTransaction) {
-        const ended = await transactions.send(body)
+        const ended = await transactions.send(body, bytes)
         cluster.trace.add(`p${place}`, `${body} ${ended}`)
       } else {
         const sent = await producer.send(
-          { topic: TOPIC, body, ...delay },
+          { topic: TOPIC, body: bytes, ...delay },
           shardingKey === null ? {} : { shardingKey },
         )
         if (sent.status === 'SEND_OK') truth.recordAcknowledgement(body, isDelayed ? null : sent)
@@ -128,21 +143,24 @@ async function startTransactions(
   truth: Truth,
   prng: Prng,
   retries: number,
-): Promise<{ producer: TransactionProducer; send: (body: string) => Promise<string> }> {
+): Promise<{
+  producer: TransactionProducer
+  send: (body: string, bytes: string) => Promise<string>
+}> {
   const committed = new Set<string>()
   const producer = await mq.transactionProducer({
     group: 'transactions',
-    timeoutMs: 2000,
+    ...SENDING,
     retries,
     check: async ({ body }) => {
       if (prng.chance(0.2)) return 'unknown'
-      return committed.has(body.toString()) ? 'commit' : 'rollback'
+      return committed.has(nameOf(body)) ? 'commit' : 'rollback'
     },
   })
-  const send = async (body: string): Promise<string> => {
+  const send = async (body: string, bytes: string): Promise<string> => {
     const isCommitted = prng.chance(0.7)
     const { outcome, status } = await producer.sendInTransaction(
-      { topic: TOPIC, body },
+      { topic: TOPIC, body: bytes },
       async () => {
         if (isCommitted) {
           committed.add(body)

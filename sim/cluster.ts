@@ -1,6 +1,6 @@
 import { Admin } from '@apogee/admin'
 import type { BrokerConfigValues } from '@apogee/broker'
-import { brokerHost, nameServerHost, ServerWorld } from '@apogee/broker/testing'
+import { brokerHost, NAMESRV_PORT, nameServerHost, ServerWorld } from '@apogee/broker/testing'
 import { BrokerProcess } from './broker-process.ts'
 import type { Plan } from './plan.ts'
 import { Trace } from './trace.ts'
@@ -8,9 +8,10 @@ import { WallClocks } from './wall-clocks.ts'
 
 const PEER_PORT = 40_911
 
-/** Small files, so that each log consists of several. */
+const BACKUP_MS = 1500
+
 const VALUES: Partial<BrokerConfigValues> = {
-  mappedFileSizeCommitLog: 256 * 1024,
+  cleanResourceInterval: 1000,
   haAllowedPeers: '10.0.0.0/16',
   transactionTimeOut: 2000,
   transactionCheckInterval: 5000,
@@ -25,30 +26,85 @@ export class Cluster extends ServerWorld {
   readonly admin: Admin
   /** Address of each member of a Raft group, by member id; empty for other clusters. */
   readonly group: Readonly<Record<string, string>>
+  /** The present address of each NameServer's machine. */
+  readonly nameServerAddresses: string[] = [nameServerHost(1), nameServerHost(2)]
+  private readonly hasNames: boolean
+  /** How often a machine has got a new address. */
+  private moves = 0
   /** Starts a consumer, for the first time or after `killConsumer`. */
   startConsumer: (place: number) => void = () => {}
+  /** Size of the body of the next message that any producer sends; 0: the producer decides. */
+  nextBodyBytes = 0
 
   constructor(plan: Plan) {
-    super(plan.seed, { nameServers: [nameServerHost(1), nameServerHost(2)], values: VALUES })
+    const sizes = { mappedFileSizeCommitLog: plan.fileSize, maxMessageSize: plan.messageMax }
+    const values = { ...VALUES, ...sizes }
+    super(plan.seed, { nameServers: [nameServerHost(1), nameServerHost(2)], values })
+    this.hasNames = plan.hasNames
     const { clock } = this.world
     const trace = new Trace(() => clock.monotonicMs())
     this.trace = trace
     this.wallClocks = new WallClocks(clock)
     // Damage needs other copies, which a master and its slave do not have, nor a group that loses a whole disk besides.
     const isDamagedByCuts =
-      plan.shape === 'dledger' && plan.faults.every(({ kind }) => kind !== 'lost-disk')
+      plan.shape === 'dledger' && plan.faults.every(({ kind }) => !/lost-disk|store/.test(kind))
     this.brokers = Array.from({ length: plan.brokers }, (_, place) => {
       const node = this.node(brokerHost(place + 1), role(plan, place))
       return new BrokerProcess(`b${place}`, node, { clock, isDamagedByCuts, trace })
     })
+    this.publishNames()
     this.group = plan.shape === 'dledger' ? peersOf(plan) : {}
     const env = this.world.host('10.0.2.200').boot()
     this.admin = Admin.connect({ namesrvAddrs: this.nameservers }, env)
   }
 
+  override get nameservers(): string[] {
+    return this.hasNames
+      ? [0, 1].map((place) => `ns${place}.test:${NAMESRV_PORT}`)
+      : super.nameservers
+  }
+
   start(): void {
-    for (const host of this.nameServerHosts) void this.bootNameServer(host)
+    for (const host of this.nameServerAddresses) void this.bootNameServer(host)
     for (const broker of this.brokers) broker.start()
+  }
+
+  /** Kills a NameServer. Returns the function that starts it again. */
+  killNameServer(place: number): () => void {
+    this.world.host(this.nameServerAddresses[place]!).kill()
+    return () => void this.bootNameServer(this.nameServerAddresses[place]!)
+  }
+
+  /** Lets the machine of a NameServer vanish: no connection closes. Returns the function that starts it at a new address. */
+  moveNameServer(place: number): () => void {
+    this.world.host(this.nameServerAddresses[place]!).cutPower()
+    this.nameServerAddresses[place] = `10.0.3.${++this.moves}`
+    this.publishNames()
+    return this.killNameServer(place)
+  }
+
+  /** Does the same to a broker, which takes its disk with it. */
+  moveBroker(process: BrokerProcess): () => void {
+    const bindAddress = `10.0.3.${++this.moves}`
+    process.hold('power-cut')
+    this.world.moveHost(process.address, bindAddress)
+    process.node = this.node(bindAddress, { ...process.values, bindAddress })
+    this.publishNames()
+    return () => process.release()
+  }
+
+  private publishNames(): void {
+    const { network } = this.world
+    for (const { address, name } of this.brokers) network.setName(`${name}.test`, [address])
+    for (const [place, address] of this.nameServerAddresses.entries()) {
+      network.setName(`ns${place}.test`, [address])
+    }
+  }
+
+  /** Makes a backup of every broker now, and again from time to time. */
+  backUp(): void {
+    for (const broker of this.brokers) broker.backUp()
+    this.world.clock.after(BACKUP_MS, () => this.backUp())
   }
 
   /** Stops the machine of a consumer. */
@@ -86,18 +142,24 @@ export function consumerHost(place: number): string {
   return `10.0.2.${place + 11}`
 }
 
-function peersOf({ brokers }: Pick<Plan, 'brokers'>): Record<string, string> {
+function peersOf({ brokers, hasNames }: Plan): Record<string, string> {
   const places = Array.from({ length: brokers }, (_, place) => place)
-  return Object.fromEntries(
-    places.map((place) => [`n${place}`, `${brokerHost(place + 1)}:${PEER_PORT}`]),
-  )
+  const hostOf = (place: number): string => (hasNames ? `b${place}.test` : brokerHost(place + 1))
+  return Object.fromEntries(places.map((place) => [`n${place}`, `${hostOf(place)}:${PEER_PORT}`]))
 }
 
-function role({ brokers, shape }: Plan, place: number): Partial<BrokerConfigValues> {
+function role(plan: Plan, place: number): Partial<BrokerConfigValues> {
+  const { shape } = plan
   if (shape === 'multi-master') return { brokerName: `broker-${place}` }
   if (shape === 'dledger') {
-    const peers = Object.entries(peersOf({ brokers })).map(([id, address]) => `${id}-${address}`)
-    return { enableDLegerCommitLog: true, dLegerPeers: peers.join(';'), dLegerSelfId: `n${place}` }
+    const peers = Object.entries(peersOf(plan)).map(([id, address]) => `${id}-${address}`)
+    const member = {
+      enableDLegerCommitLog: true,
+      dLegerPeers: peers.join(';'),
+      dLegerSelfId: `n${place}`,
+    }
+    // The names in dLegerPeers must be enough for a member to be let in.
+    return plan.hasNames ? { ...member, haAllowedPeers: '127.0.0.1' } : member
   }
   if (place > 0) return { brokerRole: 'SLAVE', brokerId: place }
   return { brokerRole: shape === 'sync-replica' ? 'SYNC_MASTER' : 'ASYNC_MASTER' }

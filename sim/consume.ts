@@ -3,7 +3,7 @@ import type { PoppedMessage, ReceivedMessage, RocketMQ } from '@apogee/client'
 import type { Clock } from '@apogee/env'
 import { pause, startClient } from './clients.ts'
 import { type Cluster, consumerHost } from './cluster.ts'
-import { GROUPS, TOPIC } from './names.ts'
+import { GROUPS, nameOf, TOPIC } from './names.ts'
 import type { ReceiveMode } from './plan.ts'
 import type { Holding } from './pop-truth.ts'
 import { placeOf, type Truth } from './truth.ts'
@@ -67,7 +67,7 @@ async function receive(mq: RocketMQ, world: World, plan: ConsumerPlan): Promise<
     try {
       const messages = await consumer.receive({ ...times, max: BATCH_MAX, waitMs: WAIT_MS })
       for (const message of messages) {
-        told(`popped ${message.body.toString()} ${message.queue.topic} ${placeOf(message)}`)
+        told(`popped ${nameOf(message.body)} ${message.queue.topic} ${placeOf(message)}`)
         const holding = truth.checkPopped(message, times)
         if (holding !== null) void treat(message, holding, world, plan)
       }

@@ -1,41 +1,67 @@
-import { nameServerHost } from '@apogee/broker/testing'
 import type { BrokerProcess } from './broker-process.ts'
 import type { Cluster } from './cluster.ts'
-import type { Fault, FaultKind } from './plan.ts'
-
-/** Ends a fault. */
-type Undo = () => void
+import { type Begin, NOTHING, Operations, type Undo } from './operations/operations.ts'
+import type { FailureKind, Fault, FaultKind, Plan } from './plan.ts'
+import type { Truth } from './truth.ts'
 
 const DAY_MS = 86_400_000
 const JUMPS_MS = [-DAY_MS * 365, -DAY_MS, -60_000, -2000, 2000, 60_000, DAY_MS, DAY_MS * 365]
 const GRACE_MS = 5000
-const NOTHING: Undo = () => {}
+const RETRY_MS = 20
+/** Faults that keep no master from its slave. */
+const HARMLESS: readonly FaultKind[] = [
+  'consumer',
+  'clock-jump',
+  'retention',
+  'nearly-full',
+  'large-message',
+  'empty-store',
+  'restored-store',
+]
 
 /**
  * Starts and ends faults. Faults of the same kind can overlap. Each one counts what it has blocked or paused, so that its
  * end does not end the others.
  */
 export class Faults {
+  /** The kind of each fault that has begun. */
+  readonly begun: FaultKind[] = []
   private readonly cluster: Cluster
+  private readonly truth: Truth
+  private readonly kinds: Readonly<Record<FaultKind, Begin>>
   /** Number of faults that block a direction, by `from>to`. */
   private readonly blocks = new Map<string, number>()
-  private readonly pauses = new Map<BrokerProcess, number>()
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, plan: Plan, truth: Truth) {
     this.cluster = cluster
+    this.truth = truth
+    this.kinds = { ...this.failures, ...new Operations(cluster, plan, truth).kinds }
   }
 
+  /** Begins a fault as soon as that is possible. The result ends it, or gives it up when it has not begun. */
   begin(fault: Fault): Undo {
+    const { brokers, trace, world } = this.cluster
     const node = this.cluster.target(fault.node)
-    const { brokers } = this.cluster
     const other = brokers.find((one, place) => place >= fault.other && one !== node) ?? brokers[0]!
-    this.cluster.trace.add('fault', `${fault.kind} ${node.name} ${other.name} ${fault.size}`)
-    return this.kinds[fault.kind](node, other, fault.size)
+    const undo = this.kinds[fault.kind](node, other, fault.size)
+    if (undo === null) {
+      const timer = world.clock.after(RETRY_MS, () => {
+        end = this.begin(fault)
+      })
+      let end: Undo = () => timer.cancel()
+      return () => end()
+    }
+    trace.add('fault', `${fault.kind} ${node.name} ${other.name} ${fault.size}`)
+    this.begun.push(fault.kind)
+    const calm = HARMLESS.includes(fault.kind) ? NOTHING : this.truth.divergence.disturbed()
+    return () => {
+      undo()
+      // Brokers need some time to start, and to register again.
+      world.clock.after(GRACE_MS, calm)
+    }
   }
 
-  private readonly kinds: Readonly<
-    Record<FaultKind, (node: BrokerProcess, other: BrokerProcess, size: number) => Undo>
-  > = {
+  private readonly failures: Readonly<Record<FailureKind, Begin>> = {
     kill: (node) => this.down([node], 'kill'),
     'power-cut': (node) => this.down([node], 'power-cut'),
     blackout: () => this.down(this.cluster.brokers, 'power-cut'),
@@ -43,7 +69,7 @@ export class Faults {
       node.stop(GRACE_MS)
       return NOTHING
     },
-    pause: (node) => this.pause(node),
+    pause: (node) => node.pause(),
     'cut-off': (node, _other, size) => {
       const others = this.others(node, size % 2 === 0)
       return this.block([[node.address], others], [others, [node.address]])
@@ -97,18 +123,14 @@ export class Faults {
       node.host.replaceDisk()
       return up
     },
-    'name-server': (_node, _other, size) => {
-      const host = nameServerHost(1 + (size % 2))
-      this.cluster.world.host(host).kill()
-      return () => void this.cluster.bootNameServer(host)
-    },
+    'name-server': (_node, _other, size) => this.cluster.killNameServer(size % 2),
     'member-change': (node, other, size) => {
       const { group } = this.cluster
       // Keep at least two members, because the copy of one of them can be damaged.
       const isLarge = this.cluster.brokers.length > 3
       const gone = isLarge && size % 3 === 0 ? [node, other] : [node]
-      const left = Object.entries(group).filter(([, address]) =>
-        gone.every((one) => !address.startsWith(`${one.address}:`)),
+      const left = Object.entries(group).filter(([id]) =>
+        gone.every(({ values }) => values.dLegerSelfId !== id),
       )
       this.cluster.changeMembers(Object.fromEntries(left))
       return () => this.cluster.changeMembers(group)
@@ -127,8 +149,7 @@ export class Faults {
   private others(node: BrokerProcess, withClients: boolean): string[] {
     const brokers = this.cluster.brokers.filter((one) => one !== node).map(({ address }) => address)
     const clients = [
-      '10.0.1.1',
-      '10.0.1.2',
+      ...this.cluster.nameServerAddresses,
       '10.0.2.1',
       '10.0.2.2',
       '10.0.2.3',
@@ -139,11 +160,7 @@ export class Faults {
   }
 
   private down(nodes: readonly BrokerProcess[], how: 'kill' | 'power-cut'): Undo {
-    for (const node of nodes) {
-      this.pauses.delete(node)
-      node.isPaused = false
-      node.hold(how)
-    }
+    for (const node of nodes) node.hold(how)
     return () => {
       for (const node of nodes) node.release()
     }
@@ -152,20 +169,6 @@ export class Faults {
   private setClock(node: BrokerProcess, byMs: number): void {
     node.host.jumpWall(byMs)
     this.cluster.wallClocks.jumped(node.name, byMs)
-  }
-
-  private pause(node: BrokerProcess): Undo {
-    this.pauses.set(node, (this.pauses.get(node) ?? 0) + 1)
-    node.host.pause()
-    node.isPaused = true
-    return () => {
-      const left = (this.pauses.get(node) ?? 0) - 1
-      if (left > 0) this.pauses.set(node, left)
-      else if (this.pauses.delete(node)) {
-        node.host.resume()
-        node.isPaused = false
-      }
-    }
   }
 
   private block(

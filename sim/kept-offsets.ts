@@ -1,9 +1,8 @@
 import type { BrokerServices } from '@apogee/broker'
 import type { RaftNode } from '@apogee/ha'
 import { Breach } from './breach.ts'
-import { GROUPS, TOPIC } from './names.ts'
+import { COMMITTER, GROUPS, QUEUES, TOPIC } from './names.ts'
 
-const QUEUES = 4
 const LOOK_MS = 100
 /**
  * An offset that a client has committed is in the leader's log after this time, even when the leader was paused for the
@@ -32,6 +31,8 @@ export interface Commit {
  * later leader may have a lower one.
  */
 export class KeptOffsets {
+  /** The last offset of COMMITTER whose commit a leader has answered. */
+  answered = -1
   private samples: Sample[] = []
   private readonly kept: number[] = []
 
@@ -41,6 +42,7 @@ export class KeptOffsets {
    * leader is away.
    */
   wentBack({ group, queueId, to, topic }: Commit): void {
+    if (group === COMMITTER) this.answered = Math.min(this.answered, to)
     const place = Object.values<string>(GROUPS).indexOf(group) * QUEUES + queueId
     if (topic !== TOPIC || place < 0) return
     this.kept[place] = Math.min(this.kept[place] ?? -1, to)
@@ -48,6 +50,10 @@ export class KeptOffsets {
   }
 
   look({ offsets, store }: BrokerServices, { commit, term }: RaftNode, atMs: number): void {
+    const committed = offsets.queryOffset(COMMITTER, TOPIC, 0)
+    if (committed < this.answered) {
+      throw new Breach(`the answered commit of offset ${this.answered} went back to ${committed}`)
+    }
     const last = this.samples.at(-1)
     if (last?.term === term && atMs < last.atMs + LOOK_MS) return
     const now = Object.values(GROUPS).flatMap((group) =>

@@ -49,12 +49,12 @@ class Tally {
   private playedMs = 0
   private acknowledged = 0
 
-  readonly add = ({ faults }: Plan, { acknowledged, tookMs, virtualMs }: Played): void => {
+  readonly add = (_plan: Plan, { acknowledged, faults, tookMs, virtualMs }: Played): void => {
     this.seeds++
     this.virtualMs += virtualMs
     this.playedMs += tookMs
     this.acknowledged += acknowledged
-    for (const { kind } of faults) this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1)
+    for (const kind of faults) this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1)
   }
 
   print(): void {

@@ -4,7 +4,8 @@ import { Prng } from '@apogee/base'
 export const SHAPES = ['dledger', 'sync-replica', 'async-replica', 'multi-master'] as const
 export type Shape = (typeof SHAPES)[number]
 
-export const FAULT_KINDS = [
+/** Failures of processes, machines, disks and networks. */
+export const FAILURE_KINDS = [
   'kill',
   'power-cut',
   'blackout',
@@ -27,13 +28,30 @@ export const FAULT_KINDS = [
   'member-change',
   'consumer',
 ] as const
-export type FaultKind = (typeof FAULT_KINDS)[number]
+export type FailureKind = (typeof FAILURE_KINDS)[number]
+
+/** Events of daily operation. Only some seeds have them. */
+export const OPERATION_KINDS = [
+  'retention',
+  'nearly-full',
+  'empty-store',
+  'restored-store',
+  'reused-address',
+  'copied-config',
+  'half-open',
+  'slow-dns',
+  'large-message',
+] as const
+export type OperationKind = (typeof OPERATION_KINDS)[number]
+
+export type FaultKind = FailureKind | OperationKind
+export const FAULT_KINDS: readonly FaultKind[] = [...FAILURE_KINDS, ...OPERATION_KINDS]
 
 /** Faults that only a Raft group has. They are drawn more often there, so that each kind is met equally often over all. */
 const GROUP_KINDS: readonly FaultKind[] = ['hand-over', 'member-change']
 /** Faults that take stored data away. Only a Raft group has enough copies, and a plan has only one such fault. */
 export const LOSSES: readonly FaultKind[] = ['bit-rot', 'lost-disk']
-const COMMON_KINDS = FAULT_KINDS.filter((kind) => ![...LOSSES, ...GROUP_KINDS].includes(kind))
+const COMMON_KINDS = FAILURE_KINDS.filter((kind) => ![...LOSSES, ...GROUP_KINDS].includes(kind))
 const KINDS_OF_GROUPS = [...COMMON_KINDS, ...GROUP_KINDS, ...GROUP_KINDS, ...GROUP_KINDS]
 
 /** A fault that ends by itself. Faults do not depend on each other, so a plan works without any of them. */
@@ -68,6 +86,13 @@ export interface Plan {
   /** How the group any-order receives; two entries: it changes at `changeMs`. */
   readonly modes: readonly ReceiveMode[]
   readonly changeMs: number
+  /** Whether servers know each other by host names instead of addresses. */
+  readonly hasNames: boolean
+  /** Size of the files of the log, and of the largest message, bytes. */
+  readonly fileSize: number
+  readonly messageMax: number
+  /** Producers make their messages longer by up to so many bytes. */
+  readonly paddingMax: number
   readonly faults: readonly Fault[]
 }
 
@@ -81,9 +106,24 @@ const POP_EACH = 7
 const POP_PAUSE = 2
 /** How the group any-order can receive in seeds with POP. */
 const MODES: readonly (readonly ReceiveMode[])[] = [['pop'], ['pull', 'pop'], ['pop', 'pull']]
+const KIB = 1024
+const OPERATIONS_SHARE = 0.35
+/** The events of daily operation are spread over this time at least. */
+const OPERATIONS_MS = 8000
+const STORE_LOSSES: readonly OperationKind[] = ['empty-store', 'restored-store']
+/** Messages fill a file about once a second. */
+const SMALL_FILES = { fileSize: 64 * KIB, messageMax: 48 * KIB, paddingMax: 6 * KIB }
+/** The largest value that maxMessageSize can have. */
+const LARGE_FILES = { fileSize: 32 * KIB * KIB, messageMax: 16_000_000 }
 const LENGTHS_MS = [50, 300, 900, 2500, 5000]
 
 export function drawPlan(seed: number, only?: Shape): Plan {
+  const plan = drawFailures(seed, only)
+  const prng = new Prng(seed).fork()
+  return prng.chance(OPERATIONS_SHARE) ? withOperations(plan, prng) : plan
+}
+
+function drawFailures(seed: number, only?: Shape): Plan {
   const prng = new Prng(seed)
   const pick = <T>(values: readonly T[]): T => values[prng.below(values.length)]!
   const shape = only ?? pick(['dledger', 'dledger', ...SHAPES] as const)
@@ -96,14 +136,7 @@ export function drawPlan(seed: number, only?: Shape): Plan {
   const faults: Fault[] = []
   for (let i = 0; i < hits; i++) {
     atMs += prng.below(GAP_MS)
-    faults.push({
-      kind: pick(kinds),
-      atMs,
-      forMs: pick(LENGTHS_MS) * (0.5 + prng.below(1000) / 1000),
-      node: prng.chance(0.5) ? -1 : prng.below(brokers),
-      other: prng.below(brokers),
-      size: prng.below(1000),
-    })
+    faults.push({ kind: pick(kinds), atMs, ...drawTarget(prng, brokers) })
   }
   if (shape === 'dledger') {
     const place = prng.below(hits)
@@ -121,6 +154,61 @@ export function drawPlan(seed: number, only?: Shape): Plan {
     hasPop,
     modes: hasPop ? MODES[seed % MODES.length]! : ['pull'],
     changeMs: atMs / 2,
+    hasNames: false,
+    // Small files, so that each log consists of several.
+    fileSize: 256 * KIB,
+    messageMax: 200 * KIB,
+    paddingMax: 0,
     faults: faults.sort((a, b) => a.atMs - b.atMs),
+  }
+}
+
+/** Adds events of daily operation to a plan. */
+function withOperations(plan: Plan, prng: Prng): Plan {
+  const pick = <T>(values: readonly T[]): T => values[prng.below(values.length)]!
+  const isCopied = plan.shape !== 'multi-master'
+  const fitting = OPERATION_KINDS.filter((kind) => isCopied || !STORE_LOSSES.includes(kind))
+  const kinds = new Set(Array.from({ length: 1 + prng.below(4) }, () => pick(fitting)))
+  // Most events only matter when files were deleted before.
+  if (prng.chance(0.4)) kinds.add('retention')
+  const hasLargest = !kinds.has('retention') && kinds.has('large-message') && prng.chance(0.3)
+  const losesStores = STORE_LOSSES.some((kind) => kinds.has(kind))
+  // Fewer failures leave the brokers time to delete files, and to copy them.
+  const share = pick([0, 0.3, 1])
+  let faults = plan.faults.filter(({ kind }) =>
+    LOSSES.includes(kind) ? !losesStores : prng.chance(share),
+  )
+  const spanMs = Math.max(OPERATIONS_MS, plan.faults.at(-1)!.atMs)
+  const draw = (kind: FaultKind, atMs: number): Fault => ({
+    kind,
+    atMs,
+    ...drawTarget(prng, plan.brokers),
+  })
+  for (const kind of kinds) {
+    const count =
+      kind === 'copied-config' ? 0 : kind === 'large-message' && hasLargest ? 1 : 1 + prng.below(4)
+    for (let i = 0; i < count; i++) faults.push(draw(kind, 300 + prng.below(spanMs * 16) / 16))
+  }
+  if (kinds.has('copied-config')) {
+    // This fault comes first and alone: when the original is down, its copy cannot be told from a replacement.
+    const twin = draw('copied-config', 1000)
+    faults = [twin, ...faults.map((one) => ({ ...one, atMs: one.atMs + twin.atMs + twin.forMs }))]
+  }
+  return {
+    ...plan,
+    ...(kinds.has('retention') ? SMALL_FILES : hasLargest ? LARGE_FILES : {}),
+    hasNames: kinds.has('half-open') || kinds.has('slow-dns'),
+    hasTransactions: prng.chance(0.3),
+    hasTimers: prng.chance(0.4),
+    faults: faults.sort((a, b) => a.atMs - b.atMs),
+  }
+}
+
+function drawTarget(prng: Prng, brokers: number): Omit<Fault, 'atMs' | 'kind'> {
+  return {
+    forMs: LENGTHS_MS[prng.below(LENGTHS_MS.length)]! * (0.5 + prng.below(1000) / 1000),
+    node: prng.chance(0.5) ? -1 : prng.below(brokers),
+    other: prng.below(brokers),
+    size: prng.below(1000),
   }
 }

@@ -1,25 +1,28 @@
 import { AdminError, AdminErrorCode } from '@apogee/admin'
 import { isMalformed, Prng } from '@apogee/base'
-import { pullRequest } from '@apogee/broker/testing'
-import { decodeRecords, ResponseCode } from '@apogee/protocol'
+import { NAMESRV_PORT, pullRequest } from '@apogee/broker/testing'
+import type { HaSlaveStatus } from '@apogee/ha'
+import { decodeRecords, RequestCode, ResponseCode } from '@apogee/protocol'
 import { RemotingClient, silentLogger } from '@apogee/remoting'
 import { Breach } from './breach.ts'
 import type { BrokerProcess } from './broker-process.ts'
 import { produce } from './clients.ts'
 import { Cluster } from './cluster.ts'
+import { commitOffsets } from './commit-offsets.ts'
 import { consume } from './consume.ts'
 import { Faults } from './faults.ts'
-import { GROUPS, TOPIC } from './names.ts'
-import type { Fault, Plan, ReceiveMode } from './plan.ts'
+import { GROUPS, nameOf, QUEUES, TOPIC } from './names.ts'
+import type { Fault, FaultKind, Plan, ReceiveMode } from './plan.ts'
 import { Truth } from './truth.ts'
 
-const QUEUES = 4
 const LOOK_MS = 20
 const STEP_MS = 50
 const START_MS = 30_000
 /** Time after the last fault in which all brokers must start, hold the same log, and deliver all messages. */
 const HEAL_MS = 180_000
 
+/** Time in which the links between running servers must work again. */
+const LINK_MS = 20_000
 const MEND_MS = 65_000
 
 export interface Outcome {
@@ -29,6 +32,8 @@ export interface Outcome {
   readonly hash: string
   readonly virtualMs: number
   readonly acknowledged: number
+  /** The kind of each fault that has begun. A fault that needs a certain state of the cluster may never begin. */
+  readonly faults: readonly FaultKind[]
   /** The last lines of the history. */
   readonly tail: readonly string[]
 }
@@ -54,6 +59,7 @@ export async function runPlan(plan: Plan, onLine?: (line: string) => void): Prom
     hash: cluster.trace.digest(),
     virtualMs: clock.monotonicMs(),
     acknowledged: truth.acknowledgedCount,
+    faults: run.faults.begun,
     tail: cluster.trace.tail,
   }
 }
@@ -67,7 +73,8 @@ class Run {
   private readonly plan: Plan
   private readonly cluster: Cluster
   private readonly truth: Truth
-  private readonly faults: Faults
+  readonly faults: Faults
+  private readonly client: RemotingClient
   private isOver = false
   /** How the group any-order receives. */
   private mode: ReceiveMode
@@ -79,7 +86,9 @@ class Run {
     this.mode = plan.modes[0]!
     this.cluster = cluster
     this.truth = truth
-    this.faults = new Faults(cluster)
+    this.faults = new Faults(cluster, plan, truth)
+    const env = cluster.world.host('10.0.2.201').boot()
+    this.client = new RemotingClient({}, { env, log: silentLogger })
   }
 
   async play(): Promise<void> {
@@ -88,6 +97,7 @@ class Run {
     const masters = plan.shape === 'multi-master' ? plan.brokers : 1
     await this.expect(() => cluster.masters.length === masters, START_MS, 'no master')
     await this.createTopic()
+    if (plan.faults.some(({ kind }) => kind === 'restored-store')) cluster.backUp()
     const producers = this.startClients()
     await this.live()
     this.isOver = true
@@ -129,11 +139,12 @@ class Run {
     const works = Array.from({ length: plan.producers }, (_, place) => {
       const prng = new Prng(plan.seed * 7 + place)
       const hasTransactions = plan.hasTransactions && place === 0
-      const { hasPop, hasTimers, pauseMs } = plan
+      const { hasPop, hasTimers, paddingMax, pauseMs } = plan
       const retries = hasPop || hasTimers ? 0 : 2
-      const kinds = { hasTimers, hasTransactions, retries }
+      const kinds = { hasTimers, hasTransactions, paddingMax, retries }
       return produce(cluster, truth, { place, pauseMs, ...kinds, prng, isOver })
     })
+    if (plan.shape === 'dledger') works.push(commitOffsets(cluster, truth, isOver))
     return Promise.all(works).catch(failed)
   }
 
@@ -183,8 +194,10 @@ class Run {
       return false
     }
     await this.expect(isWhole, HEAL_MS, 'a member does not come back')
+    await this.expectRegistered()
+    if (this.plan.shape.endsWith('replica')) await this.expectFollowing()
     for (const group of groupsOf(this.plan)) {
-      const isDone = (): boolean => truth.missing(group).size === 0
+      const isDone = (): boolean => truth.divergence.isPossible || truth.missing(group).size === 0
       const told = (): string =>
         `${group} never got ${truth.missing(group).size} messages: ${[...truth.missing(group)].slice(0, 5).join(', ')}`
       await this.expect(isDone, HEAL_MS, told)
@@ -196,8 +209,49 @@ class Run {
     await this.expect(isLevel, HEAL_MS, () => `the brokers are not level: ${ends().join(', ')}`)
   }
 
+  /** Waits until the slave follows. When the two logs have diverged, chooses a side as an operator does. */
+  private async expectFollowing(): Promise<void> {
+    const { cluster, plan, truth } = this
+    const status = (): HaSlaveStatus | undefined =>
+      cluster.brokers[1]!.broker?.services?.ha.slave?.status
+    const isFollowing = (): boolean => status()?.state === 'following'
+    const isDiverged = (): boolean => status()?.problem?.code === 'HA_DIVERGED_TOO_FAR'
+    await this.expect(() => isFollowing() || isDiverged(), LINK_MS, 'the slave does not follow')
+    truth.divergence.checkSlave(status()!.maxOffset, isDiverged())
+    if (isFollowing()) return
+    // Unless the master has lost its store, the slave's part holds nothing that a producer was promised.
+    const keep = truth.divergence.isPossible && plan.seed % 2 === 0 ? 'slave' : 'master'
+    cluster.trace.add('operator', `keeps the ${keep}`)
+    const { brokerName } = cluster.brokers[1]!.broker!.config.values
+    await cluster.settle(cluster.admin.divergences.resolve(brokerName, { keep }), HEAL_MS)
+    await this.expect(isFollowing, LINK_MS, 'the slave does not follow after the choice of a side')
+  }
+
+  /** Waits until each NameServer knows each broker at its present address. */
+  private async expectRegistered(): Promise<void> {
+    const { cluster } = this
+    const endMs = cluster.world.clock.monotonicMs() + LINK_MS
+    for (const host of cluster.nameServerAddresses) {
+      for (;;) {
+        const request = { code: RequestCode.GET_BROKER_CLUSTER_INFO }
+        const { body } = await cluster.settle(
+          this.client.invoke(`${host}:${NAMESRV_PORT}`, request, 5000),
+        )
+        const unknown = cluster.brokers.find(({ address }) => !body.includes(`"${address}:`))
+        if (unknown === undefined) break
+        if (cluster.world.clock.monotonicMs() > endMs)
+          throw new Breach(`${host} does not know ${unknown.name}`)
+        await this.pass(500)
+      }
+    }
+  }
+
   private async judge(): Promise<void> {
     const { brokers } = this.cluster
+    if (this.truth.divergence.isPossible) {
+      // One side was given up. Both brokers must show the other one.
+      this.truth.replacePlaces(await this.shown(brokers.slice(0, 1)))
+    }
     const isShared = this.plan.shape === 'multi-master'
     for (const group of isShared ? [brokers] : brokers.map((one) => [one])) {
       const who = group.map(({ name }) => name).join(', ')
@@ -219,13 +273,12 @@ class Run {
       HEAL_MS,
       'a broker is down again',
     )
-    const env = this.cluster.world.host('10.0.2.201').boot()
-    const client = new RemotingClient({}, { env, log: silentLogger })
     for (const { address, broker } of brokers) {
-      const { brokerName } = broker!.services!.config.values
+      const { config, store } = broker!.services!
+      const { brokerName } = config.values
       for (let queueId = 0; queueId < QUEUES; queueId++) {
-        for (let next = 0; next >= 0; ) {
-          next = await this.readFrom(client, address, { brokerName, queueId, next }, shown)
+        for (let next = store.minOffset(TOPIC, queueId); next >= 0; ) {
+          next = await this.readFrom(address, { brokerName, queueId, next }, shown)
         }
       }
     }
@@ -234,20 +287,19 @@ class Run {
 
   /** Reads some messages of a queue. Returns the offset of the next one, or −1 when there are no more. */
   private async readFrom(
-    client: RemotingClient,
     address: string,
     { brokerName, next, queueId }: { brokerName: string; queueId: number; next: number },
     shown: Map<string, string>,
   ): Promise<number> {
     const place = { topic: TOPIC, queueId, queueOffset: next }
     const request = pullRequest({ consumerGroup: 'judge', ...place })
-    const answer = await this.cluster.settle(client.invoke(`${address}:10911`, request, 5000))
+    const answer = await this.cluster.settle(this.client.invoke(`${address}:10911`, request, 5000))
     if (answer.code !== ResponseCode.SUCCESS) return -1
     const records = decodeRecords(answer.body)
     if (isMalformed(records))
       throw new Breach(`${address} shows a damaged message: ${records.detail}`)
     for (const { body, queueOffset } of records) {
-      shown.set(`${brokerName} ${queueId} ${queueOffset}`, Buffer.from(body ?? []).toString())
+      shown.set(`${brokerName} ${queueId} ${queueOffset}`, nameOf(body ?? new Uint8Array()))
     }
     return records.at(-1)!.queueOffset + 1
   }

@@ -30,10 +30,10 @@ test('a cluster keeps its promises, whatever happens to it', async (t) => {
   const find = await hunt({
     firstSeed: FIRST_SEED,
     seeds: SEEDS,
-    played: ({ faults }, played) => {
+    played: (_plan, played) => {
       acknowledged += played.acknowledged
       virtualMs += played.virtualMs
-      for (const { kind } of faults) fired.set(kind, (fired.get(kind) ?? 0) + 1)
+      for (const kind of played.faults) fired.set(kind, (fired.get(kind) ?? 0) + 1)
     },
   })
   const virtualSeconds = Math.round(virtualMs / 1000)

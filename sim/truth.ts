@@ -3,7 +3,8 @@ import { Breach } from './breach.ts'
 import type { BrokerProcess } from './broker-process.ts'
 import { type Commit, KeptOffsets } from './kept-offsets.ts'
 import { Masterships } from './masterships.ts'
-import { GROUPS, TOPIC } from './names.ts'
+import { GROUPS, nameOf, TOPIC } from './names.ts'
+import { Divergence } from './operations/divergence.ts'
 import { type Holding, PopTruth, type Times } from './pop-truth.ts'
 import { TimerTruth } from './timer-truth.ts'
 import type { WallClocks } from './wall-clocks.ts'
@@ -22,19 +23,22 @@ interface Sent {
 /** Records what clients were told and have received, and throws a Breach when it is contradictory. */
 export class Truth {
   readonly masterships: Masterships = new Masterships()
+  readonly offsets: KeptOffsets = new KeptOffsets()
   readonly pop: PopTruth
   readonly timers: TimerTruth
-  private readonly groups: readonly string[]
+  readonly divergence: Divergence = new Divergence()
+  readonly groups: readonly string[]
   private readonly sent = new Map<string, Sent>()
   /** The message at each position of a queue. It must never change. */
   private readonly places = new Map<string, string>()
+  /** The offset below which retention has deleted messages, by broker name and queue. */
+  private readonly expired = new Map<string, number>()
   private readonly seen = new Map<string, Set<string>>()
   /** For each group, the acknowledged messages that it has not received yet. */
   private readonly awaited = new Map<string, Set<string>>()
   private readonly lastOfKey = new Map<string, { number: number; body: string }>()
   /** The leader of each term of a Raft group. */
   private readonly leaders = new Map<number, string>()
-  private readonly offsets = new KeptOffsets()
   private breach: Error | null = null
 
   /** `groups`: the names of those that read the messages. */
@@ -78,6 +82,11 @@ export class Truth {
     this.stands(sent.at, body)
   }
 
+  recordExpiry(brokerName: string, queueId: number, below: number): void {
+    const queue = `${brokerName} ${queueId}`
+    this.expired.set(queue, Math.max(below, this.expired.get(queue) ?? 0))
+  }
+
   /** The message may have been recalled, so nobody has to get it. */
   recordDoubt(body: string): void {
     for (const group of this.groups) this.recordConsumed(group, body)
@@ -90,7 +99,7 @@ export class Truth {
   checkReceived(group: string, message: ReceivedMessage): void {
     try {
       this.check(group, message)
-      this.recordConsumed(group, message.body.toString())
+      this.recordConsumed(group, nameOf(message.body))
     } catch (error) {
       this.breach ??= error as Error
     }
@@ -100,7 +109,7 @@ export class Truth {
   checkPopped(message: ReceivedMessage, times: Times): Holding | null {
     try {
       const { isCopied } = this.check(GROUPS.popped, message)
-      return this.pop.receive(message.body.toString(), message.queue.brokerName, times, isCopied)
+      return this.pop.receive(nameOf(message.body), message.queue.brokerName, times, isCopied)
     } catch (error) {
       this.breach ??= error as Error
       return null
@@ -113,7 +122,7 @@ export class Truth {
   }
 
   private check(group: string, message: ReceivedMessage): Sent {
-    const body = message.body.toString()
+    const body = nameOf(message.body)
     const sent = this.sent.get(body)
     if (sent === undefined) throw new Breach(`${group} got ${body}, which nobody has sent`)
     if (sent.isHidden) throw new Breach(`${group} got ${body}, whose transaction is not committed`)
@@ -148,10 +157,18 @@ export class Truth {
   differs(shown: ReadonlyMap<string, string>, who: string): string | null {
     for (const [place, body] of this.places) {
       const found = shown.get(place)
-      if (found === body) continue
+      const cut = place.lastIndexOf(' ')
+      const isExpired = Number(place.slice(cut)) < (this.expired.get(place.slice(0, cut)) ?? 0)
+      if (found === body || (found === undefined && isExpired)) continue
       return `${body} stood at ${place}, where ${who} has ${found ?? 'nothing'}`
     }
     return null
+  }
+
+  /** Forgets where messages stood, and takes `shown` for the truth. */
+  replacePlaces(shown: ReadonlyMap<string, string>): void {
+    this.places.clear()
+    for (const [place, body] of shown) this.places.set(place, body)
   }
 
   /** Takes the events that the brokers log: a consumer may move its offset back itself. */
@@ -162,6 +179,8 @@ export class Truth {
 
   /** Checks the running brokers: at most one leader at a time and in each term, and no lost offsets. */
   look(masters: readonly BrokerProcess[], nowMs: number): void {
+    this.divergence.check(masters)
+    if (this.divergence.isPossible) return
     if (this.breach !== null) throw this.breach
     this.masterships.look(masters, nowMs)
     this.timers.look()

@@ -1,0 +1,40 @@
+import type { BrokerServices } from '@apogee/broker'
+import { GROUPS, QUEUES, TOPIC } from '../names.ts'
+import type { Truth } from '../truth.ts'
+
+/**
+ * Lets those files of a broker's log expire in which every group has been given every message, and asks the broker to
+ * delete them. Retention may delete a message that nobody has read, so the other files stay. An expired file can still hold
+ * messages that wait for their time or for a transaction's outcome, or are in flight by POP: the broker must know that.
+ */
+export function expireFiles(services: BrokerServices, truth: Truth): void {
+  const { config, store } = services
+  const { fileSize } = store.replication
+  const unreadFrom = Math.min(store.watermarks.dispatched, firstUnread(services, truth.groups))
+  const count = Math.floor((unreadFrom - store.minPhysicalOffset) / fileSize)
+  if (count <= 0) return
+  const { retention } = store.options
+  Object.assign(store.options, {
+    retention: { ...retention, reservedMs: 0, filesPerPassMax: count },
+  })
+  store.deleteExpiredNow()
+  Object.assign(store.options, { retention })
+  for (let queueId = 0; queueId < QUEUES; queueId++) {
+    truth.recordExpiry(config.values.brokerName, queueId, store.minOffset(TOPIC, queueId))
+  }
+}
+
+/** Returns the log offset of the first message, or retry of a message, that one of the groups has not been given. */
+function firstUnread({ offsets, store }: BrokerServices, groups: readonly string[]): number {
+  let first = Number.POSITIVE_INFINITY
+  for (const topic of store.topics()) {
+    const owners = Object.values(GROUPS).filter((group) => topic.startsWith(`%RETRY%${group}`))
+    for (const group of topic === TOPIC ? groups : owners) {
+      for (const queueId of store.queuesOf(topic)) {
+        const next = Math.max(0, offsets.queryOffset(group, topic, queueId))
+        first = Math.min(first, store.positionOf(topic, queueId, next))
+      }
+    }
+  }
+  return first
+}
