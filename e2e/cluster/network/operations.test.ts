@@ -1,0 +1,185 @@
+// Events of daily operation in which a broker without the data could win against the one that has it. A producer and a
+// consumer run through each of them, and no acknowledged message may be lost. This test needs root.
+import { equal, match, notEqual } from 'node:assert/strict'
+import { renameSync, rmSync } from 'node:fs'
+import { afterEach, beforeEach, test } from 'node:test'
+import { knowsTopic, logRange, until } from '../../harness/broker-facts.ts'
+import { mustRun } from '../../harness/processes.ts'
+import { createTopic, waitForRoute } from '../../harness/raw-client.ts'
+import { sendOnce } from '../one-send.ts'
+import { haStatus } from '../replica-cluster.ts'
+import { MainJob } from './main-job.ts'
+import { type Pod, Site } from './site.ts'
+
+const SUBNET = 80
+const TOPIC = 'orders'
+/** A topic that only broker-a has, and whose messages nobody reads before the end of a test. */
+const WAITING = 'waiting'
+const WAITING_COUNT = 20
+const WAIT_MS = 60_000
+const OK = 0
+const MASTER = { brokerName: 'broker-a', brokerRole: 'SYNC_MASTER' }
+const SLAVE = { brokerName: 'broker-a', brokerRole: 'SLAVE', brokerId: 1 }
+
+let site: Site
+let job: MainJob
+
+beforeEach(async () => {
+  site = await Site.start('operations', SUBNET)
+})
+
+afterEach(async () => {
+  await job?.end()
+  await site.end()
+})
+
+async function startJob(...masters: readonly Pod[]): Promise<void> {
+  const { address } = masters[0]!
+  await createTopic(address, WAITING, 1)
+  for (let i = 0; i < WAITING_COUNT; i++) equal(await sendOnce(address, WAITING), OK)
+  for (const master of masters) await createTopic(master.address, TOPIC, 4)
+  await waitForRoute(site.namesrvAddr, TOPIC)
+  job = new MainJob(site.namesrvAddr, TOPIC)
+  await job.acknowledges(100)
+}
+
+async function startPair(): Promise<[master: Pod, slave: Pod]> {
+  const master = await site.startPod(0, MASTER)
+  const slave = await site.startPod(1, SLAVE)
+  await untilInSync(master, 1)
+  return [master, slave]
+}
+
+function untilInSync({ address }: Pod, count: number): Promise<unknown> {
+  return until(`${count} replicas are in sync`, WAIT_MS, async () => {
+    const status = await haStatus(address).catch(() => null)
+    return status?.haConnectionInfo.filter(({ inSync }) => inSync).length === count
+  })
+}
+
+async function readWaiting(group: string): Promise<void> {
+  const bodies = await job.consume(group, WAITING)
+  await until('the waiting messages are read', WAIT_MS, async () => bodies.size === WAITING_COUNT)
+}
+
+/** Waits until `doctor` reports a problem whose text matches, and returns its output. */
+async function doctorSays(text: RegExp): Promise<string> {
+  let said = ''
+  await until(`doctor says ${text}`, WAIT_MS, async () => {
+    said = await site.doctor()
+    return text.test(said)
+  })
+  return said
+}
+
+test('a slave ignores the master of another name that has got the address of its own', async (t) => {
+  const [master, slave] = await startPair()
+  const other = await site.startPod(2, { brokerName: 'broker-b' })
+  await startJob(master, other)
+  await until('the slave has the topic', WAIT_MS, () => knowsTopic(slave.address, WAITING))
+
+  await master.kill()
+  await other.stop()
+  ;[master.place, other.place] = [other.place, master.place]
+  await other.start()
+  await job.acknowledges(500)
+  await readWaiting('at-the-slave')
+
+  await master.start()
+  await untilInSync(master, 1)
+  await job.acknowledges(100)
+  await job.judge(t)
+})
+
+test('a master that returns with an empty volume takes everything from its slave', async (t) => {
+  const [master] = await startPair()
+  await startJob(master)
+
+  await master.kill()
+  rmSync(master.storeDir, { recursive: true })
+  await master.start()
+
+  await job.acknowledges(100)
+  await readWaiting('late')
+  await job.judge(t)
+})
+
+test('a master that is restored from a backup takes the rest from its slave', async (t) => {
+  const [master] = await startPair()
+  await startJob(master)
+  const backup = `${master.storeDir}.backup`
+  await master.stop()
+  await mustRun({ command: 'cp', args: ['-a', master.storeDir, backup], timeoutMs: WAIT_MS })
+  await master.start()
+  await job.acknowledges(200)
+
+  await master.stop()
+  rmSync(master.storeDir, { recursive: true })
+  renameSync(backup, master.storeDir)
+  await master.start()
+
+  await job.acknowledges(100)
+  await job.judge(t)
+})
+
+test('an empty master that has served alone deletes nothing, and the operator chooses the slave', async (t) => {
+  const [master, slave] = await startPair()
+  await startJob(master)
+  await master.kill()
+  const { max } = await logRange(slave.address)
+  await slave.stop()
+  rmSync(master.storeDir, { recursive: true })
+  await master.start()
+  await createTopic(master.address, 'other', 1)
+  await sendOnce(master.address, 'other')
+
+  await slave.start()
+  match(await doctorSays(/resolve-divergence/), /broker-a/)
+  equal((await logRange(slave.address)).max, max)
+  await readWaiting('at-the-slave')
+  await site.command('broker', 'resolve-divergence', '-b', 'broker-a', '--keep', 'slave')
+
+  await job.acknowledges(100)
+  await job.judge(t)
+})
+
+test('a copy of a configuration with an empty store gets no message', async (t) => {
+  const master = await site.startPod(0, { brokerName: 'broker-a' })
+  await startJob(master)
+
+  const copy = await site.startPod(1, master.conf)
+
+  notEqual(await sendOnce(copy.address, TOPIC), OK)
+  await doctorSays(new RegExp(copy.address))
+  await readWaiting('beside-the-copy')
+  await job.acknowledges(100)
+  await job.judge(t)
+})
+
+test('two new brokers found no Raft group beside the one that has the messages', async (t) => {
+  const peers = site.network.places.map(({ address }, i) => `n${i}-${address}:40911`)
+  const member = (i: number, size: number): Pod['conf'] => ({
+    brokerName: 'broker-a',
+    enableDLegerCommitLog: true,
+    dLegerSelfId: `n${i}`,
+    dLegerPeers: peers.slice(0, size).join(';'),
+  })
+  const first = await site.startPod(0, member(0, 1))
+  await until('n0 leads', WAIT_MS, async () => (await haStatus(first.address)).master)
+  await startJob(first)
+
+  const added = [await site.startPod(1, member(1, 3)), await site.startPod(2, member(2, 3))]
+  await doctorSays(/add-member/)
+  await job.acknowledges(500)
+  for (const { address } of added) equal((await haStatus(address)).master, false)
+
+  for (const i of [1, 2]) {
+    const peer = peers[i]!.slice('n0-'.length)
+    await site.command('broker', 'add-member', '-b', 'broker-a', '-m', `n${i}`, '-p', peer)
+  }
+  await untilInSync(first, 2)
+  await first.kill()
+  await job.acknowledges(100)
+  await readWaiting('late')
+  await job.judge(t)
+})
