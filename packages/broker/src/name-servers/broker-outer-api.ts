@@ -274,7 +274,7 @@ export class BrokerOuterApi {
 
   private answered(isAccepted: boolean): void {
     if (isAccepted) this.deps.claim.setServing(!this.isSlave && !this.builder!.isRetired)
-    for (const listener of [...this.answerListeners]) listener()
+    for (const listener of this.answerListeners) listener()
   }
 
   private registerAll(): void {

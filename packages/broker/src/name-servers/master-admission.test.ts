@@ -231,3 +231,14 @@ for (const brokerName of ['broker-a', 'broker-b']) {
     equal((await group(cluster)).brokerAddrs.size, brokerName === 'broker-a' ? 1 : 0)
   })
 }
+
+test('the leader of an empty Raft group gets neither the route of a live master nor messages', async () => {
+  const { cluster, master } = await running(SEED + 11)
+  const raft = { enableDLegerCommitLog: true, dLegerPeers: 'n0-10.0.0.7:40911', dLegerSelfId: 'n0' }
+  const leader = cluster.node('10.0.0.7', raft)
+  await leader.start()
+  deepEqual(await namedWithin(cluster, 3000), [master.address])
+  equal(leader.services.outer.refusedFor, master.address)
+  equal((await cluster.send(leader, 'orders', 'lost')).code, SERVICE_NOT_AVAILABLE)
+  equal(leader.services.claim.hasMessages, false)
+})
