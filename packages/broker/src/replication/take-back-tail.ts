@@ -166,7 +166,11 @@ export class TakeBack {
     const unlisten = outer.onAnswer(() => {
       if (outer.successors.length > 0) search.finish()
     })
-    const { taken, missing } = await search.run().finally(unlisten).finally(done)
+    const running = search.run()
+    await Promise.allSettled([running])
+    unlisten()
+    await done()
+    const { taken, missing } = await running
     await store.setReplica(false)
     if (missing.length === 0) log.info({ event: 'tail_settled', taken })
     else {
