@@ -25,8 +25,12 @@ test('a slave that began empty continues the emptied queues of its master when i
   await slave.start()
   await pair.untilSame()
   await cluster.until(() => slave.services.offsets.queryOffset('g', 'idle', 0) === 7)
+  equal(slave.services.store.maxOffset(SystemTopic.SCHEDULE, 0), 3)
+  await cluster.until(() => slave.services.schedule.offsets().get(1) === 3)
   master.kill()
   await slave.stop()
+  // A slave of an earlier version has no such queue. The progress of the delay level then tells where it goes on.
+  slave.simHost.disk.remove(`/store/consumequeue/${SystemTopic.SCHEDULE}/0/${'0'.repeat(20)}`)
   await slave.start({ brokerRole: 'ASYNC_MASTER', brokerId: 0 })
   const { store } = slave.services
   deepEqual([store.minOffset('idle', 0), store.maxOffset('idle', 0)], [9, 9])

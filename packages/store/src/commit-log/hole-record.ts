@@ -3,8 +3,8 @@ import { draftSize, encodeBlank, encodeDraft, RecordDraft } from './record-draft
 
 // A broker cannot send a part of its log that is no sequence of records any more. It sends hole records of the same length
 // in its place, so that everything behind keeps its offset. A hole record is a valid record that belongs to no queue, in
-// Apache's broker too: it has the flag of half messages, the topic `-`, a body of zeros, and in `queueOffset` the end of the
-// part that it stands for.
+// Apache's broker too: it has the flag of half messages, the topic `-`, a body of zeros, and in `queueOffset` the end of
+// the part that it stands for.
 //
 //   inside of a file       │ hole record │ hole record │ next record …
 //   up to its end          │ hole record │ blank record                  │

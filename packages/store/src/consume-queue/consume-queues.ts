@@ -260,7 +260,7 @@ export class ConsumeQueues {
     settle(this.context, queue)
   }
 
-  /** Tells that a part of the log with this many bytes is missing, so that a queue may lack as many units as fit into it. */
+  /** Tells that a part of the log with this many bytes is missing, so a queue may lack as many units as fit into it. */
   allowGaps(bytes: number): void {
     this.context.options.holeUnitsMax += Math.ceil(bytes / RECORD_MIN_SIZE)
   }

@@ -95,7 +95,7 @@ function isHead(bytes: Buffer, at: number, offset: number): boolean {
   return isRecord && readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === offset
 }
 
-/** Whether `offset` lies inside of an earlier record, or of the blank end of its file. Otherwise the log is damaged there. */
+/** Whether `offset` lies inside of an earlier record, or of the blank end of its file. If not, the log is damaged. */
 function isInsideRecord(files: LogFiles, offset: number): boolean {
   const first = Math.max(files.startOf(offset), offset - SEARCH_BYTES_MAX)
   const bytes = Buffer.alloc(SEARCH_STEP + HEAD_SIZE)

@@ -32,7 +32,7 @@ export interface ControlRecord {
   readonly isLive: boolean
 }
 
-/** What a node does when a record of one kind is committed. */
+/** The actions of a node when a record of one kind is committed. */
 export interface RecordKind {
   /** Changes the table of a node that is not the master. */
   readonly apply: (record: ControlRecord) => void

@@ -54,7 +54,8 @@ export class GroupLocks implements LockLog, ReplicatedTable {
 
   *snapshot(): Generator<void> {
     let rows = 0
-    for (const group of [...this.locks.groupNames()]) {
+    const groups = [...this.locks.groupNames()]
+    for (const group of groups) {
       rows += this.writeGroup(group)
       if (rows < ROWS_MAX) continue
       rows = 0

@@ -57,7 +57,7 @@ export class GroupOffsets implements ReplicatedTable {
       apply: ({ json }) => this.take(tableOf(json)),
       confirm: ({ end, json }) => this.committed(end, json),
     },
-    // What consumers have committed here does not count in queues whose offsets were moved back at the master later.
+    // Commits to this broker do not count in queues whose offsets were moved back at the master later.
     'offsets-back': forAll(({ json }) => this.forget(offsetEntries(tableOf(json)))),
     'offsets-gone': {
       apply: ({ json }) => {
@@ -221,7 +221,7 @@ export class GroupOffsets implements ReplicatedTable {
   /** Group commit: all callers of one turn, or of the time while a batch is in flight, share the records of one batch. */
   private whenKept(): Promise<boolean> {
     if (this.batch === null) {
-      let settle = (_: boolean): void => {}
+      let settle: (isKept: boolean) => void = () => {}
       const committed = new Promise<boolean>((resolve) => {
         settle = resolve
       })

@@ -75,10 +75,10 @@ interface Control {
  * Replicates the tables of a Raft group, which `open` lists. The master writes each change to the log as a control record.
  * The other nodes apply it when it is committed, so that a table never refers to messages that are not in the log.
  *
- * When the log has begun a new file, the master writes a snapshot of all tables (SnapshotWriter). A node that copies the log
- * from that file on then needs no earlier one, and retention may delete those.
+ * When the log has begun a new file, the master writes a snapshot of all tables (SnapshotWriter). A node that copies the
+ * log from that file on then needs no earlier one, and retention may delete those.
  *
- * A control record is the name of its kind, a line feed, and JSON. Each table describes its own kinds. These belong to none:
+ * A control record is the name of its kind, a line feed, and JSON. Each table describes its kinds. These belong to none:
  *
  *     term, members       about the Raft group, from its node: nothing to apply here
  *     whole, whole-end    the beginning and the end of a snapshot
