@@ -114,7 +114,8 @@ export class Resolver {
 }
 
 function lookupFailure(host: string, cause: Error): NetFailure {
-  const code = String(errorField(cause, 'code') ?? 'EAI_FAIL')
+  const given = errorField(cause, 'code')
+  const code = typeof given === 'string' ? given : 'EAI_FAIL'
   const reason = code === NO_SUCH_NAME ? 'found no address for' : 'failed for'
   return new NetFailure(code, `the DNS lookup ${reason} ${host}`)
 }

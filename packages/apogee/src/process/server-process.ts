@@ -53,7 +53,7 @@ export type PartDeps = TlsPorts & {
   /** Connects to the servers of this process without a socket of the system, and to all others as `env.net` does. */
   localNet: LocalNet
   /** Runs a task that may block the event loop for long. /livez is answered meanwhile, and /readyz gives `reason`. */
-  whileBlocked<T>(reason: string, task: () => Promise<T>): Promise<T>
+  whileBlocked: <T>(reason: string, task: () => Promise<T>) => Promise<T>
 }
 
 type CollectGarbage = (options: { type: string; execution: string; flavor: string }) => void

@@ -15,9 +15,9 @@ interface ListDeps {
   clock: Clock
   log: Logger
   /** Whether the broker is registered at this address. */
-  isReached(server: string): boolean
+  isReached: (server: string) => boolean
   /** Called when `servers` may have changed, or a first lookup has ended. */
-  onChange(): void
+  onChange: () => void
 }
 
 /** An entry of namesrvAddr. */

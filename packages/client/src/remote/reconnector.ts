@@ -7,7 +7,7 @@ interface ReconnectorDeps {
   env: Pick<Env, 'clock'>
   remote: RemoteCalls
   /** Returns the addresses of the servers that should be connected, whether they are or not. */
-  wanted(): readonly string[]
+  wanted: () => readonly string[]
 }
 
 /**
