@@ -1,7 +1,9 @@
 // A producer and a consumer that run on while operators do their work. They know only the address of the NameServer.
+
 import { deepEqual } from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { silentLogger } from '@apogee/base'
 import { RocketMQ } from '@apogee/client'
 import { until } from '../../harness/broker-facts.ts'
 
@@ -19,7 +21,7 @@ export class MainJob {
   private isOver = false
 
   constructor(namesrvAddr: string, topic: string) {
-    this.mq = new RocketMQ({ nameservers: namesrvAddr })
+    this.mq = new RocketMQ({ nameservers: namesrvAddr, logger: silentLogger })
     this.topic = topic
     this.received = this.consume('running', topic)
     this.sending = this.send()

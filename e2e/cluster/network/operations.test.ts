@@ -100,7 +100,7 @@ test('a master that returns with an empty volume takes everything from its slave
   await master.start()
 
   await job.acknowledges(100)
-  await readWaiting('late')
+  await readWaiting('afterwards')
   await job.judge(t)
 })
 
@@ -136,10 +136,11 @@ test('an empty master that has served alone deletes nothing, and the operator ch
   await slave.start()
   match(await doctorSays(/resolve-divergence/), /broker-a/)
   equal((await logRange(slave.address)).max, max)
-  await readWaiting('at-the-slave')
+  equal(await knowsTopic(slave.address, WAITING), true)
   await site.command('broker', 'resolve-divergence', '-b', 'broker-a', '--keep', 'slave')
 
   await job.acknowledges(100)
+  await readWaiting('afterwards')
   await job.judge(t)
 })
 
@@ -180,6 +181,6 @@ test('two new brokers found no Raft group beside the one that has the messages',
   await untilInSync(first, 2)
   await first.kill()
   await job.acknowledges(100)
-  await readWaiting('late')
+  await readWaiting('afterwards')
   await job.judge(t)
 })
