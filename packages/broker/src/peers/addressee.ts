@@ -62,10 +62,20 @@ export function mismatch(
   return null
 }
 
+/**
+ * Returns the refusal of a client's request that names another broker, or null. A client uses an address for up to 30 s
+ * after another broker has got it. An offset of that broker's queue would make the client skip messages of its own.
+ */
+export function refuseOtherName(named: string, { values }: BrokerConfig): Answer | null {
+  if (named === '' || named === values.brokerName) return null
+  const remark = `[${IDENTITY_WRONG}] this is ${values.brokerName}, not ${named}: ask the NameServer for the route again`
+  return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, remark)
+}
+
 /** Returns the refusal of a request that is meant for another broker than this one; null for all other requests. */
 export function refuseMisdirected(fields: ExtFields, own: OwnIdentity): Answer | null {
   const clusterName = fields.get('toCluster')
-  if (clusterName === undefined) return null
+  if (clusterName === undefined) return refuseOtherName(fields.get('bname') ?? '', own.config)
   const brokerId = fields.get('toBrokerId')
   const addressee = {
     clusterName,

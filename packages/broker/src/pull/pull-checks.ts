@@ -12,6 +12,7 @@ import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import { ForbiddenType, type PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { Subscription } from '../clients/subscription.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { refuseOtherName } from '../peers/addressee.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
@@ -69,6 +70,7 @@ export class PullChecks {
     const { fields } = this
     const { buffer } = fields
     return (
+      this.checkBrokerName() &&
       this.checkBroker(requestCode) &&
       this.checkGroup(this.names.at(buffer, fields.consumerGroupStart, fields.consumerGroupEnd)) &&
       this.checkTopic(
@@ -98,6 +100,13 @@ export class PullChecks {
     if (subscription === null) return this.refuse(subscriptions.code, subscriptions.remark)
     query.filter = subscription.filter
     return true
+  }
+
+  private checkBrokerName(): boolean {
+    const { brokerNameEnd: end, brokerNameStart: start, buffer } = this.fields
+    const refusal =
+      start < 0 ? null : refuseOtherName(this.names.at(buffer, start, end), this.services.config)
+    return refusal === null || this.refuse(refusal.code, refusal.remark!)
   }
 
   private checkBroker(requestCode: number): boolean {

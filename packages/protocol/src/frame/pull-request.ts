@@ -16,6 +16,7 @@ const NAMES = [
   'expressionType',
   'maxMsgBytes',
   'requestSource',
+  'bname',
 ]
 const values = new FieldValues(NAMES)
 
@@ -33,6 +34,9 @@ export class PullFields {
   subscriptionEnd = -1
   expressionTypeStart = -1
   expressionTypeEnd = -1
+  /** The brokerName of the queue, as the client knows it. */
+  brokerNameStart = -1
+  brokerNameEnd = -1
   queueId = 0
   queueOffset = 0
   maxMsgNums = 0
@@ -71,5 +75,8 @@ export function decodePull(frame: Frame, into: PullFields): Malformed | null {
   into.expressionTypeEnd = values.textEnd
   into.maxMsgBytes = values.optionalInt(frame, 11, -1)
   into.requestSource = values.optionalInt(frame, 12, -1)
+  values.optionalText(frame, 13)
+  into.brokerNameStart = values.textStart
+  into.brokerNameEnd = values.textEnd
   return values.problem()
 }
