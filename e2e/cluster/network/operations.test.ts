@@ -137,7 +137,7 @@ test('an empty master that has served alone deletes nothing, and the operator ch
   match(await doctorSays(/resolve-divergence/), /broker-a/)
   equal((await logRange(slave.address)).max, max)
   equal(await knowsTopic(slave.address, WAITING), true)
-  await site.command('broker', 'resolve-divergence', '-b', 'broker-a', '--keep', 'slave')
+  await site.command('broker', 'resolve-divergence', '-b', 'broker-a', '--keep', 'slave', '--yes')
 
   await job.acknowledges(100)
   await readWaiting('afterwards')
@@ -178,7 +178,10 @@ test('two new brokers found no Raft group beside the one that has the messages',
     const peer = peers[i]!.slice('n0-'.length)
     await site.command('broker', 'add-member', '-b', 'broker-a', '-m', `n${i}`, '-p', peer)
   }
-  await untilInSync(first, 2)
+  await until('all three are voters', WAIT_MS, async () => {
+    const members = await site.command('broker', 'members', '-b', 'broker-a')
+    return members.match(/follower/g)?.length === 2
+  })
   await first.kill()
   await job.acknowledges(100)
   await readWaiting('afterwards')
