@@ -159,7 +159,7 @@ export class LogConflicts {
       // These offsets count messages of this side, and must not reach the master.
       slaveOffsets.clear()
       offsets.replaceAll([], null)
-      for (const { groupName } of [...groups.all()]) groups.delete(groupName)
+      for (const { groupName } of groups.all()) groups.delete(groupName)
       const names = [...topics.all()].map(({ topicName }) => topicName)
       topics.delete(names.filter((name) => !topics.isSystemTopic(name)))
       replicaState.compared('unproven')
