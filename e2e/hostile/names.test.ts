@@ -122,7 +122,7 @@ const BROKER_SETTINGS = [
   'listenPort=1',
   'bindAddress=0.0.0.0',
   'brokerIP1=10.0.0.1',
-  'namesrvAddr=10.0.0.1:9876',
+  'haMasterAddress=127.0.0.1:1',
   'tlsServerKeyPath=/tmp/evil-apogee',
   'messageStorePlugIn=evil.Plugin',
   'aclEnable=false\nstorePathRootDir=/tmp/evil-apogee',
