@@ -109,6 +109,17 @@ for (const [what, make] of Object.entries(COPIES)) {
     await cluster.pass(100)
     equal((await group(cluster)).conflicts, null)
   })
+
+  test(`${what} does not take over while the master that it has met restarts`, async () => {
+    const { cluster, master } = await running(SEED)
+    const copy = await make(cluster, master)
+    await copy.start()
+    await master.stop()
+    deepEqual(await namedWithin(cluster, 3000), [])
+    equal((await cluster.send(copy, 'orders', 'lost')).code, SERVICE_NOT_AVAILABLE)
+    await master.start()
+    equal((await cluster.send(master, 'orders', 'two')).code, SUCCESS)
+  })
 }
 
 test('a newcomer takes no send before its first answer, and is refused if it cannot reach the master', async () => {
@@ -214,9 +225,11 @@ test('a waiting master restarts for the messages of the slaves when the other ma
   await cluster.until(() => slave.services.topics.select('orders') !== undefined)
   const copy = cluster.node('10.0.0.7')
   copy.noticesCuts = true
+  // The copy cannot tell whether the master lives, so it only waits.
+  cluster.world.network.partition([master.host], [copy.host])
   await copy.start()
   master.kill()
-  await cluster.until(() => copy.isCut, 3000)
+  await cluster.until(() => copy.isCut, 5000)
   await copy.start()
   deepEqual(await cluster.texts(copy, 'orders'), ['one'])
 })

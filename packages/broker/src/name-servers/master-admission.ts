@@ -22,7 +22,7 @@ const START_MAX_MS = 5000
 const WAITS =
   'another broker is the master of this name: this one takes no messages while the other lives; stop it, make it a slave, or give it a name of its own'
 const SUPERSEDED =
-  'another broker is the master of this name: this one takes no messages any more; make it a slave, or give it a name of its own'
+  'another broker is the master of this name: this one takes no messages until it is restarted; stop it, make it a slave, or give it a name of its own'
 
 export interface MasterAdmissionDeps extends Pick<RivalSearchDeps, 'client'> {
   env: Pick<Env, 'clock' | 'random'>
@@ -48,7 +48,8 @@ export interface MasterAdmissionDeps extends Pick<RivalSearchDeps, 'client'> {
  *
  * A waiting broker is not registered, and goes on asking. A refusal alone does not stop a serving master, because the
  * NameServer may name a dead broker. A superseded master never asks for the place again: it would get it as soon as its
- * successor is away for a moment.
+ * successor is away for a moment. For the same reason, a rival that has messages and has answered itself supersedes every
+ * broker against which it wins.
  */
 export class MasterAdmission {
   private readonly config: BrokerConfig
@@ -104,7 +105,7 @@ export class MasterAdmission {
   private async apply(): Promise<void> {
     const { addresses, claim, log, outer, restart, serve } = this.deps
     const { hasOrphans, rivals } = await this.search.find(outer.replacedBy)
-    if (this.state !== 'waiting' || this.yieldTo(rivals)) return
+    if (this.state !== 'waiting' || this.yieldTo(rivals, true)) return
     // The slaves have followed the other master until it left, so they may have messages that this broker lacks.
     if (hasOrphans && outer.replacedBy !== null && restart()) return
     outer.start(addresses)
@@ -143,18 +144,20 @@ export class MasterAdmission {
   private async review(): Promise<void> {
     const { outer } = this.deps
     const { rivals } = await this.search.find(outer.holders[0]?.address ?? null)
-    if (this.state !== 'serving' || this.yieldTo(rivals) || rivals.length === 0) return
+    if (this.state !== 'serving' || this.yieldTo(rivals, true) || rivals.length === 0) return
     // This broker wins against the one that has its place.
     if (outer.holders.length === 0) outer.registerNow()
   }
 
   /** Gives way if one of the rivals wins against this broker. Returns whether one does. */
-  private yieldTo(rivals: readonly Holder[]): boolean {
+  private yieldTo(rivals: readonly Holder[], haveAnswered = false): boolean {
     const { current } = this.deps.claim
     const successor = rivals.find(({ claim }) => judgeClaim(current, claim) === 'superseded')
     const winner = successor ?? rivals.find(({ claim }) => judgeClaim(current, claim) === 'waits')
-    if (winner !== undefined) this.giveWay(winner.address, successor ? 'superseded' : 'waiting')
-    return winner !== undefined
+    if (winner === undefined) return false
+    const isFinal = successor !== undefined || (haveAnswered && winner.claim.hasMessages === true)
+    this.giveWay(winner.address, isFinal ? 'superseded' : 'waiting')
+    return true
   }
 
   private giveWay(by: string, state: 'waiting' | 'superseded'): void {

@@ -60,7 +60,7 @@ function hintOf(holder: ConflictSide, refused: ConflictSide): string {
   }
   const areCopies = holder.replicaSetId !== null && holder.replicaSetId === refused.replicaSetId
   if (refused.hasMessages === true && holder.hasMessages !== false && !areCopies) {
-    return `the two have different messages, so delete neither store: stop it, and ${OWN_NAME} to consume its messages; or stop ${holder.brokerAddr} to give it the place`
+    return `the two have different messages, so delete neither store: stop it, and ${OWN_NAME} to consume its messages; or stop ${holder.brokerAddr} and restart it, to give it the place`
   }
   if (refused.brokerId !== 0) return 'stop it, or give it a brokerId that no other slave has'
   return 'stop it; then start it as a slave of the master, or with a brokerName and an empty store of its own'
