@@ -75,7 +75,7 @@ export class Cluster extends ServerWorld {
     return () => void this.bootNameServer(this.nameServerAddresses[place]!)
   }
 
-  /** Lets the machine of a NameServer vanish: no connection closes. Returns the function that starts it at a new address. */
+  /** Lets a NameServer's machine vanish: no connection closes. Returns the function that starts it at a new address. */
   moveNameServer(place: number): () => void {
     this.world.host(this.nameServerAddresses[place]!).cutPower()
     this.nameServerAddresses[place] = `10.0.3.${++this.moves}`

@@ -3,9 +3,7 @@ import type { NodeId, Refusal } from '@apogee/raft'
 /** The parts of Peers that Admission uses. */
 export interface PeerView {
   /** See PeerLink. Undefined: this node does not connect to the other one. */
-  linkTo(
-    id: NodeId,
-  ):
+  linkTo(id: NodeId):
     | {
         readonly divergedAt: string | null
         readonly fault: Refusal | null

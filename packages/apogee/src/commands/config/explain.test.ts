@@ -30,7 +30,8 @@ test('programs get the same as data', () => {
   deepEqual(explainJson(findKeys('fileReservedTime')[0]!), {
     key: 'fileReservedTime',
     file: 'broker.conf',
-    meaning: 'A file of the log is kept this long after its last message.',
+    meaning:
+      'A file of the log is kept this long after its last message, and until the delayed messages, undecided transactions and messages in flight by POP in it are done or copied.',
     hasEffect: true,
     type: 'int',
     default: 72,

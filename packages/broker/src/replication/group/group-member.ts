@@ -273,7 +273,7 @@ export class GroupMember {
   /** Discards the log. The consumer offsets go with it, because no snapshot names those that were deleted meanwhile. */
   private reseed(isKept: boolean): void {
     const { diverged, offsets, store } = this.deps
-    for (const { group, topic } of [...offsets.all()]) offsets.removeTable(topic, group)
+    for (const { group, topic } of offsets.all()) offsets.removeTable(topic, group)
     diverged(reseedOf(store.replication, isKept ? 'for-good' : 'nothing'))
   }
 
