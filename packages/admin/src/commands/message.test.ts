@@ -42,8 +42,11 @@ test('sendMessage stores a message in the queue that is named, or in any', async
 
 test('a message to an unknown topic makes it where brokers do that, else the topic is what is missing', async () => {
   const world = await AdminWorld.start(2)
-  const [sent] = await world.rows('sendMessage', { topic: 'fresh', body: 'x' })
-  equal(sent!['status'], 'SEND_OK')
+  // The queue is chosen by the time, so that several topics meet several queues.
+  for (let i = 0; i < 16; i++) {
+    const [sent] = await world.rows('sendMessage', { topic: `fresh-${i}`, body: 'x' })
+    equal(sent!['status'], 'SEND_OK')
+  }
   const strict = await AdminWorld.start(3, 1, { autoCreateTopicEnable: false })
   await rejects(strict.run('sendMessage', { topic: 'fresh', body: 'x' }), NO_TOPIC)
 })

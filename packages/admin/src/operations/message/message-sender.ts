@@ -48,6 +48,8 @@ export type SendPlace = Pick<QueueAt, 'address' | 'brokerName' | 'queueId'>
 
 const SEND_TIMEOUT_MS = 3_000
 const PRODUCER_GROUP = 'TOOLS_PRODUCER'
+/** Queues of a topic that a broker creates for a message. */
+const NEW_TOPIC_QUEUES = 4
 
 const STORED: Readonly<Record<number, SendStatus>> = {
   [ResponseCode.SUCCESS]: 'SEND_OK',
@@ -130,7 +132,13 @@ export class MessageSender {
       const isUnknown = error instanceof AdminError && error.code === AdminErrorCode.TOPIC_NOT_FOUND
       if (!isUnknown) throw error
       try {
-        return await this.topics.route(SystemTopic.AUTO_CREATE_TOPIC_KEY)
+        const route = await this.topics.route(SystemTopic.AUTO_CREATE_TOPIC_KEY)
+        // The new topic gets fewer queues than the route of the template has.
+        const queueDatas = route.queueDatas.map((one) => ({
+          ...one,
+          writeQueueNums: Math.min(one.writeQueueNums, NEW_TOPIC_QUEUES),
+        }))
+        return { ...route, queueDatas }
       } catch {
         // No broker creates topics by itself, so the error is that the topic is missing.
         throw error
@@ -157,7 +165,7 @@ function sendHeader(
     producerGroup: PRODUCER_GROUP,
     topic: message.topic,
     defaultTopic: SystemTopic.AUTO_CREATE_TOPIC_KEY,
-    defaultTopicQueueNums: 4,
+    defaultTopicQueueNums: NEW_TOPIC_QUEUES,
     queueId,
     sysFlag: 0,
     bornTimestamp: nowMs,
