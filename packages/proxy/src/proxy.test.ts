@@ -94,7 +94,8 @@ test('a route stays in use while no NameServer answers, and until a new one know
 })
 
 test('consumers go on at once when a broker has a master again', async () => {
-  const world = await new ProxyWorld(7).start()
+  const master = { haAllowedPeers: brokerHost(2) }
+  const world = await new ProxyWorld(7).start({}, master)
   await world.createTopic('orders')
   await world.startBroker(2, { brokerName: 'broker-1', brokerId: 1, brokerRole: 'SLAVE' })
   await world.pass(15_000)
@@ -111,7 +112,7 @@ test('consumers go on at once when a broker has a master again', async () => {
     // Without a master, the route leads to the slave.
     match((await work()).message, /is a slave/)
     await world.pass(1_000)
-    await world.startBroker(1)
+    await world.startBroker(1, master)
     match((await work()).message, /is a slave/)
     await world.pass(1_000)
     equal((await work()).code, Code.OK)

@@ -108,7 +108,8 @@ test('when a broker dies, the next messages go to the other one, alone and toget
 })
 
 test('the first message after a master is back is taken', async () => {
-  const world = await new ProxyWorld(9).start()
+  const master = { haAllowedPeers: brokerHost(2) }
+  const world = await new ProxyWorld(9).start({}, master)
   await world.createTopic('orders')
   await world.startBroker(2, { brokerName: 'broker-1', brokerId: 1, brokerRole: 'SLAVE' })
   await world.pass(15_000)
@@ -119,7 +120,7 @@ test('the first message after a master is back is taken', async () => {
   await codeOf()
   await world.pass(1_000)
   equal(await codeOf(), Code.HA_NOT_AVAILABLE)
-  await world.startBroker(1)
+  await world.startBroker(1, master)
   await world.pass(3_000)
   equal(await codeOf(), Code.OK)
 })
