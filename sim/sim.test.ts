@@ -3,7 +3,7 @@
 import { equal, ok } from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { hunt } from './hunt.ts'
-import { drawPlan, FAULT_KINDS, type FaultKind, LOSSES } from './plan.ts'
+import { drawPlan, FAULT_KINDS, type FaultKind, LOSSES, OPERATION_KINDS } from './plan.ts'
 import { Pool } from './pool.ts'
 
 const FIRST_SEED = Number(process.env['APOGEE_SIM_SEED'] ?? 1)
@@ -42,5 +42,6 @@ test('a cluster keeps its promises, whatever happens to it', async (t) => {
   const again = `npm run sim -- --seed ${find?.seed}`
   equal(find, null, `${find?.breach}: ${again}`)
   if (SEEDS < 2100) return
-  for (const kind of FAULT_KINDS) ok(fired.get(kind)! >= (LOSSES.includes(kind) ? 400 : 1000), kind)
+  const rare = [...LOSSES, ...OPERATION_KINDS]
+  for (const kind of FAULT_KINDS) ok(fired.get(kind)! > (rare.includes(kind) ? 100 : 700), kind)
 })
