@@ -7,7 +7,9 @@ import {
   PeerMemory,
   RemotingServer,
 } from '@apogee/remoting'
+import type { BrokerDeps } from './broker-deps.ts'
 import { allHandlers } from './broker-handlers.ts'
+import { type MemoryServices, memoryServices } from './broker-memory.ts'
 import {
   fastPort,
   runtimeServerOptions,
@@ -15,14 +17,8 @@ import {
   serverOptions,
 } from './broker-options.ts'
 import { checkRole } from './broker-role.ts'
-import {
-  type BrokerDeps,
-  type BrokerServices,
-  type MemoryServices,
-  memoryServices,
-  storeServices,
-} from './broker-services.ts'
-import { flushTables } from './broker-tables.ts'
+import { type BrokerServices, storeServices } from './broker-services.ts'
+import { BrokerShutdown } from './broker-shutdown.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { Metric } from './metrics/broker-metrics.ts'
 import { MasterAdmission } from './name-servers/master-admission.ts'
@@ -30,8 +26,8 @@ import type { BrokerAddresses } from './name-servers/registration.ts'
 import { refuseMisdirected } from './peers/addressee.ts'
 import { replicationHost } from './peers/replication-host.ts'
 import { RequestForwarder } from './replication/group/request-forwarder.ts'
-import { RoleChanges } from './replication/group/role-changes.ts'
-import { startReplication, stopReplication } from './replication/ha-services.ts'
+import { RoleChanges, type RoleChangesDeps } from './replication/group/role-changes.ts'
+import { startReplication } from './replication/ha-services.ts'
 import { forRole, forUnadmitted, install } from './replication/master-only.ts'
 import { keptTailPath, type LogCut, logCut, mendLog, restartOf } from './replication/mend-log.ts'
 
@@ -43,10 +39,6 @@ export interface BrokerPorts {
   /** The port from which slaves copy the log; 0 on a slave and in a Raft group, which do not listen for slaves. */
   readonly haPort: number
 }
-
-/** A leaving broker looks for new requests this often, and stops waiting after so many looks in a row without one. */
-const LINGER_LOOK_MS = 50
-const LINGER_QUIET_LOOKS = 5
 
 /** Grace period for requests in flight when a broker stops itself in order to cut its log. */
 const MEND_GRACE_MS = 2000
@@ -66,7 +58,7 @@ export class Broker {
   private readonly deps: BrokerDeps
   private readonly memory: MemoryServices
   private open: BrokerServices | null = null
-  private servers: RemotingServer[] = []
+  private readonly servers: RemotingServer[] = []
   /** Shared by both ports, so that the connections of both count towards one memory limit. */
   private readonly peerMemory = new PeerMemory()
   private timer: Timer | null = null
@@ -74,12 +66,12 @@ export class Broker {
   private roles: RoleChanges | null = null
   /** Null unless the broker is a master outside a Raft group. */
   private admission: MasterAdmission | null = null
+  /** Null until the store is open. */
+  private shutdown: BrokerShutdown | null = null
   private leaving: Promise<void> | null = null
   private stopping: Promise<void> | null = null
   /** The fast port in use; null until the broker listens there. */
   private openFastPort: number | null = null
-  /** Monotonic time at which `linger` gives up in any case: the end of the grace period of `stop`. */
-  private lingerEndMs = Number.POSITIVE_INFINITY
   private readonly failureListeners: ((error: ApogeeError) => void)[] = []
   private readonly restartListeners: (() => void)[] = []
 
@@ -124,19 +116,14 @@ export class Broker {
       const asked = this.config.values.listenPort
       // Records contain the main port. With listenPort=0 the system chooses it, so listen before the store opens.
       const early = asked === 0 ? await this.listen(asked, this.registry) : 0
-      const services = await storeServices(this.memory, this.deps, early || asked, {
-        diverged: this.diverged,
-        failed: (error) => this.failed('raft_failed', error),
-        answer: (registry) => this.answerEarly(asked, registry),
-      })
-      this.open = services
+      const port = early || asked
+      const services = await this.openServices(port, asked)
       const { ha, store } = services
       if (services.startCut !== null) {
         this.diverged(services.startCut)
-        return { port: early || asked, fastPort: 0, haPort: 0 }
+        return { port, fastPort: 0, haPort: 0 }
       }
       const haPort = ha.group ? 0 : await startReplication(ha, this.config, store.replication)
-      const port = early || asked
       const brokerAddr = hostAndPort(this.config.values.brokerIP1, port)
       const { env, keepConfig, log, machine = {} } = this.deps
       const ports = { port, fastPort: () => this.openFastPort }
@@ -160,15 +147,7 @@ export class Broker {
       this.run(services)
       if (isMaster) await this.admit(services, addresses, handlers, registries)
       else if (ha.group === null) services.outer.start(addresses)
-      else {
-        const forwarding = { ...services, clock: env.clock, log, member: ha, handlers }
-        const forwarder = new RequestForwarder(this.config, forwarding)
-        this.registry.add(forwarder.handler)
-        const deps = { services, member: ha, forwarder, handlers, registries, addresses, log }
-        this.roles = new RoleChanges(deps)
-        ha.changed = () => this.roles?.look()
-        await ha.node.start()
-      }
+      else await this.joinGroup({ services, member: ha, handlers, registries, addresses, log })
       return { port, fastPort: this.openFastPort, haPort }
     } catch (error) {
       await this.stop(0).catch((err: unknown) => this.deps.log.error({ event: 'stop_failed', err }))
@@ -182,7 +161,10 @@ export class Broker {
    * so that consumers leave too. Resolves when each NameServer has answered or its time is up.
    */
   leave(): Promise<void> {
-    this.leaving ??= this.open === null ? Promise.resolve() : this.sendClientsAway(this.open)
+    if (this.leaving === null) {
+      this.admission?.stop()
+      this.leaving = this.shutdown?.leave() ?? Promise.resolve()
+    }
     return this.leaving
   }
 
@@ -205,6 +187,24 @@ export class Broker {
   /** The current metrics of the broker; none before it has started. */
   *metrics(): Generator<Metric> {
     if (this.open !== null) yield* this.open.metrics.collect()
+  }
+
+  private async openServices(port: number, asked: number): Promise<BrokerServices> {
+    const services = await storeServices(this.memory, {
+      ...this.deps,
+      port,
+      diverged: this.diverged,
+      failed: (error) => this.failed('raft_failed', error),
+      answer: (registry) => this.answerEarly(asked, registry),
+    })
+    this.open = services
+    this.shutdown = new BrokerShutdown(services, {
+      clock: this.deps.env.clock,
+      registry: this.registry,
+      servers: this.servers,
+      stopRoles: () => this.roles?.stop(),
+    })
+    return services
   }
 
   private async listen(port: number, registry: HandlerRegistry): Promise<number> {
@@ -264,6 +264,19 @@ export class Broker {
     const deps = { ...services, env, log, addresses, serve, giveWay, restart }
     this.admission = new MasterAdmission(this.config, deps)
     return this.admission.start()
+  }
+
+  /** Starts the Raft node. From then on, the broker's handlers follow its role in the group. */
+  private async joinGroup(
+    deps: Omit<RoleChangesDeps, 'forwarder'> & { services: BrokerServices },
+  ): Promise<void> {
+    const { handlers, log, member, services } = deps
+    const forwarding = { ...services, clock: this.deps.env.clock, log, member, handlers }
+    const forwarder = new RequestForwarder(this.config, forwarding)
+    this.registry.add(forwarder.handler)
+    this.roles = new RoleChanges({ ...deps, forwarder })
+    member.changed = () => this.roles?.look()
+    await member.node.start()
   }
 
   private run(services: BrokerServices): void {
@@ -331,104 +344,10 @@ export class Broker {
     })
   }
 
-  private async sendClientsAway(services: BrokerServices): Promise<void> {
-    const { ha, outer } = services
-    this.admission?.stop()
-    await ha.group?.retire()
-    if (this.config.values.brokerId === 0 && outer.nameServerCount > 0) {
-      await outer.retire()
-      await this.linger(() => this.requestCount(true))
-    }
-    await outer.stop()
-  }
-
-  /**
-   * Gives clients with an outdated route time to move on; their requests are still served. Ends when `count` has not grown
-   * for LINGER_QUIET_LOOKS looks, which a broker without traffic reaches soon, or when no client is connected.
-   */
-  private async linger(count: () => number): Promise<void> {
-    const { clock } = this.deps.env
-    const lastMs = clock.monotonicMs() + this.config.values.drainLingerMillis
-    let quiet = 0
-    let before = count()
-    while (quiet < LINGER_QUIET_LOOKS && clock.monotonicMs() < Math.min(lastMs, this.lingerEndMs)) {
-      if (this.servers.every((server) => server.connections.size === 0)) return
-      await new Promise<void>((resolve) => clock.after(LINGER_LOOK_MS, resolve))
-      const now = count()
-      quiet = now === before ? quiet + 1 : 0
-      before = now
-    }
-  }
-
-  private requestCount(sendsOnly: boolean): number {
-    let count = 0
-    for (const { histogram, isSend, requestCode } of this.memory.requests.latencies()) {
-      const isOfClient = !this.registry.get(requestCode)?.polledBySlaves
-      if (isSend || (!sendsOnly && isOfClient)) count += histogram.count
-    }
-    return count
-  }
-
-  /** Waits for `leave`, but not beyond `untilMs` when NameServers do not answer, and then for the last requests. */
-  private async seeClientsOff(services: BrokerServices, untilMs: number): Promise<void> {
-    const { clock } = this.deps.env
-    // Clients learn of other brokers from the NameServers: without any, waiting for clients to move is pointless. `leave`
-    // empties the list of NameServers, so a broker that has already left counts as one that had some.
-    const hasNameServers = services.outer.nameServerCount > 0 || this.leaving !== null
-    await new Promise<void>((resolve) => {
-      const limit = clock.after(Math.max(0, untilMs - clock.monotonicMs()), resolve)
-      void this.leave().then(() => {
-        limit.cancel()
-        resolve()
-      })
-    })
-    if (hasNameServers) await this.linger(() => this.requestCount(false))
-  }
-
   private async shutDown(graceMs: number): Promise<void> {
     this.timer?.cancel()
     this.admission?.stop()
-    const services = this.open
-    if (services === null) {
-      await Promise.all(this.servers.map((server) => server.stop(0)))
-      return
-    }
-    const { clock } = this.deps.env
-    const untilMs = clock.monotonicMs() + graceMs
-    this.lingerEndMs = untilMs
-    if (graceMs > 0) await this.seeClientsOff(services, untilMs)
-    // Unregister even when the grace period is over; do not wait for the NameServers' replies.
-    void services.outer.stop()
-    services.masterServices.drain()
-    // Answer parked pulls before the servers stop: a server does not count them as work in flight, and would close their
-    // connections unanswered.
-    services.longPolling.stop()
-    await new Promise<void>((resolve) => clock.soon(resolve))
-    const leftMs = Math.max(0, untilMs - clock.monotonicMs())
-    await Promise.all(this.servers.map((server) => server.stop(leftMs)))
-    services.stats.stop()
-    services.slave?.stop()
-    this.roles?.stop()
-    services.spreader.stop()
-    await services.masterServices.stop()
-    // Replication ends after the clients and everything that appends for them: their acknowledgements may need replicas.
-    const { ha } = services
-    if (ha.group === null) await stopReplication(ha, this.config, clock, untilMs)
-    else ha.stop()
-    services.claim.stop()
-    const unwritten = await writeAll(services)
-    await services.client.close()
-    if (unwritten.length === 0) return
-    const message = `not everything was written: ${unwritten.map((one) => one.message).join('; ')}`
-    throw new ApogeeError('BROKER_STOP_INCOMPLETE', message, { cause: unwritten[0] })
+    if (this.shutdown !== null) await this.shutdown.stop(graceMs)
+    else await Promise.all(this.servers.map((server) => server.stop(0)))
   }
-}
-
-/** Writes all tables, then closes the store. Returns an error for each part that could not be written. */
-async function writeAll({ files, ha, store, timers }: BrokerServices): Promise<Error[]> {
-  const unwritten = await flushTables(files)
-  await timers.saveForApache().catch((error: Error) => unwritten.push(error))
-  if (unwritten.length === 0) ha.group?.tables.stop()
-  await store.close().catch((error: Error) => unwritten.push(error))
-  return unwritten
 }

@@ -1,7 +1,8 @@
 export { Broker, type BrokerPorts } from './broker.ts'
+export type { BrokerDeps } from './broker-deps.ts'
 export type { BrokerMachine } from './broker-options.ts'
 export { startRefusals } from './broker-role.ts'
-export type { BrokerDeps, BrokerServices } from './broker-services.ts'
+export type { BrokerServices } from './broker-services.ts'
 export { BrokerConfig, configKey, type MachineFacts } from './config/broker-config.ts'
 export {
   type BrokerConfigValues,

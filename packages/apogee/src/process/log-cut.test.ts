@@ -6,58 +6,52 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ApogeeProcess, runToEnd, testFolder } from '../testing/apogee-process.ts'
 import { RawClient } from '../testing/raw-client.ts'
 
+const SMALL = [
+  'mappedFileSizeCommitLog=1048576',
+  'messageIndexEnable=false',
+  'haMetadataIntervalMs=100',
+].flatMap((setting) => ['--set', setting])
+
+/** Waits until the broker has exactly the messages `wanted`. */
+async function has(client: RawClient, run: ApogeeProcess, wanted: string[]): Promise<void> {
+  const all = (): Promise<string[]> => client.pullAll(`127.0.0.1:${run.ports.broker}`, 'orders')
+  const endMs = performance.now() + 20_000
+  while ((await all()).join() !== wanted.join() && performance.now() < endMs) await sleep(20)
+  deepEqual(await all(), wanted)
+}
+
 test('a slave whose side an operator gives up starts anew in its process: same ports, same configuration, told in the log', async (t) => {
   const folder = testFolder(t)
   const client = new RawClient()
   t.after(() => client.close())
   const namesrv = await ApogeeProcess.serve(t, ['namesrv', '--port', '0'])
   const common = ['-n', `127.0.0.1:${namesrv.ports.namesrv}`, '--port', '0']
-  const small = [
-    'mappedFileSizeCommitLog=1048576',
-    'messageIndexEnable=false',
-    'haMetadataIntervalMs=100',
-  ].flatMap((setting) => ['--set', setting])
   const store = join(folder, 'master')
   const startMaster = (): Promise<ApogeeProcess> =>
-    ApogeeProcess.serve(t, ['broker', ...common, ...small, '--store', store])
+    ApogeeProcess.serve(t, ['broker', ...common, ...SMALL, '--store', store])
   const conf = join(folder, 'slave.conf')
   writeFileSync(conf, 'brokerRole = SLAVE\nbrokerId = 1\nfileReservedTime = 48\n')
-  const slaveStore = ['--store', join(folder, 'slave')]
-  const all = async (run: ApogeeProcess): Promise<string[]> =>
-    await client.pullAll(`127.0.0.1:${run.ports.broker}`, 'orders')
-  const has = async (run: ApogeeProcess, wanted: string[]): Promise<void> => {
-    const endMs = performance.now() + 20_000
-    const isSo = async (): Promise<boolean> => (await all(run)).join() === wanted.join()
-    while (!(await isSo()) && performance.now() < endMs) await sleep(20)
-    deepEqual(await all(run), wanted)
-  }
+  const slaveFlags = ['-c', conf, ...common, ...SMALL, '--store', join(folder, 'slave')]
 
   let master = await startMaster()
-  const slave = await ApogeeProcess.serve(t, [
-    'broker',
-    '-c',
-    conf,
-    ...common,
-    ...small,
-    ...slaveStore,
-  ])
+  const slave = await ApogeeProcess.serve(t, ['broker', ...slaveFlags])
   const send = (body: string): Promise<unknown> =>
     client.send(`127.0.0.1:${master.ports.broker}`, 'orders', body)
   await send('kept')
-  await has(slave, ['kept'])
+  await has(client, slave, ['kept'])
   master.kill('SIGTERM')
   equal(await master.ended, 0)
   cpSync(store, join(folder, 'aside'), { recursive: true })
   master = await startMaster()
   await send('lost')
-  await has(slave, ['kept', 'lost'])
+  await has(client, slave, ['kept', 'lost'])
   master.kill('SIGKILL')
   await master.ended
   rmSync(store, { recursive: true })
   cpSync(join(folder, 'aside'), store, { recursive: true })
 
   // A master without a NameServer does not find its slave, and takes other messages.
-  master = await ApogeeProcess.serve(t, ['broker', '--port', '0', ...small, '--store', store])
+  master = await ApogeeProcess.serve(t, ['broker', '--port', '0', ...SMALL, '--store', store])
   await send('new')
   master.kill('SIGTERM')
   await master.ended
@@ -72,7 +66,7 @@ test('a slave whose side an operator gives up starts anew in its process: same p
   match(resolved.text, /only slave 1 has 1 message .*\n.*agree again/)
   const { port } = await slave.event('broker_restarted')
   equal(port, slave.ports.broker)
-  await has(slave, ['kept', 'new'])
+  await has(client, slave, ['kept', 'new'])
   equal(readdirSync(join(folder, 'slave', 'diverged')).length, 1)
   ok((await fetch(`http://127.0.0.1:${slave.ports.http}/readyz`)).ok)
 

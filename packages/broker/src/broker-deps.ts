@@ -1,0 +1,36 @@
+import type { ApogeeError } from '@apogee/base'
+import type { ConnectOptions, Env, TlsIdentity } from '@apogee/env'
+import type { Logger } from '@apogee/remoting'
+import type { BrokerMachine } from './broker-options.ts'
+import type { LogCut } from './replication/mend-log.ts'
+import type { TakeBackDeps } from './replication/take-back-tail.ts'
+
+export interface BrokerDeps {
+  env: Env
+  log: Logger
+  machine?: BrokerMachine
+  /**
+   * Enables TLS on both ports, beside plain text: the first byte of a connection tells which it is. Called for each
+   * handshake, so that certificates can be replaced while the broker runs.
+   */
+  tls?: () => TlsIdentity | null
+  /** TLS options of the connections to NameServers and other brokers; they are used whatever `useTLS` says. */
+  clientTls?: NonNullable<ConnectOptions['tls']>
+  /**
+   * Saves configuration changes made at runtime (request code 25) for the next start. Resolves to null, or to the reason
+   * why it failed. Without this function such changes last until the broker stops.
+   */
+  keepConfig?: (changes: ReadonlyMap<string, string>) => Promise<string | null>
+}
+
+/** What the services need while they are made: the broker's dependencies, its port, and callbacks into it. */
+export interface StartDeps extends BrokerDeps {
+  /** The main port in use. It is written into records. */
+  port: number
+  /** Restarts the broker in place, with its log cut as given. */
+  diverged: (cut: LogCut) => void
+  /** See TakeBackDeps. */
+  answer: TakeBackDeps['answer']
+  /** The broker cannot keep its guarantees any more. */
+  failed: (error: ApogeeError) => void
+}

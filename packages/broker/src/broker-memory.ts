@@ -1,0 +1,78 @@
+import type { BrokerDeps } from './broker-deps.ts'
+import { dayOf } from './broker-options.ts'
+import type { TableOwners } from './broker-tables.ts'
+import { ConsumerManager } from './clients/consumer-manager.ts'
+import { FilterCompiler } from './clients/filter-compiler.ts'
+import { ProducerManager } from './clients/producer-manager.ts'
+import { ProxiedClients } from './clients/proxied-clients.ts'
+import { PullSubscriptions } from './clients/pull-subscriptions.ts'
+import { RebalanceLockManager } from './clients/rebalance-lock-manager.ts'
+import type { BrokerConfig } from './config/broker-config.ts'
+import { ConsumerOffsetManager } from './offset/consumer-offset-manager.ts'
+import { LongPolling } from './pull/long-polling.ts'
+import { LockOwners } from './replication/group/lock-owners.ts'
+import { OffsetResets } from './replication/group/offset-resets.ts'
+import { ReplicaState } from './replication/replica-state.ts'
+import { SlaveOffsets } from './replication/slave/slave-offsets.ts'
+import { BrokerStats } from './stats/broker-stats.ts'
+import { RequestMetrics } from './stats/request-metrics.ts'
+import { DeletedGroups } from './subscription/deleted-groups.ts'
+import { MessageRequestModes } from './subscription/message-request-modes.ts'
+import { SubscriptionGroupManager } from './subscription/subscription-group-manager.ts'
+import { DeletedTopics } from './topic/deleted-topics.ts'
+import { TopicConfigManager } from './topic/topic-config-manager.ts'
+import { StoreIdentity } from './versions/store-identity.ts'
+
+/** The parts of a broker that need neither port nor store. */
+export interface MemoryServices extends TableOwners {
+  config: BrokerConfig
+  consumers: ConsumerManager
+  producers: ProducerManager
+  proxied: ProxiedClients
+  subscriptions: PullSubscriptions
+  compiler: FilterCompiler
+  locks: RebalanceLockManager
+  longPolling: LongPolling
+  stats: BrokerStats
+  requests: RequestMetrics
+}
+
+export function memoryServices(
+  config: BrokerConfig,
+  { env, log, machine }: BrokerDeps,
+): MemoryServices {
+  const { clock } = env
+  const common = { clock, log }
+  const stats = new BrokerStats({ dayOf: dayOf(machine ?? {}) }, { clock })
+  const compiler = new FilterCompiler(config)
+  const groups = new SubscriptionGroupManager(config, common)
+  const consumers = new ConsumerManager(config, { ...common, compiler, stats })
+  const longPolling = new LongPolling(config, { clock })
+  consumers.onReplaced = ({ data, filter }) => longPolling.filterReplaced(data.topic, filter)
+  return {
+    config,
+    topics: new TopicConfigManager(config, common),
+    deleted: new DeletedTopics(() => config.values.topicsMax),
+    groups,
+    deletedGroups: new DeletedGroups(
+      () => config.values.groupsMax,
+      () => clock.wallMs(),
+    ),
+    modes: new MessageRequestModes(config, common),
+    offsets: new ConsumerOffsetManager(config, common),
+    slaveOffsets: new SlaveOffsets(),
+    lockOwners: new LockOwners(),
+    offsetResets: new OffsetResets(),
+    replicaState: new ReplicaState(),
+    identity: new StoreIdentity(env.random),
+    consumers,
+    producers: new ProducerManager(config, common),
+    proxied: new ProxiedClients(),
+    subscriptions: new PullSubscriptions(config, { clock, groups, consumers, compiler, stats }),
+    compiler,
+    locks: new RebalanceLockManager({}, { clock }),
+    longPolling,
+    stats,
+    requests: new RequestMetrics(),
+  }
+}

@@ -1,0 +1,160 @@
+// Connects the parts of a broker with its replication, between a master and its slaves or within a Raft group.
+
+import type { Env } from '@apogee/env'
+import { isInGroup } from '@apogee/ha'
+import type { Logger, RemotingClient } from '@apogee/remoting'
+import type { RecoveryReport } from '@apogee/store'
+import type { StartDeps } from './broker-deps.ts'
+import type { BaseServices, OpenedStore } from './broker-store.ts'
+import { flushTables } from './broker-tables.ts'
+import { raftFolder } from './config/raft-group.ts'
+import { boundOffsets } from './offset/bound-offsets.ts'
+import { anyReplica } from './peers/addressee.ts'
+import { lacksEndOf } from './replication/apache-master-log.ts'
+import { advanceToProgress } from './replication/emptied-queues.ts'
+import { GroupMember } from './replication/group/group-member.ts'
+import type { GroupTables } from './replication/group/group-tables.ts'
+import { OffsetHandover } from './replication/group/offset-handover.ts'
+import { OffsetQuorum } from './replication/group/offset-quorum.ts'
+import { type HaServices, haServices } from './replication/ha-services.ts'
+import { MasterWatch } from './replication/master-watch.ts'
+import { RecordCopies } from './replication/record-copies.ts'
+import { SlaveService } from './replication/slave/slave-service.ts'
+import { TakeBack, type TakeBackResult } from './replication/take-back-tail.ts'
+import { recoverTopics } from './topic/topic-recovery.ts'
+
+export interface ReplicationServices {
+  ha: HaServices
+  masterWatch: MasterWatch
+  copies: RecordCopies
+}
+
+/**
+ * Makes the tables fit the recovered log, and waits until the topics are on disk. A master first takes back what only
+ * its slaves have.
+ */
+export async function settleTables(
+  base: BaseServices,
+  { crashed, endMissing }: RecoveryReport,
+  { answer, env, log, port }: StartDeps,
+): Promise<TakeBackResult> {
+  const { config, files, identity, replicaState, slaveOffsets, store, timers, topics } = base
+  identity.open()
+  const isMaster = config.values.brokerRole !== 'SLAVE'
+  let result: TakeBackResult = { takesBack: false, cut: null, haPort: null }
+  if (isMaster) {
+    if (replicaState.wasSlave) topics.takeOver()
+    const flush = (): Promise<Error[]> => flushTables(files)
+    const deps = { ...base, answer, env, log, port, flush, endMissing }
+    result = await new TakeBack(config, deps).run()
+    advanceToProgress(base, log)
+    boundOffsets(base.offsets, store, { clock: env.clock, crashed })
+  }
+  await recoverTopics({ ...base, log })
+  await files.deleted.saveSoon()
+  await files.topics.saveSoon()
+  timers.addApacheProgress()
+  // Apache's checkpoint is replaced, so what it says must be in a file of this broker.
+  if ((await files.timers.saveSoon()) === null) timers.forgetApacheFiles()
+  if (config.values.enableDLegerCommitLog) {
+    slaveOffsets.join(isInGroup(raftFolder(config.values.storePathRootDir), env.disk))
+    await files.slaveOffsets.saveSoon()
+  }
+  replicaState.started(!isMaster, identity.replicaSetId !== null)
+  if (isMaster) identity.found()
+  await Promise.all([files.replicaState.saveSoon(), files.identity.saveSoon()])
+  return result
+}
+
+/** Makes the replication for this broker's role. Nothing listens or connects yet. */
+export function replicationServices(
+  base: BaseServices,
+  opened: OpenedStore,
+  { haPort, takesBack }: TakeBackResult,
+  deps: StartDeps,
+): ReplicationServices {
+  const { client, config, outer, store } = base
+  const { diverged: mend, env, log, port } = deps
+  const isWholeAgain = (at: number): Promise<boolean> => copies.isWholeAgain(store, at)
+  const ha =
+    opened.groupTables === null
+      ? haServices(config, { ...base, env, log, port, haPort, takesBack, isWholeAgain, mend })
+      : joinGroup(base, opened.groupTables, opened.committed, deps)
+  const { group } = ha
+  const masterWatch = new MasterWatch(ha)
+  const copies = new RecordCopies(config, { client, replicas: replicasOf(base), outer, group })
+  store.mendFrom(copies.fetch, () => group?.node.commit ?? Number.POSITIVE_INFINITY)
+  return { ha, masterWatch, copies }
+}
+
+/** Returns a client whose requests reach only the replicas of this broker. */
+export function replicasOf(base: BaseServices): Pick<RemotingClient, 'invoke'> {
+  return base.peers.to(() => anyReplica(base))
+}
+
+/** Makes the member of a Raft group, and connects the group's tables with the log that replicates them and with their files. */
+function joinGroup(
+  base: BaseServices,
+  tables: GroupTables,
+  committed: OpenedStore['committed'],
+  deps: StartDeps,
+): GroupMember {
+  const { config, files, identity, offsets, schedule, slaveOffsets, store, timers } = base
+  const { env, keepConfig, log } = deps
+  const firstTerm = base.topics.dataVersion.stateVersion
+  const parts = { identity, keepConfig, offsets, store, tables, firstTerm }
+  const member = new GroupMember(config, { ...deps, ...parts })
+  // Save changed topics and groups, and answer their requests, only once every later master has the change.
+  committed.ready = (done) => member.whenCommitted(done)
+  const { node } = member
+  const common = { client: replicasOf(base), clock: env.clock, log, node }
+  const applied = (): number => store.watermarks.dispatched
+  tables.open({
+    store,
+    schedule,
+    timers,
+    append: (body) => node.append(body),
+    hasLegacyMember: () => node.peers.some(({ controlRevision }) => controlRevision === 0),
+    refusal: () => node.refusal(),
+    handover: new OffsetHandover(config, { ...common, committed: slaveOffsets, applied }),
+    quorum: new OffsetQuorum({
+      ...common,
+      offsets,
+      saveCommitted: () => files.slaveOffsets.saveSoon(),
+    }),
+    save: async () => {
+      const [failed] = await flushTables(files)
+      if (failed) throw failed
+    },
+  })
+  return member
+}
+
+/** Returns null for a master and for a member of a Raft group. */
+export function slaveService(
+  parts: BaseServices & ReplicationServices,
+  common: { clock: Env['clock']; log: Logger },
+): SlaveService | null {
+  const { config, ha, masterWatch: watch, slaveOffsets: committed } = parts
+  // In a Raft group any node can become the master while it runs; RoleChanges sees to that.
+  if (ha.group !== null) return null
+  // Consumers go on without the group, so that its next master must not send them back to these offsets.
+  parts.offsetResets.clear()
+  if (ha.slave === null) {
+    // Clients committed these while this broker was a slave; they were kept only to be sent to its master.
+    committed.clear()
+    return null
+  }
+  const service = new SlaveService(config, {
+    ...parts,
+    ...common,
+    committed,
+    replication: ha.slave,
+    lacksOwnEnd: (address, runtime) =>
+      lacksEndOf(parts.store.replication, { address, runtime }, parts.client),
+    watch,
+    recoverTopics: () => recoverTopics({ ...parts, log: common.log }),
+  })
+  ha.changed = () => service.replicationChanged()
+  return service
+}

@@ -1,0 +1,135 @@
+import { ApogeeError } from '@apogee/base'
+import type { Clock } from '@apogee/env'
+import type { HandlerRegistry, RemotingServer } from '@apogee/remoting'
+import type { BrokerServices } from './broker-services.ts'
+import { flushTables } from './broker-tables.ts'
+import { stopReplication } from './replication/ha-services.ts'
+
+/** A leaving broker looks for new requests this often, and stops waiting after so many looks in a row without one. */
+const LINGER_LOOK_MS = 50
+const LINGER_QUIET_LOOKS = 5
+
+export interface BrokerShutdownDeps {
+  clock: Clock
+  /** The handlers of the main port. */
+  registry: HandlerRegistry
+  /** The servers that listen, kept up to date by the broker. */
+  servers: readonly RemotingServer[]
+  /** Ends the role changes of a member of a Raft group. */
+  stopRoles: () => void
+}
+
+/** Stops a broker whose store is open: sends its clients away, stops the services in order, and writes everything. */
+export class BrokerShutdown {
+  private readonly services: BrokerServices
+  private readonly deps: BrokerShutdownDeps
+  private leaving: Promise<void> | null = null
+  /** Monotonic time at which `linger` gives up in any case: the end of the grace period of `stop`. */
+  private lingerEndMs = Number.POSITIVE_INFINITY
+
+  constructor(services: BrokerServices, deps: BrokerShutdownDeps) {
+    this.services = services
+    this.deps = deps
+  }
+
+  /** See Broker.leave. */
+  leave(): Promise<void> {
+    this.leaving ??= this.sendClientsAway()
+    return this.leaving
+  }
+
+  /** See Broker.stop. Call it once. */
+  async stop(graceMs: number): Promise<void> {
+    const { services } = this
+    const { clock } = this.deps
+    const untilMs = clock.monotonicMs() + graceMs
+    this.lingerEndMs = untilMs
+    if (graceMs > 0) await this.seeClientsOff(untilMs)
+    // Unregister even when the grace period is over; do not wait for the NameServers' replies.
+    void services.outer.stop()
+    services.masterServices.drain()
+    // Answer parked pulls before the servers stop: a server does not count them as work in flight, and would close their
+    // connections unanswered.
+    services.longPolling.stop()
+    await new Promise<void>((resolve) => clock.soon(resolve))
+    const leftMs = Math.max(0, untilMs - clock.monotonicMs())
+    await Promise.all(this.deps.servers.map((server) => server.stop(leftMs)))
+    services.stats.stop()
+    services.slave?.stop()
+    this.deps.stopRoles()
+    services.spreader.stop()
+    await services.masterServices.stop()
+    // Replication ends after the clients and everything that appends for them: their acknowledgements may need replicas.
+    const { ha } = services
+    if (ha.group === null) await stopReplication(ha, this.services.config, clock, untilMs)
+    else ha.stop()
+    services.claim.stop()
+    const unwritten = await writeAll(services)
+    await services.client.close()
+    if (unwritten.length === 0) return
+    const message = `not everything was written: ${unwritten.map((one) => one.message).join('; ')}`
+    throw new ApogeeError('BROKER_STOP_INCOMPLETE', message, { cause: unwritten[0] })
+  }
+
+  private async sendClientsAway(): Promise<void> {
+    const { ha, outer } = this.services
+    await ha.group?.retire()
+    if (this.services.config.values.brokerId === 0 && outer.nameServerCount > 0) {
+      await outer.retire()
+      await this.linger(() => this.requestCount(true))
+    }
+    await outer.stop()
+  }
+
+  /**
+   * Gives clients with an outdated route time to move on; their requests are still served. Ends when `count` has not grown
+   * for LINGER_QUIET_LOOKS looks, which a broker without traffic reaches soon, or when no client is connected.
+   */
+  private async linger(count: () => number): Promise<void> {
+    const { clock } = this.deps
+    const lastMs = clock.monotonicMs() + this.services.config.values.drainLingerMillis
+    let quiet = 0
+    let before = count()
+    while (quiet < LINGER_QUIET_LOOKS && clock.monotonicMs() < Math.min(lastMs, this.lingerEndMs)) {
+      if (this.deps.servers.every((server) => server.connections.size === 0)) return
+      await new Promise<void>((resolve) => clock.after(LINGER_LOOK_MS, resolve))
+      const now = count()
+      quiet = now === before ? quiet + 1 : 0
+      before = now
+    }
+  }
+
+  private requestCount(sendsOnly: boolean): number {
+    let count = 0
+    for (const { histogram, isSend, requestCode } of this.services.requests.latencies()) {
+      const isOfClient = !this.deps.registry.get(requestCode)?.polledBySlaves
+      if (isSend || (!sendsOnly && isOfClient)) count += histogram.count
+    }
+    return count
+  }
+
+  /** Waits for `leave`, but not beyond `untilMs` when NameServers do not answer, and then for the last requests. */
+  private async seeClientsOff(untilMs: number): Promise<void> {
+    const { clock } = this.deps
+    // Clients learn of other brokers from the NameServers: without any, waiting for clients to move is pointless. `leave`
+    // empties the list of NameServers, so a broker that has already left counts as one that had some.
+    const hasNameServers = this.services.outer.nameServerCount > 0 || this.leaving !== null
+    await new Promise<void>((resolve) => {
+      const limit = clock.after(Math.max(0, untilMs - clock.monotonicMs()), resolve)
+      void this.leave().then(() => {
+        limit.cancel()
+        resolve()
+      })
+    })
+    if (hasNameServers) await this.linger(() => this.requestCount(false))
+  }
+}
+
+/** Writes all tables, then closes the store. Returns an error for each part that could not be written. */
+async function writeAll({ files, ha, store, timers }: BrokerServices): Promise<Error[]> {
+  const unwritten = await flushTables(files)
+  await timers.saveForApache().catch((error: Error) => unwritten.push(error))
+  if (unwritten.length === 0) ha.group?.tables.stop()
+  await store.close().catch((error: Error) => unwritten.push(error))
+  return unwritten
+}

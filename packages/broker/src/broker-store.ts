@@ -1,0 +1,94 @@
+// Opens the store of a broker, and makes the services that a master needs before it takes back what its slaves have.
+
+import type { DelayLevels } from '@apogee/protocol'
+import { RemotingClient } from '@apogee/remoting'
+import { MessageStore, type RecoveryReport } from '@apogee/store'
+import type { BrokerDeps, StartDeps } from './broker-deps.ts'
+import type { MemoryServices } from './broker-memory.ts'
+import { clientOptions, storeOptions } from './broker-options.ts'
+import { STARTING } from './broker-retention.ts'
+import { loadTable, loadTables, type TableDeps, type TableFiles } from './broker-tables.ts'
+import { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
+import { OwnClaim } from './name-servers/own-claim.ts'
+import { PeerClient } from './peers/peer-client.ts'
+import type { Ready, TableFile } from './persist/table-file.ts'
+import { SnapshotPlace } from './replication/group/group-references.ts'
+import { GroupTables } from './replication/group/group-tables.ts'
+import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
+import { TimerMessageService } from './timer/timer-message-service.ts'
+
+/** The store, its tables, and the clients for other servers. */
+export interface BaseServices extends MemoryServices {
+  store: MessageStore
+  schedule: ScheduleMessageService
+  timers: TimerMessageService
+  files: TableFiles
+  /** For requests to NameServers. Requests to other brokers go through `peers`. */
+  client: RemotingClient
+  peers: PeerClient
+  claim: OwnClaim
+  outer: BrokerOuterApi
+}
+
+export interface OpenedStore {
+  store: MessageStore
+  report: RecoveryReport
+  levels: DelayLevels
+  deletedFile: TableFile
+  tableDeps: TableDeps
+  /** Null unless the broker belongs to a Raft group. */
+  groupTables: GroupTables | null
+  snapshot: SnapshotPlace
+  /** Calls back when the Raft group has committed what the tables say; outside of a group, at once. */
+  committed: { ready: Ready }
+}
+
+/** Opens and recovers the store. Throws what MessageStore.open throws. */
+export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore {
+  const { config } = memory
+  const { env, log, machine = {} } = deps
+  const { clock, disk } = env
+  // Check the delay levels before the store is touched: this throws when they are illegal.
+  const levels = ScheduleMessageService.levelsOf(config)
+  const options = storeOptions(config.values, levels, deps.port, machine)
+  const isGroup = config.values.enableDLegerCommitLog
+  const groupTables = isGroup ? new GroupTables(memory, { clock, log }) : null
+  const snapshot = new SnapshotPlace()
+  const ofGroup = groupTables && {
+    control: (body: Buffer, from: number, end: number) => {
+      snapshot.came(body, from)
+      groupTables.came(body, from, end)
+    },
+    controlsKept: groupTables.kept,
+    consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),
+  }
+  const store = new MessageStore(options, { disk, clock, log, ...ofGroup })
+  const committed: { ready: Ready } = { ready: (done) => done(true) }
+  const ready: Ready = (done) => committed.ready(done)
+  const tableDeps = { config, clock, log, store, committed: ready }
+  // Load deleted topics before the store opens: its recovery must not take their records for those of new topics.
+  const deletedFile = loadTable('deleted', memory.deleted, tableDeps)
+  const report = store.open(memory.deleted.entries())
+  store.releaseBy(() => STARTING)
+  log.info({ event: 'store_open', ...report })
+  return { store, report, levels, deletedFile, tableDeps, groupTables, snapshot, committed }
+}
+
+/** Loads the tables. Throws what ConfigFile.load throws. */
+export function baseServices(
+  memory: MemoryServices,
+  { deletedFile, levels, store, tableDeps }: OpenedStore,
+  { clientTls, env, log }: BrokerDeps,
+): BaseServices {
+  const { config, deleted, stats, topics } = memory
+  const { clock } = env
+  const common = { store, clock, log, stats, topics, deleted }
+  const timers = new TimerMessageService(config, { ...common, disk: env.disk })
+  const schedule = new ScheduleMessageService(config, { ...common, levels, timers })
+  const files = loadTables({ ...memory, schedule, timers }, { deleted: deletedFile }, tableDeps)
+  const client = new RemotingClient(clientOptions(config.values, clientTls), { env, log })
+  const peers = new PeerClient({ client, clock, log })
+  const claim = new OwnClaim({ ...memory, clock, store })
+  const outer = new BrokerOuterApi(config, { claim, client, clock, log, topics })
+  return { ...memory, store, schedule, timers, files, client, peers, claim, outer }
+}
