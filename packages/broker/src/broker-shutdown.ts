@@ -1,5 +1,5 @@
 import { ApogeeError } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import { type Clock, sleep, within } from '@apogee/env'
 import type { HandlerRegistry, RemotingServer } from '@apogee/remoting'
 import type { BrokerServices } from './broker-services.ts'
 import { flushTables } from './broker-tables.ts'
@@ -92,7 +92,7 @@ export class BrokerShutdown {
     let before = count()
     while (quiet < LINGER_QUIET_LOOKS && clock.monotonicMs() < Math.min(lastMs, this.lingerEndMs)) {
       if (this.deps.servers.every((server) => server.connections.size === 0)) return
-      await new Promise<void>((resolve) => clock.after(LINGER_LOOK_MS, resolve))
+      await sleep(clock, LINGER_LOOK_MS)
       const now = count()
       quiet = now === before ? quiet + 1 : 0
       before = now
@@ -114,13 +114,7 @@ export class BrokerShutdown {
     // Clients learn of other brokers from the NameServers: without any, waiting for clients to move is pointless. `leave`
     // empties the list of NameServers, so a broker that has already left counts as one that had some.
     const hasNameServers = this.services.outer.nameServerCount > 0 || this.leaving !== null
-    await new Promise<void>((resolve) => {
-      const limit = clock.after(Math.max(0, untilMs - clock.monotonicMs()), resolve)
-      void this.leave().then(() => {
-        limit.cancel()
-        resolve()
-      })
-    })
+    await within(clock, Math.max(0, untilMs - clock.monotonicMs()), this.leave(), undefined)
     if (hasNameServers) await this.linger(() => this.requestCount(false))
   }
 }

@@ -22,3 +22,4 @@ export type {
   TlsIdentity,
 } from './ports.ts'
 export { isHostName, LOOKUP_TIMEOUT_MS } from './resolver.ts'
+export { sleep, within } from './waits.ts'

@@ -1,4 +1,4 @@
-import type { Env, Timer } from '@apogee/env'
+import { type Env, type Timer, within } from '@apogee/env'
 import { judgeClaim } from '@apogee/protocol'
 import type { Logger } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -74,13 +74,7 @@ export class MasterAdmission {
       this.yieldTo(outer.successors)
       void this.step()
     })
-    return new Promise((resolve) => {
-      const limit = env.clock.after(START_MAX_MS, resolve)
-      void this.step().then(() => {
-        limit.cancel()
-        resolve()
-      })
-    })
+    return within(env.clock, START_MAX_MS, this.step(), undefined)
   }
 
   stop(): void {

@@ -1,20 +1,9 @@
-import { isMalformed } from '@apogee/base'
-import {
-  CLAIMANT_ADDR,
-  decodeBody,
-  encodeClaim,
-  encodeHeader,
-  GetBrokerMemberGroupRequestHeader,
-  GetBrokerMemberGroupResponseBody,
-  NO_CLAIM,
-  RequestCode,
-  ResponseCode,
-  type StoreClaim,
-} from '@apogee/protocol'
+import { CLAIMANT_ADDR, encodeClaim, NO_CLAIM, type StoreClaim } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import { askIdentity } from '../peers/peer-identity.ts'
+import { queryMembers } from '../peers/queries.ts'
 import type { Holder } from './name-server-link.ts'
 
 /** Timeout of each question. A server that is silent for longer delays the start of a master no further. */
@@ -67,22 +56,14 @@ export class RivalSearch {
    * it is not registered.
    */
   async announce(): Promise<Listing> {
-    const { brokerClusterName: clusterName, brokerName, namesrvAddr } = this.config.values
     const { brokerAddr, claim, client } = this.deps
-    const fields = new Map([
-      ...encodeHeader(GetBrokerMemberGroupRequestHeader, { clusterName, brokerName }),
-      ...encodeClaim(claim.current),
-      [CLAIMANT_ADDR, brokerAddr],
-    ])
-    const request = { code: RequestCode.GET_BROKER_MEMBER_GROUP, fields }
+    const fields = [...encodeClaim(claim.current), [CLAIMANT_ADDR, brokerAddr] as const]
     const listing: Listing = { named: new Map(), hasSlaves: false }
     const { named } = listing
     const ask = async (nameServer: string): Promise<void> => {
-      // The registration reports a NameServer that is away. Those before RocketMQ 5 do not know the request.
-      const response = await client.invoke(nameServer, request, TIMEOUT_MS).catch(() => null)
-      if (response?.code !== ResponseCode.SUCCESS) return
-      const body = decodeBody(GetBrokerMemberGroupResponseBody, response.body)
-      const group = isMalformed(body) ? null : body.brokerMemberGroup
+      // The registration reports a NameServer that is away.
+      const body = await queryMembers(client, nameServer, this.config, TIMEOUT_MS, fields)
+      const group = body?.brokerMemberGroup ?? null
       if (group === null) return
       listing.hasSlaves ||= [...group.brokerAddrs.keys()].some((brokerId) => brokerId !== 0)
       const address = group.brokerAddrs.get(0)
@@ -90,7 +71,7 @@ export class RivalSearch {
       named.set(address, group.conflicts !== null && named.get(address) !== false)
     }
     // Names are resolved before the timeouts begin, which slow DNS would use up.
-    const servers = await client.expand(nameServers(namesrvAddr))
+    const servers = await client.expand(nameServers(this.config.values.namesrvAddr))
     await Promise.all(servers.map(ask))
     await client.expand([...named.keys()].filter((address) => address !== brokerAddr))
     return listing

@@ -1,5 +1,5 @@
 import { isMalformed } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import { type Clock, sleep } from '@apogee/env'
 import {
   type AckFields,
   type BatchAck,
@@ -210,7 +210,7 @@ export class Acknowledger {
   private async waitWhile(isSo: () => boolean): Promise<boolean> {
     const { clock, reviveLog } = this.deps
     while (isSo()) {
-      await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve))
+      await sleep(clock, LOOK_MS)
       if (reviveLog.isOver) return false
     }
     return true

@@ -1,16 +1,14 @@
-import { isMalformed } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
-  decodeBody,
   encodeHeader,
   GetBrokerRuntimeInfoRequestHeader,
   KVTable,
   RequestCode,
-  ResponseCode,
 } from '@apogee/protocol'
 import type { Logger, RemotingClient } from '@apogee/remoting'
 import type { LogUser, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { bodyOf } from '../peers/queries.ts'
 import type { MasterServices } from './master-services.ts'
 
 /** A replica asks its master at most once in this time. */
@@ -83,10 +81,8 @@ export class LogUsers {
     const fields = encodeHeader(GetBrokerRuntimeInfoRequestHeader, { releaseBelow })
     const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO, fields }
     try {
-      const { body, code } = await replicas.invoke(address, request, TIMEOUT_MS)
-      const info = code === ResponseCode.SUCCESS ? decodeBody(KVTable, body) : null
-      const table = info === null || isMalformed(info) ? null : info.table
-      this.releasedBelow = Number(table?.get(RELEASED_KEY)) || 0
+      const info = bodyOf(await replicas.invoke(address, request, TIMEOUT_MS), KVTable)
+      this.releasedBelow = Number(info?.table.get(RELEASED_KEY)) || 0
     } catch (err) {
       this.releasedBelow = 0
       // The warning `log_file_referenced` tells the operator when the file stays because of this.

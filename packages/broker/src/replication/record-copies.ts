@@ -1,9 +1,5 @@
-import { isMalformed } from '@apogee/base'
 import {
-  decodeBody,
   encodeHeader,
-  GetBrokerMemberGroupRequestHeader,
-  GetBrokerMemberGroupResponseBody,
   type HeaderInput,
   RequestCode,
   ResponseCode,
@@ -14,6 +10,7 @@ import type { FetchRecord, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
+import { queryMembers } from '../peers/queries.ts'
 import type { GroupMember } from './group/group-member.ts'
 
 /** How long a reader waits for a copy, for each broker that may have one. */
@@ -107,16 +104,10 @@ export class RecordCopies {
    * Returns the slaves' addresses from the first NameServer that answers. Those before RocketMQ 5 do not know the request.
    */
   private async slaves(): Promise<string[]> {
-    const { brokerClusterName: clusterName, brokerName, namesrvAddr } = this.config.values
-    const fields = encodeHeader(GetBrokerMemberGroupRequestHeader, { clusterName, brokerName })
-    const request = { code: RequestCode.GET_BROKER_MEMBER_GROUP, fields }
-    for (const nameServer of nameServers(namesrvAddr)) {
-      const answer = await this.deps.client
-        .invoke(nameServer, request, TIMEOUT_MS)
-        .catch(() => null)
-      if (answer?.code !== ResponseCode.SUCCESS) continue
-      const body = decodeBody(GetBrokerMemberGroupResponseBody, answer.body)
-      if (isMalformed(body)) continue
+    const { config, deps } = this
+    for (const nameServer of nameServers(config.values.namesrvAddr)) {
+      const body = await queryMembers(deps.client, nameServer, config, TIMEOUT_MS)
+      if (body === null) continue
       const members = [...(body.brokerMemberGroup?.brokerAddrs ?? [])]
       this.slaveIds = new Map(members.map(([brokerId, address]) => [address, brokerId]))
       return members

@@ -1,4 +1,4 @@
-import type { Clock } from '@apogee/env'
+import { type Clock, sleep } from '@apogee/env'
 import { inspectRecord, RECORD_OK, RecordView } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 
@@ -45,7 +45,7 @@ export async function isInLater(
         unreadMs += LOOK_MS
       }
     }
-    await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve))
+    await sleep(clock, LOOK_MS)
   }
   return false
 }

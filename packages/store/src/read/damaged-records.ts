@@ -1,4 +1,4 @@
-import type { Clock } from '@apogee/env'
+import { type Clock, sleep } from '@apogee/env'
 import { RecordView, recordCrcHolds } from '@apogee/protocol'
 import { holeEndOf } from '../commit-log/hole-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
@@ -130,7 +130,7 @@ export class DamagedRecords {
         return record !== null && isWhole(record) ? record : null
       } catch (error) {
         this.tell(clock.monotonicMs(), { event: 'record_copy_awaited', offset, err: error })
-        await new Promise<void>((resolve) => clock.after(SILENT_AGAIN_MS, resolve))
+        await sleep(clock, SILENT_AGAIN_MS)
       }
     }
     return null

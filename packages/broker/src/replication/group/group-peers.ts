@@ -1,4 +1,4 @@
-import type { Clock } from '@apogee/env'
+import { type Clock, sleep } from '@apogee/env'
 import { type Addresses, type Members, type RaftNode, sameAddresses } from '@apogee/ha'
 import type { Logger } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
@@ -95,7 +95,7 @@ export class GroupPeers {
       if (!node.isLeading || clock.monotonicMs() > endMs) {
         return 'it is not known whether the change holds: no majority of the group has answered in time'
       }
-      await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve))
+      await sleep(clock, LOOK_MS)
     }
     return null
   }

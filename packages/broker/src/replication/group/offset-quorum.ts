@@ -1,4 +1,4 @@
-import type { Clock, DiskError } from '@apogee/env'
+import { type Clock, type DiskError, sleep, within } from '@apogee/env'
 import type { RaftNode } from '@apogee/ha'
 import { type ExtFields, RequestCode, ResponseCode } from '@apogee/protocol'
 import {
@@ -142,13 +142,7 @@ export class OffsetQuorum implements OffsetReplicas {
   private untilCommitted(endMs: number): Promise<boolean> {
     const { clock, offsets } = this.deps
     const committed = offsets.whenKept?.() ?? Promise.resolve(false)
-    return new Promise((resolve) => {
-      const timer = clock.after(Math.max(0, endMs - clock.monotonicMs()), () => resolve(false))
-      void committed.then((isCommitted) => {
-        timer.cancel()
-        resolve(isCommitted)
-      })
-    })
+    return within(clock, Math.max(0, endMs - clock.monotonicMs()), committed, false)
   }
 
   /** Resolves to `self` when this broker is the leader, and to `none` when the group stays without one. */
@@ -168,7 +162,7 @@ export class OffsetQuorum implements OffsetReplicas {
       if (nowMs >= endMs) break
       const response = await this.attempt({ code, fields }, endMs - nowMs)
       if (response !== null) return response
-      await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve))
+      await sleep(clock, RETRY_MS)
     }
     return 'timeout'
   }

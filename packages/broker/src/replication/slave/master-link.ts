@@ -1,12 +1,12 @@
-import { isMalformed } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import type { HaProtocol, HaSlaveStatus, HaTarget } from '@apogee/ha'
-import { decodeBody, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
+import { KVTable, RequestCode } from '@apogee/protocol'
 import type { Logger, RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { MasterAddresses } from '../../name-servers/known-master.ts'
 import { mismatch } from '../../peers/addressee.ts'
 import { askIdentity } from '../../peers/peer-identity.ts'
+import { bodyOf } from '../../peers/queries.ts'
 import { APOGEE_HA_VERSION } from '../replication-info.ts'
 import {
   decideTarget,
@@ -161,9 +161,9 @@ export class MasterLink {
   private async identify(masterAddr: string): Promise<MasterAnswer> {
     const { client, clock } = this.deps
     const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO }
-    const { body, code } = await client.invoke(masterAddr, request, ASK_TIMEOUT_MS)
-    const info = code === ResponseCode.SUCCESS ? decodeBody(KVTable, body) : null
-    if (info === null || isMalformed(info)) throw new Error(`answer ${code}`)
+    const response = await client.invoke(masterAddr, request, ASK_TIMEOUT_MS)
+    const info = bodyOf(response, KVTable)
+    if (info === null) throw new Error(`answer ${response.code}`)
     const protocol = info.table.has(APOGEE_HA_VERSION) ? 'apogee' : 'apache'
     const isChecked = protocol === 'apogee' && this.config.values.haPeerProtocol !== 'apache'
     const unfit = isChecked ? null : await this.unfitness(masterAddr, info.table)
