@@ -27,7 +27,7 @@ export interface SlaveConflicts {
   judged(ours: HaVerdict, masters: HaLogPart | null): void
 }
 
-interface HaSlaveDeps extends HaDeps {
+export interface HaSlaveDeps extends HaDeps {
   readonly conflicts?: SlaveConflicts
   /**
    * Reports that this log differs from the master's from `at` (a record boundary) up to its own `end`.

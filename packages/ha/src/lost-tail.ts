@@ -1,12 +1,5 @@
 import { LimitedLog } from '@apogee/base'
-import {
-  discardSocket,
-  type Env,
-  type Listener,
-  type Net,
-  type Socket,
-  type Timer,
-} from '@apogee/env'
+import { discardSocket, type Listener, type Socket, type Timer } from '@apogee/env'
 import {
   HA_LOST_TAIL_MAGIC,
   HA_MAGIC_SIZE,
@@ -14,18 +7,13 @@ import {
   type HaStoreNote,
 } from '@apogee/protocol'
 import { type TailOutcome, TailSearch, type TailSearchOptions } from './core/tail-search.ts'
-import {
-  type HaCommonOptions,
-  type HaDeps,
-  type HaSlaveOptions,
-  quietLogger,
-  reversed,
-} from './ha-options.ts'
-import { HaSlave } from './ha-slave.ts'
+import type { HaCommonOptions, HaDeps } from './ha-options.ts'
+import type { HaSlave, HaSlaveDeps } from './ha-slave.ts'
 import type { HaSlaveStatus } from './ha-status.ts'
 import { NextRecord } from './next-record.ts'
 import { PeerFilter } from './peer-filter.ts'
 import { RepairedLog } from './repaired-log.ts'
+import { reversedSlave } from './reversed-slave.ts'
 
 export interface LostTailOptions extends HaCommonOptions, TailSearchOptions {
   /** Address of the master's replication port, to which its slaves connect. */
@@ -229,20 +217,12 @@ export class LostTail {
     this.follow(slave, socket)
   }
 
-  /** Returns an HaSlave that uses the connection which the slave has opened. */
   private slaveOn(
     socket: Socket,
-    deps: Pick<ConstructorParameters<typeof HaSlave>[1], 'onChange' | 'onDiverged' | 'replication'>,
+    deps: Pick<HaSlaveDeps, 'onChange' | 'onDiverged' | 'replication'>,
   ): HaSlave {
     const { env, log, storeNote } = this.deps
-    const { clock, disk, random } = env
-    const own: Env = { clock, disk, random, net: new MadeConnection(env, socket) }
-    return new HaSlave(slaveOptions(this.options), {
-      ...deps,
-      storeNote,
-      env: own,
-      log: quietLogger(log),
-    })
+    return reversedSlave(socket, this.options, { ...deps, env, log, storeNote })
   }
 
   private follow(slave: HaSlave, socket: Socket): void {
@@ -359,44 +339,11 @@ export class LostTail {
   }
 }
 
-/** A network whose `connect` returns the socket that the slave has opened already. HaSlave expects to connect by itself. */
-class MadeConnection implements Net {
-  readonly listen: Net['listen']
-  private readonly env: Env
-  private readonly socket: Socket
-
-  constructor(env: Env, socket: Socket) {
-    this.env = env
-    this.socket = socket
-    this.listen = (options, accept, ready) => env.net.listen(options, accept, ready)
-  }
-
-  readonly lookup: Net['lookup'] = (host, done) => this.env.net.lookup(host, done)
-
-  readonly connect: Net['connect'] = () => {
-    const { socket } = this
-    this.env.clock.soon(() => socket.events.connected?.())
-    return socket
-  }
-}
-
 function sourceOf({ masterId, masterStore, status }: HaSlave, socket: Socket | null): TailSource {
   return {
     host: socket?.remoteAddress ?? '',
     brokerId: masterId,
     end: status.masterOffset,
     store: masterStore,
-  }
-}
-
-function slaveOptions(options: LostTailOptions): HaSlaveOptions {
-  return {
-    ...reversed(options),
-    // Never waited for: LostTail stops the HaSlave at its first failure, and the real slave connects again by itself.
-    retryMs: options.housekeepingMs,
-    connectTimeoutMs: options.connectTimeoutMs,
-    // LostTail cuts nothing: it only needs to know where the logs part.
-    divergedTailMax: Number.POSITIVE_INFINITY,
-    fromLastFile: false,
   }
 }
