@@ -35,7 +35,7 @@ test('a refusal that a NameServer remembers counts until the broker is registere
   deepEqual(conflictsOf(told, [slave]), [])
 })
 
-test('members of one name with different replica sets are a problem', () => {
+test('members of one name with different replica sets are a problem, unless they report a divergence', () => {
   const member = (brokerId: number, facts: Record<string, string>) => ({
     clusterName: 'c',
     brokerName: 'a',
@@ -43,11 +43,13 @@ test('members of one name with different replica sets are a problem', () => {
     address: `host:${brokerId}`,
     runtime: new Map(Object.entries(facts)),
   })
+  const part = { from: 0, end: 200, messages: 1, countedTo: 200, firstMs: 1, lastMs: 1 }
   const checks = checkReplicaSets([
     member(1, { replicaSetId: 'ours', hasMessages: 'true' }),
     member(0, { replicaSetId: 'theirs', hasMessages: 'false' }),
     member(2, { replicaSetId: 'theirs', hasMessages: 'false' }),
     member(3, {}),
+    member(4, { replicaSetId: 'ours', divergence_4: JSON.stringify({ slave: part }) }),
   ])
   equal(checks.length, 1)
   match(checks[0]!.message, /than a\/0 host:0.*host:0 is empty, and host:1 has messages/)

@@ -1,6 +1,11 @@
 // The checks of `apogee doctor` for brokers that share a brokerName without being copies of each other.
 import type { BrokerTarget } from '@apogee/admin'
-import type { BrokerConflict, BrokerMemberGroup, ConflictSide } from '@apogee/protocol'
+import {
+  type BrokerConflict,
+  type BrokerMemberGroup,
+  type ConflictSide,
+  divergencesOf,
+} from '@apogee/protocol'
 import { type Check, problem } from './check.ts'
 import type { RuntimeInfo } from './runtime-checks.ts'
 
@@ -66,14 +71,18 @@ function hintOf(holder: ConflictSide, refused: ConflictSide): string {
   return 'stop it; then start it as a slave of the master, or with a brokerName and an empty store of its own'
 }
 
-/** Finds registered brokers of one name that belong to different replica sets: consumers would get different messages. */
+/**
+ * Finds registered brokers of one name that belong to different replica sets: consumers would get different messages. A
+ * slave that reports a divergence is left to `checkReplication`, which names the command that resolves it.
+ */
 export function checkReplicaSets(
   brokers: readonly (BrokerTarget & { readonly runtime: RuntimeInfo | null })[],
 ): Check[] {
   const members = brokers.flatMap(({ address: brokerAddr, brokerId, brokerName, runtime }) => {
     const replicaSetId = runtime?.get('replicaSetId')
     const hasMessages = runtime?.get('hasMessages') === 'true'
-    return replicaSetId === undefined
+    const isDiverged = brokerId !== 0 && divergencesOf(runtime ?? new Map()).length > 0
+    return replicaSetId === undefined || isDiverged
       ? []
       : [{ brokerAddr, brokerId, brokerName, replicaSetId, hasMessages }]
   })
