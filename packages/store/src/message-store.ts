@@ -234,7 +234,8 @@ export class MessageStore {
    * `physicalOffset` but cannot be read, it is reported as damaged, and repaired from a copy.
    */
   async readRecordAnew(physicalOffset: number, size: number): Promise<Buffer | null> {
-    const { queues, readDeps, reader, replication, tailDispatcher } = this.openParts
+    const { queues, readDeps, reader, replication, steppedOver, tailDispatcher } = this.openParts
+    await steppedOver.mendAt(physicalOffset)
     reader.forgetRange(physicalOffset, RECORD_BYTES_MAX)
     const isDispatched = physicalOffset < tailDispatcher.dispatched
     const isPlaced = async (record: Buffer, view: RecordView): Promise<boolean> =>

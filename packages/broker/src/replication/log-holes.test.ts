@@ -94,6 +94,30 @@ test('a master with an unreadable part of its log seeds a slave, which repairs t
   await pair.stop()
 })
 
+test('a slave with a hole follows at once when its master has the messages again', async () => {
+  const pair = new ReplicaPair(SEED + 5, FILES, FILES)
+  const { cluster, master, slave } = pair
+  await pair.startMaster()
+  const [from, , to] = (await fill(cluster, master)).slice(-4) as [number, number, number]
+  await master.stop()
+  const backup = master.simHost.backUp()
+  overwrite(master, from, Buffer.alloc(to - from))
+  await master.start()
+  await slave.start()
+  await pair.untilSame()
+  // By now the slave asks for the missing records only rarely.
+  await cluster.pass(30_000)
+  await master.stop()
+  master.simHost.restore(backup)
+  await master.start()
+  await cluster.until(() => {
+    const { problem, state } = slave.services.ha.slave!.status
+    return state === 'following' || problem?.code === 'HA_DIVERGED_TOO_FAR'
+  })
+  equal(slave.services.ha.slave!.status.state, 'following')
+  equal(slave.services.store.lacksRecords, false)
+})
+
 test('a Raft group whose copies all have the same hole seeds a new store', async () => {
   const group = await new BrokerGroup(SEED + 2, 3, FILES).start()
   const { cluster, nodes } = group

@@ -93,12 +93,21 @@ export class SteppedOver {
       // Nothing is requested until the other copies are known to have the same log there: do not slow down before that.
       const isAsked = this.ranges.some(({ to }) => to <= sameBelow())
       this.retryMs = isAsked ? Math.min(this.retryMs * 2, RETRY_MAX_MS) : RETRY_MIN_MS
-      this.isMending = true
-      void this.mend(fetch, sameBelow()).then(() => {
-        this.isMending = false
-        this.mendFrom(this.source!.fetch, this.source!.sameBelow)
-      })
+      void this.attempt()
     })
+  }
+
+  /** Asks for the missing records at once if the one at `offset` is among them, because another copy may have it now. */
+  async mendAt(offset: number): Promise<void> {
+    if (this.ranges.some(({ from, to }) => from <= offset && offset < to)) await this.attempt()
+  }
+
+  private async attempt(): Promise<void> {
+    if (this.source === null || this.isMending || this.isStopped) return
+    this.isMending = true
+    await this.mend(this.source.fetch, this.source.sameBelow())
+    this.isMending = false
+    this.mendFrom(this.source.fetch, this.source.sameBelow)
   }
 
   stop(): void {
