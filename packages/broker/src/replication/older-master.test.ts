@@ -82,6 +82,24 @@ test('a master with an empty volume takes the log, the tables and the replica se
   }
 })
 
+for (const lags of [false, true]) {
+  test(`a master that has lost its config folder takes the tables of a slave that ${lags ? 'lags' : 'has the same log'}`, async () => {
+    const pair = await begin(new ReplicaPair(SEED + 7))
+    const { cluster, master, slave } = pair
+    await work(pair)
+    if (lags) {
+      await slave.stop()
+      await cluster.send(master, 'later', 'only at the master', 1)
+    }
+    await master.stop()
+    if (lags) await slave.start()
+    const { disk } = master.simHost
+    for (const name of disk.list('/store/config')) disk.remove(`/store/config/${name}`)
+    await master.start()
+    await checkWhole(pair)
+  })
+}
+
 test('a slave that comes later makes the master restart and take its log', async () => {
   const pair = await begin(new ReplicaPair(SEED + 2))
   const { master, slave } = pair

@@ -1,6 +1,6 @@
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import type { PendingTakeBack } from './replica-state.ts'
-import type { Survey } from './replica-survey.ts'
+import type { StoreFacts, Survey } from './replica-survey.ts'
 
 /** How long a master waits for a slave that may be down. A running slave finds its master and connects within this time. */
 const SHORT_WAIT_MS = 4000
@@ -15,8 +15,8 @@ export interface TakeBackFacts {
   readonly survey: Survey
   /** End of the master's log. */
   readonly end: number
-  /** The store has never been started before. */
-  readonly isNew: boolean
+  /** Whether the store belongs to a replica set. It does not when it is new, or has lost its config folder. */
+  readonly hasReplicaSet: boolean
   /** The machine went down, so that the log may have lost its end, or be damaged. */
   readonly endMissing: boolean
   /** The longest wait, ms. */
@@ -38,9 +38,13 @@ type Values = Pick<BrokerConfigValues, 'brokerRole' | 'inSyncReplicas' | 'listen
 
 /** Returns which slaves the master waits for, and how long; null when it need not wait. Without I/O. */
 export function planTakeBack(values: Values, facts: TakeBackFacts): TakeBackPlan | null {
-  const { end, endMissing, isNew, pending, survey, waitMs } = facts
+  const { end, endMissing, hasReplicaSet, pending, survey, waitMs } = facts
   const needed = values.brokerRole === 'SYNC_MASTER' ? values.inSyncReplicas - 1 : 0
-  const common = { needed, waitMs, only: undefined, skipsShorter: !endMissing }
+  // A master that has lost its tables needs those of a slave, and only a comparison shows that they fit its log.
+  const hasTables = (slave: StoreFacts | null): boolean =>
+    end > 0 && !hasReplicaSet && Boolean(slave?.end && slave.replicaSetId)
+  const skipsShorter = !endMissing && !survey.slaves.some((one) => hasTables(one.facts))
+  const common = { needed, waitMs, only: undefined, skipsShorter }
   const shortWaitMs = Math.min(waitMs, SHORT_WAIT_MS)
   if (pending?.isChosen) {
     const { brokerId: only } = pending
@@ -53,6 +57,7 @@ export function planTakeBack(values: Values, facts: TakeBackFacts): TakeBackPlan
     if (slave === null && end === 0) ahead.set(brokerId, 1)
     else if (slave === null) unsure.add(brokerId)
     else if (slave.isApogee && slave.end > end) ahead.set(brokerId, slave.end)
+    else if (hasTables(slave)) unsure.add(brokerId)
     else if (!endMissing) unsure.delete(brokerId)
   }
   const isNobody = unsure.size + ahead.size === 0
@@ -64,6 +69,6 @@ export function planTakeBack(values: Values, facts: TakeBackFacts): TakeBackPlan
   // A port that the system chooses means a test or a local cluster, whose slaves start only when their master has.
   if (values.listenPort === 0 && ahead.size === 0) return null
   if (!isNobody) return { ...common, known: [...unsure], ahead, shortWaitMs }
-  if (!isNew || survey.isAnswered || needed === 0) return null
+  if (end > 0 || hasReplicaSet || survey.isAnswered || needed === 0) return null
   return { ...common, known: null, ahead, shortWaitMs: Math.min(waitMs, BLIND_WAIT_MS) }
 }

@@ -71,7 +71,7 @@ export interface TakeBackResult {
   readonly haPort: number | null
 }
 
-/** A slave whose log equals the master's, so that its tables fit the master's log. */
+/** A slave whose log the master has in full, so that its tables fit the master's log. */
 interface TableSource {
   readonly brokerId: number
   /** Its main port may be at any of these. */
@@ -120,8 +120,8 @@ export class TakeBack {
       return { takesBack: true, cut: reseedOf(store.replication, 'for-good'), haPort: null }
     }
     this.warnOfApache(survey)
-    const isNew = this.startEnd === 0 && deps.identity.replicaSetId === null
-    const facts = { ...deps, known: replicaState.slaves, end: this.startEnd, isNew }
+    const hasReplicaSet = deps.identity.replicaSetId !== null
+    const facts = { ...deps, known: replicaState.slaves, end: this.startEnd, hasReplicaSet }
     const plan = planTakeBack(config.values, { ...facts, pending, survey, waitMs: this.waitMs })
     const missing = plan === null ? [] : await this.copyLog(plan)
     const source = this.tableSource(survey)
@@ -208,9 +208,10 @@ export class TakeBack {
     const { identity, store } = this.deps
     const end = store.maxPhysicalOffset
     // An empty slave that has never followed a master has no tables to give.
-    const compared = this.held.find(
-      (one) => one.end === end && (end > 0 || one.store?.replicaSetId),
-    )
+    const compared =
+      this.held.find((one) => one.end === end && (end > 0 || one.store?.replicaSetId)) ??
+      // For a master that has lost its tables, those of a slave that lags are better than none.
+      this.held.find((one) => identity.replicaSetId === null && one.store?.replicaSetId)
     if (compared !== undefined) {
       const { brokerId, store: note } = compared
       const listed = slaves.filter((one) => one.brokerId === brokerId).map((one) => one.address)
