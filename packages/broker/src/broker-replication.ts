@@ -145,13 +145,14 @@ export function slaveService(
     committed.clear()
     return null
   }
+  const master = parts.peers.to(() => ({ ...anyReplica(parts), brokerId: 0, replicaSetId: null }))
   const service = new SlaveService(config, {
     ...parts,
     ...common,
     committed,
     replication: ha.slave,
     lacksOwnEnd: (address, runtime) =>
-      lacksEndOf(parts.store.replication, { address, runtime }, parts.client),
+      lacksEndOf(parts.store.replication, { address, runtime }, master),
     watch,
     recoverTopics: () => recoverTopics({ ...parts, log: common.log }),
   })

@@ -46,9 +46,19 @@ export async function storeServices(
   deps: StartDeps,
 ): Promise<BrokerServices> {
   const opened = openStore(memory, deps)
+  let base: BaseServices | null = null
   try {
-    return await servicesOf(memory, opened, deps)
+    if (opened.groupTables === null) {
+      const folder = raftFolder(memory.config.values.storePathRootDir)
+      leaveGroup(folder, deps.env.disk, opened.report.end)
+    }
+    base = baseServices(memory, opened, deps)
+    return await servicesOf(base, opened, deps)
   } catch (error) {
+    // A take-back has connected to other servers, and may have registered this broker.
+    void base?.outer.stop()
+    base?.claim.stop()
+    await base?.client.close()
     // The caller reports why the start failed. An error of `close` would hide that reason, so it is only logged.
     await opened.store
       .close()
@@ -58,18 +68,13 @@ export async function storeServices(
 }
 
 async function servicesOf(
-  memory: MemoryServices,
+  base: BaseServices,
   opened: OpenedStore,
   deps: StartDeps,
 ): Promise<BrokerServices> {
-  const { config, topics } = memory
   const { env, log } = deps
   const { clock } = env
-  if (opened.groupTables === null) {
-    leaveGroup(raftFolder(config.values.storePathRootDir), env.disk, opened.report.end)
-  }
-  const base = baseServices(memory, opened, deps)
-  const { client, outer, peers, schedule, timers } = base
+  const { client, config, outer, peers, schedule, timers, topics } = base
   const takenBack = await settleTables(base, opened.report, deps)
   const transactions = transactionService(base, deps)
   const pop = popService(base, deps)

@@ -109,10 +109,15 @@ export async function startReplication(
   try {
     return await master.start()
   } catch (cause) {
-    const place = hostAndPort(values.bindAddress, values.haListenPort)
-    const text = `cannot listen for slaves on ${place} (haListenPort): ${(cause as Error).message}`
-    throw new ApogeeError(RemotingError.BIND_FAILED, text, { cause })
+    throw haPortFailure(values, cause as Error)
   }
+}
+
+/** Returns the error for a replication port that cannot be listened on. */
+export function haPortFailure(values: BrokerConfig['values'], cause: Error): ApogeeError {
+  const place = hostAndPort(values.bindAddress, values.haListenPort)
+  const text = `cannot listen for slaves on ${place} (haListenPort): ${cause.message}`
+  return new ApogeeError(RemotingError.BIND_FAILED, text, { cause })
 }
 
 /** Stops replication. Before that, slaves that are not far behind get the rest of the log, if they take it by `untilMs`. */

@@ -1,9 +1,10 @@
-import { deepEqual, equal, ok } from 'node:assert/strict'
-import { test } from 'node:test'
+import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
+import { mock, test } from 'node:test'
+import { discardSocket } from '@apogee/env'
 import { ResponseCode } from '@apogee/protocol'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { properties } from '../testing/requests.ts'
-import { ReplicaPair } from './testing/replica-pair.ts'
+import { MASTER_HOST, ReplicaPair } from './testing/replica-pair.ts'
 import { expire, fillFiles, SMALL_FILES } from './testing/small-files.ts'
 
 // A master starts with a backup or with an empty volume. Its slave has the only copy of the rest.
@@ -131,6 +132,46 @@ test('a master that is killed between the log and the tables completes the take-
   await cluster.pass(5000)
   await master.start()
   await checkWhole(pair)
+})
+
+test('a take-back whose port is taken fails the start, and leaves no connection open', async () => {
+  const pair = await begin(new ReplicaPair(SEED + 8))
+  const { cluster, master } = pair
+  await pair.untilSame()
+  master.simHost.replaceDisk()
+  const broker = master.boot()
+  const { net } = master.env!
+  net.listen(
+    { host: master.host, port: broker.config.values.haListenPort },
+    discardSocket,
+    () => {},
+  )
+  const connect = mock.method(net, 'connect')
+  await rejects(cluster.settle(broker.start()), { code: 'REMOTING_BIND_FAILED' })
+  await cluster.pass(2000)
+  const sockets = connect.mock.calls.map(({ result }) => result as unknown as { isClosed: boolean })
+  ok(sockets.length > 0 && sockets.every(({ isClosed }) => isClosed))
+})
+
+test('a slave that is tied to a refused master makes it restart only once', async () => {
+  const pair = new ReplicaPair(SEED + 9, {}, { haMasterAddress: `${MASTER_HOST}:10912` })
+  const { cluster, master } = await pair.start()
+  const second = cluster.slave('10.0.0.3', { brokerId: 2 })
+  await second.start()
+  await pair.send('one')
+  await pair.untilSame()
+  await cluster.until(() => second.services.store.maxOffset('orders', 0) === 1)
+  await master.stop()
+  master.simHost.replaceDisk()
+  await second.stop()
+  await second.start({ brokerRole: 'ASYNC_MASTER', brokerId: 0 })
+  master.noticesCuts = true
+  await master.start()
+  await cluster.until(() => master.isCut)
+  await master.start()
+  await cluster.pass(10_000)
+  equal(master.isCut, false)
+  equal(pair.slave.services.store.maxOffset('orders', 0), 1)
 })
 
 test('of two slaves the longer log wins, and the other slave follows', async () => {

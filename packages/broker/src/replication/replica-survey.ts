@@ -18,7 +18,7 @@ import { askIdentity } from '../peers/peer-identity.ts'
 import { APOGEE_HA_VERSION } from './replication-info.ts'
 
 /** How long a registered broker has to describe itself. */
-const BROKER_TIMEOUT_MS = 2000
+export const BROKER_TIMEOUT_MS = 2000
 
 type Client = Pick<RemotingClient, 'invoke'>
 
@@ -89,7 +89,7 @@ export async function surveyReplicas(
 }
 
 /** Resolves to null when the broker at `address` does not answer, or says that it has another name. */
-export async function storeFactsAt(
+async function storeFactsAt(
   address: string,
   { values }: BrokerConfig,
   client: Client,

@@ -15,13 +15,20 @@ import {
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
+import type { PeerClient } from '../peers/peer-client.ts'
 import type { TableFile } from '../persist/table-file.ts'
 import type { DataVersionFields } from '../versions/data-version.ts'
 import { lostTailOptions, storeNoteOf } from './ha-options.ts'
+import { haPortFailure } from './ha-services.ts'
 import { hasExpiredAt } from './log-conflicts.ts'
 import { type LogCut, reseedOf } from './mend-log.ts'
 import type { PendingTakeBack } from './replica-state.ts'
-import { type StoreFacts, type Survey, storeFactsAt, surveyReplicas } from './replica-survey.ts'
+import {
+  BROKER_TIMEOUT_MS,
+  type StoreFacts,
+  type Survey,
+  surveyReplicas,
+} from './replica-survey.ts'
 import { APOGEE_HA_VERSION } from './replication-info.ts'
 import { MasterTables } from './slave/master-tables.ts'
 import { planTakeBack, type TakeBackPlan } from './take-back-plan.ts'
@@ -47,6 +54,7 @@ export interface TakeBackDeps extends TakeBackOwners {
   env: Env
   log: Logger
   client: RemotingClient
+  peers: PeerClient
   outer: BrokerOuterApi
   files: { readonly replicaState: TableFile }
   /** Writes all tables, and resolves to the errors. */
@@ -112,7 +120,8 @@ export class TakeBack {
     const { replicaState, store } = deps
     if (this.waitMs === 0) return await this.settle([], false)
     const survey = await this.survey()
-    if (survey.hasOtherMaster) return { takesBack: true, cut: null, haPort: null }
+    // A slave can be tied to this broker by haMasterAddress. Another restart for it would end here again.
+    if (survey.hasOtherMaster) return { takesBack: pending === null, cut: null, haPort: null }
     const later = survey.slaves.find(({ facts }) => facts !== null && hasExpiredAt(facts, deps))
     if (later !== undefined && !pending?.isChosen) {
       replicaState.beginTakeBack({ brokerId: later.brokerId, isChosen: false })
@@ -166,11 +175,11 @@ export class TakeBack {
     const unlisten = outer.onAnswer(() => {
       if (outer.successors.length > 0) search.finish()
     })
-    const running = search.run()
-    await Promise.allSettled([running])
+    const report = await search.run().catch((error: Error) => error)
     unlisten()
     await done()
-    const { taken, missing } = await running
+    if (report instanceof Error) throw haPortFailure(this.config.values, report)
+    const { taken, missing } = report
     await store.setReplica(false)
     if (missing.length === 0) log.info({ event: 'tail_settled', taken })
     else {
@@ -275,13 +284,16 @@ export class TakeBack {
   }
 
   /** Returns the tables at the address that has the store whose log was compared. */
-  private async reach({ addresses, store }: TableSource): Promise<SlaveTables> {
-    const { client, env } = this.deps
+  private async reach({ addresses, brokerId, store }: TableSource): Promise<SlaveTables> {
+    const { env, peers } = this.deps
+    const { brokerClusterName: clusterName, brokerName } = this.config.values
+    const slave = { clusterName, brokerName, brokerId, storeId: store?.storeId ?? null }
+    const client = peers.to(() => slave)
     for (const address of addresses) {
-      const facts = await storeFactsAt(address, this.config, client)
-      if (facts?.storeId !== (store?.storeId ?? null)) continue
+      const found = await peers.verify(address, slave, BROKER_TIMEOUT_MS).catch(() => null)
+      if (found === null) continue
       const tables = new MasterTables(address, { client, clock: env.clock })
-      return { tables, hasDeletionRecords: facts.storeId !== null }
+      return { tables, hasDeletionRecords: found.peer.claim.storeId !== null }
     }
     throw new Error(`the slave's main port does not answer (tried: ${addresses.join(', ')})`)
   }
