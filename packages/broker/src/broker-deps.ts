@@ -23,7 +23,7 @@ export interface BrokerDeps {
   keepConfig?: (changes: ReadonlyMap<string, string>) => Promise<string | null>
 }
 
-/** What the services need while they are made: the broker's dependencies, its port, and callbacks into it. */
+/** The dependencies of the broker, with its port and the callbacks that the services need while they are made. */
 export interface StartDeps extends BrokerDeps {
   /** The main port in use. It is written into records. */
   port: number

@@ -92,7 +92,7 @@ export function replicasOf(base: BaseServices): Pick<RemotingClient, 'invoke'> {
   return base.peers.to(() => anyReplica(base))
 }
 
-/** Makes the member of a Raft group, and connects the group's tables with the log that replicates them and with their files. */
+/** Makes the member of a Raft group, and connects the group's tables with its log and with their files. */
 function joinGroup(
   base: BaseServices,
   tables: GroupTables,
