@@ -6,9 +6,10 @@ import { BrokerGroup } from './testing/broker-group.ts'
 
 const SEED = 83_100
 const SMALL = { mappedFileSizeCommitLog: 65_536, maxMessageSize: 1024 } as const
-const ROWS = 1200
+/** With names this long, even the smallest table is larger than a file of the log. */
+const ROWS = 600
 
-const nameOf = (i: number): string => `GID_${'a_service_with_a_long_name_'.repeat(3)}${i}`
+const nameOf = (i: number): string => `GID_${'a_service_with_a_long_name_'.repeat(4)}${i}`
 const modeOf = (i: number): Mode => {
   return { topic: 'orders', consumerGroup: nameOf(i), mode: 'POP', popShareQueueNum: -1 }
 }
@@ -33,6 +34,7 @@ test('tables that are many times larger than a file of the log reach a new store
   const { store } = leader.services
   await cluster.createTopic(leader, 'orders', 1)
   addRows(leader, 0, ROWS)
+  ok(sizesOf(leader).every((rows) => rows * nameOf(0).length > SMALL.mappedFileSizeCommitLog))
   await cluster.pass(3000)
   const before = store.maxPhysicalOffset
   await cluster.pass(3000)
