@@ -1,5 +1,5 @@
 import { ApogeeError } from '@apogee/base'
-import type { Clock, Env } from '@apogee/env'
+import { type Clock, type Env, sleep } from '@apogee/env'
 import { HaMaster, type HaPeerStatus, HaSlave } from '@apogee/ha'
 import type { HaStoreNote } from '@apogee/protocol'
 import { hostAndPort, RemotingError } from '@apogee/remoting'
@@ -86,7 +86,7 @@ async function saveFollower(
 ): Promise<void> {
   replicaState.follows(brokerId)
   while ((await files.replicaState.saveSoon()) !== null) {
-    await new Promise<void>((resolve) => env.clock.after(SAVE_AGAIN_MS, resolve))
+    await sleep(env.clock, SAVE_AGAIN_MS)
   }
 }
 
@@ -132,7 +132,7 @@ export async function stopReplication(
   const endMs = Math.min(untilMs, clock.monotonicMs() + DRAIN_MAX_MS)
   const isNear = ({ gap }: HaPeerStatus): boolean => gap > 0 && gap <= values.haMaxGapNotInSync
   while (clock.monotonicMs() < endMs && master.peers.some(isNear)) {
-    await new Promise<void>((resolve) => clock.after(DRAIN_LOOK_MS, resolve))
+    await sleep(clock, DRAIN_LOOK_MS)
   }
   master.stop()
 }

@@ -1,20 +1,10 @@
-import { isMalformed } from '@apogee/base'
-import type { Clock } from '@apogee/env'
-import {
-  type BodyCodec,
-  ClusterInfo,
-  decodeBody,
-  encodeHeader,
-  GetBrokerMemberGroupRequestHeader,
-  GetBrokerMemberGroupResponseBody,
-  KVTable,
-  RequestCode,
-  ResponseCode,
-} from '@apogee/protocol'
-import { type ClientRequest, hostAndPort, type RemotingClient } from '@apogee/remoting'
+import { type Clock, within } from '@apogee/env'
+import { ClusterInfo, KVTable, RequestCode } from '@apogee/protocol'
+import { hostAndPort, type RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import { askIdentity } from '../peers/peer-identity.ts'
+import { query, queryMembers } from '../peers/queries.ts'
 import { APOGEE_HA_VERSION } from './replication-info.ts'
 
 /** How long a registered broker has to describe itself. */
@@ -67,7 +57,7 @@ export async function surveyReplicas(
   const servers = await client.expand(nameServers(namesrvAddr))
   const lists = await Promise.all(
     servers.map((address) =>
-      within(clock, timeoutMs, membersAt(address, config, client, timeoutMs)),
+      within(clock, timeoutMs, membersAt(address, config, client, timeoutMs), null),
     ),
   )
   const listed = new Map(
@@ -77,7 +67,8 @@ export async function surveyReplicas(
   await client.expand([...listed.keys()])
   const brokers = await Promise.all(
     [...listed].map(async ([address, brokerId]) => {
-      const facts = await within(clock, BROKER_TIMEOUT_MS, storeFactsAt(address, config, client))
+      const asking = storeFactsAt(address, config, client)
+      const facts = await within(clock, BROKER_TIMEOUT_MS, asking, null)
       return { brokerId, address, facts }
     }),
   )
@@ -98,7 +89,7 @@ async function storeFactsAt(
   const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO }
   const [peer, runtime] = await Promise.all([
     askIdentity(client, address, BROKER_TIMEOUT_MS).catch(() => null),
-    ask(client, address, request, KVTable, BROKER_TIMEOUT_MS),
+    query(client, address, request, KVTable, BROKER_TIMEOUT_MS),
   ])
   if (peer?.clusterName !== clusterName || peer.brokerName !== brokerName || runtime === null)
     return null
@@ -116,42 +107,14 @@ async function storeFactsAt(
 /** Resolves to the addresses by brokerId; null when the NameServer does not answer. */
 async function membersAt(
   nameServer: string,
-  { values }: BrokerConfig,
+  config: BrokerConfig,
   client: Client,
   timeoutMs: number,
 ): Promise<ReadonlyMap<number, string> | null> {
-  const { brokerClusterName: clusterName, brokerName } = values
-  const fields = encodeHeader(GetBrokerMemberGroupRequestHeader, { clusterName, brokerName })
-  const request = { code: RequestCode.GET_BROKER_MEMBER_GROUP, fields }
-  const body = await ask(client, nameServer, request, GetBrokerMemberGroupResponseBody, timeoutMs)
+  const body = await queryMembers(client, nameServer, config, timeoutMs)
   if (body !== null) return body.brokerMemberGroup?.brokerAddrs ?? new Map()
   // NameServers before RocketMQ 5 do not know that request.
   const all = { code: RequestCode.GET_BROKER_CLUSTER_INFO }
-  const info = await ask(client, nameServer, all, ClusterInfo, timeoutMs)
-  return info && (info.brokerAddrTable.get(brokerName)?.brokerAddrs ?? new Map())
-}
-
-/** Resolves to null when there is no valid answer. The caller goes on without this server. */
-async function ask<T>(
-  client: Client,
-  address: string,
-  request: ClientRequest,
-  codec: BodyCodec<T>,
-  timeoutMs: number,
-): Promise<T | null> {
-  const answer = await client.invoke(address, request, timeoutMs).catch(() => null)
-  if (answer?.code !== ResponseCode.SUCCESS) return null
-  const body = decodeBody(codec, answer.body)
-  return isMalformed(body) ? null : body
-}
-
-/** Limits the whole of `asking`, which may consist of a lookup and several requests. */
-function within<T>(clock: Clock, ms: number, asking: Promise<T | null>): Promise<T | null> {
-  return new Promise((resolve) => {
-    const timer = clock.after(ms, () => resolve(null))
-    void asking.then((answer) => {
-      timer.cancel()
-      resolve(answer)
-    })
-  })
+  const info = await query(client, nameServer, all, ClusterInfo, timeoutMs)
+  return info && (info.brokerAddrTable.get(config.values.brokerName)?.brokerAddrs ?? new Map())
 }

@@ -1,4 +1,4 @@
-import type { Clock, Env } from '@apogee/env'
+import { type Clock, type Env, sleep } from '@apogee/env'
 import { LostTail, type TailSource } from '@apogee/ha'
 import { encodeBody, HA_VERSION, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
 import {
@@ -277,7 +277,7 @@ export class TakeBack {
           break
         }
       }
-      await new Promise<void>((resolve) => clock.after(TABLES_AGAIN_MS, resolve))
+      await sleep(clock, TABLES_AGAIN_MS)
     }
     if (store?.replicaSetId) identity.join(store.replicaSetId)
     replicaState.follows(brokerId)
@@ -326,7 +326,7 @@ async function repairRecords(
   // The store puts records back into their queues that it has stepped over when it was opened. It asks for them by itself.
   const endMs = clock.monotonicMs() + PUT_BACK_MS
   while (store.lacksRecords && clock.monotonicMs() < endMs) {
-    await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve))
+    await sleep(clock, LOOK_MS)
   }
   store.mendFrom(null)
 }
