@@ -26,35 +26,40 @@ test('broker members says for whom a new group waits, and which command an edite
   await rejects(world.rows('broker members', WHERE), edited)
 })
 
-test('resolve-divergence keeps the log of one member of a Raft group', async () => {
-  const world = new AdminWorld(32)
-  await world.startNameServer()
-  const start = (i: number): ReturnType<typeof world.startBroker> =>
-    world.startBroker(i + 1, { ...RAFT, dLegerSelfId: `n${i}` })
-  // Two brokers have been groups of their own, and then masters.
-  for (const i of [0, 1]) {
-    const dLegerSelfId = `n${i}`
-    const dLegerPeers = `${dLegerSelfId}-10.0.0.${i + 1}:40911`
-    const alone = await world.startBroker(i + 1, { ...RAFT, dLegerSelfId, dLegerPeers })
-    await world.until(() => alone.services!.config.values.brokerId === 0)
-    await world.settle(alone.stop(0))
-    await world.settle((await world.startBroker(i + 1, WHERE)).stop(0))
-  }
-  const [loser, kept] = [await start(0), await start(1), await start(2)]
-  let isEmptied = false
-  loser.onRestartNeeded(() => {
-    isEmptied = true
+for (const diverged of [
+  [0, 1],
+  [0, 1, 2],
+]) {
+  test(`resolve-divergence keeps one log of a Raft group in which ${diverged.length} of 3 differ`, async () => {
+    const world = new AdminWorld(32)
+    await world.startNameServer()
+    const start = (i: number): ReturnType<typeof world.startBroker> =>
+      world.startBroker(i + 1, { ...RAFT, dLegerSelfId: `n${i}` })
+    // These brokers have been groups of their own, and then masters.
+    for (const i of diverged) {
+      const dLegerSelfId = `n${i}`
+      const dLegerPeers = `${dLegerSelfId}-10.0.0.${i + 1}:40911`
+      const alone = await world.startBroker(i + 1, { ...RAFT, dLegerSelfId, dLegerPeers })
+      await world.until(() => alone.services!.config.values.brokerId === 0)
+      await world.settle(alone.stop(0))
+      await world.settle((await world.startBroker(i + 1, WHERE)).stop(0))
+    }
+    const brokers = [await start(0), await start(1), await start(2)]
+    const kept = brokers[1]!
+    const emptied: number[] = []
+    for (const [i, broker] of brokers.entries()) broker.onRestartNeeded(() => emptied.push(i))
+    await world.pass(3000)
+    const { results } = await world.settle(
+      world.admin.brokers.status({ brokerAddr: '10.0.0.2:10911' }),
+    )
+    const [problem] = raftProblems(results[0]!.value)
+    match(problem!, /^RAFT_LOG_DIFFERS: .*n1 has the offsets 0 to \d+ .* -b raft --keep n1`/)
+    await rejects(world.run('broker resolve-divergence', { ...WHERE, keep: 'both' }), /neither/)
+    await world.run('broker resolve-divergence', { ...WHERE, keep: 'n1' })
+    await world.until(() => emptied.length === diverged.length - 1)
+    if (emptied.includes(2)) await start(2)
+    const { identity } = (await start(0)).services!
+    await world.until(() => kept.services!.config.values.brokerId === 0)
+    deepEqual(identity.replicaSetId, kept.services!.identity.replicaSetId)
   })
-  await world.pass(3000)
-  const { results } = await world.settle(
-    world.admin.brokers.status({ brokerAddr: '10.0.0.2:10911' }),
-  )
-  const [problem] = raftProblems(results[0]!.value)
-  match(problem!, /^RAFT_LOG_DIFFERS: .*n1 has the offsets 0 to \d+ .* -b raft --keep n1`/)
-  await rejects(world.run('broker resolve-divergence', { ...WHERE, keep: 'both' }), /neither/)
-  await world.run('broker resolve-divergence', { ...WHERE, keep: 'n1' })
-  await world.until(() => isEmptied)
-  const { identity } = (await start(0)).services!
-  await world.until(() => kept.services!.config.values.brokerId === 0)
-  deepEqual(identity.replicaSetId, kept.services!.identity.replicaSetId)
-})
+}

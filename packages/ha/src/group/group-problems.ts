@@ -68,6 +68,12 @@ export class GroupProblems {
     return Object.fromEntries(found.filter(([, address]) => address !== null))
   }
 
+  /** Whether the logs of members have diverged, and none of these members has a leader. */
+  get isSplit(): boolean {
+    const ids = Object.keys(this.diverged)
+    return ids.length > 0 && !ids.some((id) => this.deps.peers.linkTo(id)?.isLed)
+  }
+
   /** Why this node, which is doubtful, has no leader; null when it has one, or is not doubtful. */
   get wait(): Refusal | null {
     const { bootstrap, core, peers } = this.deps

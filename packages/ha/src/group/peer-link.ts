@@ -78,6 +78,8 @@ export class PeerLink {
   fault: Refusal | null = null
   /** host:port for clients of the other node, as long as its log is found to differ from this node's; else null. */
   divergedAt: string | null = null
+  /** Whether the other node had a leader when both logs were compared last. */
+  isLed = false
   /** Whether `fault` is that of the current connection. */
   private hasFailed = false
   /** Whether a process has ever accepted a connection at the other node's address. */
@@ -263,6 +265,7 @@ export class PeerLink {
     if (sent.logVersion !== host.logVersion) return socket.destroy()
     this.isOther = refusal !== null
     this.divergedAt = refusal?.code === OTHER_LOG.code ? other.clientAddress : null
+    this.isLed = other.isLed === true
     if (refusal !== null) return this.fail(refusal.code, refusal.message)
     // A vote that waits to be sent may not say yet that a store is gone: connect again.
     if (host.admission.stores.hasForgotten(other)) return socket.destroy()

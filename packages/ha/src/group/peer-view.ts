@@ -7,6 +7,7 @@ export interface PeerView {
     | {
         readonly divergedAt: string | null
         readonly fault: Refusal | null
+        readonly isLed: boolean
         readonly wasReached: boolean
       }
     | undefined

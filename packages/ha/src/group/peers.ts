@@ -172,7 +172,7 @@ export class Peers {
 
   linkTo(
     id: NodeId,
-  ): Pick<PeerLink, 'divergedAt' | 'fault' | 'isCompared' | 'wasReached'> | undefined {
+  ): Pick<PeerLink, 'divergedAt' | 'fault' | 'isCompared' | 'isLed' | 'wasReached'> | undefined {
     return this.links.get(id)
   }
 

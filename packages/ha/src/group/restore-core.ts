@@ -55,7 +55,12 @@ export function restoreCore(
     clock.monotonicMs(),
     () => random.below(1 << 30) / (1 << 30),
   )
-  if (isDoubtful || kept.isUnsaved) kept.save(core)
+  // A store that has met this node was another member's: it lacks the votes and acknowledgements of this one.
+  if (kept.storeOf(id) !== undefined) {
+    core.hasOlderStore(clock.monotonicMs())
+    kept.forget(id)
+  }
+  if (core.isDoubtful || kept.isUnsaved) kept.save(core)
   kept.saveStart(core, nowMs)
   return { core, kept }
 }

@@ -288,6 +288,14 @@ export class KeptState {
     this.lastStarts = { ...others(this.lastStarts), ...(start !== undefined && { [id]: start }) }
   }
 
+  /** Forgets the store and the start of a node, from the next `save` on also after a restart. */
+  forget(id: NodeId): void {
+    const without = (known: Stores): Stores =>
+      Object.fromEntries(Object.entries(known).filter(([other]) => other !== id))
+    this.stores = without(this.stores)
+    this.lastStarts = without(this.lastStarts)
+  }
+
   /** Whether the files have the newest term and members already. */
   knows(terms: readonly TermStart[], members: readonly MembersAt[]): boolean {
     const last = terms.at(-1)

@@ -50,11 +50,16 @@ export function planOf(
   own: ApogeeCheckpointValues | null,
   crashed: boolean,
 ): RecoveryPlan {
+  // A member of a Raft group that has lost its tables needs all control records again. As the leader, it would otherwise
+  // delete the topics, groups and offsets of the others.
+  const lacksTables =
+    deps.control !== undefined && deps.disk.list(`${options.root}/config`).length === 0
   return planRecovery(files, {
     sidecar: own,
     physicMsgTimestamp: checkpoint.physicMsgTimestamp,
     logicsMsgTimestamp: checkpoint.logicsMsgTimestamp,
     hasQueues:
+      !lacksTables &&
       deps.disk.list(`${options.root}/consumequeue`).length > 0 &&
       !(own === null && deps.disk.exists(`${options.root}/${QUEUE_EXTENSION}`)),
     crashed,

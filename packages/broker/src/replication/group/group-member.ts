@@ -130,9 +130,9 @@ export class GroupMember {
     }
   }
 
-  /** Whether dLegerPeers has an edit that waits for the operator. */
-  get hasRefusedEdit(): boolean {
-    return this.edits.isRefused
+  /** Whether an edit of dLegerPeers, or a divergence that has left the group without a leader, waits for the operator. */
+  get needsOperator(): boolean {
+    return this.edits.isRefused || this.node.admission.problems.isSplit
   }
 
   /** The reasons why the group is not whole, as far as this broker knows them. Each says what the operator can do. */

@@ -83,3 +83,36 @@ test('a snapshot that nobody can notice does not win against a broker that runs 
     await expectBoth(stores)
   }
 })
+
+test('a copy of the volume of a member that lags elects nobody who lacks messages', async () => {
+  const [stores, leader, ...followers] = await group(SEED + 2)
+  // The member that has started later is the source, so that its starts do not give the copy away.
+  const [cloned, lagging] = followers
+  lagging.kill()
+  await stores.send(leader, 'two')
+  leader.kill()
+  cloned.simHost.restore(lagging.simHost.backUp())
+  await stores.join(cloned, lagging)
+  await stores.pass(ELECTIONS_MS)
+  ok(!followers.some(isLeader))
+  await stores.join(leader)
+  await expectBoth(stores)
+})
+
+test('a member that has lost only config/ gets its tables from its log before it leads', async () => {
+  const [stores, leader, lost] = await group(SEED + 3)
+  const { cluster } = stores
+  await cluster.createTopic(leader, 'idle')
+  await cluster.texts(leader, 'orders')
+  await cluster.commit(leader, 'g', 'orders', 1)
+  await stores.untilSame()
+  const folder = `${lost.services.config.values.storePathRootDir}/config`
+  await lost.stop()
+  const { disk } = lost.simHost
+  for (const name of disk.list(folder)) disk.remove(`${folder}/${name}`)
+  await stores.join(lost)
+  await stores.lead(lost)
+  equal(await cluster.offset(lost, 'g', 'orders'), 1)
+  ok(lost.services.topics.select('idle') !== undefined)
+  stores.end()
+})

@@ -73,13 +73,14 @@ export class RoleChanges {
   }
 
   /**
-   * A joining broker registers only when its edited dLegerPeers may be the reason why it has no leader: doctor finds
+   * A joining broker registers only when it has no leader and needs an operator: doctor and the admin commands find
    * brokers through the NameServers, and no other member may be left to report that.
    */
   private get mayRegister(): boolean {
-    const { hasRefusedEdit, node } = this.deps.member
+    const { member } = this.deps
+    const { node } = member
     if (this.role !== 'joining') return true
-    return !node.hasLeft && (this.isRegistered || (hasRefusedEdit && node.leader === null))
+    return !node.hasLeft && (this.isRegistered || (node.leader === null && member.needsOperator))
   }
 
   private get mayServe(): boolean {
