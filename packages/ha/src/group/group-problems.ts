@@ -7,7 +7,7 @@ import { isEmpty } from './log-summary.ts'
 import type { PeerView } from './peer-view.ts'
 
 /** The faults of a connection that only an operator can end. */
-const LASTING = /_MISMATCH$|^RAFT_LOG_DIFFERS$|^RAFT_TOO_FAR_BEHIND$/
+const LASTING = /_MISMATCH$|^RAFT_ID_TWICE$|^RAFT_LOG_DIFFERS$|^RAFT_TOO_FAR_BEHIND$/
 /** A wait is logged after this long, ms. Members that start together have found each other by then. */
 const QUIET_MS = 2000
 /** A node that is refused connects again within this time as long as it runs, ms. */
@@ -71,7 +71,7 @@ export class GroupProblems {
   /** Whether the logs of members have diverged, and none of these members has a leader. */
   get isSplit(): boolean {
     const ids = Object.keys(this.diverged)
-    return ids.length > 0 && !ids.some((id) => this.deps.peers.linkTo(id)?.isLed)
+    return ids.length > 0 && !ids.some((id) => this.deps.peers.linkTo(id)?.welcome?.isLed)
   }
 
   /** Why this node, which is doubtful, has no leader; null when it has one, or is not doubtful. */

@@ -30,6 +30,8 @@ export const KEEP_ALIVE_MS = 1000
 const GREETING_TIMEOUT_MS = 3000
 /** A node that has not shown for this long that messages arrive is gone, or hangs: see SIGN_MS. */
 const SILENT_MS = 1500
+/** A node that has answered within this time still runs at its address. It is longer than SIGN_MS. */
+const RECENT_MS = 500
 /** Delay after a connection was refused or lost. It is short, since an election may wait for the next one. */
 const RETRY_MS = 100
 /**
@@ -78,8 +80,9 @@ export class PeerLink {
   fault: Refusal | null = null
   /** host:port for clients of the other node, as long as its log is found to differ from this node's; else null. */
   divergedAt: string | null = null
-  /** Whether the other node had a leader when both logs were compared last. */
-  isLed = false
+  /** The other node's greeting when both logs were compared last. */
+  welcome: NodeGreeting | null = null
+  private heardMs = 0
   /** Whether `fault` is that of the current connection. */
   private hasFailed = false
   /** Whether a process has ever accepted a connection at the other node's address. */
@@ -166,6 +169,19 @@ export class PeerLink {
     if (this.isReady) this.socket?.destroy()
   }
 
+  /**
+   * Checks a greeting with the other node's id against the broker that answers at that node's address. `double`: these are
+   * two brokers. `unknown`: the node may have moved, so this link connects again to find out.
+   */
+  senderOf({ clientAddress, store }: NodeGreeting): 'member' | 'double' | 'unknown' {
+    const { host, isReady, welcome } = this
+    const isSame = welcome?.clientAddress === clientAddress && welcome.store === store
+    if (!isReady || isSame) return 'member'
+    if (host.env.clock.monotonicMs() < this.heardMs + RECENT_MS) return 'double'
+    this.moved()
+    return 'unknown'
+  }
+
   /** Connects anew, so that both nodes compare their logs again. */
   greetAgain(): void {
     this.isOutdated = false
@@ -203,6 +219,7 @@ export class PeerLink {
   }
 
   private read(reader: HaFrameReader, bytes: Buffer, sent: Sent): void {
+    this.heardMs = this.host.env.clock.monotonicMs()
     reader.push(bytes)
     for (;;) {
       const found = reader.next()
@@ -265,7 +282,7 @@ export class PeerLink {
     if (sent.logVersion !== host.logVersion) return socket.destroy()
     this.isOther = refusal !== null
     this.divergedAt = refusal?.code === OTHER_LOG.code ? other.clientAddress : null
-    this.isLed = other.isLed === true
+    this.welcome = other
     if (refusal !== null) return this.fail(refusal.code, refusal.message)
     // A vote that waits to be sent may not say yet that a store is gone: connect again.
     if (host.admission.stores.hasForgotten(other)) return socket.destroy()

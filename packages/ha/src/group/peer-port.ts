@@ -12,7 +12,7 @@ import {
 } from './greeting.ts'
 import type { NodeHost } from './node-host.ts'
 import { OTHER_LOG } from './old-log.ts'
-import { KEEP_ALIVE_MS } from './peer-link.ts'
+import { KEEP_ALIVE_MS, type PeerLink } from './peer-link.ts'
 import { decodeMessage } from './wire.ts'
 
 /** A group has few nodes, but a broken connection can stay open for a moment beside the one that replaces it. */
@@ -27,8 +27,8 @@ interface PeerPortOptions {
   readonly isAllowed: (address: string) => boolean
   /** Whether this is another node of the group. */
   readonly isPeer: (id: NodeId) => boolean
-  /** A node has connected from another IP address than the last time. */
-  readonly onMoved: (id: NodeId) => void
+  /** Returns this node's own connection to another node. */
+  readonly linkTo: (id: NodeId) => Pick<PeerLink, 'moved' | 'senderOf' | 'welcome'> | undefined
 }
 
 /** The port on which the other nodes connect to send messages to this one. */
@@ -39,8 +39,6 @@ export class PeerPort {
   private readonly sockets = new Set<Socket>()
   /** The newest connection of each node. */
   private readonly current = new Map<NodeId, Socket>()
-  /** Address for clients of the node that has connected last with each id. */
-  private readonly addresses = new Map<NodeId, string>()
   private listener: Listener | null = null
 
   constructor(options: PeerPortOptions, host: NodeHost) {
@@ -72,7 +70,6 @@ export class PeerPort {
   leave(id: NodeId): void {
     this.current.get(id)?.destroy()
     this.current.delete(id)
-    this.addresses.delete(id)
   }
 
   /** Tells a node why its messages are refused, and closes its connection. */
@@ -82,19 +79,6 @@ export class PeerPort {
     this.current.delete(id)
     socket.write(encodeHaFrame(HaFrameType.REFUSED, 0, encodeHaRefusal({ code, message })))
     socket.end()
-  }
-
-  /**
-   * Names two brokers that run with the same id, for example after a broker.conf was copied. Each connection of one closes
-   * that of the other, so that neither of them knows the reason.
-   */
-  private lookForDouble(peer: NodeId, clientAddress: string): void {
-    const before = this.addresses.get(peer)
-    this.addresses.set(peer, clientAddress)
-    const isOpen = this.sockets.has(this.current.get(peer)!)
-    if (before === undefined || before === clientAddress || !isOpen) return
-    const reason = `the brokers at ${before} and ${clientAddress} both have dLegerSelfId=${peer}`
-    this.limited.warn('raft_peer_doubled', { code: 'RAFT_ID_TWICE', peer, reason })
   }
 
   private accept(socket: Socket): void {
@@ -112,10 +96,10 @@ export class PeerPort {
     new PeerSession(socket, this.host, this.options, {
       refused: (code, reason) => this.limited.warn('raft_peer_refused', { code, address, reason }),
       known: (hello) => {
-        const { clientAddress, id } = hello
-        this.lookForDouble(id, clientAddress)
+        const { id } = hello
         const before = this.current.get(id)
-        if (before !== undefined && before.remoteAddress !== address) this.options.onMoved(id)
+        if (before !== undefined && before.remoteAddress !== address)
+          this.options.linkTo(id)?.moved()
         before?.destroy()
         this.current.set(id, socket)
         this.host.admission.stores.met(hello)
@@ -233,6 +217,14 @@ class PeerSession {
         this.host.admission.problems.strangerGreeted(hello)
       const message = `${hello.id} is no member of the group, as ${own.id} knows it`
       return this.refuse(PEER_UNKNOWN, message)
+    }
+    // A second broker with a member's id, as after a broker.conf was copied, must not replace that member's connection.
+    const link = this.options.linkTo(hello.id)
+    const sender = link?.senderOf(hello)
+    if (sender === 'unknown') return this.socket.destroy()
+    if (sender === 'double') {
+      const message = `the brokers at ${link?.welcome?.clientAddress} and ${hello.clientAddress} both have dLegerSelfId=${hello.id}: stop the second one, which is not at the address that dLegerPeers names`
+      return this.refuse('RAFT_ID_TWICE', message)
     }
     this.isGreeted = true
     void this.welcome(own, hello, Buffer.from(payload))

@@ -7,8 +7,8 @@ export interface PeerView {
     | {
         readonly divergedAt: string | null
         readonly fault: Refusal | null
-        readonly isLed: boolean
         readonly wasReached: boolean
+        readonly welcome: { readonly isLed?: boolean } | null
       }
     | undefined
   /** Null while the other node is not connected. */

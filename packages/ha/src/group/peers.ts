@@ -73,8 +73,8 @@ export class Peers {
       if (!isKnown) this.strangerCame()
       return isKnown
     }
-    const onMoved = (other: NodeId): void => this.links.get(other)?.moved()
-    this.port = new PeerPort({ host: bindAddress, port, isAllowed, isPeer, onMoved }, host)
+    const linkTo = (other: NodeId): PeerLink | undefined => this.links.get(other)
+    this.port = new PeerPort({ host: bindAddress, port, isAllowed, isPeer, linkTo }, host)
   }
 
   /** Rejects when the port cannot be listened on. */
@@ -172,7 +172,7 @@ export class Peers {
 
   linkTo(
     id: NodeId,
-  ): Pick<PeerLink, 'divergedAt' | 'fault' | 'isCompared' | 'isLed' | 'wasReached'> | undefined {
+  ): Pick<PeerLink, 'divergedAt' | 'fault' | 'isCompared' | 'wasReached' | 'welcome'> | undefined {
     return this.links.get(id)
   }
 

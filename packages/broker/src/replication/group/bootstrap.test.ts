@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { ResponseCode } from '@apogee/protocol'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
 import { isLeader } from './testing/broker-group.ts'
 import { problemsOf, Stores } from './testing/stores.ts'
@@ -116,3 +117,19 @@ for (const [key, code] of [
     stores.end()
   })
 }
+
+test('a copy of the broker.conf of a member neither disturbs that member nor counts in its place', async () => {
+  const stores = await Stores.withMessages(SEED + 4, 3, 'one')
+  const leader = await stores.leader()
+  const [member, down] = stores.nodes.filter((node) => node !== leader) as Three
+  const copy = stores.cluster.node('10.0.0.9', { ...member.values, bindAddress: '10.0.0.9' })
+  down.kill()
+  await copy.start()
+  await stores.until(() => problemsOf(copy).includes('RAFT_ID_TWICE'))
+  await stores.pass(2000)
+  await stores.send(leader, 'two')
+  member.kill()
+  ok((await stores.cluster.send(leader, 'orders', 'three')).code !== ResponseCode.SUCCESS)
+  copy.kill()
+  stores.end()
+})
