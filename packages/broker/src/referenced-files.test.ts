@@ -1,8 +1,15 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { ResponseCode } from '@apogee/protocol'
+import {
+  encodeHeader,
+  MessageConst,
+  PopLiteMessageRequestHeader,
+  RequestCode,
+  ResponseCode,
+} from '@apogee/protocol'
 import type { BrokerNode } from './replication/slave/testing/cluster-world.ts'
 import type { Popped } from './testing/pop.ts'
+import { properties, sendRequest, topicUpdate } from './testing/requests.ts'
 import { RetentionScene } from './testing/retention-scene.ts'
 
 const startOf = ({ services }: BrokerNode): number => services.store.minPhysicalOffset
@@ -113,6 +120,27 @@ test('messages that are received in order keep their file, but only for ten minu
   const tookMs = await cluster.until(() => startOf(master) > 0, 600_000, 10_000)
   ok(tookMs > 500_000)
   ok(scene.warnings.some(({ event }) => event === 'pop_ordered_messages_expire'))
+  await scene.stop()
+})
+
+test('a message of a lite topic keeps its file while it is in flight', async () => {
+  const scene = await new RetentionScene('single', 2108).start()
+  const { cluster, master } = scene
+  const { groups, pop, store, topics } = master.services
+  topics.update([topicUpdate('chats', { attributes: new Map([['+message.type', 'LITE']]) })])
+  groups.update([{ ...groups.find('g')!, attributes: new Map([['+lite.bind.topic', 'chats']]) }])
+  pop.lite.subscriptions.add('client', 'g', 'chats', ['a'])
+  const lite = { topic: 'chats', properties: properties([MessageConst.LITE_TOPIC, 'a']) }
+  await cluster.ask(master.address, sendRequest(lite, 'first'))
+  const reader = { clientId: 'client', consumerGroup: 'g', topic: 'chats' }
+  const header = { ...reader, maxMsgNum: 1, invisibleTime: 60_000, pollTime: 0 }
+  const fields = encodeHeader(PopLiteMessageRequestHeader, header)
+  const { code } = await cluster.ask(master.address, { code: RequestCode.POP_LITE_MESSAGE, fields })
+  equal(code, ResponseCode.SUCCESS)
+  await scene.fill(2)
+  scene.force(master)
+  match(store.runtimeInfo().get('commitLogReferencedBy')!, /in flight by POP \(1\)/)
+  equal(startOf(master), 0)
   await scene.stop()
 })
 

@@ -1,13 +1,17 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import {
   inspectRecord,
+  MessageSysFlag,
   RECORD_BLANK,
+  RECORD_BORN_HOST,
   RECORD_MAGIC,
   RECORD_MAGIC_V1,
   RECORD_MAGIC_V2,
   RECORD_OK,
   RECORD_PHYSICAL_OFFSET,
+  RECORD_QUEUE_OFFSET,
   RECORD_SHORT,
+  RECORD_SYS_FLAG,
   RecordView,
   recordCrcHolds,
 } from '@apogee/protocol'
@@ -18,6 +22,8 @@ import type { LogReplication } from '@apogee/store'
  * and the host at which the record was stored.
  */
 export const PRINT_SIZE = 80
+/** The store host follows an IPv4 born host and the store time. Only hole records have none. */
+const STORE_HOST_AT = RECORD_BORN_HOST + 16
 /** Bytes that are read at once in search of a record. */
 const WINDOW_SIZE = 128 * 1024
 /** A record is searched for in this many bytes: more than the largest one has. */
@@ -50,11 +56,17 @@ export class LogRecords {
     return bytes.length < PRINT_SIZE ? null : { offset, bytes: bytes.toString('hex') }
   }
 
-  /** Whether a record of another log is in this one, too; null: this log does not have its offset (any more). */
+  /**
+   * Whether a record of another log is in this one, too. Null: this log does not have its offset (any more), or one of the
+   * logs has a hole there.
+   */
   async has(record: LogRecord | undefined): Promise<boolean | null> {
     if (record === undefined || record.offset < this.log.minOffset) return null
     const own = await this.at(record.offset)
-    return own === null ? null : own.bytes === record.bytes
+    if (own === null) return null
+    if (own.bytes === record.bytes) return true
+    const around = await this.before(record.offset + PRINT_SIZE, this.log.minOffset)
+    return [record, around].some((one) => holeEndOf(one) > record.offset) ? null : false
   }
 
   /**
@@ -121,6 +133,16 @@ export class LogRecords {
       if (bytesRead === 0 || done === length) return into.subarray(0, done)
     }
   }
+}
+
+/** Returns the end of the part that a hole record stands for (see LogHoles), and −1 for every other record. */
+function holeEndOf(record: LogRecord | undefined): number {
+  const head = Buffer.from(record?.bytes ?? '', 'hex')
+  if (head.length < PRINT_SIZE) return -1
+  const isHole =
+    readInt32(head, RECORD_SYS_FLAG) === MessageSysFlag.TRANSACTION_PREPARED &&
+    readInt64(head, STORE_HOST_AT) === 0
+  return isHole ? readInt64(head, RECORD_QUEUE_OFFSET) : -1
 }
 
 /** Returns how many bytes differ in two texts of hex digits. */

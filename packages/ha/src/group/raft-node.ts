@@ -194,6 +194,11 @@ export class RaftNode implements NodeHost {
     return this.fitness.isWhole(this.nowMs, isKnown) && isKnown
   }
 
+  /** Whether this node's store may lack what the group has committed, as an empty or a restored one does. */
+  get isDoubtful(): boolean {
+    return this.core.isDoubtful
+  }
+
   /** Whether this node has left the group, according to the others. What it shows then is out of date. */
   get hasLeft(): boolean {
     return this.core.leader === null && this.others.isRefused

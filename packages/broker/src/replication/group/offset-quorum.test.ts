@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { RequestCode, ResponseCode } from '@apogee/protocol'
+import { QueryConsumerOffsetRequestHeader, RequestCode, ResponseCode } from '@apogee/protocol'
 import { type Response, silentLogger } from '@apogee/remoting'
 import { type BrokerNode, ClusterWorld } from '../slave/testing/cluster-world.ts'
 import { OffsetQuorum } from './offset-quorum.ts'
@@ -110,4 +110,19 @@ test('commits beyond the limit of waiters are refused, and the others time out',
     answers.map(({ code }) => code),
     [SERVICE_NOT_AVAILABLE, SYSTEM_BUSY],
   )
+})
+
+test('a member with an empty store does not say that a group has no offset while there is no leader', async () => {
+  const { cluster, group, leader, others } = await started(SEED + 20)
+  const empty = others[0]!
+  equal(await cluster.commit(leader, 'g', 'orders', 7), SUCCESS)
+  leader.kill()
+  empty.simHost.replaceDisk()
+  await empty.start()
+  await cluster.pass(3000)
+  const header = { consumerGroup: 'g', topic: 'orders', queueId: 0 }
+  const code = RequestCode.QUERY_CONSUMER_OFFSET
+  const answer = await cluster.call(empty.address, code, QueryConsumerOffsetRequestHeader, header)
+  equal(answer.code, SERVICE_NOT_AVAILABLE)
+  for (const node of group.nodes) node.kill()
 })

@@ -50,7 +50,7 @@ export interface OffsetQuorumDeps {
   client: Pick<RemotingClient, 'invoke'>
   clock: Clock
   log: Logger
-  node: Pick<RaftNode, 'hasLeft' | 'leader' | 'leaderAddress' | 'refusal' | 'role'>
+  node: Pick<RaftNode, 'hasLeft' | 'isDoubtful' | 'leader' | 'leaderAddress' | 'refusal' | 'role'>
   offsets: Pick<ConsumerOffsetManager, 'whenKept'>
   /** Saves the offsets that consumers have committed to this follower. */
   saveCommitted: () => Promise<DiskError | null>
@@ -124,6 +124,8 @@ export class OffsetQuorum implements OffsetReplicas {
           : NOT_COMMITTED
       }
       const found = await this.askLeader(RequestCode.QUERY_CONSUMER_OFFSET, fields, endMs)
+      // A consumer that hears "not found" from an empty store would begin at the end of its queue.
+      if (typeof found === 'string' && this.deps.node.isDoubtful) return NOT_COMMITTED
       const isFound = typeof found !== 'string' && found.code === ResponseCode.SUCCESS
       return isFound ? answerOf(found) : await local()
     })

@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { RECORD_MAGIC } from '@apogee/protocol'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
 import { isLeader } from './testing/broker-group.ts'
 import { Stores } from './testing/stores.ts'
@@ -114,5 +115,23 @@ test('a member that has lost only config/ gets its tables from its log before it
   await stores.lead(lost)
   equal(await cluster.offset(lost, 'g', 'orders'), 1)
   ok(lost.services.topics.select('idle') !== undefined)
+  stores.end()
+})
+
+test('a member whose log ends where the others have a hole rejoins, and repairs it', async () => {
+  const [stores, leader, intact, lagging] = await group(SEED + 4)
+  const { cluster, nodes } = stores
+  await stores.pass(2000)
+  lagging.kill()
+  await stores.send(leader, 'two')
+  intact.kill()
+  const place = leader.services.store.positionOf('orders', 0, 1)
+  await leader.stop()
+  leader.simHost.disk.corrupt(`/store/commitlog/${'0'.repeat(20)}`, place + RECORD_MAGIC, 0xff)
+  await stores.join(leader, lagging)
+  await cluster.until(() => lagging.services.store.lacksRecords, 60_000, 500)
+  await stores.join(intact)
+  await cluster.until(() => !nodes.some(({ services }) => services.store.lacksRecords), 90_000, 500)
+  deepEqual(await cluster.allTexts(await stores.leader(), 'orders'), BOTH)
   stores.end()
 })
