@@ -273,6 +273,8 @@ export class GroupMember {
   /** Discards the log. The consumer offsets go with it, because no snapshot names those that were deleted meanwhile. */
   private reseed(isKept: boolean): void {
     const { diverged, offsets, store } = this.deps
+    // The control records that were found at the start would bring offsets back if they were applied later.
+    this.tables.settle()
     for (const { group, topic } of offsets.all()) offsets.removeTable(topic, group)
     diverged(reseedOf(store.replication, isKept ? 'for-good' : 'nothing'))
   }

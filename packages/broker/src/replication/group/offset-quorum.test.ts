@@ -95,6 +95,7 @@ test('commits beyond the limit of waiters are refused, and the others time out',
     log: silentLogger,
     node: {
       hasLeft: false,
+      isDoubtful: false,
       leader: 'n0',
       leaderAddress: null,
       role: 'leader',

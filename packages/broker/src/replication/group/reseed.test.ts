@@ -100,3 +100,29 @@ test('the largest message is replicated, also to brokers whose own limit is lowe
   equal((await group.cluster.ask(follower.address, request)).code, ResponseCode.SUCCESS)
   for (const node of group.nodes) node.kill()
 })
+
+test('a reseed that was interrupted brings no offset of a deleted topic back', async () => {
+  const stores = await smallGroup(SEED + 3)
+  const { cluster, nodes } = stores
+  const leader = await stores.leader()
+  const [behind, other] = nodes.filter((node) => node !== leader) as [BrokerNode, BrokerNode]
+  await cluster.texts(leader, 'orders')
+  await cluster.commit(leader, 'g', 'orders', 2)
+  await stores.untilSame()
+  behind.kill()
+  await cluster.deleteTopic(leader, 'orders')
+  await cluster.createTopic(leader, 'orders')
+  await expire(stores, [leader, other])
+  await behind.start()
+  behind.simHost.disk.faults.failWhen(
+    ({ kind, path }) => kind === 'remove' && path.includes('commitlog/'),
+    { code: 'EIO' },
+  )
+  await cluster.pass(4000)
+  behind.simHost.cutPower()
+  await behind.start()
+  await stores.untilSame()
+  await stores.lead(behind)
+  equal(await cluster.offset(behind, 'g', 'orders'), -1)
+  stores.end()
+})
