@@ -1,5 +1,5 @@
 import type { ApogeeError } from '@apogee/base'
-import type { Clock, Env } from '@apogee/env'
+import { type Env, sleep } from '@apogee/env'
 import {
   type HaPeerStatus,
   type HaSlaveStatus,
@@ -216,7 +216,7 @@ export class GroupMember {
     const { clock } = this.deps.env
     const endMs = clock.monotonicMs() + HAND_OVER_MS
     this.tellAll()
-    while (this.node.handOver() && clock.monotonicMs() < endMs) await later(clock)
+    while (this.node.handOver() && clock.monotonicMs() < endMs) await sleep(clock, LOOK_MS)
   }
 
   /** Called when the broker is about to stop. */
@@ -334,8 +334,4 @@ const NOT_MEMBER = {
   code: 'RAFT_NOT_MEMBER',
   message:
     'the group does not have this broker as a member: add it with `apogee broker add-member`, or stop it',
-}
-
-function later(clock: Clock): Promise<void> {
-  return new Promise((resolve) => clock.after(LOOK_MS, resolve))
 }
