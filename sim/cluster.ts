@@ -116,7 +116,8 @@ export class Cluster extends ServerWorld {
   get masters(): BrokerProcess[] {
     return this.brokers.filter((one) => {
       const services = one.isUp ? one.broker?.services : null
-      if (services?.config.values.brokerId !== 0) return false
+      // A master with a `startCut` restarts in place before it serves.
+      if (services?.config.values.brokerId !== 0 || services.startCut !== null) return false
       return services.ha.group === null || services.ha.group.refusal() === null
     })
   }
