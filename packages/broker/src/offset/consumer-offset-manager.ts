@@ -174,11 +174,15 @@ export class ConsumerOffsetManager {
     if (offsets.set(queueId, offset)) this.pulledCount++
   }
 
-  /** See OffsetBounds.returned. Also returns −1 when the group has read the queue since the start. */
+  /**
+   * See OffsetBounds.returned. Also returns −1 when the group has read the queue since the start. A consumer that is sent
+   * back drops the messages that it has not finished, so it is sent back to its committed offset if that is lower.
+   */
   returnedTo(group: string, topic: string, queueId: number, offset: number): number {
     const to = this.bounds?.returned(group, topic, queueId, offset) ?? -1
     if (to === -1 || (find(this.pulled, topic, group)?.get(queueId) ?? -1) !== -1) return -1
-    return to
+    const committed = this.queryOffset(group, topic, queueId)
+    return committed < 0 ? to : Math.min(to, committed)
   }
 
   /** The offset after the last pull of the queue, else `queryOffset`. */

@@ -107,7 +107,7 @@ test('in a new store an offset is taken as it is', () => {
 })
 
 test('a reader that comes back after a crash is not let over messages that came before it', () => {
-  const { offsets, store } = setUp([250], 280)
+  const { offsets, store } = setUp([300], 280)
   store.ends[0] = 500
   const back = (group: string, offset: number): number => {
     return offsets.returnedTo(group, 'orders', 0, offset)
@@ -115,4 +115,11 @@ test('a reader that comes back after a crash is not let over messages that came 
   deepEqual([back('g', 349), back('g', 280), back('new', 500)], [280, -1, -1])
   offsets.commitPullOffset('g', 'orders', 0, 280)
   equal(back('g', 349), -1)
+})
+
+test('a reader that is sent back after a crash gets the messages again that it has not finished', () => {
+  const { commit, offsets, store } = setUp([250], 280)
+  store.ends[0] = 500
+  commit(0, 260)
+  equal(offsets.returnedTo('g', 'orders', 0, 349), 260)
 })
