@@ -104,7 +104,8 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
 }
 
 function deleteGroup(deps: GroupAdminDeps, group: string, cleanOffset: boolean): Promise<Answer> {
-  deps.deletedGroups.add(group, cleanOffset)
+  // No broker has a group with an illegal name, so that there is no deletion to record.
+  if (validateGroup(group) === null) deps.deletedGroups.add(group, cleanOffset)
   deps.groups.delete(group)
   if (cleanOffset) deps.offsets.removeOffset(group)
   deps.stats.groupDeleted(group)
