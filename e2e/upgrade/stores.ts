@@ -19,6 +19,7 @@ export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   '1791811': ['group'],
   '421effd': ['waiting'],
   '685d4bf': ['group'],
+  '7ef1592': ['group', 'waiting'],
   '9d76c82': ['cluster', 'embedded', 'killed', 'single'],
   b948894: ['group'],
 }
