@@ -61,10 +61,11 @@ test('saved offsets are never ahead of the messages on disk, and a power cut hid
   const moved = await world.pull(again, 'g', 'orders', { offset: sent })
   equal(moved.code, ResponseCode.PULL_OFFSET_MOVED)
   const next = Number(moved.fields.get('nextBeginOffset'))
-  equal(textsOf(await world.pull(again, 'g', 'orders', { offset: next }))[0], 'new0')
-  // One that asks for what is not there yet has the same to read.
+  equal(next, offsets.queryOffset('g', 'orders', 0))
+  equal(textsOf(await world.pull(again, 'g', 'orders', { offset: next }))[end - next], 'new0')
+  // One that asks for what is not there yet, and has committed nothing, goes on with the first new message.
   const far = await world.pull(again, 'h', 'orders', { offset: 500 })
-  equal(far.fields.get('nextBeginOffset'), String(next))
+  equal(far.fields.get('nextBeginOffset'), String(end))
   await world.stop()
 })
 
