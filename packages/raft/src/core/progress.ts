@@ -46,6 +46,8 @@ export class Progress {
   refused(from: number, hint: number): void {
     const isNews = this.isProbing ? from === this.probeAt : from > this.match
     if (!isNews) return
+    // The node lacks what it had stored: its store was set back, and a late answer of its last process has raised `match`.
+    if (from <= this.match) this.match = 0
     this.next = Math.max(this.match, Math.min(hint, from))
     this.isProbing = true
     this.probeAt = -1
