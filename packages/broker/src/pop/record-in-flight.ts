@@ -1,3 +1,4 @@
+import { ApogeeError } from '@apogee/base'
 import { inspectRecord, RECORD_OK, RecordView } from '@apogee/protocol'
 import { type MessageStore, unitAt } from '@apogee/store'
 import type { CheckPoint } from './core/check-point.ts'
@@ -7,14 +8,18 @@ import type { CheckPoint } from './core/check-point.ts'
  * damaged. Rejects when it cannot be read at the moment.
  */
 export async function recordInFlight(
-  store: Pick<MessageStore, 'consumeQueue' | 'readRecord'>,
+  store: Pick<MessageStore, 'commitLog' | 'consumeQueue' | 'readRecord'>,
   { copies, queue }: CheckPoint,
   queueOffset: number,
 ): Promise<Buffer | null> {
   const position = copies?.get(queueOffset)
-  if (position === undefined) {
+  // A copy that is being stored cannot be read yet. The original stays until then, unless it was copied before.
+  const isBeingStored = position !== undefined && position >= store.commitLog.confirmed
+  if (position === undefined || isBeingStored) {
     const unit = await unitAt(store.consumeQueue(queue.topic, queue.queueId), queueOffset)
-    return unit === null ? null : store.readRecord(unit.physicalOffset, unit.size)
+    const original = unit === null ? null : await store.readRecord(unit.physicalOffset, unit.size)
+    if (original !== null || !isBeingStored) return original
+    throw new ApogeeError('POP_COPY_NOT_STORED', 'the copy of the message is not stored yet')
   }
   const copy = await store.readRecord(position)
   const view = new RecordView()
