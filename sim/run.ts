@@ -11,7 +11,7 @@ import { Cluster } from './cluster.ts'
 import { commitOffsets } from './commit-offsets.ts'
 import { consume } from './consume.ts'
 import { Faults } from './faults.ts'
-import { GROUPS, nameOf, QUEUES, TOPIC } from './names.ts'
+import { COMMITTER, GROUPS, nameOf, QUEUES, TOPIC } from './names.ts'
 import type { Fault, FaultKind, Plan, ReceiveMode } from './plan.ts'
 import { Truth } from './truth.ts'
 
@@ -97,6 +97,7 @@ class Run {
     const masters = plan.shape === 'multi-master' ? plan.brokers : 1
     await this.expect(() => cluster.masters.length === masters, START_MS, 'no master')
     await this.createTopic()
+    if (plan.shape === 'dledger') await cluster.settle(cluster.admin.groups.create(COMMITTER))
     if (plan.faults.some(({ kind }) => kind === 'restored-store')) cluster.backUp()
     const producers = this.startClients()
     await this.live()

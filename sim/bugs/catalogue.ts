@@ -1,4 +1,5 @@
 import { DELIVERY_BUGS } from './delivery-bugs.ts'
+import { OPERATION_BUGS } from './operation-bugs.ts'
 import type { PlantedBug } from './planted-bug.ts'
 
 const CORE = 'packages/raft/src/core'
@@ -19,7 +20,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'two-votes-in-a-term',
     shape: 'dledger',
-    seed: 26,
+    seed: 247,
     what: 'a node votes for everybody who asks',
     file: `${CORE}/raft-core.ts`,
     find: 'term === state.term && (state.vote === null || state.vote === from)',
@@ -28,7 +29,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'shorter-log-wins',
     shape: 'dledger',
-    seed: 57,
+    seed: 55,
     what: 'a candidate may lack what is committed',
     file: `${CORE}/candidacy.ts`,
     find: 'return candidate.end >= end',
@@ -127,7 +128,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'stored-for-not-known',
     shape: 'dledger',
-    seed: 59,
+    seed: 38,
     what: 'a leader that is replaced acknowledges what it had in hand',
     file: `${STORE}/group-log.ts`,
     find: 'log.gate.failAll(NOT_KNOWN)',
@@ -154,7 +155,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'shown-before-committed',
     shape: 'dledger',
-    seed: 37,
+    seed: 38,
     what: 'consumers see what no majority has (rocketmq#8239)',
     file: `${STORE}/commit-log/ack-gate.ts`,
     find: 'this.confirmed = Math.max(before, Math.min(local, this.replicated))',
@@ -208,7 +209,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'checkpoint-runs-ahead',
     shape: 'multi-master',
-    seed: 197,
+    seed: 365,
     what: 'a checkpoint speaks of queues that are not on the disk (rocketmq#678)',
     file: `${STORE}/lifecycle/checkpointing.ts`,
     find: 'dispatchedThrough: this.dispatchedThrough()',
@@ -226,7 +227,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'offset-before-the-handler',
     shape: 'multi-master',
-    seed: 36,
+    seed: 40,
     what: 'a consumer commits messages that are still at work',
     file: 'packages/client/src/core/process-queue.ts',
     find: 'return this.head === this.tail ? this.nextOffset : this.minOffset',
@@ -244,16 +245,19 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'lost-disk-forgotten',
     shape: 'dledger',
-    seed: 42,
+    seed: 16,
     what: 'a broker that has lost its disk has its whole vote at once',
     file: `${GROUP}/restore-core.ts`,
-    find: 'commit: min, isDoubtful, isNew }',
-    replace: 'commit: min, isDoubtful: isDoubtful && end > 0, isNew: isNew && end > 0 }',
+    // The node neither doubts its empty log, nor believes the peers that remember another store.
+    find: 'const core = new RaftCore(',
+    replace: `RaftCore.prototype.hasLostStore = RaftCore.prototype.hasOlderStore = () => {}
+      const sure = { isDoubtful: false, isNew: false }
+      const core = ((options, state, ...rest) => new RaftCore(options, end === 0 ? { ...state, ...sure } : state, ...rest))(`,
   },
   {
     name: 'half-is-a-majority',
     shape: 'dledger',
-    seed: 44,
+    seed: 57,
     what: 'one of three nodes is enough for a commit',
     file: `${CORE}/members.ts`,
     find: 'Math.floor(voters.length / 2) + 1',
@@ -262,7 +266,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'shown-before-it-is-known',
     shape: 'dledger',
-    seed: 411,
+    seed: 1451,
     what: 'a node that starts shows what may not be committed',
     file: `${GROUP}/raft-node.ts`,
     find: 'return this.fitness.isWhole(this.nowMs, isKnown) && isKnown',
@@ -307,7 +311,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'refusal-counts-as-a-vote',
     shape: 'dledger',
-    seed: 14,
+    seed: 44,
     what: 'every answer to a candidate counts as a vote for it (databend#16175)',
     file: `${CORE}/candidacy.ts`,
     find: 'else this.refused.add(from)',
@@ -334,7 +338,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'retry-forgotten',
     shape: 'dledger',
-    seed: 9,
+    seed: 19,
     what: 'a message whose handler failed is gone when the broker does not take it back at once',
     file: 'packages/client/src/consumer/send-back.ts',
     find: 'await this.sendToRetryTopic(message, fields)',
@@ -343,7 +347,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'check-sum-not-compared',
     shape: 'dledger',
-    seed: 25,
+    seed: 44,
     what: 'a damaged message is served',
     file: `${STORE}/read/record-check.ts`,
     find: 'return bodyCrc(buffer, bodyStart, bodyEnd) === readInt32(buffer, at + RECORD_BODY_CRC)',
@@ -370,7 +374,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'failed-counts-as-consumed',
     shape: 'async-replica',
-    seed: 1,
+    seed: 3,
     what: 'a message whose handler failed does not come again',
     file: 'packages/client/src/consumer/modes/concurrent-mode.ts',
     find: "if (decision.action === 'sendBack') await this.sendBack.send(message, decision)",
@@ -394,5 +398,15 @@ export const BUGS: readonly PlantedBug[] = [
     find: 'const refusal = isCommit ? await this.commit(half, message) : null',
     replace: 'const refusal = await this.commit(half, message)',
   },
+  {
+    name: 'commit-answered-at-once',
+    shape: 'dledger',
+    seed: 32,
+    what: 'a leader answers the commit of an offset before the group has it',
+    file: `${BROKER}/offset/consumer-offset.ts`,
+    find: 'if (replicas === null || oneway) return',
+    replace: 'if (replicas === null || replicas.isLeader || oneway) return',
+  },
   ...DELIVERY_BUGS,
+  ...OPERATION_BUGS,
 ]

@@ -17,7 +17,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   {
     name: 'visible-after-a-start',
     shape: 'dledger',
-    seed: 3,
+    seed: 10,
     what: 'a new leader gives messages to a second consumer before their invisible time is over',
     file: `${POP}/revive-state.ts`,
     find: 'Math.min(invisibleMs, popTime + invisibleMs - clock.wallMs())',
@@ -44,7 +44,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   {
     name: 'offset-before-the-check-point',
     shape: 'dledger',
-    seed: 136,
+    seed: 542,
     what: 'the offset of a POP group moves before the check point of the messages is stored',
     file: `${POP}/receive/pop-task.ts`,
     find: 'const status = reviveLog.appendPoint(point, this, this.pieces.length)',
@@ -81,7 +81,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   {
     name: 'delay-by-the-wall-clock',
     shape: 'multi-master',
-    seed: 43,
+    seed: 51,
     what: 'a delay ends early when the clock is set ahead',
     file: `${TIMER}/core/timer-progress.ts`,
     find: 'return (flags & TIMER_DELAYS) === 0 ? 0 : byMs',
