@@ -164,6 +164,7 @@ export class PopService {
   private loaded(parts: PopParts): void {
     if (this.current !== parts || parts.state.isOver) return
     this.phase = 'ready'
+    for (const point of parts.inFlight.finishReplaced()) parts.doneWriter.add(point)
     this.deps.offsets.onReset = this.reset
     for (const done of this.waiting.splice(0)) {
       try {

@@ -83,6 +83,27 @@ export class InFlight {
     }
   }
 
+  /**
+   * Ends each message in a check point when a later one holds it alone, and returns the check points that have changed. A
+   * new invisible time takes two records, and a crash between them would otherwise leave the message in flight twice.
+   */
+  finishReplaced(): CheckPoint[] {
+    const changed: CheckPoint[] = []
+    for (const queue of this.allQueues()) {
+      const points = [...queue.allPoints()].filter(({ isOrdered }) => !isOrdered)
+      const alone = new Map<number, CheckPoint>()
+      for (const point of points.sort((a, b) => b.popTime - a.popTime)) {
+        const replaced = point
+          .offsetsOf(~point.done)
+          .filter((offset) => alone.get(offset)?.epoch === point.epoch)
+        for (const offset of replaced) this.done(point, point.bitOf(offset))
+        if (replaced.length > 0) changed.push(point)
+        else if (point.offsets.length === 1 && !point.isDone) alone.set(point.offsets[0]!, point)
+      }
+    }
+    return changed
+  }
+
   /** Adds a check point whose record is appended. It becomes due after `settle`. */
   add(point: CheckPoint): void {
     const { points } = point.queue
