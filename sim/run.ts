@@ -23,6 +23,8 @@ const HEAL_MS = 180_000
 
 /** Time in which the links between running servers must work again. */
 const LINK_MS = 20_000
+/** The same with slow DNS: a broker resolves only two names at a time, and each takes up to five seconds. */
+const SLOW_LINK_MS = 60_000
 const MEND_MS = 65_000
 
 export interface Outcome {
@@ -210,6 +212,10 @@ class Run {
     await this.expect(isLevel, HEAL_MS, () => `the brokers are not level: ${ends().join(', ')}`)
   }
 
+  private get linkMs(): number {
+    return this.plan.faults.some(({ kind }) => kind === 'slow-dns') ? SLOW_LINK_MS : LINK_MS
+  }
+
   /** Waits until the slave follows. When the two logs have diverged, chooses a side as an operator does. */
   private async expectFollowing(): Promise<void> {
     const { cluster, plan, truth } = this
@@ -217,7 +223,7 @@ class Run {
       cluster.brokers[1]!.broker?.services?.ha.slave?.status
     const isFollowing = (): boolean => status()?.state === 'following'
     const isDiverged = (): boolean => status()?.problem?.code === 'HA_DIVERGED_TOO_FAR'
-    await this.expect(() => isFollowing() || isDiverged(), LINK_MS, 'the slave does not follow')
+    await this.expect(() => isFollowing() || isDiverged(), this.linkMs, 'the slave does not follow')
     truth.divergence.checkSlave(status()!.maxOffset, isDiverged())
     if (isFollowing()) return
     // Unless the master has lost its store, the slave's part holds nothing that a producer was promised.
@@ -225,13 +231,17 @@ class Run {
     cluster.trace.add('operator', `keeps the ${keep}`)
     const { brokerName } = cluster.brokers[1]!.broker!.config.values
     await cluster.settle(cluster.admin.divergences.resolve(brokerName, { keep }), HEAL_MS)
-    await this.expect(isFollowing, LINK_MS, 'the slave does not follow after the choice of a side')
+    await this.expect(
+      isFollowing,
+      this.linkMs,
+      'the slave does not follow after the choice of a side',
+    )
   }
 
   /** Waits until each NameServer knows each broker at its present address. */
   private async expectRegistered(): Promise<void> {
     const { cluster } = this
-    const endMs = cluster.world.clock.monotonicMs() + LINK_MS
+    const endMs = cluster.world.clock.monotonicMs() + this.linkMs
     for (const host of cluster.nameServerAddresses) {
       for (;;) {
         const request = { code: RequestCode.GET_BROKER_CLUSTER_INFO }
