@@ -139,9 +139,8 @@ export class TimerQueue {
     const record = recordIn(buffer, at, size)
     if (isRecall || isLate) {
       if (isRecall) waiting.recalled.add(message.recalledKey(record))
-      if (isLate && setClock.isBefore(storeTimeOf(record))) {
-        progress.clockWasSetAt(this.next)
-      }
+      const changes = isLate ? setClock.changesSince(storeTimeOf(record)) : 0
+      if (changes > 0) progress.clockWasSetAt(this.next, changes)
     }
     const dueMs = progress.dueOf(queueOffset, code)
     waiting.add(queueOffset, dueMs, flags, position, size)

@@ -4,13 +4,15 @@ import type { Clock } from '@apogee/env'
 const SET_MS = 100
 /** A message that was stored before the clock was set arrives within this time. */
 const LATE_MS = 10_000
+/** So many changes within that time are remembered. */
+const CHANGES_MAX = 8
 
 /** Notices when the wall clock is set. */
 export class SetClock {
   private readonly clock: Clock
   private skewMs: number
-  /** The last change, and the monotonic time at which it was noticed. */
-  private lastMs = 0
+  /** The changes that followed each other within LATE_MS, the last one first, and when the last one was noticed. */
+  private changesMs: number[] = []
   private noticedMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock) {
@@ -29,7 +31,7 @@ export class SetClock {
       return 0
     }
     this.skewMs = skewMs
-    this.lastMs = setMs
+    this.changesMs = [setMs, ...(this.wasJustSet ? this.changesMs : [])].slice(0, CHANGES_MAX)
     this.noticedMs = monotonicMs
     return setMs
   }
@@ -39,9 +41,15 @@ export class SetClock {
     return this.clock.monotonicMs() - this.noticedMs < LATE_MS
   }
 
-  /** Whether a record that arrives now was stored before the last change of the clock. */
-  isBefore(storeTimestamp: number): boolean {
-    const nowMs = this.clock.wallMs()
-    return Math.abs(storeTimestamp - (nowMs - this.lastMs)) < Math.abs(storeTimestamp - nowMs)
+  /** Returns how often the clock was set since a record was stored that arrives now. */
+  changesSince(storeTimestamp: number): number {
+    let thenMs = this.clock.wallMs()
+    let best = { count: 0, offMs: Math.abs(storeTimestamp - thenMs) }
+    for (const [index, changeMs] of this.changesMs.entries()) {
+      thenMs -= changeMs
+      const offMs = Math.abs(storeTimestamp - thenMs)
+      if (offMs < best.offMs) best = { count: index + 1, offMs }
+    }
+    return best.count
   }
 }

@@ -130,10 +130,10 @@ export class TimerProgress {
     return aheadMs
   }
 
-  /** Corrects the last `clockSet`: all messages below this queue offset were stored before that change. */
-  clockWasSetAt(queueOffset: number): void {
-    const last = this.clockSets.pop()
-    if (last !== undefined) this.clockSets.push({ ...last, queueOffset })
+  /** Corrects the last `count` calls of `clockSet`: all messages below this queue offset are older than these changes. */
+  clockWasSetAt(queueOffset: number, count = 1): void {
+    const last = this.clockSets.splice(-count)
+    this.clockSets.push(...last.map((one) => ({ ...one, queueOffset })))
   }
 
   /**

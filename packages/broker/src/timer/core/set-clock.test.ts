@@ -1,0 +1,19 @@
+import { deepEqual } from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Clock } from '@apogee/env'
+import { SetClock } from './set-clock.ts'
+
+test('a record that was on its way while the clock was set twice is older than both changes', () => {
+  let wallMs = 1_000_000
+  const setClock = new SetClock({ wallMs: () => wallMs, monotonicMs: () => 0 } as Clock)
+  const stored = [wallMs]
+  for (const byMs of [500_000, 60_000]) {
+    wallMs += byMs
+    setClock.look()
+    stored.push(wallMs)
+  }
+  deepEqual(
+    stored.map((storedMs) => setClock.changesSince(storedMs)),
+    [2, 1, 0],
+  )
+})
