@@ -3,12 +3,11 @@ import { deepEqual, equal } from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { temporaryFolder } from '../harness/processes.ts'
+import { freePorts, temporaryFolder } from '../harness/processes.ts'
 import { bin } from './cli-target.ts'
 import { schemaProblems } from './json-schema.ts'
 
 const dir = join(temporaryFolder('cli-cluster'), 'cluster')
-const BASE_PORT = '24500'
 
 interface Run {
   readonly code: number
@@ -36,7 +35,8 @@ async function states(): Promise<string[]> {
 }
 
 test('the status of a cluster on this machine follows its schema', async () => {
-  const shape = ['--mode', 'async-replica', '--masters', '1', '--base-port', BASE_PORT]
+  const base = String(await freePorts(50))
+  const shape = ['--mode', 'async-replica', '--masters', '1', '--base-port', base]
   const started = await cluster(...shape, '--detach')
   equal(started.code, 0, started.stderr)
   deepEqual(await states(), ['namesrv-1 running', 'broker-a running', 'broker-a-1 running'])

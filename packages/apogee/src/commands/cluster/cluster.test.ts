@@ -6,9 +6,11 @@ import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ApogeeProcess, type LogLine, runToEnd, testFolder } from '../../testing/apogee-process.ts'
 import { RawClient } from '../../testing/raw-client.ts'
+import { portBase } from './cluster-plan.ts'
 import type { NodeStatus } from './cluster-status.ts'
 import { readNodes } from './node-folders.ts'
 import { NodeProcess } from './node-process.ts'
+import { freeBase } from './port-search.ts'
 
 interface Run {
   readonly code: number | NodeJS.Signals
@@ -37,9 +39,18 @@ function clusterFolder(t: TestContext): {
   return { dir, run, status }
 }
 
-/** Below the ports that systems give away; tests of other processes run beside this one. */
-function basePort(): string {
-  return String(21_000 + (process.pid % 100) * 100)
+/**
+ * Returns the first of 100 free ports. They lie above the ports of the e2e suites, and below those that systems give
+ * away, because tests of other processes run beside this one.
+ */
+async function basePort(): Promise<string> {
+  const bases = Array.from({ length: 27 }, (_, i) =>
+    portBase(30_000 + ((process.pid + i) % 27) * 100),
+  )
+  const free = await freeBase(undefined, bases, ({ namesrv }) =>
+    Array.from({ length: 100 }, (_, i) => namesrv + i),
+  )
+  return String(free.namesrv)
 }
 
 async function until(isSo: () => Promise<boolean>): Promise<void> {
@@ -57,7 +68,7 @@ const seen = (items: readonly NodeStatus[]): string[] =>
 
 test('a detached cluster of double writes stays, loses a master, gets it back, and stops in order', async (t) => {
   const { dir, run, status } = clusterFolder(t)
-  const shape = ['--mode', 'sync-replica', '--masters', '1', '--base-port', basePort()]
+  const shape = ['--mode', 'sync-replica', '--masters', '1', '--base-port', await basePort()]
   const started = await run(...shape, '--set', 'slaveTimeout=1000', '--detach')
   equal(started.code, 0, started.text)
   deepEqual(seen(await status()), [
@@ -100,7 +111,7 @@ test('a detached cluster of double writes stays, loses a master, gets it back, a
 test('the start of an old master whose slave has taken its place says that it takes no messages', async (t) => {
   const { dir, run, status } = clusterFolder(t)
   const shape = ['--mode', 'async-replica', '--masters', '1', '--slaves', '2']
-  equal((await run(...shape, '--base-port', basePort(), '--detach')).code, 0)
+  equal((await run(...shape, '--base-port', await basePort(), '--detach')).code, 0)
   for (const node of ['broker-a', 'broker-a-1', 'broker-a-2']) {
     equal((await run('stop', node)).code, 0)
   }
@@ -132,7 +143,7 @@ test('the start of an old master whose slave has taken its place says that it ta
 
 test('in the foreground a signal ends all nodes; what is in the folder starts again as it is', async (t) => {
   const { dir, run, status } = clusterFolder(t)
-  const first = ['cluster', 'start', '--mode', 'multi-master', '--base-port', basePort()]
+  const first = ['cluster', 'start', '--mode', 'multi-master', '--base-port', await basePort()]
   const command = new ApogeeProcess([...first, '--dir', dir])
   t.after(() => command.kill('SIGKILL'))
   const line = await command.event('boot_success')
@@ -178,7 +189,16 @@ test('in the foreground a signal ends all nodes; what is in the folder starts ag
 
 test('the nodes of a command in the foreground end when it is killed', async (t) => {
   const { dir, status } = clusterFolder(t)
-  const words = ['cluster', 'start', '--mode', 'single', '--base-port', basePort(), '--dir', dir]
+  const words = [
+    'cluster',
+    'start',
+    '--mode',
+    'single',
+    '--base-port',
+    await basePort(),
+    '--dir',
+    dir,
+  ]
   const command = new ApogeeProcess(words)
   await command.event('boot_success')
   command.kill('SIGKILL')
@@ -188,7 +208,7 @@ test('the nodes of a command in the foreground end when it is killed', async (t)
 
 test('a node that cannot start is told with its reason, and nothing is left running', async (t) => {
   const { dir, run, status } = clusterFolder(t)
-  const shape = ['--mode', 'multi-master', '--base-port', basePort()]
+  const shape = ['--mode', 'multi-master', '--base-port', await basePort()]
   const set = ['--set', 'listenPort=many', '--set', 'flushDiskTyp=SYNC_FLUSH']
   const { code, text } = await run(...shape, ...set, '--detach')
   equal(code, 3, text)
@@ -206,7 +226,7 @@ test('a node that cannot start is told with its reason, and nothing is left runn
 
 test('a pid file is believed only while it names the very process that was started', async (t) => {
   const { dir, run, status } = clusterFolder(t)
-  const started = await run('--mode', 'single', '--base-port', basePort(), '--detach')
+  const started = await run('--mode', 'single', '--base-port', await basePort(), '--detach')
   equal(started.code, 0, started.text)
   const path = join(dir, 'broker-a', 'pid')
   const own = readFileSync(path, 'utf8')
@@ -247,7 +267,7 @@ test('modes, nodes and folders that there are not are told with what there is', 
 
 test('a Raft group elects another leader when its own is killed, and takes the node back', async (t) => {
   const { run, status } = clusterFolder(t)
-  const started = await run('--mode', 'dledger', '--base-port', basePort(), '--detach')
+  const started = await run('--mode', 'dledger', '--base-port', await basePort(), '--detach')
   equal(started.code, 0, started.text)
   const leaderOf = async (): Promise<NodeStatus | undefined> =>
     (await status()).find(({ role, serves }) => role === 'LEADER' && serves.includes('write'))
