@@ -56,7 +56,7 @@ export class ScheduleMessageService {
     return levels
   }
 
-  /** Replaces the progress with that of a file or a master. Call it only before `start` or after `rest`. */
+  /** Replaces the progress with that of a file or a master. Call it only before `start` or after `stepDown`. */
   load(
     offsets: Iterable<readonly [level: number, offset: number]>,
     version: DataVersionFields | null,
