@@ -150,9 +150,13 @@ export class Traffic {
   /** Receives and acknowledges until the client ends. A message whose acknowledgement fails comes again. */
   private async receive(): Promise<void> {
     const { ordered } = this.options
+    let max: number | undefined
     while (!this.sdk.isEnded) {
       try {
-        const messages = await this.sdk.receive(ordered, INVISIBLE_MS)
+        const messages = await this.sdk.receive(ordered, INVISIBLE_MS, max)
+        // A repeated send stores one id twice. The programs hold one message for each id, so that the other copy of a batch
+        // could never be acknowledged, and would block its queue.
+        if (new Set(messages.map(({ messageId }) => messageId)).size < messages.length) max = 1
         this.received.push(...messages)
         for (const { messageId } of messages) await this.sdk.acknowledge(ordered, messageId)
       } catch {
