@@ -187,3 +187,28 @@ test('two new brokers found no Raft group beside the one that has the messages',
   await readWaiting('afterwards')
   await job.judge(t)
 })
+
+test('a Raft group replicates over its own network, and clients reach it over another one', async (t) => {
+  const { network } = site
+  const peers: string[] = []
+  for (const [i, place] of network.places.entries()) {
+    peers.push(`n${i}-${await network.addSecondAddress(place)}:40911`)
+    for (const other of network.places) if (other !== place) await network.cut(other, place)
+  }
+  const conf = { brokerName: 'broker-a', enableDLegerCommitLog: true, dLegerPeers: peers.join(';') }
+  const pods: Pod[] = []
+  for (const i of peers.keys())
+    pods.push(await site.startPod(i, { ...conf, dLegerSelfId: `n${i}` }))
+  let leader: Pod | undefined
+  await until('a broker leads', WAIT_MS, async () => {
+    for (const pod of pods) if ((await haStatus(pod.address)).master) leader = pod
+    return leader !== undefined
+  })
+  await startJob(leader!)
+
+  const follower = pods.find((pod) => pod !== leader)!
+  equal(await sendOnce(follower.address, TOPIC), OK)
+  await leader!.kill()
+  await job.acknowledges(100)
+  await job.judge(t)
+})

@@ -51,6 +51,13 @@ export class SwitchedNetwork {
     await run(...to.command, 'nft', `add rule ip cable in ip saddr ${from.address} drop`)
   }
 
+  /** Gives a place an address in a second network, which this machine cannot reach. Returns the address. */
+  async addSecondAddress({ address, command }: Place): Promise<string> {
+    const second = address.replace('10.214.', '10.215.')
+    await run(...command, 'ip', 'addr', 'add', `${second}/24`, 'dev', 'eth0')
+    return second
+  }
+
   /** Ends all cuts. */
   async mend(): Promise<void> {
     for (const { command } of this.places) {
