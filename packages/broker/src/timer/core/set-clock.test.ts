@@ -17,3 +17,13 @@ test('a record that was on its way while the clock was set twice is older than b
     [2, 1, 0],
   )
 })
+
+test('a new record is not older than two changes of the clock that cancel each other', () => {
+  let wallMs = 1_000_000
+  const setClock = new SetClock({ wallMs: () => wallMs, monotonicMs: () => 0 } as Clock)
+  for (const byMs of [60_001, -60_000]) {
+    wallMs += byMs
+    setClock.look()
+  }
+  deepEqual(setClock.changesSince(wallMs - 3), 0)
+})

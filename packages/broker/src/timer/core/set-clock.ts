@@ -48,7 +48,8 @@ export class SetClock {
     for (const [index, changeMs] of this.changesMs.entries()) {
       thenMs -= changeMs
       const offMs = Math.abs(storeTimestamp - thenMs)
-      if (offMs < best.offMs) best = { count: index + 1, offMs }
+      // Changes that cancel each other explain a store time no better than none does.
+      if (offMs < best.offMs - SET_MS / 2) best = { count: index + 1, offMs }
     }
     return best.count
   }
