@@ -1,6 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import type { NodeId, RaftCore, Refusal } from '@apogee/raft'
+import type { Addresses, NodeId, RaftCore, Refusal } from '@apogee/raft'
 import { BetterLogs } from './better-logs.ts'
 import { Bootstrap } from './bootstrap.ts'
 import type { NodeGreeting } from './greeting.ts'
@@ -16,6 +16,8 @@ export interface AdmissionOptions {
   /** brokerClusterName and brokerName, which all members must share. */
   readonly cluster: string
   readonly name: string
+  /** dLegerPeers: the nodes that found the group, this one included, with host:port of each. */
+  readonly peers: Addresses
   /** dLegerBootstrap: the operator says that the group is new, so that a majority of its members can begin. */
   readonly bootstraps: boolean
 }
@@ -68,6 +70,18 @@ export class Admission {
     const { leader } = this.deps.core
     const flags = { ...(bootstraps && { bootstraps }), ...(leader !== null && { isLed: true }) }
     return { cluster, name, replicaSet: this.replicaSet.id, ...this.stores.own, ...flags }
+  }
+
+  /**
+   * Returns why a node that has not copied its lost log yet must not lead; null when it may. Doubtful nodes elect one of
+   * them when all voters agree, but the voters in an old part of the log need not include the node that has the rest.
+   */
+  get unheardMember(): string | null {
+    const { isDoubtful, isNew, members } = this.deps.core
+    if (!isDoubtful || !isNew || !members.voters.includes(this.options.id)) return null
+    const id = Object.keys(this.options.peers).find((one) => !members.voters.includes(one))
+    if (id === undefined) return null
+    return `${id} is in dLegerPeers, but no voter in the part of the log that this node has copied`
   }
 
   /** Another node has answered this node's greeting, and was admitted. */

@@ -1,6 +1,6 @@
 import type { ApogeeError, Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import type { Addresses, NodeId } from '@apogee/raft'
+import type { NodeId } from '@apogee/raft'
 import type { GroupLog } from '@apogee/store'
 import type { AdmissionOptions } from './admission.ts'
 import type { ReplicaSetIdentity } from './replica-set.ts'
@@ -8,8 +8,6 @@ import type { ReplicaSetIdentity } from './replica-set.ts'
 export interface RaftNodeOptions extends AdmissionOptions {
   /** dLegerGroup. */
   readonly group: string
-  /** dLegerPeers: the nodes that found the group, this one included, with host:port of each. */
-  readonly peers: Addresses
   /** preferredLeaderId: the first of these nodes that is connected and has the whole log takes over. */
   readonly preferredLeaders: readonly NodeId[]
   /** Address to listen on; `port` is the one that `peers` has for this node. */

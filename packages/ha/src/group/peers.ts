@@ -91,15 +91,15 @@ export class Peers {
 
   /**
    * Takes the members of the group: connects to nodes that are new or have moved, and
-   * disconnects from those that have left.
+   * disconnects from those that have left. The connections of `source` stay, even if it is no member.
    */
-  follow({ addresses = {}, learners }: Members): void {
+  follow({ addresses = {}, learners }: Members, source: NodeId | null = null): void {
     const before = this.addresses
     this.addresses = addresses
     this.learners = learners
     this.allow()
     for (const id of this.links.keys()) {
-      if (addresses[id] === before[id]) continue
+      if (addresses[id] === before[id] || (id === source && !(id in addresses))) continue
       this.links.get(id)?.stop()
       this.links.delete(id)
       this.clientAddresses.delete(id)

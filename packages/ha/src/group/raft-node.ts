@@ -32,7 +32,7 @@ const DOUBTFUL =
   'the log may lack what was synced: until it has that from the others, all must agree on a leader'
 
 const WAITS =
-  'messages would be lost if this node led the group: it waits for the other one. If that is lost for good, start this node again'
+  'messages would be lost if this node led the group: it waits for the other one. If that is lost for good, start this node again, without it in dLegerPeers if it is no member'
 
 /**
  * A running node of a Raft group: drives the core (RaftCore), which decides. The core's actions go to the log (LogCopy,
@@ -373,7 +373,9 @@ export class RaftNode implements NodeHost {
     this.members = members
     const { learners, voters } = members
     this.log.info({ event: 'raft_members', voters, learners })
-    this.others.follow(members)
+    // A node that copies an old part of the log finds old members there, among which its leader may not be.
+    const { end, heardCommit, leader } = this.core
+    this.others.follow(members, heardCommit > end ? leader : null)
     this.deps.changed()
   }
 
@@ -482,7 +484,8 @@ export class RaftNode implements NodeHost {
 
   private checkFitness(): void {
     const { core, logs, others } = this
-    const obstacle = others.obstacle(core.end, () => isApart(logs.summary))
+    const obstacle =
+      others.obstacle(core.end, () => isApart(logs.summary)) ?? this.admission.unheardMember
     const isGone = this.isRetiring && core.role === 'follower'
     const deferral = this.admission.check(this.nowMs)
     this.isDeferring = deferral !== null

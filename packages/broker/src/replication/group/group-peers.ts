@@ -17,7 +17,10 @@ const LOOK_MS = 10
 export interface GroupPeersDeps {
   clock: Clock
   log: Logger
-  node: Pick<RaftNode, 'aimAt' | 'isLeading' | 'isMembershipKept' | 'leaderAddress' | 'membership'>
+  node: Pick<
+    RaftNode,
+    'aimAt' | 'isDoubtful' | 'isLeading' | 'isMembershipKept' | 'leaderAddress' | 'membership'
+  >
   /** Guards an edited dLegerPeers against being overwritten, and hears when the file has the members. */
   edits?: { isOpen(): boolean; written(peers: Addresses): void }
   /** Saves configuration changes for the next start. Resolves to null, or to the reason why it failed. */
@@ -46,7 +49,8 @@ export class GroupPeers {
   look(): void {
     const { config, deps } = this
     const { membership } = deps.node
-    if (membership === this.seen) return
+    // A doubtful node may be copying an old part of the log, with old members.
+    if (membership === this.seen || deps.node.isDoubtful) return
     this.seen = membership
     const { addresses = {}, goal } = membership
     const { dLegerPeers, dLegerSelfId, preferredLeaderId } = config.values

@@ -101,3 +101,41 @@ test('a broker that has lost its disk takes the members from the group, and not 
   equal(votersOf(lost), 'n0,n1,n2')
   stores.end()
 })
+
+for (const isInterrupted of [false, true]) {
+  const how = isInterrupted ? 'restart in' : 'pass through'
+  test(`empty members that ${how} a part of the log in which their leader was no member elect nobody`, async () => {
+    const stores = await Stores.withMessages(SEED + 3, 3, 'one')
+    const [first, survivor, last] = stores.nodes as [BrokerNode, BrokerNode, BrokerNode]
+    const lost = [first, last]
+    await stores.lead(first)
+    await stores.setPeers(first, peersOf(lost, ['n0', 'n2']))
+    await stores.until(() => lost.every((node) => votersOf(node) === 'n0,n2'))
+    // A long part, so that the members stay in it for a while when they copy it.
+    for (let i = 0; i < 10; i++) await stores.cluster.send(first, 'filler', 'x'.repeat(1_000_000))
+    await stores.setPeers(first, survivor.values.dLegerPeers!)
+    await stores.until(() => votersOf(survivor) === 'n0,n1,n2' && votersOf(last) === 'n0,n1,n2')
+    await stores.send(first, 'two')
+    await stores.untilSame()
+    for (const node of lost) node.simHost.replaceDisk()
+    await stores.join(...lost)
+
+    if (isInterrupted) {
+      const isInPart = (): boolean => lost.every((node) => votersOf(node) === 'n0,n2')
+      await stores.cluster.until(isInPart, 10_000, 1)
+      survivor.kill()
+      for (const node of lost) await node.stop()
+      await stores.join(...lost)
+      await stores.pass(ELECTIONS_MS)
+      ok(isInPart() && !lost.some(isLeader))
+      equal(first.services.config.values.dLegerPeers, survivor.values.dLegerPeers)
+      await stores.join(survivor)
+    }
+    equal(await stores.leader(), survivor)
+    const { term } = survivor.services.ha.group!.node
+    await stores.untilSame()
+    equal(survivor.services.ha.group!.node.term, term)
+    for (const texts of await stores.shown()) deepEqual(texts, ['one', 'two'])
+    stores.end()
+  })
+}
