@@ -2,10 +2,14 @@ import { Breach } from './breach.ts'
 import type { Mastership } from './masterships.ts'
 import type { WallClocks } from './wall-clocks.ts'
 
-/** A message that a consumer has received by POP, with the facts that the consumer was told. */
-export interface Holding {
+interface Delivery {
   readonly body: string
   readonly brokerName: string
+  readonly reconsumeTimes: number
+}
+
+/** A message that a consumer has received by POP, with the facts that the consumer was told. */
+export interface Holding extends Delivery {
   readonly sinceMs: number
   /** The earliest time at which another consumer may get the message. */
   untilMs: number
@@ -28,14 +32,19 @@ export class PopTruth {
 
   /**
    * Records a message that arrives. The request was sent at `askedMs`, so the message is invisible from a moment after that
-   * on. `mayRepeat`: the broker may have stored the message twice.
+   * on. `mayRepeat`: the broker may have stored the message twice. Returns null for an answer that a later delivery has
+   * overtaken: a broker can be paused between the commit of a delivery and its answer, for longer than the invisible time.
    */
-  receive(body: string, brokerName: string, times: Times, mayRepeat: boolean): Holding {
+  receive(delivery: Delivery, times: Times, mayRepeat: boolean): Holding | null {
+    const { body, reconsumeTimes } = delivery
     const { askedMs: sinceMs, invisibleMs } = times
-    const before = this.holdings.get(body)
-    if (before !== undefined && !mayRepeat) this.check(before)
     const untilMs = sinceMs + invisibleMs
-    const holding = { body, brokerName, sinceMs, untilMs, isDoubtful: false, ack: null }
+    const before = this.holdings.get(body)
+    if (before !== undefined && !mayRepeat) {
+      if (reconsumeTimes < before.reconsumeTimes && this.clocks.nowMs > untilMs) return null
+      this.check(before)
+    }
+    const holding = { ...delivery, sinceMs, untilMs, isDoubtful: false, ack: null }
     this.holdings.set(body, holding)
     return holding
   }

@@ -41,7 +41,13 @@ export interface Outcome {
 }
 
 /** Plays a plan and judges the result. */
-export async function runPlan(plan: Plan, onLine?: (line: string) => void): Promise<Outcome> {
+export function runPlan(plan: Plan, onLine?: (line: string) => void): Promise<Outcome> {
+  // Begin in a turn of its own. Inside a promise job, the first promises and ticks would run in another order, and a replay
+  // would differ from the history that a worker has played.
+  return new Promise((resolve) => setImmediate(() => resolve(play(plan, onLine))))
+}
+
+async function play(plan: Plan, onLine?: (line: string) => void): Promise<Outcome> {
   const cluster = new Cluster(plan)
   if (onLine !== undefined) cluster.trace.onLine = onLine
   const truth = new Truth(cluster.wallClocks, groupsOf(plan))

@@ -5,6 +5,7 @@ import { after, test } from 'node:test'
 import { hunt } from './hunt.ts'
 import { drawPlan, FAULT_KINDS, type FaultKind, LOSSES, OPERATION_KINDS } from './plan.ts'
 import { Pool } from './pool.ts'
+import { runPlan } from './run.ts'
 
 const FIRST_SEED = Number(process.env['APOGEE_SIM_SEED'] ?? 1)
 /** A seed with groups that receive by POP. */
@@ -17,7 +18,8 @@ test('a seed gives the same history each time', async () => {
   const plans = [drawPlan(FIRST_SEED, 'dledger'), drawPlan(POP_SEED)]
   ok(plans[1]!.hasPop)
   for (const plan of plans) {
-    const [one, other] = await Promise.all([pool.play(plan), pool.play(plan)])
+    // A replay runs in this process, and a hunt in the processes of a pool.
+    const [one, other] = await Promise.all([pool.play(plan), runPlan(plan)])
     equal(one.hash, other.hash)
     ok(one.acknowledged > 0)
   }

@@ -109,7 +109,9 @@ export class Truth {
   checkPopped(message: ReceivedMessage, times: Times): Holding | null {
     try {
       const { isCopied } = this.check(GROUPS.popped, message)
-      return this.pop.receive(nameOf(message.body), message.queue.brokerName, times, isCopied)
+      const { body, queue, reconsumeTimes } = message
+      const delivery = { body: nameOf(body), brokerName: queue.brokerName, reconsumeTimes }
+      return this.pop.receive(delivery, times, isCopied)
     } catch (error) {
       this.breach ??= error as Error
       return null
