@@ -13,15 +13,19 @@ export function expireFiles(services: BrokerServices, truth: Truth): void {
   const unreadFrom = Math.min(store.watermarks.dispatched, firstUnread(services, truth.groups))
   const count = Math.floor((unreadFrom - store.minPhysicalOffset) / fileSize)
   if (count <= 0) return
+  // The broker deletes a file that is still referenced later, so the checker is told now what may go.
+  const end = store.minPhysicalOffset + count * fileSize
+  for (let queueId = 0; queueId < QUEUES; queueId++) {
+    let below = store.minOffset(TOPIC, queueId)
+    while (store.positionOf(TOPIC, queueId, below) < end) below++
+    truth.recordExpiry(config.values.brokerName, queueId, below)
+  }
   const { retention } = store.options
   Object.assign(store.options, {
     retention: { ...retention, reservedMs: 0, filesPerPassMax: count },
   })
   store.deleteExpiredNow()
   Object.assign(store.options, { retention })
-  for (let queueId = 0; queueId < QUEUES; queueId++) {
-    truth.recordExpiry(config.values.brokerName, queueId, store.minOffset(TOPIC, queueId))
-  }
 }
 
 /** Returns the log offset of the first message, or retry of a message, that one of the groups has not been given. */
