@@ -60,7 +60,8 @@ for (const [kind, leave] of Object.entries(LEAVE)) {
     const { cluster, master, warnings } = scene
     const slave = scene.replicas[0]!
     await leave(scene)
-    await scene.fill(2)
+    // With several files to delete, the store asks twice in one turn.
+    await scene.fill(3)
     await scene.untilSame()
     await master.stop()
     scene.force(slave)

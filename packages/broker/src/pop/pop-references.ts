@@ -40,9 +40,10 @@ interface PopReferencesDeps {
  */
 export class PopReferences implements LogUser {
   private readonly deps: PopReferencesDeps
-  private view: ReviveView | null = null
-  /** Monotonic time at which the last read of the view has ended. */
-  private readMs = Number.NEGATIVE_INFINITY
+  /** `readMs`: monotonic time at which the last read of this view has ended. */
+  private view: (ReviveView & { readMs: number }) | null = null
+  /** Monotonic time of the last question that the view was needed for. */
+  private askedMs = Number.NEGATIVE_INFINITY
   private isReading = false
   /** Monotonic times of the first and the last refusal that ordered messages have caused while the disk needed space. */
   private ordered = { sinceMs: 0, lastMs: Number.NEGATIVE_INFINITY, isGivenUp: false }
@@ -83,25 +84,25 @@ export class PopReferences implements LogUser {
   /** Returns what the revive queues said a moment ago, or null when they must be read first. Begins the next read. */
   private freshView(): InFlight | null {
     const { clock, log, newView } = this.deps
-    const ageMs = clock.monotonicMs() - this.readMs
+    const nowMs = clock.monotonicMs()
+    if (nowMs > this.askedMs + FORGET_MS) this.view = null
+    this.askedMs = nowMs
     if (this.isReading) return null
-    if (ageMs > FORGET_MS || this.view === null) {
-      this.view = newView()
-      this.readMs = Number.NEGATIVE_INFINITY
-    }
-    const { inFlight, state } = this.view
+    this.view ??= { ...newView(), readMs: Number.NEGATIVE_INFINITY }
+    const { view } = this
+    const { inFlight, state } = view
     if (!state.hasUnfinished()) {
       this.view = null
       return newView().inFlight
     }
-    const isFresh = clock.monotonicMs() - this.readMs <= FRESH_MS
+    const isFresh = nowMs - view.readMs <= FRESH_MS
     // The store asks about several files in one turn, and the view must not change between these questions.
     clock.soon(() => {
       if (this.isReading) return
       this.isReading = true
       state
         .follow()
-        .then(() => (this.readMs = clock.monotonicMs()))
+        .then(() => (view.readMs = clock.monotonicMs()))
         .catch((err: unknown) => log.warn({ event: 'revive_queue_unread', err }))
         .finally(() => (this.isReading = false))
     })
