@@ -1,26 +1,31 @@
 // Whole clusters in random trouble: `npm run test:seeds` plays many more. APOGEE_SIM_SEED: the first seed;
 // APOGEE_SIM_SEEDS: how many.
-import { equal, ok } from 'node:assert/strict'
+import { equal, match, ok } from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { after, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import { hunt } from './hunt.ts'
 import { drawPlan, FAULT_KINDS, type FaultKind, LOSSES, OPERATION_KINDS } from './plan.ts'
 import { Pool } from './pool.ts'
-import { runPlan } from './run.ts'
 
+const MAIN = fileURLToPath(new URL('./main.ts', import.meta.url))
 const FIRST_SEED = Number(process.env['APOGEE_SIM_SEED'] ?? 1)
 /** A seed with groups that receive by POP. */
 const POP_SEED = 3
 const SEEDS = Number(process.env['APOGEE_SIM_SEEDS'] ?? 8)
 
-test('a seed gives the same history each time', async () => {
+test('a replay gives the history that a hunt has played', async () => {
   const pool = new Pool()
   after(() => pool.close())
-  const plans = [drawPlan(FIRST_SEED, 'dledger'), drawPlan(POP_SEED)]
-  ok(plans[1]!.hasPop)
-  for (const plan of plans) {
-    // A replay runs in this process, and a hunt in the processes of a pool.
-    const [one, other] = await Promise.all([pool.play(plan), runPlan(plan)])
-    equal(one.hash, other.hash)
+  ok(drawPlan(POP_SEED).hasPop)
+  for (const [seed, shape] of [[FIRST_SEED, 'dledger'], [POP_SEED]] as const) {
+    const command = [MAIN, '--quiet', '--seed', String(seed), ...(shape ? ['--shape', shape] : [])]
+    const [one, replay] = await Promise.all([
+      pool.play(drawPlan(seed, shape)),
+      promisify(execFile)(process.execPath, command),
+    ])
+    match(replay.stdout, new RegExp(`trace ${one.hash}\n`))
     ok(one.acknowledged > 0)
   }
 })
