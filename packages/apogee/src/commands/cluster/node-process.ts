@@ -14,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { launcherPath } from '../../own-package.ts'
 import { ClusterError } from './cluster-error.ts'
 import type { NodeFolder } from './node-folders.ts'
-import { runningProcess } from './process-identity.ts'
+import { isSameProcess, runningProcess } from './process-identity.ts'
 
 /**
  * State of a node. `killed` means that its process ended without being stopped: by a signal, or because of a failure
@@ -55,15 +55,16 @@ export class NodeProcess {
     const file = this.pidFile()
     if (file === null) return 'stopped'
     const found = runningProcess(file.pid)
-    if (found?.identity !== file.identity) return 'killed'
+    if (found === null || !isSameProcess(found.identity, file.identity)) return 'killed'
     return found.isPaused ? 'paused' : 'running'
   }
 
   /** Process id of the node; null when it does not run. */
   get pid(): number | null {
     const file = this.pidFile()
-    if (file === null || runningProcess(file.pid)?.identity !== file.identity) return null
-    return file.pid
+    if (file === null) return null
+    const found = runningProcess(file.pid)
+    return found !== null && isSameProcess(found.identity, file.identity) ? file.pid : null
   }
 
   /**

@@ -23,6 +23,15 @@ export function runningProcess(pid: number): RunningProcess | null {
   return process.platform === 'linux' ? fromProc(pid) : fromPs(pid)
 }
 
+/**
+ * Whether two identities of one pid belong to the same process. Linux shows an empty command line while a program is being
+ * loaded, which can last beyond the return of `spawn`, and while it exits. The start time alone decides then.
+ */
+export function isSameProcess(one: string, other: string): boolean {
+  const [shorter, longer] = one.length < other.length ? [one, other] : [other, one]
+  return shorter === longer || (shorter.endsWith(' ') && longer.startsWith(shorter))
+}
+
 function fromProc(pid: number): RunningProcess | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')

@@ -1,0 +1,26 @@
+import { equal } from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { testFolder } from '../../testing/apogee-process.ts'
+import type { NodeFolder } from './node-folders.ts'
+import { NodeProcess } from './node-process.ts'
+import { runningProcess } from './process-identity.ts'
+
+test('a node is recognised although its command line was still empty when it was started', (t) => {
+  const folder = testFolder(t)
+  const node = new NodeProcess({ name: 'broker-a', folder } as NodeFolder)
+  const stateWith = (identity: string): string => {
+    writeFileSync(join(folder, 'pid'), JSON.stringify({ pid: process.pid, identity }))
+    return node.state
+  }
+  const { identity } = runningProcess(process.pid)!
+  const start = identity.slice(0, identity.indexOf(' '))
+  equal(stateWith(identity), 'running')
+  equal(stateWith(`${start} `), 'running')
+  equal(node.pid, process.pid)
+  for (const other of [`${start} another program`, `${start}0 `, `${start.slice(0, -1)} `, '']) {
+    equal(stateWith(other), 'killed', other)
+    equal(node.pid, null)
+  }
+})
