@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { connectAdmin } from '@apogee/admin'
+import { testFolder } from '../testing/apogee-process.ts'
 import { RawClient } from '../testing/raw-client.ts'
 import { startCluster } from './start-cluster.ts'
 
@@ -134,15 +135,24 @@ test('a cluster that cannot be started is refused with the reason, and nothing i
   await rejects(startCluster({ slaves: 1, config }), invalid(/slave 1 of x0 is named x1/))
 })
 
-test('a temporary store goes with the cluster, a folder stays and is opened again', async () => {
-  const before = clusterFolders()
+test('a temporary store goes with the cluster, a folder stays and is opened again', async (t) => {
+  // Other processes make temporary stores, too, so this test has a temporary folder of its own.
+  const temporary = testFolder(t)
+  for (const name of ['TMPDIR', 'TEMP']) {
+    const before = process.env[name]
+    process.env[name] = temporary
+    t.after(() => {
+      if (before === undefined) delete process.env[name]
+      else process.env[name] = before
+    })
+  }
   {
     await using cluster = await startCluster({ store: 'temporary', topics: ['orders'] })
-    equal(clusterFolders().length, before.length + 1)
+    equal(readdirSync(temporary).length, 1)
     await using client = new RawClient()
     await client.send(cluster.brokers[0]!.address, 'orders', 'one')
   }
-  deepEqual(clusterFolders(), before)
+  deepEqual(readdirSync(temporary), [])
 
   const folder = mkdtempSync(join(tmpdir(), 'apogee-kept-'))
   try {
@@ -186,7 +196,3 @@ test('nodes log with their names, when there is somebody to log to', async () =>
   const nodes = new Set(lines.map(({ node }) => node))
   deepEqual(nodes, new Set(['broker-a', 'namesrv-1']))
 })
-
-function clusterFolders(): string[] {
-  return readdirSync(tmpdir()).filter((name) => name.startsWith('apogee-cluster-'))
-}
