@@ -68,11 +68,12 @@ async function delayed(context: ScenarioContext): Promise<void> {
   const topic = await context.topic({ type: 'DELAY' })
   const group = await context.group()
   await sdk.consume('push', topic, group)
-  const recalled = await sendDelayed(context, topic, 'recalled', 4000)
+  // The first send starts the producer, which can take longer than the recalled message waits.
+  const early = await sendDelayed(context, topic, 'early', 1000)
+  const recalled = await sendDelayed(context, topic, 'recalled', 8000)
   const { messageId, recallHandle = '' } = recalled.receipt
   equal(await sdk.recall(topic, recallHandle), messageId)
-  const early = await sendDelayed(context, topic, 'early', 1000)
-  const late = await sendDelayed(context, topic, 'late', 5000)
+  const late = await sendDelayed(context, topic, 'late', 9000)
   const wanted = [early.receipt, late.receipt]
   const received = await sdk.awaitMessages(group, wanted)
   assertDelivered(received, wanted)
