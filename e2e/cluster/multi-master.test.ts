@@ -1,4 +1,5 @@
 // Tests several masters: topics have queues on all of them, and one master is killed, suspended or stopped in order.
+
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -6,10 +7,12 @@ import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual, promisify } from 'node:util'
 import { RocketMQ, type SendResult } from '@apogee/client'
+import { until } from '../harness/broker-facts.ts'
 import { rootFolder } from '../harness/builds.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
 import { ReplicaCluster } from './replica-cluster.ts'
+import { assertSteady } from './steady-sends.ts'
 
 const BIN = join(rootFolder, 'packages/apogee/bin/apogee.js')
 const run = promisify(execFile)
@@ -90,6 +93,12 @@ class Sender {
     this.done = this.run(topic)
   }
 
+  /** Waits until enough further messages are acknowledged to reach every queue of two masters. */
+  async goesOn(): Promise<void> {
+    const wanted = this.sent.length + 40
+    await until('the sends go on', SETTLE_MS, () => this.sent.length >= wanted)
+  }
+
   async stop(): Promise<void> {
     this.ending.abort()
     await this.done
@@ -120,12 +129,14 @@ async function oneDies(t: TestContext): Promise<void> {
   const [a, b] = cluster.masters
   // These messages are on broker-a, and no consumer has read them when it dies.
   const sender = new Sender('T')
-  await sleep(500)
+  t.after(() => sender.stop())
+  await sender.goesOn()
+  ok(sender.sent.some(({ queue }) => queue.brokerName === a!.brokerName))
   await a!.server.kill()
   t.diagnostic(
     `out of the route after ${Math.round(await untilWritable('T', { 'broker-b': 4 }))} ms`,
   )
-  await sleep(1500)
+  await sender.goesOn()
   const got: { body: string; brokerName: string; queueId: number; queueOffset: number }[] = []
   const consumer = await mq.consumer({ group: 'C', subscriptions: { T: '*' }, from: 'first' })
   await consumer.run(async ({ body, queue, queueOffset }) => {
@@ -136,25 +147,27 @@ async function oneDies(t: TestContext): Promise<void> {
       queueOffset,
     })
   })
-  await sleep(1500)
-  ok(got.length > 0 && got.every(({ brokerName }) => brokerName === b!.brokerName))
+  await until('the consumer reads the other master', SETTLE_MS, () => got.length > 0)
+  ok(got.every(({ brokerName }) => brokerName === b!.brokerName))
   await a!.server.start()
   await untilWritable('T', { 'broker-a': 4, 'broker-b': 4 })
-  await sleep(500)
+  await sender.goesOn()
   await sender.stop()
-  const end = Date.now() + SETTLE_MS
-  const missing = (): string[] => {
-    const seen = new Set(got.map(({ body }) => body))
-    return sender.bodies.filter((body) => !seen.has(body))
-  }
-  while (missing().length > 0 && Date.now() < end) await sleep(50)
-  deepEqual(missing(), [])
   deepEqual(sender.failed, [])
-  const places = new Map(got.map((one) => [one.body, one]))
-  for (const [index, { queue, queueOffset }] of sender.sent.entries()) {
-    const { brokerName, queueId, queueOffset: at } = places.get(sender.bodies[index]!)!
-    deepEqual([brokerName, queueId, at], [queue.brokerName, queue.queueId, queueOffset])
-  }
+  // The send that is in flight at the kill can be stored on both masters, so a message is named with its place.
+  const acknowledged = sender.sent.map(
+    (one, index) => `${sender.bodies[index]} ${place(one)} ${one.queueOffset}`,
+  )
+  await until('every message is delivered from its place', SETTLE_MS, () => {
+    const delivered = new Set(
+      got.map((one) => `${one.body} ${one.brokerName}:${one.queueId} ${one.queueOffset}`),
+    )
+    deepEqual(
+      acknowledged.filter((one) => !delivered.has(one)),
+      [],
+    )
+    return true
+  })
   for (const queueId of [0, 1, 2, 3]) {
     const offsets = got.filter((one) => one.brokerName === a!.brokerName && one.queueId === queueId)
     const order = offsets.map(({ queueOffset }) => queueOffset)
@@ -200,19 +213,24 @@ function place({ queue }: SendResult): string {
   return `${queue.brokerName}:${queue.queueId}`
 }
 
-async function plannedStop(): Promise<void> {
+async function plannedStop(t: TestContext): Promise<void> {
   await start(2)
   await cluster.createTopic('Planned', 4)
-  const sender = new Sender('Planned')
-  await sleep(300)
-  const [a] = cluster.masters
-  const stopped = a!.server.stop()
-  await untilWritable('Planned', { 'broker-b': 4 })
-  await stopped
-  await sleep(500)
-  await sender.stop()
-  deepEqual(sender.failed, [])
-  ok(sender.longestGapMs < 1000, `${sender.longestGapMs} ms without a send`)
+  const { server } = cluster.master
+  await assertSteady(t, async () => {
+    if (!server.isRunning) await server.start()
+    await untilWritable('Planned', { 'broker-a': 4, 'broker-b': 4 })
+    const sender = new Sender('Planned')
+    t.after(() => sender.stop())
+    await sender.goesOn()
+    const stopped = server.stop()
+    await untilWritable('Planned', { 'broker-b': 4 })
+    await stopped
+    await sender.goesOn()
+    await sender.stop()
+    deepEqual(sender.failed, [])
+    return sender.longestGapMs
+  })
 }
 
 describe('several masters', () => {

@@ -1,4 +1,4 @@
-// Checks that a Raft group takes messages all the time while its followers fail.
+// Checks that a cluster accepts messages all the time, for example a Raft group while its followers fail.
 import { ok } from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
