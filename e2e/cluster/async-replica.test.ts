@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
-import { until } from '../harness/broker-facts.ts'
+import { committedOffset, until } from '../harness/broker-facts.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -132,8 +132,14 @@ async function servesReads(t: TestContext): Promise<void> {
   await cluster.waitUntilInSync()
   equal(await sendOnce(master.server.address, topic), OK)
   const again = await client('again')
-  await sleep(3000)
   for (const group of ['failover', 'late_group']) {
+    await until(`the master has the offsets of ${group}`, SETTLE_MS, async () => {
+      let sum = 0
+      for (let queueId = 0; queueId < queues; queueId++) {
+        sum += await committedOffset(master.server.address, group, topic, queueId)
+      }
+      return sum === sent.length
+    })
     await again.run('start-consumer', { ...consumer, name: group, group, workMs: 0, stream: false })
     const got = await again.run('await-consumer', { name: group, expected: 1, settleMs: 2000 })
     const old = got.received.filter(({ body }) => body.startsWith('one'))

@@ -1,9 +1,11 @@
 // Suspends the leader of a Raft group under load and resumes it. Kills and suspends a follower under load. Also tests a
 // group in which two of three brokers are dead.
-import { deepEqual, equal } from 'node:assert/strict'
+
+import { deepEqual, equal, ok } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { until } from '../harness/broker-facts.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { RawClient } from '../harness/raw-client.ts'
 import { History } from '../kill/history.ts'
@@ -20,6 +22,7 @@ const OK = 0
 const SERVICE_NOT_AVAILABLE = 14
 /** Longer than a follower waits before it stands for election. */
 const ABSENT_MS = 1500
+const LEASE_END_MS = 15_000
 const LIGHT = { connections: 2, inFlight: 8, bodyBytesMax: 1500 }
 
 let group: RaftGroup
@@ -103,9 +106,13 @@ async function minority(): Promise<void> {
   const leader = await group.leader()
   const others = group.nodes.filter((node) => node !== leader)
   for (const { server } of others) await server.kill()
-  // Wait until the lease of the last broker has ended.
-  await sleep(1000)
-  equal(await sendOnce(leader.server.address, topic), SERVICE_NOT_AVAILABLE)
+  // Other refusals are possible until the lease of the last broker has ended.
+  const answers: number[] = []
+  await until('the last broker refuses sends', LEASE_END_MS, async () => {
+    answers.push(await sendOnce(leader.server.address, topic))
+    return answers.at(-1) === SERVICE_NOT_AVAILABLE
+  })
+  ok(!answers.includes(OK), `answered ${answers}`)
   await others[0]!.server.start()
   await group.waitForLeader(topic)
 }

@@ -1,16 +1,18 @@
 // Tests a master of the role SYNC_MASTER with its slave. After SEND_OK, a message is still there when the master is
 // killed. When the master cannot guarantee that, it gives other answers. CLUSTER_SEED repeats a run, and CLUSTER_KILLS
 // makes it longer.
+
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { until } from '../harness/broker-facts.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { History } from '../kill/history.ts'
 import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { assertSameLogs } from './compare-logs.ts'
 import { sendOnce } from './one-send.ts'
-import { ReplicaCluster } from './replica-cluster.ts'
+import { haStatus, ReplicaCluster } from './replica-cluster.ts'
 
 const SEED = Number(process.env['CLUSTER_SEED'] ?? Date.now() % 1_000_000)
 const KILLS = Number(process.env['CLUSTER_KILLS'] ?? 3)
@@ -127,7 +129,9 @@ describe(`synchronous double write, seed ${SEED}`, () => {
     const { master, slave } = cluster
     equal(await sendOnce(master.server.address, topic), OK)
     await slave.server.kill()
-    await sleep(500)
+    await until('the master misses its slave', FOREVER_MS, async () => {
+      return (await haStatus(master.server.address)).inSyncSlaveNums === 0
+    })
     const before = (await readAll(master.server.address)).length
     equal(await sendOnce(master.server.address, topic), SYSTEM_ERROR)
     equal((await readAll(master.server.address)).length, before)

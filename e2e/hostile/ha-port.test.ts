@@ -1,6 +1,7 @@
 // Tests the replication port of a master during attacks, while its slave replicates and a client sends. No other peer
 // may read the log or acknowledge anything. HOSTILE_SEED repeats a run, and HOSTILE_MS (2500) is the duration of each
 // part.
+
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { afterEach, describe, type TestContext, test } from 'node:test'
@@ -10,6 +11,7 @@ import { ATTACK_NAMES, attackBytes } from '@apogee/ha/testing'
 import { sendOnce } from '../cluster/one-send.ts'
 import { haStatus, ReplicaCluster } from '../cluster/replica-cluster.ts'
 import { SteadySender } from '../faults/steady-sender.ts'
+import { until } from '../harness/broker-facts.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
 import type { BrokerConf } from '../harness/target.ts'
 import { History } from '../kill/history.ts'
@@ -115,10 +117,9 @@ function assertHeardNothing(peers: readonly HaPeer[], what: string, max = HEARD_
 
 /** Waits until the broker has closed all connections except that of its slave. */
 async function assertLetGo(before: { handles: number; rssMiB: number }): Promise<void> {
-  const until = performance.now() + CALM_MS
-  while (footprint().handles > before.handles + 4 && performance.now() < until) await sleep(100)
-  const { handles, rssMiB } = footprint()
-  ok(handles <= before.handles + 4, `${handles} handles after ${before.handles}`)
+  const handlesMax = before.handles + 4
+  await until(`at most ${handlesMax} handles`, CALM_MS, () => footprint().handles <= handlesMax)
+  const { rssMiB } = footprint()
   ok(rssMiB <= before.rssMiB + RSS_MIB_MAX, `${rssMiB} MiB after ${before.rssMiB}`)
 }
 
@@ -238,20 +239,17 @@ async function forgedAcknowledgements(): Promise<void> {
   for (const offset of [end + 1, 2 ** 40, -1, -(2 ** 62)]) {
     const peer = await HaPeer.open(haAddress(), ALLOWED)
     peer.send(report(offset))
-    await sleep(50)
+    await until(`who reports ${offset} is closed`, CALM_MS, () => peer.isClosed)
     equal(await sendOnce(address, topic), SLAVE_NOT_AVAILABLE)
-    ok(peer.isClosed, `who reports ${offset} is closed`)
     ok(!peer.heardTheLog)
   }
   // It follows as a slave does, and then claims more than it was sent.
   const peer = await HaPeer.open(haAddress(), ALLOWED)
   peer.send(report(0))
-  await sleep(200)
-  ok(peer.heardTheLog, 'who may follow gets the log')
+  await until('who may follow gets the log', CALM_MS, () => peer.heardTheLog)
   const { end: later } = await target()
   peer.send(report(later + 100_000))
-  await sleep(100)
-  ok(peer.isClosed, 'a forged acknowledgement ends the connection')
+  await until('a forged acknowledgement ends the connection', CALM_MS, () => peer.isClosed)
   equal(await sendOnce(address, topic), SLAVE_NOT_AVAILABLE)
   equal((await haStatus(address)).inSyncSlaveNums, 0)
   await assertToldOf(/HA_ACK_FORGED/)

@@ -1,9 +1,11 @@
 // Runs Apogee's client in its own network, and silently drops the packets of its established connections, as a firewall
 // does that has forgotten them. New connections work all the time. This test needs root.
-import { deepEqual, ok } from 'node:assert/strict'
+
+import { ok } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startApogee } from '../../harness/apogee.ts'
+import { until } from '../../harness/broker-facts.ts'
 import type { ClientProgram } from '../../harness/client-program.ts'
 import { startApogeeClientIn } from '../../harness/other-clients.ts'
 import { temporaryFolder } from '../../harness/processes.ts'
@@ -15,6 +17,7 @@ import { NetworkNamespace } from './network-namespace.ts'
 const TOPIC = 'HalfOpen'
 /** The client must recover within this time. */
 const RECOVER_MS_MAX = 15_000
+const FLOW_MS_MAX = 30_000
 
 describe('half-open connections', () => {
   const dir = temporaryFolder('half-open')
@@ -52,24 +55,20 @@ describe('half-open connections', () => {
       everyMs: 10,
       sendTimeoutMs: 20_000,
     })
-    await sleep(2000)
-    const before = seen.size
-    ok(before > 0, 'messages flow before the cut')
+    await until('messages flow before the cut', FLOW_MS_MAX, () => seen.size >= 100)
     const cutAt = Date.now()
     const cut = await cable.silenceEstablished(target.ports.broker)
     ok(cut > 0, 'there was a connection to cut')
     await sleep(RECOVER_MS_MAX + 2000)
     const { sent, failed } = await client.run('stop-sender', { name: 's' })
-    await sleep(2000)
+    await until('every message is delivered', FLOW_MS_MAX, () => {
+      return sent.every(({ body }) => seen.has(body))
+    })
     const afterCut = [...seen.values()].filter((at) => at > cutAt + 500)
     const recoveredMs = Math.min(...afterCut) - cutAt
     t.diagnostic(
       `${cut} connections cut, first delivery after ${recoveredMs} ms; ${sent.length} sent, ${failed.length} failed`,
     )
     ok(recoveredMs < RECOVER_MS_MAX, `no delivery within ${RECOVER_MS_MAX} ms`)
-    deepEqual(
-      sent.map(({ body }) => body).filter((body) => !seen.has(body)),
-      [],
-    )
   })
 })

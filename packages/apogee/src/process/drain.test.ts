@@ -218,9 +218,11 @@ test('a long poll is answered before the end; a second signal forces', async (t)
   // Traffic that does not end keeps it lingering: the second signal finds it still there.
   const busy = await ApogeeProcess.serve(t, [...args, '--set', 'drainLingerMillis=20000'])
   const chatty = new RawClient()
+  await chatty.send(`127.0.0.1:${busy.ports.broker}`, TOPIC, 'first')
   const chat = sendForEver(chatty, `127.0.0.1:${busy.ports.broker}`)
-  await sleep(100)
   busy.kill('SIGTERM')
+  await busy.event('shutdown_started')
+  // Two signals that follow each other closely count as one.
   await sleep(600)
   busy.kill('SIGTERM')
   equal(await busy.ended, 1)
