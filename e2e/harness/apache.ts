@@ -26,6 +26,12 @@ const BOOT_LINE = /boot success|startup successfully/
  */
 const BOOTS_MAX = 2
 
+/**
+ * With its defaults, an idle broker spins on a core until it first saves its metrics of transactions (10 s), and uses a
+ * third of a core to compare its timer wheel with the file every second. A measured broker keeps its defaults.
+ */
+const IDLE_CONF: BrokerConf = { transactionMetricFlushInterval: 500, timerFlushIntervalMs: 10_000 }
+
 let boots = 0
 const waitingBoots: (() => void)[] = []
 
@@ -86,6 +92,10 @@ async function bootJava(
   return running
 }
 
+function writeBrokerConf(dir: string, conf: BrokerConf, fixedHeap?: string): string {
+  return writeConf(dir, 'broker.conf', fixedHeap === undefined ? { ...IDLE_CONF, ...conf } : conf)
+}
+
 /** Apache's NameServer alone. */
 export async function startApacheNamesrv(
   dir: string,
@@ -96,14 +106,14 @@ export async function startApacheNamesrv(
   return await startJava('namesrv', dir, 'org.apache.rocketmq.namesrv.NamesrvStartup', args)
 }
 
-/** Apache's broker alone, with exactly this configuration. */
+/** Apache's broker alone. */
 export async function startApacheBroker(
   dir: string,
   conf: BrokerConf,
   fixedHeap?: string,
 ): Promise<RunningProcess> {
   const main = 'org.apache.rocketmq.broker.BrokerStartup'
-  const args = ['-c', writeConf(dir, 'broker.conf', conf)]
+  const args = ['-c', writeBrokerConf(dir, conf, fixedHeap)]
   return await startJava('broker', dir, main, args, fixedHeap)
 }
 
@@ -133,7 +143,7 @@ export async function startApacheProxy(
   writeFileSync(file, JSON.stringify(config))
   const args = ['-pc', file, '-n', namesrvAddr]
   if (brokerConf === undefined) args.push('-pm', 'cluster')
-  else args.push('-pm', 'local', '-bc', writeConf(dir, 'broker.conf', brokerConf))
+  else args.push('-pm', 'local', '-bc', writeBrokerConf(dir, brokerConf, fixedHeap))
   return await startJava('proxy', dir, 'org.apache.rocketmq.proxy.ProxyStartup', args, fixedHeap)
 }
 

@@ -10,6 +10,13 @@ const MODULES = [
   'java.base/sun.nio.ch=ALL-UNNAMED',
 ]
 
+/** Programs in tests live for seconds. These options shorten their start. */
+const QUICK_START = [
+  '-XX:+UseSerialGC',
+  '-XX:+UnlockDiagnosticVMOptions',
+  '-XX:-BytecodeVerificationRemote',
+]
+
 interface JavaOptions {
   classPath: string
   main: string
@@ -35,6 +42,7 @@ export function javaArguments(options: JavaOptions): string[] {
     // The optimizing compiler takes a third of the time of a start, and a process that lives for a minute gains nothing
     // from it.
     `-XX:TieredStopAtLevel=${isMeasured ? 4 : 1}`,
+    ...(isMeasured ? [] : QUICK_START),
     `-Duser.home=${options.home}`,
   ]
   return [
