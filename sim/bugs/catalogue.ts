@@ -29,7 +29,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'shorter-log-wins',
     shape: 'dledger',
-    seed: 55,
+    seed: 122,
     what: 'a candidate may lack what is committed',
     file: `${CORE}/candidacy.ts`,
     find: 'return candidate.end >= end',
