@@ -13,7 +13,7 @@ export function expireFiles(services: BrokerServices, truth: Truth): void {
   const unreadFrom = Math.min(store.watermarks.dispatched, firstUnread(services, truth.groups))
   const count = Math.floor((unreadFrom - store.minPhysicalOffset) / fileSize)
   if (count <= 0) return
-  // The broker deletes a file that is still referenced later, so the checker is told now what may go.
+  // The broker deletes a file that is still referenced later, so this records the offsets that may expire.
   const end = store.minPhysicalOffset + count * fileSize
   for (let queueId = 0; queueId < QUEUES; queueId++) {
     let below = store.minOffset(TOPIC, queueId)
