@@ -53,18 +53,13 @@ export class NodeProcess {
 
   get state(): NodeState {
     const file = this.pidFile()
-    if (file === null) return 'stopped'
-    const found = runningProcess(file.pid)
-    if (found === null || !isSameProcess(found.identity, file.identity)) return 'killed'
-    return found.isPaused ? 'paused' : 'running'
+    return file === null ? 'stopped' : stateOf(file)
   }
 
   /** Process id of the node; null when it does not run. */
   get pid(): number | null {
     const file = this.pidFile()
-    if (file === null) return null
-    const found = runningProcess(file.pid)
-    return found !== null && isSameProcess(found.identity, file.identity) ? file.pid : null
+    return file === null || stateOf(file) === 'killed' ? null : file.pid
   }
 
   /**
@@ -198,6 +193,12 @@ export class NodeProcess {
 }
 
 const LAST_LINES = 200
+
+function stateOf({ pid, identity }: PidFile): NodeState {
+  const found = runningProcess(pid)
+  if (found === null || !isSameProcess(found.identity, identity)) return 'killed'
+  return found.isPaused ? 'paused' : 'running'
+}
 
 function readJson(path: string): unknown {
   try {
