@@ -112,7 +112,7 @@ async function minority(): Promise<void> {
     answers.push(await sendOnce(leader.server.address, topic))
     return answers.at(-1) === SERVICE_NOT_AVAILABLE
   })
-  ok(!answers.includes(OK), `answered ${answers}`)
+  ok(!answers.includes(OK), `answered ${answers.join(', ')}`)
   await others[0]!.server.start()
   await group.waitForLeader(topic)
 }
