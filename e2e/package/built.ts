@@ -85,7 +85,7 @@ async function gitUrl(): Promise<string> {
   const clone = join(temporaryFolder('clone'), 'apogee')
   const git = (folder: string, ...args: string[]): Promise<string> =>
     mustRun({ command: 'git', args: ['-C', folder, ...args], timeoutMs: INSTALL_LIMIT_MS })
-  await git(rootFolder, 'clone', '--quiet', `file://${rootFolder}`, clone)
+  await git(rootFolder, 'clone', '--quiet', '--depth=1', `file://${rootFolder}`, clone)
   const changes = await git(rootFolder, 'diff', '--binary', 'HEAD')
   if (changes !== '') {
     const patch = join(clone, '..', 'changes.patch')
