@@ -13,7 +13,7 @@ import {
 import type { CheckPoint } from '../core/check-point.ts'
 
 /** The messages of a check point that an answer has. */
-interface Delivered {
+export interface Delivered {
   readonly point: CheckPoint
   readonly offsets: readonly number[]
 }

@@ -1,15 +1,8 @@
 import {
-  encodeHeader,
   isRetryTopic,
-  POP_ORDER_REVIVE_QUEUE,
-  PopLiteMessageResponseHeader,
   type PopMessageRequestHeader,
-  PopMessageResponseHeader,
-  PopTopicKind,
-  popTopicKindOf,
   RequestCode,
   ResponseCode,
-  VersionGate,
 } from '@apogee/protocol'
 import { type Answer, type Connection, refuse } from '@apogee/remoting'
 import {
@@ -28,14 +21,8 @@ import { NOT_DELIVERED, type OrderedBatch, orderedBatch } from '../core/ordered-
 import { refusalToRead } from '../pop-checks.ts'
 import { ANSWER_BYTES_ENOUGH, type AnswerRoom } from './answer-room.ts'
 import { liteFilterOf } from './lite-filter.ts'
-import {
-  asLite,
-  asNormal,
-  liteCountInfo,
-  offsetsIn,
-  orderCountInfo,
-  recordsAt,
-} from './pop-body.ts'
+import { PopAnswer } from './pop-answer.ts'
+import { offsetsIn, recordsAt } from './pop-body.ts'
 import type { PopWaiter } from './pop-polling.ts'
 import type { PopSource } from './pop-source.ts'
 import { type QueueSection, queueIdAt } from './queue-sections.ts'
@@ -77,6 +64,7 @@ export class PopTask implements PopWaiter, AckSink {
   private readonly source: PopSource
   private readonly header: PopMessageRequestHeader
   private readonly request: { opaque: number; type: number; version: number; startedMs: number }
+  private readonly writer: PopAnswer
   private readonly liteFilter: MessageFilter | null
   private readonly endMs: number
   private readonly room: AnswerRoom
@@ -136,6 +124,7 @@ export class PopTask implements PopWaiter, AckSink {
     this.attemptId = header.attemptId
     this.request = request
     this.liteSections = liteSections
+    this.writer = new PopAnswer(source, header, request.version, liteSections !== null)
     this.liteFilter = liteSections === null ? null : liteFilterOf(header.consumerGroup)
     this.group = header.consumerGroup
     this.topic = header.topic
@@ -420,59 +409,15 @@ export class PopTask implements PopWaiter, AckSink {
   private answerEmpty(code: number): void {
     if (this.lacksRoom) this.room.waiting.delete(this)
     this.source.count(null, this.subscription, null)
-    this.answer({ code, remark: 'NO_MESSAGE_IN_QUEUE', fields: this.fields([]) })
+    const fields = this.writer.fields([], this.popTime, this.rest)
+    this.answer({ code, remark: 'NO_MESSAGE_IN_QUEUE', fields })
   }
 
   private answerWith(pieces: readonly Piece[]): void {
-    const { brokerName, popResponseReturnActualRetryTopic } = this.source.config.values
-    const bodies = pieces.map(({ body, point }) => {
-      if (this.liteSections !== null) return asLite(body, this.topic, point)
-      // Clients find the attempts of an ordered message by the topic in its record.
-      const isPlain =
-        popResponseReturnActualRetryTopic || this.isOrdered || !isRetryTopic(point.queue.topic)
-      return isPlain ? body : asNormal(body, this.topic, point, brokerName, this.kindOf(point))
-    })
-    const body = bodies.length === 1 ? bodies[0]! : Buffer.concat(bodies)
-    const { SUCCESS } = ResponseCode
+    const body = this.writer.body(pieces)
+    const fields = this.writer.fields(pieces, this.popTime, this.rest)
     this.source.countLatency(this.subscription, this.queueId, this.readMs)
-    this.answer({ code: SUCCESS, remark: 'FOUND', fields: this.fields(pieces), body })
-  }
-
-  /** Older clients know only `%RETRY%group_topic`. The Acknowledger finds their messages under that name, too. */
-  private kindOf({ queue }: CheckPoint): PopTopicKind {
-    const kind = popTopicKindOf(queue.topic)
-    const isOld = this.request.version < VersionGate.POP_RETRY_TOPIC_V2
-    return isOld && kind === PopTopicKind.RETRY_V2 ? PopTopicKind.RETRY : kind
-  }
-
-  private fields(pieces: readonly Piece[]): Map<string, string> {
-    if (this.liteSections !== null) {
-      return encodeHeader(PopLiteMessageResponseHeader, {
-        popTime: this.popTime,
-        invisibleTime: this.header.invisibleTime,
-        reviveQid: POP_ORDER_REVIVE_QUEUE,
-        orderCountInfo: liteCountInfo(pieces),
-      })
-    }
-    let startOffsetInfo = ''
-    let msgOffsetInfo = ''
-    for (const { offsets, point } of pieces) {
-      const separator = startOffsetInfo === '' ? '' : ';'
-      const place = `${this.kindOf(point)} ${point.queue.queueId}`
-      startOffsetInfo += `${separator}${place} ${point.startOffset}`
-      msgOffsetInfo += `${separator}${place} ${offsets.join(',')}`
-    }
-    return encodeHeader(PopMessageResponseHeader, {
-      popTime: this.popTime,
-      invisibleTime: this.header.invisibleTime,
-      reviveQid: this.isOrdered
-        ? POP_ORDER_REVIVE_QUEUE
-        : this.source.deps.reviveLog.queueOf(this.group),
-      restNum: this.rest,
-      startOffsetInfo,
-      msgOffsetInfo,
-      orderCountInfo: this.isOrdered ? orderCountInfo(pieces, (point) => this.kindOf(point)) : null,
-    })
+    this.answer({ code: ResponseCode.SUCCESS, remark: 'FOUND', fields, body })
   }
 
   private answer(answer: Answer): void {
