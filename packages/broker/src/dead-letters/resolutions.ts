@@ -105,7 +105,10 @@ export class Resolutions {
     if (isMalformed(records) || next <= loaded.next) {
       // Another request may have read the same records meanwhile.
       if (loaded.next > offset) return
-      throw new ApogeeError('DLQ_RESOLUTIONS_UNREAD', `the resolutions in ${topic} cannot be read`)
+      throw new ApogeeError(
+        'DLQ_RESOLUTIONS_READ_FAILED',
+        `the resolutions in ${topic} cannot be read`,
+      )
     }
     for (const record of records) {
       const one = decodeBody(ResolutionRecord, Buffer.from(record.body))

@@ -107,7 +107,9 @@ export class ConsumerLag {
     if (!this.isMaster || (pop.ready !== null && schedule.knowsRetries)) return
     const loaded = Promise.all([
       new Promise((resolve) => pop.whenReady(resolve)),
-      schedule.readRetries().catch((err) => log.warn({ event: 'delayed_retries_unread', err })),
+      schedule
+        .readRetries()
+        .catch((err) => log.warn({ event: 'delayed_retries_read_failed', err })),
     ])
     await within<unknown>(clock, LOADING_WAIT_MS, loaded, null)
   }

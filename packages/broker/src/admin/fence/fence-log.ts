@@ -85,7 +85,7 @@ export class FenceLog implements QueueWatcher {
     while (this.reading !== null) await this.reading
     if (this.isClosed) return
     this.reading = this.read()
-      .catch((err: unknown) => this.deps.log.error({ event: 'fences_not_read', err }))
+      .catch((err: unknown) => this.deps.log.error({ event: 'fence_queue_read_failed', err }))
       .finally(() => (this.reading = null))
     await this.reading
   }
@@ -191,7 +191,8 @@ export class FenceLog implements QueueWatcher {
       { store, pause, unread: this.unread },
       { topic: TOPIC, queueId: 0 },
       {
-        awaited: (queueOffset, err) => log.warn({ event: 'fence_unread', queueOffset, err }),
+        awaited: (queueOffset, err) =>
+          log.warn({ event: 'fence_record_read_failed', queueOffset, err }),
         // Retries from before a lost fence are delivered after all.
         lost: (queueOffset, err) => log.error({ event: 'fence_lost', queueOffset, err }),
         visit: (text, { physicalOffset: position, queueOffset }) => {
