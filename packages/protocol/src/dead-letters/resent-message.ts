@@ -11,7 +11,6 @@ const OF_THE_DELIVERY: ReadonlySet<string> = new Set([
   MessageConst.ORIGIN_GROUP,
   MessageConst.ORIGIN_QUEUE,
   MessageConst.ORIGIN_MESSAGE_ID,
-  MessageConst.ORIGIN_QUEUE,
   MessageConst.DLQ_ORIGIN_TOPIC,
   MessageConst.DLQ_ORIGIN_MESSAGE_ID,
   MessageConst.CONSUME_START_TIMESTAMP,

@@ -61,10 +61,10 @@ export const brokerConsumeStats: AdminCommand = command<Options>({
       ),
     )
     const rows = queues.filter(({ lag }) => lag >= level).map(queueRow)
-    // A broker without any group has no lag.
     const totals = totalsOf(queues, [])
-    const isEmpty = queues.every(({ unknown }) => !unknown)
-    const notes = [lagNote(isEmpty ? { ...totals, unknown: [] } : totals)]
+    // The lag of a broker whose groups have no offsets is 0, not unknown.
+    const isExact = queues.every(({ unknown }) => !unknown)
+    const notes = [lagNote(isExact ? { ...totals, unknown: [] } : totals)]
     return table(COLUMNS, rows, { notes })
   },
 })
