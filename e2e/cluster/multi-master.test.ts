@@ -5,7 +5,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isDeepStrictEqual, promisify } from 'node:util'
+import { promisify } from 'node:util'
 import { RocketMQ, type SendResult } from '@apogee/client'
 import { until } from '../harness/broker-facts.ts'
 import { rootFolder } from '../harness/builds.ts'
@@ -45,16 +45,11 @@ async function writable(topic: string): Promise<Record<string, number>> {
   }
 }
 
-async function untilWritable(topic: string, wanted: Record<string, number>): Promise<number> {
-  const began = performance.now()
-  let last: Record<string, number> = {}
-  while (performance.now() - began < SETTLE_MS) {
-    last = await writable(topic)
-    if (isDeepStrictEqual(last, wanted)) return performance.now() - began
-    await sleep(10)
-  }
-  deepEqual(last, wanted)
-  return SETTLE_MS
+function untilWritable(topic: string, wanted: Record<string, number>): Promise<number> {
+  return until(`the writable queues of ${topic}`, SETTLE_MS, async () => {
+    deepEqual(await writable(topic), wanted)
+    return true
+  })
 }
 
 async function queuesOnAll(): Promise<void> {

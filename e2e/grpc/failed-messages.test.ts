@@ -1,36 +1,21 @@
 // Messages and transactions that fail, with the unmodified SDK for Node.js.
 import { deepEqual, rejects } from 'node:assert/strict'
-import { after, before, describe, test } from 'node:test'
+import { describe, test } from 'node:test'
 import { SystemTopic } from '@apogee/protocol'
-import { apogeeCommand } from '../harness/apogee.ts'
 import { bodiesOf } from '../harness/expect.ts'
-import { temporaryFolder } from '../harness/processes.ts'
 import { chosenTarget } from '../harness/target.ts'
-import { awaitStored, ScenarioContext, warmUp } from './scenario.ts'
-import { Sdk } from './sdks.ts'
-import { type GrpcServers, startTarget } from './servers.ts'
+import { NodeScene } from './node-scene.ts'
+import { awaitStored } from './scenario.ts'
 
 const LIMIT = { timeout: 120_000 }
 const HIDDEN_MS = 600_000
 const IN_FLIGHT_MAX = 16
 
 describe('failures', { skip: chosenTarget() !== 'apogee' }, () => {
-  let servers: GrpcServers
-  let sdk: Sdk
-  let context: ScenarioContext
-  before(async () => {
-    const dir = temporaryFolder('grpc-failed')
-    servers = await startTarget(dir)
-    sdk = await Sdk.start('nodejs', servers.endpoints, dir)
-    await warmUp(sdk, servers)
-    context = new ScenarioContext(sdk, servers, 'failed')
-  })
-  after(async () => {
-    await sdk.kill()
-    await servers.end()
-  })
+  const scene = new NodeScene('failed')
 
   test('one bad message of an ordered batch becomes one dead letter', LIMIT, async () => {
+    const { context, sdk } = scene
     const topic = await context.topic({ type: 'FIFO', queues: 1 })
     const group = await context.group({ isOrdered: true, retries: 1 })
     await sdk.consume('simple', topic, group)
@@ -51,6 +36,7 @@ describe('failures', { skip: chosenTarget() !== 'apogee' }, () => {
   })
 
   test('commit() fails after a check has rolled the transaction back', LIMIT, async () => {
+    const { context, sdk, servers } = scene
     const topic = await context.topic({ type: 'TRANSACTION' })
     const [sent] = await sdk.send(topic, { outcomes: 'rollback-later' })
     await awaitStored(servers.brokerAddr, SystemTopic.TRANS_OP_HALF, 1)
@@ -58,8 +44,9 @@ describe('failures', { skip: chosenTarget() !== 'apogee' }, () => {
   })
 
   test('a group whose messages all fail does not stop another group', LIMIT, async () => {
+    const { context, sdk, servers } = scene
     const limit = ['popCkMaxBufferSize', String(IN_FLIGHT_MAX), '-b', servers.brokerAddr, '--yes']
-    await apogeeCommand(['broker', 'set-config', ...limit, '-n', servers.namesrvAddr])
+    await scene.command('broker', 'set-config', ...limit)
     const topic = await context.topic({ queues: 1 })
     const [failing, healthy] = [await context.group(), await context.group()]
     await sdk.consume('simple', topic, failing)

@@ -1,59 +1,45 @@
 // The figures that an operator sees of unacknowledged and waiting messages, with the unmodified SDK for Node.js.
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
-import { after, before, describe, test } from 'node:test'
-import { apogeeCommand } from '../harness/apogee.ts'
+import { describe, test } from 'node:test'
 import { until } from '../harness/broker-facts.ts'
-import { temporaryFolder } from '../harness/processes.ts'
 import { createGroup } from '../harness/raw-client.ts'
 import { chosenTarget } from '../harness/target.ts'
-import { ScenarioContext, warmUp } from './scenario.ts'
-import { Sdk } from './sdks.ts'
-import { type GrpcServers, startTarget } from './servers.ts'
+import { NodeScene } from './node-scene.ts'
 
 const HOUR_MS = 3_600_000
 const TIMEOUT = { timeout: 120_000 }
 
 type Row = Record<string, unknown>
 
-let servers: GrpcServers
-let sdk: Sdk
-let context: ScenarioContext
-
-async function json<T>(...words: string[]): Promise<T> {
-  return JSON.parse(await apogeeCommand([...words, '-n', servers.namesrvAddr, '-o', 'json'])) as T
-}
-
-const table = async (...words: string[]): Promise<Row[]> =>
-  (await json<{ items: Row[] }>(...words)).items
-
-async function awaitLag(group: string, expected: Record<string, number>): Promise<void> {
-  await until(`the lag of ${group}`, 30_000, async () => {
-    const rows = await table('group', 'lag', group)
-    const sum = (name: string): number => rows.reduce((all, row) => all + Number(row[name]), 0)
-    deepEqual(Object.fromEntries(Object.keys(expected).map((name) => [name, sum(name)])), expected)
-    return true
-  })
-}
-
-async function trackOf(topic: string, id: string): Promise<unknown> {
-  const { tracks } = await json<{ tracks: Row[] }>('message', 'show', id, '-t', topic)
-  return tracks[0]!['trackType']
-}
-
 describe('figures for operators', { skip: chosenTarget() !== 'apogee' }, () => {
-  before(async () => {
-    const dir = temporaryFolder('grpc-figures')
-    servers = await startTarget(dir)
-    sdk = await Sdk.start('nodejs', servers.endpoints, dir)
-    context = new ScenarioContext(sdk, servers, 'figures')
-    await warmUp(sdk, servers)
-  })
-  after(async () => {
-    await sdk.kill()
-    await servers.end()
-  })
+  const scene = new NodeScene('figures')
+
+  async function json<T>(...words: string[]): Promise<T> {
+    return JSON.parse(await scene.command(...words, '-o', 'json')) as T
+  }
+
+  const table = async (...words: string[]): Promise<Row[]> =>
+    (await json<{ items: Row[] }>(...words)).items
+
+  async function awaitLag(group: string, expected: Record<string, number>): Promise<void> {
+    await until(`the lag of ${group}`, 30_000, async () => {
+      const rows = await table('group', 'lag', group)
+      const sum = (name: string): number => rows.reduce((all, row) => all + Number(row[name]), 0)
+      deepEqual(
+        Object.fromEntries(Object.keys(expected).map((name) => [name, sum(name)])),
+        expected,
+      )
+      return true
+    })
+  }
+
+  async function trackOf(topic: string, id: string): Promise<unknown> {
+    const { tracks } = await json<{ tracks: Row[] }>('message', 'show', id, '-t', topic)
+    return tracks[0]!['trackType']
+  }
 
   test('the messages of a listener that hangs are in flight', TIMEOUT, async () => {
+    const { context, sdk } = scene
     const topic = await context.topic()
     const group = await context.group()
     await sdk.consume('push', topic, group, { workMs: HOUR_MS })
@@ -68,6 +54,7 @@ describe('figures for operators', { skip: chosenTarget() !== 'apogee' }, () => {
   })
 
   test('the messages of a listener that has failed wait for their retry', TIMEOUT, async () => {
+    const { context, sdk, servers } = scene
     const topic = await context.topic()
     const exponentialRetryPolicy = { initial: HOUR_MS, max: HOUR_MS, multiplier: 1 }
     const groupRetryPolicy = { type: 'EXPONENTIAL', exponentialRetryPolicy }
@@ -82,6 +69,7 @@ describe('figures for operators', { skip: chosenTarget() !== 'apogee' }, () => {
     'a message that waits for its time is found by its id until it is recalled',
     TIMEOUT,
     async () => {
+      const { context, sdk } = scene
       const topic = await context.topic({ type: 'DELAY' })
       const [sent] = await sdk.send(topic, { delayMs: HOUR_MS })
       const find = (): Promise<Row[]> =>

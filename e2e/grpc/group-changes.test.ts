@@ -1,15 +1,13 @@
 // Resets, clones and deletions while messages wait or have failed, with the unmodified SDK for Node.js.
 import { deepEqual } from 'node:assert/strict'
-import { after, before, describe, test } from 'node:test'
+import { describe, test } from 'node:test'
 import { popRetryTopicV2Of } from '@apogee/protocol'
-import { apogeeCommand } from '../harness/apogee.ts'
 import { bodiesOf } from '../harness/expect.ts'
-import { temporaryFolder } from '../harness/processes.ts'
 import { chosenTarget } from '../harness/target.ts'
 import { createTypedTopic } from './admin.ts'
-import { awaitStored, ScenarioContext, warmUp } from './scenario.ts'
-import { Sdk, type SdkReceipt } from './sdks.ts'
-import { type GrpcServers, startTarget } from './servers.ts'
+import { NodeScene } from './node-scene.ts'
+import { awaitStored } from './scenario.ts'
+import type { SdkReceipt } from './sdks.ts'
 
 const LIMIT = { timeout: 120_000 }
 const HIDDEN_MS = 600_000
@@ -17,26 +15,13 @@ const HIDDEN_MS = 600_000
 const DELAY_MS = 10_000
 
 describe('changes of groups and topics', { skip: chosenTarget() !== 'apogee' }, () => {
-  let servers: GrpcServers
-  let sdk: Sdk
-  let context: ScenarioContext
-  before(async () => {
-    const dir = temporaryFolder('grpc-changes')
-    servers = await startTarget(dir)
-    sdk = await Sdk.start('nodejs', servers.endpoints, dir)
-    await warmUp(sdk, servers)
-    context = new ScenarioContext(sdk, servers, 'changes')
-  })
-  after(async () => {
-    await sdk.kill()
-    await servers.end()
-  })
+  const scene = new NodeScene('changes')
 
-  const admin = (...words: string[]): Promise<string> =>
-    apogeeCommand([...words, '--yes', '-n', servers.namesrvAddr])
+  const admin = (...words: string[]): Promise<string> => scene.command(...words, '--yes')
 
   /** Receives and acknowledges until the last message that was sent has come. Returns the sorted bodies. */
   async function receiveUpTo(group: string, [last]: readonly SdkReceipt[]): Promise<string[]> {
+    const { sdk } = scene
     const bodies: string[] = []
     while (!bodies.includes(last!.body)) {
       for (const { body, messageId } of await sdk.receive(group, HIDDEN_MS)) {
@@ -48,6 +33,7 @@ describe('changes of groups and topics', { skip: chosenTarget() !== 'apogee' }, 
   }
 
   test('a clone takes over failed messages, and a reset to now skips them', LIMIT, async () => {
+    const { context, sdk, servers } = scene
     const topic = await context.topic({ queues: 1 })
     const [group, clone] = [await context.group(), await context.group()]
     await sdk.consume('simple', topic, group)
@@ -65,6 +51,7 @@ describe('changes of groups and topics', { skip: chosenTarget() !== 'apogee' }, 
   })
 
   test('a topic made again does not deliver the timer messages of the old one', LIMIT, async () => {
+    const { context, sdk, servers } = scene
     const options = { type: 'DELAY', queues: 1 } as const
     const topic = await context.topic(options)
     const group = await context.group()

@@ -1,33 +1,20 @@
 // Groups and topics whose names overlap, with the unmodified SDK for Node.js and the commands of an operator.
 import { deepEqual } from 'node:assert/strict'
-import { after, before, describe, test } from 'node:test'
-import { apogeeCommand } from '../harness/apogee.ts'
-import { temporaryFolder } from '../harness/processes.ts'
+import { describe, test } from 'node:test'
 import { chosenTarget } from '../harness/target.ts'
 import { createRetryGroup, createTypedTopic } from './admin.ts'
-import { awaitStored, warmUp } from './scenario.ts'
-import { Sdk } from './sdks.ts'
-import { type GrpcServers, startTarget } from './servers.ts'
+import { NodeScene } from './node-scene.ts'
+import { awaitStored } from './scenario.ts'
 
 const COUNT = 5
 const HIDDEN_MS = 30_000
 
 describe('retries of groups whose names overlap', { skip: chosenTarget() !== 'apogee' }, () => {
-  let servers: GrpcServers
-  let sdk: Sdk
-  before(async () => {
-    const dir = temporaryFolder('grpc-retry-owners')
-    servers = await startTarget(dir)
-    sdk = await Sdk.start('nodejs', servers.endpoints, dir)
-    await warmUp(sdk, servers)
-  })
-  after(async () => {
-    await sdk.kill()
-    await servers.end()
-  })
+  const scene = new NodeScene('retry-owners')
 
   /** Sends messages whose bodies begin with the name of the group, and lets them fail once. */
   async function fail(group: string, topic: string): Promise<void> {
+    const { sdk, servers } = scene
     await createTypedTopic(servers.brokerAddr, topic, { queues: 1 })
     await createRetryGroup(servers.brokerAddr, group, { policy: 'EXPONENTIAL' })
     await servers.awaitRoute(topic)
@@ -39,6 +26,7 @@ describe('retries of groups whose names overlap', { skip: chosenTarget() !== 'ap
   }
 
   async function assertRetries(group: string, topic: string): Promise<void> {
+    const { sdk } = scene
     const again = await sdk.receive(group, HIDDEN_MS)
     deepEqual(
       again.map((one) => [one.topic, one.body.replace(/\W.*/, ''), one.attempt]),
@@ -47,12 +35,12 @@ describe('retries of groups whose names overlap', { skip: chosenTarget() !== 'ap
     for (const { messageId } of again) await sdk.acknowledge(group, messageId)
   }
 
-  const run = (...words: string[]): Promise<string> =>
-    apogeeCommand([...words, '-n', servers.namesrvAddr, '--yes'])
+  const run = (...words: string[]): Promise<string> => scene.command(...words, '--yes')
 
   test('each group gets its own, also after another topic and group are deleted', {
     timeout: 120_000,
   }, async () => {
+    const { sdk, servers } = scene
     await Promise.all([fail('shop', 'order_paid'), fail('shop_order', 'paid')])
     await assertRetries('shop_order', 'paid')
     await sdk.stopConsumer('shop_order')

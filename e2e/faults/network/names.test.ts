@@ -4,8 +4,8 @@ import { equal, match } from 'node:assert/strict'
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { sendOnce } from '../../cluster/one-send.ts'
+import { until } from '../../harness/broker-facts.ts'
 import { rootFolder } from '../../harness/builds.ts'
 import { mustRun, RunningProcess, temporaryFolder } from '../../harness/processes.ts'
 import { createTopic, waitForRoute } from '../../harness/raw-client.ts'
@@ -50,15 +50,6 @@ function broker(t: TestContext, place: Place, name: string, conf: object): Runni
   return server(t, place, name, [...args, ...keys.flatMap((one) => ['--set', one.join('=')])])
 }
 
-async function until(what: string, check: () => Promise<boolean>): Promise<number> {
-  const startMs = Date.now()
-  while (!(await check().catch(() => false))) {
-    if (Date.now() - startMs > LIMIT_MS) throw new Error(`not so in ${LIMIT_MS} ms: ${what}`)
-    await sleep(100)
-  }
-  return Date.now() - startMs
-}
-
 async function isReady({ address }: Place): Promise<boolean> {
   return (await fetch(`http://${address}:8082/readyz`)).ok
 }
@@ -85,7 +76,8 @@ test('a Raft group of names elects and registers while DNS takes 1.5 s', async (
   for (const [i, place] of [n0, n1, n2].entries()) {
     broker(t, place, `n${i}`, { enableDLegerCommitLog: true, dLegerPeers, dLegerSelfId: `n${i}` })
   }
-  for (const place of [n0, n1, n2]) await until(`${place.name} is ready`, () => isReady(place))
+  for (const place of [n0, n1, n2])
+    await until(`${place.name} is ready`, LIMIT_MS, () => isReady(place))
   match(readFileSync(join(dir, 'n0.log'), 'utf8'), /dns_lookup_slow/)
 })
 
@@ -99,14 +91,14 @@ test('a slave follows a master and a NameServer whose machine has vanished to th
   }
   const first = startAt(old)
   broker(t, slave, 'slave', { brokerRole: 'SLAVE', brokerId: 1 })
-  await until('the slave follows', () => isReady(slave))
+  await until('the slave follows', LIMIT_MS, () => isReady(slave))
   const [command, ...args] = [...old.command, 'ip', 'link', 'set', 'eth0', 'down']
   await mustRun({ command: command!, args, timeoutMs: LIMIT_MS })
   for (const running of first) running.kill()
   await Promise.all(first.map(({ exited }) => exited))
   startAt(fresh)
   const master = `${fresh.address}:10911`
-  const backMs = await until('the master has a slave in sync', async () => {
+  const backMs = await until('the master has a slave in sync', LIMIT_MS, async () => {
     if (!(await isReady(fresh))) return false
     await createTopic(master, 'orders', 1)
     return (await sendOnce(master, 'orders')) === 0
