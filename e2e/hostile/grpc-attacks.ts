@@ -15,6 +15,7 @@ const FRAME_SIZE = 16_384
 const STREAMS_MAX = 2048
 /** Longest wait for the server to close the first connection of an attack. */
 const CLOSED_MS = 20_000
+const UNREAD_CALLS = 4
 /** HOSTILE_TLS_CLIENTS sets another number. */
 const TLS_CLIENTS = Number(process.env['HOSTILE_TLS_CLIENTS'] ?? '600')
 
@@ -34,17 +35,19 @@ function streams(count: number, frames: (id: number, index: number) => Buffer[])
 }
 
 /**
- * Sends the same frames on each of `count` connections, one after the other, and keeps them open. The time runs from
- * the first one that is closed.
+ * Sends frames on each of `count` connections, one after the other, and keeps them open. The time runs from the first
+ * one that is closed.
  */
 async function hold(
   { broker, goesOn }: AttackContext,
   count: number,
-  frames: readonly Buffer[],
+  frames: readonly Buffer[] | ((connection: number) => readonly Buffer[]),
 ): Promise<Record<string, number>> {
-  const bytes = Buffer.concat([GREETING, ...frames])
   const sockets = await openSockets(broker, count, HONEST_ADDRESS)
-  for (const socket of sockets) await writeAll(socket.resume(), bytes, () => true)
+  for (const [index, socket] of sockets.entries()) {
+    const own = typeof frames === 'function' ? frames(index) : frames
+    await writeAll(socket.resume(), Buffer.concat([GREETING, ...own]), () => true)
+  }
   const endMs = performance.now() + CLOSED_MS
   while (!sockets.some((one) => one.destroyed) && performance.now() < endMs) await sleep(20)
   return await closedUntilEnd(sockets, goesOn)
@@ -85,14 +88,15 @@ export const hoardedHeaders: Attack = (context) => {
   return hold(context, 20, frames)
 }
 
-/** Asks for 4 MB with each call, and gives no window for the answers. */
-export const zeroWindow: Attack = (context) => {
-  const calls = streams(BACKLOG.groups, (id, index) => {
-    const request = grpcMessage(receiveRequest(BACKLOG.topic, `unread${index}`))
-    return [open(id, 'ReceiveMessage'), frame(DATA, END_STREAM, id, request)]
-  })
-  return hold(context, 2, [settings([INITIAL_WINDOW_SIZE, 0]), ...calls])
-}
+/** Asks for 4 MB with each call, and gives no window for the answers. Each connection stays below its own limit. */
+export const zeroWindow: Attack = (context) =>
+  hold(context, BACKLOG.groups / UNREAD_CALLS, (connection) => [
+    settings([INITIAL_WINDOW_SIZE, 0]),
+    ...streams(UNREAD_CALLS, (id) => {
+      const request = grpcMessage(receiveRequest(BACKLOG.topic, `unread${connection}_${id}`))
+      return [open(id, 'ReceiveMessage'), frame(DATA, END_STREAM, id, request)]
+    }),
+  ])
 
 export const stalledHandshakes: Attack = async ({ broker, goesOn }) => {
   const sockets = await openSockets(broker, 1000, HONEST_ADDRESS)

@@ -80,6 +80,22 @@ test('a connection with unread answers gets no further messages until it reads',
   equal(received(await world.ended(stuck!)).status.code, Code.MESSAGE_NOT_FOUND)
 })
 
+for (const brokers of [1, 2]) {
+  test(`with ${brokers} masters, a call whose connection fills while it waits gets its message later, as a first attempt`, async () => {
+    const world = await new ProxyWorld(4).start({}, {}, brokers)
+    await world.createTopic('orders')
+    const call = world.receiving('orders', 'billing', { longPollingTimeout: 20_000 })
+    await world.pass(1000)
+    call.isBacklogged = true
+    await world.send('orders', {}, 'first')
+    await world.pass(3000)
+    deepEqual(call.answers, [])
+    call.isBacklogged = false
+    const { messages } = received(await world.ended(call))
+    deepEqual([textsOf(messages), messages[0]!.systemProperties!.deliveryAttempt], [['first'], 1])
+  })
+}
+
 test('one connection with many ids leaves room for the clients and the receives of others', async () => {
   const world = await new ProxyWorld(3).start({ clientsMax: 100, receivesMax: 50 })
   await world.createTopic('orders')

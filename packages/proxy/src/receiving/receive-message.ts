@@ -159,16 +159,31 @@ class ReceiveCall extends OneMessageCall {
     const endMs = clock.monotonicMs() + poll.pollingMs
     let messages: readonly PoppedMessage[] | null = null
     // The turns are counted, too, because a broker may answer without having waited.
-    const turns = Math.max(1, Math.ceil(poll.pollingMs / TURN_MS))
+    let turns = Math.max(1, Math.ceil(poll.pollingMs / TURN_MS))
     for (let turn = 0; turn < turns && this.isAwaited(poll); turn++) {
       if (this.call.isBacklogged === true && !(await this.awaitReader(endMs))) break
       const leftMs = Math.max(0, Math.trunc(endMs - clock.monotonicMs()))
       messages = await this.ask({ ...poll, pollingMs: Math.min(leftMs, TURN_MS) })
-      if (messages !== null) break
+      if (messages === null) continue
+      if (this.call.isBacklogged !== true) break
+      this.decline(messages, poll)
+      messages = null
+      turns++
     }
     if (messages === null && this.deps.clients.hasEnded(poll.client))
       await sleep(clock, ENDED_PAUSE_MS)
     await this.deliver(messages ?? [], poll)
+  }
+
+  /**
+   * Gives back messages that have come while other calls filled the connection. All waiting calls of a connection can get
+   * large messages at once, and it would be closed for their memory each time.
+   */
+  private decline(messages: readonly PoppedMessage[], poll: Poll): void {
+    for (const { receiptHandle } of messages)
+      this.deps.pops.giveBack(receiptHandle, poll, 'undelivered')
+    this.cluster?.end()
+    this.cluster = null
   }
 
   /** Waits until the client has read its earlier answers. Returns false when the call or its time is over before. */
