@@ -192,6 +192,14 @@ export class MessageStore {
   }
 
   /**
+   * Like `isBusy`, for the copy of a stored message that can wait. Such copies leave half of pendingBytesMax to producers,
+   * whose sends would otherwise be refused when many large messages come due at once.
+   */
+  isBusyForCopy(size: number): boolean {
+    return this.isBusy(Math.max(size, this.options.pendingBytesMax / 2))
+  }
+
+  /**
    * Reads messages of a queue. `done` is called once, before this returns when everything is in memory. Its argument is
    * valid only during the call.
    */

@@ -196,6 +196,8 @@ export class Reviver {
     // Nobody can receive the messages any more.
     if (group === undefined) return -1
     if (topics.select(popNormalTopicOf(queue.topic, queue.group)) === undefined) return -1
+    // While no copy has room, the messages would be read again at each attempt.
+    if (this.deps.store.isBusyForCopy(0)) return this.refused(point, -1, APPEND_BUSY)
     const copies: Promise<number>[] = []
     const pausesMs: number[] = []
     for (const queueOffset of point.offsets) {
@@ -257,7 +259,7 @@ export class Reviver {
       : retryTopics.next(point.queue, message, group)
     if (to === null) return RetryPause.APPEND_FAILED_MS
     this.fill(point, message, to)
-    if (store.isBusy(message.body.length + store.draft.propertiesEnd + DONE_BYTES)) {
+    if (store.isBusyForCopy(message.body.length + store.draft.propertiesEnd + DONE_BYTES)) {
       return this.refused(point, queueOffset, APPEND_BUSY)
     }
     const copied = appendCopy(store, null, 0)

@@ -44,6 +44,10 @@ class FakeStore {
     return this.records.length
   }
 
+  isBusyForCopy(): boolean {
+    return false
+  }
+
   minOffset(): number {
     return this.min
   }

@@ -44,6 +44,7 @@ export interface DeliveryDeps {
     | 'append'
     | 'appendAgain'
     | 'draft'
+    | 'isBusyForCopy'
     | 'isLogReadable'
     | 'minPhysicalOffset'
     | 'readRecord'
@@ -279,6 +280,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     waitMs: number,
   ): Promise<number> {
     const { store, due, log, timers } = this.deps
+    if (store.isBusyForCopy(size)) return RetryPause.STORE_BUSY_MS
     let record: Buffer | null | undefined
     try {
       record = await store.readRecord(physicalOffset, size)

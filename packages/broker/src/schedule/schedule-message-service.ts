@@ -221,6 +221,7 @@ export interface ScheduleDeps {
     | 'appendAgain'
     | 'consumeQueue'
     | 'draft'
+    | 'isBusyForCopy'
     | 'isLogReadable'
     | 'maxOffset'
     | 'minOffset'

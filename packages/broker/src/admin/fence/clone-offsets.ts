@@ -92,7 +92,7 @@ class RetryCopier {
     const storing: Promise<void>[] = []
     await unfinished.visit(async (message, { queueId, queueOffset, topic }, isInFlight) => {
       if (queueOffset >= (offsets.get(queueId) ?? Number.POSITIVE_INFINITY)) return
-      while (store.isBusy(message.body.length + COPY_OVERHEAD) && !isOver()) {
+      while (store.isBusyForCopy(message.body.length + COPY_OVERHEAD) && !isOver()) {
         await sleep(clock, BUSY_MS)
       }
       const counted = this.copy(message, topic, isOver).then((isStored) => {
