@@ -73,13 +73,16 @@ export class OrderedAcks {
     invisibleMs: number,
     suspend: boolean,
   ): Promise<Answer> {
-    const { clock, inFlight, reviveLog, reviver } = this.deps
+    const { clock, inFlight, offsets, reviveLog, reviver } = this.deps
     const lock = queue?.order ?? null
     const point = lock?.point
     const index = point?.offsets.indexOf(offset) ?? -1
     if (lock === null || point?.popTime !== popTime || !point.isIn || index < 0)
       return NOT_IN_FLIGHT
     if ((point.done & (1 << index)) !== 0) return NOT_IN_FLIGHT
+    // The group has passed the message since, by pull or without order. The lock must not stop it again.
+    const { group, queueId, topic } = point.queue
+    if (offset < offsets.queryOffset(group, topic, queueId)) return NOT_IN_FLIGHT
     const before = lock.visibleMs[index]!
     const { reviveOffset } = point
     const visibleMs = clock.monotonicMs() + invisibleMs

@@ -16,6 +16,18 @@ test('a group that stops consuming in order gets a locked message when its invis
   equal((await scene.drain()).at(-1), 'c')
 })
 
+test('a receipt from ordered consumption cannot lock a queue whose message was received again', async () => {
+  const { consumer, send, world } = await popScene()
+  await send('a')
+  const [ordered] = await consumer.pop({ order: true, invisibleTime: 1000 })
+  await world.pass(1500)
+  deepEqual(await consumer.texts({ invisibleTime: 600_000 }), ['a'])
+  equal('code' in (await consumer.change(ordered!, 600_000)), true)
+  await send('b')
+  deepEqual(await consumer.texts(), ['b'])
+  await world.stop()
+})
+
 test('a group that begins to consume in order gets its retries and messages in flight', async () => {
   const scene = await GroupScene.start('single')
   await scene.produce('ab')
