@@ -111,7 +111,7 @@ export class Model {
     group.exists = true
     // With the old names, the name of a retry topic depends on which other groups there are.
     if (!this.hasOldNames) return
-    group.sharesRetryTopic = true
+    for (const one of this.groups.values()) one.sharesRetryTopic = true
     this.renameRetries(false)
   }
 
