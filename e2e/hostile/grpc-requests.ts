@@ -9,7 +9,7 @@ import {
 import { framed } from '@apogee/proxy/testing'
 
 export const SERVICE = '/apache.rocketmq.v2.MessagingService/'
-/** A topic with large messages, which each of the groups `unread0`, `unread1`, … has still to receive. */
+/** A topic with large messages, which each of so many groups has still to receive. */
 export const BACKLOG = { topic: 'backlog', groups: 60 }
 
 export function resource(name: string): Resource {
