@@ -66,3 +66,24 @@ test('a timer message that is due while a Raft group commits the deletion of its
   await scene.settle()
   deepEqual(await cluster.texts(master, 'due'), [])
 })
+
+test('an offset that is committed while a Raft group deletes its topic does not count for the next topic', async () => {
+  const scene = await GroupScene.start('group')
+  const { cluster, master, replicas } = scene
+  await scene.produce('ab')
+  const hosts = replicas.map(({ host }) => host)
+  cluster.world.network.partition([master.host], hosts)
+  const fields = new Map([['topic', 'orders']])
+  const request = { code: RequestCode.DELETE_TOPIC_IN_BROKER, fields }
+  const deleted = cluster.client.invoke(master.address, request, 5000)
+  await cluster.until(() => master.services.deleted.isPending('orders'))
+  master.services.offsets.commitOffset('g', 'orders', 0, 2)
+  void master.services.offsets.whenKept!()
+  await cluster.pass(10)
+  cluster.world.network.heal()
+  equal((await cluster.settle(deleted)).code, ResponseCode.SUCCESS)
+  await scene.failOver()
+  await cluster.createTopic(scene.master, 'orders', 1)
+  await scene.produce('xyz')
+  equal(await scene.drain(), 'xyz')
+})

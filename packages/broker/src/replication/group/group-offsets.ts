@@ -3,6 +3,7 @@ import { ConsumerOffsetSerializeWrapper, isSystemGroup } from '@apogee/protocol'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { ConsumerOffsetManager, LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
 import { offsetEntries, putOffset } from '../../persist/tables.ts'
+import type { DeletedTopics } from '../../topic/deleted-topics.ts'
 import { type MasterOffsets, mergedOffsets, offsetsToTell } from '../slave/core/offset-merge.ts'
 import { isProgress } from '../slave/core/progress-offsets.ts'
 import type { SlaveOffsets } from '../slave/slave-offsets.ts'
@@ -31,6 +32,7 @@ interface GroupOffsetsDeps {
 
 interface Memory {
   config: BrokerConfig
+  deleted: DeletedTopics
   offsets: ConsumerOffsetManager
   offsetResets: OffsetResets
   slaveOffsets: SlaveOffsets
@@ -76,6 +78,7 @@ export class GroupOffsets implements ReplicatedTable {
   private readonly resets: OffsetResets
   private readonly slaveOffsets: SlaveOffsets
   private readonly config: BrokerConfig
+  private readonly deleted: DeletedTopics
   private readonly deps: GroupOffsetsDeps
   // Used by the master only. The first four are changes that the log does not have yet. `back` has the offsets that were
   // lower than those before them. `pending` has resets, and −1 for those that a consumer has picked up.
@@ -101,6 +104,7 @@ export class GroupOffsets implements ReplicatedTable {
 
   constructor(memory: Memory, deps: GroupOffsetsDeps) {
     this.config = memory.config
+    this.deleted = memory.deleted
     this.offsets = memory.offsets
     this.resets = memory.offsetResets
     this.slaveOffsets = memory.slaveOffsets
@@ -302,7 +306,9 @@ export class GroupOffsets implements ReplicatedTable {
 
   /** Returns the rows that could not be written. */
   private write(kind: string, all: readonly OffsetRow[]): OffsetRow[] {
-    const records = [...recordsOf(this.deps.log, all, encodeRows)]
+    // Behind the record that deletes its topic, an offset would count for a later topic of this name.
+    const live = all.filter(([key]) => !this.deleted.isPending(key.slice(0, key.indexOf('@'))))
+    const records = [...recordsOf(this.deps.log, live, encodeRows)]
     return records.flatMap(({ json, rows }) => (this.writeRecord(kind, json) ? [] : rows))
   }
 
