@@ -126,11 +126,13 @@ export class RetryMover {
   }
 
   private move(from: OwnedRetryTopic, queueId: number): void {
-    const { inFlight, popOffsets, retryOwners, store } = this.deps
+    const { clock, inFlight, popOffsets, retryOwners, store } = this.deps
     if (!this.isLeft(from) || !this.exists(from)) return
     const { topicName: topic } = from.config
     const queue = inFlight.queue(topic, from.group, queueId)
     if (queue.isReading || queue.storing > 0 || popOffsets.restIfLoaded(queue) <= 0) return
+    // Messages that a consumer has received in order are still ahead of the offset.
+    if (queue.order?.blocks(null, clock.monotonicMs()) === true) return
     const offset = popOffsets.begin(queue, 0)
     if (offset < 0) return
     const limits = { maxCount: POINT_MESSAGES_MAX, maxBytes: BYTES_MAX }
@@ -145,7 +147,7 @@ export class RetryMover {
       if (result.nextBeginOffset <= offset) return
       // These messages are those of other owners, or have expired.
       popOffsets.advance(queue, result.nextBeginOffset)
-      this.deps.clock.soon(() => this.timer !== null && this.move(from, queueId))
+      clock.soon(() => this.timer !== null && this.move(from, queueId))
     })
   }
 

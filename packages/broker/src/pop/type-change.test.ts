@@ -86,3 +86,18 @@ test('a group with messages in flight is known to receive by POP, although a cra
   equal(retryOwners.hasPopped('g', 'orders'), true)
   await world.stop()
 })
+
+test('retries that are in flight in order move to the new name of their topic only when their time is over', async () => {
+  const { consumer, send, world } = await popScene({ enableRetryTopicV2: false })
+  await send('a')
+  await consumer.pop({ invisibleTime: 1000 })
+  await world.pass(2000)
+  deepEqual(await consumer.texts({ order: true, invisibleTime: 20_000 }), ['a'])
+  const change = Buffer.from('enableRetryTopicV2=true')
+  await world.call(consumer.client, RequestCode.UPDATE_BROKER_CONFIG, {}, {}, change)
+  await world.pass(10_000)
+  deepEqual(await consumer.texts({ order: true }), [])
+  await world.pass(20_000)
+  deepEqual(await consumer.texts({ order: true }), ['a'])
+  await world.stop()
+})
