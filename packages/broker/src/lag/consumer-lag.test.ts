@@ -114,6 +114,18 @@ test('messages that are received in order count once, and are ready again after 
   await world.stop()
 })
 
+test('a message of an ordered lock that the group has pulled since counts once', async () => {
+  const { consumer, send, world } = await popScene()
+  await send('a', 'b', 'c')
+  await consumer.pop({ ...LONG, order: true, maxMsgNums: 2 })
+  await world.pass(100)
+  await pullWith(world, consumer.client, { maxMsgNums: 1 })
+  await assertLag(world, consumer.client, { ready: 1, inflight: 2 })
+  await pullWith(world, consumer.client, { queueOffset: 1 })
+  await assertLag(world, consumer.client, { inflight: 3 })
+  await world.stop()
+})
+
 test('pulled messages are ready again when their consumer has gone', async () => {
   const { consumer, send, world } = await popScene()
   const operator = world.client('10.0.0.9')

@@ -210,7 +210,7 @@ export class ConsumerLag {
       unknown = 'unreadable'
     }
     const { committed, maxOffset, minOffset, next, popQueue, pulled } = place
-    const held = new HeldMessages(popQueue, next, this.deps.clock.monotonicMs())
+    const held = new HeldMessages(popQueue, next, pulled, this.deps.clock.monotonicMs())
     const delayed = this.delayedOf(group, topic, queueId)
     const ready = Math.max(0, maxOffset - pulled - held.ahead)
     const inflight = pulled - next + held.inflight

@@ -16,8 +16,11 @@ export class HeldMessages {
   /** Wall time at which the message that is in flight for longest was received; Infinity when none is. */
   receivedMs: number = Number.POSITIVE_INFINITY
 
-  /** `next`: the offset at which the group reads on. `nowMs` is monotonic. */
-  constructor(queue: PopQueue | undefined, next: number, nowMs: number) {
+  /**
+   * `next`: the offset at which the group reads on. The messages from there to `pulled` are at a consumer that pulls, and
+   * do not count here. `nowMs` is monotonic.
+   */
+  constructor(queue: PopQueue | undefined, next: number, pulled: number, nowMs: number) {
     if (queue === undefined) return
     for (const first of queue.points.values()) {
       for (let point: CheckPoint | null = first; point !== null; point = point.sameStart) {
@@ -25,7 +28,7 @@ export class HeldMessages {
       }
     }
     const lock = lockOf(queue)
-    if (lock !== null) this.addLock(lock, next, nowMs)
+    if (lock !== null) this.addLock(lock, pulled, nowMs)
   }
 
   private addPoint(point: CheckPoint, next: number, nowMs: number): void {
@@ -43,9 +46,9 @@ export class HeldMessages {
     }
   }
 
-  private addLock(lock: OrderLock, next: number, nowMs: number): void {
+  private addLock(lock: OrderLock, from: number, nowMs: number): void {
     for (const [index, offset] of lock.point.offsets.entries()) {
-      const state = offset < next ? 'ready' : stateInLock(lock, index, nowMs)
+      const state = offset < from ? 'ready' : stateInLock(lock, index, nowMs)
       if (state !== 'ready') this.ahead++
       if (state === 'in-flight') this.addInFlight(lock.point)
     }
