@@ -27,8 +27,13 @@ async function fail({ consumer, world }: PopScene, popped: Popped, ms: number): 
   equal((await world.call(consumer.client, code, ChangeInvisibleTimeRequestHeader, header)).code, 0)
 }
 
-async function sendBack(scene: PopScene, message: MessageExt, delayLevel: number): Promise<void> {
-  const header = { offset: message.physicalOffset, group: 'g', delayLevel }
+async function sendBack(
+  scene: PopScene,
+  message: MessageExt,
+  delayLevel: number,
+  group = 'g',
+): Promise<void> {
+  const header = { offset: message.physicalOffset, group, delayLevel }
   const code = RequestCode.CONSUMER_SEND_MSG_BACK
   const { client } = scene.consumer
   equal((await scene.world.call(client, code, ConsumerSendMsgBackRequestHeader, header)).code, 0)
@@ -87,6 +92,19 @@ test('a failed message counts once on its way through the retry topic to the dea
   for (const one of again) await consumer.ack(one)
   await assertLag(world, consumer.client, {})
   deepEqual(await states(), ['dead-lettered', 'finished'])
+  await world.stop()
+})
+
+test('the retry of another group in a retry topic with a shared name is not the fate of a message', async () => {
+  const scene = await popScene({ enableRetryTopicV2: false })
+  const { consumer, world } = scene
+  await world.send(consumer.client, 'orders', 'a', { properties: [['UNIQ_KEY', 'a']] })
+  const [a] = await consumer.pop(LONG)
+  await consumer.ack(a!)
+  await world.heartbeat(consumer.client, 'c2', 'g_orders', 'orders')
+  await sendBack(scene, a!.message, 1, 'g_orders')
+  await world.until(() => world.broker!.services!.store.maxOffset('%RETRY%g_orders', 0) === 1)
+  equal((await fate(scene, a!.message)).state, 'finished')
   await world.stop()
 })
 

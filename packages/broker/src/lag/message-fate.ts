@@ -66,14 +66,16 @@ async function lastFate(
       deps.lag.queuesOf(group, retryTopicOf(group)).some(({ lag }) => lag > 0)
     return hasFailed ? UNKNOWN : finished
   }
-  const isVoid = (topic: string, { physicalOffset, properties }: MessageExt): boolean =>
-    deps.fences.isVoidRetry(group, topic, physicalOffset, properties)
   const copies: { copy: MessageExt; fate: Fate }[] = []
   for (const topic of topics) {
     const { beginMs, endMs } = ANY_TIME
     const { records } = await store.queryByKey(topic, key, COPIES_MAX, beginMs, endMs)
-    const copy = records.map((one) => readMessage(one)!).find((one) => isCopy(one, original, group))
-    if (copy === undefined || (topic !== dlq && isVoid(topic, copy))) continue
+    const filter = retryOwners.filterOf(topic, group)
+    const copy = records
+      .filter((one) => filter?.matchesRecord(one, 0, one.length) ?? true)
+      .map((one) => readMessage(one)!)
+      .find((one) => isCopy(one, original))
+    if (copy === undefined) continue
     const fate = topic === dlq ? deadFate(copy) : retryFate(fateAt(deps, group, copy))
     copies.push({ copy, fate })
   }
@@ -83,22 +85,18 @@ async function lastFate(
   if (isGivenUp) return UNKNOWN
   for (const { dueMs: untilMs, message: copy } of found) {
     const fate: Fate = { state: 'waiting', untilMs, retries: copy.reconsumeTimes }
-    if (isCopy(copy, original, group) && !isVoid(query.topic, copy)) copies.push({ copy, fate })
+    const isVoid = deps.fences.isVoidRetry(group, query.topic, copy.physicalOffset, copy.properties)
+    if (isCopy(copy, original) && !isVoid) copies.push({ copy, fate })
   }
   copies.sort((a, b) => b.copy.physicalOffset - a.copy.physicalOffset)
   return copies[0]?.fate ?? finished
 }
 
-/** Messages of other topics can have the same unique key, and groups can share a retry topic with an old name. */
-function isCopy(
-  { physicalOffset, properties }: MessageExt,
-  original: MessageExt,
-  group: string,
-): boolean {
+/** Messages of other topics can have the same unique key. */
+function isCopy({ physicalOffset, properties }: MessageExt, original: MessageExt): boolean {
   const origin = original.properties.get(MessageConst.RETRY_TOPIC) ?? original.topic
   const isOfTopic = (properties.get(MessageConst.RETRY_TOPIC) ?? origin) === origin
-  const isOfGroup = (properties.get(MessageConst.ORIGIN_GROUP) ?? group) === group
-  return physicalOffset > original.physicalOffset && isOfTopic && isOfGroup
+  return physicalOffset > original.physicalOffset && isOfTopic
 }
 
 function deadFate({ reconsumeTimes }: MessageExt): Fate {
