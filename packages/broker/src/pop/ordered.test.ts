@@ -152,6 +152,20 @@ test('a smaller batch remembers the acknowledged messages behind it, also over a
   equal(await attempt(again, 8, () => true), '')
 })
 
+test('acknowledged messages do not come again when a crash leaves the offset ahead of its lock', async () => {
+  const { consumer, send, world } = await popScene()
+  await send('a1', 'a2', 'b1')
+  const [a1, , b1] = await consumer.pop({ ...ORDER, maxMsgNums: 3 })
+  await consumer.ack(b1!)
+  await world.pass(1000)
+  await consumer.ack(a1!)
+  await world.settle(world.broker!.services!.files.offsets.flush())
+  world.host.kill()
+  await world.start()
+  await world.pass(10_000)
+  deepEqual(await new PopConsumer(world, world.client('10.0.0.4')).texts(ORDER), ['a2'])
+})
+
 test('a batch of any size that is acknowledged costs the next message no attempt', async () => {
   for (const count of [30, 31, 32]) {
     const scene = await popScene()

@@ -54,10 +54,13 @@ export function orderedBatch(
   return { delivered, offsets, done, times }
 }
 
-/** Whether a read goes on with the unacknowledged messages of a lock. It does not after the group's offset was moved. */
-function continues({ nextOffset, point }: OrderLock, startOffset: number): boolean {
+/**
+ * Whether a read goes on with the unacknowledged messages of a lock. It does not after the group was sent back. After a
+ * crash, the group's offset can be ahead of the acknowledgements that the lock knows.
+ */
+function continues({ point }: OrderLock, startOffset: number): boolean {
   if (point.isDone || point.epoch !== point.queue.epoch) return false
-  return startOffset >= point.startOffset && startOffset <= nextOffset
+  return startOffset >= point.startOffset
 }
 
 function failuresOfFirst(last: OrderLock, attemptId: string | null): number {
