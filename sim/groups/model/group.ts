@@ -64,7 +64,8 @@ export class Group {
     const isOther = ({ message }: Copy): boolean => message.topic !== topic
     const voided = (copy: Copy): Copy[] => {
       if (isOther(copy)) return [copy]
-      const isShared = this.hasPulled && copy.lane !== 'queue'
+      // A dead letter is resent to the retry topic of pulls when the broker cannot tell the group's way.
+      const isShared = copy.lane === 'resent' || (this.hasPulled && copy.lane !== 'queue')
       return isShared
         ? [{ ...copy, lane: 'void', receipt: 0, poppedAs: null, isOptional: true, isLate: false }]
         : []
