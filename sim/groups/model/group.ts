@@ -127,7 +127,7 @@ export class Group {
     for (const one of candidates) {
       const [least, most] = one.failures
       one.failures = [Math.min(least, copy.failures[0]), Math.max(most, copy.failures[1])]
-      one.isLate ||= copy.isLate
+      one.isLate ||= copy.isLate && !isFresh(one)
     }
     if (failures !== null) copy.failures = [failures, failures]
     if (this.isDoomed(copy)) this.fail(`attempts: ${what} more often than retryMaxTimes allows`)
