@@ -411,7 +411,8 @@ export class Group {
       this.settings.isFifo &&
       !this.doubled.has(copy.message) &&
       !this.copies.some((one) => one.message.topic === copy.message.topic && mayPrecede(one))
-    const isBehind = this.before(copy).some(({ isOptional }) => !isOptional)
+    // An earlier message that nobody has received was skipped by the filter.
+    const isBehind = this.before(copy).some((one) => !one.isOptional && !isFresh(one))
     const [min, max] = copy.failures
     copy.failures = [isFirst ? min + 1 : 0, isBehind ? max : max + 1]
   }
