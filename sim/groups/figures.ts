@@ -77,7 +77,10 @@ export class Figures {
       signal: new AbortController().signal,
     }
     const { value } = await (SHOW.run(context, { id }) as Promise<RecordOutput>)
-    return value['tracks'] as Track[]
+    const tracks = value['tracks'] as Track[]
+    // The id names a broker that has not registered again. Only that broker is asked, and it may be no master.
+    const isUnregistered = value['broker'] === value['storeHost']
+    return isUnregistered ? tracks.filter(({ trackType }) => trackType !== 'UNKNOWN') : tracks
   }
 
   /** Checks what `message show` says of each group. */

@@ -78,6 +78,20 @@ test('unacknowledged messages are lag, in flight, a finding, and not consumed', 
   match(why.notes![0]!, /5 messages wait, 3 of them in flight, 1 of them for another try/)
 })
 
+test('a message whose state the broker cannot tell is UNKNOWN, also in a group that pulls', async () => {
+  const world = await AdminWorld.start(5205, 1, { messageIndexEnable: false })
+  await world.topic('orders')
+  await world.topic('%DLQ%billing')
+  await world.send('orders', 1)
+  await world.send('%DLQ%billing', 1)
+  await world.settle(world.admin.groups.create('billing'))
+  const [queue] = await world.settle(world.admin.offsets.queues('orders'))
+  await world.settle(world.admin.offsets.commit('billing', queue!, 1))
+  const [row] = await world.rows('message find', { topic: 'orders', beginMs: '0' })
+  const { tracks } = await shown(world, String(row!['offsetMsgId']))
+  equal((tracks as Row[])[0]!['trackType'], 'UNKNOWN')
+})
+
 test('the lag of a group without offsets is not known', async () => {
   const world = await started(5202)
   await world.send('orders', 2)

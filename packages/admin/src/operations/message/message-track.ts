@@ -123,6 +123,8 @@ function typeOf(
 ): TrackType {
   const known = fate && TYPES[fate.state]
   if (known !== undefined) return known
+  // A group without offsets has no state either. It may broadcast, or not have begun.
+  if (fate?.state === 'unknown' && consumerOffset !== null) return 'UNKNOWN'
   // By POP the broker knows of each message. A consumer that pulls may have finished more than it has committed.
   if (fate?.isPop !== true) {
     if (connections.clients.length === 0) return 'NOT_ONLINE'
