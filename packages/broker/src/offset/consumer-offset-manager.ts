@@ -54,6 +54,8 @@ export class ConsumerOffsetManager {
   readonly dataVersion: DataVersion
   /** Called after every change: consumerOffset.json must be written. */
   onChange: () => void = () => {}
+  /** Called before consumerOffset.json is written. Set on the master of a Raft group. */
+  onSave: (() => void) | null = null
   /** Called for every accepted commit. Set on a slave, and in a Raft group. */
   onCommit: CommitListener | null = null
   /** Called when the offsets of a group on a topic have been removed. Set in a Raft group. */

@@ -86,10 +86,14 @@ export function groupWrapper(groups: SubscriptionGroupManager): SubscriptionGrou
 
 /** config/consumerOffset.json. */
 export function offsetTable(offsets: ConsumerOffsetManager): PersistedTable {
+  const parts = (): Generator<string> => {
+    offsets.onSave?.()
+    return offsetParts(offsets)
+  }
   return {
     name: 'consumerOffset',
-    encode: () => [...offsetParts(offsets)].join(''),
-    parts: () => offsetParts(offsets),
+    encode: () => [...parts()].join(''),
+    parts,
     decode: (text) => {
       const lines = offsetLines(text)
       const wrapper = decodeTable(

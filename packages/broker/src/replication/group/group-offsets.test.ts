@@ -295,3 +295,15 @@ test('a master that lets the clients reset their offsets ends the resets of its 
   equal(await cluster.offset(first, 'g', 'orders'), 9)
   await group.stop()
 })
+
+test('the file of a master has no offset that its log lacks', async () => {
+  const { first, group, others } = await startedAt(SEED + 30, 2)
+  // POP moves offsets in this way, without waiting for the log.
+  first.services.offsets.commitOffset('g', 'orders', 0, 5)
+  await group.cluster.settle(first.services.files.offsets.flush())
+  await group.cluster.pass(20)
+  first.kill()
+  await group.leader(others)
+  await group.cluster.pass(200)
+  deepEqual(offsetsOf(others), [5, 5])
+})

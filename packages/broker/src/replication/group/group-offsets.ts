@@ -146,6 +146,9 @@ export class GroupOffsets implements ReplicatedTable {
       this.movedBack(key, queueId, start)
     }
     offsets.whenKept = () => this.whenKept()
+    // A start applies the last records over the file. If the file were newer, they would set back a group's offset, but
+    // not the progress of POP, which has passed the group's check points.
+    offsets.onSave = () => this.flush()
     this.resetAgain()
   }
 
@@ -179,6 +182,7 @@ export class GroupOffsets implements ReplicatedTable {
     offsets.forgetResets()
     offsets.onPending = null
     offsets.whenKept = null
+    offsets.onSave = null
     offsets.isForwardOnly = true
     offsets.onCommit = (group, topic, queueId, offset) => this.keep(group, topic, queueId, offset)
     offsets.onRemove = (group, topic, removed) => this.removed(group, topic, removed.entries())
