@@ -19,7 +19,7 @@ import {
   readOn,
   readTopic,
 } from './facts.ts'
-import { startGroup, stopGroup, writeGroupConf } from './group.ts'
+import { startGroup, stopGroup, writeGroupConf } from './raft-group.ts'
 import {
   command,
   confText,

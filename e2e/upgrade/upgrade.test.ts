@@ -14,7 +14,7 @@ import {
   temporaryFolder,
 } from '../harness/processes.ts'
 import { type Library, popTopic, readOn, readTopic } from './facts.ts'
-import { startGroup, stopGroup } from './group.ts'
+import { startGroup, stopGroup } from './raft-group.ts'
 import {
   command,
   FIXTURES,

@@ -10,8 +10,8 @@ export const SEEDED: Readonly<Record<string, Readonly<Record<string, string>>>> 
   'packages/broker/src/delivery-histories.test.ts': { APOGEE_DELIVERY_SEEDS: '40' },
   'packages/broker/src/fuzz.test.ts': { APOGEE_FUZZ_RUNS: '4' },
   'packages/broker/src/pop/pop-histories.test.ts': { APOGEE_POP_SEEDS: '20' },
-  'packages/broker/src/replication/group/group-histories.test.ts': { APOGEE_GROUP_SEEDS: '15' },
-  'packages/broker/src/replication/group/store-pasts.test.ts': { APOGEE_PAST_SEEDS: '40' },
+  'packages/broker/src/replication/raft/raft-histories.test.ts': { APOGEE_GROUP_SEEDS: '15' },
+  'packages/broker/src/replication/raft/store-pasts.test.ts': { APOGEE_PAST_SEEDS: '40' },
   'packages/broker/src/replication/acknowledged.test.ts': { APOGEE_REPLICA_SEEDS: '30' },
   'packages/broker/src/replication/slave/slave-histories.test.ts': { APOGEE_SLAVE_SEEDS: '12' },
   'packages/broker/src/retention-histories.test.ts': { APOGEE_RETENTION_SEEDS: '15' },
@@ -29,9 +29,9 @@ export const SEEDED: Readonly<Record<string, Readonly<Record<string, string>>>> 
     APOGEE_POP_CLIENT_SEEDS: '8',
   },
   'packages/client/src/soak.test.ts': { SOAK_HOURS: '1' },
-  'packages/ha/src/simulator/hostile.test.ts': { APOGEE_HA_HOSTILE_SEEDS: '30' },
-  'packages/ha/src/simulator/replication-seeds.test.ts': { APOGEE_HA_SEEDS: '4000' },
-  'packages/ha/src/simulator/replication-stores.test.ts': {
+  'packages/ha/src/master-slave/simulator/hostile.test.ts': { APOGEE_HA_HOSTILE_SEEDS: '30' },
+  'packages/ha/src/master-slave/simulator/replication-seeds.test.ts': { APOGEE_HA_SEEDS: '4000' },
+  'packages/ha/src/master-slave/simulator/replication-stores.test.ts': {
     APOGEE_HA_STORE_SECONDS: '15',
     APOGEE_HA_STORE_SEEDS: '2000',
   },
@@ -77,6 +77,6 @@ export const ELSEWHERE: ReadonlySet<string> = new Set([
 
 /** Tests that need their own process: they count the resources of the process, or keep it busy for long. */
 export const ALONE: ReadonlySet<string> = new Set([
-  'packages/ha/src/simulator/hostile.test.ts',
+  'packages/ha/src/master-slave/simulator/hostile.test.ts',
   'packages/store/src/consume-queue/many-queues.test.ts',
 ])

@@ -5,11 +5,11 @@ import type { Logger, RemotingClient } from '@apogee/remoting'
 import type { LogUser, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
-import type { GroupMember } from './replication/group/group-member.ts'
-import { GroupReferences, type SnapshotPlace } from './replication/group/group-references.ts'
-import { RoomHandover } from './replication/group/room-handover.ts'
 import { LogUsers } from './replication/log-users.ts'
 import { type MasterService, MasterServices } from './replication/master-services.ts'
+import type { GroupMember } from './replication/raft/raft-member.ts'
+import { GroupReferences, type SnapshotPlace } from './replication/raft/raft-references.ts'
+import { RoomHandover } from './replication/raft/room-handover.ts'
 
 /** References the whole log from the opening of the store until the services can tell what they need. */
 export const STARTING: LogUser = {

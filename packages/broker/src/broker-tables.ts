@@ -16,8 +16,8 @@ import {
   timerTable,
   topicTable,
 } from './persist/tables.ts'
-import type { LockOwners } from './replication/group/lock-owners.ts'
-import type { OffsetResets } from './replication/group/offset-resets.ts'
+import type { LockOwners } from './replication/raft/lock-owners.ts'
+import type { OffsetResets } from './replication/raft/offset-resets.ts'
 import type { ReplicaState } from './replication/replica-state.ts'
 import {
   deletedGroupTable,

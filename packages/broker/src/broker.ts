@@ -25,11 +25,11 @@ import { MasterAdmission } from './name-servers/master-admission.ts'
 import type { BrokerAddresses } from './name-servers/registration.ts'
 import { refuseMisdirected } from './peers/addressee.ts'
 import { replicationHost } from './peers/replication-host.ts'
-import { RequestForwarder } from './replication/group/request-forwarder.ts'
-import { RoleChanges, type RoleChangesDeps } from './replication/group/role-changes.ts'
 import { startReplication } from './replication/ha-services.ts'
 import { forRole, forUnadmitted, install } from './replication/master-only.ts'
 import { keptTailPath, type LogCut, logCut, mendLog, restartOf } from './replication/mend-log.ts'
+import { RequestForwarder } from './replication/raft/request-forwarder.ts'
+import { RoleChanges, type RoleChangesDeps } from './replication/raft/role-changes.ts'
 
 /** The ports that a started broker listens on. */
 export interface BrokerPorts {

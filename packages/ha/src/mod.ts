@@ -1,14 +1,19 @@
 export { type Addresses, type Members, sameAddresses } from '@apogee/raft'
 export { parseAllowedPeers } from './core/allowed-peers.ts'
-export { addMemberCommand } from './group/group-problems.ts'
-export { LogRecords } from './group/log-records.ts'
-export type { Edits, MemberEdits } from './group/member-edits.ts'
-export type { PeerStatus } from './group/peers.ts'
-export { RaftNode } from './group/raft-node.ts'
-export { isInGroup, type LastPart, lastPartOf, leaveGroup } from './group/state-files.ts'
-export { HaMaster } from './ha-master.ts'
-export type { HaCommonOptions, HaMasterOptions, HaProtocol, HaSlaveOptions } from './ha-options.ts'
-export { HaSlave, type HaTarget, type SlaveConflicts } from './ha-slave.ts'
-export type { HaPeerStatus, HaSlaveState, HaSlaveStatus } from './ha-status.ts'
-export { LostTail, type LostTailOptions, type TailSource } from './lost-tail.ts'
-export type { MasterConflicts } from './master-connection.ts'
+export { HaMaster } from './master-slave/ha-master.ts'
+export type {
+  HaCommonOptions,
+  HaMasterOptions,
+  HaProtocol,
+  HaSlaveOptions,
+} from './master-slave/ha-options.ts'
+export { HaSlave, type HaTarget, type SlaveConflicts } from './master-slave/ha-slave.ts'
+export type { HaPeerStatus, HaSlaveState, HaSlaveStatus } from './master-slave/ha-status.ts'
+export { LostTail, type LostTailOptions, type TailSource } from './master-slave/lost-tail.ts'
+export type { MasterConflicts } from './master-slave/master-connection.ts'
+export { LogRecords } from './raft/log-records.ts'
+export type { Edits, MemberEdits } from './raft/member-edits.ts'
+export type { PeerStatus } from './raft/peers.ts'
+export { RaftNode } from './raft/raft-node.ts'
+export { addMemberCommand } from './raft/raft-problems.ts'
+export { isInGroup, type LastPart, lastPartOf, leaveGroup } from './raft/state-files.ts'

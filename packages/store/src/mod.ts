@@ -35,13 +35,13 @@ export {
   timerFlags,
   timerOutMs,
 } from './dispatch/timer-code.ts'
-export type { GroupLog } from './group-log.ts'
 export { closedLogRange } from './lifecycle/closed-log-range.ts'
 export { cutClosedLog, discardClosedLog, type LogCut } from './lifecycle/cut-closed-log.ts'
 export type { RecoveryReport } from './lifecycle/recover-store.ts'
 export type { StoreDeps } from './lifecycle/store-parts.ts'
 export { MessageStore } from './message-store.ts'
 export { type MessageStoreOptions, messageStoreDefaults } from './options.ts'
+export type { GroupLog } from './raft-log.ts'
 export type { FetchRecord } from './read/damaged-records.ts'
 export { unitAt } from './read/find-offset.ts'
 export { GetResult } from './read/get-message.ts'

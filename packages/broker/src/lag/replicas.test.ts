@@ -1,6 +1,6 @@
 import { deepEqual } from 'node:assert/strict'
 import { test } from 'node:test'
-import { BrokerGroup } from '../replication/group/testing/broker-group.ts'
+import { BrokerGroup } from '../replication/raft/testing/raft-brokers.ts'
 import { groupMetric } from '../testing/lag.ts'
 import { PopConsumer } from '../testing/pop.ts'
 import type { BrokerNode } from '../testing/server-world.ts'

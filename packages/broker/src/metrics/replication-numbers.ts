@@ -1,7 +1,7 @@
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import type { GroupMember } from '../replication/group/group-member.ts'
 import type { HaServices } from '../replication/ha-services.ts'
+import type { GroupMember } from '../replication/raft/raft-member.ts'
 import { lagOf, slaveName } from '../replication/replication-info.ts'
 
 /** A gauge without the labels that all metrics of a broker have. */

@@ -1,7 +1,7 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
-import { BrokerGroup } from '../replication/group/testing/broker-group.ts'
+import { BrokerGroup } from '../replication/raft/testing/raft-brokers.ts'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import { PopHistory } from './testing/pop-history.ts'
 

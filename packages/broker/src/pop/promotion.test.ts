@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
-import { BrokerGroup } from '../replication/group/testing/broker-group.ts'
+import { BrokerGroup } from '../replication/raft/testing/raft-brokers.ts'
 import { isProgress } from '../replication/slave/core/progress-offsets.ts'
 import { ReplicaPair } from '../replication/testing/replica-pair.ts'
 import { PopConsumer, popScene } from '../testing/pop.ts'

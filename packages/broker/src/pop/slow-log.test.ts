@@ -1,7 +1,7 @@
 import { deepEqual, equal, notEqual } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
-import { BrokerGroup } from '../replication/group/testing/broker-group.ts'
+import { BrokerGroup } from '../replication/raft/testing/raft-brokers.ts'
 import type { ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 import { PopConsumer, poppedFrom } from '../testing/pop.ts'
 import type { BrokerNode } from '../testing/server-world.ts'

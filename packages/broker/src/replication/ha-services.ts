@@ -6,9 +6,9 @@ import { hostAndPort, RemotingError } from '@apogee/remoting'
 import type { LogReplication } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { TableFile } from '../persist/table-file.ts'
-import type { GroupMember } from './group/group-member.ts'
 import { haMasterOptions, haSlaveOptions, storeNoteOf } from './ha-options.ts'
 import { LogConflicts, type LogConflictsDeps } from './log-conflicts.ts'
+import type { GroupMember } from './raft/raft-member.ts'
 
 /** Replication of the log, either between a master and its slaves or within a Raft group. */
 export type HaServices = ReplicationPair | GroupMember

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { BrokerGroup } from './group/testing/broker-group.ts'
+import { BrokerGroup } from './raft/testing/raft-brokers.ts'
 import type { BrokerNode, ClusterWorld } from './slave/testing/cluster-world.ts'
 import { ReplicaPair } from './testing/replica-pair.ts'
 

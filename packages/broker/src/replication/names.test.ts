@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
-import { BrokerGroup } from './group/testing/broker-group.ts'
+import { BrokerGroup } from './raft/testing/raft-brokers.ts'
 import { type BrokerNode, ClusterWorld } from './slave/testing/cluster-world.ts'
 
 const SEED = 39_100

@@ -11,7 +11,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import { queryMembers } from '../peers/queries.ts'
-import type { GroupMember } from './group/group-member.ts'
+import type { GroupMember } from './raft/raft-member.ts'
 
 /** How long a reader waits for a copy, for each broker that may have one. */
 const TIMEOUT_MS = 2000

@@ -12,8 +12,8 @@ import {
 } from '../persist/tables.ts'
 import { type DeletedGroups, groupDeletionsOf } from '../subscription/deleted-groups.ts'
 import { isIdentityId, type StoreIdentity } from '../versions/store-identity.ts'
-import type { LockOwners } from './group/lock-owners.ts'
-import type { OffsetResets } from './group/offset-resets.ts'
+import type { LockOwners } from './raft/lock-owners.ts'
+import type { OffsetResets } from './raft/offset-resets.ts'
 import type { ReplicaState } from './replica-state.ts'
 import type { SlaveOffsets } from './slave/slave-offsets.ts'
 

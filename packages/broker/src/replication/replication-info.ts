@@ -4,9 +4,9 @@ import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { peersText } from '../config/raft-group.ts'
 import type { StoreIdentity } from '../versions/store-identity.ts'
-import type { GroupMember } from './group/group-member.ts'
 import type { HaServices } from './ha-services.ts'
 import type { MasterWatch } from './master-watch.ts'
+import type { GroupMember } from './raft/raft-member.ts'
 
 export interface ReplicationInfoDeps {
   config: BrokerConfig

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
-import { BrokerGroup } from '../replication/group/testing/broker-group.ts'
+import { BrokerGroup } from '../replication/raft/testing/raft-brokers.ts'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import { properties, sendRequest, textsOf } from '../testing/requests.ts'
 

@@ -9,7 +9,7 @@ import {
 import type { Response } from '@apogee/remoting'
 import type { RetentionOptions } from '@apogee/store'
 import type { BrokerConfigValues } from '../config/config-table.ts'
-import { BrokerGroup, isLeader } from '../replication/group/testing/broker-group.ts'
+import { BrokerGroup, isLeader } from '../replication/raft/testing/raft-brokers.ts'
 import { type BrokerNode, ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 import { PopConsumer } from './pop.ts'
 import { properties, sendRequest } from './requests.ts'

@@ -1,0 +1,52 @@
+import { deepEqual, equal } from 'node:assert/strict'
+import { test } from 'node:test'
+import { ResponseCode } from '@apogee/protocol'
+import type { BrokerNode } from '../slave/testing/cluster-world.ts'
+import { BrokerGroup, isLeader } from './testing/raft-brokers.ts'
+
+const SEED = 52_700
+/** Several elections, each of which could give the group a master. */
+const ELECTIONS_MS = 15_000
+
+test('a broker with an empty disk elects no master that lacks messages which its old disk had', async () => {
+  const group = await new BrokerGroup(SEED).start()
+  const { cluster, nodes } = group
+  const first = await group.leader()
+  const [away, broken] = nodes.filter((node) => node !== first) as [BrokerNode, BrokerNode]
+  await cluster.createTopic(first, 'orders')
+  await group.untilSame()
+  away.kill()
+  equal((await cluster.send(first, 'orders', 'on two disks')).code, ResponseCode.SUCCESS)
+  broken.simHost.replaceDisk()
+  first.kill()
+  await away.start()
+  await broken.start()
+  await cluster.pass(ELECTIONS_MS)
+  equal(
+    nodes.some((node) => node !== first && isLeader(node)),
+    false,
+  )
+  await first.start()
+  equal(await group.leader(), first)
+  await group.untilSame()
+  for (const node of nodes) deepEqual(await cluster.allTexts(node, 'orders'), ['on two disks'])
+  await group.stop()
+})
+
+test('a broker with an empty disk has its whole vote again once it has everything', async () => {
+  const group = await new BrokerGroup(SEED + 1).start()
+  const { cluster, nodes } = group
+  const first = await group.leader()
+  const [other, broken] = nodes.filter((node) => node !== first) as [BrokerNode, BrokerNode]
+  await cluster.createTopic(first, 'orders')
+  await group.untilSame()
+  broken.simHost.replaceDisk()
+  await broken.start()
+  equal((await cluster.send(first, 'orders', 'one')).code, ResponseCode.SUCCESS)
+  await group.untilSame()
+  first.kill()
+  const next = await group.leader([other, broken])
+  deepEqual(await cluster.allTexts(next, 'orders'), ['one'])
+  await first.start()
+  await group.stop()
+})

@@ -1,0 +1,337 @@
+import type { ApogeeError } from '@apogee/base'
+import { type Env, sleep } from '@apogee/env'
+import {
+  type HaPeerStatus,
+  type HaSlaveStatus,
+  type Members,
+  type PeerStatus,
+  RaftNode,
+} from '@apogee/ha'
+import { hostAndPort, type Logger } from '@apogee/remoting'
+import type { MessageStore } from '@apogee/store'
+import type { BrokerConfig } from '../../config/broker-config.ts'
+import { allowedNetworks } from '../../config/contradictions.ts'
+import {
+  followerId,
+  groupPeers,
+  groupProblem,
+  peerAddresses,
+  preferredLeaders,
+  raftFolder,
+} from '../../config/raft-group.ts'
+import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
+import { LatencyHistogram } from '../../stats/latency-histogram.ts'
+import type { StoreIdentity } from '../../versions/store-identity.ts'
+import { type LogCut, reseedOf } from '../mend-log.ts'
+import { PeerEdits } from './peer-edits.ts'
+import { GroupPeers } from './raft-peers.ts'
+import type { GroupTables } from './raft-tables.ts'
+
+/** How long a stopping leader waits for another node to take over. */
+const HAND_OVER_MS = 1000
+const LOOK_MS = 5
+const COMMIT_LOOK_MS = 1
+const COMMIT_BOUNDS_MS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 5000]
+
+export interface GroupMemberDeps {
+  env: Env
+  log: Logger
+  store: MessageStore
+  tables: GroupTables
+  identity: StoreIdentity
+  offsets: ConsumerOffsetManager
+  /** The main port in use, also when listenPort is 0. */
+  port: number
+  /** Number of takeovers that the store has seen: see RaftNodeOptions.firstTerm. */
+  firstTerm: number
+  keepConfig: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
+  diverged: (cut: LogCut) => void
+  failed: (error: ApogeeError) => void
+}
+
+/**
+ * This broker as a member of its Raft group. It has the same properties as ReplicationPair, so that the rest of the broker
+ * sees a leader as a master with its slaves, and every other node as a slave.
+ */
+export class GroupMember {
+  readonly node: RaftNode
+  /** Called when the role, the leader, or the commit offset has changed. */
+  changed: () => void = () => {}
+  /** Called before another node takes over, to write to the log what only this broker knows. */
+  leaves: () => void = () => {}
+  readonly tables: GroupTables
+  readonly peers: GroupPeers
+  /** Times from a write on the leader to its commit, ms. */
+  readonly commits: LatencyHistogram = new LatencyHistogram(COMMIT_BOUNDS_MS)
+  /** How many requests of clients this broker has passed on to the master. */
+  forwardedRequests = 0
+  private readonly config: BrokerConfig
+  private readonly deps: GroupMemberDeps
+  private readonly edits: PeerEdits
+  /** The members, the leader and the role for which the edits of dLegerPeers were checked last. */
+  private checked: readonly [Members | null, string | null, boolean] = [null, null, false]
+  /** Whether dLegerBootstrap is still set in the configuration file. */
+  private bootstraps: boolean
+  private isStopped = false
+
+  /** Throws a DiskError. */
+  constructor(config: BrokerConfig, deps: GroupMemberDeps) {
+    const { env, identity, keepConfig, log, store } = deps
+    const { values } = config
+    this.config = config
+    this.deps = deps
+    this.tables = deps.tables
+    this.bootstraps = values.dLegerBootstrap
+    this.node = new RaftNode(nodeOptions(values, deps), {
+      env,
+      log,
+      groupLog: store.joinGroup(values.slaveTimeout),
+      identity,
+      changed: () => {
+        this.followConfig()
+        this.tables.leaderChanged()
+        this.changed()
+      },
+      diverged: deps.diverged,
+      reseed: (isApart) => this.reseed(isApart),
+      failed: deps.failed,
+      handsOver: () => this.tellAll(),
+      committedIn: (tookMs) => this.commits.add(tookMs),
+    })
+    this.edits = new PeerEdits(config, { log, node: this.node })
+    this.peers = new GroupPeers(config, {
+      edits: { isOpen: () => this.edits.isOpen, written: (all) => this.node.edits.written(all) },
+      clock: env.clock,
+      log,
+      node: this.node,
+      keep: keepConfig,
+    })
+    config.onChange((keys) => {
+      if (!keys.includes('preferredLeaderId')) return
+      const problem = groupProblem(values)
+      if (problem !== null) log.warn({ event: 'raft_preference_unclear', ...problem })
+      this.node.prefer(preferredLeaders(values.preferredLeaderId))
+    })
+  }
+
+  get group(): this {
+    return this
+  }
+
+  /** host:port for clients of this broker and of the members that it has greeted, also when their logs differ. */
+  get clientAddresses(): Record<string, string> {
+    const { admission, peers } = this.node
+    const { brokerIP1, dLegerSelfId } = this.config.values
+    const connected = peers.filter(({ isConnected }) => isConnected)
+    return {
+      ...admission.problems.diverged,
+      ...Object.fromEntries(connected.map(({ address, id }) => [id, address])),
+      [dLegerSelfId]: hostAndPort(brokerIP1, this.deps.port),
+    }
+  }
+
+  /** Whether an edit of dLegerPeers, or a divergence that has left the group without a leader, waits for the operator. */
+  get needsOperator(): boolean {
+    return this.edits.isRefused || this.node.admission.problems.isSplit
+  }
+
+  /** The reasons why the group is not whole, as far as this broker knows them. Each says what the operator can do. */
+  get problems(): { readonly code: string; readonly message: string }[] {
+    const { problem } = this.edits
+    return [...(problem === null ? [] : [problem]), ...this.node.admission.problems.all]
+  }
+
+  /**
+   * Calls back with true once the group has committed everything that this broker has appended as the master; at once when
+   * it is a follower. Calls back with false when it has lost its role before that, or could not write a change of the
+   * tables: whether the group keeps those changes is unknown.
+   */
+  whenCommitted(done: (isCommitted: boolean) => void): void {
+    const { deps, node, tables } = this
+    if (tables.isDoubtful && !this.isStopped) return done(false)
+    const target = node.isLeading ? deps.store.replication.appended : 0
+    const look = (): void => {
+      // A broker that stops saves its tables as they are. The next master's tables say which changes hold.
+      const isCommitted = node.commit >= target || this.isStopped
+      if (isCommitted || !node.isLeading) done(isCommitted)
+      else deps.env.clock.after(COMMIT_LOOK_MS, look)
+    }
+    look()
+  }
+
+  /** Why this broker takes no messages at the moment; null when it takes them. */
+  refusal(): string | null {
+    return this.node.refusal()
+  }
+
+  /** On the leader: the other nodes, described as a master describes its slaves. Null on the others. */
+  get master(): {
+    readonly peers: HaPeerStatus[]
+    readonly connected: number
+    readonly inSyncReplicas: number
+    readonly replicatedOffset: number
+  } | null {
+    const { node } = this
+    if (!node.isLeading) return null
+    const peers = node.peers.map((peer) => this.peerStatus(peer))
+    return {
+      peers,
+      connected: node.peers.filter(({ isConnected }) => isConnected).length,
+      inSyncReplicas: 1 + peers.filter(({ inSync }) => inSync).length,
+      replicatedOffset: node.commit,
+    }
+  }
+
+  /** On a node that does not lead: how it follows the leader. Null on the leader. */
+  get slave(): { readonly status: HaSlaveStatus } | null {
+    const { node } = this
+    if (node.isLeading) return null
+    const { appended } = this.deps.store.replication
+    const problem = node.leader === null ? this.leaderlessReason : null
+    return {
+      status: {
+        state: problem === null ? 'following' : 'connecting',
+        masterAddress: node.leaderAddress ?? '',
+        protocol: 'apogee',
+        masterStoreId: null,
+        masterOffset: Math.max(appended, node.commit),
+        maxOffset: appended,
+        bytesPerSecond: 0,
+        lastReadTimestamp: 0,
+        lastWriteTimestamp: 0,
+        problem,
+      },
+    }
+  }
+
+  /** Ends this node's part in the group: it takes no messages, copies no log, and takes part in no election. */
+  stop(): void {
+    this.isStopped = true
+    this.node.stop()
+    this.tables.leave()
+  }
+
+  /** Lets another node take over from a leader, if one is connected. */
+  async handOver(): Promise<void> {
+    const { clock } = this.deps.env
+    const endMs = clock.monotonicMs() + HAND_OVER_MS
+    this.tellAll()
+    while (this.node.handOver() && clock.monotonicMs() < endMs) await sleep(clock, LOOK_MS)
+  }
+
+  /** Called when the broker is about to stop. */
+  async retire(): Promise<void> {
+    this.node.retire()
+    await this.handOver()
+  }
+
+  /**
+   * Moves the log of this broker to diverged/, because the operator keeps that of the member with this brokerId. Returns
+   * null, or the reason why nothing was done.
+   */
+  giveUpFor(brokerId: number): string | null {
+    const ids = Object.keys(this.node.admission.problems.diverged)
+    if (!ids.some((id) => followerId(id) === brokerId)) {
+      return `the log of this broker is not known to differ from that of n${brokerId - 1}`
+    }
+    // Other members that give up their logs must not copy this one meanwhile.
+    this.node.stop()
+    this.reseed(true)
+    return null
+  }
+
+  private get leaderlessReason(): HaSlaveStatus['problem'] {
+    return this.node.hasLeft ? NOT_MEMBER : (this.problems[0] ?? NO_LEADER)
+  }
+
+  /**
+   * Keeps the configuration and the group in step. Called on every commit, so it must be cheap when nothing has changed.
+   */
+  private followConfig(): void {
+    const { checked, node } = this
+    const { isLeading, leader, membership } = node
+    if (membership !== checked[0] || leader !== checked[1] || isLeading !== checked[2]) {
+      this.checked = [membership, leader, isLeading]
+      this.edits.check()
+    }
+    this.peers.look()
+    if (this.bootstraps && node.commit > 0) void this.endBootstrap()
+  }
+
+  /** Turns dLegerBootstrap off, because it would let a majority of lost disks found an empty group later. */
+  private async endBootstrap(): Promise<void> {
+    const { keepConfig, log } = this.deps
+    this.bootstraps = false
+    const changes = new Map([['dLegerBootstrap', 'false']])
+    const reason = keepConfig === undefined ? 'there is no file' : await keepConfig(changes)
+    if (reason === null) return
+    const text =
+      'the group exists: remove dLegerBootstrap from the configuration, or brokers that lose their disks can found an empty group while the others are away'
+    log.warn({ event: 'raft_bootstrap_left_on', reason }, text)
+  }
+
+  /** Discards the log. The consumer offsets go with it, because no snapshot names those that were deleted meanwhile. */
+  private reseed(isKept: boolean): void {
+    const { diverged, offsets, store } = this.deps
+    // The control records that were found at the start would bring offsets back if they were applied later.
+    this.tables.settle()
+    for (const { group, topic } of offsets.all()) offsets.removeTable(topic, group)
+    diverged(reseedOf(store.replication, isKept ? 'for-good' : 'nothing'))
+  }
+
+  private tellAll(): void {
+    this.leaves()
+    this.tables.tell()
+  }
+
+  private peerStatus({ address, id, isConnected, stored }: PeerStatus): HaPeerStatus {
+    const { brokerClusterName: clusterName, brokerName, haMaxGapNotInSync } = this.config.values
+    const gap = Math.max(0, this.deps.store.replication.written - stored)
+    return {
+      address,
+      protocol: 'apogee',
+      identity: { clusterName, brokerName, brokerId: followerId(id) },
+      storeId: null,
+      ackOffset: stored,
+      sentOffset: stored,
+      gap,
+      inSync: isConnected && gap <= haMaxGapNotInSync,
+      bytesPerSecond: 0,
+      lastReadMs: 0,
+    }
+  }
+}
+
+function nodeOptions(
+  values: BrokerConfig['values'],
+  { firstTerm, port }: GroupMemberDeps,
+): ConstructorParameters<typeof RaftNode>[0] {
+  const { brokerName, dLegerPeers, dLegerSelfId } = values
+  return {
+    group: values.dLegerGroup || brokerName,
+    cluster: values.brokerClusterName,
+    name: brokerName,
+    id: dLegerSelfId,
+    peers: peerAddresses(dLegerPeers)!,
+    bootstraps: values.dLegerBootstrap,
+    preferredLeaders: preferredLeaders(values.preferredLeaderId),
+    bindAddress: values.bindAddress,
+    port: groupPeers(dLegerPeers)!.get(dLegerSelfId)!.port,
+    allowed: allowedNetworks(values),
+    sharedSecret: values.haSharedSecret,
+    folder: raftFolder(values.storePathRootDir),
+    firstTerm,
+    clientAddress: hostAndPort(values.brokerIP1, port),
+  }
+}
+
+const NO_LEADER = {
+  code: 'RAFT_NO_LEADER',
+  message: 'the group has no leader, or this node does not hear it',
+}
+
+const NOT_MEMBER = {
+  code: 'RAFT_NOT_MEMBER',
+  message:
+    'the group does not have this broker as a member: add it with `apogee broker add-member`, or stop it',
+}

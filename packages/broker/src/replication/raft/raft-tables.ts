@@ -1,0 +1,369 @@
+import type { Clock, Timer } from '@apogee/env'
+import type { Logger } from '@apogee/remoting'
+import type { MessageStore } from '@apogee/store'
+import type { RebalanceLockManager } from '../../clients/rebalance-lock-manager.ts'
+import type { BrokerConfig } from '../../config/broker-config.ts'
+import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
+import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
+import type { MessageRequestModes } from '../../subscription/message-request-modes.ts'
+import type { SubscriptionGroupManager } from '../../subscription/subscription-group-manager.ts'
+import type { TimerMessageService } from '../../timer/timer-message-service.ts'
+import type { TopicRemoval } from '../../topic/remove-topics.ts'
+import type { SlaveOffsets } from '../slave/slave-offsets.ts'
+import type { ControlLog, RecordKind, ReplicatedTable } from './control-log.ts'
+import type { LockOwners } from './lock-owners.ts'
+import type { OffsetHandover } from './offset-handover.ts'
+import type { OffsetQuorum } from './offset-quorum.ts'
+import type { OffsetResets } from './offset-resets.ts'
+import { GroupLocks } from './raft-locks.ts'
+import { GroupModes } from './raft-modes.ts'
+import { GroupOffsets } from './raft-offsets.ts'
+import { groupProgress } from './raft-progress.ts'
+import { GroupQueues } from './raft-queues.ts'
+import { GroupSubscriptions } from './raft-subscriptions.ts'
+import { GroupTopics } from './raft-topics.ts'
+import { SnapshotWriter } from './snapshot-writer.ts'
+
+/** How often consumers' commits and the progress of delayed messages are written to the log. */
+const PROGRESS_MS = 1000
+
+/** Bytes of JSON in one control record, at most, and the share of a log file that such a record may take. */
+const RECORD_BYTES_MAX = 256 * 1024
+const RECORD_FILE_SHARE = 1 / 4
+/** Room that a record needs in its file besides its body, and the largest body that every version accepts, bytes. */
+const RECORD_OVERHEAD = 256
+const BODY_BYTES_MAX = 16 << 20
+
+const TOO_LARGE =
+  'this table is too large for the members that run an earlier version: upgrade them before one of them becomes the master'
+
+/** The tables in memory that the group replicates. */
+interface Memory extends Omit<TopicRemoval, 'store'> {
+  config: BrokerConfig
+  groups: SubscriptionGroupManager
+  modes: MessageRequestModes
+  offsets: ConsumerOffsetManager
+  slaveOffsets: SlaveOffsets
+  locks: RebalanceLockManager
+  lockOwners: LockOwners
+  offsetResets: OffsetResets
+}
+
+export interface GroupTablesDeps {
+  store: MessageStore
+  schedule: ScheduleMessageService
+  timers: TimerMessageService
+  /** Appends a control record to the log. False: this is not possible at the moment. */
+  append: (body: Buffer) => boolean
+  /** See ControlLog. */
+  hasLegacyMember: () => boolean
+  /** Why this broker does not act as the master at the moment; null when it does. */
+  refusal: () => string | null
+  handover: Pick<OffsetHandover, 'look' | 'stop'>
+  quorum: OffsetQuorum
+  /** Writes all tables to their files. */
+  save: () => Promise<void>
+}
+
+interface Control {
+  readonly kind: string
+  readonly json: Buffer
+  readonly end: number
+}
+
+/**
+ * Replicates the tables of a Raft group, which `open` lists. The master writes each change to the log as a control record.
+ * The other nodes apply it when it is committed, so that a table never refers to messages that are not in the log.
+ *
+ * When the log has begun a new file, the master writes a snapshot of all tables (SnapshotWriter). A node that copies the
+ * log from that file on then needs no earlier one, and retention may delete those.
+ *
+ * A control record is the name of its kind, a line feed, and JSON. Each table describes its kinds. These belong to none:
+ *
+ *     term, members       about the Raft group, from its node: nothing to apply here
+ *     whole, whole-end    the beginning and the end of a snapshot
+ *
+ * A broker ignores kinds that it does not know. So `whole` names those kinds of which earlier versions write nothing. When
+ * one is missing there, the other nodes forget what they know of it, because that master may have changed it since.
+ */
+export class GroupTables {
+  private readonly memory: Memory
+  private readonly clock: Clock
+  private readonly log: Logger
+  private deps: GroupTablesDeps | null = null
+  private tables: readonly ReplicatedTable[] = []
+  private readonly kinds = new Map<string, RecordKind>([
+    ['whole', { apply: ({ json }) => this.snapshotBegan(json) }],
+    ['whole-end', { apply: () => this.snapshotEnded() }],
+  ])
+  private topics: GroupTopics | null = null
+  private snapshots: SnapshotWriter | null = null
+  /**
+   * Control records found in the log at the start. It is not known yet whether they are committed; null once they are
+   * applied.
+   */
+  private held: Control[] | null = []
+  private isLeading = false
+  private isApplying = false
+  /** Whether this node has applied `whole`, and not yet its `whole-end`. */
+  private isInSnapshot = false
+  private timer: Timer | null = null
+  private saveTimer: Timer | null = null
+  /** Callbacks that wait until the record that ends there is committed, in the order of the log. */
+  private readonly waiting: { readonly end: number; readonly done: (isKept: boolean) => void }[] =
+    []
+  /**
+   * Whether the next master may lack a change of topics, groups or modes that was made here: the record was not written, or
+   * was not committed when the term of this broker ended. A snapshot in the log, written here or by the next master, ends
+   * this doubt.
+   */
+  isDoubtful: boolean = false
+  /** The ends of the last record of such a change, and of the last record that was applied. */
+  private changesEnd = 0
+  private appliedEnd = 0
+  /**
+   * Log offset of the first control record that is not in the table files: `savingFrom` for the records that the save under
+   * way writes, `unsavedFrom` for those that came after it began. Infinity: there is none.
+   */
+  private savingFrom = Number.POSITIVE_INFINITY
+  private unsavedFrom = Number.POSITIVE_INFINITY
+
+  constructor(memory: Memory, { clock, log }: { clock: Clock; log: Logger }) {
+    this.memory = memory
+    this.clock = clock
+    this.log = log
+  }
+
+  /** Called when the store is open and the table files are loaded. */
+  open(deps: GroupTablesDeps): void {
+    const { clock, memory } = this
+    const { handover, refusal, store } = deps
+    this.deps = deps
+    const log = this.controlLog(store)
+    const topics = new GroupTopics({ ...memory, store }, log)
+    const offsets = new GroupOffsets(memory, { clock, log, kept: () => handover.look() })
+    // All replicated tables, in the order of a snapshot.
+    const tables = [
+      groupProgress(deps, log),
+      topics,
+      new GroupSubscriptions(memory.groups, log),
+      new GroupModes(memory.modes, log),
+      new GroupLocks(memory, { log, refusal }),
+      offsets,
+      new GroupQueues({ ...memory, store }, log, this.log),
+    ]
+    this.tables = tables
+    this.topics = topics
+    for (const { kinds } of tables) {
+      for (const [name, kind] of Object.entries(kinds)) this.kinds.set(name, kind)
+    }
+    this.snapshots = new SnapshotWriter({
+      clock,
+      log,
+      tables,
+      fileSize: store.replication.fileSize,
+      pendingEnd: () => topics.deletionsEnd,
+      written: () => {
+        this.isDoubtful = false
+      },
+    })
+    offsets.open()
+    memory.offsets.replicas = deps.quorum
+  }
+
+  private controlLog({ replication }: MessageStore): ControlLog {
+    const { waiting } = this
+    return {
+      isRecording: () => this.isLeading && !this.isApplying,
+      write: (kind, json) => this.write(kind, json),
+      writeChange: (kind, json) => this.writeChange(kind, json),
+      hasLegacyMember: () => this.deps!.hasLegacyMember(),
+      writeLegacy: (kind, json) => {
+        if (this.fits(Buffer.byteLength(json))) this.writeChange(kind, json)
+        else this.log.error({ event: 'group_table_too_large', kind }, TOO_LARGE)
+      },
+      bytesMax: () => Math.min(RECORD_BYTES_MAX, replication.fileSize * RECORD_FILE_SHARE),
+      end: () => replication.appended,
+      isKept: (end) => end <= this.appliedEnd,
+      whenKept: (end, done) => {
+        waiting.splice(waiting.findLastIndex((one) => one.end <= end) + 1, 0, { end, done })
+      },
+    }
+  }
+
+  /** Gets each control record of the log: see ControlListener. */
+  readonly came = (body: Buffer, from: number, end: number): void => {
+    const line = body.indexOf(10)
+    const control = { kind: body.toString('latin1', 0, line), json: body.subarray(line + 1), end }
+    this.unsavedFrom = Math.min(this.unsavedFrom, from)
+    this.saveLater()
+    if (this.held !== null) this.held.push(control)
+    else this.apply(control, true)
+  }
+
+  /**
+   * The table files contain all control records below this log offset; the next start reads the rest from the log again.
+   */
+  readonly kept = (): number => Math.min(this.savingFrom, this.unsavedFrom)
+
+  /** Applies the control records found at the start, which are committed by now. */
+  settle(): void {
+    for (const control of this.held ?? []) this.apply(control, false)
+    this.held = null
+    for (const table of this.tables) table.settled?.()
+  }
+
+  /**
+   * Called when this broker becomes the master. Writes a snapshot, because an earlier master may have left other entries on
+   * the other nodes.
+   */
+  beginTerm(): void {
+    const { groups, topics } = this.memory
+    this.isLeading = true
+    this.isInSnapshot = false
+    for (const table of this.tables) table.lead?.()
+    this.snapshots!.run()
+    this.log.debug({ event: 'group_tables_led', topics: topics.size, groups: groups.size })
+    this.tellLater()
+  }
+
+  endTerm(): void {
+    if (this.isLeading && this.appliedEnd < this.changesEnd) this.isDoubtful = true
+    this.isLeading = false
+    this.timer?.cancel()
+    this.snapshots?.invalidate()
+    for (const table of this.tables) table.follow?.()
+    for (const { done } of this.waiting.splice(0)) done(false)
+  }
+
+  /**
+   * Writes to the log what consumers have committed and which delayed messages were delivered, and a snapshot when the log
+   * has begun a new file or lacks a change.
+   */
+  tell(): void {
+    if (!this.isLeading) return
+    // The control records in a hole do not reach a node that copies the log.
+    this.snapshots!.renewBelow(this.deps!.store.holesEnd)
+    this.snapshots!.run()
+    for (const table of this.tables) table.flush?.()
+  }
+
+  /** On the master: writes a new snapshot soon if the last one begins below `offset`, where the log is to be deleted. */
+  renewSnapshotBelow(offset: number): void {
+    if (this.isLeading) this.snapshots!.renewBelow(offset)
+  }
+
+  /** Must be called when the leader of the group may have changed. */
+  leaderChanged(): void {
+    this.deps?.quorum.leaderChanged()
+  }
+
+  /**
+   * Deletes topics on all nodes; only the master can. Resolves to false when this broker is not the master any more: then
+   * it is unknown whether the topics will be deleted.
+   */
+  deleteTopics(topics: readonly string[]): Promise<boolean> {
+    return this.isLeading ? this.topics!.delete(topics) : Promise.resolve(false)
+  }
+
+  /** Called when the broker stops, before the tables are written to their files. */
+  leave(): void {
+    this.endTerm()
+    this.deps?.handover.stop()
+    this.deps?.quorum.stop()
+  }
+
+  /** Ends all work on the tables. Called when the broker stops and the tables are in their files. */
+  stop(): void {
+    this.leave()
+    this.saveTimer?.cancel()
+    // Records from the start that were never applied are in no file. `kept` must go on naming their offset, so that the
+    // next start reads them from the log again.
+    if (this.held === null) this.savingFrom = this.unsavedFrom = Number.POSITIVE_INFINITY
+  }
+
+  private tellLater(): void {
+    this.timer?.cancel()
+    this.timer = this.clock.after(PROGRESS_MS, () => {
+      this.tell()
+      this.tellLater()
+    })
+  }
+
+  private saveLater(): void {
+    if (this.saveTimer !== null) return
+    const delayMs = this.memory.config.values.flushConsumerOffsetInterval
+    this.saveTimer = this.clock.after(delayMs, () => void this.save())
+  }
+
+  private async save(): Promise<void> {
+    // It is not known yet whether the records from the start are committed: save nothing before that.
+    if (this.deps !== null && this.held === null) {
+      this.savingFrom = this.unsavedFrom
+      this.unsavedFrom = Number.POSITIVE_INFINITY
+      try {
+        await this.deps.save()
+      } catch (error) {
+        this.unsavedFrom = this.savingFrom
+        this.log.warn({ event: 'group_tables_not_saved', err: error })
+      }
+      this.savingFrom = Number.POSITIVE_INFINITY
+    }
+    this.saveTimer = null
+    if (this.unsavedFrom !== Number.POSITIVE_INFINITY) this.saveLater()
+  }
+
+  private writeChange(kind: string, json: string): void {
+    if (this.write(kind, json)) this.changesEnd = this.deps!.store.replication.appended
+    else {
+      this.isDoubtful = true
+      this.snapshots!.invalidate()
+    }
+  }
+
+  private fits(bytes: number): boolean {
+    return (
+      bytes + RECORD_OVERHEAD <= Math.min(BODY_BYTES_MAX, this.deps!.store.replication.fileSize)
+    )
+  }
+
+  private write(kind: string, json: string): boolean {
+    const body = Buffer.from(`${kind}\n${json}`)
+    const isWritten = this.fits(Buffer.byteLength(json)) && this.deps!.append(body)
+    if (isWritten) this.snapshots!.appended(body.length)
+    else {
+      this.snapshots!.failed()
+      this.log.error({ event: 'group_change_not_written', kind })
+    }
+    return isWritten
+  }
+
+  private apply({ end, json, kind: name }: Control, isLive: boolean): void {
+    this.isApplying = true
+    this.appliedEnd = end
+    try {
+      const kind = this.kinds.get(name)
+      const apply = this.isLeading ? kind?.confirm : kind?.apply
+      apply?.({ end, json, isLive })
+      const { waiting } = this
+      while (waiting.length > 0 && waiting[0]!.end <= end) waiting.shift()!.done(true)
+    } catch (error) {
+      this.log.error({ event: 'group_change_not_applied', kind: name, err: error })
+    } finally {
+      this.isApplying = false
+    }
+  }
+
+  private snapshotBegan(json: Buffer): void {
+    const { keeps = [] } = JSON.parse(json.toString()) as { keeps?: readonly string[] }
+    this.isInSnapshot = true
+    for (const table of this.tables) table.snapshotBegan?.(keeps)
+  }
+
+  private snapshotEnded(): void {
+    if (!this.isInSnapshot) return
+    this.isInSnapshot = false
+    this.isDoubtful = false
+    for (const table of this.tables) table.snapshotEnded?.()
+  }
+}

@@ -1,0 +1,380 @@
+import { type ApogeeError, isMalformed } from '@apogee/base'
+import type { Clock, Timer } from '@apogee/env'
+import { Frame, ResponseCode } from '@apogee/protocol'
+import {
+  type Answer,
+  type Connection,
+  type FrameHandler,
+  factsOf,
+  type Handler,
+  type Logger,
+  RemotingError,
+  type RequestObserver,
+  type Response,
+  refuse,
+  remotingClientDefaults,
+  success,
+} from '@apogee/remoting'
+import type { BrokerConfig } from '../../config/broker-config.ts'
+import {
+  address,
+  anyReplica,
+  isMisdirected,
+  type OwnIdentity,
+  refuseMisdirected,
+} from '../../peers/addressee.ts'
+import type { PeerClient } from '../../peers/peer-client.ts'
+import { masterOnlyRefusal } from '../master-only.ts'
+import {
+  clientOf,
+  FORWARD_REQUEST,
+  forwardFields,
+  isFromNoMaster,
+  KeptRequest,
+  NOT_MASTER_FIELDS,
+  readRequest,
+} from './forwarded-request.ts'
+import type { GroupMember } from './raft-member.ts'
+
+export interface ForwarderLimits {
+  /** Requests that wait for the master or for its answer; further ones are refused. */
+  requestsMax: number
+  /** Bytes of these requests together. */
+  bytesMax: number
+  /** Largest request: its frame must fit into another one. */
+  requestBytesMax: number
+  /** How long a request waits for a master, and for how long after the last master was lost any request waits. */
+  waitMs: number
+  /** How long requests for a new master wait for the answers of the last one, so that they do not overtake others. */
+  drainMs: number
+  /** How long the master has to answer. */
+  answerMs: number
+}
+
+const MIB = 1024 * 1024
+
+export const forwarderDefaults: ForwarderLimits = {
+  requestsMax: 10_000,
+  bytesMax: 32 * MIB,
+  requestBytesMax: remotingClientDefaults.frameSizeMax - 1024,
+  // Java's producers give up after three seconds.
+  waitMs: 2000,
+  drainMs: 500,
+  // The master answers a reply message once the requester has it, which may take ten seconds.
+  answerMs: 12_000,
+}
+
+/** Interval at which waiting requests are tried again. */
+const LOOK_MS = 10
+
+const TOLD = 'clients that do not know the master yet send to this broker, which passes it on'
+
+const NOT_KNOWN = refuse(
+  ResponseCode.SERVICE_NOT_AVAILABLE,
+  'the master has not answered: whether it has done what was asked is not known',
+)
+
+interface ForwarderDeps {
+  clock: Clock
+  log: Logger
+  peers: Pick<PeerClient, 'verified'>
+  identity: OwnIdentity['identity']
+  member: Pick<GroupMember, 'forwardedRequests' | 'node'>
+  requests: Pick<RequestObserver, 'requestDone'>
+  /** The handlers of a master. Each declares whether its request is `forwarded`. */
+  handlers: readonly Handler[]
+  limits?: Partial<ForwarderLimits>
+}
+
+/**
+ * Passes requests that only the master of a Raft group serves on to the master, and its answers back to the clients.
+ * Clients know a master's address until they ask the NameServer again, so they go on sending to a broker that has become a
+ * follower.
+ *
+ * Requests leave in the order in which they have come. They wait while the group elects a master, or while this broker
+ * hands over or begins to lead; when it leads, it serves them itself. A request that was passed on is never passed on
+ * again: a broker that is not the master returns it with a mark, and the first broker tries the next master. Requests that
+ * receive messages by POP are not passed on, because they can wait for longer than the master may take to answer.
+ */
+export class RequestForwarder {
+  /** For requests of other brokers of the group. */
+  readonly handler: FrameHandler
+  /** Called when `isDrained` may have become true. */
+  onDrained: () => void = () => {}
+  private readonly config: BrokerConfig
+  private readonly deps: ForwarderDeps
+  private readonly limits: ForwarderLimits
+  private readonly own: OwnIdentity
+  /** The handlers that pass requests on, by request code. */
+  private readonly passing = new Map<number, FrameHandler>()
+  private readonly frame = new Frame()
+  /** Whether this broker is the master, and serves all requests itself. */
+  private isServing = false
+  private waiting: KeptRequest[] = []
+  private readonly sent = new Set<KeptRequest>()
+  private bytes = 0
+  private count = 0
+  /** host:port of the master that gets the requests; null when the last one has refused or was not reached. */
+  private master: string | null = null
+  private toldMaster: string | null = null
+  /** Time from which on the next master waits for the answers of the last one; −1: none waits. */
+  private drainsSinceMs = -1
+  /** Time at which the last master was lost; −1: there is a master. */
+  private lostSinceMs: number
+  private notBeforeMs = 0
+  private timer: Timer | null = null
+  private isLooking = false
+  private isStopped = false
+
+  constructor(config: BrokerConfig, deps: ForwarderDeps) {
+    this.config = config
+    this.deps = deps
+    this.own = { config, identity: deps.identity }
+    this.limits = { ...forwarderDefaults, ...deps.limits }
+    this.lostSinceMs = deps.clock.monotonicMs()
+    const handleFrame = (frame: Frame, connection: Connection): void => {
+      this.keep(new KeptRequest(frame, connection, this.nextPlace()))
+    }
+    for (const one of deps.handlers) {
+      if (one.forwarded) this.passing.set(one.code, { ...factsOf(one), handleFrame })
+    }
+    this.handler = {
+      code: FORWARD_REQUEST,
+      lane: 'send',
+      permission: 'client',
+      handleFrame: (frame, connection) => this.receive(frame, connection),
+    }
+  }
+
+  /**
+   * Whether the last master has answered everything. A broker that becomes the master serves no requests before that:
+   * those that the last master returns are older.
+   */
+  get isDrained(): boolean {
+    return this.sent.size === 0
+  }
+
+  /** Returns the handler that passes a request on, if this class does that; else `one`. */
+  insteadOf(one: Handler): Handler {
+    return this.passing.get(one.code) ?? one
+  }
+
+  /**
+   * Called when this broker or another one may have become the master. `isServing`: this broker is, and its registries
+   * serve the requests.
+   */
+  look(isServing: boolean = this.isServing): void {
+    const { node } = this.deps.member
+    const isLost = !isServing && node.leader === null
+    const isSame = isServing === this.isServing && isLost === this.lostSinceMs >= 0
+    this.isServing = isServing
+    const isIdle = this.waiting.length === 0 && this.sent.size === 0
+    if (this.isLooking || this.isStopped || (isSame && isIdle)) return
+    this.isLooking = true
+    const nowMs = this.deps.clock.monotonicMs()
+    if (!isSame) this.lostSinceMs = isLost ? nowMs : -1
+    const isOwn = node.role === 'leader'
+    const next = isOwn ? null : node.leaderAddress
+    const isOther = isOwn || (next !== null && next !== this.master)
+    if (isOther && this.hasDrained(nowMs)) this.master = next
+    let settled = 0
+    while (settled < this.waiting.length && this.settle(this.waiting[settled]!, next, nowMs)) {
+      settled++
+    }
+    this.waiting.splice(0, settled)
+    this.isLooking = false
+    if (this.waiting.length > 0 || this.drainsSinceMs >= 0) this.lookLater()
+  }
+
+  /** Refuses the requests that still wait. */
+  stop(): void {
+    this.isStopped = true
+    this.timer?.cancel()
+    for (const one of this.waiting.splice(0)) this.refuse(one)
+  }
+
+  private nextPlace(): { number: number; startedMs: number } {
+    return { number: this.count++, startedMs: this.deps.clock.monotonicMs() }
+  }
+
+  /** Serves a request that another broker has passed on. */
+  private receive(outer: Frame, connection: Connection): void {
+    const { frame } = this
+    const decoded = outer.fields()
+    const fields = isMalformed(decoded) ? new Map<string, string>() : decoded
+    const misdirected = refuseMisdirected(fields, this.own)
+    if (misdirected !== null) {
+      connection.answer(outer.opaque, outer.serializeType, misdirected)
+      return
+    }
+    if (!readRequest(outer.body(), frame) || !this.passing.has(frame.code)) {
+      const remark = 'the body is no request that a follower passes on'
+      connection.answer(outer.opaque, outer.serializeType, refuse(INVALID, remark))
+      return
+    }
+    // Only another broker of the group is trusted to name the client.
+    const isMember = this.deps.member.node.isAllowed(connection.socket.remoteAddress)
+    const from = isMember ? clientOf(fields) : null
+    this.keep(new KeptRequest(frame, connection, this.nextPlace(), { frame: outer, from }))
+  }
+
+  private keep(one: KeptRequest): void {
+    const { bytesMax, requestBytesMax, requestsMax } = this.limits
+    const { length } = one.bytes
+    const isFull = this.waiting.length + this.sent.size >= requestsMax
+    this.bytes += length
+    one.connection.requestParked()
+    if (isFull || this.bytes > bytesMax || length > requestBytesMax || this.isStopped) {
+      this.refuse(one, 'is no master, and cannot pass on more requests')
+      return
+    }
+    this.waiting.push(one)
+    this.look()
+  }
+
+  private lookLater(): void {
+    this.timer ??= this.deps.clock.after(LOOK_MS, () => {
+      this.timer = null
+      this.lookAgain()
+    })
+  }
+
+  private lookAgain(): void {
+    this.look()
+    if (this.isDrained) this.onDrained()
+  }
+
+  /** Serves, passes on or refuses a request. Returns false when it has to wait. `next`: the master, as far as known. */
+  private settle(one: KeptRequest, next: string | null, nowMs: number): boolean {
+    const { node } = this.deps.member
+    if (this.isServing) {
+      this.serve(one)
+      return true
+    }
+    if (one.isPassedOn && node.role !== 'leader') {
+      this.refuse(one)
+      return true
+    }
+    if (next !== null && next === this.master && nowMs >= this.notBeforeMs) {
+      const connection = this.deps.peers.verified(next, anyReplica(this.own))
+      if (connection !== null) {
+        this.send(one, next, connection)
+        return true
+      }
+    }
+    const sinceMs = this.lostSinceMs < 0 ? one.startedMs : Math.min(one.startedMs, this.lostSinceMs)
+    if (nowMs < sinceMs + this.limits.waitMs && !node.hasLeft) return false
+    this.refuse(one)
+    return true
+  }
+
+  /**
+   * Whether the last master has answered everything. Requests that it returns must go to the next one before all others.
+   * After drainMs their clients are told that the outcome is not known.
+   */
+  private hasDrained(nowMs: number): boolean {
+    if (this.sent.size > 0) {
+      if (this.drainsSinceMs < 0) this.drainsSinceMs = nowMs
+      if (nowMs < this.drainsSinceMs + this.limits.drainMs) return false
+      for (const one of this.sent) this.finish(one, NOT_KNOWN)
+      this.sent.clear()
+    }
+    this.drainsSinceMs = -1
+    return true
+  }
+
+  private serve(one: KeptRequest): void {
+    const { connection } = one
+    this.drop(one)
+    readRequest(one.bytes, this.frame)
+    this.frame.opaque = one.opaque
+    connection.serve(this.frame, one.from)
+    this.frame.release()
+    // The other broker waits for an answer in any case.
+    if (one.isPassedOn && one.isOneway) {
+      connection.answer(one.opaque, one.serializeType, success())
+    }
+  }
+
+  private send(one: KeptRequest, master: string, connection: Connection): void {
+    const { log, member } = this.deps
+    if (master !== this.toldMaster) {
+      this.toldMaster = master
+      log.info({ event: 'raft_requests_forwarded', master }, TOLD)
+    }
+    this.sent.add(one)
+    member.forwardedRequests++
+    const fields = address(forwardFields(one.connection.remoteAddress), anyReplica(this.own))
+    const { answerMs } = this.limits
+    connection.request(FORWARD_REQUEST, fields, one.bytes, answerMs, (error, response) =>
+      this.answered(one, error, response),
+    )
+  }
+
+  private answered(one: KeptRequest, error: ApogeeError | null, response: Response | null): void {
+    // Otherwise the client was told already that the outcome is not known.
+    if (!this.sent.delete(one)) return
+    if (this.sent.size === 0) this.drainsSinceMs = -1
+    if (error !== null && MAYBE_SERVED.has(error.code)) this.finish(one, NOT_KNOWN)
+    else if (response === null || isNotServed(response)) this.takeBack(one)
+    else if (response.code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED) this.refuse(one)
+    else {
+      const { body, code, fields, remark } = response
+      this.finish(one, { code, fields, body, ...(remark === null ? {} : { remark }) })
+    }
+    this.lookAgain()
+  }
+
+  /** Lets a request wait again that was certainly not served, before all that have come after it. */
+  private takeBack(one: KeptRequest): void {
+    if (this.isStopped) {
+      this.refuse(one)
+      return
+    }
+    this.master = null
+    this.notBeforeMs = this.deps.clock.monotonicMs() + LOOK_MS
+    const { waiting } = this
+    let low = 0
+    let high = waiting.length
+    while (low < high) {
+      const middle = (low + high) >> 1
+      if (waiting[middle]!.number < one.number) low = middle + 1
+      else high = middle
+    }
+    waiting.splice(low, 0, one)
+  }
+
+  /** Answers as a broker does that is no master, and passes nothing on. */
+  private refuse(one: KeptRequest, reason = 'reaches no master of its group'): void {
+    const who = `broker ${this.config.values.brokerName} ${reason}`
+    const refusal = masterOnlyRefusal(this.passing.get(one.code)!, who)!
+    this.finish(one, one.isPassedOn ? { ...refusal, fields: NOT_MASTER_FIELDS } : refusal)
+  }
+
+  private finish(one: KeptRequest, answer: Answer): void {
+    const { connection, isPassedOn, startedMs } = one
+    this.drop(one)
+    if (!one.isOneway || isPassedOn) connection.answer(one.opaque, one.serializeType, answer)
+    if (isPassedOn) return
+    const micros = (this.deps.clock.monotonicMs() - startedMs) * 1000
+    this.deps.requests.requestDone(one.code, answer.code, micros)
+  }
+
+  private drop(one: KeptRequest): void {
+    this.bytes -= one.bytes.length
+    one.connection.requestFinished()
+  }
+}
+
+function isNotServed({ fields }: Response): boolean {
+  return isFromNoMaster(fields) || isMisdirected(fields)
+}
+
+const INVALID = ResponseCode.SYSTEM_ERROR
+
+/** Errors after which the master may have served the request. */
+const MAYBE_SERVED: ReadonlySet<string> = new Set([
+  RemotingError.CLOSED,
+  RemotingError.TIMEOUT,
+  RemotingError.RESPONSE_MALFORMED,
+])

@@ -1,0 +1,179 @@
+import type { Handler, HandlerRegistry, Logger } from '@apogee/remoting'
+import type { BrokerConfig } from '../../config/broker-config.ts'
+import { followerId } from '../../config/raft-group.ts'
+import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
+import type { BrokerAddresses } from '../../name-servers/registration.ts'
+import { recoverTopics, type TopicRecoveryDeps } from '../../topic/topic-recovery.ts'
+import { forNobody, forRole, install } from '../master-only.ts'
+import type { MasterServices } from '../master-services.ts'
+import type { GroupMember } from './raft-member.ts'
+import type { RequestForwarder } from './request-forwarder.ts'
+
+/**
+ * The requests that a broker of a Raft group serves:
+ *
+ * - `joining`: no messages. Its queues may contain messages that are not committed, or the group has removed the broker.
+ * - `follower`: reads. Its tables are the leader's, to which it passes on the requests that only a master serves.
+ * - `leader`: everything.
+ */
+export type GroupRole = 'joining' | 'follower' | 'leader'
+
+/** The services that run differently on a master and on a follower. */
+export interface RoleServices extends Omit<TopicRecoveryDeps, 'log'> {
+  config: BrokerConfig
+  outer: BrokerOuterApi
+  claim: { readonly hasMessages: boolean }
+  masterServices: MasterServices
+  fenceLog: { catchUpWithLog(isOver: () => boolean): Promise<void> }
+}
+
+export interface RoleChangesDeps {
+  services: RoleServices
+  member: GroupMember
+  forwarder: RequestForwarder
+  /** The handlers of a master, and the registries of the ports that serve them. */
+  handlers: readonly Handler[]
+  registries: readonly HandlerRegistry[]
+  addresses: BrokerAddresses
+  log: Logger
+}
+
+/**
+ * Makes a broker of a Raft group the master, or a follower, while it runs. Services that only a master runs, such as
+ * delayed delivery, start anew with each term from what the log and the tables say.
+ */
+export class RoleChanges {
+  role: GroupRole = 'joining'
+  private readonly deps: RoleChangesDeps
+  /** Whether the services that only a master runs have started. */
+  private hasBegun = false
+  /** Whether this broker serves the requests that only a master serves; otherwise it passes them on. */
+  private isServing = false
+  private isRegistered = false
+  private isStopped = false
+
+  constructor(deps: RoleChangesDeps) {
+    this.deps = deps
+    deps.forwarder.onDrained = () => this.look()
+    deps.services.outer.onAnswer(() => this.look())
+    deps.member.leaves = () => deps.services.masterServices.handOver()
+    this.serve()
+  }
+
+  /** Called when the node's role or its leader may have changed. */
+  look(): void {
+    if (this.isStopped) return
+    const { node } = this.deps.member
+    const isFollower = node.isSettled && !node.hasLeft
+    const role = node.isLeading ? 'leader' : isFollower ? 'follower' : 'joining'
+    if (role !== this.role) this.become(role)
+    else if (this.isServing !== this.mayServe) this.serve()
+    else if (!this.isServing) this.deps.forwarder.look()
+    if (this.isRegistered !== this.mayRegister) this.register()
+  }
+
+  /**
+   * A joining broker registers only when it has no leader and needs an operator: doctor and the admin commands find
+   * brokers through the NameServers, and no other member may be left to report that.
+   */
+  private get mayRegister(): boolean {
+    const { member } = this.deps
+    const { node } = member
+    if (this.role !== 'joining') return true
+    return !node.hasLeft && (this.isRegistered || (node.leader === null && member.needsOperator))
+  }
+
+  private get mayServe(): boolean {
+    const { forwarder, member, services } = this.deps
+    // An empty group whose name belongs to other brokers must stay empty: with messages, it could claim that name.
+    if (services.outer.holders.length > 0 && !services.claim.hasMessages) return false
+    return this.hasBegun && !member.node.isHandingOver && forwarder.isDrained
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.deps.forwarder.stop()
+  }
+
+  private become(role: GroupRole): void {
+    const wasLeader = this.role === 'leader'
+    if (this.role === 'joining') this.deps.member.tables.settle()
+    this.role = role
+    if (wasLeader) this.endTerm()
+    if (role === 'leader') void this.beginTerm()
+    else {
+      this.serve()
+      this.register()
+    }
+  }
+
+  /**
+   * Starts what only a master runs. First makes missing topics from their queues: when a topic was made just before the
+   * last leader died, this node may have got its messages without the topic itself.
+   */
+  private async beginTerm(): Promise<void> {
+    const { log, member, services } = this.deps
+    const { config, masterServices, topics } = services
+    const { term } = member.node
+    try {
+      await recoverTopics({ ...services, log })
+    } catch (error) {
+      log.error({ event: 'topics_not_recovered', err: error })
+    }
+    const isOver = (): boolean =>
+      this.isStopped || this.role !== 'leader' || member.node.term !== term
+    await services.fenceLog.catchUpWithLog(isOver)
+    if (isOver()) return
+    config.takeRole('SYNC_MASTER', 0)
+    // With the higher state version NameServers refuse an older leader that still registers.
+    topics.dataVersion.stateVersion = Math.max(topics.dataVersion.stateVersion, term)
+    topics.dataVersion.next()
+    member.tables.beginTerm()
+    masterServices.start()
+    this.hasBegun = true
+    this.serve()
+    this.register()
+  }
+
+  private endTerm(): void {
+    this.hasBegun = false
+    const { member, services } = this.deps
+    const { config, masterServices } = services
+    member.tables.endTerm()
+    masterServices.stepDown()
+    config.takeRole('SLAVE', followerId(config.values.dLegerSelfId))
+  }
+
+  private serve(): void {
+    const { forwarder, handlers, registries, services } = this.deps
+    this.isServing = this.mayServe
+    const served =
+      this.role === 'joining'
+        ? forNobody(handlers, services.config)
+        : forRole(handlers, services.config)
+    const current = this.isServing ? served : served.map((one) => forwarder.insteadOf(one))
+    install(registries, current)
+    forwarder.look(this.isServing)
+  }
+
+  private register(): void {
+    const { addresses, services } = this.deps
+    if (!this.mayRegister) this.leave()
+    else if (this.isRegistered) {
+      // A broker that stops has left its NameServers already, and its role may change once more after that.
+      if (services.outer.nameServerCount > 0) services.outer.roleChanged()
+    } else {
+      this.isRegistered = true
+      services.outer.start(addresses)
+    }
+  }
+
+  private leave(): void {
+    if (!this.isRegistered) return
+    this.isRegistered = false
+    const text =
+      'the group does not have this broker as a member: stop it, or add it with `apogee broker add-member`'
+    this.deps.log.warn({ event: 'raft_left', code: 'RAFT_LEFT' }, text)
+    void this.deps.services.outer.stop()
+  }
+}

@@ -1,0 +1,55 @@
+import type { Clock, Timer } from '@apogee/env'
+import type { MessageStore } from '@apogee/store'
+import type { MasterService } from '../master-services.ts'
+import type { GroupMember } from './raft-member.ts'
+
+/** Interval of the checks. The first one comes late enough for the followers to have told whether they can lead. */
+const CHECK_MS = 1000
+/** Pause after a handover that has failed, because the leader appends nothing during an attempt. */
+const FAILED_MS = 10_000
+
+interface RoomHandoverDeps {
+  clock: Clock
+  store: Pick<MessageStore, 'commitLog'>
+  member: Pick<GroupMember, 'handOver'>
+}
+
+/**
+ * Hands the leadership over while the leader's disk refuses producers. A follower whose own disk is short of room says that
+ * it cannot lead (see Fitness), so the leader stays when all disks are nearly full.
+ */
+export class RoomHandover implements MasterService {
+  private readonly deps: RoomHandoverDeps
+  private timer: Timer | null = null
+
+  constructor(deps: RoomHandoverDeps) {
+    this.deps = deps
+  }
+
+  start(): void {
+    this.checkIn(CHECK_MS)
+  }
+
+  drain(): void {
+    this.stop()
+  }
+
+  stop(): void {
+    this.timer?.cancel()
+    this.timer = null
+  }
+
+  private checkIn(delayMs: number): void {
+    this.timer?.cancel()
+    this.timer = this.deps.clock.after(delayMs, () => void this.check())
+  }
+
+  private async check(): Promise<void> {
+    const { clock, member, store } = this.deps
+    const { timer } = this
+    const beganMs = clock.monotonicMs()
+    if (store.commitLog.refusing) await member.handOver()
+    const hasTried = clock.monotonicMs() - beganMs >= CHECK_MS / 2
+    if (this.timer === timer) this.checkIn(hasTried ? FAILED_MS : CHECK_MS)
+  }
+}

@@ -1,0 +1,113 @@
+import { ApogeeError, type Logger } from '@apogee/base'
+import type { NodeId, RaftCore, RaftMessage } from '@apogee/raft'
+import { type GroupLog, REPLICA_OK } from '@apogee/store'
+import { isApart, summaryOf } from './log-summary.ts'
+import type { GroupRecords } from './raft-records.ts'
+
+const NOT_TAKEN = 'this node falls behind until its log takes messages again'
+
+interface LogCopyDeps {
+  readonly core: RaftCore
+  readonly groupLog: GroupLog
+  readonly log: Logger
+  readonly records: GroupRecords
+  /** The log was cut, and `isBeingCut` is false again. */
+  readonly onCut: () => void
+  /** Whether the greetings have shown that another node's store belongs to this node's replica set. */
+  readonly isCompared: (id: NodeId) => boolean
+  /** See RaftNodeDeps. The node must stop. */
+  readonly diverged: (cut: { at: number; end: number }) => void
+  readonly reseed: (isApart: boolean) => void
+  readonly failed: (error: ApogeeError) => void
+}
+
+/**
+ * Makes this node's log a copy of the leader's: appends the bytes that the leader sends, and cuts off those that the group
+ * does not have.
+ */
+export class LogCopy {
+  /** Rises whenever bytes of the log may have been replaced by others. */
+  version = 0
+  /** While the log is being cut, no message and no action may be handled. */
+  isBeingCut = false
+  private readonly deps: LogCopyDeps
+  /** The log's bytes in the append message that is being handled. */
+  private bytes: Buffer = Buffer.alloc(0)
+  private isOld = false
+  /**
+   * How much was stored when the log last took no bytes. The leader sends them again and again: only the first refusal
+   * after something was stored is worth a warning.
+   */
+  private storedAtRefusal = -1
+
+  constructor(deps: LogCopyDeps) {
+    this.deps = deps
+  }
+
+  /** Takes the bytes that came with a message, before the core decides which of them to append. */
+  hold(message: RaftMessage, bytes: Buffer): void {
+    this.bytes = bytes
+    // Committed bytes may be old ones, which the leader has read back from its disk: their CRCs are verified.
+    this.isOld = message.kind === 'append' && message.commit >= message.from + message.length
+  }
+
+  /** Appends the bytes of the current message at `offset`, without the first `skip` ones. */
+  append(offset: number, skip: number, nowMs: number): void {
+    const { core, groupLog, log, records } = this.deps
+    const { replication } = groupLog
+    if (!records.saveAbout()) return
+    const status = replication.replica.append(offset, this.bytes.subarray(skip), this.isOld)
+    if (status === REPLICA_OK) {
+      core.received(replication.appended)
+      core.stored(replication.stored, nowMs)
+      return
+    }
+    replication.replica.reset()
+    core.dropped(replication.appended)
+    const { stored } = replication
+    const level = stored === this.storedAtRefusal ? 'debug' : 'warn'
+    this.storedAtRefusal = stored
+    log[level]({ event: 'raft_bytes_not_taken', offset, status }, NOT_TAKEN)
+  }
+
+  /** Removes everything from `to` on, which the group does not have. */
+  truncate(to: number): void {
+    const { diverged, groupLog, log } = this.deps
+    const { appended } = groupLog.replication
+    this.version++
+    if (to < groupLog.confirmed) {
+      // The recovery at the start has put these records into the queues. No client was allowed to read them yet.
+      diverged({ at: to, end: appended })
+      return
+    }
+    log.warn({ event: 'raft_log_cut', at: to, bytes: appended - to })
+    this.cut(to)
+  }
+
+  cut(to: number): void {
+    this.isBeingCut = true
+    this.bytes = Buffer.from(this.bytes)
+    this.deps.groupLog.cut(to, () => {
+      this.isBeingCut = false
+      this.deps.onCut()
+    })
+  }
+
+  /** Begins the log at `offset`, since the group has deleted what was before. Discards a log that is not empty. */
+  startAt(offset: number): void {
+    const { core, failed, groupLog, isCompared, records, reseed } = this.deps
+    const { appended, minOffset, replica } = groupLog.replication
+    this.version++
+    if (appended === minOffset) {
+      if (records.saveAbout()) replica.startAt(offset)
+    } else if (core.leader === null || !isCompared(core.leader)) {
+      const message = `the group has deleted what follows offset ${appended}, where the log of this node ends, and its leader runs a version that cannot prove that both belong together: upgrade the leader, or start this broker with an empty store`
+      failed(new ApogeeError('RAFT_TOO_FAR_BEHIND', message))
+    } else {
+      // The doubt is saved first, and with the terms of the old log: a crash may leave any part of that log.
+      const { term, vote } = core
+      if (!records.save({ term, vote, isDoubtful: true, isNew: true })) return
+      reseed(isApart(summaryOf(records.savedTerms, minOffset, appended)))
+    }
+  }
+}

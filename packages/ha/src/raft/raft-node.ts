@@ -1,0 +1,540 @@
+import type { Logger } from '@apogee/base'
+import type { DiskError, Env, Timer } from '@apogee/env'
+import type {
+  Addresses,
+  Members,
+  NodeId,
+  RaftAction,
+  RaftCore,
+  RaftMessage,
+  RaftRole,
+  Refusal,
+  TermStart,
+} from '@apogee/raft'
+import { isBadPlace, type LogReplication } from '@apogee/store'
+import { newNonce } from '../proof.ts'
+import { Admission } from './admission.ts'
+import { Fitness } from './fitness.ts'
+import { CONTROL_REVISION, NODE_VERSION, type NodeGreeting, namedMembers } from './greeting.ts'
+import { successorOf } from './handover.ts'
+import { LogComparison } from './log-comparison.ts'
+import { LogCopy } from './log-copy.ts'
+import { isApart } from './log-summary.ts'
+import { MemberEdits } from './member-edits.ts'
+import type { NodeHost } from './node-host.ts'
+import type { RaftNodeDeps, RaftNodeOptions } from './node-options.ts'
+import { type PeerStatus, Peers } from './peers.ts'
+import { GroupRecords } from './raft-records.ts'
+import { restoreCore } from './restore-core.ts'
+import { RoleLog } from './role-log.ts'
+
+const DOUBTFUL =
+  'the log may lack what was synced: until it has that from the others, all must agree on a leader'
+
+const WAITS =
+  'messages would be lost if this node led the group: it waits for the other one. If that is lost for good, start this node again, without it in dLegerPeers if it is no member'
+
+/**
+ * A running node of a Raft group: drives the core (RaftCore), which decides. The core's actions go to the log (LogCopy,
+ * GroupRecords) and to the other nodes (Peers). Inputs are handled one at a time. While the log is being cut, they wait.
+ */
+export class RaftNode implements NodeHost {
+  readonly env: Env
+  readonly log: Logger
+  readonly replication: LogReplication
+  readonly sharedSecret: string
+  readonly logs: LogComparison
+  readonly admission: Admission
+  readonly edits: MemberEdits
+  /** Whether this node takes messages. A new leader does so only once its queues hold everything that is committed. */
+  isLeading = false
+  /** Whether another node is about to take over from this one, which takes no messages meanwhile. */
+  isHandingOver = false
+  private readonly options: RaftNodeOptions
+  private readonly deps: RaftNodeDeps
+  private readonly core: RaftCore
+  private readonly records: GroupRecords
+  private readonly copy: LogCopy
+  private readonly others: Peers
+  /** End of the log when the store was opened. The queues hold everything below it, committed or not. */
+  private readonly openedEnd: number
+  private members: Members
+  /** Actions of the core that are still to be performed, and inputs that wait until they are. */
+  private actions: RaftAction[] = []
+  private readonly inputs: (() => void)[] = []
+  private isActing = false
+  private isStopped = false
+  /** End of what this node has written as the leader, and may have sent to others. */
+  private ledEnd = -1
+  private leaseUntilMs = Number.NEGATIVE_INFINITY
+  private isRetiring = false
+  /** Whether this node leaves the election to one with a more recent log. */
+  private isDeferring = false
+  private readonly fitness: Fitness
+  private toldSettled = false
+  private toldObstacle: string | null = null
+  private readonly roleLog: RoleLog
+  private toldRole: RaftRole = 'follower'
+  private lastLeader: NodeId | null = null
+  private timer: Timer | null = null
+  private timerDueMs = Number.POSITIVE_INFINITY
+  private endProgress: () => void = () => {}
+  /** The write whose time to commit is being measured. */
+  private measured: { readonly end: number; readonly atMs: number } | null = null
+  /** How often this node has stood for election, and how often the leader has changed. */
+  elections = 0
+  leaderChanges = 0
+
+  /** Throws a DiskError. */
+  constructor(options: RaftNodeOptions, deps: RaftNodeDeps) {
+    const { env, groupLog, log } = deps
+    this.options = options
+    this.deps = deps
+    this.env = env
+    this.log = log
+    this.replication = groupLog.replication
+    this.sharedSecret = options.sharedSecret
+    this.openedEnd = groupLog.confirmed
+    this.fitness = new Fitness(groupLog, env.clock.monotonicMs())
+    const { core, kept } = restoreCore(options, env, groupLog)
+    this.core = core
+    this.roleLog = new RoleLog(log)
+    this.edits = new MemberEdits(core, kept, options.peers)
+    const { appended: end } = this.replication
+    if (core.isDoubtful && end > 0) log.warn({ event: 'raft_log_doubtful', end }, DOUBTFUL)
+    const failed = this.afterStop(deps.failed)
+    const ends = {
+      failed,
+      diverged: this.afterStop(deps.diverged),
+      reseed: this.afterStop(deps.reseed),
+    }
+    const records = new GroupRecords({ core, groupLog, kept, failed })
+    this.records = records
+    const onCut = (): void => this.act()
+    const isCompared = (id: NodeId): boolean => this.others.linkTo(id)?.isCompared === true
+    this.copy = new LogCopy({ core, groupLog, log, records, onCut, isCompared, ...ends })
+    this.logs = new LogComparison({
+      replication: this.replication,
+      terms: () => core.terms,
+      end: () => core.end,
+    })
+    this.others = new Peers(options, this)
+    const run = (input: () => void): void => this.run(input)
+    const parts = { clock: env.clock, core, identity: deps.identity, kept, log, run }
+    this.admission = new Admission(options, { ...parts, peers: this.others })
+    this.members = core.members
+    this.others.follow(this.members)
+  }
+
+  /** Returns a function that stops this node, and then calls `end`. */
+  private afterStop<T>(end: (about: T) => void): (about: T) => void {
+    return (about) => {
+      this.stop()
+      end(about)
+    }
+  }
+
+  /** Joins the group; rejects when the port cannot be listened on. */
+  async start(): Promise<void> {
+    await this.logs.look()
+    await this.others.start()
+    this.endProgress = this.replication.onProgress(() => this.progressed())
+    this.run(() => {})
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.isLeading = false
+    this.endProgress()
+    this.timer?.cancel()
+    this.others.stop()
+  }
+
+  get logVersion(): number {
+    return this.copy.version
+  }
+
+  get term(): number {
+    return this.core.term
+  }
+
+  /** The term of each part of the log. */
+  get terms(): readonly TermStart[] {
+    return this.core.terms
+  }
+
+  get role(): RaftRole {
+    return this.core.role
+  }
+
+  /** The leader, as far as this node knows. */
+  get leader(): NodeId | null {
+    return this.core.leader
+  }
+
+  /** host:port where clients find the leader; null while it is not known. */
+  get leaderAddress(): string | null {
+    const { leader } = this
+    if (leader === this.options.id) return this.options.clientAddress
+    return leader === null ? null : this.others.clientAddress(leader)
+  }
+
+  get commit(): number {
+    return this.core.commit
+  }
+
+  /** Highest commit that a leader has told. This node's log may not reach that far. */
+  get heardCommit(): number {
+    return this.core.heardCommit
+  }
+
+  /** Whether the queues hold exactly what is committed. Until they do, clients must not read from this node. */
+  get isSettled(): boolean {
+    const isKnown = this.core.commit >= this.openedEnd
+    return this.fitness.isWhole(this.nowMs, isKnown) && isKnown
+  }
+
+  /** Whether this node's store may lack what the group has committed, as an empty or a restored one does. */
+  get isDoubtful(): boolean {
+    return this.core.isDoubtful
+  }
+
+  /** Whether this node has left the group, according to the others. What it shows then is out of date. */
+  get hasLeft(): boolean {
+    return this.core.leader === null && this.others.isRefused
+  }
+
+  get peers(): PeerStatus[] {
+    return this.others.status(this.core.matches)
+  }
+
+  /** The members of the group, and those that it is to have. */
+  get membership(): Members {
+    return this.core.members
+  }
+
+  /** Whether the record that names the current members is committed, so that no crash can undo the change. */
+  get isMembershipKept(): boolean {
+    return this.core.isMembershipCommitted
+  }
+
+  /** On the leader: lets nodes join and leave, one at a time, until the members are those of `goal`. */
+  aimAt(goal: Addresses): Refusal | null {
+    let refusal: Refusal | null = null
+    this.run(() => {
+      refusal = this.core.aimAt(goal, this.nowMs)
+    })
+    return refusal
+  }
+
+  /** Returns why this node takes no messages at the moment; null when it does. */
+  refusal(): string | null {
+    if (!this.isLeading) return 'this node does not lead its group'
+    if (this.core.isTransferring) return 'another node of the group is about to take over'
+    if (this.nowMs >= this.leaseUntilMs) return 'no majority of the group answers'
+    return null
+  }
+
+  /** Whether a node with this IP address may be a member of the group. */
+  isAllowed(address: string): boolean {
+    return this.others.isAllowed(address)
+  }
+
+  /** On the leader: appends a control record. Returns false when the log takes none at the moment. */
+  append(body: Buffer): boolean {
+    const isTaken = this.core.role === 'leader' && !this.core.isTransferring
+    return isTaken && this.deps.groupLog.append(body)
+  }
+
+  /** See RaftNodeOptions.preferredLeaders. */
+  prefer(ids: readonly NodeId[]): void {
+    this.run(() => this.core.prefer(ids))
+  }
+
+  /**
+   * Hands over to the node that has most of the log. False: there is none, or this node does not lead. To be called again
+   * until another node leads, because a node that does not have the whole log in time is given up.
+   */
+  handOver(): boolean {
+    const { core } = this
+    const to = successorOf(this.peers.filter(({ id }) => core.isFitElsewhere(id)))
+    if (to === null) return false
+    if (!core.isTransferring) this.run(() => core.transferTo(to, this.nowMs))
+    return true
+  }
+
+  /**
+   * Called when the broker is about to stop. Once another node leads, this one says that it cannot lead: otherwise a
+   * preferred leader would get the lead back.
+   */
+  retire(): void {
+    this.isRetiring = true
+    this.run(() => this.checkFitness())
+  }
+
+  greeting(): NodeGreeting {
+    const { clientAddress, group, id } = this.options
+    const nonce = Buffer.from(newNonce(this.env.random)).toString('hex')
+    const { fileSize } = this.replication
+    const about = { ...this.logs.greeting, ...namedMembers(this.core.members) }
+    const own = { version: NODE_VERSION, group, id, fileSize, clientAddress, nonce }
+    return { ...this.admission.greeting, controlRevision: CONTROL_REVISION, ...own, ...about }
+  }
+
+  connected(id: NodeId, greeting: NodeGreeting): void {
+    const { clientAddress } = greeting
+    this.others.connected(id, greeting)
+    this.admission.welcomed(greeting)
+    this.log.info({ event: 'raft_peer_reached', peer: id, clientAddress })
+    this.run(() => this.checkFitness())
+    this.deps.changed()
+  }
+
+  cameFrom(id: NodeId): void {
+    this.others.wake(id)
+  }
+
+  refusedBy(id: NodeId): void {
+    this.others.refused(id)
+    this.deps.changed()
+  }
+
+  disconnected(id: NodeId): void {
+    this.others.disconnected(id)
+    this.run(() => this.core.disconnected(id))
+  }
+
+  receive(from: NodeId, message: RaftMessage, bytes: Buffer): void {
+    if (!this.others.isCurrent(from)) return
+    // This message can discard the log, so this node must have admitted its sender, too. The leader repeats it.
+    if (message.kind === 'restart' && this.others.clientAddress(from) === null) return
+    // The caller reuses the memory of `bytes`: an input that has to wait needs a copy.
+    const kept = this.copy.isBeingCut || this.isActing ? Buffer.from(bytes) : bytes
+    this.run(() => {
+      this.copy.hold(message, kept)
+      this.core.receive(from, message, this.nowMs)
+    })
+  }
+
+  readFailed(id: NodeId, offset: number, error: DiskError): void {
+    this.log.warn({ event: 'raft_log_not_read', peer: id, offset, err: error })
+    // With ENOENT, retention has deleted the file just now.
+    if (error.code !== 'ENOENT' && isBadPlace(error)) this.fitness.readFailed(this.nowMs)
+  }
+
+  private get nowMs(): number {
+    return this.env.clock.monotonicMs()
+  }
+
+  private run(input: () => void): void {
+    if (this.isStopped) return
+    if (this.copy.isBeingCut || this.isActing) {
+      this.inputs.push(input)
+      return
+    }
+    this.take(input)
+    this.act()
+  }
+
+  private take(input: () => void): void {
+    this.core.accepts(this.replication.appended)
+    input()
+  }
+
+  /** Performs the core's actions in order. Inputs that arrive in the meantime are handled by this loop, not recursively. */
+  private act(): void {
+    if (this.isActing) return
+    this.isActing = true
+    while (!this.copy.isBeingCut && !this.isStopped) {
+      const action = this.actions.shift()
+      if (action !== undefined) {
+        this.perform(action)
+        continue
+      }
+      this.actions = this.core.takeActions()
+      if (this.actions.length > 0) continue
+      const input = this.inputs.shift()
+      if (input === undefined) break
+      this.take(input)
+    }
+    this.isActing = false
+    this.leaseUntilMs = this.core.leaseUntilMs
+    this.followMembers()
+    this.arm()
+    const { isTransferring } = this.core
+    if (isTransferring === this.isHandingOver) return
+    this.isHandingOver = isTransferring
+    this.deps.changed()
+  }
+
+  private followMembers(): void {
+    const { members } = this.core
+    if (members === this.members) return
+    this.members = members
+    const { learners, voters } = members
+    this.log.info({ event: 'raft_members', voters, learners })
+    // A node that copies an old part of the log finds old members there, among which its leader may not be.
+    const { end, heardCommit, leader } = this.core
+    this.others.follow(members, heardCommit > end ? leader : null)
+    this.deps.changed()
+  }
+
+  private perform(action: RaftAction): void {
+    switch (action.kind) {
+      case 'save':
+        this.records.save({ ...action, isDoubtful: this.core.isDoubtful, isNew: this.core.isNew })
+        break
+      case 'send':
+        this.others.send(action.to, action.message)
+        break
+      case 'truncate':
+        this.copy.truncate(action.to)
+        break
+      case 'append':
+        this.copy.append(action.offset, action.skip, this.nowMs)
+        break
+      case 'restart':
+        this.copy.startAt(action.offset)
+        break
+      case 'lead':
+        this.ledEnd = this.replication.appended
+        this.records.appendTerm(action.term, this.options.id, this.nowMs)
+        break
+      case 'change':
+        this.records.appendMembers(action.members)
+        break
+      case 'refuse':
+        this.admission.problems.refuse(action.peer, action)
+        this.others.refuse(action.peer, action)
+        break
+      case 'committed':
+        this.deps.groupLog.commit(action.offset)
+        this.measure(action.offset)
+        this.deps.changed()
+        break
+      case 'role':
+        this.roleChanged(action)
+    }
+  }
+
+  private measure(commit: number): void {
+    const { measured } = this
+    if (measured === null || commit < measured.end) return
+    this.measured = null
+    this.deps.committedIn(this.nowMs - measured.atMs)
+  }
+
+  private roleChanged({ leader, reason, role, term }: RaftAction & { kind: 'role' }): void {
+    const wasLeader = this.toldRole === 'leader'
+    this.toldRole = role
+    this.measured = null
+    if (role === 'candidate') this.elections++
+    if (leader !== null && leader !== this.lastLeader) {
+      this.lastLeader = leader
+      this.leaderChanges++
+    }
+    if (leader !== null) {
+      this.others.ledBy(leader)
+      this.admission.ledBy(leader)
+    }
+    this.copy.version++
+    this.others.forget()
+    this.records.forgetChange()
+    this.roleLog.write({ role, term, leader, reason })
+    if (wasLeader) {
+      this.isLeading = false
+      this.deps.groupLog.follow()
+      // Only written bytes were sent to other nodes. The rest exists nowhere else, and is cut off.
+      if (this.replication.appended > this.ledEnd) this.copy.cut(this.ledEnd)
+    } else this.replication.replica.reset()
+    if ((this.isRetiring || this.isDeferring) && role === 'follower') this.checkFitness()
+    this.deps.changed()
+  }
+
+  /** Called when the log has grown, was synced, or has lost its first files. */
+  private progressed(): void {
+    this.run(() => {
+      const { core, nowMs, replication } = this
+      const { minOffset, replica, stored } = replication
+      if (core.role === 'leader') this.reportWritten()
+      else if (replica.received < core.end) core.dropped(replication.appended)
+      core.stored(stored, nowMs)
+      core.keepsFrom(minOffset)
+      this.others.grown(core.end)
+      this.checkFitness()
+    })
+    if (this.core.role === 'leader' && !this.isLeading) this.lead()
+    this.tellSettled()
+  }
+
+  private reportWritten(): void {
+    const { core, nowMs } = this
+    const { written } = this.replication
+    if (written <= this.ledEnd || !core.mayGrow) return
+    this.ledEnd = written
+    this.measured ??= { end: written, atMs: nowMs }
+    core.appended(written, nowMs, this.records.takeWrittenChange(written))
+  }
+
+  private tellSettled(): void {
+    if (this.isSettled === this.toldSettled) return
+    this.toldSettled = this.isSettled
+    this.deps.changed()
+  }
+
+  private checkFitness(): void {
+    const { core, logs, others } = this
+    const obstacle =
+      others.obstacle(core.end, () => isApart(logs.summary)) ?? this.admission.unheardMember
+    const isGone = this.isRetiring && core.role === 'follower'
+    const deferral = this.admission.check(this.nowMs)
+    this.isDeferring = deferral !== null
+    const hindrance = obstacle ?? deferral
+    const problem = isGone ? 'it stops' : (this.fitness.problem(this.nowMs, core) ?? hindrance)
+    core.setFit(problem === null, this.nowMs, problem ?? '')
+    if (obstacle === this.toldObstacle) return
+    this.toldObstacle = obstacle
+    if (obstacle !== null) this.log.info({ event: 'raft_waits', reason: obstacle }, WAITS)
+  }
+
+  private lead(): void {
+    if (!this.core.mayServe(this.nowMs) || !this.isSettled || !this.deps.groupLog.lead()) return
+    this.isLeading = true
+    this.deps.changed()
+  }
+
+  /** Makes retention keep the files that a connected node still has to copy. */
+  private keepForOthers(): void {
+    const isLeader = this.core.role === 'leader'
+    const stored = isLeader
+      ? this.peers.filter((one) => one.isConnected).map((one) => one.stored)
+      : []
+    this.replication.keepFrom(Math.min(...stored))
+  }
+
+  private arm(): void {
+    // While the log is being cut, everything that is due waits; act() calls arm() again afterwards.
+    if (this.isStopped || this.copy.isBeingCut) return
+    const dueMs = this.core.nextDeadlineMs
+    if (dueMs >= this.timerDueMs) return
+    this.timer?.cancel()
+    this.timerDueMs = dueMs
+    const delayMs = Math.max(0, dueMs - this.nowMs)
+    this.timer = this.env.clock.after(delayMs, () => {
+      this.timerDueMs = Number.POSITIVE_INFINITY
+      if (this.core.willTransfer(this.nowMs)) this.deps.handsOver()
+      this.run(() => {
+        this.checkFitness()
+        this.core.tick(this.nowMs)
+        // Later writes were not reported while another node was to take over. It may have failed to do so.
+        if (this.core.role !== 'leader') return
+        this.reportWritten()
+        this.core.stored(this.replication.stored, this.nowMs)
+      })
+      this.tellSettled()
+      this.keepForOthers()
+      this.arm()
+      if (this.core.role === 'leader' && !this.isLeading) this.lead()
+    })
+  }
+}
