@@ -1,10 +1,11 @@
+import { silentLogger } from '@apogee/base'
 import {
   encodeHeader,
   RequestCode,
   ResponseCode,
   UpdateConsumerOffsetRequestHeader,
 } from '@apogee/protocol'
-import { RemotingClient, silentLogger } from '@apogee/remoting'
+import { RemotingClient } from '@apogee/remoting'
 import { pause } from './clients.ts'
 import type { Cluster } from './cluster.ts'
 import { COMMITTER, TOPIC } from './names.ts'

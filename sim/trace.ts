@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { Logger } from '@apogee/remoting'
+import type { Logger } from '@apogee/base'
 
 const KEPT_LINES = 4000
 

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { silentLogger } from '@apogee/base'
 import { Broker, BrokerConfig } from '@apogee/broker'
 import { nodeEnv } from '@apogee/env/node'
 import { NameServer } from '@apogee/namesrv'
@@ -14,7 +15,7 @@ import {
   RequestCode,
   type RequestCodeName,
 } from '@apogee/protocol'
-import { type Handler, type Lane, type Permission, silentLogger } from '@apogee/remoting'
+import type { Handler, Lane, Permission } from '@apogee/remoting'
 
 export type ServerName = 'namesrv' | 'broker'
 

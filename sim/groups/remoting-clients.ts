@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import {
   ackHeader,
   messagesOf,
@@ -28,7 +28,7 @@ import {
   type SubscriptionData,
   UpdateConsumerOffsetRequestHeader,
 } from '@apogee/protocol'
-import { type ClientRequest, RemotingClient, type Response, silentLogger } from '@apogee/remoting'
+import { type ClientRequest, RemotingClient, type Response } from '@apogee/remoting'
 import { Breach } from '../breach.ts'
 import { type Delivery, idOf, isOfRetry, nameOf, type Poll, type Receipts } from './delivery.ts'
 import type { Message } from './model/terms.ts'

@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
-import { RemotingClient, silentLogger } from '@apogee/remoting'
+import { silentLogger } from '@apogee/base'
+import { RemotingClient } from '@apogee/remoting'
 import { Admin } from './admin.ts'
 import { connectAdmin } from './connect-admin.ts'
 import { AdminWorld, BROKER_1, BROKER_2, CLUSTER, NAMESRV } from './testing/admin-world.ts'

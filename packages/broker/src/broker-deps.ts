@@ -1,6 +1,5 @@
-import type { ApogeeError } from '@apogee/base'
+import type { ApogeeError, Logger } from '@apogee/base'
 import type { ConnectOptions, Env, TlsIdentity } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import type { BrokerMachine } from './broker-options.ts'
 import type { LogCut } from './replication/mend-log.ts'
 import type { TakeBackDeps } from './replication/take-back-tail.ts'

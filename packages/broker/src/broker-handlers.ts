@@ -1,6 +1,7 @@
+import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { UniqKeySource } from '@apogee/protocol'
-import type { Handler, Logger } from '@apogee/remoting'
+import type { Handler } from '@apogee/remoting'
 import { brokerConfigHandlers } from './admin/broker-config-admin.ts'
 import { brokerStatsHandlers } from './admin/broker-stats-admin.ts'
 import { clientAdminHandlers } from './admin/client-admin.ts'

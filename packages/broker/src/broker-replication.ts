@@ -1,8 +1,9 @@
 // Connects the parts of a broker with its replication, between a master and its slaves or within a Raft group.
 
+import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { isInGroup } from '@apogee/ha'
-import type { Logger, RemotingClient } from '@apogee/remoting'
+import type { RemotingClient } from '@apogee/remoting'
 import type { RecoveryReport } from '@apogee/store'
 import type { StartDeps } from './broker-deps.ts'
 import type { BaseServices, OpenedStore } from './broker-store.ts'

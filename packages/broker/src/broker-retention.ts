@@ -1,7 +1,8 @@
 // Connects the parts of a broker that reference records of the log with the store's retention.
 
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import type { Logger, RemotingClient } from '@apogee/remoting'
+import type { RemotingClient } from '@apogee/remoting'
 import type { LogUser, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { BrokerOuterApi } from './name-servers/broker-outer-api.ts'

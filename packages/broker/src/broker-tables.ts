@@ -1,7 +1,7 @@
 // The tables of the broker, which are files in the folder config/ of the store. This file says when each of them is saved.
 
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { ConsumerOffsetManager } from './offset/consumer-offset-manager.ts'

@@ -1,7 +1,8 @@
 import { deepEqual, equal, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { RequestCode, UpdateConsumerOffsetRequestHeader } from '@apogee/protocol'
-import { RemotingClient, type Response, silentLogger } from '@apogee/remoting'
+import { RemotingClient, type Response } from '@apogee/remoting'
 import { BrokerWorld } from './testing/broker-world.ts'
 
 test('the limit of connections of one address is a key, and a change of it works at once', async () => {

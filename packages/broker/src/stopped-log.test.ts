@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, throws } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { ResponseCode } from '@apogee/protocol'
-import { silentLogger } from '@apogee/remoting'
 import { BrokerConfig } from './config/broker-config.ts'
 import { BrokerGroup } from './replication/raft/testing/raft-brokers.ts'
 import { MASTER, Stores } from './replication/raft/testing/stores.ts'

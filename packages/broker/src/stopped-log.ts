@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { type LastPart, lastPartOf } from '@apogee/ha'
-import type { Logger } from '@apogee/remoting'
 import { closedLogRange } from '@apogee/store'
 import { storeOptions } from './broker-options.ts'
 import type { BrokerConfig } from './config/broker-config.ts'

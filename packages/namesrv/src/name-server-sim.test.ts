@@ -1,9 +1,10 @@
 import { equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { drainPromises, SimWorld } from '@apogee/env/sim'
 import { encodeRegisterBrokerBody, RequestCode } from '@apogee/protocol'
-import { RemotingClient, type Response, silentLogger } from '@apogee/remoting'
+import { RemotingClient, type Response } from '@apogee/remoting'
 import { NameServer } from './name-server.ts'
 import { brokerBody, registerFields } from './testing/broker-body.ts'
 

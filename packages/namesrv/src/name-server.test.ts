@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { isMalformed } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import { nodeEnv } from '@apogee/env/node'
 import {
   type ExtFields,
@@ -12,14 +12,7 @@ import {
   FrameScanner,
   RequestCode,
 } from '@apogee/protocol'
-import {
-  HandlerRegistry,
-  handler,
-  RemotingClient,
-  RemotingServer,
-  silentLogger,
-  success,
-} from '@apogee/remoting'
+import { HandlerRegistry, handler, RemotingClient, RemotingServer, success } from '@apogee/remoting'
 import type { NamesrvConfig } from './config/namesrv-keys.ts'
 import { NameServer } from './name-server.ts'
 import { brokerBody, registerFields } from './testing/broker-body.ts'

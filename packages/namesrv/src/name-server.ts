@@ -1,9 +1,8 @@
-import { isMalformed, type Malformed } from '@apogee/base'
+import { isMalformed, type Logger, type Malformed } from '@apogee/base'
 import type { ConnectOptions, Env, Timer, TlsIdentity } from '@apogee/env'
 import { encodeHeader, NotifyMinBrokerIdChangeRequestHeader, RequestCode } from '@apogee/protocol'
 import {
   type HandlerRegistry,
-  type Logger,
   RemotingClient,
   RemotingServer,
   type RemotingServerOptions,

@@ -1,5 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import type { Connection, Logger } from '@apogee/remoting'
+import type { Connection } from '@apogee/remoting'
 import { MasterClaims } from './core/master-claims.ts'
 import { PlaceConflicts } from './core/place-conflicts.ts'
 import { RouteTable } from './core/route-table.ts'

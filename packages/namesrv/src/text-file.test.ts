@@ -3,10 +3,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { Malformed } from '@apogee/base'
+import { Malformed, silentLogger } from '@apogee/base'
 import { type Disk, DiskFailure, type DiskFile } from '@apogee/env'
 import { NodeClock, NodeDisk } from '@apogee/env/node'
-import { silentLogger } from '@apogee/remoting'
 import { KvStore } from './kv/kv-store.ts'
 import { TextFile } from './text-file.ts'
 

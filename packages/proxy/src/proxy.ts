@@ -1,5 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { ConnectOptions, Env } from '@apogee/env'
-import { HandlerRegistry, type Logger } from '@apogee/remoting'
+import { HandlerRegistry } from '@apogee/remoting'
 import { CallGate } from './calls/call-gate.ts'
 import { Names } from './calls/names.ts'
 import { BrokerHeartbeats } from './clients/broker-heartbeats.ts'

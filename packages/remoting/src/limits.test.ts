@@ -1,8 +1,9 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
 import { RequestCode } from '@apogee/protocol'
-import { RemotingClient, silentLogger, success } from './mod.ts'
+import { RemotingClient, success } from './mod.ts'
 import { FakeNet, frameOf, frames, framesIn, hotHandler, serve } from './testing/test-support.ts'
 
 const SEND = RequestCode.SEND_MESSAGE_V2

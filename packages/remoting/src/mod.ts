@@ -1,4 +1,3 @@
-export { type Logger, silentLogger } from '@apogee/base'
 export { afterReads } from './after-reads.ts'
 export {
   type ConfigKey,

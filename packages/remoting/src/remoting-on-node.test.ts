@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { nodeEnv } from '@apogee/env/node'
 import { RequestCode, ResponseCode } from '@apogee/protocol'
 import {
@@ -8,7 +9,6 @@ import {
   RemotingClient,
   RemotingServer,
   type RemotingServerOptions,
-  silentLogger,
   succeedWith,
   success,
   tlsIdentityFromFiles,

@@ -1,6 +1,6 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { Prng } from '@apogee/base'
+import { silentLogger as log, Prng } from '@apogee/base'
 import { SimClock, SimNetwork } from '@apogee/env/sim'
 import { RequestCode } from '@apogee/protocol'
 import fc from 'fast-check'
@@ -8,7 +8,6 @@ import {
   type Handler,
   HandlerRegistry,
   handler,
-  silentLogger as log,
   RemotingClient,
   RemotingServer,
   success,

@@ -1,8 +1,9 @@
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { ackHeader, type Popped, popFields, poppedFrom } from '@apogee/broker/testing'
 import { AckMessageRequestHeader, encodeHeader, RequestCode } from '@apogee/protocol'
-import { RemotingClient, silentLogger } from '@apogee/remoting'
+import { RemotingClient } from '@apogee/remoting'
 import { AdminWorld, BROKER_1 } from '../testing/admin-world.ts'
 import type { Row } from './command.ts'
 

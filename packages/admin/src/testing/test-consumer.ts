@@ -1,3 +1,4 @@
+import { silentLogger } from '@apogee/base'
 import { heartbeatRequest } from '@apogee/broker/testing'
 import type { Env } from '@apogee/env'
 import {
@@ -14,7 +15,7 @@ import {
   RequestCode,
   writeFastjson,
 } from '@apogee/protocol'
-import { HandlerRegistry, handler, RemotingClient, silentLogger, success } from '@apogee/remoting'
+import { HandlerRegistry, handler, RemotingClient, success } from '@apogee/remoting'
 
 export interface OwnedForTest {
   readonly topic: string

@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import type { Clock, ConnectOptions, Env } from '@apogee/env'
 import {
   type BodyCodec,
@@ -11,7 +11,7 @@ import {
   type HeaderTable,
   ResponseCode,
 } from '@apogee/protocol'
-import { type ClientRequest, RemotingClient, type Response, silentLogger } from '@apogee/remoting'
+import { type ClientRequest, RemotingClient, type Response } from '@apogee/remoting'
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
 import { type AdminConnections, SparingConnections } from './connections.ts'
 import { answerError, transportError } from './error-mapping.ts'

@@ -1,6 +1,6 @@
 import { deepEqual } from 'node:assert/strict'
 import { test } from 'node:test'
-import { silentLogger } from '@apogee/remoting'
+import { silentLogger } from '@apogee/base'
 import type { PlacedProblem } from './placed-problem.ts'
 import { ConfigReload } from './reload.ts'
 

@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/remoting'
+import type { Logger } from '@apogee/base'
 import { formatProblem, type PlacedProblem } from './placed-problem.ts'
 
 /** A configuration that was read again. */

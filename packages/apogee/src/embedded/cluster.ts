@@ -1,7 +1,6 @@
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, type Logger, silentLogger } from '@apogee/base'
 import type { BrokerConfigValues, BrokerServices } from '@apogee/broker'
 import type { Env, Listener } from '@apogee/env'
-import { type Logger, silentLogger } from '@apogee/remoting'
 import { nodeNameOf } from '../node-names.ts'
 import { type ClusterFaults, PlannedFaults } from './faults/cluster-faults.ts'
 import { caughtUp } from './inspect/caught-up.ts'

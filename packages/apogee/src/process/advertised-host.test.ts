@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import { silentLogger } from '@apogee/remoting'
+import { silentLogger } from '@apogee/base'
 import { advertisedHost } from './advertised-host.ts'
 
 test('message ids carry the address of a name, and another one with a warning when it has none', async () => {

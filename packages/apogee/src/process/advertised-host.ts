@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
-import type { Logger } from '@apogee/remoting'
+import type { Logger } from '@apogee/base'
 
 /**
  * Finds the IPv4 address for message ids when brokerIP1 is a name. Tools that look up a message by its id connect to this

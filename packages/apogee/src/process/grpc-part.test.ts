@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { nodeEnv } from '@apogee/env/node'
 import { RequestCode } from '@apogee/protocol'
 import {
@@ -15,7 +16,6 @@ import {
   MessageType,
 } from '@apogee/proxy/proto'
 import { GrpcClient } from '@apogee/proxy/testing'
-import { silentLogger } from '@apogee/remoting'
 import { startCluster } from '../embedded/start-cluster.ts'
 import { ApogeeProcess, runToEnd, testFolder } from '../testing/apogee-process.ts'
 import { RawClient } from '../testing/raw-client.ts'

@@ -1,4 +1,4 @@
-import { ApogeeError, LimitedLog } from '@apogee/base'
+import { ApogeeError, LimitedLog, type Logger } from '@apogee/base'
 import {
   discardSocket,
   type Listener,
@@ -9,7 +9,6 @@ import {
 } from '@apogee/env'
 import { PeerFilter } from '@apogee/ha/peer-filter'
 import type { ServedGrpc } from '@apogee/proxy'
-import type { Logger } from '@apogee/remoting'
 import { selfSignedIdentity } from '../tls/self-signed.ts'
 import type { Part, PartDeps } from './server-process.ts'
 

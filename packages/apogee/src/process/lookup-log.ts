@@ -1,5 +1,5 @@
+import type { Logger } from '@apogee/base'
 import type { LookupProblem } from '@apogee/env/node'
-import type { Logger } from '@apogee/remoting'
 
 /** The same problem of the same name is logged again after this time. */
 const AGAIN_MS = 60_000

@@ -1,6 +1,6 @@
 import { deepEqual } from 'node:assert/strict'
 import { test } from 'node:test'
-import { silentLogger } from '@apogee/remoting'
+import { silentLogger } from '@apogee/base'
 import { checkOpenFiles } from './open-files.ts'
 
 test('too few open files for the connections are a warning with both numbers', () => {

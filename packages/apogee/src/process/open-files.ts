@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { Logger } from '@apogee/remoting'
+import type { Logger } from '@apogee/base'
 
 /**
  * Open files that are not connections: those of the store, the logs and the libraries. A broker with thousands of

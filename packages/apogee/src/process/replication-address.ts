@@ -1,7 +1,8 @@
 import { networkInterfaces } from 'node:os'
+import type { Logger } from '@apogee/base'
 import { type BrokerConfigValues, ownGroupHost } from '@apogee/broker'
 import type { Listener, Net } from '@apogee/env'
-import { isLoopbackHost, type Logger } from '@apogee/remoting'
+import { isLoopbackHost } from '@apogee/remoting'
 
 /**
  * Returns the Net of a broker. When bindAddress names one address of this machine, and other brokers are told another one

@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import { heartbeatRequest, pullRequest, sendRequest } from '@apogee/broker/testing'
 import type { ConnectOptions, Env } from '@apogee/env'
 import { nodeEnv } from '@apogee/env/node'
@@ -15,7 +15,7 @@ import {
   TopicRouteData,
   UpdateConsumerOffsetRequestHeader,
 } from '@apogee/protocol'
-import { RemotingClient, type Response, silentLogger } from '@apogee/remoting'
+import { RemotingClient, type Response } from '@apogee/remoting'
 
 const TIMEOUT_MS = 10_000
 

@@ -1,8 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, type Logger } from '@apogee/base'
 import type { ConnectOptions } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import type { TlsClientFiles } from './tls-settings.ts'
 
 export type ConnectTls = NonNullable<ConnectOptions['tls']>

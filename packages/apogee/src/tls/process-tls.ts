@@ -1,6 +1,6 @@
-import { LimitedLog } from '@apogee/base'
+import { LimitedLog, type Logger } from '@apogee/base'
 import type { Env, TlsIdentity } from '@apogee/env'
-import { type Logger, type ReloadableTlsIdentity, tlsIdentityFromFiles } from '@apogee/remoting'
+import { type ReloadableTlsIdentity, tlsIdentityFromFiles } from '@apogee/remoting'
 import { ClientTls, type ConnectTls } from './client-tls.ts'
 import { selfSignedIdentity } from './self-signed.ts'
 import { tlsOnlyNet } from './tls-only-net.ts'

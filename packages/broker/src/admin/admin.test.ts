@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { isMalformed } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import {
   type BodyCodec,
   BrokerStatsData,
@@ -43,14 +43,7 @@ import {
   UpdateGroupForbiddenRequestHeader,
   ViewBrokerStatsDataRequestHeader,
 } from '@apogee/protocol'
-import {
-  HandlerRegistry,
-  handler,
-  RemotingClient,
-  type Response,
-  silentLogger,
-  success,
-} from '@apogee/remoting'
+import { HandlerRegistry, handler, RemotingClient, type Response, success } from '@apogee/remoting'
 import { subscriptionGroup } from '../subscription/subscription-group-config.ts'
 import { BrokerWorld } from '../testing/broker-world.ts'
 

@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, type Logger } from '@apogee/base'
 import {
   DataVersion,
   encodeBody,
@@ -15,7 +15,6 @@ import {
   type Answer,
   type Handler,
   handler,
-  type Logger,
   type Request,
   refuse,
   succeedWith,

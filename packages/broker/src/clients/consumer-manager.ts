@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { RequestCode } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import {

@@ -1,5 +1,5 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import {
   type ClientChannel,

@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import { type Clock, within } from '@apogee/env'
 import {
   dlqTopicOf,
@@ -7,7 +8,6 @@ import {
   retryTopicOf,
   SystemTopic,
 } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApogeeError, isMalformed } from '@apogee/base'
+import { ApogeeError, isMalformed, type Logger, silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
 import {
   decodeRegisterBrokerBody,
@@ -10,7 +10,7 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Connection, type Logger, type Response, silentLogger } from '@apogee/remoting'
+import type { Connection, Response } from '@apogee/remoting'
 import { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { nameServers } from '../config/name-server-addresses.ts'

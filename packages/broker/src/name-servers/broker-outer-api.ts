@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
   type ExtFields,
@@ -6,7 +7,7 @@ import {
   judgeClaim,
   UnRegisterBrokerRequestHeader,
 } from '@apogee/protocol'
-import type { Logger, RemotingClient } from '@apogee/remoting'
+import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'

@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import { type Env, type Timer, within } from '@apogee/env'
 import { judgeClaim } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from './broker-outer-api.ts'
 import type { Holder } from './name-server-link.ts'

@@ -1,4 +1,4 @@
-import { type ApogeeError, isMalformed } from '@apogee/base'
+import { type ApogeeError, isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
   decodeBody,
@@ -14,7 +14,6 @@ import {
 import {
   type Connection,
   isLoopbackHost,
-  type Logger,
   parseAddress,
   type RemotingClient,
   RemotingError,

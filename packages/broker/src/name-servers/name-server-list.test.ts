@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { RequestCode, ResponseCode, UnRegisterBrokerRequestHeader } from '@apogee/protocol'
-import { silentLogger } from '@apogee/remoting'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 

@@ -1,5 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
-import type { Logger, RemotingClient } from '@apogee/remoting'
+import type { RemotingClient } from '@apogee/remoting'
 
 /** Names are resolved again this often. */
 const REFRESH_MS = 2000

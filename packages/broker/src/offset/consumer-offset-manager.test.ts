@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
-import { silentLogger } from '@apogee/remoting'
 import fc from 'fast-check'
 import { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerConfigValues } from '../config/config-table.ts'

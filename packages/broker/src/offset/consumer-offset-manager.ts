@@ -1,6 +1,7 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { ExtFields } from '@apogee/protocol'
-import type { Answer, Logger } from '@apogee/remoting'
+import type { Answer } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { DataVersion, type DataVersionFields } from '../versions/data-version.ts'
 import type { OffsetBounds } from './offset-bounds.ts'

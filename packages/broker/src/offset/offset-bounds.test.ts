@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
-import { silentLogger } from '@apogee/remoting'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { offsetParts } from '../persist/offset-text.ts'
 import { boundOffsets } from './bound-offsets.ts'

@@ -1,9 +1,8 @@
-import { ApogeeError, LimitedLog } from '@apogee/base'
+import { ApogeeError, LimitedLog, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
   type ClientRequest,
   type Connection,
-  type Logger,
   type RemotingClient,
   RemotingError,
   type Response,

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { isMalformed } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
 import {
   ConsumerOffsetSerializeWrapper,
@@ -11,7 +11,6 @@ import {
   SubscriptionGroupWrapper,
   TopicConfigSerializeWrapper,
 } from '@apogee/protocol'
-import { silentLogger } from '@apogee/remoting'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import {

@@ -1,6 +1,5 @@
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, type Logger } from '@apogee/base'
 import type { Clock, DiskError, Timer } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import type { ConfigFile, ConfigText } from '@apogee/store'
 import { giveBack, inSlices } from './in-slices.ts'
 import type { PersistedTable } from './tables.ts'

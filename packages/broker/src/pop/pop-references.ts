@@ -1,5 +1,5 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import { type LogReference, type LogUser, type MessageStore, UNREAD_MAX_MS } from '@apogee/store'
 import type { CheckPoint, PopQueue } from './core/check-point.ts'
 import type { InFlight } from './core/in-flight.ts'

@@ -1,5 +1,5 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import { APPEND_OK, type MessageStore, ROOM_FLOOR, UnreadRecords } from '@apogee/store'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
 import type { CheckPoint, PopQueue } from './core/check-point.ts'

@@ -1,6 +1,7 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { isLiteQueue, ResponseCode } from '@apogee/protocol'
-import { type Answer, type Logger, refuse } from '@apogee/remoting'
+import { type Answer, refuse } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'

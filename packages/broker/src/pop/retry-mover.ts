@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { ownerInRetryTopicV2, type RetryOwner } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import { APPEND_OK, type GetResult, type MessageStore } from '@apogee/store'
 import { type AppendedRecord, appendedTo, isInLater } from '../redelivery/late-record.ts'
 import { StoredPromise } from '../redelivery/stored-appends.ts'

@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { isReviveTopic } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import {
   APPEND_BUSY,
   type AppendStatus,

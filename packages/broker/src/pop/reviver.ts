@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
   isDlqTopic,
@@ -6,7 +7,6 @@ import {
   popNormalTopicOf,
   retryLimitOf,
 } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import {
   APPEND_BUSY,
   APPEND_OK,

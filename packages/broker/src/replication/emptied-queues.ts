@@ -2,8 +2,8 @@
 // a Raft group tell it (GroupQueues), and a slave asks its master (QueueStarts). This file is the last resort, for a broker
 // that has become the master before either has happened, or that has followed an earlier version.
 
+import type { Logger } from '@apogee/base'
 import { isReviveTopic, isSystemGroup, SystemTopic } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'

@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { MasterConflicts, SlaveConflicts } from '@apogee/ha'
 import {
@@ -8,7 +9,6 @@ import {
   type HaStoreNote,
   type HaVerdict,
 } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { countPart, uncountedPart } from './log-part.ts'
 import { type LogCut, reseedOf, restartOf } from './mend-log.ts'

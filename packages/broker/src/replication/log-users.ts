@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
   encodeHeader,
@@ -5,7 +6,7 @@ import {
   KVTable,
   RequestCode,
 } from '@apogee/protocol'
-import type { Logger, RemotingClient } from '@apogee/remoting'
+import type { RemotingClient } from '@apogee/remoting'
 import type { LogUser, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { bodyOf } from '../peers/queries.ts'

@@ -1,6 +1,5 @@
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, type Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import {
   cutClosedLog,
   discardClosedLog,

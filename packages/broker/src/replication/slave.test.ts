@@ -1,12 +1,12 @@
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import {
   type HARuntimeInfo,
   RequestCode,
   ResetOffsetRequestHeader,
   ResponseCode,
 } from '@apogee/protocol'
-import { silentLogger } from '@apogee/remoting'
 import { Broker } from '../broker.ts'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { messagesOf, sendFields, sendHeader, textsOf } from '../testing/requests.ts'

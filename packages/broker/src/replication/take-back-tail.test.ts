@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Logger } from '@apogee/base'
 import { ResponseCode } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import { textsOf } from '../testing/requests.ts'
 import { MASTER_HOST, ReplicaPair, SLAVE_HOST } from './testing/replica-pair.ts'
 

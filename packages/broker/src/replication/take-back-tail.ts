@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import { type Clock, type Env, sleep } from '@apogee/env'
 import { LostTail, type TailSource } from '@apogee/ha'
 import { encodeBody, HA_VERSION, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
@@ -6,7 +7,6 @@ import {
   HandlerRegistry,
   handler,
   hostAndPort,
-  type Logger,
   parseAddress,
   type RemotingClient,
   refuse,

@@ -1,8 +1,8 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
 import { encodeRecord, type MessageExt } from '@apogee/protocol'
-import { silentLogger } from '@apogee/remoting'
 import {
   type AckSink,
   APPEND_BUSY,

@@ -1,7 +1,6 @@
-import { ApogeeError, isMalformed } from '@apogee/base'
+import { ApogeeError, isMalformed, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { type DelayLevels, type MessageExt, parseDelayLevels, SystemTopic } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { LogReference, LogUser, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'

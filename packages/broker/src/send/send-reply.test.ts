@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import {
   HeartbeatData,
   MessageConst,
@@ -15,7 +16,6 @@ import {
   RemotingClient,
   type Response,
   refuse,
-  silentLogger,
   success,
 } from '@apogee/remoting'
 import { BrokerWorld } from '../testing/broker-world.ts'

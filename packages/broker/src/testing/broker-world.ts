@@ -1,3 +1,4 @@
+import { silentLogger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import type { SimHost } from '@apogee/env/sim'
 import {
@@ -8,7 +9,7 @@ import {
   type HeaderInput,
   type HeaderTable,
 } from '@apogee/protocol'
-import { type ClientRequest, RemotingClient, type Response, silentLogger } from '@apogee/remoting'
+import { type ClientRequest, RemotingClient, type Response } from '@apogee/remoting'
 import type { Broker, BrokerPorts } from '../broker.ts'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { heartbeatRequest, pullRequest, sendRequest } from './requests.ts'

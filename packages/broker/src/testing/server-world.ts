@@ -1,7 +1,7 @@
+import { type Logger, silentLogger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { drainPromises, type SimHost, SimWorld } from '@apogee/env/sim'
 import { NameServer, type NamesrvConfig } from '@apogee/namesrv'
-import { type Logger, silentLogger } from '@apogee/remoting'
 import { Broker, type BrokerPorts } from '../broker.ts'
 import type { BrokerMachine } from '../broker-options.ts'
 import { BrokerConfig } from '../config/broker-config.ts'

@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import {
   CheckTransactionStateRequestHeader,
   decodeRecord,
@@ -11,14 +11,7 @@ import {
   RequestCode,
   SystemTopic,
 } from '@apogee/protocol'
-import {
-  HandlerRegistry,
-  handler,
-  RemotingClient,
-  type Response,
-  silentLogger,
-  success,
-} from '@apogee/remoting'
+import { HandlerRegistry, handler, RemotingClient, type Response, success } from '@apogee/remoting'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { BrokerWorld } from './broker-world.ts'
 import { messagesOf, properties, sendRequest } from './requests.ts'

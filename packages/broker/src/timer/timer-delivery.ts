@@ -1,5 +1,5 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import {
   type AckSink,
   type ConsumeQueue,

@@ -1,7 +1,6 @@
-import { readInt64 } from '@apogee/base'
+import { type Logger, readInt64 } from '@apogee/base'
 import type { Clock, Disk } from '@apogee/env'
 import { RECORD_PHYSICAL_OFFSET, SystemTopic } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import {
   type LogReference,
   type LogUser,

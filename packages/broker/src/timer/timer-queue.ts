@@ -1,7 +1,6 @@
-import { readInt64 } from '@apogee/base'
+import { type Logger, readInt64 } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { RECORD_BORN_TIMESTAMP, RECORD_PHYSICAL_OFFSET } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import {
   type ConsumeQueue,
   isTimerCode,

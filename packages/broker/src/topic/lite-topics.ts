@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { isLiteQueue, liteQueueOf, topicOfLiteQueue } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { ConsumeQueue, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { DeletedTopics } from './deleted-topics.ts'

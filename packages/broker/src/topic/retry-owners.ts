@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import {
   formatRetryOwner,
   isRetryTopic,
@@ -11,7 +12,6 @@ import {
   retryTopicNamesOf,
   retryTopicOf,
 } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { MessageFilter } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { bothFilters, ownerOfGroupIn, RetryFilter, withRelease } from './retry-filter.ts'

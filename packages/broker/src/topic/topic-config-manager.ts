@@ -1,7 +1,6 @@
-import { Malformed } from '@apogee/base'
+import { type Logger, Malformed } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { isInherited, isSystemTopic, PermName, SystemTopic, validateTopic } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { DataVersion, type DataVersionFields } from '../versions/data-version.ts'
 import { alterAttributes, TOPIC_ATTRIBUTES } from './attributes.ts'

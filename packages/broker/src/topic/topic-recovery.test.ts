@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import {
   CreateTopicRequestHeader,
   DeleteSubscriptionGroupRequestHeader,
@@ -8,7 +9,7 @@ import {
   ResponseCode,
   SubscriptionGroupConfig,
 } from '@apogee/protocol'
-import { type RemotingClient, type Response, silentLogger } from '@apogee/remoting'
+import type { RemotingClient, Response } from '@apogee/remoting'
 import { subscriptionGroup } from '../subscription/subscription-group-config.ts'
 import { placeOf, readsByte } from '../testing/bad-places.ts'
 import { BrokerWorld } from '../testing/broker-world.ts'

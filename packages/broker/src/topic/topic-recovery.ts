@@ -1,5 +1,5 @@
+import type { Logger } from '@apogee/base'
 import { PermName, RESOLUTION_QUEUE_ID, validateTopic } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import { type ConsumeQueue, type MessageStore, QueueUnits } from '@apogee/store'
 import type { DeletedTopics } from './deleted-topics.ts'
 import { defaultTopicSettings } from './topic-config.ts'

@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
   ClusterInfo,
@@ -9,7 +9,7 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import type { Logger, RemotingClient, Response } from '@apogee/remoting'
+import type { RemotingClient, Response } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import type { PeerClient } from '../peers/peer-client.ts'

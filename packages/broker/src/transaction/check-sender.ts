@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import {
   CheckTransactionStateRequestHeader,
   encodeHeader,
@@ -9,7 +10,6 @@ import {
   RequestCode,
   SystemTopic,
 } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { Half } from './core/half.ts'

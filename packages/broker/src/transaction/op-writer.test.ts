@@ -1,7 +1,7 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
-import { silentLogger } from '@apogee/remoting'
 import {
   type AckSink,
   APPEND_DISK_FULL,

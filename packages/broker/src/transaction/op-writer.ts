@@ -1,5 +1,5 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import { type MessageStore, ROOM_FLOOR } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { RetryPause } from '../redelivery/retry-pauses.ts'

@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { MessageConst, type MessageExt, PermName, SystemTopic } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import { type MessageStore, type QueueWaiter, UnreadRecords } from '@apogee/store'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'

@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
   type EndTransactionRequestHeader,
@@ -8,7 +9,7 @@ import {
   ResponseCode,
   SystemTopic,
 } from '@apogee/protocol'
-import { type Answer, type Logger, refuse, success } from '@apogee/remoting'
+import { type Answer, refuse, success } from '@apogee/remoting'
 import { APPEND_OK, type LogReference, type LogUser, type MessageStore } from '@apogee/store'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'

@@ -1,5 +1,5 @@
+import { silentLogger } from '@apogee/base'
 import type { Env, Timer } from '@apogee/env'
-import { silentLogger } from '@apogee/remoting'
 import { invalidArgument } from '../api/errors.ts'
 import type { ClientLogger } from '../api/options.ts'
 import { sentenceOf } from './log-sentences.ts'

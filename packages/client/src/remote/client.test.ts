@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { RequestCode } from '@apogee/protocol'
-import { silentLogger } from '@apogee/remoting'
 import type { ClientStatus } from '../api/consume.ts'
 import { ErrorCode, type RocketMQError } from '../api/errors.ts'
 import { BROKER_PORT, brokerHost, ClientWorld, nameServerHost } from '../testing/client-world.ts'

@@ -1,11 +1,10 @@
-import type { ApogeeError } from '@apogee/base'
+import type { ApogeeError, Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { type ExtFields, LanguageCode, ResponseCode } from '@apogee/protocol'
 import {
   type ClientRequest,
   type Connection,
   type HandlerRegistry,
-  type Logger,
   RemotingClient,
   type RemotingClientOptions,
   RemotingError,

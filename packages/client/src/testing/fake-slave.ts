@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import { pullRequest } from '@apogee/broker/testing'
 import {
   decodeBody,
@@ -28,7 +28,6 @@ import {
   RemotingClient,
   RemotingServer,
   refuse,
-  silentLogger,
   succeedWith,
   success,
 } from '@apogee/remoting'

@@ -1,6 +1,6 @@
-import type { Malformed } from '@apogee/base'
+import type { Logger, Malformed } from '@apogee/base'
 import { ResponseCode } from '@apogee/protocol'
-import { type Answer, type Connection, type Logger, refuse } from '@apogee/remoting'
+import { type Answer, type Connection, refuse } from '@apogee/remoting'
 import type { NamesrvSettings } from '../config/namesrv-settings.ts'
 import type { MasterClaims } from '../core/master-claims.ts'
 import type { PlaceConflicts } from '../core/place-conflicts.ts'

@@ -1,8 +1,7 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { Prng } from '@apogee/base'
+import { Prng, silentLogger } from '@apogee/base'
 import { drainPromises, SimClock, SimDisk } from '@apogee/env/sim'
-import { silentLogger } from '@apogee/remoting'
 import { KvStore } from './kv-store.ts'
 
 const CHANGES = 5

@@ -1,13 +1,12 @@
-import { assert, isMalformed } from '@apogee/base'
+import { assert, isMalformed, silentLogger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { CURRENT_VERSION, decodeHeader } from '@apogee/protocol'
-import {
-  type Answer,
-  type AnyTypedHandler,
-  type Connection,
-  type HandlerRegistry,
-  type Request,
-  silentLogger,
+import type {
+  Answer,
+  AnyTypedHandler,
+  Connection,
+  HandlerRegistry,
+  Request,
 } from '@apogee/remoting'
 import type { NamesrvConfig } from '../config/namesrv-keys.ts'
 import { NamesrvSettings } from '../config/namesrv-settings.ts'

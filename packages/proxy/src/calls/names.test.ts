@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
-import { silentLogger } from '@apogee/remoting'
+import { silentLogger } from '@apogee/base'
 import {
   Code,
   decodeEndTransactionResponse,

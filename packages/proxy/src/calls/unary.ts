@@ -1,5 +1,4 @@
-import { type Decoded, isMalformed } from '@apogee/base'
-import type { Logger } from '@apogee/remoting'
+import { type Decoded, isMalformed, type Logger } from '@apogee/base'
 import { type GrpcCall, type GrpcMethod, GrpcStatus } from '../grpc-call.ts'
 import { Code, type Status } from '../proto/mod.ts'
 import type { CallGate } from './call-gate.ts'

@@ -1,6 +1,7 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { isRetryTopic } from '@apogee/protocol'
-import type { Connection, Logger } from '@apogee/remoting'
+import type { Connection } from '@apogee/remoting'
 import type { Remote } from '../remote/remote.ts'
 import type { Topics } from '../routes/topics.ts'
 import type { Client } from './client-table.ts'

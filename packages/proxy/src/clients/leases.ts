@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
   ClusterInfo,
@@ -13,7 +13,7 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import type { Connection, Logger } from '@apogee/remoting'
+import type { Connection } from '@apogee/remoting'
 import { CallError, refusedBy } from '../calls/status.ts'
 import type { ProxyLimits } from '../options.ts'
 import { Code } from '../proto/mod.ts'

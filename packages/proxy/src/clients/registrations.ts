@@ -1,4 +1,4 @@
-import { isMalformed, LimitedLog } from '@apogee/base'
+import { isMalformed, LimitedLog, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
   encodeBody,
@@ -14,7 +14,7 @@ import {
   UnregisterClientRequestHeader,
   writeFrameInto,
 } from '@apogee/protocol'
-import type { Connection, Logger } from '@apogee/remoting'
+import type { Connection } from '@apogee/remoting'
 import type { Remote } from '../remote/remote.ts'
 import { oversize } from '../remote/request-size.ts'
 import type { Client } from './client-table.ts'

@@ -1,7 +1,6 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { LanguageCode } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { Names } from '../calls/names.ts'
 import { CallError, OK, statusOf } from '../calls/status.ts'
 import { logUnexpected } from '../calls/unary.ts'

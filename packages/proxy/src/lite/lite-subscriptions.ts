@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import {
   encodeBody,
   type LiteOffsetOption,
@@ -6,7 +7,7 @@ import {
   NotifyUnsubscribeLiteRequestHeader,
   RequestCode,
 } from '@apogee/protocol'
-import { type Handler, handler, type Logger, success } from '@apogee/remoting'
+import { type Handler, handler, success } from '@apogee/remoting'
 import { checkLiteTopic, type Names } from '../calls/names.ts'
 import { CallError, OK } from '../calls/status.ts'
 import type { ClientTable } from '../clients/client-table.ts'

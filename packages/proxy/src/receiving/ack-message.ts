@@ -1,6 +1,6 @@
-import { type ApogeeError, isMalformed } from '@apogee/base'
+import { type ApogeeError, isMalformed, type Logger } from '@apogee/base'
 import { type Frame, RequestCode, ResponseCode } from '@apogee/protocol'
-import type { Logger, RequestSink } from '@apogee/remoting'
+import type { RequestSink } from '@apogee/remoting'
 import type { Names } from '../calls/names.ts'
 import { nameOf, OK, statusOf } from '../calls/status.ts'
 import { logUnexpected } from '../calls/unary.ts'

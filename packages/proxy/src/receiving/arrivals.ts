@@ -1,7 +1,6 @@
-import { LimitedLog } from '@apogee/base'
+import { LimitedLog, type Logger } from '@apogee/base'
 import { type Clock, sleep } from '@apogee/env'
 import { RequestCode, ResponseCode } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { CallGate } from '../calls/call-gate.ts'
 import type { Remote } from '../remote/remote.ts'
 import type { Topics } from '../routes/topics.ts'

@@ -1,4 +1,4 @@
-import { isMalformed, LimitedLog, type Malformed } from '@apogee/base'
+import { isMalformed, LimitedLog, type Logger, type Malformed } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
   dlqTopicOf,
@@ -10,7 +10,7 @@ import {
   SUB_ALL,
   type SubscriptionGroupConfig,
 } from '@apogee/protocol'
-import type { Logger, Response } from '@apogee/remoting'
+import type { Response } from '@apogee/remoting'
 import { CallError, refusedBy } from '../calls/status.ts'
 import { maxAttemptsOf } from '../clients/settings.ts'
 import { Code } from '../proto/mod.ts'

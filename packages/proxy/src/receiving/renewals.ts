@@ -1,7 +1,6 @@
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import type { SubscriptionGroupConfig } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import { CallError } from '../calls/status.ts'
 import type { Client, ClientTable } from '../clients/client-table.ts'
 import type { Leases } from '../clients/leases.ts'

@@ -1,8 +1,9 @@
 import { equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger as log } from '@apogee/base'
 import { drainPromises, SimWorld } from '@apogee/env/sim'
 import { ResponseCode } from '@apogee/protocol'
-import { HandlerRegistry, silentLogger as log, RemotingServer } from '@apogee/remoting'
+import { HandlerRegistry, RemotingServer } from '@apogee/remoting'
 import { Remote } from './remote.ts'
 
 const HOSTS = ['10.0.1.1', '10.0.1.2']

@@ -1,9 +1,9 @@
+import type { Logger } from '@apogee/base'
 import type { ConnectOptions, Env } from '@apogee/env'
 import { type ExtFields, LanguageCode, ResponseCode, SerializeType } from '@apogee/protocol'
 import {
   type Connection,
   type HandlerRegistry,
-  type Logger,
   RemotingClient,
   type Response,
 } from '@apogee/remoting'

@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
   decodeBody,
@@ -12,7 +12,6 @@ import {
   TopicConfig,
   TopicRouteData,
 } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import { CallError, refusedBy } from '../calls/status.ts'
 import type { ProxyLimits } from '../options.ts'
 import { Code } from '../proto/mod.ts'

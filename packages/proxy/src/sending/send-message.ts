@@ -1,4 +1,4 @@
-import { type ApogeeError, isMalformed } from '@apogee/base'
+import { type ApogeeError, isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Random } from '@apogee/env'
 import {
   type Frame,
@@ -7,7 +7,7 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import type { Logger, RequestSink } from '@apogee/remoting'
+import type { RequestSink } from '@apogee/remoting'
 import type { CallGate } from '../calls/call-gate.ts'
 import type { Names } from '../calls/names.ts'
 import { OneMessageCall } from '../calls/one-message-call.ts'

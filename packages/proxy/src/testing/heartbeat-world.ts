@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import { type SimEnv, simEnv } from '@apogee/env/sim'
 import {
   decodeBody,
@@ -7,7 +7,7 @@ import {
   RequestCode,
   UnregisterClientRequestHeader,
 } from '@apogee/protocol'
-import { HandlerRegistry, handler, RemotingServer, silentLogger, success } from '@apogee/remoting'
+import { HandlerRegistry, handler, RemotingServer, success } from '@apogee/remoting'
 import { BrokerHeartbeats } from '../clients/broker-heartbeats.ts'
 import { consumerOf } from '../clients/client-consumer.ts'
 import { type Client, ClientTable } from '../clients/client-table.ts'

@@ -1,3 +1,4 @@
+import { silentLogger } from '@apogee/base'
 import type { Broker, BrokerConfigValues } from '@apogee/broker'
 import { BROKER_PORT, brokerHost, ServerWorld } from '@apogee/broker/testing'
 import {
@@ -9,7 +10,7 @@ import {
   SendMessageRequestHeaderV2,
   SubscriptionGroupConfig,
 } from '@apogee/protocol'
-import { RemotingClient, type Response, silentLogger } from '@apogee/remoting'
+import { RemotingClient, type Response } from '@apogee/remoting'
 import type { ProxyOptions } from '../options.ts'
 import {
   type AckMessageResponse,

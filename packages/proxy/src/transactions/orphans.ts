@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, type Logger } from '@apogee/base'
 import {
   CheckTransactionStateRequestHeader,
   inspectRecord,
@@ -9,7 +9,7 @@ import {
   ResponseCode,
   RpcRequestHeader,
 } from '@apogee/protocol'
-import { type Handler, handler, type Logger, refuse, success } from '@apogee/remoting'
+import { type Handler, handler, refuse, success } from '@apogee/remoting'
 import type { Client, ClientTable } from '../clients/client-table.ts'
 import { clientMessage, resourceOf } from '../receiving/client-message.ts'
 import { propertiesOf } from '../receiving/pop-reply.ts'

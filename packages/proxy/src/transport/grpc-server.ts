@@ -1,12 +1,6 @@
-import { LimitedLog } from '@apogee/base'
+import { LimitedLog, type Logger } from '@apogee/base'
 import { type Clock, NO_EVENTS, type Socket, type SocketEvents } from '@apogee/env'
-import {
-  afterReads,
-  ConnectionCounts,
-  type Logger,
-  type MemoryUser,
-  PeerMemory,
-} from '@apogee/remoting'
+import { afterReads, ConnectionCounts, type MemoryUser, PeerMemory } from '@apogee/remoting'
 import { type GrpcService, GrpcStatus } from '../grpc-call.ts'
 import { withDefaults } from '../options.ts'
 import { CountedConnection } from './counted-connection.ts'

@@ -1,12 +1,12 @@
 import { equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger as log } from '@apogee/base'
 import { drainPromises, SimWorld } from '@apogee/env/sim'
 import { Frame, FrameScanner, RequestCode } from '@apogee/protocol'
 import {
   type FrameHandler,
   HandlerRegistry,
   handler,
-  silentLogger as log,
   RemotingClient,
   RemotingServer,
   success,

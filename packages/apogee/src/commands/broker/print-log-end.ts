@@ -1,6 +1,6 @@
+import { silentLogger } from '@apogee/base'
 import { type BrokerConfig, stoppedLog } from '@apogee/broker'
 import { nodeEnv } from '@apogee/env/node'
-import { silentLogger } from '@apogee/remoting'
 
 /**
  * Prints the last term and the end of a stopped broker's log, as key=value lines. Operators compare them when a Raft

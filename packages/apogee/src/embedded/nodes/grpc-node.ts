@@ -1,5 +1,5 @@
+import type { Logger } from '@apogee/base'
 import type { BrokerConfigValues } from '@apogee/broker'
-import type { Logger } from '@apogee/remoting'
 import { startGrpcPort } from '../../process/grpc-port.ts'
 import type { Part } from '../../process/server-process.ts'
 import type { ClusterMachine } from '../machine/cluster-machine.ts'

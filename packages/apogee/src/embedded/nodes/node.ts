@@ -1,6 +1,5 @@
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, type Logger } from '@apogee/base'
 import type { Disk, Env } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import { FaultNet, type FaultPlan } from '../faults/fault-net.ts'
 import { EmbeddedProcess, type Machine } from '../machine/embedded-process.ts'
 

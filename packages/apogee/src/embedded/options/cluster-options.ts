@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/remoting'
+import type { Logger } from '@apogee/base'
 
 /**
  * Settings of a broker: keys of Apache's broker.conf with their values, for example

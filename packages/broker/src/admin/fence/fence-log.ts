@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import { type Clock, sleep } from '@apogee/env'
 import { PermName, SystemTopic } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import {
   APPEND_OK,
   type AppendStatus,

@@ -18,7 +18,8 @@ import {
   UpdateConsumerOffsetRequestHeader,
   UpdateGroupForbiddenRequestHeader,
 } from '@apogee/protocol'
-import { RemotingClient, silentLogger } from '@apogee/remoting'
+import { RemotingClient } from '@apogee/remoting'
+import { silentLogger } from '@apogee/base'
 import { subscriptionGroup } from '../../subscription/subscription-group-config.ts'
 
 const [jars, folder] = process.argv.slice(2)

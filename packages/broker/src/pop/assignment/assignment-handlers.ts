@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, type Logger } from '@apogee/base'
 import {
   compareQueues,
   decodeBody,
@@ -11,7 +11,7 @@ import {
   ResponseCode,
   type SetMessageRequestModeRequestBody,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, type Logger, refuse, success } from '@apogee/remoting'
+import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
 import type { ConsumerManager } from '../../clients/consumer-manager.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { MessageRequestModes } from '../../subscription/message-request-modes.ts'

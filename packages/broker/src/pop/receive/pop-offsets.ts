@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { ConsumeInitMode, isLiteQueue, isRetryTopic } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'

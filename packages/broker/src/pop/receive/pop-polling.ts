@@ -1,6 +1,7 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { isRetryTopic, popNormalTopicOf, topicOfLiteQueue } from '@apogee/protocol'
-import type { Connection, Logger } from '@apogee/remoting'
+import type { Connection } from '@apogee/remoting'
 import type { ConsumeQueue, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { LongPolling, QueueWatcher } from '../../pull/long-polling.ts'

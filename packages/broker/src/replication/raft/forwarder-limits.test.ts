@@ -1,12 +1,12 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger as log } from '@apogee/base'
 import { drainPromises, SimWorld } from '@apogee/env/sim'
 import { encodeFrame, RequestCode, ResponseCode, SerializeType } from '@apogee/protocol'
 import {
   type Answer,
   HandlerRegistry,
   handler,
-  silentLogger as log,
   RemotingClient,
   RemotingServer,
   type Request,

@@ -1,6 +1,7 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import type { RaftNode } from '@apogee/ha'
-import type { Logger, RemotingClient } from '@apogee/remoting'
+import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { QueueOffset } from '../slave/core/offset-merge.ts'
 import { OffsetTeller } from '../slave/offset-teller.ts'

@@ -1,14 +1,8 @@
+import type { Logger } from '@apogee/base'
 import { type Clock, type DiskError, sleep, within } from '@apogee/env'
 import type { RaftNode } from '@apogee/ha'
 import { type ExtFields, RequestCode, ResponseCode } from '@apogee/protocol'
-import {
-  type Answer,
-  type Logger,
-  type RemotingClient,
-  type Response,
-  refuse,
-  success,
-} from '@apogee/remoting'
+import { type Answer, type RemotingClient, type Response, refuse, success } from '@apogee/remoting'
 import type { ConsumerOffsetManager, OffsetReplicas } from '../../offset/consumer-offset-manager.ts'
 import { FORWARD_ONLY_FIELD } from '../../versions/table-version.ts'
 

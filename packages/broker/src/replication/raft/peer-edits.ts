@@ -1,6 +1,5 @@
-import { shellWord } from '@apogee/base'
+import { type Logger, shellWord } from '@apogee/base'
 import { addMemberCommand, type Edits, type RaftNode } from '@apogee/ha'
-import type { Logger } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 
 export interface PeerEditsDeps {

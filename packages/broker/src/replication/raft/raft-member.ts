@@ -1,4 +1,4 @@
-import type { ApogeeError } from '@apogee/base'
+import type { ApogeeError, Logger } from '@apogee/base'
 import { type Env, sleep } from '@apogee/env'
 import {
   type HaPeerStatus,
@@ -7,7 +7,7 @@ import {
   type PeerStatus,
   RaftNode,
 } from '@apogee/ha'
-import { hostAndPort, type Logger } from '@apogee/remoting'
+import { hostAndPort } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { allowedNetworks } from '../../config/contradictions.ts'

@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import { type Clock, sleep } from '@apogee/env'
 import { type Addresses, type Members, type RaftNode, sameAddresses } from '@apogee/ha'
-import type { Logger } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import {
   groupPeers,

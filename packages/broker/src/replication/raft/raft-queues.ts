@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/remoting'
+import type { Logger } from '@apogee/base'
 import type { MessageStore } from '@apogee/store'
 import type { DeletedTopics } from '../../topic/deleted-topics.ts'
 import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'

@@ -1,5 +1,5 @@
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
-import type { Logger } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { RebalanceLockManager } from '../../clients/rebalance-lock-manager.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'

@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import {
   EndTransactionRequestHeader,
   encodeBody,
@@ -10,7 +11,7 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type ClientRequest, RemotingClient, type Response, silentLogger } from '@apogee/remoting'
+import { type ClientRequest, RemotingClient, type Response } from '@apogee/remoting'
 import { PopConsumer } from '../../testing/pop.ts'
 import { messagesOf, pullRequest, sendRequest } from '../../testing/requests.ts'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'

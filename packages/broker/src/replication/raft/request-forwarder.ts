@@ -1,4 +1,4 @@
-import { type ApogeeError, isMalformed } from '@apogee/base'
+import { type ApogeeError, isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { Frame, ResponseCode } from '@apogee/protocol'
 import {
@@ -7,7 +7,6 @@ import {
   type FrameHandler,
   factsOf,
   type Handler,
-  type Logger,
   RemotingError,
   type RequestObserver,
   type Response,

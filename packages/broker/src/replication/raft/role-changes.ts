@@ -1,4 +1,5 @@
-import type { Handler, HandlerRegistry, Logger } from '@apogee/remoting'
+import type { Logger } from '@apogee/base'
+import type { Handler, HandlerRegistry } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followerId } from '../../config/raft-group.ts'
 import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'

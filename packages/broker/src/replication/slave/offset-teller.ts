@@ -1,3 +1,4 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
   encodeBody,
@@ -7,7 +8,7 @@ import {
   SubscriptionGroupConfig,
   UpdateConsumerOffsetRequestHeader,
 } from '@apogee/protocol'
-import type { Logger, RemotingClient } from '@apogee/remoting'
+import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { subscriptionGroup } from '../../subscription/subscription-group-config.ts'
 import { FORWARD_ONLY_FIELD } from '../../versions/table-version.ts'

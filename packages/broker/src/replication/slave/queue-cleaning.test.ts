@@ -1,7 +1,7 @@
 import { deepEqual } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
-import { silentLogger } from '@apogee/remoting'
 import type { ConsumeQueue, MessageStore, QueueUnits } from '@apogee/store'
 import { BrokerConfig } from '../../config/broker-config.ts'
 import { DeletedTopics } from '../../topic/deleted-topics.ts'

@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { validateTopic } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { DeletedTopics } from '../../topic/deleted-topics.ts'
 import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'

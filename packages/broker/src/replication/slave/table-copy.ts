@@ -1,6 +1,6 @@
+import type { Logger } from '@apogee/base'
 import type { HaSlaveStatus } from '@apogee/ha'
 import type { MessageRequestModeSerializeWrapper } from '@apogee/protocol'
-import type { Logger } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import type { TableFile } from '../../persist/table-file.ts'

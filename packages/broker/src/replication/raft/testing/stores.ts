@@ -1,6 +1,6 @@
 import { equal } from 'node:assert/strict'
+import { silentLogger } from '@apogee/base'
 import { ResponseCode } from '@apogee/protocol'
-import { silentLogger } from '@apogee/remoting'
 import type { BrokerNode } from '../../slave/testing/cluster-world.ts'
 import { BrokerGroup } from './raft-brokers.ts'
 

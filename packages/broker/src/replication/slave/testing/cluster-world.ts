@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import {
   DeleteTopicRequestHeader,
   decodeBody,
@@ -12,7 +12,7 @@ import {
   TopicRouteData,
   UpdateConsumerOffsetRequestHeader,
 } from '@apogee/protocol'
-import { type ClientRequest, RemotingClient, type Response, silentLogger } from '@apogee/remoting'
+import { type ClientRequest, RemotingClient, type Response } from '@apogee/remoting'
 import type { BrokerConfigValues } from '../../../config/config-table.ts'
 import { pullRequest, sendRequest, textsOf, topicRequest } from '../../../testing/requests.ts'
 import { type BrokerNode, NAMESRV_PORT, ServerWorld } from '../../../testing/server-world.ts'
