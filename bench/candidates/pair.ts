@@ -45,7 +45,7 @@ const DEFAULTS: BrokerConf = {
 }
 
 /** Masters with or without slaves, and the NameServer with which they register. */
-export class BrokerGroup {
+export class ReplicaSet {
   readonly name: PairName
   readonly namesrvAddr: string
   readonly masters: readonly BrokerNode[]
@@ -67,7 +67,7 @@ export class BrokerGroup {
     this.slaves = slaves
   }
 
-  static async start(name: PairName, options: GroupOptions): Promise<BrokerGroup> {
+  static async start(name: PairName, options: GroupOptions): Promise<ReplicaSet> {
     mkdirSync(options.folder, { recursive: true })
     const port = await freePorts(1)
     const start = name === 'apache' ? startApacheNamesrv : startOurNamesrv
@@ -75,7 +75,7 @@ export class BrokerGroup {
     const address = `127.0.0.1:${port}`
     const masters: BrokerNode[] = []
     const slaves: BrokerNode[] = []
-    const group = new BrokerGroup(
+    const group = new ReplicaSet(
       name,
       { running, address, folder: options.folder },
       masters,

@@ -9,7 +9,7 @@ import type { ClientProgram } from '../../e2e/harness/client-program.ts'
 import { startJavaClient } from '../../e2e/harness/java-client.ts'
 import { startApogeeClient } from '../../e2e/harness/other-clients.ts'
 import { codes, createTopic, RawClient } from '../../e2e/harness/raw-client.ts'
-import { BrokerGroup, type PairName, pairNames } from '../candidates/pair.ts'
+import { type PairName, pairNames, ReplicaSet } from '../candidates/pair.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import type { BenchOptions, Outcome, Scenario } from './scenario.ts'
 
@@ -36,7 +36,7 @@ export interface Clients {
   stop(): Promise<void>
 }
 
-export async function startClients(group: BrokerGroup, dir: string): Promise<Clients> {
+export async function startClients(group: ReplicaSet, dir: string): Promise<Clients> {
   const { namesrvAddr } = group
   const version = rocketmqVersions.current
   const programs = new Map<ClientName, ClientProgram>([
@@ -52,13 +52,13 @@ export async function startClients(group: BrokerGroup, dir: string): Promise<Cli
 async function eachVendor(
   options: BenchOptions,
   masters: number,
-  measure: (group: BrokerGroup, clients: Clients) => Promise<void>,
+  measure: (group: ReplicaSet, clients: Clients) => Promise<void>,
 ): Promise<void> {
   for (const name of pairNames.filter((one) => options.candidates.includes(one))) {
     const folder = join(options.folder, `${name}-${Date.now()}`)
     const slaves = masters === 1
     const common = { flush: 'async', role: 'ASYNC_MASTER', pin: false } as const
-    const group = await BrokerGroup.start(name, { ...common, folder, masters, slaves })
+    const group = await ReplicaSet.start(name, { ...common, folder, masters, slaves })
     try {
       for (const { address } of group.masters) await createTopic(address, TOPIC, slaves ? 1 : 4)
       for (const { address } of group.slaves) {
@@ -82,7 +82,7 @@ async function eachVendor(
  * resumed.
  */
 async function readOnce(
-  { master, slave }: BrokerGroup,
+  { master, slave }: ReplicaSet,
   { programs }: Clients,
   round: number,
 ): Promise<Map<ClientName, number>> {

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { logRange, until } from '../../e2e/harness/broker-facts.ts'
 import { createTopic } from '../../e2e/harness/raw-client.ts'
-import { BrokerGroup } from '../candidates/pair.ts'
+import { ReplicaSet } from '../candidates/pair.ts'
 import type { SendReport } from '../load/send-load.ts'
 import { median } from '../measure/statistics.ts'
 import { type Goal, rowOf, type Samples } from '../report/result.ts'
@@ -26,7 +26,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   for (let round = 0; round < options.rounds; round++) {
     const folder = join(options.folder, `raft-return-${Date.now()}`)
     const shape = { masters: 3, slaves: false, raft: true, pin: false } as const
-    const group = await BrokerGroup.start('apogee', {
+    const group = await ReplicaSet.start('apogee', {
       folder,
       flush: 'sync',
       role: 'SYNC_MASTER',
@@ -54,7 +54,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
 }
 
 async function measure(
-  group: BrokerGroup,
+  group: ReplicaSet,
   options: BenchOptions,
   samples: Samples,
   round: number,

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { setBrokerConfig } from '../../e2e/harness/broker-facts.ts'
 import type { BrokerNode } from '../../e2e/harness/broker-node.ts'
 import { createTopic } from '../../e2e/harness/raw-client.ts'
-import { BrokerGroup, type PairName, pairNames } from '../candidates/pair.ts'
+import { type PairName, pairNames, ReplicaSet } from '../candidates/pair.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import { type Clients, NOTE, sendSteadily, startClients, TOPIC } from './failover.ts'
 import { type BenchOptions, type Outcome, runLoad, type Scenario } from './scenario.ts'
@@ -21,7 +21,7 @@ const LARGE = 64 * 1024
 const MUCH_STORED = 'killed with 2 GB stored'
 
 async function killMaster(
-  group: BrokerGroup,
+  group: ReplicaSet,
   { programs }: Clients,
   round: number,
   samples: Samples,
@@ -43,7 +43,7 @@ async function killMaster(
 }
 
 async function killWithMuchStored(
-  group: BrokerGroup,
+  group: ReplicaSet,
   clients: Clients,
   options: BenchOptions,
   samples: Samples,
@@ -62,7 +62,7 @@ async function killWithMuchStored(
 
 /** Measures a planned change of the leader, by `preferredLeaderId`, as operators do it before maintenance. */
 async function handOver(
-  group: BrokerGroup,
+  group: ReplicaSet,
   { programs }: Clients,
   round: number,
   samples: Samples,
@@ -87,7 +87,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
     const folder = join(options.folder, `${name}-${Date.now()}`)
     const shape = { masters: 3, slaves: false, raft: true, pin: false } as const
     const common = { flush: 'async', role: 'SYNC_MASTER' } as const
-    const group = await BrokerGroup.start(name, { folder, ...shape, ...common })
+    const group = await ReplicaSet.start(name, { folder, ...shape, ...common })
     try {
       await createTopic((await group.leader()).address, TOPIC, 4)
       const clients = await startClients(group, folder)

@@ -2,7 +2,7 @@
 // group and with Apogee's synchronous pair. Apogee's group acknowledges a message when it is on the disks of a majority,
 // and the pair when it is on both disks. Apache's group acknowledges it from the page cache.
 import { join } from 'node:path'
-import { BrokerGroup, type GroupOptions, type PairName } from '../candidates/pair.ts'
+import { type GroupOptions, type PairName, ReplicaSet } from '../candidates/pair.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import { waitUntilConnected } from './replication-groups.ts'
 import {
@@ -46,7 +46,7 @@ const AGAINST: Readonly<Record<string, Partial<Record<Kind, readonly [number, nu
 
 interface Started {
   readonly kind: Kind
-  readonly group: BrokerGroup
+  readonly group: ReplicaSet
   suspend(): void
   resume(): void
 }
@@ -59,7 +59,7 @@ async function start(
 ): Promise<Started> {
   const folder = join(options.folder, `${kind}-${Date.now()}`)
   const role = 'SYNC_MASTER'
-  const group = await BrokerGroup.start(vendor, { folder, role, pin: false, ...shape })
+  const group = await ReplicaSet.start(vendor, { folder, role, pin: false, ...shape })
   const one = { kind, group, suspend: () => group.suspend(), resume: () => group.resume() }
   try {
     const seconds = vendor === 'apache' ? APACHE_WARM_SECONDS : options.warmupSeconds
@@ -95,7 +95,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
 }
 
 /** Returns the node that accepts messages. The leader can have changed while other groups were measured. */
-async function target({ group, kind }: Started): Promise<BrokerGroup['master']> {
+async function target({ group, kind }: Started): Promise<ReplicaSet['master']> {
   if (kind !== 'sync-pair') return await group.leader()
   await waitUntilConnected(group)
   return group.master

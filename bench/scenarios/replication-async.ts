@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { caughtUp, knowsTopic, until } from '../../e2e/harness/broker-facts.ts'
 import { createTopic } from '../../e2e/harness/raw-client.ts'
-import { BrokerGroup, type PairName, pairNames } from '../candidates/pair.ts'
+import { type PairName, pairNames, ReplicaSet } from '../candidates/pair.ts'
 import type { LatencyReport } from '../load/latency-load.ts'
 import { processUsage } from '../measure/process-usage.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
@@ -20,8 +20,8 @@ const METADATA_MS = 90_000
 
 interface Vendor {
   name: PairName
-  alone: BrokerGroup
-  pair: BrokerGroup
+  alone: ReplicaSet
+  pair: ReplicaSet
 }
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
@@ -30,9 +30,9 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
     for (const name of pairNames.filter((one) => options.candidates.includes(one))) {
       const folder = join(options.folder, `${name}-${Date.now()}`)
       const common = { flush: 'async', role: 'ASYNC_MASTER', pin: options.pin, masters: 1 } as const
-      const start = async (slaves: boolean): Promise<BrokerGroup> => {
+      const start = async (slaves: boolean): Promise<ReplicaSet> => {
         const own = { ...common, folder: join(folder, slaves ? 'pair' : 'alone'), slaves }
-        const group = await BrokerGroup.start(name, own)
+        const group = await ReplicaSet.start(name, own)
         await createTopic(group.master.address, TOPIC, QUEUES)
         await warmUpGroup(group, options, LOAD)
         return group
@@ -40,7 +40,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
       const alone = await start(false)
       alone.suspend()
       vendors.push({ name, alone, pair: await start(true) })
-      await topicOnSlave(vendors.at(-1)?.pair as BrokerGroup)
+      await topicOnSlave(vendors.at(-1)?.pair as ReplicaSet)
     }
     await rates(vendors, options, samples)
     await lags(vendors, options, samples)
@@ -53,7 +53,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   return { rows: rows(samples), notes: options.pin ? [PIN_NOTE] : [] }
 }
 
-async function topicOnSlave({ slave }: BrokerGroup): Promise<void> {
+async function topicOnSlave({ slave }: ReplicaSet): Promise<void> {
   await until(`${TOPIC} on the slave`, METADATA_MS, () => knowsTopic(slave.address, TOPIC))
 }
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { logRange } from '../../e2e/harness/broker-facts.ts'
 import type { BrokerNode } from '../../e2e/harness/broker-node.ts'
 import { createTopic } from '../../e2e/harness/raw-client.ts'
-import { BrokerGroup, type PairName, pairNames } from '../candidates/pair.ts'
+import { type PairName, pairNames, ReplicaSet } from '../candidates/pair.ts'
 import type { SendReport } from '../load/send-load.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import { PIN_NOTE, warmUpGroup } from './replication-groups.ts'
@@ -39,8 +39,8 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   return { rows: rows(samples), notes }
 }
 
-async function startFilled(name: PairName, options: BenchOptions): Promise<BrokerGroup> {
-  const group = await BrokerGroup.start(name, {
+async function startFilled(name: PairName, options: BenchOptions): Promise<ReplicaSet> {
+  const group = await ReplicaSet.start(name, {
     folder: join(options.folder, `${name}-${Date.now()}`),
     flush: 'async',
     role: 'ASYNC_MASTER',

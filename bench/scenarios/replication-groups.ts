@@ -2,7 +2,7 @@
 import { logRange, until } from '../../e2e/harness/broker-facts.ts'
 import type { BrokerNode } from '../../e2e/harness/broker-node.ts'
 import { RawClient } from '../../e2e/harness/raw-client.ts'
-import type { BrokerGroup } from '../candidates/pair.ts'
+import type { ReplicaSet } from '../candidates/pair.ts'
 import type { SendReport } from '../load/send-load.ts'
 import {
   APACHE_WARM_SECONDS,
@@ -21,7 +21,7 @@ const SEND_MESSAGE_V2 = 310
  * replicates.
  */
 export async function warmUpGroup(
-  group: BrokerGroup,
+  group: ReplicaSet,
   options: BenchOptions,
   load: LoadArguments,
 ): Promise<void> {
@@ -32,9 +32,9 @@ export async function warmUpGroup(
 
 /** Measures groups in turn like `interleave`, but waits before each measurement until the slaves are connected again. */
 export function interleaveGroups(
-  groups: readonly BrokerGroup[],
+  groups: readonly ReplicaSet[],
   rounds: number,
-  measure: (group: BrokerGroup, round: number) => Promise<void>,
+  measure: (group: ReplicaSet, round: number) => Promise<void>,
 ): Promise<void> {
   return interleave(groups, rounds, async (group, round) => {
     await waitUntilConnected(group)
@@ -46,7 +46,7 @@ export function interleaveGroups(
  * Waits until the slaves replicate. After a long suspension they have to connect again, which takes Apache's slave up to
  * ten seconds.
  */
-export async function waitUntilConnected({ masters, slaves }: BrokerGroup): Promise<void> {
+export async function waitUntilConnected({ masters, slaves }: ReplicaSet): Promise<void> {
   for (const [index, slave] of slaves.entries()) {
     const master = masters[index] as BrokerNode
     await until(`${slave.brokerName}: the slave follows`, CONNECT_MS, async () => {

@@ -3,7 +3,7 @@
 // other.
 import { join } from 'node:path'
 import type { FlushMode } from '../candidates/candidate.ts'
-import { BrokerGroup, pairNames } from '../candidates/pair.ts'
+import { pairNames, ReplicaSet } from '../candidates/pair.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import { interleaveGroups, PIN_NOTE, warmUpGroup } from './replication-groups.ts'
 import type { BenchOptions, Outcome, Scenario } from './scenario.ts'
@@ -17,13 +17,13 @@ const LIMITS: Readonly<Record<string, readonly [number, number]>> = {
 
 function syncScenario(flush: FlushMode, name: string): Scenario {
   const run = async (options: BenchOptions, samples: Samples): Promise<Outcome> => {
-    const groups: BrokerGroup[] = []
+    const groups: ReplicaSet[] = []
     try {
       for (const vendor of pairNames.filter((one) => options.candidates.includes(one))) {
         const folder = join(options.folder, `${vendor}-${flush}-${Date.now()}`)
         const role = 'SYNC_MASTER'
         const given = { folder, flush, role, pin: options.pin, masters: 1, slaves: true } as const
-        groups.push(await BrokerGroup.start(vendor, given))
+        groups.push(await ReplicaSet.start(vendor, given))
       }
       const load = { topic: 'BenchTopic', queues: 4, seconds: options.seconds }
       for (const group of groups) await warmUpGroup(group, options, load)

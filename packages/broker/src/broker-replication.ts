@@ -2,7 +2,7 @@
 
 import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import { isInGroup } from '@apogee/ha'
+import { isInRaftGroup } from '@apogee/ha'
 import type { RemotingClient } from '@apogee/remoting'
 import type { RecoveryReport } from '@apogee/store'
 import type { StartDeps } from './broker-deps.ts'
@@ -17,8 +17,8 @@ import { type HaServices, haServices } from './replication/ha-services.ts'
 import { MasterWatch } from './replication/master-watch.ts'
 import { OffsetHandover } from './replication/raft/offset-handover.ts'
 import { OffsetQuorum } from './replication/raft/offset-quorum.ts'
-import { GroupMember } from './replication/raft/raft-member.ts'
-import type { GroupTables } from './replication/raft/raft-tables.ts'
+import { RaftMember } from './replication/raft/raft-member.ts'
+import type { RaftTables } from './replication/raft/raft-tables.ts'
 import { RecordCopies } from './replication/record-copies.ts'
 import { SlaveService } from './replication/slave/slave-service.ts'
 import { TakeBack, type TakeBackResult } from './replication/take-back-tail.ts'
@@ -58,7 +58,7 @@ export async function settleTables(
   // Apache's checkpoint is replaced, so what it says must be in a file of this broker.
   if ((await files.timers.saveSoon()) === null) timers.forgetApacheFiles()
   if (config.values.enableDLegerCommitLog) {
-    slaveOffsets.join(isInGroup(raftFolder(config.values.storePathRootDir), env.disk))
+    slaveOffsets.join(isInRaftGroup(raftFolder(config.values.storePathRootDir), env.disk))
     await files.slaveOffsets.saveSoon()
   }
   replicaState.started(!isMaster, identity.replicaSetId !== null)
@@ -80,7 +80,7 @@ export function replicationServices(
   const ha =
     opened.groupTables === null
       ? haServices(config, { ...base, env, log, port, haPort, takesBack, isWholeAgain, mend })
-      : joinGroup(base, opened.groupTables, opened.committed, deps)
+      : joinRaftGroup(base, opened.groupTables, opened.committed, deps)
   const { group } = ha
   const masterWatch = new MasterWatch(ha)
   const copies = new RecordCopies(config, { client, replicas: replicasOf(base), outer, group })
@@ -94,17 +94,17 @@ export function replicasOf(base: BaseServices): Pick<RemotingClient, 'invoke'> {
 }
 
 /** Makes the member of a Raft group, and connects the group's tables with its log and with their files. */
-function joinGroup(
+function joinRaftGroup(
   base: BaseServices,
-  tables: GroupTables,
+  tables: RaftTables,
   committed: OpenedStore['committed'],
   deps: StartDeps,
-): GroupMember {
+): RaftMember {
   const { config, files, identity, offsets, schedule, slaveOffsets, store, timers } = base
   const { env, keepConfig, log } = deps
   const firstTerm = base.topics.dataVersion.stateVersion
   const parts = { identity, keepConfig, offsets, store, tables, firstTerm }
-  const member = new GroupMember(config, { ...deps, ...parts })
+  const member = new RaftMember(config, { ...deps, ...parts })
   // Save changed topics and groups, and answer their requests, only once every later master has the change.
   committed.ready = (done) => member.whenCommitted(done)
   const { node } = member

@@ -8,8 +8,8 @@ import type { BrokerConfig } from './config/broker-config.ts'
 import type { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
 import { LogUsers } from './replication/log-users.ts'
 import { type MasterService, MasterServices } from './replication/master-services.ts'
-import type { GroupMember } from './replication/raft/raft-member.ts'
-import { GroupReferences, type SnapshotPlace } from './replication/raft/raft-references.ts'
+import type { RaftMember } from './replication/raft/raft-member.ts'
+import { RaftReferences, type SnapshotPlace } from './replication/raft/raft-references.ts'
 import { RoomHandover } from './replication/raft/room-handover.ts'
 
 /** References the whole log from the opening of the store until the services can tell what they need. */
@@ -24,7 +24,7 @@ interface RetentionDeps {
   log: Logger
   replicas: Pick<RemotingClient, 'invoke'>
   outer: Pick<BrokerOuterApi, 'master'>
-  group: GroupMember | null
+  group: RaftMember | null
   snapshot: SnapshotPlace
 }
 
@@ -40,7 +40,7 @@ export function withRetention(
   const logUsers = new LogUsers(config, {
     ...deps,
     masterServices,
-    group: group && new GroupReferences({ ...deps, node: group.node, tables: group.tables }),
+    group: group && new RaftReferences({ ...deps, node: group.node, tables: group.tables }),
     masterAddress: () =>
       group === null ? (outer.master.addresses?.masterAddr ?? null) : group.node.leaderAddress,
   })

@@ -1,4 +1,4 @@
-import { leaveGroup } from '@apogee/ha'
+import { leaveRaftGroup } from '@apogee/ha'
 import { FenceLog } from './admin/fence/fence-log.ts'
 import { GroupChanges } from './admin/fence/group-changes.ts'
 import type { StartDeps } from './broker-deps.ts'
@@ -56,7 +56,7 @@ export async function storeServices(
   try {
     if (opened.groupTables === null) {
       const folder = raftFolder(memory.config.values.storePathRootDir)
-      leaveGroup(folder, deps.env.disk, opened.report.end)
+      leaveRaftGroup(folder, deps.env.disk, opened.report.end)
     }
     base = baseServices(memory, opened, deps)
     return await servicesOf(base, opened, deps)

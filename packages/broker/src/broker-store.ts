@@ -13,7 +13,7 @@ import { OwnClaim } from './name-servers/own-claim.ts'
 import { PeerClient } from './peers/peer-client.ts'
 import type { Ready, TableFile } from './persist/table-file.ts'
 import { SnapshotPlace } from './replication/raft/raft-references.ts'
-import { GroupTables } from './replication/raft/raft-tables.ts'
+import { RaftTables } from './replication/raft/raft-tables.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { TimerMessageService } from './timer/timer-message-service.ts'
 
@@ -37,7 +37,7 @@ export interface OpenedStore {
   deletedFile: TableFile
   tableDeps: TableDeps
   /** Null unless the broker belongs to a Raft group. */
-  groupTables: GroupTables | null
+  groupTables: RaftTables | null
   snapshot: SnapshotPlace
   /** Calls back when the Raft group has committed what the tables say; outside of a group, at once. */
   committed: { ready: Ready }
@@ -52,7 +52,7 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
   const levels = ScheduleMessageService.levelsOf(config)
   const options = storeOptions(config.values, levels, deps.port, machine)
   const isGroup = config.values.enableDLegerCommitLog
-  const groupTables = isGroup ? new GroupTables(memory, { clock, log }) : null
+  const groupTables = isGroup ? new RaftTables(memory, { clock, log }) : null
   const snapshot = new SnapshotPlace()
   const ofGroup = groupTables && {
     control: (body: Buffer, from: number, end: number) => {

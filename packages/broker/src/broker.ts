@@ -147,7 +147,7 @@ export class Broker {
       this.run(services)
       if (isMaster) await this.admit(services, addresses, handlers, registries)
       else if (ha.group === null) services.outer.start(addresses)
-      else await this.joinGroup({ services, member: ha, handlers, registries, addresses, log })
+      else await this.joinRaftGroup({ services, member: ha, handlers, registries, addresses, log })
       return { port, fastPort: this.openFastPort, haPort }
     } catch (error) {
       await this.stop(0).catch((err: unknown) => this.deps.log.error({ event: 'stop_failed', err }))
@@ -267,7 +267,7 @@ export class Broker {
   }
 
   /** Starts the Raft node. From then on, the broker's handlers follow its role in the group. */
-  private async joinGroup(
+  private async joinRaftGroup(
     deps: Omit<RoleChangesDeps, 'forwarder'> & { services: BrokerServices },
   ): Promise<void> {
     const { handlers, log, member, services } = deps

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import { ResponseCode } from '@apogee/protocol'
 import { BrokerConfig } from './config/broker-config.ts'
-import { BrokerGroup } from './replication/raft/testing/raft-brokers.ts'
+import { RaftBrokers } from './replication/raft/testing/raft-brokers.ts'
 import { MASTER, Stores } from './replication/raft/testing/stores.ts'
 import type { BrokerNode } from './replication/slave/testing/cluster-world.ts'
 import { type StoppedLog, stoppedLog } from './stopped-log.ts'
@@ -15,7 +15,7 @@ function logOf({ simHost, values }: BrokerNode): StoppedLog {
 }
 
 test('the highest last term tells which broker of a lost majority has all acknowledged messages', async () => {
-  const group = await new BrokerGroup(SEED).start()
+  const group = await new RaftBrokers(SEED).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders')
@@ -73,7 +73,7 @@ test('a broker that ran alone, and was then refused by its group, is marked in s
 })
 
 test('a store that was never in a Raft group has no last term', async () => {
-  const { cluster, nodes } = new BrokerGroup(SEED + 1)
+  const { cluster, nodes } = new RaftBrokers(SEED + 1)
   const [master] = nodes as [BrokerNode]
   await cluster.startNameServers()
   await master.start({ enableDLegerCommitLog: false })

@@ -11,7 +11,7 @@ import type { RecoveryReport } from './lifecycle/recover-store.ts'
 import type { StoreDeps } from './lifecycle/store-parts.ts'
 import { isRecent, type OpenStore } from './lifecycle/wire-store.ts'
 import type { MessageStoreOptions } from './options.ts'
-import { GroupLog } from './raft-log.ts'
+import { RaftLog } from './raft-log.ts'
 import type { FetchRecord } from './read/damaged-records.ts'
 import { offsetByTime, storeTimeAt, unitAt } from './read/find-offset.ts'
 import { GetResult } from './read/get-message.ts'
@@ -155,10 +155,10 @@ export class MessageStore {
 
   /**
    * Makes the log that of a Raft group: a record becomes visible once the group has committed it. A sender that waits for
-   * that longer than `timeoutMs` gets NOT_KNOWN. The store takes messages only after GroupLog.lead.
+   * that longer than `timeoutMs` gets NOT_KNOWN. The store takes messages only after RaftLog.lead.
    */
-  joinGroup(timeoutMs: number): GroupLog {
-    return new GroupLog(this.openParts, timeoutMs)
+  joinRaftGroup(timeoutMs: number): RaftLog {
+    return new RaftLog(this.openParts, timeoutMs)
   }
 
   /** Appends `draft`; see CommitLog.append. `sink.stored(token, …)` is called later, never from inside this call. */

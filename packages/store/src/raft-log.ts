@@ -12,7 +12,7 @@ const NO_HOST = new Uint8Array(4)
  * The log of a node in a Raft group. A record becomes visible when the group has committed it; until then it may be cut
  * off again. The leader takes messages; the other nodes receive its bytes through `replication.replica`.
  */
-export class GroupLog {
+export class RaftLog {
   readonly replication: LogReplication
   private readonly parts: OpenStore
   private readonly control = new RecordDraft()

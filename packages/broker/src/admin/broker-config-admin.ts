@@ -40,7 +40,7 @@ export interface BrokerConfigAdminDeps {
  * UPDATE_BROKER_CONFIG (25), GET_BROKER_CONFIG (26). Changes are made in memory, all or none, and then saved in the file
  * that the broker was started with. Only keys marked `reloadable` may change, and none of these names a path, program,
  * address or port. The exceptions are namesrvAddr, and dLegerPeers, which changes the members of the Raft group: see
- * GroupPeers. Java: AdminBrokerProcessor.
+ * RaftPeers. Java: AdminBrokerProcessor.
  */
 export function brokerConfigHandlers(deps: BrokerConfigAdminDeps): Handler[] {
   return [

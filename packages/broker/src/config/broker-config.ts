@@ -65,7 +65,7 @@ export class BrokerConfig {
     // The loop above gave every key of the table its default or a value of the row's own type.
     const typed = values as unknown as BrokerConfigValues
     derive(typed, kept, facts)
-    if (typed.enableDLegerCommitLog) joinGroup(typed)
+    if (typed.enableDLegerCommitLog) joinRaftGroup(typed)
     problems.push(...contradictions(typed))
     return { config: new BrokerConfig(typed, kept, facts), problems }
   }
@@ -156,7 +156,7 @@ function notReloadable(row: ConfigKey, value: string): ConfigProblem {
 }
 
 /** A broker of a Raft group starts as a follower. It always syncs, because Raft relies on what a node has on disk. */
-function joinGroup(values: BrokerConfigValues): void {
+function joinRaftGroup(values: BrokerConfigValues): void {
   values.brokerRole = 'SLAVE'
   values.brokerId = followerId(values.dLegerSelfId) || 1
   values.flushDiskType = 'SYNC_FLUSH'

@@ -5,7 +5,7 @@ import { consentKeys, identityKeys } from './identity-keys.ts'
 import { delayKeys, pullKeys, sendKeys, transactionKeys } from './message-keys.ts'
 import { networkInertKeys } from './network-inert-keys.ts'
 import { popKeys } from './pop-keys.ts'
-import { groupKeys } from './raft-keys.ts'
+import { raftKeys } from './raft-keys.ts'
 import { replicationKeys } from './replication-keys.ts'
 import { storeInertKeys } from './store-inert-keys.ts'
 import { retentionKeys, storeKeys } from './store-keys.ts'
@@ -28,7 +28,7 @@ export type BrokerConfigValues = ConfigValuesOf<
     typeof storeKeys &
     typeof retentionKeys &
     typeof replicationKeys &
-    typeof groupKeys
+    typeof raftKeys
 >
 
 /** Role in replication: asynchronous master, synchronous master, or slave. */
@@ -55,7 +55,7 @@ export const brokerConfigTable: ConfigTable = new ConfigTable([
   ...usedKeys('Files of the store', storeKeys),
   ...usedKeys('How long messages are kept', retentionKeys),
   ...usedKeys('Replication', replicationKeys),
-  ...usedKeys('Raft groups (DLedger)', groupKeys),
+  ...usedKeys('Raft groups (DLedger)', raftKeys),
   ...brokerInertKeys,
   ...storeInertKeys,
   ...networkInertKeys,

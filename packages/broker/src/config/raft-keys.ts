@@ -1,5 +1,5 @@
 /** Keys about Raft groups. They have the names of Apache's DLedger keys. */
-export const groupKeys = {
+export const raftKeys = {
   enableDLegerCommitLog: {
     type: 'bool',
     default: false,

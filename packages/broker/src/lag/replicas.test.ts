@@ -1,6 +1,6 @@
 import { deepEqual } from 'node:assert/strict'
 import { test } from 'node:test'
-import { BrokerGroup } from '../replication/raft/testing/raft-brokers.ts'
+import { RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { groupMetric } from '../testing/lag.ts'
 import { PopConsumer } from '../testing/pop.ts'
 import type { BrokerNode } from '../testing/server-world.ts'
@@ -11,7 +11,7 @@ function figuresOf({ broker }: BrokerNode): (number | null)[] {
 }
 
 test('only the leader of a Raft group reports the lag, and the next leader reports the same', async () => {
-  const group = await new BrokerGroup(52_002).start()
+  const group = await new RaftBrokers(52_002).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   await cluster.createTopic(leader, 'orders')

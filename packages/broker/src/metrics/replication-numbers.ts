@@ -1,7 +1,7 @@
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { HaServices } from '../replication/ha-services.ts'
-import type { GroupMember } from '../replication/raft/raft-member.ts'
+import type { RaftMember } from '../replication/raft/raft-member.ts'
 import { lagOf, slaveName } from '../replication/replication-info.ts'
 
 /** A gauge without the labels that all metrics of a broker have. */
@@ -31,7 +31,7 @@ export function* replicationNumbers(deps: ReplicationNumbersDeps): Generator<Rep
   if (ha.slave !== null) yield* ofSlave(ha.slave)
 }
 
-function* ofGroup({ node }: GroupMember): Generator<ReplicationNumber> {
+function* ofGroup({ node }: RaftMember): Generator<ReplicationNumber> {
   yield { name: 'apogee_raft_role', labels: { role: node.role }, value: 1 }
   yield { name: 'apogee_raft_has_leader', labels: {}, value: node.leader === null ? 0 : 1 }
   yield { name: 'apogee_raft_term', labels: {}, value: node.term }

@@ -1,7 +1,7 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
-import { BrokerGroup } from '../replication/raft/testing/raft-brokers.ts'
+import { RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import { PopHistory } from './testing/pop-history.ts'
 
@@ -50,7 +50,7 @@ async function brokerHistory(seed: number): Promise<PopHistory> {
 
 async function groupHistory(seed: number): Promise<PopHistory> {
   const prng = new Prng(seed)
-  const group = await new BrokerGroup(seed, 3, { brokerName: 'broker-a' }).start()
+  const group = await new RaftBrokers(seed, 3, { brokerName: 'broker-a' }).start()
   const { cluster } = group
   const { clock } = cluster.world
   await cluster.createTopic(await group.leader(), 'orders', 4)

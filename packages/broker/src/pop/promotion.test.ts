@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
-import { BrokerGroup } from '../replication/raft/testing/raft-brokers.ts'
+import { RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { isProgress } from '../replication/slave/core/progress-offsets.ts'
 import { ReplicaPair } from '../replication/testing/replica-pair.ts'
 import { PopConsumer, popScene } from '../testing/pop.ts'
@@ -51,7 +51,7 @@ test('only offsets that move when messages are received wait for the log', () =>
 })
 
 test('a message that comes again while the followers are slow comes to one consumer', async () => {
-  const group = await new BrokerGroup(SEED + 1).start()
+  const group = await new RaftBrokers(SEED + 1).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   await cluster.createTopic(leader, 'orders')
@@ -153,7 +153,7 @@ test('a slave that is made the master of a cluster with a new name knows what co
 })
 
 test('a Raft group whose brokers are renamed one after the other knows what consumers have received', async () => {
-  const group = await new BrokerGroup(SEED + 3).start()
+  const group = await new RaftBrokers(SEED + 3).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders')

@@ -1,7 +1,7 @@
 import { deepEqual, equal, notEqual } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
-import { BrokerGroup } from '../replication/raft/testing/raft-brokers.ts'
+import { RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import type { ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 import { PopConsumer, poppedFrom } from '../testing/pop.ts'
 import type { BrokerNode } from '../testing/server-world.ts'
@@ -19,7 +19,7 @@ interface SlowScene {
 }
 
 async function slowScene(seed: number): Promise<SlowScene> {
-  const group = await new BrokerGroup(seed).start()
+  const group = await new RaftBrokers(seed).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   await cluster.createTopic(leader, 'orders')

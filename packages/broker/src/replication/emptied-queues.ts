@@ -1,5 +1,5 @@
 // A broker whose log begins behind all records of a queue cannot learn from the log where that queue ends. The snapshots of
-// a Raft group tell it (GroupQueues), and a slave asks its master (QueueStarts). This file is the last resort, for a broker
+// a Raft group tell it (RaftQueues), and a slave asks its master (QueueStarts). This file is the last resort, for a broker
 // that has become the master before either has happened, or that has followed an earlier version.
 
 import type { Logger } from '@apogee/base'

@@ -8,10 +8,10 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import type { TableFile } from '../persist/table-file.ts'
 import { haMasterOptions, haSlaveOptions, storeNoteOf } from './ha-options.ts'
 import { LogConflicts, type LogConflictsDeps } from './log-conflicts.ts'
-import type { GroupMember } from './raft/raft-member.ts'
+import type { RaftMember } from './raft/raft-member.ts'
 
 /** Replication of the log, either between a master and its slaves or within a Raft group. */
-export type HaServices = ReplicationPair | GroupMember
+export type HaServices = ReplicationPair | RaftMember
 
 /** Replication between a master and its slaves. The broker's role decides which of `master` and `slave` is set. */
 export interface ReplicationPair {

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { BrokerGroup } from './raft/testing/raft-brokers.ts'
+import { RaftBrokers } from './raft/testing/raft-brokers.ts'
 import type { BrokerNode, ClusterWorld } from './slave/testing/cluster-world.ts'
 import { ReplicaPair } from './testing/replica-pair.ts'
 
@@ -119,7 +119,7 @@ test('a slave with a hole follows at once when its master has the messages again
 })
 
 test('a Raft group whose copies all have the same hole seeds a new store', async () => {
-  const group = await new BrokerGroup(SEED + 2, 3, FILES).start()
+  const group = await new RaftBrokers(SEED + 2, 3, FILES).start()
   const { cluster, nodes } = group
   await cluster.createTopic(await group.leader(), 'orders', 1)
   const places = await fill(cluster, await group.leader())
@@ -169,7 +169,7 @@ for (const [field, distance] of Object.entries(FIELDS)) {
 }
 
 test('a damaged head of the last message of a Raft member is repaired after a clean restart', async () => {
-  const group = await new BrokerGroup(SEED + 4, 3, FILES).start()
+  const group = await new RaftBrokers(SEED + 4, 3, FILES).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   await cluster.createTopic(leader, 'orders', 1)

@@ -1,14 +1,14 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
-import { BrokerGroup } from './raft/testing/raft-brokers.ts'
+import { RaftBrokers } from './raft/testing/raft-brokers.ts'
 import { type BrokerNode, ClusterWorld } from './slave/testing/cluster-world.ts'
 
 const SEED = 39_100
 const BY_NAME = { haAllowedPeers: '', dLegerPeers: 'n0-b0:40911;n1-b1:40911;n2-b2:40911' }
 
-function groupByName(): BrokerGroup {
-  const group = new BrokerGroup(SEED, 3, BY_NAME)
+function groupByName(): RaftBrokers {
+  const group = new RaftBrokers(SEED, 3, BY_NAME)
   for (const [i, { host }] of group.nodes.entries()) {
     group.cluster.world.network.setName(`b${i}`, [host])
   }
@@ -136,7 +136,7 @@ test('a slave asks at the address for clients when the main port is closed at br
 })
 
 test('a follower that reaches only the address in dLegerPeers forwards sends', async () => {
-  const group = new BrokerGroup(SEED)
+  const group = new RaftBrokers(SEED)
   for (const node of group.nodes) node.values.brokerIP1 = outside(node)
   await group.start()
   const leader = await group.leader()

@@ -5,8 +5,8 @@ import type { Response } from '@apogee/remoting'
 import { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import { textsOf } from '../testing/requests.ts'
-import type { GroupMember } from './raft/raft-member.ts'
-import { BrokerGroup, isLeader } from './raft/testing/raft-brokers.ts'
+import type { RaftMember } from './raft/raft-member.ts'
+import { isLeader, RaftBrokers } from './raft/testing/raft-brokers.ts'
 import { RecordCopies } from './record-copies.ts'
 import type { BrokerNode, ClusterWorld } from './slave/testing/cluster-world.ts'
 import { ReplicaPair } from './testing/replica-pair.ts'
@@ -75,8 +75,8 @@ test('a slave keeps its log when the head of a record is damaged at its master',
 /** Every broker of the group has three messages. */
 async function filledGroup(
   seed: number,
-): Promise<{ group: BrokerGroup; leader: BrokerNode; texts: string[] }> {
-  const group = await new BrokerGroup(seed).start()
+): Promise<{ group: RaftBrokers; leader: BrokerNode; texts: string[] }> {
+  const group = await new RaftBrokers(seed).start()
   const leader = await group.leader()
   await group.cluster.createTopic(leader, 'orders')
   const texts = ['before', 'in the middle', 'behind']
@@ -109,7 +109,7 @@ test('a copy with the same damage does not end the search for a whole one', asyn
     return Promise.resolve({ code: ResponseCode.SUCCESS, remark: null, fields: new Map(), body })
   }
   const peers = [...answers.keys()].map((address) => ({ id: address, address }))
-  const group = { node: { leader: 'a:1', peers } } as unknown as GroupMember
+  const group = { node: { leader: 'a:1', peers } } as unknown as RaftMember
   const outer = { master: { addresses: null } } as unknown as BrokerOuterApi
   const client = { invoke }
   const copies = new RecordCopies(BrokerConfig.of({}), { client, replicas: client, outer, group })

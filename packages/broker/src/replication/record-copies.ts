@@ -11,7 +11,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import { queryMembers } from '../peers/queries.ts'
-import type { GroupMember } from './raft/raft-member.ts'
+import type { RaftMember } from './raft/raft-member.ts'
 
 /** How long a reader waits for a copy, for each broker that may have one. */
 const TIMEOUT_MS = 2000
@@ -25,7 +25,7 @@ export interface RecordCopiesDeps {
   replicas: Pick<RemotingClient, 'invoke'>
   outer: Pick<BrokerOuterApi, 'master'>
   /** The broker's Raft group, if it is in one. Its members are known even if they have not registered at a NameServer. */
-  group: GroupMember | null
+  group: RaftMember | null
 }
 
 /**

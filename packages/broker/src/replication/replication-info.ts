@@ -6,7 +6,7 @@ import { peersText } from '../config/raft-group.ts'
 import type { StoreIdentity } from '../versions/store-identity.ts'
 import type { HaServices } from './ha-services.ts'
 import type { MasterWatch } from './master-watch.ts'
-import type { GroupMember } from './raft/raft-member.ts'
+import type { RaftMember } from './raft/raft-member.ts'
 
 export interface ReplicationInfoDeps {
   config: BrokerConfig
@@ -49,7 +49,7 @@ export function replicationInfo({
     ['hasMessages', String(claim.hasMessages)],
   ]
   if (identity.replicaSetId !== null) both.push(['replicaSetId', identity.replicaSetId])
-  if (ha.group !== null) both.push(...groupInfo(ha.group))
+  if (ha.group !== null) both.push(...raftInfo(ha.group))
   const { master, slave } = ha
   const conflicts = ha.group === null ? ha.conflicts : null
   for (const one of conflicts?.divergences ?? [])
@@ -85,7 +85,7 @@ export function slaveName({ address, identity }: HaPeerStatus): string {
   return identity === null ? address : String(identity.brokerId)
 }
 
-function groupInfo({ clientAddresses, node, problems }: GroupMember): [string, string][] {
+function raftInfo({ clientAddresses, node, problems }: RaftMember): [string, string][] {
   const { addresses = {}, goal, learners } = node.membership
   const stored = node.peers.filter(({ isConnected }) => isConnected && node.isLeading)
   return [

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
-import { BrokerGroup } from '../replication/raft/testing/raft-brokers.ts'
+import { RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import { properties, sendRequest, textsOf } from '../testing/requests.ts'
 
@@ -11,7 +11,7 @@ const TEXTS = ['a', 'b', 'c', 'd', 'e']
 const DELAYED = properties(['DELAY', '1'])
 
 test('copies that a majority confirms late come once, in their order', async () => {
-  const group = await new BrokerGroup(SEED).start()
+  const group = await new RaftBrokers(SEED).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   await cluster.createTopic(leader, 'orders')

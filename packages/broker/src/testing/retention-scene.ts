@@ -9,7 +9,7 @@ import {
 import type { Response } from '@apogee/remoting'
 import type { RetentionOptions } from '@apogee/store'
 import type { BrokerConfigValues } from '../config/config-table.ts'
-import { BrokerGroup, isLeader } from '../replication/raft/testing/raft-brokers.ts'
+import { isLeader, RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { type BrokerNode, ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 import { PopConsumer } from './pop.ts'
 import { properties, sendRequest } from './requests.ts'
@@ -29,7 +29,7 @@ const VALUES: Partial<BrokerConfigValues> = {
 export class RetentionScene {
   readonly cluster: ClusterWorld
   readonly nodes: readonly BrokerNode[]
-  readonly group: BrokerGroup | null
+  readonly group: RaftBrokers | null
   /** Receives the topic `orders` by POP from the current master. */
   readonly consumer: PopConsumer
   /** The fields of all warnings. */
@@ -37,7 +37,7 @@ export class RetentionScene {
 
   constructor(shape: Shape, seed: number, changes: Partial<BrokerConfigValues> = {}) {
     const values = { ...VALUES, ...changes }
-    this.group = shape === 'group' ? new BrokerGroup(seed, 3, values) : null
+    this.group = shape === 'group' ? new RaftBrokers(seed, 3, values) : null
     const cluster = this.group?.cluster ?? new ClusterWorld(seed)
     this.cluster = cluster
     const slaves = shape === 'pair' ? [cluster.slave('10.0.0.2', values)] : []

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
 import { ResponseCode } from '@apogee/protocol'
-import { BrokerGroup, isLeader } from '../replication/raft/testing/raft-brokers.ts'
+import { isLeader, RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { type BrokerNode, ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 import { ReplicaPair } from '../replication/testing/replica-pair.ts'
 import { properties, sendRequest } from '../testing/requests.ts'
@@ -93,7 +93,7 @@ test('messages come although maxMessageSize was lowered, and after reads have fa
 })
 
 test('a message that is due while the followers are slow comes once', async () => {
-  const group = await new BrokerGroup(61_403).start()
+  const group = await new RaftBrokers(61_403).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   await cluster.createTopic(leader, TOPIC, 1)
@@ -111,15 +111,15 @@ test('a message that is due while the followers are slow comes once', async () =
 })
 
 /** A Raft group whose nodes are killed while messages wait. */
-class GroupHistory {
-  private readonly group: BrokerGroup
+class RaftHistory {
+  private readonly group: RaftBrokers
   private readonly prng: Prng
   /** When each acknowledged message is due, by the time that has passed. */
   private readonly due = new Map<string, number>()
   private number = 0
 
   constructor(seed: number) {
-    this.group = new BrokerGroup(seed)
+    this.group = new RaftBrokers(seed)
     this.prng = new Prng(seed)
   }
 
@@ -178,7 +178,7 @@ test('whichever node of a group leads, messages come at their time', async (cont
   let twice = 0
   for (let seed = FIRST_SEED; seed < FIRST_SEED + GROUP_SEEDS; seed++) {
     try {
-      twice += await new GroupHistory(seed).run()
+      twice += await new RaftHistory(seed).run()
     } catch (error) {
       throw new Error(`APOGEE_SEED=${seed}: ${(error as Error).message}`, { cause: error })
     }

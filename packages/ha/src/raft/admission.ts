@@ -6,7 +6,7 @@ import { Bootstrap } from './bootstrap.ts'
 import type { NodeGreeting } from './greeting.ts'
 import { KnownStores } from './known-stores.ts'
 import type { PeerView } from './peer-view.ts'
-import { GroupProblems } from './raft-problems.ts'
+import { RaftProblems } from './raft-problems.ts'
 import { ReplicaSet, type ReplicaSetIdentity } from './replica-set.ts'
 import type { KeptState } from './state-files.ts'
 
@@ -40,7 +40,7 @@ const ELECTED_IN_DOUBT =
 export class Admission {
   readonly stores: KnownStores
   readonly replicaSet: ReplicaSet
-  readonly problems: GroupProblems
+  readonly problems: RaftProblems
   private readonly options: AdmissionOptions
   private readonly deps: AdmissionDeps
   private readonly bootstrap: Bootstrap
@@ -61,7 +61,7 @@ export class Admission {
     const isOrdered = options.bootstraps
     const bootstrap = new Bootstrap({ id: options.id, core, isOrdered, ...links }, nowMs())
     this.bootstrap = bootstrap
-    this.problems = new GroupProblems(options, { ...deps, bootstrap })
+    this.problems = new RaftProblems(options, { ...deps, bootstrap })
   }
 
   /** The part of this node's greeting that says whose store it has. */

@@ -27,7 +27,7 @@ class ModelDisk {
 }
 
 /** A leader with two followers. A record comes at each tick. */
-class ModelGroup {
+class ModelRaftGroup {
   readonly pace = new DiskPace(0)
   nowMs = 0
   role: 'leader' | 'follower' = 'leader'
@@ -65,7 +65,7 @@ const FOREVER_MS = 600_000
 
 test('a leader gives up when its disk is slow for long, and the others are prompt', () => {
   for (const syncMs of [1000, 3500, 4500]) {
-    const tookMs = new ModelGroup(
+    const tookMs = new ModelRaftGroup(
       () => syncMs,
       () => 5,
     ).until(true, FOREVER_MS)
@@ -75,13 +75,13 @@ test('a leader gives up when its disk is slow for long, and the others are promp
 
 test('a leader goes on after a slow sync now and then, and with a disk that is only a little slower', () => {
   let syncs = 0
-  const rarely = new ModelGroup(
+  const rarely = new ModelRaftGroup(
     () => (syncs++ % 6000 === 1000 ? 4500 : 10),
     () => 5,
   )
   equal(rarely.until(true, FOREVER_MS), FOREVER_MS)
   ok(syncs > 6000 * 2)
-  const little = new ModelGroup(
+  const little = new ModelRaftGroup(
     () => 400,
     () => 5,
   )
@@ -92,13 +92,13 @@ test('no leader gives up where all disks are slow alike', () => {
   for (let seed = 1; seed <= 20; seed++) {
     const prng = new Prng(seed)
     const syncMs = (): number => 500 + prng.below(4000)
-    equal(new ModelGroup(syncMs, syncMs).until(true, FOREVER_MS), FOREVER_MS, `seed ${seed}`)
+    equal(new ModelRaftGroup(syncMs, syncMs).until(true, FOREVER_MS), FOREVER_MS, `seed ${seed}`)
   }
 })
 
 test('a slow disk leads again once it has been prompt for a while, or when the group has no other leader', () => {
   let syncMs = 3500
-  const group = new ModelGroup(
+  const group = new ModelRaftGroup(
     () => syncMs,
     () => 5,
   )

@@ -10,7 +10,7 @@ const RECOVERY = 0.1
 const LEADERLESS_MS = 15_000
 
 /** The state of the group that a disk is judged by. */
-export interface GroupView {
+export interface RaftGroupView {
   readonly role: RaftRole
   readonly leader: NodeId | null
   readonly commit: number
@@ -58,7 +58,7 @@ export class DiskPace {
   }
 
   /** Must be called whenever the log or the commit has moved, and at short intervals. */
-  look(nowMs: number, log: LogEnds, { commit, leader, role }: GroupView): void {
+  look(nowMs: number, log: LogEnds, { commit, leader, role }: RaftGroupView): void {
     if (this.isLeading !== (role === 'leader')) this.roleChanged()
     this.count(nowMs)
     this.follow(nowMs, log, commit)

@@ -1,5 +1,5 @@
-import type { GroupLog } from '@apogee/store'
-import { DiskPace, type GroupView } from './disk-pace.ts'
+import type { RaftLog } from '@apogee/store'
+import { DiskPace, type RaftGroupView } from './disk-pace.ts'
 
 /**
  * How long a node waits for the others to send it the records that its disk has damaged, ms. It first leaves the
@@ -19,7 +19,7 @@ const READ_AGAIN_MS = 2000
 /** A node whose disk is short of room leaves an election to the others for this long, ms. */
 const SHORT_OF_ROOM_MS = 2000
 
-type JudgedLog = Pick<GroupLog, 'isShortOfRoom' | 'isStuck' | 'lacksRecords' | 'replication'>
+type JudgedLog = Pick<RaftLog, 'isShortOfRoom' | 'isStuck' | 'lacksRecords' | 'replication'>
 
 /** Whether a node may lead its group, as far as its log and its disk are concerned. */
 export class Fitness {
@@ -65,7 +65,7 @@ export class Fitness {
   }
 
   /** Returns why another node must lead; null: this one may. Must be called whenever the log moves, and at each tick. */
-  problem(nowMs: number, group: GroupView): string | null {
+  problem(nowMs: number, group: RaftGroupView): string | null {
     const { replication } = this.log
     const { appended, stored } = replication
     this.pace.look(nowMs, replication, group)

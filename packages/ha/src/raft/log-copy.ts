@@ -1,16 +1,16 @@
 import { ApogeeError, type Logger } from '@apogee/base'
 import type { NodeId, RaftCore, RaftMessage } from '@apogee/raft'
-import { type GroupLog, REPLICA_OK } from '@apogee/store'
+import { type RaftLog, REPLICA_OK } from '@apogee/store'
 import { isApart, summaryOf } from './log-summary.ts'
-import type { GroupRecords } from './raft-records.ts'
+import type { RaftRecords } from './raft-records.ts'
 
 const NOT_TAKEN = 'this node falls behind until its log takes messages again'
 
 interface LogCopyDeps {
   readonly core: RaftCore
-  readonly groupLog: GroupLog
+  readonly groupLog: RaftLog
   readonly log: Logger
-  readonly records: GroupRecords
+  readonly records: RaftRecords
   /** The log was cut, and `isBeingCut` is false again. */
   readonly onCut: () => void
   /** Whether the greetings have shown that another node's store belongs to this node's replica set. */

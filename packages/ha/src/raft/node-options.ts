@@ -1,7 +1,7 @@
 import type { ApogeeError, Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import type { NodeId } from '@apogee/raft'
-import type { GroupLog } from '@apogee/store'
+import type { RaftLog } from '@apogee/store'
 import type { AdmissionOptions } from './admission.ts'
 import type { ReplicaSetIdentity } from './replica-set.ts'
 
@@ -27,7 +27,7 @@ export interface RaftNodeOptions extends AdmissionOptions {
 export interface RaftNodeDeps {
   readonly env: Env
   readonly log: Logger
-  readonly groupLog: GroupLog
+  readonly groupLog: RaftLog
   readonly identity: ReplicaSetIdentity
   /**
    * The node's public state has changed: its role, its leader, whether it hands over, the commit, the members, or the

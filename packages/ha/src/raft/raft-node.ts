@@ -24,7 +24,7 @@ import { MemberEdits } from './member-edits.ts'
 import type { NodeHost } from './node-host.ts'
 import type { RaftNodeDeps, RaftNodeOptions } from './node-options.ts'
 import { type PeerStatus, Peers } from './peers.ts'
-import { GroupRecords } from './raft-records.ts'
+import { RaftRecords } from './raft-records.ts'
 import { restoreCore } from './restore-core.ts'
 import { RoleLog } from './role-log.ts'
 
@@ -36,7 +36,7 @@ const WAITS =
 
 /**
  * A running node of a Raft group: drives the core (RaftCore), which decides. The core's actions go to the log (LogCopy,
- * GroupRecords) and to the other nodes (Peers). Inputs are handled one at a time. While the log is being cut, they wait.
+ * RaftRecords) and to the other nodes (Peers). Inputs are handled one at a time. While the log is being cut, they wait.
  */
 export class RaftNode implements NodeHost {
   readonly env: Env
@@ -53,7 +53,7 @@ export class RaftNode implements NodeHost {
   private readonly options: RaftNodeOptions
   private readonly deps: RaftNodeDeps
   private readonly core: RaftCore
-  private readonly records: GroupRecords
+  private readonly records: RaftRecords
   private readonly copy: LogCopy
   private readonly others: Peers
   /** End of the log when the store was opened. The queues hold everything below it, committed or not. */
@@ -108,7 +108,7 @@ export class RaftNode implements NodeHost {
       diverged: this.afterStop(deps.diverged),
       reseed: this.afterStop(deps.reseed),
     }
-    const records = new GroupRecords({ core, groupLog, kept, failed })
+    const records = new RaftRecords({ core, groupLog, kept, failed })
     this.records = records
     const onCut = (): void => this.act()
     const isCompared = (id: NodeId): boolean => this.others.linkTo(id)?.isCompared === true

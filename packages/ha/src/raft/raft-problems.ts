@@ -14,7 +14,7 @@ const QUIET_MS = 2000
 const REFUSED_MS = 5000
 const REFUSED_MAX = 16
 
-interface GroupProblemsDeps {
+interface RaftProblemsDeps {
   readonly bootstrap: Bootstrap
   readonly clock: Clock
   readonly core: RaftCore
@@ -28,16 +28,16 @@ export function addMemberCommand(name: string, id: NodeId, address: string): str
 }
 
 /** Tells the operator what keeps a group from being whole, and what to do about it. */
-export class GroupProblems {
+export class RaftProblems {
   private readonly id: NodeId
   private readonly name: string
-  private readonly deps: GroupProblemsDeps
+  private readonly deps: RaftProblemsDeps
   private readonly startedMs: number
   /** Nodes that this one has refused lately. */
   private readonly refused = new Map<NodeId, Refusal & { readonly untilMs: number }>()
   private loggedWait = ''
 
-  constructor({ id, name }: { id: NodeId; name: string }, deps: GroupProblemsDeps) {
+  constructor({ id, name }: { id: NodeId; name: string }, deps: RaftProblemsDeps) {
     this.id = id
     this.name = name
     this.deps = deps

@@ -1,11 +1,11 @@
 import { ApogeeError } from '@apogee/base'
 import type { Members, MembersAt, NodeId, RaftCore, TermStart } from '@apogee/raft'
-import type { GroupLog } from '@apogee/store'
+import type { RaftLog } from '@apogee/store'
 import type { KeptState } from './state-files.ts'
 
-interface GroupRecordsDeps {
+interface RaftRecordsDeps {
   readonly core: RaftCore
-  readonly groupLog: GroupLog
+  readonly groupLog: RaftLog
   readonly kept: KeptState
   /** The node's state could not be saved. It must stop, since it cannot keep its promises to the group any more. */
   readonly failed: (error: ApogeeError) => void
@@ -16,12 +16,12 @@ interface GroupRecordsDeps {
  * members. The files of the node's state name a term and members before any byte of them is appended: otherwise a crash
  * could leave bytes whose term is not known.
  */
-export class GroupRecords {
-  private readonly deps: GroupRecordsDeps
+export class RaftRecords {
+  private readonly deps: RaftRecordsDeps
   /** The record that changes the members, from when it is appended until it is written. */
   private change: MembersAt | null = null
 
-  constructor(deps: GroupRecordsDeps) {
+  constructor(deps: RaftRecordsDeps) {
     this.deps = deps
   }
 

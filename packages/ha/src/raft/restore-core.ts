@@ -1,6 +1,6 @@
 import type { Env } from '@apogee/env'
 import { type Addresses, type NodeId, RaftCore } from '@apogee/raft'
-import type { GroupLog, LogReplication } from '@apogee/store'
+import type { LogReplication, RaftLog } from '@apogee/store'
 import { KeptState, StateFiles } from './state-files.ts'
 
 /** A follower that has heard no leader for one to two times this long stands for election. */
@@ -29,7 +29,7 @@ interface CoreOptions {
 export function restoreCore(
   { firstTerm, folder, id, peers, preferredLeaders }: CoreOptions,
   { clock, disk, random }: Env,
-  groupLog: Pick<GroupLog, 'isDoubtful'> & {
+  groupLog: Pick<RaftLog, 'isDoubtful'> & {
     readonly replication: Pick<LogReplication, 'appended' | 'minOffset'>
   },
 ): { core: RaftCore; kept: KeptState } {

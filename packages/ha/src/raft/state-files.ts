@@ -101,7 +101,7 @@ function read(file: DiskFile): { number: number; state: StoredState } | null {
  * Writes down that the broker runs without its group, as a master or a slave whose log ends at `end`. Must be called
  * before anything is appended. Does nothing for a store that was never in a group. Throws a DiskError.
  */
-export function leaveGroup(folder: string, disk: Disk, end: number): void {
+export function leaveRaftGroup(folder: string, disk: Disk, end: number): void {
   const files = new StateFiles(folder, disk)
   const stored = files.load()
   // A slave's log may have been cut since the last start, and then ends before the offset that was written down.
@@ -110,7 +110,7 @@ export function leaveGroup(folder: string, disk: Disk, end: number): void {
 }
 
 /** Whether the broker was a member of its group when it ran last. Throws a DiskError. */
-export function isInGroup(folder: string, disk: Disk): boolean {
+export function isInRaftGroup(folder: string, disk: Disk): boolean {
   const found = new StateFiles(folder, disk).load()
   return found !== null && found.alone === undefined
 }

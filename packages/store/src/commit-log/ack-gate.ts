@@ -88,7 +88,7 @@ export class AckGate {
     this.slaveTimeoutMs = timeoutMs
   }
 
-  /** See GroupLog. */
+  /** See RaftLog. */
   requireMajority(timeoutMs: number): void {
     this.isGroup = true
     this.replicated = this.confirmed

@@ -434,7 +434,7 @@ test('a record written where a refused one lay is the last one, even with the sa
 
 test('a store closes although records were to be cut off when the write under way has ended', async () => {
   const it = openNew(20, { flushDiskType: 'SYNC_FLUSH' })
-  const group = it.store.joinGroup(3_000)
+  const group = it.store.joinRaftGroup(3_000)
   it.send({ body: 'being written' })
   it.runUntil(() => it.store.commitLog.batches === 1)
   it.send({ body: 'waits' })
@@ -448,7 +448,7 @@ test('a store closes although records were to be cut off when the write under wa
 
 test('the rest of the log is written after a cut, though nothing more is appended', () => {
   const it = openNew(21, { flushDiskType: 'SYNC_FLUSH' })
-  const group = it.store.joinGroup(3_000)
+  const group = it.store.joinRaftGroup(3_000)
   it.send({ body: 'being written' })
   it.runUntil(() => it.store.commitLog.batches === 1)
   it.send({ body: 'stays' })

@@ -215,7 +215,7 @@ test('SYNC_FLUSH: synced after the time of slaves is a slave time-out at once', 
 
 test('in a Raft group a message waits for the majority, with WAIT=false too', async () => {
   const it = openNew(12)
-  const group = it.store.joinGroup(TIMEOUT_MS)
+  const group = it.store.joinRaftGroup(TIMEOUT_MS)
   ok(group.lead())
   const sent = it.send({ waitStore: false })
   untilStored(it)

@@ -64,7 +64,7 @@ export class GroupChanges implements MasterService {
       log.info({ event: 'group_change_repeated', kind: fence.kind, group: fence.group, position })
       this.apply(fence, position)
     }
-    // A Raft group replicates the resets that wait for their consumers with its offsets: see GroupOffsets.
+    // A Raft group replicates the resets that wait for their consumers with its offsets: see RaftOffsets.
     if (config.values.enableDLegerCommitLog) return
     this.restoreResets()
     offsets.onPickedUp = this.pickedUp

@@ -45,7 +45,7 @@ export function forAll(apply: RecordKind['apply']): RecordKind {
   return { apply, confirm: apply }
 }
 
-/** A table that a Raft group replicates through its log. GroupTables lists all of them. */
+/** A table that a Raft group replicates through its log. RaftTables lists all of them. */
 export interface ReplicatedTable {
   /** The kinds of its control records, by name. */
   readonly kinds: Readonly<Record<string, RecordKind>>

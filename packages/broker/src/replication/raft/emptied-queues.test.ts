@@ -3,13 +3,13 @@ import { test } from 'node:test'
 import { RequestCode, ResponseCode, SystemTopic } from '@apogee/protocol'
 import { popFields, poppedFrom } from '../../testing/pop.ts'
 import { heartbeatRequest, properties, sendRequest } from '../../testing/requests.ts'
-import { BrokerGroup } from './testing/raft-brokers.ts'
+import { RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 22_000
 const ANEW = { storePathRootDir: '/anew' } as const
 
 test('a queue whose messages are all deleted goes on where its consumers are, also at a master that copied the log anew', async () => {
-  const group = await new BrokerGroup(SEED, 3, { mappedFileSizeCommitLog: 65_536 }).start()
+  const group = await new RaftBrokers(SEED, 3, { mappedFileSizeCommitLog: 65_536 }).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   await cluster.createTopic(leader, 'idle')
@@ -38,7 +38,7 @@ test('a queue whose messages are all deleted goes on where its consumers are, al
 })
 
 test('a new store continues each emptied queue where the others do, whatever its consumers have committed', async () => {
-  const group = await new BrokerGroup(SEED + 2, 3, { mappedFileSizeCommitLog: 65_536 }).start()
+  const group = await new RaftBrokers(SEED + 2, 3, { mappedFileSizeCommitLog: 65_536 }).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   for (const topic of ['idle', 'orders', 'other']) await cluster.createTopic(first, topic, 1)
@@ -73,7 +73,7 @@ test('a new store continues each emptied queue where the others do, whatever its
 })
 
 test('a group that receives by POP goes on when its offset is beyond the end of its queue', async () => {
-  const group = await new BrokerGroup(SEED + 1).start()
+  const group = await new RaftBrokers(SEED + 1).start()
   const { cluster } = group
   const master = await group.leader()
   await cluster.createTopic(master, 'orders', 1)

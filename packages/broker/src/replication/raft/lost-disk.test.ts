@@ -2,14 +2,14 @@ import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup, isLeader } from './testing/raft-brokers.ts'
+import { isLeader, RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 52_700
 /** Several elections, each of which could give the group a master. */
 const ELECTIONS_MS = 15_000
 
 test('a broker with an empty disk elects no master that lacks messages which its old disk had', async () => {
-  const group = await new BrokerGroup(SEED).start()
+  const group = await new RaftBrokers(SEED).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   const [away, broken] = nodes.filter((node) => node !== first) as [BrokerNode, BrokerNode]
@@ -34,7 +34,7 @@ test('a broker with an empty disk elects no master that lacks messages which its
 })
 
 test('a broker with an empty disk has its whole vote again once it has everything', async () => {
-  const group = await new BrokerGroup(SEED + 1).start()
+  const group = await new RaftBrokers(SEED + 1).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   const [other, broken] = nodes.filter((node) => node !== first) as [BrokerNode, BrokerNode]

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
 import { brokerHost } from '../../testing/server-world.ts'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup, isLeader, peersOf } from './testing/raft-brokers.ts'
+import { isLeader, peersOf, RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 29_100
 /** Brokers know each other by dLegerPeers alone. */
@@ -12,7 +12,7 @@ const ALLOWED = { haAllowedPeers: '' }
 for (const isKilled of [true, false]) {
   const how = isKilled ? 'was down' : 'did not hear the master'
   test(`a broker that ${how} while another one joined follows the new one when that leads`, async () => {
-    const group = await new BrokerGroup(SEED, 3, ALLOWED).start()
+    const group = await new RaftBrokers(SEED, 3, ALLOWED).start()
     const { cluster, nodes } = group
     const [first, second, away] = nodes as [BrokerNode, BrokerNode, BrokerNode]
     await group.lead(first)
@@ -33,7 +33,7 @@ for (const isKilled of [true, false]) {
 }
 
 test('a broker that was down while the master moved to another port copies what it lacks', async () => {
-  const group = await new BrokerGroup(SEED + 1, 3, ALLOWED).start()
+  const group = await new RaftBrokers(SEED + 1, 3, ALLOWED).start()
   const { cluster, nodes } = group
   const [first, away, moved] = nodes as [BrokerNode, BrokerNode, BrokerNode]
   await group.lead(first)
@@ -53,7 +53,7 @@ test('a broker that was down while the master moved to another port copies what 
 })
 
 test('a stranger at the port of a group does not disturb an election', async () => {
-  const group = new BrokerGroup(SEED + 2, 3, ALLOWED)
+  const group = new RaftBrokers(SEED + 2, 3, ALLOWED)
   const { cluster, nodes } = group
   const { clock } = cluster.world
   let reached = 0

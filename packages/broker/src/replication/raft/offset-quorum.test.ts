@@ -5,13 +5,13 @@ import { QueryConsumerOffsetRequestHeader, RequestCode, ResponseCode } from '@ap
 import type { Response } from '@apogee/remoting'
 import { type BrokerNode, ClusterWorld } from '../slave/testing/cluster-world.ts'
 import { OffsetQuorum } from './offset-quorum.ts'
-import { BrokerGroup } from './testing/raft-brokers.ts'
+import { RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 83_200
 const { SERVICE_NOT_AVAILABLE, SUCCESS, SYSTEM_BUSY } = ResponseCode
 
 async function started(seed: number) {
-  const group = await new BrokerGroup(seed).start()
+  const group = await new RaftBrokers(seed).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   await cluster.createTopic(leader, 'orders', 1)

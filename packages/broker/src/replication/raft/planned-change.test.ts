@@ -11,12 +11,12 @@ import {
 import { ackHeader, popFields, poppedFrom } from '../../testing/pop.ts'
 import { heartbeatRequest, sendRequest } from '../../testing/requests.ts'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup, peersOf } from './testing/raft-brokers.ts'
+import { peersOf, RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 20_000
 
 /** Sends 50 delayed messages to the master, and waits until it has just delivered the last. Returns their texts. */
-async function deliverDelayed({ cluster }: BrokerGroup, master: BrokerNode): Promise<string[]> {
+async function deliverDelayed({ cluster }: RaftBrokers, master: BrokerNode): Promise<string[]> {
   await cluster.createTopic(master, 'orders')
   const properties = formatProperties([['DELAY', '1']])
   const texts = Array.from({ length: 50 }, (_, i) => `m${i}`)
@@ -32,7 +32,7 @@ async function deliverDelayed({ cluster }: BrokerGroup, master: BrokerNode): Pro
 }
 
 test('delayed messages that were just delivered do not come again from the next master', async () => {
-  const group = await new BrokerGroup(SEED).start()
+  const group = await new RaftBrokers(SEED).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   const texts = await deliverDelayed(group, first)
@@ -44,7 +44,7 @@ test('delayed messages that were just delivered do not come again from the next 
 })
 
 test('they do not come again either when the master is removed from the group', async () => {
-  const group = await new BrokerGroup(SEED + 3).start()
+  const group = await new RaftBrokers(SEED + 3).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   const texts = await deliverDelayed(group, first)
@@ -59,7 +59,7 @@ test('they do not come again either when the master is removed from the group', 
 })
 
 test('messages that were just acknowledged after a POP do not come again from the next master', async () => {
-  const group = await new BrokerGroup(SEED + 1).start()
+  const group = await new RaftBrokers(SEED + 1).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders', 1)
@@ -88,7 +88,7 @@ test('messages that were just acknowledged after a POP do not come again from th
 })
 
 test('the preferred master does not get the lead back while it stops', async () => {
-  const group = await new BrokerGroup(SEED + 2).start()
+  const group = await new RaftBrokers(SEED + 2).start()
   const { cluster, nodes } = group
   await cluster.createTopic(await group.leader(), 'orders')
   const preferred = nodes[1]!

@@ -5,7 +5,7 @@ import { RequestCode, ResponseCode } from '@apogee/protocol'
 import type { ClientRequest } from '@apogee/remoting'
 import { topicRequest } from '../../testing/requests.ts'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup } from './testing/raft-brokers.ts'
+import { RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 19_000
 
@@ -14,7 +14,7 @@ const SEED = 19_000
  * numbers of the requests that were answered with SUCCESS.
  */
 async function whileHandingOver(
-  group: BrokerGroup,
+  group: RaftBrokers,
   request: (i: number) => ClientRequest,
 ): Promise<{ next: BrokerNode; done: number[] }> {
   const { cluster, nodes } = group
@@ -37,7 +37,7 @@ async function whileHandingOver(
 }
 
 test('a topic that a master has acknowledged while another one took over exists there', async () => {
-  const group = await new BrokerGroup(SEED).start()
+  const group = await new RaftBrokers(SEED).start()
   const { done, next } = await whileHandingOver(group, (i) => topicRequest(`t${i}`, 1))
   const { topics } = next.services
   deepEqual(
@@ -48,7 +48,7 @@ test('a topic that a master has acknowledged while another one took over exists 
 })
 
 test('a group that a master has acknowledged while another one took over exists there', async () => {
-  const group = await new BrokerGroup(SEED + 1).start()
+  const group = await new RaftBrokers(SEED + 1).start()
   const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP
   const { done, next } = await whileHandingOver(group, (i) => {
     return { code, fields: new Map(), body: Buffer.from(JSON.stringify({ groupName: `g${i}` })) }
@@ -63,7 +63,7 @@ test('a group that a master has acknowledged while another one took over exists 
 })
 
 test('a queue that a master has unlocked while another one took over is free there', async () => {
-  const group = await new BrokerGroup(SEED + 2).start()
+  const group = await new RaftBrokers(SEED + 2).start()
   const { cluster } = group
   const request = (code: number, clientId: string, ids: readonly number[]): ClientRequest => {
     const mqSet = ids.map((queueId) => ({ topic: 'orders', brokerName: 'broker-a', queueId }))
@@ -84,7 +84,7 @@ test('a queue that a master has unlocked while another one took over is free the
 })
 
 test('a change that the log could not take is not acknowledged, and follows as soon as the log can', async () => {
-  const group = await new BrokerGroup(SEED + 3).start()
+  const group = await new RaftBrokers(SEED + 3).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   const { node } = first.services.ha.group!

@@ -9,12 +9,12 @@ import {
 import type { BrokerConfigValues } from '../../config/config-table.ts'
 import { pullRequest, sendHeader, sendRequest } from '../../testing/requests.ts'
 import { type BrokerNode, ClusterWorld } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup, isLeader } from './testing/raft-brokers.ts'
+import { isLeader, RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 12_000
 
 test('three brokers elect a master, and go on when it dies: nothing acknowledged is lost', async () => {
-  const group = await new BrokerGroup(SEED).start()
+  const group = await new RaftBrokers(SEED).start()
   const { cluster } = group
   const first = await group.leader()
   equal((await cluster.createTopic(first, 'orders')).code, ResponseCode.SUCCESS)
@@ -87,7 +87,7 @@ test('a master and its slave become a group with a third broker, and a single ma
 })
 
 test('the next master knows committed offsets, and created and deleted topics', async () => {
-  const group = await new BrokerGroup(SEED + 2).start()
+  const group = await new RaftBrokers(SEED + 2).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   for (const topic of ['kept', 'dropped']) await cluster.createTopic(first, topic)
@@ -114,7 +114,7 @@ test('the next master knows committed offsets, and created and deleted topics', 
 })
 
 test('brokers ignore control records of a later version', async () => {
-  const group = await new BrokerGroup(SEED + 8).start()
+  const group = await new RaftBrokers(SEED + 8).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   const errors: object[] = []
@@ -132,7 +132,7 @@ test('brokers ignore control records of a later version', async () => {
 })
 
 test('a planned stop of the master hands over before it: others take messages within a moment', async () => {
-  const group = await new BrokerGroup(SEED + 3).start()
+  const group = await new RaftBrokers(SEED + 3).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders')
@@ -148,7 +148,7 @@ test('a planned stop of the master hands over before it: others take messages wi
 })
 
 test('a send in flight when the majority goes is answered so that clients try again elsewhere', async () => {
-  const group = await new BrokerGroup(SEED + 40).start()
+  const group = await new RaftBrokers(SEED + 40).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   equal((await cluster.createTopic(leader, 'orders')).code, ResponseCode.SUCCESS)
@@ -160,7 +160,7 @@ test('a send in flight when the majority goes is answered so that clients try ag
 })
 
 test('a broker without a majority says once that it asks for votes, and again after the next leader', async () => {
-  const group = new BrokerGroup(SEED + 44)
+  const group = new RaftBrokers(SEED + 44)
   const { cluster, nodes } = group
   const lines: string[] = []
   const info = (fields: { event?: string; role?: string }): void => {
@@ -182,7 +182,7 @@ test('a broker without a majority says once that it asks for votes, and again af
 })
 
 test('a broker whose disk is full says once that it falls behind, and catches up when there is space', async () => {
-  const group = new BrokerGroup(SEED + 47)
+  const group = new RaftBrokers(SEED + 47)
   const { cluster, nodes } = group
   const lines: object[] = []
   const warn = (fields: { event?: string }): void => {
@@ -208,7 +208,7 @@ test('a broker whose disk is full says once that it falls behind, and catches up
 })
 
 test('a master whose disk hangs is replaced', async () => {
-  const group = await new BrokerGroup(SEED + 41).start()
+  const group = await new RaftBrokers(SEED + 41).start()
   const { cluster, nodes } = group
   const slow = await group.leader()
   equal((await cluster.createTopic(slow, 'orders')).code, ResponseCode.SUCCESS)
@@ -224,7 +224,7 @@ test('a master whose disk hangs is replaced', async () => {
 })
 
 test('a consumer that has read a message at a follower goes on at a master whose own disk is later', async () => {
-  const group = await new BrokerGroup(SEED + 46).start()
+  const group = await new RaftBrokers(SEED + 46).start()
   const { cluster, nodes } = group
   const master = await group.leader()
   const follower = nodes.find((node) => node !== master)!
@@ -248,7 +248,7 @@ test('a consumer that has read a message at a follower goes on at a master whose
 })
 
 test('a master whose disk has lost a part of the log lets another one send it to a broker that was away', async () => {
-  const group = await new BrokerGroup(SEED + 43).start()
+  const group = await new RaftBrokers(SEED + 43).start()
   const { cluster, nodes } = group
   const away = nodes.find((node) => !isLeader(node))!
   const others = nodes.filter((node) => node !== away)
@@ -274,7 +274,7 @@ test('a master whose disk has lost a part of the log lets another one send it to
 })
 
 test('a master whose disk is far slower than the others is replaced, and stays so though it is preferred', async () => {
-  const group = await new BrokerGroup(SEED + 42, 3, { preferredLeaderId: 'n0' }).start()
+  const group = await new RaftBrokers(SEED + 42, 3, { preferredLeaderId: 'n0' }).start()
   const { cluster, nodes } = group
   const [slow, ...others] = nodes as [BrokerNode, ...BrokerNode[]]
   await group.leader([slow])
@@ -294,7 +294,7 @@ test('a master whose disk is far slower than the others is replaced, and stays s
 })
 
 test('delayed messages are delivered by the next master, once', async () => {
-  const group = await new BrokerGroup(SEED + 4).start()
+  const group = await new RaftBrokers(SEED + 4).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders')
@@ -321,7 +321,7 @@ test('delayed messages are delivered by the next master, once', async () => {
 })
 
 test('the next master delivers delayed messages although a pull was waiting at their queue', async () => {
-  const group = await new BrokerGroup(SEED + 20).start()
+  const group = await new RaftBrokers(SEED + 20).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders')
@@ -343,7 +343,7 @@ test('the next master delivers delayed messages although a pull was waiting at t
 })
 
 test('a broker that stops before it has heard a leader finds the changes of the tables again', async () => {
-  const group = await new BrokerGroup(SEED + 5).start()
+  const group = await new RaftBrokers(SEED + 5).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders')
@@ -365,7 +365,7 @@ test('a broker that stops before it has heard a leader finds the changes of the 
 })
 
 test('preferredLeaderId moves the leadership while clients send; terms and metrics tell of it', async () => {
-  const group = await new BrokerGroup(SEED + 6).start()
+  const group = await new RaftBrokers(SEED + 6).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders')
@@ -404,7 +404,7 @@ test('preferredLeaderId moves the leadership while clients send; terms and metri
 })
 
 test('of several preferred leaders the first one that runs leads', async () => {
-  const group = await new BrokerGroup(SEED + 8, 3, { preferredLeaderId: 'n2;n1' }).start()
+  const group = await new RaftBrokers(SEED + 8, 3, { preferredLeaderId: 'n2;n1' }).start()
   const { cluster, nodes } = group
   const [last, second, first] = nodes as [BrokerNode, BrokerNode, BrokerNode]
   await group.leader([first])
@@ -422,7 +422,7 @@ test('of several preferred leaders the first one that runs leads', async () => {
 })
 
 test('no planned change of the master needs an election, or leaves clients in doubt, while they send', async () => {
-  const group = await new BrokerGroup(SEED + 9).start()
+  const group = await new RaftBrokers(SEED + 9).start()
   const { cluster, nodes } = group
   const { clock } = cluster.world
   await cluster.createTopic(await group.leader(), 'orders')
@@ -457,7 +457,7 @@ test('no planned change of the master needs an election, or leaves clients in do
 })
 
 test('a broker that comes back is reached at once, not when the next attempt is due', async () => {
-  const group = await new BrokerGroup(SEED + 7).start()
+  const group = await new RaftBrokers(SEED + 7).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   const other = nodes.find((node) => node !== first)!

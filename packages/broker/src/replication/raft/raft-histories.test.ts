@@ -1,7 +1,7 @@
 // Raft groups of whole brokers in random trouble. APOGEE_SEED: the first seed; APOGEE_GROUP_SEEDS: how many.
 import { ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { runGroupHistory } from './testing/raft-history.ts'
+import { runRaftHistory } from './testing/raft-history.ts'
 
 const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
 const SEEDS = Number(process.env['APOGEE_GROUP_SEEDS'] ?? 2)
@@ -11,7 +11,7 @@ test('acknowledged messages are on all brokers of a group, whatever happens to t
   const startMs = performance.now()
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     try {
-      const counts = await runGroupHistory(seed)
+      const counts = await runRaftHistory(seed)
       for (const [what, count] of counts) total.set(what, (total.get(what) ?? 0) + count)
     } catch (error) {
       throw new Error(`APOGEE_SEED=${seed}: ${(error as Error).message}`, { cause: error })

@@ -4,13 +4,13 @@ import { test } from 'node:test'
 import { RequestCode, ResponseCode } from '@apogee/protocol'
 import type { Response } from '@apogee/remoting'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup, isLeader } from './testing/raft-brokers.ts'
+import { isLeader, RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 18_000
 
 /** A client locks queues of the topic `orders` for the group `g`, or gives them back. */
 function ask(
-  { cluster }: BrokerGroup,
+  { cluster }: RaftBrokers,
   code: number,
   at: BrokerNode,
   clientId: string,
@@ -24,7 +24,7 @@ function ask(
 
 /** Returns the ids of the queues that the client holds afterwards. */
 async function lock(
-  group: BrokerGroup,
+  group: RaftBrokers,
   at: BrokerNode,
   clientId: string,
   queueIds: readonly number[] = [0],
@@ -36,7 +36,7 @@ async function lock(
 }
 
 async function unlock(
-  group: BrokerGroup,
+  group: RaftBrokers,
   at: BrokerNode,
   clientId: string,
   queueIds: readonly number[],
@@ -46,7 +46,7 @@ async function unlock(
 }
 
 test('a queue that a client holds stays locked when the master dies, until it is not renewed', async () => {
-  const group = await new BrokerGroup(SEED).start()
+  const group = await new RaftBrokers(SEED).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   deepEqual(await lock(group, first, 'a', [0, 1]), [0, 1])
@@ -62,7 +62,7 @@ test('a queue that a client holds stays locked when the master dies, until it is
 })
 
 test('a master that leads again knows who has taken and released queues meanwhile', async () => {
-  const group = await new BrokerGroup(SEED + 1).start()
+  const group = await new RaftBrokers(SEED + 1).start()
   const { nodes } = group
   const first = await group.leader()
   const next = nodes.find((node) => node !== first)!
@@ -79,7 +79,7 @@ test('a master that leads again knows who has taken and released queues meanwhil
 })
 
 test('renewals write nothing to the log, and do not wait for it', async () => {
-  const group = await new BrokerGroup(SEED + 2).start()
+  const group = await new RaftBrokers(SEED + 2).start()
   const { cluster } = group
   const first = await group.leader()
   const clients = Array.from({ length: 100 }, (_, i) => i)
@@ -103,7 +103,7 @@ test('renewals write nothing to the log, and do not wait for it', async () => {
 })
 
 test('a lock that no majority knows is not given', async () => {
-  const group = await new BrokerGroup(SEED + 3).start()
+  const group = await new RaftBrokers(SEED + 3).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   const others = nodes.filter((node) => node !== first)
@@ -125,7 +125,7 @@ test('a lock that no majority knows is not given', async () => {
 })
 
 test('a master that was suspended for a minute does not renew locks that others have by now', async () => {
-  const group = await new BrokerGroup(SEED + 7).start()
+  const group = await new RaftBrokers(SEED + 7).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   deepEqual(await lock(group, first, 'a'), [0])
@@ -146,7 +146,7 @@ test('a master that was suspended for a minute does not renew locks that others 
 })
 
 test('locks from before the term of an earlier version, which wrote none to the log, hold up nobody', async () => {
-  const group = await new BrokerGroup(SEED + 8).start()
+  const group = await new RaftBrokers(SEED + 8).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   const next = nodes.find((node) => node !== first)!
@@ -160,7 +160,7 @@ test('locks from before the term of an earlier version, which wrote none to the 
 })
 
 test('locks survive a restart of all brokers, and those that have expired do not', async () => {
-  const group = await new BrokerGroup(SEED + 4).start()
+  const group = await new RaftBrokers(SEED + 4).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders')
@@ -178,7 +178,7 @@ test('locks survive a restart of all brokers, and those that have expired do not
 })
 
 test('locks of very many queues go into records that fit into a small log file', async () => {
-  const group = await new BrokerGroup(SEED + 5, 3, { mappedFileSizeCommitLog: 65_536 }).start()
+  const group = await new RaftBrokers(SEED + 5, 3, { mappedFileSizeCommitLog: 65_536 }).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   const many = Array.from({ length: 5000 }, (_, i) => i)
@@ -189,7 +189,7 @@ test('locks of very many queues go into records that fit into a small log file',
 })
 
 test('a client with an endless name gets no lock, and the master goes on', async () => {
-  const group = await new BrokerGroup(SEED + 6, 3, { mappedFileSizeCommitLog: 65_536 }).start()
+  const group = await new RaftBrokers(SEED + 6, 3, { mappedFileSizeCommitLog: 65_536 }).start()
   const first = await group.leader()
   deepEqual(await lock(group, first, 'x'.repeat(100_000)), [])
   deepEqual(await lock(group, first, 'a'), [0])

@@ -8,7 +8,7 @@ import type { LockOwners } from './lock-owners.ts'
  */
 const RECORD_MAX = 16_384
 
-interface GroupLocksDeps {
+interface RaftLocksDeps {
   log: ControlLog
   /** Why this broker does not act as the master at the moment; null when it does. */
   refusal: () => string | null
@@ -27,15 +27,15 @@ interface LockRecord {
  *
  *     locks    the new owner of some queues: {"group":"…","clientId":"…","queues":["…"]}
  */
-export class GroupLocks implements LockLog, ReplicatedTable {
+export class RaftLocks implements LockLog, ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = { locks: forAll(({ json }) => this.committed(json)) }
   private readonly locks: RebalanceLockManager
   private readonly owners: LockOwners
-  private readonly deps: GroupLocksDeps
+  private readonly deps: RaftLocksDeps
 
   constructor(
     { lockOwners, locks }: { lockOwners: LockOwners; locks: RebalanceLockManager },
-    deps: GroupLocksDeps,
+    deps: RaftLocksDeps,
   ) {
     this.locks = locks
     this.owners = lockOwners

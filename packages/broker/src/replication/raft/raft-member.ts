@@ -24,8 +24,8 @@ import { LatencyHistogram } from '../../stats/latency-histogram.ts'
 import type { StoreIdentity } from '../../versions/store-identity.ts'
 import { type LogCut, reseedOf } from '../mend-log.ts'
 import { PeerEdits } from './peer-edits.ts'
-import { GroupPeers } from './raft-peers.ts'
-import type { GroupTables } from './raft-tables.ts'
+import { RaftPeers } from './raft-peers.ts'
+import type { RaftTables } from './raft-tables.ts'
 
 /** How long a stopping leader waits for another node to take over. */
 const HAND_OVER_MS = 1000
@@ -33,11 +33,11 @@ const LOOK_MS = 5
 const COMMIT_LOOK_MS = 1
 const COMMIT_BOUNDS_MS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 5000]
 
-export interface GroupMemberDeps {
+export interface RaftMemberDeps {
   env: Env
   log: Logger
   store: MessageStore
-  tables: GroupTables
+  tables: RaftTables
   identity: StoreIdentity
   offsets: ConsumerOffsetManager
   /** The main port in use, also when listenPort is 0. */
@@ -53,20 +53,20 @@ export interface GroupMemberDeps {
  * This broker as a member of its Raft group. It has the same properties as ReplicationPair, so that the rest of the broker
  * sees a leader as a master with its slaves, and every other node as a slave.
  */
-export class GroupMember {
+export class RaftMember {
   readonly node: RaftNode
   /** Called when the role, the leader, or the commit offset has changed. */
   changed: () => void = () => {}
   /** Called before another node takes over, to write to the log what only this broker knows. */
   leaves: () => void = () => {}
-  readonly tables: GroupTables
-  readonly peers: GroupPeers
+  readonly tables: RaftTables
+  readonly peers: RaftPeers
   /** Times from a write on the leader to its commit, ms. */
   readonly commits: LatencyHistogram = new LatencyHistogram(COMMIT_BOUNDS_MS)
   /** How many requests of clients this broker has passed on to the master. */
   forwardedRequests = 0
   private readonly config: BrokerConfig
-  private readonly deps: GroupMemberDeps
+  private readonly deps: RaftMemberDeps
   private readonly edits: PeerEdits
   /** The members, the leader and the role for which the edits of dLegerPeers were checked last. */
   private checked: readonly [Members | null, string | null, boolean] = [null, null, false]
@@ -75,7 +75,7 @@ export class GroupMember {
   private isStopped = false
 
   /** Throws a DiskError. */
-  constructor(config: BrokerConfig, deps: GroupMemberDeps) {
+  constructor(config: BrokerConfig, deps: RaftMemberDeps) {
     const { env, identity, keepConfig, log, store } = deps
     const { values } = config
     this.config = config
@@ -85,7 +85,7 @@ export class GroupMember {
     this.node = new RaftNode(nodeOptions(values, deps), {
       env,
       log,
-      groupLog: store.joinGroup(values.slaveTimeout),
+      groupLog: store.joinRaftGroup(values.slaveTimeout),
       identity,
       changed: () => {
         this.followConfig()
@@ -99,7 +99,7 @@ export class GroupMember {
       committedIn: (tookMs) => this.commits.add(tookMs),
     })
     this.edits = new PeerEdits(config, { log, node: this.node })
-    this.peers = new GroupPeers(config, {
+    this.peers = new RaftPeers(config, {
       edits: { isOpen: () => this.edits.isOpen, written: (all) => this.node.edits.written(all) },
       clock: env.clock,
       log,
@@ -304,7 +304,7 @@ export class GroupMember {
 
 function nodeOptions(
   values: BrokerConfig['values'],
-  { firstTerm, port }: GroupMemberDeps,
+  { firstTerm, port }: RaftMemberDeps,
 ): ConstructorParameters<typeof RaftNode>[0] {
   const { brokerName, dLegerPeers, dLegerSelfId } = values
   return {

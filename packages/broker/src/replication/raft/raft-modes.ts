@@ -20,7 +20,7 @@ import { LegacyRecord } from './legacy-record.ts'
  *     modes-set    modes that are new or have changed, in the form of messageRequestMode.json
  *     modes        all modes, in the same form: see LegacyRecord
  */
-export class GroupModes implements ReplicatedTable {
+export class RaftModes implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
     'modes-set': { apply: ({ json }) => this.take(json) },
     modes: {

@@ -9,19 +9,19 @@ import {
 } from '@apogee/protocol'
 import { pullRequest } from '../../testing/requests.ts'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup } from './testing/raft-brokers.ts'
+import { RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 17_000
 
 interface Started {
-  group: BrokerGroup
+  group: RaftBrokers
   first: BrokerNode
   others: BrokerNode[]
 }
 
 /** A group with nine messages, of which the consumers have committed `offset`; all brokers know it. */
 async function startedAt(seed: number, offset: number): Promise<Started> {
-  const group = await new BrokerGroup(seed).start()
+  const group = await new RaftBrokers(seed).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders')
@@ -39,7 +39,7 @@ const keptBy = (nodes: readonly BrokerNode[]): number[] =>
   nodes.map(({ services }) => services.slaveOffsets.size)
 
 /** Every broker knows this offset, and none has another one to hand over. */
-async function untilAllHave(group: BrokerGroup, offset: number): Promise<void> {
+async function untilAllHave(group: RaftBrokers, offset: number): Promise<void> {
   const { nodes } = group
   await group.until(() => offsetsOf(nodes).every((known) => known === offset))
   await group.until(() => keptBy(nodes).every((count) => count === 0))
@@ -144,14 +144,14 @@ test('offsets of a topic that is deleted meanwhile are forgotten', async () => {
 })
 
 /** Resets the offset of queue 0 as an operator does. */
-async function reset(group: BrokerGroup, at: BrokerNode, offset: number): Promise<number> {
+async function reset(group: RaftBrokers, at: BrokerNode, offset: number): Promise<number> {
   const header = { topic: 'orders', group: 'g', timestamp: 0, isForce: true, queueId: 0, offset }
   const code = RequestCode.INVOKE_BROKER_TO_RESET_OFFSET
   return (await group.cluster.call(at.address, code, ResetOffsetRequestHeader, header)).code
 }
 
 /** The consumer pulls the end of the queue. Returns the offset to which the master sends it instead. */
-async function sentBackTo(group: BrokerGroup, master: BrokerNode): Promise<number> {
+async function sentBackTo(group: RaftBrokers, master: BrokerNode): Promise<number> {
   const pull = pullRequest({ topic: 'orders', consumerGroup: 'g', queueOffset: 9 })
   const { code, fields } = await group.cluster.ask(master.address, pull)
   equal(code, ResponseCode.PULL_OFFSET_MOVED)

@@ -23,7 +23,7 @@ type OffsetRow = readonly [key: string, queueId: number, offset: number]
 /** Offsets by `topic@group` and queue id. */
 type OffsetRows = Map<string, Map<number, number>>
 
-interface GroupOffsetsDeps {
+interface RaftOffsetsDeps {
   clock: Clock
   log: ControlLog
   /** Called when this broker has an offset that it must hand over to the master. */
@@ -53,7 +53,7 @@ interface Memory {
  *     offsets-gone    `topic@group` of removed entries
  *     resets          offsets that were reset; −1 when a consumer has picked up the reset
  */
-export class GroupOffsets implements ReplicatedTable {
+export class RaftOffsets implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
     offsets: {
       apply: ({ json }) => this.take(tableOf(json)),
@@ -79,7 +79,7 @@ export class GroupOffsets implements ReplicatedTable {
   private readonly slaveOffsets: SlaveOffsets
   private readonly config: BrokerConfig
   private readonly deleted: DeletedTopics
-  private readonly deps: GroupOffsetsDeps
+  private readonly deps: RaftOffsetsDeps
   // Used by the master only. The first four are changes that the log does not have yet. `back` has the offsets that were
   // lower than those before them. `pending` has resets, and −1 for those that a consumer has picked up.
   private readonly commits: OffsetRows = new Map()
@@ -102,7 +102,7 @@ export class GroupOffsets implements ReplicatedTable {
     },
   }
 
-  constructor(memory: Memory, deps: GroupOffsetsDeps) {
+  constructor(memory: Memory, deps: RaftOffsetsDeps) {
     this.config = memory.config
     this.deleted = memory.deleted
     this.offsets = memory.offsets

@@ -6,13 +6,13 @@ import { ResponseCode } from '@apogee/protocol'
 import { BrokerConfig } from '../../config/broker-config.ts'
 import { peerAddresses } from '../../config/raft-group.ts'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { GroupPeers } from './raft-peers.ts'
-import { BrokerGroup, isLeader, peersOf } from './testing/raft-brokers.ts'
+import { RaftPeers } from './raft-peers.ts'
+import { isLeader, peersOf, RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 14_000
 
 test('every broker of a group is replaced, one after the other, while clients send', async () => {
-  const group = await new BrokerGroup(SEED).start()
+  const group = await new RaftBrokers(SEED).start()
   const { cluster } = group
   const { clock } = cluster.world
   await cluster.createTopic(await group.leader(), 'orders')
@@ -67,7 +67,7 @@ test('every broker of a group is replaced, one after the other, while clients se
 })
 
 test('a change is refused with its reason, and a group remembers its members over a restart', async () => {
-  const group = await new BrokerGroup(SEED + 1, 3, { preferredLeaderId: 'n2;n1' }).start()
+  const group = await new RaftBrokers(SEED + 1, 3, { preferredLeaderId: 'n2;n1' }).start()
   const { cluster, nodes } = group
   const [other, , preferred] = nodes as [BrokerNode, BrokerNode, BrokerNode]
   const leader = await group.leader([preferred])
@@ -93,7 +93,7 @@ test('a change is refused with its reason, and a group remembers its members ove
 
 test('a new broker knows topics, offsets and locks whose records the group has deleted', async () => {
   const small = { mappedFileSizeCommitLog: 65_536 }
-  const group = await new BrokerGroup(SEED + 2, 3, small).start()
+  const group = await new RaftBrokers(SEED + 2, 3, small).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   await cluster.createTopic(leader, 'old')
@@ -122,7 +122,7 @@ test('a new broker knows topics, offsets and locks whose records the group has d
 })
 
 test('two brokers with the same dLegerSelfId are named by the others', async () => {
-  const group = new BrokerGroup(SEED + 3)
+  const group = new RaftBrokers(SEED + 3)
   const { cluster, nodes } = group
   const reasons = new Set<string>()
   const warn = (fields: { code?: string; reason?: string }): void => {
@@ -152,7 +152,7 @@ test('members that the configuration file does not take are named in the log', a
   const membership = { voters: ['n0', 'n2'], learners: [], addresses: peerAddresses(after)! }
   const node = { membership } as never
   const keep = (): Promise<string> => Promise.resolve('read-only file system')
-  new GroupPeers(config, { clock: new ManualClock(), log, node, keep }).look()
+  new RaftPeers(config, { clock: new ManualClock(), log, node, keep }).look()
   await new Promise((resolve) => setImmediate(resolve))
   equal(config.values.dLegerPeers, after)
   const reason = 'read-only file system'

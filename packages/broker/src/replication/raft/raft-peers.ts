@@ -14,7 +14,7 @@ import {
 const CHANGE_MS = 5000
 const LOOK_MS = 10
 
-export interface GroupPeersDeps {
+export interface RaftPeersDeps {
   clock: Clock
   log: Logger
   node: Pick<
@@ -31,13 +31,13 @@ export interface GroupPeersDeps {
  * Keeps dLegerPeers and the members of the group the same while the broker runs. A change of the key on the master changes
  * the members; then every broker of the group updates its own key, in its configuration file too.
  */
-export class GroupPeers {
+export class RaftPeers {
   private readonly config: BrokerConfig
-  private readonly deps: GroupPeersDeps
+  private readonly deps: RaftPeersDeps
   /** The members as of the last call of `look`. */
   private seen: Members | null = null
 
-  constructor(config: BrokerConfig, deps: GroupPeersDeps) {
+  constructor(config: BrokerConfig, deps: RaftPeersDeps) {
     this.config = config
     this.deps = deps
   }

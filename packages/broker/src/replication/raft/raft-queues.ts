@@ -28,7 +28,7 @@ interface Owners {
  *
  *     queues    the offset that the next record behind this one gets: [["topic",0,17]]
  */
-export class GroupQueues implements ReplicatedTable {
+export class RaftQueues implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
     queues: { apply: (record) => (record.isLive ? this.take(record) : this.held.push(record)) },
   }

@@ -1,11 +1,11 @@
 import type { RaftNode } from '@apogee/ha'
 import type { LogReference, LogUser, MessageStore } from '@apogee/store'
-import type { GroupTables } from './raft-tables.ts'
+import type { RaftTables } from './raft-tables.ts'
 
 const BEGIN = Buffer.from('whole\n')
 const END = Buffer.from('whole-end\n')
 
-/** Tracks where the last complete snapshot of the tables begins in the log of a Raft group; see GroupTables. */
+/** Tracks where the last complete snapshot of the tables begins in the log of a Raft group; see RaftTables. */
 export class SnapshotPlace {
   /** Infinity while no snapshot is known. None is needed then, because the next leader begins its term with one. */
   from: number = Number.POSITIVE_INFINITY
@@ -18,21 +18,21 @@ export class SnapshotPlace {
   }
 }
 
-interface GroupReferencesDeps {
+interface RaftReferencesDeps {
   store: Pick<MessageStore, 'commitLog'>
   node: Pick<RaftNode, 'commit'>
   snapshot: SnapshotPlace
-  tables: Pick<GroupTables, 'kept' | 'renewSnapshotBelow'>
+  tables: Pick<RaftTables, 'kept' | 'renewSnapshotBelow'>
 }
 
 /**
  * The references of a Raft group to its log: the records that are not committed, the control records that no table file has
  * yet, and the last snapshot of the tables, from which an empty member learns them.
  */
-export class GroupReferences implements LogUser {
-  private readonly deps: GroupReferencesDeps
+export class RaftReferences implements LogUser {
+  private readonly deps: RaftReferencesDeps
 
-  constructor(deps: GroupReferencesDeps) {
+  constructor(deps: RaftReferencesDeps) {
     this.deps = deps
   }
 

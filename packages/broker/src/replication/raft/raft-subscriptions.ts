@@ -27,7 +27,7 @@ const PARTIAL = { stateVersion: 0, timestamp: 0, counter: -1 }
  * Earlier versions put all forbidden bits into each `groups` record, and replace their own bits with those of each such
  * record. For them, a LegacyRecord of that form follows every change.
  */
-export class GroupSubscriptions implements ReplicatedTable {
+export class RaftSubscriptions implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
     groups: { apply: ({ json }) => this.takeGroups(json) },
     'groups-gone': {

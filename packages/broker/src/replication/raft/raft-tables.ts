@@ -15,13 +15,13 @@ import type { LockOwners } from './lock-owners.ts'
 import type { OffsetHandover } from './offset-handover.ts'
 import type { OffsetQuorum } from './offset-quorum.ts'
 import type { OffsetResets } from './offset-resets.ts'
-import { GroupLocks } from './raft-locks.ts'
-import { GroupModes } from './raft-modes.ts'
-import { GroupOffsets } from './raft-offsets.ts'
+import { RaftLocks } from './raft-locks.ts'
+import { RaftModes } from './raft-modes.ts'
+import { RaftOffsets } from './raft-offsets.ts'
 import { groupProgress } from './raft-progress.ts'
-import { GroupQueues } from './raft-queues.ts'
-import { GroupSubscriptions } from './raft-subscriptions.ts'
-import { GroupTopics } from './raft-topics.ts'
+import { RaftQueues } from './raft-queues.ts'
+import { RaftSubscriptions } from './raft-subscriptions.ts'
+import { RaftTopics } from './raft-topics.ts'
 import { SnapshotWriter } from './snapshot-writer.ts'
 
 /** How often consumers' commits and the progress of delayed messages are written to the log. */
@@ -49,7 +49,7 @@ interface Memory extends Omit<TopicRemoval, 'store'> {
   offsetResets: OffsetResets
 }
 
-export interface GroupTablesDeps {
+export interface RaftTablesDeps {
   store: MessageStore
   schedule: ScheduleMessageService
   timers: TimerMessageService
@@ -86,17 +86,17 @@ interface Control {
  * A broker ignores kinds that it does not know. So `whole` names those kinds of which earlier versions write nothing. When
  * one is missing there, the other nodes forget what they know of it, because that master may have changed it since.
  */
-export class GroupTables {
+export class RaftTables {
   private readonly memory: Memory
   private readonly clock: Clock
   private readonly log: Logger
-  private deps: GroupTablesDeps | null = null
+  private deps: RaftTablesDeps | null = null
   private tables: readonly ReplicatedTable[] = []
   private readonly kinds = new Map<string, RecordKind>([
     ['whole', { apply: ({ json }) => this.snapshotBegan(json) }],
     ['whole-end', { apply: () => this.snapshotEnded() }],
   ])
-  private topics: GroupTopics | null = null
+  private topics: RaftTopics | null = null
   private snapshots: SnapshotWriter | null = null
   /**
    * Control records found in the log at the start. It is not known yet whether they are committed; null once they are
@@ -135,22 +135,22 @@ export class GroupTables {
   }
 
   /** Called when the store is open and the table files are loaded. */
-  open(deps: GroupTablesDeps): void {
+  open(deps: RaftTablesDeps): void {
     const { clock, memory } = this
     const { handover, refusal, store } = deps
     this.deps = deps
     const log = this.controlLog(store)
-    const topics = new GroupTopics({ ...memory, store }, log)
-    const offsets = new GroupOffsets(memory, { clock, log, kept: () => handover.look() })
+    const topics = new RaftTopics({ ...memory, store }, log)
+    const offsets = new RaftOffsets(memory, { clock, log, kept: () => handover.look() })
     // All replicated tables, in the order of a snapshot.
     const tables = [
       groupProgress(deps, log),
       topics,
-      new GroupSubscriptions(memory.groups, log),
-      new GroupModes(memory.modes, log),
-      new GroupLocks(memory, { log, refusal }),
+      new RaftSubscriptions(memory.groups, log),
+      new RaftModes(memory.modes, log),
+      new RaftLocks(memory, { log, refusal }),
       offsets,
-      new GroupQueues({ ...memory, store }, log, this.log),
+      new RaftQueues({ ...memory, store }, log, this.log),
     ]
     this.tables = tables
     this.topics = topics

@@ -19,7 +19,7 @@ import {
  *     topics         topics that are new or have new settings, in the form of topics.json
  *     topics-gone    names of deleted topics
  */
-export class GroupTopics implements ReplicatedTable {
+export class RaftTopics implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
     topics: { apply: ({ json }) => this.take(json) },
     'topics-gone': forAll((record) => this.remove(record)),
@@ -61,7 +61,7 @@ export class GroupTopics implements ReplicatedTable {
     topics.delete([...topics.all()].map(({ topicName }) => topicName).filter(isExtra))
   }
 
-  /** See GroupTables.deleteTopics. */
+  /** See RaftTables.deleteTopics. */
   delete(names: readonly string[]): Promise<boolean> {
     const { log } = this
     for (const { json, rows } of recordsOf(log, names, JSON.stringify)) {

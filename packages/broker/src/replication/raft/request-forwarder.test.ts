@@ -15,13 +15,13 @@ import { type ClientRequest, RemotingClient, type Response } from '@apogee/remot
 import { PopConsumer } from '../../testing/pop.ts'
 import { messagesOf, pullRequest, sendRequest } from '../../testing/requests.ts'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup } from './testing/raft-brokers.ts'
+import { RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 14_000
 const CLIENT_HOST = '10.0.8.7'
 
 /** Makes another broker the master. */
-async function change(group: BrokerGroup, next: BrokerNode): Promise<void> {
+async function change(group: RaftBrokers, next: BrokerNode): Promise<void> {
   const id = next.services.config.values.dLegerSelfId
   for (const { services } of group.nodes) {
     services.config.update(new Map([['preferredLeaderId', id]]))
@@ -30,27 +30,27 @@ async function change(group: BrokerGroup, next: BrokerNode): Promise<void> {
 }
 
 /** A client on a machine of its own, which sends to one broker only, as clients do until they ask for the route again. */
-function clientOf({ cluster }: BrokerGroup): RemotingClient {
+function clientOf({ cluster }: RaftBrokers): RemotingClient {
   const env = cluster.world.host(CLIENT_HOST).boot()
   return new RemotingClient({}, { env, log: silentLogger })
 }
 
-async function start(seed: number): Promise<{ group: BrokerGroup; first: BrokerNode }> {
-  const group = await new BrokerGroup(seed).start()
+async function start(seed: number): Promise<{ group: RaftBrokers; first: BrokerNode }> {
+  const group = await new RaftBrokers(seed).start()
   const first = await group.leader()
   equal((await group.cluster.createTopic(first, 'orders')).code, ResponseCode.SUCCESS)
   await group.untilSame()
   return { group, first }
 }
 
-const others = ({ nodes }: BrokerGroup, ...without: BrokerNode[]): BrokerNode[] =>
+const others = ({ nodes }: RaftBrokers, ...without: BrokerNode[]): BrokerNode[] =>
   nodes.filter((node) => !without.includes(node))
 
 function texts(response: Response): string[] {
   return messagesOf(response).map(({ body }) => Buffer.from(body ?? []).toString())
 }
 
-async function shown(group: BrokerGroup, node: BrokerNode): Promise<string[]> {
+async function shown(group: RaftBrokers, node: BrokerNode): Promise<string[]> {
   return await group.cluster.allTexts(node, 'orders')
 }
 

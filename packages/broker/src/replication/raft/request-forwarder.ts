@@ -33,7 +33,7 @@ import {
   NOT_MASTER_FIELDS,
   readRequest,
 } from './forwarded-request.ts'
-import type { GroupMember } from './raft-member.ts'
+import type { RaftMember } from './raft-member.ts'
 
 export interface ForwarderLimits {
   /** Requests that wait for the master or for its answer; further ones are refused. */
@@ -78,7 +78,7 @@ interface ForwarderDeps {
   log: Logger
   peers: Pick<PeerClient, 'verified'>
   identity: OwnIdentity['identity']
-  member: Pick<GroupMember, 'forwardedRequests' | 'node'>
+  member: Pick<RaftMember, 'forwardedRequests' | 'node'>
   requests: Pick<RequestObserver, 'requestDone'>
   /** The handlers of a master. Each declares whether its request is `forwarded`. */
   handlers: readonly Handler[]

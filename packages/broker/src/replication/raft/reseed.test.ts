@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
 import { sendRequest } from '../../testing/requests.ts'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup } from './testing/raft-brokers.ts'
+import { RaftBrokers } from './testing/raft-brokers.ts'
 import { problemsOf, Stores } from './testing/stores.ts'
 
 const SEED = 63_000
@@ -89,7 +89,7 @@ test('the store of another replica set neither reseeds nor changes a term', asyn
 })
 
 test('the largest message is replicated, also to brokers whose own limit is lower', async () => {
-  const group = new BrokerGroup(SEED + 2, 2, { mappedFileSizeCommitLog: 32 << 20 })
+  const group = new RaftBrokers(SEED + 2, 2, { mappedFileSizeCommitLog: 32 << 20 })
   const [large, follower] = group.nodes as [BrokerNode, BrokerNode]
   large.values = { ...large.values, maxMessageSize: 16_000_000 }
   await group.start()

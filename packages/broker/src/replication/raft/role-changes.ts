@@ -7,7 +7,7 @@ import type { BrokerAddresses } from '../../name-servers/registration.ts'
 import { recoverTopics, type TopicRecoveryDeps } from '../../topic/topic-recovery.ts'
 import { forNobody, forRole, install } from '../master-only.ts'
 import type { MasterServices } from '../master-services.ts'
-import type { GroupMember } from './raft-member.ts'
+import type { RaftMember } from './raft-member.ts'
 import type { RequestForwarder } from './request-forwarder.ts'
 
 /**
@@ -17,7 +17,7 @@ import type { RequestForwarder } from './request-forwarder.ts'
  * - `follower`: reads. Its tables are the leader's, to which it passes on the requests that only a master serves.
  * - `leader`: everything.
  */
-export type GroupRole = 'joining' | 'follower' | 'leader'
+export type RaftMemberRole = 'joining' | 'follower' | 'leader'
 
 /** The services that run differently on a master and on a follower. */
 export interface RoleServices extends Omit<TopicRecoveryDeps, 'log'> {
@@ -30,7 +30,7 @@ export interface RoleServices extends Omit<TopicRecoveryDeps, 'log'> {
 
 export interface RoleChangesDeps {
   services: RoleServices
-  member: GroupMember
+  member: RaftMember
   forwarder: RequestForwarder
   /** The handlers of a master, and the registries of the ports that serve them. */
   handlers: readonly Handler[]
@@ -44,7 +44,7 @@ export interface RoleChangesDeps {
  * delayed delivery, start anew with each term from what the log and the tables say.
  */
 export class RoleChanges {
-  role: GroupRole = 'joining'
+  role: RaftMemberRole = 'joining'
   private readonly deps: RoleChangesDeps
   /** Whether the services that only a master runs have started. */
   private hasBegun = false
@@ -96,7 +96,7 @@ export class RoleChanges {
     this.deps.forwarder.stop()
   }
 
-  private become(role: GroupRole): void {
+  private become(role: RaftMemberRole): void {
     const wasLeader = this.role === 'leader'
     if (this.role === 'joining') this.deps.member.tables.settle()
     this.role = role

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
 import type { MasterService } from '../master-services.ts'
-import type { GroupMember } from './raft-member.ts'
+import type { RaftMember } from './raft-member.ts'
 
 /** Interval of the checks. The first one comes late enough for the followers to have told whether they can lead. */
 const CHECK_MS = 1000
@@ -11,7 +11,7 @@ const FAILED_MS = 10_000
 interface RoomHandoverDeps {
   clock: Clock
   store: Pick<MessageStore, 'commitLog'>
-  member: Pick<GroupMember, 'handOver'>
+  member: Pick<RaftMember, 'handOver'>
 }
 
 /**

@@ -1,14 +1,14 @@
 import { equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { sendRequest } from '../../testing/requests.ts'
-import { BrokerGroup } from './testing/raft-brokers.ts'
+import { RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 29_000
 /** Longer than the longest timer of a broker, so that those of killed brokers are over. */
 const ALL_TIMERS_MS = 900_000
 
 test('a master that loses its group while it stops leaves no timer behind', async () => {
-  const group = new BrokerGroup(SEED)
+  const group = new RaftBrokers(SEED)
   const { cluster, nodes } = group
   const { clock } = cluster.world
   await cluster.startNameServers()

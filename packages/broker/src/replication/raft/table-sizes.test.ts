@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SetMessageRequestModeRequestBody as Mode } from '@apogee/protocol'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
-import { BrokerGroup } from './testing/raft-brokers.ts'
+import { RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 83_100
 const SMALL = { mappedFileSizeCommitLog: 65_536, maxMessageSize: 1024 } as const
@@ -28,7 +28,7 @@ function sizesOf({ services: { groups, modes, offsets } }: BrokerNode): number[]
 }
 
 test('tables that are many times larger than a file of the log reach a new store, and a change writes only itself', async () => {
-  const group = await new BrokerGroup(SEED, 3, SMALL).start()
+  const group = await new RaftBrokers(SEED, 3, SMALL).start()
   const { cluster, nodes } = group
   const leader = await group.leader()
   const { store } = leader.services
@@ -51,7 +51,7 @@ test('tables that are many times larger than a file of the log reach a new store
 })
 
 test('modes and forbidden bits that were never committed disappear with the next snapshot', async () => {
-  const group = await new BrokerGroup(SEED + 1).start()
+  const group = await new RaftBrokers(SEED + 1).start()
   const { cluster, nodes } = group
   const old = await group.leader()
   await cluster.createTopic(old, 'orders', 1)

@@ -11,12 +11,12 @@ import {
   ResponseCode,
 } from '@apogee/protocol'
 import { sendRequest } from '../../testing/requests.ts'
-import { BrokerGroup } from './testing/raft-brokers.ts'
+import { RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 21_000
 
 test('a transaction that was committed just before the master died is not committed again by the next', async () => {
-  const group = await new BrokerGroup(SEED).start()
+  const group = await new RaftBrokers(SEED).start()
   const { cluster, nodes } = group
   const first = await group.leader()
   await cluster.createTopic(first, 'orders', 1)

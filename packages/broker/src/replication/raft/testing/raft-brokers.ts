@@ -6,7 +6,7 @@ const PEER_PORT = 40_911
 const WAIT_MS = 30_000
 
 /** The brokers of a Raft group and a NameServer, in the simulator. */
-export class BrokerGroup {
+export class RaftBrokers {
   readonly cluster: ClusterWorld
   readonly nodes: readonly BrokerNode[]
 

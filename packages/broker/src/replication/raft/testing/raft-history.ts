@@ -2,7 +2,7 @@ import { Prng } from '@apogee/base'
 import { ResponseCode } from '@apogee/protocol'
 import { messagesOf, pullRequest, sendRequest } from '../../../testing/requests.ts'
 import type { BrokerNode } from '../../slave/testing/cluster-world.ts'
-import { BrokerGroup, isLeader } from './raft-brokers.ts'
+import { isLeader, RaftBrokers } from './raft-brokers.ts'
 
 const TOPIC = 'orders'
 const QUEUES = 3
@@ -20,14 +20,14 @@ interface Placed {
  * A Raft group of brokers under load, with brokers that are killed, lose power, are cut off and hang. Throws when something
  * acknowledged is missing, moved or doubled, or when the logs differ. Returns how often each fault came.
  */
-export async function runGroupHistory(seed: number): Promise<Map<string, number>> {
+export async function runRaftHistory(seed: number): Promise<Map<string, number>> {
   const prng = new Prng(seed)
-  const history = new GroupHistory(new BrokerGroup(seed, prng.chance(0.2) ? 5 : 3), prng)
+  const history = new RaftHistory(new RaftBrokers(seed, prng.chance(0.2) ? 5 : 3), prng)
   return await history.run()
 }
 
-class GroupHistory {
-  private readonly group: BrokerGroup
+class RaftHistory {
+  private readonly group: RaftBrokers
   private readonly prng: Prng
   private readonly counts = new Map<string, number>()
   private readonly acknowledged: Placed[] = []
@@ -35,7 +35,7 @@ class GroupHistory {
   private sent = 0
   private isOver = false
 
-  constructor(group: BrokerGroup, prng: Prng) {
+  constructor(group: RaftBrokers, prng: Prng) {
     this.group = group
     this.prng = prng
   }

@@ -2,7 +2,7 @@ import { equal } from 'node:assert/strict'
 import { silentLogger } from '@apogee/base'
 import { ResponseCode } from '@apogee/protocol'
 import type { BrokerNode } from '../../slave/testing/cluster-world.ts'
-import { BrokerGroup } from './raft-brokers.ts'
+import { RaftBrokers } from './raft-brokers.ts'
 
 export const MASTER = {
   enableDLegerCommitLog: false,
@@ -18,7 +18,7 @@ export function problemsOf({ services }: BrokerNode): string {
 }
 
 /** A Raft group whose brokers can also run without it. */
-export class Stores extends BrokerGroup {
+export class Stores extends RaftBrokers {
   /** The codes of all warnings and errors. */
   readonly codes: Set<string> = new Set()
 
@@ -32,7 +32,7 @@ export class Stores extends BrokerGroup {
     return stores
   }
 
-  constructor(...group: ConstructorParameters<typeof BrokerGroup>) {
+  constructor(...group: ConstructorParameters<typeof RaftBrokers>) {
     super(...group)
     const warn = (fields: object): void => {
       this.codes.add((fields as { code?: string }).code ?? '')
