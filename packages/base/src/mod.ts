@@ -1,4 +1,5 @@
 export { AssertionError, assert, unreachable } from './assert.ts'
+export { brokerLabel } from './broker-label.ts'
 export { readInt16, readInt32, readInt64, writeInt16, writeInt32, writeInt64 } from './bytes.ts'
 export { consistentHash } from './consistent-hash.ts'
 export { decodeText, TextDecoding, TextEncodingError } from './decode-text.ts'
