@@ -135,7 +135,8 @@ export class Cluster extends ServerWorld {
 
   /** Asks the leader of a Raft group to change its members to `goal`. Does nothing when there is no leader. */
   changeMembers(goal: Readonly<Record<string, string>>): void {
-    if (Object.keys(goal).length > 0) this.masters[0]?.broker?.services?.ha.group?.node.aimAt(goal)
+    if (Object.keys(goal).length > 0)
+      this.masters[0]?.broker?.services?.ha.group?.node.reconfigure(goal)
   }
 
   /** True when all members of the Raft group are back. */

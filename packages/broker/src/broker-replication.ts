@@ -84,7 +84,7 @@ export function replicationServices(
   const { group } = ha
   const masterWatch = new MasterWatch(ha)
   const copies = new RecordCopies(config, { client, replicas: replicasOf(base), outer, group })
-  store.mendFrom(copies.fetch, () => group?.node.commit ?? Number.POSITIVE_INFINITY)
+  store.repairFrom(copies.fetch, () => group?.node.commit ?? Number.POSITIVE_INFINITY)
   return { ha, masterWatch, copies }
 }
 

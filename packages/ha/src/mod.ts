@@ -9,8 +9,12 @@ export type {
 } from './master-slave/ha-options.ts'
 export { HaSlave, type HaTarget, type SlaveConflicts } from './master-slave/ha-slave.ts'
 export type { HaPeerStatus, HaSlaveState, HaSlaveStatus } from './master-slave/ha-status.ts'
-export { LostTail, type LostTailOptions, type TailSource } from './master-slave/lost-tail.ts'
 export type { MasterConflicts } from './master-slave/master-connection.ts'
+export {
+  TailFetcher,
+  type TailFetcherOptions,
+  type TailSource,
+} from './master-slave/tail-fetcher.ts'
 export { LogRecords } from './raft/log-records.ts'
 export type { Edits, MemberEdits } from './raft/member-edits.ts'
 export type { PeerStatus } from './raft/peers.ts'

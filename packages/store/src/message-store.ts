@@ -81,7 +81,7 @@ export class MessageStore {
   }
 
   /** Clears `endMissing`, for later starts too: the missing end of the log was dealt with. Throws a DiskError. */
-  endSettled(): void {
+  clearEndMissing(): void {
     const { abort, options, report } = this.openParts
     if (report.endMissing) abort.write(options.processId, false)
     report.endMissing = false
@@ -260,10 +260,10 @@ export class MessageStore {
    * written in its place. Without a copy, the reader skips the record. `null` means that there is no one to ask. Other
    * nodes have the same log as this one below the offset that `sameBelow` returns, and maybe a different one above it.
    */
-  mendFrom(fetch: FetchRecord | null, sameBelow: () => number = () => Infinity): void {
+  repairFrom(fetch: FetchRecord | null, sameBelow: () => number = () => Infinity): void {
     const { damaged, steppedOver } = this.openParts
-    damaged.mendFrom(fetch)
-    if (fetch !== null) steppedOver.mendFrom(fetch, sameBelow)
+    damaged.repairFrom(fetch)
+    if (fetch !== null) steppedOver.repairFrom(fetch, sameBelow)
   }
 
   /**
@@ -280,9 +280,9 @@ export class MessageStore {
   }
 
   /** Number of different damaged records found since the start, and how many of them were repaired. */
-  get damage(): { found: number; mended: number } {
-    const { found, mended } = this.openParts.damaged
-    return { found, mended }
+  get damage(): { found: number; repaired: number } {
+    const { found, repaired } = this.openParts.damaged
+    return { found, repaired }
   }
 
   maxOffset(topic: string, queueId: number): number {

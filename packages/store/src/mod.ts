@@ -36,9 +36,13 @@ export {
   timerOutMs,
 } from './dispatch/timer-code.ts'
 export { closedLogRange } from './lifecycle/closed-log-range.ts'
-export { cutClosedLog, discardClosedLog, type LogCut } from './lifecycle/cut-closed-log.ts'
 export type { RecoveryReport } from './lifecycle/recover-store.ts'
 export type { StoreDeps } from './lifecycle/store-parts.ts'
+export {
+  discardClosedLog,
+  type LogTruncation,
+  truncateClosedLog,
+} from './lifecycle/truncate-closed-log.ts'
 export { MessageStore } from './message-store.ts'
 export { type MessageStoreOptions, messageStoreDefaults } from './options.ts'
 export type { RaftLog } from './raft-log.ts'
@@ -50,11 +54,11 @@ export type { KeyQueryResult } from './read/query-messages.ts'
 export type { RecordPlaces } from './read/read-records.ts'
 export {
   isBadPlace,
-  UNREAD_MAX_MS,
-  UNREAD_START_MS,
-  UnreadRecords,
-  UnreadWait,
-} from './read/unread-records.ts'
+  UNREADABLE_MAX_MS,
+  UNREADABLE_START_MS,
+  UnreadableRecords,
+  UnreadableWait,
+} from './read/unreadable-records.ts'
 export {
   type LogReplication,
   REPLICA_GAP,

@@ -270,9 +270,9 @@ export class BrokerMetrics {
     const reserved = earliest > 0 ? this.deps.clock.wallMs() - earliest : 0
     const reserveTime = 'rocketmq_storage_message_reserve_time_milliseconds'
     yield this.one(reserveTime, 'gauge', labels, reserved)
-    const { found, mended } = store.damage
+    const { found, repaired } = store.damage
     yield this.one('apogee_storage_damaged_records_total', 'counter', labels, found)
-    yield this.one('apogee_storage_mended_records_total', 'counter', labels, mended)
+    yield this.one('apogee_storage_mended_records_total', 'counter', labels, repaired)
     const names = ['flush', 'dispatch'] as const
     for (const name of names) {
       const behind = appended - (name === 'flush' ? flushed : dispatched)

@@ -1,6 +1,11 @@
 import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import { type LogReference, type LogUser, type MessageStore, UNREAD_MAX_MS } from '@apogee/store'
+import {
+  type LogReference,
+  type LogUser,
+  type MessageStore,
+  UNREADABLE_MAX_MS,
+} from '@apogee/store'
 import type { CheckPoint, PopQueue } from './core/check-point.ts'
 import type { InFlight } from './core/in-flight.ts'
 import type { PopRenewals } from './pop-renewals.ts'
@@ -137,7 +142,7 @@ export class PopReferences implements LogUser {
     return order?.point === point && this.deps.clock.monotonicMs() < order.freeMs + ORDERED_MS
   }
 
-  /** Returns null for a message that is gone. A queue that cannot be read keeps all files, but only for UNREAD_MAX_MS. */
+  /** Returns null for a message that is gone. A queue that cannot be read keeps all files, but only for UNREADABLE_MAX_MS. */
   private positionOf({ queueId, topic }: PopQueue, offset: number): number | null {
     const { clock, log, store } = this.deps
     try {
@@ -146,10 +151,10 @@ export class PopReferences implements LogUser {
         : store.positionOf(topic, queueId, offset)
     } catch (err) {
       const nowMs = clock.monotonicMs()
-      const isNew = nowMs > this.unread.lastMs + UNREAD_MAX_MS
+      const isNew = nowMs > this.unread.lastMs + UNREADABLE_MAX_MS
       this.unread = { sinceMs: isNew ? nowMs : this.unread.sinceMs, lastMs: nowMs }
       if (isNew) log.error({ event: 'pop_queue_not_loaded', topic, queueId, err })
-      return nowMs < this.unread.sinceMs + UNREAD_MAX_MS ? 0 : null
+      return nowMs < this.unread.sinceMs + UNREADABLE_MAX_MS ? 0 : null
     }
   }
 

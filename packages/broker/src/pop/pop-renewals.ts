@@ -1,6 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import { APPEND_OK, type MessageStore, ROOM_FLOOR, UnreadRecords } from '@apogee/store'
+import { APPEND_OK, type MessageStore, ROOM_FLOOR, UnreadableRecords } from '@apogee/store'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
 import type { CheckPoint, PopQueue } from './core/check-point.ts'
 import type { InFlight } from './core/in-flight.ts'
@@ -36,12 +36,12 @@ interface PopRenewalsDeps {
 export class PopRenewals {
   private readonly deps: PopRenewalsDeps
   /** The messages that cannot be read, by the pop time of their check point plus their queue offset. */
-  private readonly unread: UnreadRecords
+  private readonly unread: UnreadableRecords
   private isRunning = false
 
   constructor(deps: PopRenewalsDeps) {
     this.deps = deps
-    this.unread = new UnreadRecords(deps.clock)
+    this.unread = new UnreadableRecords(deps.clock)
   }
 
   /** Returns whether the log below `end` may be deleted. `points` have messages there, which are renewed. */

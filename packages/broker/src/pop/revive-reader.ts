@@ -1,5 +1,10 @@
 import { inspectRecord, RECORD_OK, RecordView } from '@apogee/protocol'
-import { type ConsumeQueue, type MessageStore, QueueUnits, type UnreadWait } from '@apogee/store'
+import {
+  type ConsumeQueue,
+  type MessageStore,
+  QueueUnits,
+  type UnreadableWait,
+} from '@apogee/store'
 import { RetryPause } from '../redelivery/retry-pauses.ts'
 
 const COUNT_MAX = 800
@@ -27,7 +32,7 @@ interface ReviveReaderDeps {
     'consumeQueue' | 'getMessage' | 'maxOffset' | 'minOffset' | 'readRecords'
   >
   pause: (ms: number) => Promise<void>
-  unread: UnreadWait
+  unread: UnreadableWait
 }
 
 /**

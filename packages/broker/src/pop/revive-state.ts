@@ -5,8 +5,8 @@ import {
   APPEND_BUSY,
   type AppendStatus,
   type MessageStore,
-  UNREAD_START_MS,
-  UnreadWait,
+  UNREADABLE_START_MS,
+  UnreadableWait,
 } from '@apogee/store'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { type AppendedRecord, appendedTo, isInLater } from '../redelivery/late-record.ts'
@@ -69,7 +69,7 @@ interface RevivePlace {
  */
 export class ReviveState {
   private readonly deps: ReviveStateDeps
-  private readonly unread: UnreadWait
+  private readonly unread: UnreadableWait
   private isReading = false
   /** The queues of the revive topics that belong to earlier names of the cluster. */
   private oldQueues: readonly RevivePlace[] = []
@@ -81,7 +81,7 @@ export class ReviveState {
 
   constructor(deps: ReviveStateDeps) {
     this.deps = deps
-    this.unread = new UnreadWait(deps, UNREAD_START_MS)
+    this.unread = new UnreadableWait(deps, UNREADABLE_START_MS)
   }
 
   /** Reads all revive queues from their first unfinished record on, and moves the groups behind what they received. */

@@ -8,7 +8,7 @@ import {
 
 /**
  * The pauses of delay levels, timers, POP and transactions before they try again, ms. The store decides when a record that
- * cannot be read is given up: see UNREAD_MAX_MS.
+ * cannot be read is given up: see UNREADABLE_MAX_MS.
  */
 export const RetryPause = {
   /** The store has too many appends in flight. */

@@ -1,4 +1,9 @@
-import type { HaCommonOptions, HaMasterOptions, HaSlaveOptions, LostTailOptions } from '@apogee/ha'
+import type {
+  HaCommonOptions,
+  HaMasterOptions,
+  HaSlaveOptions,
+  TailFetcherOptions,
+} from '@apogee/ha'
 import type { HaStoreNote } from '@apogee/protocol'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { allowedNetworks } from '../config/contradictions.ts'
@@ -41,8 +46,8 @@ export function haMasterOptions(values: BrokerConfigValues): HaMasterOptions {
 /** Returns the options for a master that takes back the lost end of its log. */
 export function lostTailOptions(
   values: BrokerConfigValues,
-  plan: Pick<LostTailOptions, 'known' | 'needed' | 'waitMs'>,
-): LostTailOptions {
+  plan: Pick<TailFetcherOptions, 'known' | 'needed' | 'waitMs'>,
+): TailFetcherOptions {
   return {
     ...common(values),
     ...plan,

@@ -90,9 +90,9 @@ export class LogConflicts {
   }
 
   readonly ofMaster: MasterConflicts = {
-    judged: (slaveId, verdict, store) => this.judgedBySlave(slaveId, verdict, store),
+    onVerdict: (slaveId, verdict, store) => this.judgedBySlave(slaveId, verdict, store),
     // Such a slave has not compared the logs. Its log cannot continue one to which this master has added.
-    takesFrom: (slaveId) =>
+    recoversTailFrom: (slaveId) =>
       this.deps.store.maxPhysicalOffset === this.startEnd && this.restartFor(slaveId),
   }
 
@@ -117,7 +117,7 @@ export class LogConflicts {
       const known = this.found.get(this.config.values.brokerId)?.divergence.slave ?? null
       return await countPart(store.replication, from, known)
     },
-    judged: ({ kind, part: slave }, master) => {
+    onVerdict: ({ kind, part: slave }, master) => {
       this.deps.replicaState.compared('own')
       const slaveId = this.config.values.brokerId
       if (kind === 'ahead') this.found.delete(slaveId)

@@ -1,10 +1,10 @@
 import { ApogeeError, type Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import {
-  cutClosedLog,
   discardClosedLog,
   type LogReplication,
   type MessageStore,
+  truncateClosedLog,
 } from '@apogee/store'
 
 /** The part of a slave's log that differs from its master's: it begins at `at`, and the log ends at `end`. */
@@ -99,7 +99,7 @@ export async function mendLog(
     const deps = { disk: env.disk, clock: env.clock, log }
     // A master may have appended more while it stopped.
     const kept = { at: cut.at, end: Math.max(cut.end, store.maxPhysicalOffset), keep }
-    if (!cut.isReseed) await cutClosedLog(store.options, deps, kept)
+    if (!cut.isReseed) await truncateClosedLog(store.options, deps, kept)
     else await discardClosedLog(store.options, deps, cut.keeps === 'nothing' ? null : kept)
     if (cut.keeps === undefined) forgetOldest(store.options.root, deps, keep)
   } catch (cause) {

@@ -23,7 +23,7 @@ export interface TakeBackFacts {
   readonly waitMs: number
 }
 
-/** See LostTailOptions. */
+/** See TailFetcherOptions. */
 export interface TakeBackPlan {
   readonly known: readonly number[] | null
   readonly needed: number

@@ -1,6 +1,6 @@
 import type { Logger } from '@apogee/base'
 import { type Clock, type Env, sleep } from '@apogee/env'
-import { LostTail, type TailSource } from '@apogee/ha'
+import { TailFetcher, type TailSource } from '@apogee/ha'
 import { encodeBody, HA_VERSION, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
 import {
   type Handler,
@@ -190,10 +190,10 @@ export class TakeBack {
     return missing
   }
 
-  private lostTail(plan: TakeBackPlan): LostTail {
+  private lostTail(plan: TakeBackPlan): TailFetcher {
     const { values } = this.config
     const { env, identity, log, outer, replicaState, store } = this.deps
-    return new LostTail(lostTailOptions(values, plan), {
+    return new TailFetcher(lostTailOptions(values, plan), {
       env,
       log,
       replication: store.replication,
@@ -307,17 +307,17 @@ export class TakeBack {
       if ((await this.deps.flush()).length > 0) return result
     }
     replicaState.endSettled(missing)
-    if ((await files.replicaState.saveSoon()) === null) store.endSettled()
+    if ((await files.replicaState.saveSoon()) === null) store.clearEndMissing()
     return result
   }
 }
 
-/** See LostTailDeps. */
+/** See TailFetcherDeps. */
 async function repairRecords(
   { clock, store }: { clock: Clock; store: MessageStore },
   copies: ReadonlyMap<number, Buffer>,
 ): Promise<void> {
-  store.mendFrom((offset) => Promise.resolve(copies.get(offset) ?? null))
+  store.repairFrom((offset) => Promise.resolve(copies.get(offset) ?? null))
   const offsets = [...copies.keys()].sort((a, b) => a - b)
   // From the first one on: the store finds no record behind one whose size is damaged.
   for (const offset of offsets) {
@@ -328,7 +328,7 @@ async function repairRecords(
   while (store.lacksRecords && clock.monotonicMs() < endMs) {
     await sleep(clock, LOOK_MS)
   }
-  store.mendFrom(null)
+  store.repairFrom(null)
 }
 
 /** Returns handlers that tell slaves which protocol the master speaks, and ask everybody else to try again later. */

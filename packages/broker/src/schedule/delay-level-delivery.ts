@@ -9,8 +9,8 @@ import {
   QueueUnits,
   type QueueWaiter,
   type RecordDraft,
-  UNREAD_MAX_MS,
-  UnreadWait,
+  UNREADABLE_MAX_MS,
+  UnreadableWait,
 } from '@apogee/store'
 import { appendCopy } from '../redelivery/append-copy.ts'
 import { isInLater } from '../redelivery/late-record.ts'
@@ -87,7 +87,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
   private running = false
   /** Whether `settleLate` runs. */
   private isSettling = false
-  private readonly unread: UnreadWait
+  private readonly unread: UnreadableWait
   private timer: Timer | null = null
 
   constructor(
@@ -102,7 +102,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     this.copies = new LevelCopies(options.offset)
     this.queue = queue
     this.deps = deps
-    this.unread = new UnreadWait(deps, UNREAD_MAX_MS)
+    this.unread = new UnreadableWait(deps, UNREADABLE_MAX_MS)
   }
 
   /** All entries below this queue offset are delivered. delayOffset.json holds this value. */

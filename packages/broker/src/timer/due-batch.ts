@@ -1,4 +1,4 @@
-import type { MessageStore, RecordDraft, RecordPlaces, UnreadRecords } from '@apogee/store'
+import type { MessageStore, RecordDraft, RecordPlaces, UnreadableRecords } from '@apogee/store'
 import type { AppendedRecord } from '../redelivery/late-record.ts'
 import { movedBy } from './core/timer-progress.ts'
 import { flagsOfInfo, sizeOfInfo, type TimerTable } from './core/timer-table.ts'
@@ -71,7 +71,7 @@ export class DueBatch {
   }
 
   /** Reads the records of all messages. Those that cannot be read at the moment are `undefined`. */
-  async read(store: RecordsStore, unread: UnreadRecords): Promise<void> {
+  async read(store: RecordsStore, unread: UnreadableRecords): Promise<void> {
     const { count, info, position, size } = this
     for (let i = 0; i < count; i++) size[i] = sizeOfInfo(info[i]!)
     this.records = await readRecords(store, { count, position, size }, unread)
@@ -125,7 +125,7 @@ export class DueBatch {
 export async function readRecords(
   store: RecordsStore,
   places: RecordPlaces,
-  unread: UnreadRecords,
+  unread: UnreadableRecords,
 ): Promise<(Buffer | null | undefined)[]> {
   const { count, position, size } = places
   try {

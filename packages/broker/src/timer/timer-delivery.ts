@@ -8,7 +8,7 @@ import {
   NOT_KNOWN,
   type QueueWaiter,
   TIMER_RECALLS,
-  UnreadRecords,
+  UnreadableRecords,
 } from '@apogee/store'
 import { appendCopy } from '../redelivery/append-copy.ts'
 import { isInLater } from '../redelivery/late-record.ts'
@@ -77,7 +77,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   private readonly source: TimerQueue
   private readonly review: TimerReview
   private readonly setClock: SetClock
-  private readonly unreadRecords: UnreadRecords
+  private readonly unreadRecords: UnreadableRecords
   private readonly batches: DueBatch[] = []
   private readonly free: DueBatch[] = []
   /** Messages whose records cannot be read, or whose copies the store refuses. */
@@ -95,7 +95,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
     this.progress = progress
     this.queue = queue
     this.setClock = new SetClock(deps.clock)
-    this.unreadRecords = new UnreadRecords(deps.clock)
+    this.unreadRecords = new UnreadableRecords(deps.clock)
     this.waiting = new WaitingTimers(deps.store.replication.fileSize)
     const { setClock, unreadRecords: unread, waiting } = this
     const look = (): void => this.look()

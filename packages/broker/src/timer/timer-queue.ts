@@ -10,8 +10,8 @@ import {
   TIMER_RECALLS,
   TIMER_ROLLED,
   timerFlags,
-  UNREAD_START_MS,
-  UnreadWait,
+  UNREADABLE_START_MS,
+  UnreadableWait,
 } from '@apogee/store'
 import { RetryPause } from '../redelivery/retry-pauses.ts'
 import { type Candidate, ReplacedRecords } from './core/replaced-records.ts'
@@ -63,12 +63,12 @@ export class TimerQueue {
   private loaded: () => void = () => {}
   private isStopped = false
   private timer: Timer | null = null
-  private readonly unread: UnreadWait
+  private readonly unread: UnreadableWait
 
   constructor(queue: ConsumeQueue, deps: TimerQueueDeps) {
     this.queue = queue
     this.deps = deps
-    this.unread = new UnreadWait(deps, UNREAD_START_MS)
+    this.unread = new UnreadableWait(deps, UNREADABLE_START_MS)
     this.readsSinceMs = deps.clock.monotonicMs()
   }
 

@@ -4,7 +4,7 @@ import {
   TIMER_RECALLS,
   TIMER_ROLLED,
   timerFlags,
-  type UnreadRecords,
+  type UnreadableRecords,
 } from '@apogee/store'
 import { RetryPause } from '../redelivery/retry-pauses.ts'
 import type { WaitingTimers } from './core/waiting-timers.ts'
@@ -20,7 +20,7 @@ export interface TimerReviewDeps {
   clock: Clock
   message: TimerMessage
   topics: TimerTopics
-  unread: UnreadRecords
+  unread: UnreadableRecords
   waiting: WaitingTimers
   /** Called for each message that waits for a delay. */
   foundDelay: (record: Buffer) => void

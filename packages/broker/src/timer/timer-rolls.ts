@@ -8,7 +8,7 @@ import {
   NOT_KNOWN,
   TIMER_DELAYS,
   TIMER_RECALLS,
-  type UnreadRecords,
+  type UnreadableRecords,
 } from '@apogee/store'
 import { isInLater } from '../redelivery/late-record.ts'
 import { isDroppedOnPurpose } from '../schedule/due-message.ts'
@@ -41,7 +41,7 @@ export interface TimerRollsDeps {
   message: TimerMessage
   progress: TimerProgress
   topics: TimerTopics
-  unread: UnreadRecords
+  unread: UnreadableRecords
   waiting: WaitingTimers
   /** Notices when the wall clock was set. */
   look: () => void

@@ -1,7 +1,7 @@
 import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { MessageConst, type MessageExt, PermName, SystemTopic } from '@apogee/protocol'
-import { type MessageStore, type QueueWaiter, UnreadRecords } from '@apogee/store'
+import { type MessageStore, type QueueWaiter, UnreadableRecords } from '@apogee/store'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
@@ -81,12 +81,12 @@ export class TransactionChecks implements QueueWaiter {
   private isStopped = false
   /** Whether a round runs, or waits for its turn, that frees a file of the log. */
   private isReleasing = false
-  private readonly unread: UnreadRecords
+  private readonly unread: UnreadableRecords
 
   constructor(deps: TransactionChecksDeps) {
     const { config, offsets, store } = deps
     this.deps = deps
-    this.unread = new UnreadRecords(deps.clock)
+    this.unread = new UnreadableRecords(deps.clock)
     const reading = { clock: deps.clock, store: { readRecord: this.readRecord } }
     this.halves = new QueueReader(store.consumeQueue(HALF, 0), reading)
     this.decisions = new QueueReader(store.consumeQueue(OP, 0), reading)
@@ -148,7 +148,7 @@ export class TransactionChecks implements QueueWaiter {
     this.isReleasing = false
   }
 
-  /** A record that the disk has not given back for UNREAD_MAX_MS is given up when it holds up the deletion of a file. */
+  /** A record that the disk has not given back for UNREADABLE_MAX_MS is given up when it holds up the deletion of a file. */
   private readonly readRecord = async (position: number, size = 0): Promise<Buffer | null> => {
     const { unread } = this
     const record = await this.deps.store.readRecord(position, size).catch((error: unknown) => {

@@ -24,7 +24,7 @@ export interface SlaveConflicts {
    */
   describe(kind: HaVerdict['kind'], from: number): Promise<HaLogPart | null>
   /** Called after each such comparison. `masters` is null when the master is of a version that does not tell its part. */
-  judged(ours: HaVerdict, masters: HaLogPart | null): void
+  onVerdict(ours: HaVerdict, masters: HaLogPart | null): void
 }
 
 export interface HaSlaveDeps extends HaDeps {
@@ -32,7 +32,7 @@ export interface HaSlaveDeps extends HaDeps {
   /**
    * Reports that this log differs from the master's from `at` (a record boundary) up to its own `end`.
    * Called at most once, after the slave has stopped. The owner closes the store, cuts the log with
-   * `cutClosedLog` of the store, and starts again.
+   * `truncateClosedLog` of the store, and starts again.
    */
   onDiverged(cut: { at: number; end: number }): void
   /** This log is proved to be a prefix of the master's. Called before `onChange` tells that the slave follows. */
@@ -289,7 +289,7 @@ export class HaSlave {
     }
     const told = (theirs: HaVerdict | null): void =>
       this.ifCurrent(session, () => {
-        conflicts.judged({ kind, part }, theirs?.part ?? null)
+        conflicts.onVerdict({ kind, part }, theirs?.part ?? null)
         core.verdictTold(kind, this.nowMs)
       })
     if (core.masterStore === null) told(null)

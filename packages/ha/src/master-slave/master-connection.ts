@@ -39,12 +39,12 @@ const NO_HASH = new Uint8Array(HA_HASH_SIZE)
 /** The owner's part in a master with a slave whose log is no prefix of its own. */
 export interface MasterConflicts {
   /** A slave has compared the logs, and cannot follow. Resolves to the master's own part, and must not reject. */
-  judged(brokerId: number, verdict: HaVerdict, store: HaStoreNote | null): Promise<HaLogPart>
+  onVerdict(brokerId: number, verdict: HaVerdict, store: HaStoreNote | null): Promise<HaLogPart>
   /**
    * A slave of an earlier version has a longer log, and would truncate it. Returns true when the master is going to take
    * that part: the slave is then refused.
    */
-  takesFrom(brokerId: number): boolean
+  recoversTailFrom(brokerId: number): boolean
 }
 
 /** The parts of HaMaster that a MasterConnection uses. */
@@ -271,7 +271,10 @@ export class MasterConnection {
       greetings !== null && isSameProof(payload, haProof(options.sharedSecret, 'slave', greetings))
     const { refusal, older } = core.proofRead(this.peer, isRight)
     if (refusal !== null) this.refuse(refusal)
-    else if (this.isSilentlyAhead && this.host.conflicts?.takesFrom(this.peer.identity!.brokerId)) {
+    else if (
+      this.isSilentlyAhead &&
+      this.host.conflicts?.recoversTailFrom(this.peer.identity!.brokerId)
+    ) {
       const message = "the slave's log is longer, and the master restarts to take the rest"
       this.refuse({ code: 'HA_MASTER_BEHIND', message })
     } else if (older !== null) this.host.superseded(older)
@@ -289,10 +292,14 @@ export class MasterConnection {
       this.refuse(refusal)
       return
     }
-    void conflicts?.judged(this.peer.identity!.brokerId, verdict, this.peer.store).then((part) => {
-      if (this.isOver) return
-      this.write(encodeHaFrame(HaFrameType.VERDICT, 0, encodeHaNote({ kind: verdict.kind, part })))
-    })
+    void conflicts
+      ?.onVerdict(this.peer.identity!.brokerId, verdict, this.peer.store)
+      .then((part) => {
+        if (this.isOver) return
+        this.write(
+          encodeHaFrame(HaFrameType.VERDICT, 0, encodeHaNote({ kind: verdict.kind, part })),
+        )
+      })
   }
 
   private storeRead(payload: Buffer): void {

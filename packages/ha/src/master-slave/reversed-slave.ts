@@ -1,4 +1,4 @@
-// The master's side of a connection on which master and slave have changed places: see LostTail.
+// The master's side of a connection on which master and slave have changed places: see TailFetcher.
 
 import type { Env, Net, Socket } from '@apogee/env'
 import { type HaCommonOptions, type HaSlaveOptions, quietLogger, reversed } from './ha-options.ts'
@@ -41,10 +41,10 @@ class MadeConnection implements Net {
 function slaveOptions(options: ReversedOptions): HaSlaveOptions {
   return {
     ...reversed(options),
-    // Never waited for: LostTail stops the HaSlave at its first failure, and the real slave connects again by itself.
+    // Never waited for: TailFetcher stops the HaSlave at its first failure, and the real slave connects again by itself.
     retryMs: options.housekeepingMs,
     connectTimeoutMs: options.connectTimeoutMs,
-    // LostTail cuts nothing: it only needs to know where the logs part.
+    // TailFetcher cuts nothing: it only needs to know where the logs part.
     divergedTailMax: Number.POSITIVE_INFINITY,
     fromLastFile: false,
   }

@@ -8,7 +8,7 @@ const NOT_TAKEN = 'this node falls behind until its log takes messages again'
 
 interface LogCopyDeps {
   readonly core: RaftCore
-  readonly groupLog: RaftLog
+  readonly raftLog: RaftLog
   readonly log: Logger
   readonly records: RaftRecords
   /** The log was cut, and `isBeingCut` is false again. */
@@ -53,8 +53,8 @@ export class LogCopy {
 
   /** Appends the bytes of the current message at `offset`, without the first `skip` ones. */
   append(offset: number, skip: number, nowMs: number): void {
-    const { core, groupLog, log, records } = this.deps
-    const { replication } = groupLog
+    const { core, raftLog, log, records } = this.deps
+    const { replication } = raftLog
     if (!records.saveAbout()) return
     const status = replication.replica.append(offset, this.bytes.subarray(skip), this.isOld)
     if (status === REPLICA_OK) {
@@ -72,10 +72,10 @@ export class LogCopy {
 
   /** Removes everything from `to` on, which the group does not have. */
   truncate(to: number): void {
-    const { diverged, groupLog, log } = this.deps
-    const { appended } = groupLog.replication
+    const { diverged, raftLog, log } = this.deps
+    const { appended } = raftLog.replication
     this.version++
-    if (to < groupLog.confirmed) {
+    if (to < raftLog.confirmed) {
       // The recovery at the start has put these records into the queues. No client was allowed to read them yet.
       diverged({ at: to, end: appended })
       return
@@ -87,7 +87,7 @@ export class LogCopy {
   cut(to: number): void {
     this.isBeingCut = true
     this.bytes = Buffer.from(this.bytes)
-    this.deps.groupLog.cut(to, () => {
+    this.deps.raftLog.cut(to, () => {
       this.isBeingCut = false
       this.deps.onCut()
     })
@@ -95,8 +95,8 @@ export class LogCopy {
 
   /** Begins the log at `offset`, since the group has deleted what was before. Discards a log that is not empty. */
   startAt(offset: number): void {
-    const { core, failed, groupLog, isCompared, records, reseed } = this.deps
-    const { appended, minOffset, replica } = groupLog.replication
+    const { core, failed, raftLog, isCompared, records, reseed } = this.deps
+    const { appended, minOffset, replica } = raftLog.replication
     this.version++
     if (appended === minOffset) {
       if (records.saveAbout()) replica.startAt(offset)

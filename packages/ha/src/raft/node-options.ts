@@ -27,7 +27,7 @@ export interface RaftNodeOptions extends AdmissionOptions {
 export interface RaftNodeDeps {
   readonly env: Env
   readonly log: Logger
-  readonly groupLog: RaftLog
+  readonly raftLog: RaftLog
   readonly identity: ReplicaSetIdentity
   /**
    * The node's public state has changed: its role, its leader, whether it hands over, the commit, the members, or the
@@ -47,7 +47,7 @@ export interface RaftNodeDeps {
   /** The node cannot keep its promises to the group any more: the broker must exit. */
   readonly failed: (error: ApogeeError) => void
   /** On the leader: a preferred leader takes over next. It gets what is appended in this call. */
-  readonly handsOver: () => void
+  readonly beforeTransfer: () => void
   /** On the leader: a write was committed this long after it was written. One write is measured at a time. */
   readonly committedIn: (tookMs: number) => void
 }

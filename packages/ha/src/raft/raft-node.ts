@@ -49,7 +49,7 @@ export class RaftNode implements NodeHost {
   /** Whether this node takes messages. A new leader does so only once its queues hold everything that is committed. */
   isLeading = false
   /** Whether another node is about to take over from this one, which takes no messages meanwhile. */
-  isHandingOver = false
+  isTransferring = false
   private readonly options: RaftNodeOptions
   private readonly deps: RaftNodeDeps
   private readonly core: RaftCore
@@ -87,16 +87,16 @@ export class RaftNode implements NodeHost {
 
   /** Throws a DiskError. */
   constructor(options: RaftNodeOptions, deps: RaftNodeDeps) {
-    const { env, groupLog, log } = deps
+    const { env, raftLog, log } = deps
     this.options = options
     this.deps = deps
     this.env = env
     this.log = log
-    this.replication = groupLog.replication
+    this.replication = raftLog.replication
     this.sharedSecret = options.sharedSecret
-    this.openedEnd = groupLog.confirmed
-    this.fitness = new Fitness(groupLog, env.clock.monotonicMs())
-    const { core, kept } = restoreCore(options, env, groupLog)
+    this.openedEnd = raftLog.confirmed
+    this.fitness = new Fitness(raftLog, env.clock.monotonicMs())
+    const { core, kept } = restoreCore(options, env, raftLog)
     this.core = core
     this.roleLog = new RoleLog(log)
     this.edits = new MemberEdits(core, kept, options.peers)
@@ -108,11 +108,11 @@ export class RaftNode implements NodeHost {
       diverged: this.afterStop(deps.diverged),
       reseed: this.afterStop(deps.reseed),
     }
-    const records = new RaftRecords({ core, groupLog, kept, failed })
+    const records = new RaftRecords({ core, raftLog, kept, failed })
     this.records = records
     const onCut = (): void => this.act()
     const isCompared = (id: NodeId): boolean => this.others.linkTo(id)?.isCompared === true
-    this.copy = new LogCopy({ core, groupLog, log, records, onCut, isCompared, ...ends })
+    this.copy = new LogCopy({ core, raftLog, log, records, onCut, isCompared, ...ends })
     this.logs = new LogComparison({
       replication: this.replication,
       terms: () => core.terms,
@@ -214,15 +214,15 @@ export class RaftNode implements NodeHost {
   }
 
   /** Whether the record that names the current members is committed, so that no crash can undo the change. */
-  get isMembershipKept(): boolean {
+  get isMembershipCommitted(): boolean {
     return this.core.isMembershipCommitted
   }
 
   /** On the leader: lets nodes join and leave, one at a time, until the members are those of `goal`. */
-  aimAt(goal: Addresses): Refusal | null {
+  reconfigure(goal: Addresses): Refusal | null {
     let refusal: Refusal | null = null
     this.run(() => {
-      refusal = this.core.aimAt(goal, this.nowMs)
+      refusal = this.core.reconfigure(goal, this.nowMs)
     })
     return refusal
   }
@@ -243,7 +243,7 @@ export class RaftNode implements NodeHost {
   /** On the leader: appends a control record. Returns false when the log takes none at the moment. */
   append(body: Buffer): boolean {
     const isTaken = this.core.role === 'leader' && !this.core.isTransferring
-    return isTaken && this.deps.groupLog.append(body)
+    return isTaken && this.deps.raftLog.append(body)
   }
 
   /** See RaftNodeOptions.preferredLeaders. */
@@ -255,7 +255,7 @@ export class RaftNode implements NodeHost {
    * Hands over to the node that has most of the log. False: there is none, or this node does not lead. To be called again
    * until another node leads, because a node that does not have the whole log in time is given up.
    */
-  handOver(): boolean {
+  transferLeadership(): boolean {
     const { core } = this
     const to = successorOf(this.peers.filter(({ id }) => core.isFitElsewhere(id)))
     if (to === null) return false
@@ -362,8 +362,8 @@ export class RaftNode implements NodeHost {
     this.followMembers()
     this.arm()
     const { isTransferring } = this.core
-    if (isTransferring === this.isHandingOver) return
-    this.isHandingOver = isTransferring
+    if (isTransferring === this.isTransferring) return
+    this.isTransferring = isTransferring
     this.deps.changed()
   }
 
@@ -408,7 +408,7 @@ export class RaftNode implements NodeHost {
         this.others.refuse(action.peer, action)
         break
       case 'committed':
-        this.deps.groupLog.commit(action.offset)
+        this.deps.raftLog.commit(action.offset)
         this.measure(action.offset)
         this.deps.changed()
         break
@@ -443,7 +443,7 @@ export class RaftNode implements NodeHost {
     this.roleLog.write({ role, term, leader, reason })
     if (wasLeader) {
       this.isLeading = false
-      this.deps.groupLog.follow()
+      this.deps.raftLog.follow()
       // Only written bytes were sent to other nodes. The rest exists nowhere else, and is cut off.
       if (this.replication.appended > this.ledEnd) this.copy.cut(this.ledEnd)
     } else this.replication.replica.reset()
@@ -498,7 +498,7 @@ export class RaftNode implements NodeHost {
   }
 
   private lead(): void {
-    if (!this.core.mayServe(this.nowMs) || !this.isSettled || !this.deps.groupLog.lead()) return
+    if (!this.core.mayServe(this.nowMs) || !this.isSettled || !this.deps.raftLog.lead()) return
     this.isLeading = true
     this.deps.changed()
   }
@@ -522,7 +522,7 @@ export class RaftNode implements NodeHost {
     const delayMs = Math.max(0, dueMs - this.nowMs)
     this.timer = this.env.clock.after(delayMs, () => {
       this.timerDueMs = Number.POSITIVE_INFINITY
-      if (this.core.willTransfer(this.nowMs)) this.deps.handsOver()
+      if (this.core.willTransfer(this.nowMs)) this.deps.beforeTransfer()
       this.run(() => {
         this.checkFitness()
         this.core.tick(this.nowMs)

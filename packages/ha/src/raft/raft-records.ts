@@ -5,7 +5,7 @@ import type { KeptState } from './state-files.ts'
 
 interface RaftRecordsDeps {
   readonly core: RaftCore
-  readonly groupLog: RaftLog
+  readonly raftLog: RaftLog
   readonly kept: KeptState
   /** The node's state could not be saved. It must stop, since it cannot keep its promises to the group any more. */
   readonly failed: (error: ApogeeError) => void
@@ -54,21 +54,21 @@ export class RaftRecords {
 
   /** Begins a term of this node as the leader. Once the record is committed, so is everything before it. */
   appendTerm(term: number, leader: NodeId, nowMs: number): void {
-    const { core, groupLog } = this.deps
-    const { appended } = groupLog.replication
+    const { core, raftLog } = this.deps
+    const { appended } = raftLog.replication
     if (!this.saveAbout([...core.terms, { term, from: appended }])) return
     const about = JSON.stringify({ term, leader, voters: core.members.voters })
-    if (groupLog.append(Buffer.from(`term\n${about}`))) return
+    if (raftLog.append(Buffer.from(`term\n${about}`))) return
     core.setFit(false, nowMs, 'its log takes nothing')
   }
 
   /** Appends a change of the members. When the log takes nothing, the core asks for the change again later. */
   appendMembers(members: Members): void {
-    const { core, groupLog } = this.deps
+    const { core, raftLog } = this.deps
     if (core.role !== 'leader' || this.change !== null) return
-    const change = { from: groupLog.replication.appended, members }
+    const change = { from: raftLog.replication.appended, members }
     if (!this.saveAbout(core.terms, [...core.memberChanges, change])) return
-    if (groupLog.append(Buffer.from(`members\n${JSON.stringify(members)}`))) this.change = change
+    if (raftLog.append(Buffer.from(`members\n${JSON.stringify(members)}`))) this.change = change
   }
 
   /** Returns the change of the members whose record lies below `written`, once; null: there is none. */

@@ -29,17 +29,17 @@ interface CoreOptions {
 export function restoreCore(
   { firstTerm, folder, id, peers, preferredLeaders }: CoreOptions,
   { clock, disk, random }: Env,
-  groupLog: Pick<RaftLog, 'isDoubtful'> & {
+  raftLog: Pick<RaftLog, 'isDoubtful'> & {
     readonly replication: Pick<LogReplication, 'appended' | 'minOffset'>
   },
 ): { core: RaftCore; kept: KeptState } {
-  const { appended: end, minOffset: min } = groupLog.replication
+  const { appended: end, minOffset: min } = raftLog.replication
   const nowMs = clock.wallMs()
   const kept = new KeptState(new StateFiles(folder, disk), { end, firstTerm, nowMs, peers })
   const { members, term, terms, vote } = kept
   // An empty log may be that of a new group, of a lost disk, or of a reseed: see Bootstrap.
   const isNew = kept.isNew || end === 0
-  const isDoubtful = kept.isDoubtful || groupLog.isDoubtful || end === 0
+  const isDoubtful = kept.isDoubtful || raftLog.isDoubtful || end === 0
   const core = new RaftCore(
     {
       id,

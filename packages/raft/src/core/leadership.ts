@@ -87,7 +87,7 @@ export class Leadership {
   }
 
   /** Lets nodes join and leave, one at a time, until the voters are those of `goal`. */
-  aimAt(goal: Addresses, nowMs: number): void {
+  reconfigure(goal: Addresses, nowMs: number): void {
     this.goal = goal
     this.changeMembers(nowMs)
   }

@@ -264,14 +264,14 @@ export class RaftCore {
    * Lets nodes join and leave, one at a time, until the voters are those of `goal`. Returns null when
    * this is under way, or why it is not possible.
    */
-  aimAt(goal: Addresses, nowMs: number): Refusal | null {
+  reconfigure(goal: Addresses, nowMs: number): Refusal | null {
     if (this.leadership?.hasCommitted !== true) {
       return { code: 'RAFT_NOT_LEADER', message: 'only a leader that knows all changes members' }
     }
     if (Object.keys(goal).length === 0) {
       return { code: 'RAFT_NO_VOTERS', message: 'a group needs at least one member' }
     }
-    this.leadership.aimAt(goal, nowMs)
+    this.leadership.reconfigure(goal, nowMs)
     return null
   }
 

@@ -93,7 +93,7 @@ function changeMembers({ prng, world }: Where): boolean {
   if (leader === null || goal.length < 2 || world.counts.has('lost majorities')) return false
   const isPair = Math.min(goal.length, leader.core!.members.voters.length) === 2
   if (isPair && world.counts.has('damages')) return false
-  const isBegun = leader.aimAt(Object.fromEntries(goal.map((id) => [id, `${id}:1`])))
+  const isBegun = leader.reconfigure(Object.fromEntries(goal.map((id) => [id, `${id}:1`])))
   if (isBegun && isPair) world.count('changed pairs')
   return isBegun
 }

@@ -296,8 +296,8 @@ export class SimRaftNode {
   }
 
   /** Returns whether the node begins to change the members. */
-  aimAt(goal: Addresses): boolean {
-    if (this.core?.aimAt(goal, this.nowMs) !== null) return false
+  reconfigure(goal: Addresses): boolean {
+    if (this.core?.reconfigure(goal, this.nowMs) !== null) return false
     this.host.note(this, 'aims at', goal)
     this.act(NO_ENTRIES)
     return true

@@ -149,7 +149,7 @@ export class RaftScript implements Script {
     switch (name) {
       case 'aim': {
         const goal = membersOf(word).voters
-        refusal = core.aimAt(Object.fromEntries(goal.map((id) => [id, ''])), nowMs)
+        refusal = core.reconfigure(Object.fromEntries(goal.map((id) => [id, ''])), nowMs)
         break
       }
       case 'transfer':

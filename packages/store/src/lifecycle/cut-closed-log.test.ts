@@ -14,7 +14,7 @@ import {
   testOptions,
   type World,
 } from '../testing/store-fixture.ts'
-import { cutClosedLog, discardClosedLog } from './cut-closed-log.ts'
+import { discardClosedLog, truncateClosedLog } from './truncate-closed-log.ts'
 
 const KEEP = `${ROOT}/diverged/123-456.log`
 const options = crashOptions('SYNC_FLUSH')
@@ -77,7 +77,7 @@ async function run<T>(world: World, promise: Promise<T>): Promise<T> {
 function cut(world: World, at: number, end: number): Promise<void> {
   const { clock, disk } = world
   const deps = { clock, disk, log: recordingLogger([]) }
-  return run(world, cutClosedLog(testOptions(options), deps, { at, end, keep: KEEP }))
+  return run(world, truncateClosedLog(testOptions(options), deps, { at, end, keep: KEEP }))
 }
 
 function contentBelow(before: Before, at: number): Before['content'] {

@@ -46,7 +46,7 @@ export async function closeStore(parts: OpenStore): Promise<void> {
   parts.catchUp.stop()
   parts.steppedOver.stop()
   parts.holes.stop()
-  parts.damaged.mendFrom(null)
+  parts.damaged.repairFrom(null)
   await parts.maintenance.stop()
   await parts.checkpointing.whenWritten()
   try {

@@ -86,7 +86,7 @@ export function wireStore(
     catchUp,
     progress,
   })
-  const steppedOver = new SteppedOver(missing, { ...common, dispatcher, mended: progress })
+  const steppedOver = new SteppedOver(missing, { ...common, dispatcher, repaired: progress })
   const holes = wireHoles(stored, { tail, log, reader, probe, steppedOver }, dispatcher)
 
   const checkpointing = new Checkpointing(stored, log, tailDispatcher, catchUp, steppedOver)

@@ -118,9 +118,9 @@ test('a bad place is written anew from another copy of the log, and no message i
   const scene = await Scene.make()
   const { it, whole } = scene
   await scene.spoil(7, 8)
-  it.store.mendFrom((offset, size) => Promise.resolve(whole.subarray(offset, offset + size)))
+  it.store.repairFrom((offset, size) => Promise.resolve(whole.subarray(offset, offset + size)))
   deepEqual(await scene.read(0), ['FOUND', COUNT, numbers(0, COUNT)])
-  deepEqual(it.store.damage, { found: 2, mended: 2 })
+  deepEqual(it.store.damage, { found: 2, repaired: 2 })
   // Services that read single records, such as the delivery of delayed messages, mend them, too.
   await scene.spoil(9)
   const { physicalOffset, size } = scene.sent[9]!

@@ -1,7 +1,7 @@
 import type { Clock } from '@apogee/env'
 import type { LogProbe } from './log-probe.ts'
 import { type RecordSource, recordAt } from './read-record.ts'
-import { UnreadRecords } from './unread-records.ts'
+import { UnreadableRecords } from './unreadable-records.ts'
 
 /** Bytes of a part of the log. A bad place of a disk often takes many records, and all of them are given up together. */
 const PART_BYTES = 1 << 20
@@ -15,16 +15,16 @@ interface BadPlacesDeps {
 /**
  * Reads records one by one after a block of the log could not be read, so that a bad place on the disk takes only the
  * records there. These are repaired from another copy of the log, if there is one. Without a copy, a record is given up
- * when its part of the log has been failing for UNREAD_MAX_MS, and its queue goes on behind it.
+ * when its part of the log has been failing for UNREADABLE_MAX_MS, and its queue goes on behind it.
  */
 export class BadPlaces {
   private readonly deps: BadPlacesDeps
   /** Parts of the log that have failed, by their number. */
-  private readonly unread: UnreadRecords
+  private readonly unread: UnreadableRecords
 
   constructor(deps: BadPlacesDeps) {
     this.deps = deps
-    this.unread = new UnreadRecords(deps.clock)
+    this.unread = new UnreadableRecords(deps.clock)
   }
 
   /**

@@ -62,7 +62,7 @@ test('a record that was changed on the disk is never delivered; the queue goes o
     const { file, offset, queueOffset } = told!.fields
     const { physicalOffset } = sent[place]!
     deepEqual([file, offset, queueOffset], [LOG, physicalOffset, place], about)
-    deepEqual(it.store.damage, { found: 1, mended: 0 })
+    deepEqual(it.store.damage, { found: 1, repaired: 0 })
     const isInBody = at >= 88 && at < 188
     if (isInBody) equal(await it.resolve(it.store.readRecord(physicalOffset)), null, about)
   }
@@ -76,14 +76,14 @@ test('a damaged record is written anew from a copy, for good, and delivered', as
     change(store, LOG, all[8]!.physicalOffset + 1)
   })
   const asked: number[] = []
-  it.store.mendFrom((offset, size) => {
+  it.store.repairFrom((offset, size) => {
     asked.push(offset)
     return Promise.resolve(whole.subarray(offset, offset + size))
   })
   const bodies = await readAll(it)
   deepEqual(bodies, expected(-1))
   deepEqual(asked, [sent[7]!.physicalOffset, sent[8]!.physicalOffset])
-  deepEqual(it.store.damage, { found: 2, mended: 2 })
+  deepEqual(it.store.damage, { found: 2, repaired: 2 })
   const after = new TestStore(
     nextWorld(it.world, (clock) => it.world.disk.crash(powerCut(it.world.prng.fork()), clock)),
   )
@@ -96,7 +96,7 @@ test('a copy that is damaged too, or that nobody has, holds nobody up', async ()
   for (const answer of ['same', 'none']) {
     const { it } = await written((store, all) => change(store, LOG, all[3]!.physicalOffset + 90))
     let asked = 0
-    it.store.mendFrom((offset, size) => {
+    it.store.repairFrom((offset, size) => {
       asked++
       const bytes = Buffer.from(it.world.disk.contents().get(LOG)!)
       return Promise.resolve(answer === 'none' ? null : bytes.subarray(offset, offset + size))
@@ -114,7 +114,7 @@ test('readers wait for whoever may have a copy and does not answer', async () =>
     change(store, LOG, all[3]!.physicalOffset + 90)
   })
   let asked = 0
-  it.store.mendFrom((offset, size) => {
+  it.store.repairFrom((offset, size) => {
     if (++asked < 3) return Promise.reject(new Error('the slave does not answer'))
     return Promise.resolve(whole.subarray(offset, offset + size))
   })
@@ -150,14 +150,14 @@ for (const [title, places] of [
     // A master that takes back the end of its log repairs it in this way, before anybody uses the queues.
     const damaged = sent.slice(-places.length)
     const sizes = new Map(damaged.map(({ physicalOffset, size }) => [physicalOffset, size]))
-    it.store.mendFrom((offset) => {
+    it.store.repairFrom((offset) => {
       const size = sizes.get(offset)
       return Promise.resolve(size === undefined ? null : whole.subarray(offset, offset + size))
     })
     for (const { physicalOffset, size } of [...damaged.toReversed(), ...damaged]) {
       await it.resolve(it.store.readRecordAnew(physicalOffset, size))
     }
-    it.store.mendFrom(null)
+    it.store.repairFrom(null)
     deepEqual(it.bodies(), expected(-1))
     deepEqual(it.events('consume-queue-tail-dropped'), [])
   })

@@ -45,7 +45,7 @@ export class DamagedRecords {
   /** Number of different damaged places found since the start. */
   found = 0
   /** Number of damaged records that were replaced by a good copy. */
-  mended = 0
+  repaired = 0
   private readonly deps: DamagedRecordsDeps
   private fetch: FetchRecord | null = null
   /** Monotonic time from which on a copy may be requested again, by the record's offset. */
@@ -59,8 +59,8 @@ export class DamagedRecords {
     this.deps = deps
   }
 
-  /** See MessageStore.mendFrom. */
-  mendFrom(fetch: FetchRecord | null): void {
+  /** See MessageStore.repairFrom. */
+  repairFrom(fetch: FetchRecord | null): void {
     this.fetch = fetch
     this.known.clear()
   }
@@ -103,7 +103,7 @@ export class DamagedRecords {
       const bytes = await this.ask(fetch, offset, size)
       if (bytes !== null) {
         await rewriteRecord(this.deps, offset, bytes)
-        this.mended++
+        this.repaired++
         log.warn(
           { event: 'record_mended', ...this.place(offset), size },
           'written anew from a copy',
@@ -117,7 +117,7 @@ export class DamagedRecords {
   }
 
   /**
-   * Repeats the request until every node that may have a copy has answered, or `mendFrom(null)` says that there is none
+   * Repeats the request until every node that may have a copy has answered, or `repairFrom(null)` says that there is none
    * to ask.
    */
   private async ask(fetch: FetchRecord, offset: number, size: number): Promise<Uint8Array | null> {

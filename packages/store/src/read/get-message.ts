@@ -9,7 +9,7 @@ import type { DamagedRecords } from './damaged-records.ts'
 import { type GetQuery, type GetStatus, NO_QUERY } from './get-query.ts'
 import { LOAD_ATTEMPTS_MAX, type LogBlock, type LogReader } from './log-reader.ts'
 import { RecordCheck } from './record-check.ts'
-import { isBadPlace } from './unread-records.ts'
+import { isBadPlace } from './unreadable-records.ts'
 
 /** The parts of the store that a read uses. */
 export interface ReadDeps {

@@ -7,7 +7,7 @@ import type { DamagedRecords } from './damaged-records.ts'
 import { unitAt } from './find-offset.ts'
 import type { LogReader } from './log-reader.ts'
 import { isRecordOf } from './record-check.ts'
-import { isBadPlace } from './unread-records.ts'
+import { isBadPlace } from './unreadable-records.ts'
 
 export interface RecordSource {
   reader: Pick<LogReader, 'fetch'>

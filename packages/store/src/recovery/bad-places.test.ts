@@ -65,7 +65,7 @@ class Scene {
 
   /** Lets the store take its records from another copy of the log. */
   async mend(): Promise<void> {
-    this.again.store.mendFrom((offset) => {
+    this.again.store.repairFrom((offset) => {
       const size = this.sent.find(({ physicalOffset }) => physicalOffset === offset)?.size
       return Promise.resolve(size === undefined ? null : this.whole.subarray(offset, offset + size))
     })

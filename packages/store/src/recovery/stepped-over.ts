@@ -27,7 +27,7 @@ interface SteppedOverDeps {
   dispatcher: RecordDispatcher
   log: StoreLogger
   /** Called when no record is missing any more. */
-  mended: () => void
+  repaired: () => void
 }
 
 interface Range {
@@ -78,14 +78,14 @@ export class SteppedOver {
     this.ranges = [...others, merged].sort((a, b) => a.from - b.from)
     this.retryMs = RETRY_MIN_MS
     if (this.source !== null && !this.isMending)
-      this.mendFrom(this.source.fetch, this.source.sameBelow)
+      this.repairFrom(this.source.fetch, this.source.sameBelow)
   }
 
   /**
    * Begins to ask `fetch` for the missing records. Other copies have the same log as this one below the offset that
    * `sameBelow` returns.
    */
-  mendFrom(fetch: FetchRecord, sameBelow: () => number): void {
+  repairFrom(fetch: FetchRecord, sameBelow: () => number): void {
     this.source = { fetch, sameBelow }
     this.timer?.cancel()
     if (this.isStopped || !this.isOpen) return
@@ -107,7 +107,7 @@ export class SteppedOver {
     this.isMending = true
     await this.mend(this.source.fetch, this.source.sameBelow())
     this.isMending = false
-    this.mendFrom(this.source.fetch, this.source.sameBelow)
+    this.repairFrom(this.source.fetch, this.source.sameBelow)
   }
 
   stop(): void {
@@ -133,7 +133,7 @@ export class SteppedOver {
       }
     }
     this.ranges = this.ranges.filter(({ from, to }) => from < to)
-    if (!this.isOpen) this.deps.mended()
+    if (!this.isOpen) this.deps.repaired()
   }
 
   /** Repairs the first record of the range. Returns false when no copy provides it. */

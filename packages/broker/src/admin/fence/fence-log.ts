@@ -7,8 +7,8 @@ import {
   type ConsumeQueue,
   type MessageStore,
   ROOM_FLOOR,
-  UNREAD_START_MS,
-  UnreadWait,
+  UNREADABLE_START_MS,
+  UnreadableWait,
 } from '@apogee/store'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { REVIVE_GROUP } from '../../pop/revive-log.ts'
@@ -61,7 +61,7 @@ export type AppendedFence =
  */
 export class FenceLog implements QueueWatcher {
   private readonly deps: FenceLogDeps
-  private readonly unread: UnreadWait
+  private readonly unread: UnreadableWait
   private queue: ConsumeQueue | null = null
   /** Queue offset of the next record to read. */
   private next = 0
@@ -77,7 +77,7 @@ export class FenceLog implements QueueWatcher {
 
   constructor(deps: FenceLogDeps) {
     this.deps = deps
-    this.unread = new UnreadWait(deps, UNREAD_START_MS)
+    this.unread = new UnreadableWait(deps, UNREADABLE_START_MS)
   }
 
   /** Reads the fences that are in their queue, and follows the queue from then on. Never rejects. */

@@ -4,7 +4,7 @@ import type { BrokerConfig } from '../../config/broker-config.ts'
 
 export interface PeerEditsDeps {
   log: Logger
-  node: Pick<RaftNode, 'aimAt' | 'edits' | 'isLeading' | 'leader' | 'membership' | 'term'>
+  node: Pick<RaftNode, 'reconfigure' | 'edits' | 'isLeading' | 'leader' | 'membership' | 'term'>
 }
 
 /**
@@ -53,7 +53,7 @@ export class PeerEdits {
       this.grownInTerm = node.term
       const { addresses, goal = addresses } = node.membership
       log.info({ event: 'raft_members_added', added }, 'dLegerPeers names new brokers: they join')
-      node.aimAt({ ...goal, ...added })
+      node.reconfigure({ ...goal, ...added })
     }
     const { code, message = '' } = this.problem ?? {}
     if (message === this.logged) return

@@ -85,7 +85,7 @@ export class RaftMember {
     this.node = new RaftNode(nodeOptions(values, deps), {
       env,
       log,
-      groupLog: store.joinRaftGroup(values.slaveTimeout),
+      raftLog: store.joinRaftGroup(values.slaveTimeout),
       identity,
       changed: () => {
         this.followConfig()
@@ -95,7 +95,7 @@ export class RaftMember {
       diverged: deps.diverged,
       reseed: (isApart) => this.reseed(isApart),
       failed: deps.failed,
-      handsOver: () => this.tellAll(),
+      beforeTransfer: () => this.tellAll(),
       committedIn: (tookMs) => this.commits.add(tookMs),
     })
     this.edits = new PeerEdits(config, { log, node: this.node })
@@ -216,7 +216,8 @@ export class RaftMember {
     const { clock } = this.deps.env
     const endMs = clock.monotonicMs() + HAND_OVER_MS
     this.tellAll()
-    while (this.node.handOver() && clock.monotonicMs() < endMs) await sleep(clock, LOOK_MS)
+    while (this.node.transferLeadership() && clock.monotonicMs() < endMs)
+      await sleep(clock, LOOK_MS)
   }
 
   /** Called when the broker is about to stop. */

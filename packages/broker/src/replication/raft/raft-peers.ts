@@ -19,7 +19,12 @@ export interface RaftPeersDeps {
   log: Logger
   node: Pick<
     RaftNode,
-    'aimAt' | 'isDoubtful' | 'isLeading' | 'isMembershipKept' | 'leaderAddress' | 'membership'
+    | 'reconfigure'
+    | 'isDoubtful'
+    | 'isLeading'
+    | 'isMembershipCommitted'
+    | 'leaderAddress'
+    | 'membership'
   >
   /** Guards an edited dLegerPeers against being overwritten, and hears when the file has the members. */
   edits?: { isOpen(): boolean; written(peers: Addresses): void }
@@ -88,12 +93,12 @@ export class RaftPeers {
       const master = node.leaderAddress ?? 'not elected yet'
       return `only the master changes the members of the group: it is ${master}`
     }
-    const refusal = node.aimAt(goal)
+    const refusal = node.reconfigure(goal)
     if (refusal !== null) return refusal.message
     const endMs = clock.monotonicMs() + CHANGE_MS
     const isKept = (): boolean => {
       const { addresses, goal: next = addresses } = node.membership
-      return node.isMembershipKept && sameAddresses(next, goal)
+      return node.isMembershipCommitted && sameAddresses(next, goal)
     }
     while (!isKept()) {
       if (!node.isLeading || clock.monotonicMs() > endMs) {

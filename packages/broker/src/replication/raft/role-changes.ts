@@ -88,7 +88,7 @@ export class RoleChanges {
     const { forwarder, member, services } = this.deps
     // An empty group whose name belongs to other brokers must stay empty: with messages, it could claim that name.
     if (services.outer.holders.length > 0 && !services.claim.hasMessages) return false
-    return this.hasBegun && !member.node.isHandingOver && forwarder.isDrained
+    return this.hasBegun && !member.node.isTransferring && forwarder.isDrained
   }
 
   stop(): void {

@@ -14,12 +14,13 @@ export function storeNoteOf({ index }: SimNode): HaStoreNote {
 /** `restart` starts the master again, so that it takes the log of a slave that is ahead. */
 export function masterConflicts(master: SimNode, restart: () => void): MasterConflicts {
   return {
-    judged: (_brokerId, { kind, part }) => {
+    onVerdict: (_brokerId, { kind, part }) => {
       const { appended, minOffset } = master.replication
       if (kind === 'ahead' && (appended === part.from || appended === minOffset)) restart()
       return Promise.resolve(partOf(master, minOffset))
     },
-    takesFrom: () => demand(false, 'a slave that sends verdicts was taken for an old one') as never,
+    recoversTailFrom: () =>
+      demand(false, 'a slave that sends verdicts was taken for an old one') as never,
   }
 }
 
@@ -29,7 +30,7 @@ export function slaveConflicts(slave: SimNode, reseed: () => void): SlaveConflic
     mayReseed: () => true,
     reseed,
     describe: (_kind, from) => Promise.resolve(partOf(slave, from)),
-    judged: () => {},
+    onVerdict: () => {},
   }
 }
 

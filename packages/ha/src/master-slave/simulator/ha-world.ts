@@ -4,7 +4,7 @@ import type { LogReplication } from '@apogee/store'
 import { HaMaster } from '../ha-master.ts'
 import { HaSlave } from '../ha-slave.ts'
 import type { HaSlaveStatus } from '../ha-status.ts'
-import { LostTail } from '../lost-tail.ts'
+import { TailFetcher } from '../tail-fetcher.ts'
 import { Attackers } from './attackers.ts'
 import { demand } from './breach.ts'
 import { masterConflicts, slaveConflicts, storeNoteOf } from './conflicts.ts'
@@ -130,7 +130,7 @@ export class HaWorld {
       await log.setReplica(true)
       if (!isCurrent()) return
       const deps = { env: node.tracked!, log: this.logger(node), replication }
-      node.lostTail = new LostTail(options, { ...deps, repair: () => Promise.resolve() })
+      node.lostTail = new TailFetcher(options, { ...deps, repair: () => Promise.resolve() })
       const { answered, missing, taken } = await node.lostTail.run()
       if (!isCurrent()) return
       node.lostTail = null

@@ -1,5 +1,5 @@
 import type { HaCommonOptions, HaMasterOptions, HaSlaveOptions } from '../ha-options.ts'
-import type { LostTailOptions } from '../lost-tail.ts'
+import type { TailFetcherOptions } from '../tail-fetcher.ts'
 import type { HistoryPlan } from './history-plan.ts'
 
 // All times are short, so that a history of one second includes heartbeats, time-outs and retries.
@@ -40,7 +40,7 @@ export function masterOptions(plan: HistoryPlan): HaMasterOptions {
 }
 
 /** `known`: brokerIds of the slaves that have followed since the end of the master's log was last settled. */
-export function lostTailOptions(plan: HistoryPlan, known: readonly number[]): LostTailOptions {
+export function lostTailOptions(plan: HistoryPlan, known: readonly number[]): TailFetcherOptions {
   return {
     ...common(plan, 0),
     host: MASTER_ADDRESS,

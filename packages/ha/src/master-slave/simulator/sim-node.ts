@@ -3,7 +3,7 @@ import type { SimHost } from '@apogee/env/sim'
 import type { LogReplication } from '@apogee/store'
 import type { HaMaster } from '../ha-master.ts'
 import type { HaSlave } from '../ha-slave.ts'
-import type { LostTail } from '../lost-tail.ts'
+import type { TailFetcher } from '../tail-fetcher.ts'
 import { demand } from './breach.ts'
 import { type Held, holdsSame, type NodeLog } from './node-log.ts'
 import { TrackedEnv } from './tracked-env.ts'
@@ -22,7 +22,7 @@ export class SimNode {
   master: HaMaster | null = null
   slave: HaSlave | null = null
   /** Set while the master copies the lost end of its log from its slaves. */
-  lostTail: LostTail | null = null
+  lostTail: TailFetcher | null = null
   /**
    * Rises whenever the log is opened or the process ends. What was true in another life says nothing about the current one.
    */

@@ -13,12 +13,12 @@ import { decodeRecords } from '@apogee/protocol'
 import {
   type AckSink,
   APPEND_OK,
-  cutClosedLog,
   type LogReplication,
   MessageStore,
   type MessageStoreOptions,
   messageStoreDefaults,
   type StoreLogger,
+  truncateClosedLog,
 } from '@apogee/store'
 import { addressOf } from './history-options.ts'
 import type { HistoryPlan } from './history-plan.ts'
@@ -133,7 +133,7 @@ class StoreNodeLog implements NodeLog {
   async cut({ at, end }: { at: number; end: number }): Promise<void> {
     const { clock, disk } = this.env!
     const keep = `${ROOT}/diverged/${at}-${clock.wallMs()}.log`
-    await cutClosedLog(this.options, { clock, disk, log: NO_LOG }, { at, end, keep })
+    await truncateClosedLog(this.options, { clock, disk, log: NO_LOG }, { at, end, keep })
   }
 
   wipe(): void {

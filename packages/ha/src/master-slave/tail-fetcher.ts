@@ -15,7 +15,7 @@ import { NextRecord } from './next-record.ts'
 import { RepairedLog } from './repaired-log.ts'
 import { reversedSlave } from './reversed-slave.ts'
 
-export interface LostTailOptions extends HaCommonOptions, TailSearchOptions {
+export interface TailFetcherOptions extends HaCommonOptions, TailSearchOptions {
   /** Address of the master's replication port, to which its slaves connect. */
   host: string
   port: number
@@ -40,7 +40,7 @@ export interface TailSource {
   readonly host: string
 }
 
-interface LostTailDeps extends HaDeps {
+interface TailFetcherDeps extends HaDeps {
   /**
    * Writes whole copies in the places of damaged records, as far as the store can see the damage. Must not reject. What
    * only a slave has is copied after that, because the store drops what is damaged at the end of a queue before it adds
@@ -55,7 +55,7 @@ interface LostTailDeps extends HaDeps {
   readonly onHeld?: (slave: TailSource) => void
 }
 
-interface LostTailReport {
+interface TailFetchReport {
   /** Bytes that were copied back from slaves. */
   readonly taken: number
   /** brokerIds of the slaves whose logs were compared with this one. */
@@ -78,9 +78,9 @@ const FINAL: ReadonlySet<string> = new Set(['HA_DIVERGED', 'HA_DIVERGED_TOO_FAR'
  * A power cut may have damaged records as well. Where the logs differ, the master fetches the slave's record. If it is
  * the same one and only damaged here, the logs are compared again with that copy, when the slave connects next.
  */
-export class LostTail {
-  private readonly options: LostTailOptions
-  private readonly deps: LostTailDeps
+export class TailFetcher {
+  private readonly options: TailFetcherOptions
+  private readonly deps: TailFetcherDeps
   private readonly log: RepairedLog
   private readonly allowed: PeerFilter
   private readonly limited: LimitedLog
@@ -93,7 +93,7 @@ export class LostTail {
   /** Ends a connection whose first bytes do not come. */
   private openingTimer: Timer | null = null
   private timer: Timer | null = null
-  private done: ((report: LostTailReport) => void) | null = null
+  private done: ((report: TailFetchReport) => void) | null = null
   /** The offset at which this log differs from that of a slave, and may be damaged; −1: there is none. */
   private differsAt = -1
   private isRepairing = false
@@ -103,7 +103,7 @@ export class LostTail {
   private isPatient = true
 
   /** Throws HA_ALLOWED_PEERS_INVALID. */
-  constructor(options: LostTailOptions, deps: LostTailDeps) {
+  constructor(options: TailFetcherOptions, deps: TailFetcherDeps) {
     this.options = options
     this.deps = deps
     this.log = new RepairedLog(deps.replication)
@@ -118,7 +118,7 @@ export class LostTail {
    * Resolves when all slaves that matter have answered (see TailSearch), or when the time is up.
    * Rejects when the port cannot be listened on.
    */
-  run(): Promise<LostTailReport> {
+  run(): Promise<TailFetchReport> {
     const { env } = this.deps
     const { host, port } = this.options
     return new Promise((resolve, reject) => {

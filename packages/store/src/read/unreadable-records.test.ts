@@ -1,7 +1,7 @@
 import { equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ManualClock } from '@apogee/env/testing'
-import { UnreadRecords, UnreadWait } from './unread-records.ts'
+import { UnreadableRecords, UnreadableWait } from './unreadable-records.ts'
 
 const FIRST_MS = 60_000
 const MINUTE_MS = 60_000
@@ -15,7 +15,7 @@ const EIO: Error = errorOf('EIO')
 class Scene {
   readonly clock: ManualClock = new ManualClock()
   isReadable = true
-  readonly wait: UnreadWait = new UnreadWait(
+  readonly wait: UnreadableWait = new UnreadableWait(
     { clock: this.clock, store: { isLogReadable: () => Promise.resolve(this.isReadable) } },
     FIRST_MS,
   )
@@ -71,7 +71,7 @@ test('no record is lost while the disk gives back nothing at all', async () => {
 
 test('two failures of a waiting message that are far apart do not make it lost', () => {
   const clock = new ManualClock()
-  const unread = new UnreadRecords(clock)
+  const unread = new UnreadableRecords(clock)
   unread.failed(7, EIO)
   clock.advance(60 * MINUTE_MS)
   unread.failed(7, EIO)

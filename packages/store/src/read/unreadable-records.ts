@@ -1,12 +1,12 @@
 import type { Clock, DiskError } from '@apogee/env'
 
 /** A record that cannot be read for this long is given up. */
-export const UNREAD_MAX_MS = 600_000
+export const UNREADABLE_MAX_MS = 600_000
 /**
  * A broker that becomes the master first reads from the log which messages wait, and delivers none until it has read
  * everything. So it tries an unreadable record only for this long, and then goes on without it.
  */
-export const UNREAD_START_MS = 60_000
+export const UNREADABLE_START_MS = 60_000
 /** After a record that was given up, the next one that cannot be read is tried for this long only. */
 const NEXT_UNREAD_MS = 10_000
 /**
@@ -41,7 +41,7 @@ interface Failures {
  * The records that cannot be read, each with the time of its first failure. The user of this class chooses the numbers that
  * tell them apart: positions in the log, or numbers of larger parts of the log, which are then given up as a whole.
  */
-export class UnreadRecords {
+export class UnreadableRecords {
   private readonly clock: Clock
   private readonly failures = new Map<number, Failures>()
 
@@ -67,7 +67,7 @@ export class UnreadRecords {
     this.failures.delete(position)
   }
 
-  /** Whether the record could not be read for UNREAD_MAX_MS, so that it is given up. */
+  /** Whether the record could not be read for UNREADABLE_MAX_MS, so that it is given up. */
   isLost(position: number): boolean {
     const known = this.failures.get(position)
     return known !== undefined && isLong(known)
@@ -75,10 +75,10 @@ export class UnreadRecords {
 }
 
 function isLong({ lastMs, sinceMs }: Failures): boolean {
-  return lastMs - sinceMs >= UNREAD_MAX_MS
+  return lastMs - sinceMs >= UNREADABLE_MAX_MS
 }
 
-export interface UnreadWaitDeps {
+export interface UnreadableWaitDeps {
   readonly clock: Clock
   /** See MessageStore.isLogReadable. */
   readonly store: { isLogReadable(): Promise<boolean> }
@@ -90,8 +90,8 @@ export interface UnreadWaitDeps {
  * was skipped just before, the next one gets less time. While nothing at all can be read from the disk, no record is
  * skipped.
  */
-export class UnreadWait {
-  private readonly deps: UnreadWaitDeps
+export class UnreadableWait {
+  private readonly deps: UnreadableWaitDeps
   private readonly firstMs: number
   /** The record that the reader waits for; −1 for none. */
   private record = -1
@@ -101,7 +101,7 @@ export class UnreadWait {
   private lostMs = Number.NEGATIVE_INFINITY
 
   /** `firstMs`: how long to wait for a record, unless another one was given up just before. */
-  constructor(deps: UnreadWaitDeps, firstMs: number) {
+  constructor(deps: UnreadableWaitDeps, firstMs: number) {
     this.deps = deps
     this.firstMs = firstMs
   }

@@ -3,13 +3,13 @@ import { test } from 'node:test'
 import { silentLogger as log } from '@apogee/base'
 import { drainPromises } from '@apogee/env/sim'
 import { Drivers, masterOptions } from './drivers.fixture.ts'
-import { LostTail } from './lost-tail.ts'
+import { TailFetcher } from './tail-fetcher.ts'
 
-function lostTail({ m }: Drivers): LostTail {
+function lostTail({ m }: Drivers): TailFetcher {
   const search = { known: [1], needed: 1, waitMs: 60_000 }
   const options = { ...masterOptions(), ...search, connectTimeoutMs: 3000 }
   const repair = (): Promise<void> => Promise.resolve()
-  return new LostTail(options, { env: m.env, log, repair, replication: m.log })
+  return new TailFetcher(options, { env: m.env, log, repair, replication: m.log })
 }
 
 test('a slave that has to connect several times until the disk of its master is free leaves nothing behind', async () => {

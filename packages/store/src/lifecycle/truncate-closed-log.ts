@@ -11,7 +11,7 @@ import { createStoredParts, lockStore, type StoreDeps, type StoredParts } from '
 const COPY_BYTES = 1 << 20
 
 /** The part of a log to cut off, and the file that keeps it. */
-export interface LogCut {
+export interface LogTruncation {
   /** New end of the log: a record boundary. */
   at: number
   /** Old end of the log. Bytes behind it are erased too, but not kept. */
@@ -30,10 +30,10 @@ export interface LogCut {
  *
  * Throws STORE_LOCKED or LOG_CUT_OUTSIDE, or a DiskError when the disk fails.
  */
-export async function cutClosedLog(
+export async function truncateClosedLog(
   options: MessageStoreOptions,
   deps: StoreDeps,
-  cut: LogCut,
+  cut: LogTruncation,
 ): Promise<void> {
   const { disk } = deps
   const lock = lockStore(disk, options.root)
@@ -55,7 +55,7 @@ export async function cutClosedLog(
 export async function discardClosedLog(
   options: MessageStoreOptions,
   deps: StoreDeps,
-  kept: LogCut | null,
+  kept: LogTruncation | null,
 ): Promise<void> {
   const { disk, log } = deps
   const { root } = options
@@ -95,7 +95,7 @@ function removeTree(disk: Disk, path: string): void {
   disk.remove(path)
 }
 
-async function cutLog(parts: StoredParts, cut: LogCut): Promise<void> {
+async function cutLog(parts: StoredParts, cut: LogTruncation): Promise<void> {
   const { deps, files } = parts
   try {
     const { minOffset, endOffset } = files
@@ -113,7 +113,7 @@ async function cutLog(parts: StoredParts, cut: LogCut): Promise<void> {
 }
 
 /** Copies the part that will be cut off, without blocking the loop. The copy is synced when this resolves. */
-async function keepTail(disk: Disk, files: LogFiles, cut: LogCut): Promise<void> {
+async function keepTail(disk: Disk, files: LogFiles, cut: LogTruncation): Promise<void> {
   const folder = folderOf(cut.keep)
   disk.makeFolder(folder)
   const kept = disk.open(cut.keep, { create: true })
