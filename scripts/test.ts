@@ -9,7 +9,7 @@ import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { ALONE, ELSEWHERE, SEEDED, SIMULATED } from './test/long-tests.ts'
+import { ALONE, SEEDED, SIMULATED } from './test/long-tests.ts'
 
 const PATTERNS = [
   'packages/*/src/**/*.test.ts',
@@ -55,10 +55,7 @@ const isMeant = (file: string): boolean =>
   !args.includes(SIMULATED.has(file) ? '--others' : '--simulated')
 const long = Object.keys(SEEDED).filter(isMeant)
 const all = (isLong ? long : PATTERNS).flatMap((pattern) => globSync(pattern))
-const files =
-  patterns.length > 0
-    ? patterns.flatMap((pattern) => globSync(pattern))
-    : all.filter((file) => isLong || !ELSEWHERE.has(file))
+const files = patterns.length > 0 ? patterns.flatMap((pattern) => globSync(pattern)) : all
 if (files.length === 0) throw new Error(`no test file is ${patterns.join(' or ')}`)
 
 const counts = isLong ? Object.assign({}, ...Object.values(SEEDED)) : {}

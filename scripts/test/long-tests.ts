@@ -5,7 +5,7 @@
  * quick.
  */
 export const SEEDED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  'packages/apogee/src/embedded/leaks.test.ts': { APOGEE_CLUSTERS: '50' },
+  'e2e/seeds/leaks.test.ts': { APOGEE_CLUSTERS: '50' },
   'packages/apogee/src/embedded/replication.test.ts': { APOGEE_DELAY_LEVEL: '18' },
   'packages/broker/src/delivery-histories.test.ts': { APOGEE_DELIVERY_SEEDS: '40' },
   'packages/broker/src/fuzz.test.ts': { APOGEE_FUZZ_RUNS: '4' },
@@ -28,7 +28,7 @@ export const SEEDED: Readonly<Record<string, Readonly<Record<string, string>>>> 
     APOGEE_POP_CLIENT_ROUNDS: '8',
     APOGEE_POP_CLIENT_SEEDS: '8',
   },
-  'packages/client/src/soak.test.ts': { SOAK_HOURS: '1' },
+  'e2e/seeds/soak.test.ts': { SOAK_HOURS: '1' },
   'packages/ha/src/master-slave/simulator/hostile.test.ts': { APOGEE_HA_HOSTILE_SEEDS: '30' },
   'packages/ha/src/master-slave/simulator/replication-seeds.test.ts': { APOGEE_HA_SEEDS: '4000' },
   'packages/ha/src/master-slave/simulator/replication-stores.test.ts': {
@@ -37,7 +37,7 @@ export const SEEDED: Readonly<Record<string, Readonly<Record<string, string>>>> 
   },
   'packages/proxy/src/transport/fuzz.test.ts': { APOGEE_HTTP2_SEEDS: '400' },
   'packages/raft/src/simulator/raft-seeds.test.ts': { APOGEE_RAFT_SEEDS: '100000' },
-  'sim/bugs/found.test.ts': {},
+  'e2e/seeds/planted-bugs.test.ts': {},
   'sim/groups/groups.test.ts': { APOGEE_MODEL_SEEDS: '100' },
   'sim/sim.test.ts': { APOGEE_SIM_SEEDS: '1000' },
   'packages/store/src/lifecycle/cut-closed-log.test.ts': { APOGEE_CUT_CRASH_EVERY: '1' },
@@ -53,26 +53,9 @@ export const SEEDED: Readonly<Record<string, Readonly<Record<string, string>>>> 
 /** Random tests that take long, and that have nothing to do with the time of the machine: it may be busy meanwhile. */
 export const SIMULATED: ReadonlySet<string> = new Set([
   'packages/raft/src/simulator/raft-seeds.test.ts',
-  'sim/bugs/found.test.ts',
+  'e2e/seeds/planted-bugs.test.ts',
   'sim/groups/groups.test.ts',
   'sim/sim.test.ts',
-])
-
-/** Tests that only a certain suite runs, because they have no quick form or start dozens of processes. */
-export const ELSEWHERE: ReadonlySet<string> = new Set([
-  'packages/apogee/src/embedded/leaks.test.ts', // test:seeds
-  'packages/apogee/src/commands/cluster/cluster.test.ts', // test:cli
-  'packages/apogee/src/commands/message/consume/refusals.test.ts', // test:cli
-  'packages/apogee/src/commands/server-commands.test.ts', // test:cli
-  'packages/apogee/src/process/apache-shapes.test.ts', // test:cluster
-  'packages/apogee/src/process/drain.test.ts', // test:cli
-  'packages/apogee/src/process/grpc-part.test.ts', // test:cli
-  'packages/apogee/src/process/grpc-port.test.ts', // test:cli
-  'packages/apogee/src/process/log-cut.test.ts', // test:cli
-  'packages/apogee/src/tls/tls.test.ts', // test:cli
-  'packages/client/src/soak.test.ts', // test:seeds, test:soak
-  'scripts/pages.test.ts', // test:recipes
-  'sim/bugs/found.test.ts', // test:seeds
 ])
 
 /** Tests that need their own process: they count the resources of the process, or keep it busy for long. */

@@ -115,7 +115,9 @@ export function resolveImport(checkout: Checkout, from: string, specifier: strin
     if (checkout.texts.has(path)) return path
     return checkout.texts.has(`${path}.ts`) ? `${path}.ts` : null
   }
-  const [, name, sub] = /^@apogee\/([^/]+)(\/.+)?$/.exec(specifier) ?? []
+  // The package `apogee` is the only one without the scope.
+  const scoped = specifier.replace(/^apogee(?=\/|$)/, '@apogee/apogee')
+  const [, name, sub] = /^@apogee\/([^/]+)(\/.+)?$/.exec(scoped) ?? []
   if (name === undefined) return null
   return checkout.packages.get(name)?.exports.get(sub === undefined ? '.' : `.${sub}`) ?? null
 }

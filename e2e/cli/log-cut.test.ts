@@ -3,8 +3,7 @@ import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ApogeeProcess, runToEnd, testFolder } from '../testing/apogee-process.ts'
-import { RawClient } from '../testing/raw-client.ts'
+import { ApogeeProcess, RawClient, runToEnd, testFolder } from 'apogee/testing'
 
 const SMALL = [
   'mappedFileSizeCommitLog=1048576',

@@ -4,13 +4,13 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { dirname, join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { type Cluster, startCluster } from 'apogee'
-import { type Program, readPage } from './snippets/extract.ts'
-import { type Mutant, mutantsOf } from './snippets/mutants.ts'
-import { programFile, type Reader, runPageProgram, runStep } from './snippets/page.ts'
-import { programFolder, typeErrors } from './snippets/place.ts'
-import { problemOf, type RunOptions, runProgram } from './snippets/run.ts'
+import { type Program, readPage } from '../../scripts/snippets/extract.ts'
+import { type Mutant, mutantsOf } from '../../scripts/snippets/mutants.ts'
+import { programFile, type Reader, runPageProgram, runStep } from '../../scripts/snippets/page.ts'
+import { programFolder, typeErrors } from '../../scripts/snippets/place.ts'
+import { problemOf, type RunOptions, runProgram } from '../../scripts/snippets/run.ts'
 
-const root = join(import.meta.dirname, '..')
+const root = join(import.meta.dirname, '../..')
 const guide = join(root, 'docs', 'guide')
 const PAGES = [
   'README.md',

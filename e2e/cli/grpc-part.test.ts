@@ -16,10 +16,8 @@ import {
   MessageType,
 } from '@apogee/proxy/proto'
 import { GrpcClient } from '@apogee/proxy/testing'
-import { startCluster } from '../embedded/start-cluster.ts'
-import { ApogeeProcess, runToEnd, testFolder } from '../testing/apogee-process.ts'
-import { RawClient } from '../testing/raw-client.ts'
-import { startGrpcPort } from './grpc-port.ts'
+import { startCluster } from 'apogee'
+import { ApogeeProcess, RawClient, runToEnd, startGrpcPort, testFolder } from 'apogee/testing'
 
 const SERVERS = ['start', '--port', '0', '--namesrv-port', '0', '--set', 'grpcServerPort=0']
 const TOPIC = { resourceNamespace: '', name: 'TBW102' }

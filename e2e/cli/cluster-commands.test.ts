@@ -4,13 +4,18 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ApogeeProcess, type LogLine, runToEnd, testFolder } from '../../testing/apogee-process.ts'
-import { RawClient } from '../../testing/raw-client.ts'
-import { portBase } from './cluster-plan.ts'
-import type { NodeStatus } from './cluster-status.ts'
-import { readNodes } from './node-folders.ts'
-import { NodeProcess } from './node-process.ts'
-import { freeBase } from './port-search.ts'
+import {
+  ApogeeProcess,
+  freeBase,
+  type LogLine,
+  NodeProcess,
+  type NodeStatus,
+  portBase,
+  RawClient,
+  readNodes,
+  runToEnd,
+  testFolder,
+} from 'apogee/testing'
 
 interface Run {
   readonly code: number | NodeJS.Signals

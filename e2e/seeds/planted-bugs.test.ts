@@ -1,8 +1,8 @@
 // Part of `npm run test:seeds`: each planted mistake is found by the seed that its entry names, or by one of the first 500.
 import { notEqual } from 'node:assert/strict'
 import { test } from 'node:test'
-import { hunt } from '../hunt.ts'
-import { BUGS } from './catalogue.ts'
+import { BUGS } from '../../sim/bugs/catalogue.ts'
+import { hunt } from '../../sim/hunt.ts'
 
 for (const { name: bug, seed, shape, what } of BUGS) {
   if (seed === 0) continue

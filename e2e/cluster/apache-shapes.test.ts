@@ -3,8 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
-import { ApogeeProcess, testFolder } from '../testing/apogee-process.ts'
-import { RawClient } from '../testing/raw-client.ts'
+import { ApogeeProcess, RawClient, testFolder } from 'apogee/testing'
 
 // The clusters of two masters that Apache's distribution has files for. All of these say the same seven things; the broker
 // of 2m-noslave that is meant for traces says one more.

@@ -4,8 +4,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ResponseCode } from '@apogee/protocol'
-import { ApogeeProcess, testFolder } from '../testing/apogee-process.ts'
-import { RawClient } from '../testing/raw-client.ts'
+import { ApogeeProcess, RawClient, testFolder } from 'apogee/testing'
 
 const TOPIC = 'orders'
 

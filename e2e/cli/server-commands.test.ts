@@ -2,7 +2,7 @@ import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { ApogeeProcess, runToEnd, testFolder } from '../testing/apogee-process.ts'
+import { ApogeeProcess, runToEnd, testFolder } from 'apogee/testing'
 
 test('every help fits 80 columns and has an example', async () => {
   for (const command of [
@@ -143,7 +143,6 @@ test('a broker that is asked for access control does not start, and says how it 
 })
 
 test('a port that is taken ends the start with 1 and a code', async (t) => {
-  const { ApogeeProcess } = await import('../testing/apogee-process.ts')
   const first = await ApogeeProcess.serve(t, ['namesrv', '--port', '0'])
   const second = await runToEnd(['namesrv', '--port', String(first.ports.namesrv)])
   equal(second.code, 1)

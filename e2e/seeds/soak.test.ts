@@ -5,10 +5,7 @@ import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { Prng } from '@apogee/base'
-import { startConsumer } from './consumer/start-consumer.ts'
-import type { Producer } from './producer/producer.ts'
-import { startProducer } from './producer/start-producer.ts'
-import { ConsumerWorld } from './testing/consumer-world.ts'
+import { ConsumerWorld, type Producer, startConsumer, startProducer } from '@apogee/client/testing'
 
 const HOURS = Number(process.env['SOAK_HOURS'] ?? 1)
 const SEED = Number(process.env['APOGEE_SEED'] ?? 20_26)

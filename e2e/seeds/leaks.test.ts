@@ -3,8 +3,8 @@ import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { RawClient } from '../testing/raw-client.ts'
-import { startCluster } from './start-cluster.ts'
+import { startCluster } from 'apogee'
+import { RawClient } from 'apogee/testing'
 
 /** In tens. `npm run test:seeds` has a hundred. */
 const CLUSTERS = Number(process.env['APOGEE_CLUSTERS'] ?? 10)

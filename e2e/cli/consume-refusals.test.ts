@@ -1,8 +1,8 @@
 // Part of `npm run test:cli`: these tests wait for some seconds.
 import { equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
-import { startCluster } from '../../../embedded/start-cluster.ts'
-import { type CliResult, runCli } from '../../../testing/run-cli.ts'
+import { startCluster } from 'apogee'
+import { type CliResult, runCli } from 'apogee/testing'
 
 test('consume says that no broker has the group, when brokers do not create it', async () => {
   const config = { autoCreateSubscriptionGroup: false }

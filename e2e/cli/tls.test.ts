@@ -5,10 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { connect } from 'node:tls'
 import { ResponseCode } from '@apogee/protocol'
-import { ApogeeProcess, testFolder } from '../testing/apogee-process.ts'
-import { RawClient } from '../testing/raw-client.ts'
-import { runCli } from '../testing/run-cli.ts'
-import { selfSignedIdentity } from './self-signed.ts'
+import { ApogeeProcess, RawClient, runCli, selfSignedIdentity, testFolder } from 'apogee/testing'
 
 const UNVERIFIED = { rejectUnauthorized: false }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { framed, GREETING, GrpcClient } from '@apogee/proxy/testing'
-import { ApogeeProcess, runToEnd, testFolder } from '../testing/apogee-process.ts'
+import { ApogeeProcess, runToEnd, testFolder } from 'apogee/testing'
 
 const SERVERS = ['start', '--port', '0', '--namesrv-port', '0', '--set', 'grpcServerPort=0']
 const BALANCER = '127.0.0.2'

@@ -1,0 +1,12 @@
+// For the tests in e2e/. These names are not part of the public API.
+
+export { portBase } from '../commands/cluster/cluster-plan.ts'
+export type { NodeStatus } from '../commands/cluster/cluster-status.ts'
+export { readNodes } from '../commands/cluster/node-folders.ts'
+export { NodeProcess } from '../commands/cluster/node-process.ts'
+export { freeBase } from '../commands/cluster/port-search.ts'
+export { startGrpcPort } from '../process/grpc-port.ts'
+export { selfSignedIdentity } from '../tls/self-signed.ts'
+export { ApogeeProcess, type LogLine, runToEnd, testFolder } from './apogee-process.ts'
+export { RawClient } from './raw-client.ts'
+export { type CliResult, runCli } from './run-cli.ts'
