@@ -6,6 +6,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { afterEach, beforeEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { until } from '../harness/broker-facts.ts'
 import type { ClientProgram, CommandResults } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -93,12 +94,19 @@ async function disturbances(t: TestContext): Promise<void> {
   deepEqual(ended.failed, [])
 }
 
+/** Waits until a message of the broker is delivered later than `afterMs`. */
+async function deliveryFrom(brokerName: string, afterMs: number): Promise<void> {
+  await until(`a message of ${brokerName} is delivered`, DRAIN_LIMIT_MS, () =>
+    scene.members.deliveries.some(({ at, queue }) => at > afterMs && queue.startsWith(brokerName)),
+  )
+}
+
 async function oneBrokerDead(t: TestContext): Promise<void> {
   const [dead, alive] = scene.masters.brokers
   ok(dead !== undefined && alive !== undefined)
   await scene.members.join('apogee')
   await startSender()
-  await sleep(1000)
+  await Promise.all([dead, alive].map(({ name }) => deliveryFrom(name, 0)))
   await dead.kill()
   const killedAt = Date.now()
   await sleep(8000)
@@ -109,7 +117,7 @@ async function oneBrokerDead(t: TestContext): Promise<void> {
   ok(gapMs < 2000, `the queues of the broker that lives paused for ${gapMs} ms`)
   await dead.start()
   const backAt = Date.now()
-  await sleep(3000)
+  await deliveryFrom(dead.name, backAt)
   const ended = await scene.sender.run('stop-sender', { name: 's' })
   await assertAllDelivered(scene, ended, t)
   deepEqual(ended.failed, [])

@@ -3,6 +3,7 @@ import { deepEqual, ok } from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { judgeWhenDelivered, unsureBodies } from '../client/group-judge.ts'
 import { GroupMembers } from '../client/group-members.ts'
+import { until } from '../harness/broker-facts.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 
@@ -10,6 +11,8 @@ export const USERS_TOPIC = 'UsersTopic'
 
 /** After the loss of a commit, messages are delivered again. This must end within this time. */
 const DRAIN_MS = 30_000
+/** Allowance for messages that are delivered although their send was not acknowledged. */
+const UNSURE_MAX = 50
 
 export class Users {
   private readonly members: GroupMembers
@@ -38,6 +41,11 @@ export class Users {
 
   /** Stops the producer. Checks that every message with SEND_OK was delivered, and nothing that was never sent. */
   async judge(t: TestContext, acknowledgedMin: number): Promise<void> {
+    // On a busy machine the producer needs longer for its share of messages.
+    await until('enough messages are delivered', DRAIN_MS, () => {
+      const bodies = new Set(this.members.deliveries.map(({ body }) => body))
+      return bodies.size > acknowledgedMin + UNSURE_MAX
+    })
     const { failed, sent } = await this.sender.run('stop-sender', { name: 's' })
     const acknowledged = sent.filter(({ status }) => status === 'SEND_OK')
     const unsure = unsureBodies(failed)

@@ -3,9 +3,9 @@
 import { match } from 'node:assert/strict'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { startApache, startApacheNamesrv } from '../harness/apache.ts'
 import { startApogee, startApogeeNamesrv } from '../harness/apogee.ts'
+import { until } from '../harness/broker-facts.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import { assertDelivered } from '../harness/expect.ts'
 import { startJavaClient, startMqadmin } from '../harness/java-client.ts'
@@ -65,10 +65,12 @@ describe('NameServer and broker of different vendors', () => {
         match(route, new RegExp(`"?0"?\\s*:\\s*"${brokerAddr}"`))
         match(route, /"writeQueueNums":\s*4/)
         await target.stop()
-        await sleep(1000)
         // The broker has unregistered and closed its connection.
-        const gone = (await admin.run('topicRoute', { t: 'MixedTopic' })).output
-        match(gone, /CODE: 17 /)
+        await until('the route is gone', 20_000, async () => {
+          const gone = (await admin.run('topicRoute', { t: 'MixedTopic' })).output
+          match(gone, /CODE: 17 /)
+          return true
+        })
       } finally {
         await admin.stop()
         await target.kill()

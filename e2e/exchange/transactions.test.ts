@@ -7,6 +7,7 @@ import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startApache } from '../harness/apache.ts'
 import { startApogee } from '../harness/apogee.ts'
+import { until } from '../harness/broker-facts.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram, ReceivedMessage } from '../harness/client-program.ts'
 import { startJavaClient } from '../harness/java-client.ts'
@@ -65,6 +66,11 @@ async function exchange(
   const client = await startJavaClient({ version: rocketmqVersions.current, namesrvAddr, dir })
   const asked = async (): Promise<Record<string, number>> =>
     (await client.run('asked-transactions', { producerGroup })).checks
+  const askedAgain = (bodies: string[], before: Record<string, number>): Promise<number> =>
+    until('the producer is asked', 60_000, async () => {
+      const now = await asked()
+      return bodies.every((body) => (now[body] ?? 0) > (before[body] ?? 0))
+    })
   try {
     await client.run('create-topic', { topic, queues: 2 })
     const args = { topic, producerGroup, count: 20, outcomes: OUTCOMES.join(',') }
@@ -74,13 +80,14 @@ async function exchange(
     // The first broker has stored the decisions, and has asked about the other transactions. These are in the half
     // topic twice.
     deepEqual(bodiesOf(await consumeAll(client, 'first', 5)), named('commit'))
-    await sleep(2500)
+    const held = [...named('hold-commit'), ...named('hold-rollback')]
+    await askedAgain(held, {})
     const before = await asked()
     for (const body of named('hold-commit')) ok((before[body] ?? 0) > 0, body)
     await end(target, ending)
 
     target = await start(second, dir, ports)
-    await sleep(6000)
+    await askedAgain(held, await asked())
     const meanwhile = await asked()
     for (const outcome of ['hold-commit', 'hold-rollback']) {
       for (const body of named(outcome)) {

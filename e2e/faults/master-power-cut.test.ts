@@ -67,7 +67,8 @@ async function pairKeepsPromises(t: TestContext): Promise<void> {
   for (let cut = 0; cut < CUTS; cut++) {
     const load = new Load(history, random, nextId, new Map())
     await load.start(cluster.master.server.address)
-    await sleep(300 + random.below(900))
+    await load.waitForAcknowledged(51, 30_000)
+    await sleep(random.below(900))
     await cutPower()
     await load.stop()
     nextId = load.nextId

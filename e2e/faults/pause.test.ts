@@ -57,7 +57,7 @@ async function killWhilePaused(broker: FaultBroker): Promise<void> {
   const history = new History()
   const load = new Load(history, new Prng(1), 0, new Map())
   await load.start(broker.brokerAddr)
-  await sleep(500)
+  await load.waitForAcknowledged(200, 30_000)
   process.kill(running.pid, 'SIGSTOP')
   await sleep(200)
   await killAndWait(running)

@@ -36,7 +36,8 @@ describe(`a Raft group that loses power, seed ${SEED}`, () => {
     for (let cut = 0; cut < CUTS; cut++) {
       const load = new Load(history, random, nextId, new Map())
       await load.start((await group.leader()).server.address)
-      await sleep(500 + random.below(1000))
+      await load.waitForAcknowledged(51, 30_000)
+      await sleep(random.below(1000))
       const power = await volume.armPowerCut()
       await power.cut()
       await load.stop()

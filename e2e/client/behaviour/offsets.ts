@@ -1,6 +1,7 @@
 // Scenarios for offsets that other programs set, and for the offsets after a graceful end.
 import { deepEqual, equal } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { committedOffset } from '../../harness/broker-facts.ts'
 import {
   type Behaviour,
   type BehaviourContext,
@@ -26,8 +27,10 @@ async function reset(context: BehaviourContext): Promise<void> {
   await sleep(200)
   await context.send(...numbered('new', 10))
   await inbox.exactly(20)
-  // The broker has stored the offsets after this time, so there is something to reset.
-  await sleep(5500)
+  // There is something to reset only when the broker has the offsets.
+  const committed = (queueId: number): Promise<number> =>
+    committedOffset(context.target.brokerAddr, group, topic, queueId)
+  await until(async () => (await committed(0)) + (await committed(1)) === 20, 'committed offsets')
   const fields = { topic, group, timestamp: between, isForce: true }
   await context.admin(INVOKE_BROKER_TO_RESET_OFFSET, fields)
   await inbox.exactly(30, 1500)

@@ -57,7 +57,7 @@ async function underLoad<T>(
   const leader = await group.leader()
   const load = new Load(history, random, nextId, new Map(), LIGHT)
   await load.start(leader.server.address)
-  await sleep(300)
+  await load.waitForAcknowledged(1, 30_000)
   const others = group.nodes.filter((node) => node !== leader)
   const result = await cut(leader, others, load)
   await network.mend()
