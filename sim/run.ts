@@ -25,7 +25,7 @@ const HEAL_MS = 180_000
 const LINK_MS = 20_000
 /** The same with slow DNS: a broker resolves only two names at a time, and each takes up to five seconds. */
 const SLOW_LINK_MS = 60_000
-const MEND_MS = 65_000
+const REPAIR_MS = 65_000
 
 export interface Outcome {
   /** Description of the violation; null when there was none. */
@@ -214,8 +214,8 @@ class Run {
     if (this.plan.shape === 'multi-master') return
     const ends = (): number[] =>
       brokers.map(({ broker }) => broker?.services?.store.watermarks.dispatched ?? -1)
-    const isLevel = (): boolean => new Set(ends()).size === 1 && ends()[0]! >= 0
-    await this.expect(isLevel, HEAL_MS, () => `the brokers are not level: ${ends().join(', ')}`)
+    const isCaughtUp = (): boolean => new Set(ends()).size === 1 && ends()[0]! >= 0
+    await this.expect(isCaughtUp, HEAL_MS, () => `the brokers are not level: ${ends().join(', ')}`)
   }
 
   private get linkMs(): number {
@@ -275,7 +275,7 @@ class Run {
       let wrong = this.truth.differs(await this.shown(group), who)
       if (wrong !== null) {
         // A damaged message is requested from the other copies again after a minute, if none could provide it at first.
-        await this.cluster.pass(MEND_MS)
+        await this.cluster.pass(REPAIR_MS)
         wrong = this.truth.differs(await this.shown(group), who)
       }
       if (wrong !== null) throw new Breach(wrong)

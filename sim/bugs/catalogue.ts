@@ -50,8 +50,8 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 0,
     what: 'nodes that hear their leader vote for another one, so that its lease means nothing',
     file: `${CORE}/raft-core.ts`,
-    find: 'const isKept = hasLeader && !isTransfer',
-    replace: 'const isKept = false',
+    find: 'const isInLease = hasLeader && !isTransfer',
+    replace: 'const isInLease = false',
   },
   {
     name: 'old-terms-by-counting',
@@ -85,7 +85,7 @@ export const BUGS: readonly PlantedBug[] = [
     shape: 'dledger',
     seed: 6,
     what: 'a follower answers from its page cache (DLedger)',
-    file: `${RAFT_DRIVER}/log-copy.ts`,
+    file: `${RAFT_DRIVER}/follower-log.ts`,
     find: 'core.stored(replication.stored, nowMs)',
     replace: 'core.stored(replication.appended, nowMs)',
   },
@@ -122,7 +122,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 22,
     what: 'messages that a new leader does not have stay in the log (rocketmq#10666)',
     file: `${STORE}/raft-log.ts`,
-    find: 'this.parts.log.cut(to, done)',
+    find: 'this.parts.log.truncate(to, done)',
     replace: 'done()',
   },
   {
@@ -140,7 +140,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 0,
     what: 'queue offsets of messages that were cut are not given again',
     file: `${STORE}/raft-log.ts`,
-    find: 'takeBackOffsets(tail, queues, tailDispatcher.dispatched, log.appended)',
+    find: 'rollBackOffsets(tail, queues, tailDispatcher.dispatched, log.appended)',
     replace: '',
   },
   {
@@ -202,7 +202,7 @@ export const BUGS: readonly PlantedBug[] = [
     shape: 'dledger',
     seed: 1,
     what: 'a record that was damaged at a start is missing in its queue for good',
-    file: `${STORE}/recovery/stepped-over.ts`,
+    file: `${STORE}/recovery/skipped-ranges.ts`,
     find: 'if (this.isStopped || !this.isOpen) return',
     replace: 'return',
   },
@@ -250,7 +250,7 @@ export const BUGS: readonly PlantedBug[] = [
     file: `${RAFT_DRIVER}/restore-core.ts`,
     // The node neither doubts its empty log, nor believes the peers that remember another store.
     find: 'const core = new RaftCore(',
-    replace: `RaftCore.prototype.hasLostStore = RaftCore.prototype.hasOlderStore = () => {}
+    replace: `RaftCore.prototype.markStoreLost = RaftCore.prototype.markStoreOlder = () => {}
       const sure = { isDoubtful: false, isNew: false }
       const core = ((options, state, ...rest) => new RaftCore(options, end === 0 ? { ...state, ...sure } : state, ...rest))(`,
   },
@@ -269,7 +269,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 257,
     what: 'a node that starts shows what may not be committed',
     file: `${RAFT_DRIVER}/raft-node.ts`,
-    find: 'return this.fitness.isWhole(this.nowMs, isKnown) && isKnown',
+    find: 'return this.fitness.isRepairOver(this.nowMs, isKnown) && isKnown',
     replace: 'return true',
   },
   {
@@ -279,7 +279,7 @@ export const BUGS: readonly PlantedBug[] = [
     what: 'a follower commits what its full disk takes back',
     file: `${CORE}/state.ts`,
     find: 'Math.min(this.heardCommit, this.matched, this.stored)',
-    replace: 'Math.min(this.heardCommit, this.matched, this.whole)',
+    replace: 'Math.min(this.heardCommit, this.matched, this.completeEnd)',
   },
   {
     name: 'not-known-is-stored',
@@ -323,8 +323,8 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 0,
     what: 'a leader counts itself before its own disk has the messages',
     file: `${CORE}/leadership.ts`,
-    find: 'this.reached((peer) => peer.match, this.state.stored)',
-    replace: 'this.reached((peer) => peer.match, this.state.end)',
+    find: 'this.quorumValue((peer) => peer.match, this.state.stored)',
+    replace: 'this.quorumValue((peer) => peer.match, this.state.end)',
   },
   {
     name: 'slave-not-awaited',

@@ -61,10 +61,10 @@ export class MessageStore {
     const { log, queues, replication, tailDispatcher } = this.openParts
     replication.replica.reset()
     return new Promise((resolve, reject) => {
-      const look = (): void => {
+      const poll = (): void => {
         if (log.failure !== null) return reject(log.failure)
         if (tailDispatcher.dispatched < log.appended) {
-          this.deps.clock.after(SYNC_LOOK_MS, look)
+          this.deps.clock.after(SYNC_POLL_MS, poll)
           return
         }
         // The log, the queues and the ReplicaWriter read the mode from these options.
@@ -76,7 +76,7 @@ export class MessageStore {
         this.options.replica = isReplica
         resolve()
       }
-      look()
+      poll()
     })
   }
 
@@ -136,16 +136,16 @@ export class MessageStore {
   whenDurable(done: (isDurable: boolean) => void): void {
     const { log } = this.openParts
     const target = log.confirmed
-    const look = (): void => {
+    const poll = (): void => {
       const isOver = log.flushed >= target || log.failure !== null || log.unsynced
       if (isOver) return done(log.flushed >= target)
       // A sync that was already under way may have begun before the target was written: check again after each sync.
       log.flush(() => {
         if (log.flushed >= target) done(true)
-        else this.deps.clock.after(SYNC_LOOK_MS, look)
+        else this.deps.clock.after(SYNC_POLL_MS, poll)
       })
     }
-    look()
+    poll()
   }
 
   /** The log as replication reads and writes it. */
@@ -212,13 +212,13 @@ export class MessageStore {
   /**
    * Returns a copy of the record that starts at `physicalOffset`; `null` when there is none (any more), or it is damaged.
    * `size` is the record's size as its queue states it, or 0 when unknown. With a size, a damaged record is logged, and
-   * repaired from a copy if there is one, unless `isMended` is false. Rejects with a DiskError when the record cannot be
+   * repaired from a copy if there is one, unless `isRepaired` is false. Rejects with a DiskError when the record cannot be
    * read now.
    */
-  async readRecord(physicalOffset: number, size = 0, isMended = true): Promise<Buffer | null> {
+  async readRecord(physicalOffset: number, size = 0, isRepaired = true): Promise<Buffer | null> {
     const { log, readDeps } = this.openParts
     if (physicalOffset < 0 || physicalOffset >= log.confirmed) return null
-    const source = isMended ? readDeps : { ...readDeps, damaged: { report: () => null } }
+    const source = isRepaired ? readDeps : { ...readDeps, damaged: { report: () => null } }
     return recordAt(source, physicalOffset, size)
   }
 
@@ -242,8 +242,8 @@ export class MessageStore {
    * `physicalOffset` but cannot be read, it is reported as damaged, and repaired from a copy.
    */
   async readRecordAnew(physicalOffset: number, size: number): Promise<Buffer | null> {
-    const { queues, readDeps, reader, replication, steppedOver, tailDispatcher } = this.openParts
-    await steppedOver.mendAt(physicalOffset)
+    const { queues, readDeps, reader, replication, skippedRanges, tailDispatcher } = this.openParts
+    await skippedRanges.repairAt(physicalOffset)
     reader.forgetRange(physicalOffset, RECORD_BYTES_MAX)
     const isDispatched = physicalOffset < tailDispatcher.dispatched
     const isPlaced = async (record: Buffer, view: RecordView): Promise<boolean> =>
@@ -261,9 +261,9 @@ export class MessageStore {
    * nodes have the same log as this one below the offset that `sameBelow` returns, and maybe a different one above it.
    */
   repairFrom(fetch: FetchRecord | null, sameBelow: () => number = () => Infinity): void {
-    const { damaged, steppedOver } = this.openParts
+    const { damaged, skippedRanges } = this.openParts
     damaged.repairFrom(fetch)
-    if (fetch !== null) steppedOver.repairFrom(fetch, sameBelow)
+    if (fetch !== null) skippedRanges.repairFrom(fetch, sameBelow)
   }
 
   /**
@@ -271,7 +271,7 @@ export class MessageStore {
    * provide.
    */
   get lacksRecords(): boolean {
-    return this.openParts.steppedOver.isOpen
+    return this.openParts.skippedRanges.isOpen
   }
 
   /** The end of the last part of the log that replicas get as hole records; 0 without one. */
@@ -489,7 +489,7 @@ export class MessageStore {
 }
 
 /** Interval at which waiting calls check whether a write or sync has ended. */
-const SYNC_LOOK_MS = 2
+const SYNC_POLL_MS = 2
 
 /** Number of GetResult objects kept for reuse. Under load more are created, and dropped afterwards. */
 const FREE_RESULTS_MAX = 64

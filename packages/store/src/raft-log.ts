@@ -1,7 +1,7 @@
 import { MessageSysFlag } from '@apogee/protocol'
 import { NOT_KNOWN } from './commit-log/ack-queue.ts'
 import { RecordDraft } from './commit-log/record-draft.ts'
-import { takeBackOffsets } from './commit-log/tail.ts'
+import { rollBackOffsets } from './commit-log/tail.ts'
 import { CONTROL_TOPIC } from './dispatch/record-dispatcher.ts'
 import type { OpenStore } from './lifecycle/wire-store.ts'
 import type { LogReplication } from './replication/log-replication.ts'
@@ -47,7 +47,7 @@ export class RaftLog {
 
   /** Whether messages that were damaged when the store was opened may still come from the other nodes. */
   get lacksRecords(): boolean {
-    return this.parts.steppedOver.isOpen
+    return this.parts.skippedRanges.isOpen
   }
 
   /** Whether recovery may have cut off records that this node had synced; see RecoveredLog. */
@@ -88,15 +88,15 @@ export class RaftLog {
   follow(): void {
     const { log, options, queues, replication, tail, tailDispatcher } = this.parts
     if (!options.replica) {
-      takeBackOffsets(tail, queues, tailDispatcher.dispatched, log.appended)
+      rollBackOffsets(tail, queues, tailDispatcher.dispatched, log.appended)
       options.replica = true
     }
     replication.replica.reset()
     log.gate.failAll(NOT_KNOWN)
   }
 
-  /** See LogPipeline.cut. */
-  cut(to: number, done: () => void): void {
-    this.parts.log.cut(to, done)
+  /** See LogPipeline.truncate. */
+  truncate(to: number, done: () => void): void {
+    this.parts.log.truncate(to, done)
   }
 }

@@ -30,7 +30,7 @@ export class ApacheSession extends SlaveSession {
     writeApacheReport(into, 0, offset)
   }
 
-  protected take(bytes: Buffer): void {
+  protected parse(bytes: Buffer): void {
     this.reader.push(bytes)
     this.readOn()
   }

@@ -121,7 +121,7 @@ export class ApogeeSession extends SlaveSession {
     sealHaFrame(into, HaFrameType.ACK, offset, 0)
   }
 
-  protected take(bytes: Buffer): void {
+  protected parse(bytes: Buffer): void {
     const rest = this.openingSize < HA_MAGIC_SIZE ? this.readOpening(bytes) : bytes
     if (this.isOver || rest.length === 0) return
     this.reader.push(rest)
@@ -146,7 +146,7 @@ export class ApogeeSession extends SlaveSession {
     this.openingSize += take
     if (this.openingSize === HA_MAGIC_SIZE && this.opening.equals(HA_LOST_TAIL_MAGIC)) {
       this.isOver = true
-      this.host.lend(this, bytes.subarray(take))
+      this.host.serveTail(this, bytes.subarray(take))
     } else if (this.openingSize === HA_MAGIC_SIZE) {
       const isOurs = this.opening.equals(HA_MASTER_MAGIC)
       this.isOver = !isOurs

@@ -42,12 +42,12 @@ export class HaMaster {
   private endProgress: (() => void) | null = null
   private stopped = false
   // Arguments of the last `setReplicated`.
-  private toldReplicated = -1
-  private toldAvailable = false
+  private publishedReplicated = -1
+  private publishedAvailable = false
   /** `inSyncReplicas` as last logged. */
-  private toldInSync = 1
+  private loggedInSync = 1
   /** Number of the log file with the last `keepFrom` offset. */
-  private toldKeepFile = Number.POSITIVE_INFINITY
+  private publishedKeepFile = Number.POSITIVE_INFINITY
 
   /** Throws HA_ALLOWED_PEERS_INVALID. */
   constructor(options: HaMasterOptions, deps: HaMasterDeps) {
@@ -222,27 +222,27 @@ export class HaMaster {
     const { replication } = this.deps
     const { sync, keepFrom } = this.core
     const { replicated, available } = sync
-    this.tellInSync(available)
+    this.logInSync(available)
     if (this.waitsForSlaves) {
-      if (replicated !== this.toldReplicated || available !== this.toldAvailable) {
-        this.toldReplicated = replicated
-        this.toldAvailable = available
+      if (replicated !== this.publishedReplicated || available !== this.publishedAvailable) {
+        this.publishedReplicated = replicated
+        this.publishedAvailable = available
         replication.setReplicated(replicated, available)
       }
     }
     // Retention deletes whole files, so that the store need not hear of moves within a file.
     const keepFile = Math.floor(keepFrom / replication.fileSize)
-    if (keepFile === this.toldKeepFile) return
-    this.toldKeepFile = keepFile
+    if (keepFile === this.publishedKeepFile) return
+    this.publishedKeepFile = keepFile
     replication.keepFrom(keepFrom)
   }
 
   /** Logs each change of the number of replicas in sync; as a warning when acknowledgements need more than there are. */
-  private tellInSync(available: boolean): void {
+  private logInSync(available: boolean): void {
     const { inSyncReplicas } = this
-    if (inSyncReplicas === this.toldInSync) return
-    const before = this.toldInSync
-    this.toldInSync = inSyncReplicas
+    if (inSyncReplicas === this.loggedInSync) return
+    const before = this.loggedInSync
+    this.loggedInSync = inSyncReplicas
     const isWarning = this.waitsForSlaves && !available
     const level = isWarning ? 'warn' : 'info'
     this.deps.log[level]({ event: 'ha_in_sync', inSyncReplicas, before, available })

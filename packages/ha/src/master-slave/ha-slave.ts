@@ -66,10 +66,10 @@ export class HaSlave {
   private running = false
   private lastReadTimestamp = 0
   private lastWriteTimestamp = 0
-  // State, target and problem as last reported by tell().
-  private toldState: HaSlaveState = 'idle'
-  private toldTarget: HaTarget | null = null
-  private toldProblem: HaRefusal | null = null
+  // State, target and problem as last reported by reportChange().
+  private reportedState: HaSlaveState = 'idle'
+  private reportedTarget: HaTarget | null = null
+  private reportedProblem: HaRefusal | null = null
 
   constructor(options: HaSlaveOptions, deps: HaSlaveDeps) {
     const { env, replication } = deps
@@ -93,7 +93,7 @@ export class HaSlave {
         this.rate.add(bytes, env.clock.monotonicMs())
       },
       mayAcknowledge: () => this.acknowledge(),
-      lend: (session, bytes) => this.lend(session, bytes),
+      serveTail: (session, bytes) => this.serveTail(session, bytes),
     }
     this.endProgress = replication.onProgress(() => this.progressed())
   }
@@ -154,7 +154,7 @@ export class HaSlave {
     }
     this.running = false
     this.arm()
-    this.tell()
+    this.reportChange()
   }
 
   private perform(action: SlaveAction): void {
@@ -177,7 +177,7 @@ export class HaSlave {
         this.diverged(action.at, action.end)
         break
       case 'verdict':
-        void this.tellVerdict(action.verdict, action.from)
+        void this.sendVerdict(action.verdict, action.from)
         break
       case 'reseed':
         this.endProgress()
@@ -248,13 +248,13 @@ export class HaSlave {
     this.run()
   }
 
-  private lend(session: SlaveSession, bytes: Buffer): void {
+  private serveTail(session: SlaveSession, bytes: Buffer): void {
     const closed = (error: Error | null): void => {
       this.tailServer = null
       const message = error?.message ?? 'the master has taken back what it lacked'
       this.ifCurrent(session, () => this.core.closed(message, this.nowMs))
     }
-    this.core.lent(this.nowMs)
+    this.core.tailRecoveryStarted(this.nowMs)
     this.tailServer = new TailServer(session.socket, this.host.options, this.deps, closed)
     this.tailServer.read(bytes)
     this.run()
@@ -275,11 +275,11 @@ export class HaSlave {
     this.deps.onDiverged({ at, end })
   }
 
-  private async tellVerdict(kind: HaVerdict['kind'], from: number): Promise<void> {
+  private async sendVerdict(kind: HaVerdict['kind'], from: number): Promise<void> {
     const { core, session } = this
     const { conflicts } = this.deps
     if (!(session instanceof ApogeeSession)) return
-    if (conflicts === undefined) return core.verdictTold(kind, this.nowMs)
+    if (conflicts === undefined) return core.verdictSent(kind, this.nowMs)
     const part = await conflicts.describe(kind, from)
     if (part === null) {
       const message = `the record at ${from} was damaged, and the logs are compared again`
@@ -290,7 +290,7 @@ export class HaSlave {
     const told = (theirs: HaVerdict | null): void =>
       this.ifCurrent(session, () => {
         conflicts.onVerdict({ kind, part }, theirs?.part ?? null)
-        core.verdictTold(kind, this.nowMs)
+        core.verdictSent(kind, this.nowMs)
       })
     if (core.masterStore === null) told(null)
     else if (this.session === session) session.sendVerdict({ kind, part }, told)
@@ -322,7 +322,7 @@ export class HaSlave {
   /** Called when the store has stored more, or has room again. */
   private progressed(): void {
     if (this.core.state === 'following') this.acknowledge()
-    this.session?.checkKept()
+    this.session?.checkForDroppedBytes()
     this.session?.resume()
     if (!this.core.isConnected) this.run()
   }
@@ -363,7 +363,7 @@ export class HaSlave {
 
   private tick(): void {
     this.timerDueMs = Number.POSITIVE_INFINITY
-    this.session?.checkKept()
+    this.session?.checkForDroppedBytes()
     if (this.core.tick(this.nowMs) === 'heartbeat') {
       this.core.wrote(this.nowMs)
       this.sendAck(this.storedOffset)
@@ -371,18 +371,18 @@ export class HaSlave {
     this.run()
   }
 
-  private tell(): void {
+  private reportChange(): void {
     const { state, target, problem } = this.core
     const isSame =
-      state === this.toldState &&
-      target === this.toldTarget &&
-      isSameProblem(problem, this.toldProblem)
+      state === this.reportedState &&
+      target === this.reportedTarget &&
+      isSameProblem(problem, this.reportedProblem)
     if (isSame) return
     this.log(state, problem)
     if (state === 'following') this.deps.onVerified?.(this.core.masterStore)
-    this.toldState = state
-    this.toldTarget = target
-    this.toldProblem = problem
+    this.reportedState = state
+    this.reportedTarget = target
+    this.reportedProblem = problem
     this.deps.onChange?.(this.status)
   }
 
@@ -393,17 +393,17 @@ export class HaSlave {
   private log(state: HaSlaveState, problem: HaRefusal | null): void {
     const { log, replication } = this.deps
     const master = this.core.target?.address ?? ''
-    if (state === 'following' && this.toldState !== 'following') {
+    if (state === 'following' && this.reportedState !== 'following') {
       log.info({ event: 'ha_follows', master, offset: replication.appended })
     }
-    if (problem === null || isSameProblem(problem, this.toldProblem)) return
+    if (problem === null || isSameProblem(problem, this.reportedProblem)) return
     const fields = {
       event: 'ha_not_following',
       code: problem.code,
       reason: problem.message,
       master,
     }
-    if (problem.code === this.toldProblem?.code) log.debug(fields)
+    if (problem.code === this.reportedProblem?.code) log.debug(fields)
     else log.warn(fields)
   }
 }

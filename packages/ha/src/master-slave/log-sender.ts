@@ -6,7 +6,7 @@ import {
   writeApacheTransferHeader,
 } from '@apogee/protocol'
 import type { LogReplication } from '@apogee/store'
-import { CopyPace } from '../copy-pace.ts'
+import { CatchUpThrottle } from '../catch-up-throttle.ts'
 import type { MasterCore } from './core/master-core.ts'
 import type { Peer } from './core/peer.ts'
 
@@ -47,11 +47,11 @@ export class LogSender {
   private pumping = false
   private blocked = false
   private stopped = false
-  private readonly pace: CopyPace
+  private readonly throttle: CatchUpThrottle
 
   constructor(deps: LogSenderDeps) {
     this.deps = deps
-    this.pace = new CopyPace(deps.clock, () => this.pump())
+    this.throttle = new CatchUpThrottle(deps.clock, () => this.pump())
     this.headSize = deps.peer.protocol === 'apache' ? APACHE_TRANSFER_HEADER_SIZE : HA_DATA_AT
     deps.replication.resumeAt?.(deps.peer.sent)
   }
@@ -82,7 +82,8 @@ export class LogSender {
    * Starts to read the next frame. Returns true if that frame was read and sent synchronously, so that another may follow.
    */
   private startRead(): boolean {
-    if (this.stopped || this.blocked || this.pace.isResting || this.reading !== null) return false
+    if (this.stopped || this.blocked || this.throttle.isPaused || this.reading !== null)
+      return false
     const { core, peer, clock, replication } = this.deps
     const size = core.sendSize(peer, clock.monotonicMs())
     const buffer = size > 0 ? this.takeBuffer() : null
@@ -113,7 +114,7 @@ export class LogSender {
     core.sent(peer, size, clock.monotonicMs())
     if (!socket.write(buffer.bytes.subarray(0, frameSize), buffer.sent)) this.blocked = true
     const { written: end } = replication
-    this.pace.sent(size, { end, gap: end - peer.sent })
+    this.throttle.sent(size, { end, gap: end - peer.sent })
   }
 
   private takeBuffer(): FrameBuffer | null {

@@ -24,13 +24,13 @@ export class NextRecord implements LogReplication {
   readonly stored: number
   readonly replica: ReplicaWriter
   private readonly log: LogReplication
-  private readonly came: (record: Buffer) => void
+  private readonly onRecord: (record: Buffer) => void
   private bytes: Buffer = Buffer.alloc(0)
 
-  /** `came` is called once, with the record; with an empty one when there is none. */
-  constructor(log: LogReplication, end: number, came: (record: Buffer) => void) {
+  /** `onRecord` is called once, with the record; with an empty one when there is none. */
+  constructor(log: LogReplication, end: number, onRecord: (record: Buffer) => void) {
     this.log = log
-    this.came = came
+    this.onRecord = onRecord
     this.fileSize = log.fileSize
     this.minOffset = log.minOffset
     this.appended = this.written = this.flushed = this.stored = end
@@ -40,7 +40,7 @@ export class NextRecord implements LogReplication {
         return received()
       },
       full: false,
-      append: (offset, bytes) => (offset === received() ? this.take(bytes) : REPLICA_GAP),
+      append: (offset, bytes) => (offset === received() ? this.collect(bytes) : REPLICA_GAP),
       reset: () => {},
       startAt: () => {},
     }
@@ -70,7 +70,7 @@ export class NextRecord implements LogReplication {
 
   keepFrom(): void {}
 
-  private take(bytes: Buffer): ReplicaStatus {
+  private collect(bytes: Buffer): ReplicaStatus {
     const before = this.bytes.length
     this.bytes = Buffer.concat([this.bytes, bytes])
     const { length } = this.bytes
@@ -78,7 +78,7 @@ export class NextRecord implements LogReplication {
     const isRecord = size > 0 && size <= RECORD_MAX
     if (isRecord && length < size) return REPLICA_OK
     const isFirst = before < 4 || before < size
-    if (isFirst) this.came(isRecord ? this.bytes.subarray(0, size) : Buffer.alloc(0))
+    if (isFirst) this.onRecord(isRecord ? this.bytes.subarray(0, size) : Buffer.alloc(0))
     return REPLICA_OK
   }
 }

@@ -31,7 +31,7 @@ export interface SlaveSessionHost {
    * Gives the socket to the host: the master has lost the end of its log and copies it from this slave. `bytes` are
    * those that arrived behind the master's magic.
    */
-  lend(session: SlaveSession, bytes: Buffer): void
+  serveTail(session: SlaveSession, bytes: Buffer): void
 }
 
 /**
@@ -63,9 +63,9 @@ export abstract class SlaveSession {
   protected abstract writeAck(into: Buffer, offset: number): void
 
   /** Parses the next bytes from the master. Everything that arrived before them has been handled. */
-  protected abstract take(bytes: Buffer): void
+  protected abstract parse(bytes: Buffer): void
 
-  /** Continues after a pause with the bytes that `take` was given and has not handled yet. */
+  /** Continues after a pause with the bytes that `parse` was given and has not handled yet. */
   protected abstract readOn(): void
 
   /** Handles bytes from the socket, or holds them back while reading is paused. */
@@ -73,7 +73,7 @@ export abstract class SlaveSession {
     if (this.isOver) return
     this.host.core.heard(this.nowMs)
     if (this.isPaused) this.held.push(bytes)
-    else this.take(bytes)
+    else this.parse(bytes)
   }
 
   /** Ends the pause if the store has room again. */
@@ -84,7 +84,7 @@ export abstract class SlaveSession {
     while (!this.isPaused && !this.isOver) {
       const bytes = this.held.shift()
       if (bytes === undefined) break
-      this.take(bytes)
+      this.parse(bytes)
     }
     if (this.isPaused || this.isOver) return
     this.host.core.pausedReading(false, this.nowMs)
@@ -108,7 +108,7 @@ export abstract class SlaveSession {
    * does not send these bytes again on this connection, and if it has nothing new to send, no gap in the offsets would ever
    * show the loss. The next connection starts at the real end of the log.
    */
-  checkKept(): void {
+  checkForDroppedBytes(): void {
     if (this.isOver || this.host.replication.replica.received >= this.received) return
     const message = 'the store took back what it could not write'
     this.fail({ code: 'HA_STORE_UNAVAILABLE', message })

@@ -111,7 +111,7 @@ export class TailFetcher {
     this.limited = new LimitedLog(deps.log, () => deps.env.clock.monotonicMs())
     this.search = new TailSearch(options)
     this.startEnd = deps.replication.appended
-    this.endProgress = deps.replication.onProgress(() => this.look())
+    this.endProgress = deps.replication.onProgress(() => this.finishIfCaughtUp())
   }
 
   /**
@@ -140,7 +140,7 @@ export class TailFetcher {
     this.timer?.cancel()
     this.endProgress()
     this.listener?.close()
-    this.leave()
+    this.disconnect()
   }
 
   /** Ends the search without the slaves that have not answered. */
@@ -189,7 +189,7 @@ export class TailFetcher {
   /** Reads the first eight bytes. Apache's slaves cannot send their log: they are disconnected. */
   private readMagic(socket: Socket): void {
     const { clock } = this.deps.env
-    this.openingTimer = clock.after(this.options.connectTimeoutMs, () => this.leave())
+    this.openingTimer = clock.after(this.options.connectTimeoutMs, () => this.disconnect())
     let opening = Buffer.alloc(0)
     socket.events = {
       data: (bytes) => {
@@ -200,11 +200,11 @@ export class TailFetcher {
           socket.write(HA_LOST_TAIL_MAGIC)
           if (this.differsAt >= 0) this.fetch(socket, this.differsAt)
           else this.compare(socket)
-        } else this.leave()
+        } else this.disconnect()
       },
       drained() {},
       // The HaSlave may still wait for the store here, and would never hear that its connection is gone.
-      closed: () => this.leave(),
+      closed: () => this.disconnect(),
     }
   }
 
@@ -244,9 +244,9 @@ export class TailFetcher {
       if (slave !== this.slave) return
       const { masterId } = slave
       this.differsAt = -1
-      this.leave()
+      this.disconnect()
       void this.log.repair(offset, record).then((isDamage) => {
-        if (!isDamage) this.heard(masterId, 'differs')
+        if (!isDamage) this.recordOutcome(masterId, 'differs')
       })
     }
     const { clock } = this.deps.env
@@ -271,10 +271,10 @@ export class TailFetcher {
   /** The logs agree, and the slave is about to send what this one lacks. Damaged records must be repaired before that. */
   private agreed(): void {
     const { copies } = this.log
-    if (copies.size === this.repaired) return this.look()
+    if (copies.size === this.repaired) return this.finishIfCaughtUp()
     this.repaired = copies.size
     this.isRepairing = true
-    this.leave()
+    this.disconnect()
     void this.deps.repair(copies).then(() => {
       this.isRepairing = false
     })
@@ -287,12 +287,12 @@ export class TailFetcher {
   ): void {
     if (slave !== this.slave) return
     // The slave has said who it is, and nothing has been copied yet.
-    if (state === 'checking') this.judge(slave)
+    if (state === 'checking') this.checkSource(slave)
     else if (state === 'following') isFollowing()
     else if (problem !== null) this.compared(slave, FINAL.has(problem.code) ? 'differs' : 'failed')
   }
 
-  private judge(slave: HaSlave): void {
+  private checkSource(slave: HaSlave): void {
     const source = sourceOf(slave, this.socket)
     const { brokerId, end } = source
     if (!this.search.mayAnswer(brokerId, end, this.isPatient)) this.compared(slave, 'failed')
@@ -308,7 +308,7 @@ export class TailFetcher {
    * Ends the comparison once this log holds all that the slave's does. Called when bytes were stored, and
    * when the slave has told the end of its log.
    */
-  private look(): void {
+  private finishIfCaughtUp(): void {
     const { slave } = this
     if (slave === null || slave.status.state !== 'following') return
     if (this.deps.replication.stored >= slave.status.masterOffset) this.compared(slave, 'held')
@@ -320,16 +320,16 @@ export class TailFetcher {
     const { appended } = this.deps.replication
     this.deps.log.info({ event: 'ha_tail_compared', brokerId, outcome, end: appended })
     if (outcome === 'held') this.deps.onHeld?.(sourceOf(slave, this.socket))
-    this.leave()
-    this.heard(brokerId, outcome)
+    this.disconnect()
+    this.recordOutcome(brokerId, outcome)
   }
 
-  private heard(brokerId: number, outcome: TailOutcome): void {
+  private recordOutcome(brokerId: number, outcome: TailOutcome): void {
     this.search.compared(brokerId, outcome)
     if (this.search.isDone) this.finish()
   }
 
-  private leave(): void {
+  private disconnect(): void {
     const { slave, socket } = this
     this.slave = null
     this.socket = null

@@ -1,14 +1,14 @@
 import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { Addresses, NodeId, RaftCore, Refusal } from '@apogee/raft'
-import { BetterLogs } from './better-logs.ts'
 import { Bootstrap } from './bootstrap.ts'
+import { ElectionDeferral } from './election-deferral.ts'
 import type { NodeGreeting } from './greeting.ts'
 import { KnownStores } from './known-stores.ts'
 import type { PeerView } from './peer-view.ts'
 import { RaftProblems } from './raft-problems.ts'
 import { ReplicaSet, type ReplicaSetIdentity } from './replica-set.ts'
-import type { KeptState } from './state-files.ts'
+import type { PersistentState } from './state-files.ts'
 
 export interface AdmissionOptions {
   /** dLegerSelfId. */
@@ -26,7 +26,7 @@ interface AdmissionDeps {
   readonly clock: Clock
   readonly core: RaftCore
   readonly identity: ReplicaSetIdentity
-  readonly kept: KeptState
+  readonly persistent: PersistentState
   readonly log: Logger
   readonly peers: PeerView
   /** Runs an input of the core, and performs its actions. */
@@ -44,7 +44,7 @@ export class Admission {
   private readonly options: AdmissionOptions
   private readonly deps: AdmissionDeps
   private readonly bootstrap: Bootstrap
-  private readonly betterLogs: BetterLogs
+  private readonly deferral: ElectionDeferral
 
   constructor(options: AdmissionOptions, deps: AdmissionDeps) {
     const { clock, core, identity, peers } = deps
@@ -53,7 +53,7 @@ export class Admission {
     this.deps = deps
     this.stores = new KnownStores({ ...deps, nowMs })
     this.replicaSet = new ReplicaSet(identity, () => peers.announce())
-    this.betterLogs = new BetterLogs(core)
+    this.deferral = new ElectionDeferral(core)
     const links = {
       faultOf: (id: NodeId): Refusal | null => peers.linkTo(id)?.fault ?? null,
       wasReached: (id: NodeId): boolean => peers.linkTo(id)?.wasReached === true,
@@ -87,7 +87,7 @@ export class Admission {
   /** Another node has answered this node's greeting, and was admitted. */
   welcomed(welcome: NodeGreeting): void {
     this.bootstrap.greeted(welcome.id, welcome)
-    this.betterLogs.greeted(welcome, this.deps.clock.monotonicMs())
+    this.deferral.greeted(welcome, this.deps.clock.monotonicMs())
     this.greeted(welcome)
   }
 
@@ -99,7 +99,7 @@ export class Admission {
   /** This node follows `leader`, or is the leader itself. */
   ledBy(leader: NodeId): void {
     const { core, log } = this.deps
-    this.betterLogs.clear()
+    this.deferral.clear()
     if (leader !== this.options.id) {
       this.replicaSet.follow(leader)
       return
@@ -119,7 +119,7 @@ export class Admission {
     if (isLed) return null
     this.bootstrap.check(nowMs)
     this.problems.logWait(nowMs)
-    const better = this.betterLogs.preferred(nowMs, (id) => peers.clientAddress(id) !== null)
+    const better = this.deferral.preferred(nowMs, (id) => peers.clientAddress(id) !== null)
     return better === null ? null : `${better} has a more recent log`
   }
 }

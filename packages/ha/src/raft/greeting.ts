@@ -29,7 +29,7 @@ export interface NodeGreeting extends LogGreeting {
   readonly nonce: string
   /** host:port of each member of the group, as far as the node knows. Absent in greetings of earlier versions. */
   readonly members?: Addresses | undefined
-  /** The store of this node: see KeptState. Absent in greetings of earlier versions. */
+  /** The store of this node: see PersistentState. Absent in greetings of earlier versions. */
   readonly store?: number | undefined
   /** In the answer to a greeting: the store that the other node had when both met last. Absent: they never met. */
   readonly storeBefore?: number | undefined
@@ -38,7 +38,7 @@ export interface NodeGreeting extends LogGreeting {
   readonly name?: string | undefined
   /** The id of the store's replica set, if it has one: see ReplicaSet. */
   readonly replicaSet?: string | undefined
-  /** The current start of this node: see KeptState.starts. */
+  /** The current start of this node: see PersistentState.starts. */
   readonly start?: number | undefined
   /** In the answer to a greeting: the start of the other node when both met last. */
   readonly startBefore?: number | undefined

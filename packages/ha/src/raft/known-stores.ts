@@ -2,7 +2,7 @@ import type { Logger } from '@apogee/base'
 import type { NodeId, RaftCore } from '@apogee/raft'
 import type { NodeGreeting } from './greeting.ts'
 import { isBehind } from './log-summary.ts'
-import type { KeptState } from './state-files.ts'
+import type { PersistentState } from './state-files.ts'
 
 const STORE_LOST =
   'this node had another store before: it does not count for a majority until it has everything from the others'
@@ -12,7 +12,7 @@ const STORE_OLDER =
 
 interface KnownStoresDeps {
   readonly core: RaftCore
-  readonly kept: KeptState
+  readonly persistent: PersistentState
   readonly log: Logger
   readonly nowMs: () => number
   /** Runs an input of the core, and performs its actions. */
@@ -30,37 +30,47 @@ type Memory = Pick<NodeGreeting, 'acknowledged' | 'startBefore' | 'storeBefore'>
 export class KnownStores {
   private readonly deps: KnownStoresDeps
   /** Whether the log says already that this node has lost a store. */
-  private hasToldLoss = false
+  private hasLoggedLoss = false
 
   constructor(deps: KnownStoresDeps) {
     this.deps = deps
   }
 
-  /** The store of this node, and its current start: see KeptState. */
+  /** The store of this node, and its current start: see PersistentState. */
   get own(): Pick<NodeGreeting, 'start' | 'store'> {
-    const { starts, store } = this.deps.kept
+    const { starts, store } = this.deps.persistent
     return { store, start: starts.at(-1) }
   }
 
   memoryOf(id: NodeId): Memory {
-    const { core, kept } = this.deps
+    const { core, persistent } = this.deps
     const acknowledged = core.acknowledgedBy(id)
-    return { storeBefore: kept.storeOf(id), startBefore: kept.startOf(id), acknowledged }
+    return {
+      storeBefore: persistent.storeOf(id),
+      startBefore: persistent.startOf(id),
+      acknowledged,
+    }
   }
 
   /** Whether this node and the one that has sent `welcome` remember each other's stores. */
   haveMet({ id, store, storeBefore }: NodeGreeting): boolean {
-    const { kept } = this.deps
-    return storeBefore === kept.store && store !== undefined && store === kept.storeOf(id)
+    const { persistent } = this.deps
+    return (
+      storeBefore === persistent.store && store !== undefined && store === persistent.storeOf(id)
+    )
   }
 
   /** Another node has proven who it is. Earlier versions tell no start, or no store either. */
-  met({ id, start, store }: NodeGreeting): void {
-    const { core, kept } = this.deps
-    if (store === undefined || (store === kept.storeOf(id) && start === kept.startOf(id))) return
-    kept.remember(id, store, start)
+  recordPeer({ id, start, store }: NodeGreeting): void {
+    const { core, persistent } = this.deps
+    if (
+      store === undefined ||
+      (store === persistent.storeOf(id) && start === persistent.startOf(id))
+    )
+      return
+    persistent.remember(id, store, start)
     try {
-      kept.save(core)
+      persistent.save(core)
     } catch {
       // The next state that is saved has it, too. Only a vote must be on the disk at once.
     }
@@ -75,30 +85,30 @@ export class KnownStores {
     const isLost = this.isLost(welcome)
     if (core.isNew && core.isDoubtful) return false
     if (isLost) {
-      run(() => core.hasLostStore())
+      run(() => core.markStoreLost())
       return true
     }
-    const evidence = this.olderBy(welcome)
+    const evidence = this.rollbackEvidence(welcome)
     if (evidence === null) return false
     const about = { code: 'RAFT_STORE_OLDER', peer: welcome.id, reason: evidence }
     log.warn({ event: 'raft_store_older', ...about }, STORE_OLDER)
-    run(() => core.hasOlderStore(nowMs()))
+    run(() => core.markStoreOlder(nowMs()))
     return true
   }
 
   private isLost({ storeBefore: before }: Memory): boolean {
-    const { core, kept, log } = this.deps
-    if (before === undefined || before === kept.store || !core.isNew) return false
+    const { core, persistent, log } = this.deps
+    if (before === undefined || before === persistent.store || !core.isNew) return false
     const since = new Date(before).toISOString()
-    if (!this.hasToldLoss) log.warn({ event: 'raft_store_lost', since }, STORE_LOST)
-    this.hasToldLoss = true
+    if (!this.hasLoggedLoss) log.warn({ event: 'raft_store_lost', since }, STORE_LOST)
+    this.hasLoggedLoss = true
     return true
   }
 
   /** Returns what shows that the other node has seen a later state than this store has; null: nothing does. */
-  private olderBy({ acknowledged, startBefore = 0, storeBefore }: Memory): string | null {
-    const { core, kept } = this.deps
-    const { starts, store } = kept
+  private rollbackEvidence({ acknowledged, startBefore = 0, storeBefore }: Memory): string | null {
+    const { core, persistent } = this.deps
+    const { starts, store } = persistent
     const isSameStore = storeBefore === store
     // Another store that started after this process belongs to a second broker with this id, and not to this one's past.
     const isPast = isSameStore || startBefore < starts.at(-1)!

@@ -66,11 +66,11 @@ function logOf(
 
 /** Whether the node with the log `a` refuses the one with the log `b` after it has connected to it. */
 async function refuses(a: LogComparison, b: LogComparison): Promise<boolean> {
-  await a.look()
-  await b.look()
+  await a.load()
+  await b.load()
   const hello = a.greeting
   const answer = await b.answer(b.greeting, hello)
-  return answer === null || (await a.isOther(hello, { ...b.greeting, ...answer }))
+  return answer === null || (await a.differs(hello, { ...b.greeting, ...answer }))
 }
 
 const MANY = Array.from({ length: 3000 }, (_, i) => (i % 200) + 1)
@@ -131,13 +131,13 @@ test('a node of an earlier version tells, and is told, only a record from before
   const node = logOf([1, 2, 3])
   const same = logOf([1, 2, 3, 4])
   const other = logOf([7, 8, 9])
-  for (const one of [node, same, other]) await one.look()
+  for (const one of [node, same, other]) await one.load()
   const { old } = same.greeting
   ok(old !== undefined)
   deepEqual(await node.answer(node.greeting, { old }), {})
-  equal(await node.isOther(node.greeting, { old }), false)
+  equal(await node.differs(node.greeting, { old }), false)
   equal(await other.answer(other.greeting, { old }), null)
-  equal(await other.isOther(other.greeting, { old }), true)
+  equal(await other.differs(other.greeting, { old }), true)
 })
 
 test('a node of an earlier version is refused when this log has a part that was stored without the group', async () => {
@@ -145,10 +145,10 @@ test('a node of an earlier version is refused when this log has a part that was 
   const start = { term: 1, from: 2 * RECORD_SIZE }
   const group = logOf(numbers, [start])
   const alone = logOf(numbers, [start, { term: termAlone(1), from: 3 * RECORD_SIZE }])
-  for (const one of [group, alone]) await one.look()
+  for (const one of [group, alone]) await one.load()
   const { old } = group.greeting
   deepEqual(await group.answer(group.greeting, { old }), {})
-  equal(await group.isOther(group.greeting, { old }), false)
+  equal(await group.differs(group.greeting, { old }), false)
   equal(await alone.answer(alone.greeting, { old }), null)
-  equal(await alone.isOther(alone.greeting, { old }), true)
+  equal(await alone.differs(alone.greeting, { old }), true)
 })

@@ -1,12 +1,12 @@
 import type { TermStart } from '@apogee/raft'
 import type { LogReplication } from '@apogee/store'
 import { type LogRecord, LogRecords, PRINT_SIZE } from './log-records.ts'
-import { areOthers, forkOf, hasPartAlone, type LogSummary, summaryOf } from './log-summary.ts'
-import { OldLog } from './old-log.ts'
+import { areDiverged, forkOf, hasPartAlone, type LogSummary, summaryOf } from './log-summary.ts'
+import { PreRaftLog } from './pre-raft-log.ts'
 
 /** The part of a greeting that says something about the log. */
 export interface LogGreeting {
-  /** For nodes of earlier versions, which compare nothing else. See OldLog. */
+  /** For nodes of earlier versions, which compare nothing else. See PreRaftLog. */
   readonly old?: LogRecord | undefined
   /** Absent in greetings of earlier versions. */
   readonly log?: LogSummary | undefined
@@ -33,17 +33,17 @@ interface ComparedLog {
 export class LogComparison {
   private readonly log: ComparedLog
   private readonly records: LogRecords
-  private readonly old: OldLog
+  private readonly old: PreRaftLog
 
   constructor(log: ComparedLog) {
     this.log = log
     this.records = new LogRecords(log.replication)
-    this.old = new OldLog(log.replication, this.records, log.terms)
+    this.old = new PreRaftLog(log.replication, this.records, log.terms)
   }
 
   /** Must be called before the first greeting. */
-  look(): Promise<void> {
-    return this.old.look()
+  load(): Promise<void> {
+    return this.old.load()
   }
 
   get summary(): LogSummary {
@@ -62,7 +62,7 @@ export class LogComparison {
    */
   async answer(own: LogGreeting, hello: LogGreeting): Promise<LogGreeting | null> {
     if (hello.log === undefined || own.log === undefined) {
-      return (await this.isOtherThanOld(own, hello)) ? null : {}
+      return (await this.differsFromLegacy(own, hello)) ? null : {}
     }
     const end = Math.min(own.log.end, hello.log.end)
     const fork = forkOf(own.log, hello.log)
@@ -75,13 +75,13 @@ export class LogComparison {
   }
 
   /** Whether the other node, which has answered `hello` with `welcome`, has another log. */
-  async isOther(hello: LogGreeting, welcome: LogGreeting): Promise<boolean> {
+  async differs(hello: LogGreeting, welcome: LogGreeting): Promise<boolean> {
     if (hello.log === undefined || welcome.log === undefined) {
-      return this.isOtherThanOld(hello, welcome)
+      return this.differsFromLegacy(hello, welcome)
     }
     const atEnd = await this.isSameAtEnd(welcome)
     const atFork = await this.records.has(welcome.atFork)
-    return areOthers(hello.log, welcome.log, { atEnd, atFork })
+    return areDiverged(hello.log, welcome.log, { atEnd, atFork })
   }
 
   /** Whether both logs are the same where the shorter one ends; null: there are no records to compare. */
@@ -96,7 +96,7 @@ export class LogComparison {
    * Whether this log differs from that of a node of an earlier version. Such a node cannot prove that it has a part that
    * was stored without the group.
    */
-  private async isOtherThanOld(own: LogGreeting, other: LogGreeting): Promise<boolean> {
-    return (own.log !== undefined && hasPartAlone(own.log)) || this.old.isOther(other.old)
+  private async differsFromLegacy(own: LogGreeting, other: LogGreeting): Promise<boolean> {
+    return (own.log !== undefined && hasPartAlone(own.log)) || this.old.differs(other.old)
   }
 }

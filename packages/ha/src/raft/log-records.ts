@@ -77,11 +77,11 @@ export class LogRecords {
   async isDamage(record: LogRecord): Promise<boolean> {
     const own = await this.at(record.offset)
     if (own !== null && countDifferent(own.bytes, record.bytes) <= 1) return true
-    return !(await this.isWhole(record.offset))
+    return !(await this.isIntact(record.offset))
   }
 
   /** Whether a record, or the blank end of a file, stands at `offset`, and its sizes and its checksum are right. */
-  private async isWhole(offset: number): Promise<boolean> {
+  private async isIntact(offset: number): Promise<boolean> {
     const { view } = this
     const { fileSize } = this.log
     const fileLeft = fileSize - (offset % fileSize)
@@ -110,7 +110,7 @@ export class LogRecords {
       if (place >= 0) {
         const offset = from + place
         const bytes = window.toString('hex', place, place + PRINT_SIZE)
-        if (await this.isWhole(offset)) return { offset, bytes }
+        if (await this.isIntact(offset)) return { offset, bytes }
         to = offset + PRINT_SIZE - 1
       } else {
         // A record may begin in this window and end in the one above.

@@ -100,7 +100,7 @@ export interface Agreement {
  * their ends, in what the group has not committed. A part that was stored without the group must be proven to be in both
  * logs: its term is above all terms of the group, so that its broker would win every election.
  */
-export function areOthers(a: LogSummary, b: LogSummary, { atEnd, atFork }: Agreement): boolean {
+export function areDiverged(a: LogSummary, b: LogSummary, { atEnd, atFork }: Agreement): boolean {
   if (atEnd === true || isEmpty(a) || isEmpty(b)) return false
   const fork = forkOf(a, b)
   if (fork === null) return timesAlone(lastTermOf(a.terms)) !== timesAlone(lastTermOf(b.terms))

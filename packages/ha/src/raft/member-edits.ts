@@ -1,5 +1,5 @@
 import type { Addresses, NodeId, RaftCore } from '@apogee/raft'
-import type { KeptState } from './state-files.ts'
+import type { PersistentState } from './state-files.ts'
 
 /** The edits of dLegerPeers that the group has not followed. */
 export interface Edits {
@@ -12,34 +12,34 @@ export interface Edits {
 
 /**
  * Tells an edited dLegerPeers from one that is out of date. Both differ from the members of the group, but only the edited
- * one differs from the ids that the configuration had before (KeptState.configured).
+ * one differs from the ids that the configuration had before (PersistentState.configured).
  */
 export class MemberEdits {
   private readonly core: RaftCore
-  private readonly kept: KeptState
+  private readonly persistent: PersistentState
   /** dLegerPeers as the next start will find it. */
   private peers: Addresses
 
-  constructor(core: RaftCore, kept: KeptState, peers: Addresses) {
+  constructor(core: RaftCore, persistent: PersistentState, peers: Addresses) {
     this.core = core
-    this.kept = kept
+    this.persistent = persistent
     this.peers = peers
   }
 
   /** Returns the open edits. An edit that the group has followed is done, and does not come back with a later change. */
   open(): Edits {
-    const { core, kept, peers } = this
+    const { core, persistent, peers } = this
     const { addresses = {}, goal = addresses } = core.members
-    const added = Object.keys(peers).filter((id) => !kept.configured.includes(id))
-    const removed = kept.configured.filter((id) => !(id in peers))
+    const added = Object.keys(peers).filter((id) => !persistent.configured.includes(id))
+    const removed = persistent.configured.filter((id) => !(id in peers))
     if (core.isMembershipCommitted) {
-      const stay = kept.configured.filter((id) => id in peers || id in goal)
+      const stay = persistent.configured.filter((id) => id in peers || id in goal)
       this.save([...stay, ...added.filter((id) => id in goal)])
     }
     const missing = Object.entries(peers).filter(([id]) => added.includes(id) && !(id in goal))
     return {
-      added: Object.fromEntries(missing.filter(([id]) => !kept.former.includes(id))),
-      readded: Object.fromEntries(missing.filter(([id]) => kept.former.includes(id))),
+      added: Object.fromEntries(missing.filter(([id]) => !persistent.former.includes(id))),
+      readded: Object.fromEntries(missing.filter(([id]) => persistent.former.includes(id))),
       removed: removed.filter((id) => id in goal),
     }
   }
@@ -51,11 +51,11 @@ export class MemberEdits {
   }
 
   private save(configured: readonly NodeId[]): void {
-    const { core, kept } = this
-    if (String(configured) === String(kept.configured)) return
-    kept.configured = configured
+    const { core, persistent } = this
+    if (String(configured) === String(persistent.configured)) return
+    persistent.configured = configured
     try {
-      kept.save(core)
+      persistent.save(core)
     } catch {
       // The next state that is saved has it, too.
     }

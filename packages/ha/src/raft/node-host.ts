@@ -26,7 +26,7 @@ export interface NodeHost {
   /** The other node says that this one is no member of the group. */
   refusedBy(id: NodeId): void
   /** The other node has connected to this one. */
-  cameFrom(id: NodeId): void
+  peerConnected(id: NodeId): void
   /** `bytes` are those of the log in an append. Their memory is used again when this returns. */
   receive(from: NodeId, message: RaftMessage, bytes: Buffer): void
   /** The log could not be read at an offset that the other node needs. */

@@ -8,9 +8,9 @@ import {
   splitHaWelcome,
 } from '@apogee/protocol'
 import type { NodeId, RaftMessage, Refusal } from '@apogee/raft'
-import { CopyPace } from '../copy-pace.ts'
+import { CatchUpThrottle } from '../catch-up-throttle.ts'
 import { haProof, isSameProof } from '../proof.ts'
-import { FrameMemory } from './frame-memory.ts'
+import { FramePool } from './frame-pool.ts'
 import {
   decodeGreeting,
   encodeGreeting,
@@ -18,9 +18,9 @@ import {
   type NodeGreeting,
   PEER_UNKNOWN,
 } from './greeting.ts'
+import { logMismatch } from './log-mismatch.ts'
 import type { NodeHost } from './node-host.ts'
-import { OTHER_LOG } from './old-log.ts'
-import { otherLog } from './other-log.ts'
+import { LOG_DIFFERS } from './pre-raft-log.ts'
 import { foreignStore } from './replica-set.ts'
 import { encodeMessage, isAppend, logBytesAt, seal } from './wire.ts'
 
@@ -28,9 +28,9 @@ const CONNECT_TIMEOUT_MS = 1000
 /** Followers send each other nothing between elections, so that only TCP keep-alive finds a machine that has vanished. */
 export const KEEP_ALIVE_MS = 1000
 const GREETING_TIMEOUT_MS = 3000
-/** A node that has not shown for this long that messages arrive is gone, or hangs: see SIGN_MS. */
+/** A node that has not shown for this long that messages arrive is gone, or hangs: see HEARTBEAT_MS. */
 const SILENT_MS = 1500
-/** A node that has answered within this time still runs at its address. It is longer than SIGN_MS. */
+/** A node that has answered within this time still runs at its address. It is longer than HEARTBEAT_MS. */
 const RECENT_MS = 500
 /** Delay after a connection was refused or lost. It is short, since an election may wait for the next one. */
 const RETRY_MS = 100
@@ -38,7 +38,7 @@ const RETRY_MS = 100
  * The same after one of the two nodes has found that their logs differ. An operator has to change that, and then the other
  * node connects to this one, which answers at once (`wake`).
  */
-const RETRY_OTHER_MS = 2000
+const RETRY_DIVERGED_MS = 2000
 
 export interface Endpoint {
   readonly host: string
@@ -69,11 +69,11 @@ export class PeerLink {
   /** The end of the last bytes of the log that were sent. */
   private sentEnd = -1
   private isStopped = false
-  private readonly pace: CopyPace
+  private readonly throttle: CatchUpThrottle
   /** Time since which messages were sent without a heartbeat in return; −1: none are. */
   private waitingSinceMs = -1
   private readonly queue: RaftMessage[] = []
-  private readonly memory = new FrameMemory()
+  private readonly memory = new FramePool()
   /** Code of the last problem that was logged. Cleared when the connection is ready. */
   private problem = ''
   /** Why the last connection has failed; null while one is ready, and before the first one has failed. */
@@ -92,7 +92,7 @@ export class PeerLink {
   /** The replica set that the other node knows of this one; null: its version takes no second greeting. */
   private announced: string | undefined | null = null
   /** Whether the other node was found to have another log, and has not connected with a fitting one since. */
-  isOther = false
+  hasDivergedLog = false
   /**
    * End of the messages that the other node must not lose (LogSummary.kept), if this node's log was too short to have
    * them when both greeted each other; else 0.
@@ -106,7 +106,7 @@ export class PeerLink {
     this.id = id
     this.endpoints = endpoints
     this.host = host
-    this.pace = new CopyPace(host.env.clock, () => this.pump())
+    this.throttle = new CatchUpThrottle(host.env.clock, () => this.pump())
   }
 
   connect(): void {
@@ -183,7 +183,7 @@ export class PeerLink {
   }
 
   /** Connects anew, so that both nodes compare their logs again. */
-  greetAgain(): void {
+  reconnect(): void {
     this.isOutdated = false
     this.ahead = 0
     if (!this.isReady) return
@@ -208,7 +208,7 @@ export class PeerLink {
   }
 
   /** Drops messages that wait to be sent: they belong to a role that has ended. */
-  forget(): void {
+  dropQueued(): void {
     this.queue.length = 0
   }
 
@@ -229,7 +229,7 @@ export class PeerLink {
         const refusal = decodeHaRefusal(reader.payload)
         if (isMalformed(refusal)) return this.fail(refusal.code, refusal.detail)
         if (refusal.code === PEER_UNKNOWN) this.host.refusedBy(this.id)
-        if (refusal.code === OTHER_LOG.code) this.isOther = true
+        if (refusal.code === LOG_DIFFERS.code) this.hasDivergedLog = true
         return this.fail(refusal.code, refusal.message)
       }
       if (reader.type === HaFrameType.HEARTBEAT) {
@@ -239,12 +239,12 @@ export class PeerLink {
       if (reader.type !== HaFrameType.NODE_WELCOME || this.isReady) {
         return this.fail('RAFT_FRAME_UNEXPECTED', `frame ${reader.type}`)
       }
-      if (!this.welcomed(reader.payload, sent)) return
+      if (!this.handleWelcome(reader.payload, sent)) return
     }
     reader.keep()
   }
 
-  private welcomed(payload: Buffer, sent: Sent): boolean {
+  private handleWelcome(payload: Buffer, sent: Sent): boolean {
     const { greeting: welcome, proof } = splitHaWelcome(payload)
     const other = decodeGreeting(welcome)
     if (isMalformed(other)) {
@@ -280,8 +280,8 @@ export class PeerLink {
     if (socket === null || socket !== this.socket) return
     // Part of this log may have been cut or replaced since the greeting was sent: connect again.
     if (sent.logVersion !== host.logVersion) return socket.destroy()
-    this.isOther = refusal !== null
-    this.divergedAt = refusal?.code === OTHER_LOG.code ? other.clientAddress : null
+    this.hasDivergedLog = refusal !== null
+    this.divergedAt = refusal?.code === LOG_DIFFERS.code ? other.clientAddress : null
     this.welcome = other
     if (refusal !== null) return this.fail(refusal.code, refusal.message)
     // A vote that waits to be sent may not say yet that a store is gone: connect again.
@@ -305,7 +305,7 @@ export class PeerLink {
   /** Resolves to the reason why the stores of both nodes cannot belong to one group; null: they can. */
   private async refusalOf(own: NodeGreeting, other: NodeGreeting): Promise<Refusal | null> {
     const { admission, logs } = this.host
-    if (await logs.isOther(own, other)) return otherLog(own, other)
+    if (await logs.differs(own, other)) return logMismatch(own, other)
     const refusal = admission.stores.haveMet(other) ? null : foreignStore(own, other)
     return refusal === null || (await logs.isSameAtEnd(other)) === true ? null : refusal
   }
@@ -327,11 +327,11 @@ export class PeerLink {
   private fail(code: string, message: string): void {
     this.fault = { code, message }
     this.hasFailed = true
-    this.tell(code, message)
+    this.logProblem(code, message)
     this.socket?.destroy()
   }
 
-  private tell(code: string, message: string): void {
+  private logProblem(code: string, message: string): void {
     if (this.problem === code) return
     this.problem = code
     this.host.log.warn({ event: 'raft_peer_not_reached', code, peer: this.id, reason: message })
@@ -343,8 +343,8 @@ export class PeerLink {
     if (!this.hasFailed) this.fault = { code: 'RAFT_PEER_AWAY', message: reason }
     this.forgetConnection()
     if (this.isStopped) return
-    if (this.problem === '') this.tell('RAFT_PEER_AWAY', reason)
-    const delayMs = this.isOther ? RETRY_OTHER_MS : RETRY_MS
+    if (this.problem === '') this.logProblem('RAFT_PEER_AWAY', reason)
+    const delayMs = this.hasDivergedLog ? RETRY_DIVERGED_MS : RETRY_MS
     this.timer = this.host.env.clock.after(delayMs, () => this.connect())
   }
 
@@ -359,9 +359,9 @@ export class PeerLink {
   }
 
   private pump(): void {
-    while (!this.isBlocked && !this.isReading && !this.pace.isResting && this.queue.length > 0) {
+    while (!this.isBlocked && !this.isReading && !this.throttle.isPaused && this.queue.length > 0) {
       const message = this.queue.shift()!
-      const frame = encodeMessage(message, this.memory.take)
+      const frame = encodeMessage(message, this.memory.acquire)
       if (isAppend(message) && message.length > 0) {
         const at = logBytesAt(message)
         if (message.from !== this.sentEnd) this.host.replication.resumeAt?.(message.from)
@@ -386,19 +386,19 @@ export class PeerLink {
       }
       if (isOld || error !== null || bytesRead === 0) {
         if (error !== null) this.host.readFailed(this.id, offset, error)
-        this.memory.giveBack(frame)
+        this.memory.release(frame)
       } else {
         seal(frame)
         this.write(frame)
         const { written } = replication
-        this.pace.sent(end - at, { end: written, gap: written - offset })
+        this.throttle.sent(end - at, { end: written, gap: written - offset })
       }
       this.pump()
     })
   }
 
   private write(frame: Buffer): void {
-    const sent = (): void => this.memory.giveBack(frame)
+    const sent = (): void => this.memory.release(frame)
     if (this.socket?.write(frame, sent) === false) this.isBlocked = true
   }
 }

@@ -11,15 +11,15 @@ import {
   PEER_UNKNOWN,
 } from './greeting.ts'
 import type { NodeHost } from './node-host.ts'
-import { OTHER_LOG } from './old-log.ts'
 import { KEEP_ALIVE_MS, type PeerLink } from './peer-link.ts'
+import { LOG_DIFFERS } from './pre-raft-log.ts'
 import { decodeMessage } from './wire.ts'
 
 /** A group has few nodes, but a broken connection can stay open for a moment beside the one that replaces it. */
 const CONNECTIONS_MAX = 64
 const GREETING_TIMEOUT_MS = 5000
 /** Messages of another node are answered with a heartbeat at most this often, which shows that node that they arrive. */
-export const SIGN_MS = 200
+export const HEARTBEAT_MS = 200
 
 interface PeerPortOptions {
   readonly host: string
@@ -102,9 +102,9 @@ export class PeerPort {
           this.options.linkTo(id)?.moved()
         before?.destroy()
         this.current.set(id, socket)
-        this.host.admission.stores.met(hello)
+        this.host.admission.stores.recordPeer(hello)
         this.host.admission.greeted(hello)
-        this.host.cameFrom(id)
+        this.host.peerConnected(id)
       },
       closed: () => this.sockets.delete(socket),
     })
@@ -128,8 +128,8 @@ class PeerSession {
   private isGreeted = false
   private greetings: (Greetings & { readonly peer: NodeGreeting }) | null = null
   private id: NodeId | null = null
-  private signedMs = Number.NEGATIVE_INFINITY
-  private signTimer: Timer | null = null
+  private heartbeatSentMs = Number.NEGATIVE_INFINITY
+  private heartbeatTimer: Timer | null = null
   private isOver = false
 
   constructor(socket: Socket, host: NodeHost, options: PeerPortOptions, events: SessionEvents) {
@@ -147,7 +147,7 @@ class PeerSession {
       drained() {},
       closed: () => {
         timer.cancel()
-        this.signTimer?.cancel()
+        this.heartbeatTimer?.cancel()
         this.isOver = true
         events.closed()
       },
@@ -166,25 +166,25 @@ class PeerSession {
       if (this.isOver) return
     }
     reader.keep()
-    if (this.id !== null) this.sign()
+    if (this.id !== null) this.sendHeartbeat()
   }
 
   /**
    * Shows the other node that its messages come. Each message is followed by a sign, if need be a little later: a node that
    * misses the sign of its last message takes this one for dead when it has something to say again, in an election perhaps.
    */
-  private sign(): void {
-    if (this.signTimer !== null) return
+  private sendHeartbeat(): void {
+    if (this.heartbeatTimer !== null) return
     const { clock } = this.host.env
-    const waitMs = this.signedMs + SIGN_MS - clock.monotonicMs()
+    const waitMs = this.heartbeatSentMs + HEARTBEAT_MS - clock.monotonicMs()
     if (waitMs > 0) {
-      this.signTimer = clock.after(waitMs, () => {
-        this.signTimer = null
-        this.sign()
+      this.heartbeatTimer = clock.after(waitMs, () => {
+        this.heartbeatTimer = null
+        this.sendHeartbeat()
       })
       return
     }
-    this.signedMs = clock.monotonicMs()
+    this.heartbeatSentMs = clock.monotonicMs()
     this.socket.write(encodeHaFrame(HaFrameType.HEARTBEAT, 0))
   }
 
@@ -214,7 +214,7 @@ class PeerSession {
     if (mismatch !== null) return this.refuse(mismatch.code, mismatch.message)
     if (!this.options.isPeer(hello.id)) {
       if (hello.id !== own.id && hello.log !== undefined)
-        this.host.admission.problems.strangerGreeted(hello)
+        this.host.admission.problems.unknownPeerGreeted(hello)
       const message = `${hello.id} is no member of the group, as ${own.id} knows it`
       return this.refuse(PEER_UNKNOWN, message)
     }
@@ -234,7 +234,7 @@ class PeerSession {
     const { logs, logVersion } = this.host
     const about = await logs.answer(own, hello)
     if (this.isOver) return
-    if (about === null) return this.refuse(OTHER_LOG.code, OTHER_LOG.message)
+    if (about === null) return this.refuse(LOG_DIFFERS.code, LOG_DIFFERS.message)
     // The records may be those of a log that was cut meanwhile: the other node connects again.
     if (logVersion !== this.host.logVersion) return this.socket.destroy()
     const memory = this.host.admission.stores.memoryOf(hello.id)

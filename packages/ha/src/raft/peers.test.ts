@@ -19,7 +19,7 @@ test('a node whose id is the name of a property that all objects have is no memb
   const peers = { n0: `${HOST}:${PORT}` }
   const options = { id: 'n0', peers, bindAddress: HOST, port: PORT, allowed: [] }
   const own = new Peers(options, host)
-  own.follow({ voters: ['n0'], learners: [], addresses: peers })
+  own.applyMembers({ voters: ['n0'], learners: [], addresses: peers })
   void own.start()
   const socket = env.net.connect({ host: HOST, port: PORT, timeoutMs: 1000 })
   const reader = new HaFrameReader('node')

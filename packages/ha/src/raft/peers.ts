@@ -55,7 +55,7 @@ export class Peers {
   private readonly allowed: PeerFilter
   private isStarted = false
   /** When a stranger came first since there is no leader, or since the others were asked; −1: none came. */
-  private strangeMs = -1
+  private unknownPeerSinceMs = -1
 
   constructor(options: PeersOptions, host: NodeHost) {
     const { bindAddress, id, port } = options
@@ -65,12 +65,12 @@ export class Peers {
     const isPeer = (other: NodeId): boolean => {
       const mayHaveJoined = host.leader === null && Object.hasOwn(this.newcomers, other)
       const isKnown = Object.hasOwn(this.addresses, other) || mayHaveJoined
-      if (!isKnown) this.strangerCame()
+      if (!isKnown) this.unknownPeerConnected()
       return isKnown && other !== id
     }
     const isAllowed = (address: string): boolean => {
       const isKnown = this.isAllowed(address)
-      if (!isKnown) this.strangerCame()
+      if (!isKnown) this.unknownPeerConnected()
       return isKnown
     }
     const linkTo = (other: NodeId): PeerLink | undefined => this.links.get(other)
@@ -93,7 +93,7 @@ export class Peers {
    * Takes the members of the group: connects to nodes that are new or have moved, and
    * disconnects from those that have left. The connections of `source` stay, even if it is no member.
    */
-  follow({ addresses = {}, learners }: Members, source: NodeId | null = null): void {
+  applyMembers({ addresses = {}, learners }: Members, source: NodeId | null = null): void {
     const before = this.addresses
     this.addresses = addresses
     this.learners = learners
@@ -125,13 +125,13 @@ export class Peers {
    * Called when a node has connected that this one does not know. It may have joined the group, and lead it, if this node
    * hears no leader. The others are then greeted again, because their greetings name the members.
    */
-  private strangerCame(): void {
+  private unknownPeerConnected(): void {
     const nowMs = this.host.env.clock.monotonicMs()
     if (this.host.leader !== null) return
-    if (this.strangeMs < 0) this.strangeMs = nowMs
-    if (nowMs < this.strangeMs + ASK_MS) return
-    this.strangeMs = nowMs
-    for (const link of this.links.values()) if (link.ahead === 0) link.greetAgain()
+    if (this.unknownPeerSinceMs < 0) this.unknownPeerSinceMs = nowMs
+    if (nowMs < this.unknownPeerSinceMs + ASK_MS) return
+    this.unknownPeerSinceMs = nowMs
+    for (const link of this.links.values()) if (link.ahead === 0) link.reconnect()
   }
 
   private allow(): void {
@@ -202,7 +202,7 @@ export class Peers {
 
   /** This node follows `leader`, or is the leader itself. */
   ledBy(leader: NodeId): void {
-    this.strangeMs = -1
+    this.unknownPeerSinceMs = -1
     for (const link of this.links.values()) link.ledBy(leader)
   }
 
@@ -213,7 +213,7 @@ export class Peers {
   isCurrent(id: NodeId): boolean {
     const link = this.links.get(id)
     if (link?.isOutdated !== true) return true
-    link.greetAgain()
+    link.reconnect()
     this.port.leave(id)
     return false
   }
@@ -229,17 +229,17 @@ export class Peers {
    * Returns why this node must not lead, as far as other nodes have messages from before the group; null: they have
    * none that would be lost. `isApart`: the same is true of this node.
    */
-  obstacle(end: number, isApart: () => boolean): string | null {
-    for (const { ahead, id, isOther, isOutdated } of this.links.values()) {
+  leadershipObstacle(end: number, isApart: () => boolean): string | null {
+    for (const { ahead, id, hasDivergedLog, isOutdated } of this.links.values()) {
       if (ahead > end && !isOutdated) return `${id} has messages that this node lacks`
-      if (isOther && isApart()) return `${id} has other messages than this node`
+      if (hasDivergedLog && isApart()) return `${id} has other messages than this node`
     }
     return null
   }
 
   /** Drops messages that wait to be sent: they belong to a role that has ended. */
-  forget(): void {
-    for (const link of this.links.values()) link.forget()
+  dropQueued(): void {
+    for (const link of this.links.values()) link.dropQueued()
   }
 
   /**

@@ -14,11 +14,10 @@ import type {
 import { isBadPlace, type LogReplication } from '@apogee/store'
 import { newNonce } from '../proof.ts'
 import { Admission } from './admission.ts'
-import { Fitness } from './fitness.ts'
+import { FollowerLog } from './follower-log.ts'
 import { CONTROL_REVISION, NODE_VERSION, type NodeGreeting, namedMembers } from './greeting.ts'
-import { successorOf } from './handover.ts'
+import { LeaderFitness } from './leader-fitness.ts'
 import { LogComparison } from './log-comparison.ts'
-import { LogCopy } from './log-copy.ts'
 import { isApart } from './log-summary.ts'
 import { MemberEdits } from './member-edits.ts'
 import type { NodeHost } from './node-host.ts'
@@ -27,6 +26,7 @@ import { type PeerStatus, Peers } from './peers.ts'
 import { RaftRecords } from './raft-records.ts'
 import { restoreCore } from './restore-core.ts'
 import { RoleLog } from './role-log.ts'
+import { transfereeOf } from './transferee.ts'
 
 const DOUBTFUL =
   'the log may lack what was synced: until it has that from the others, all must agree on a leader'
@@ -35,7 +35,7 @@ const WAITS =
   'messages would be lost if this node led the group: it waits for the other one. If that is lost for good, start this node again, without it in dLegerPeers if it is no member'
 
 /**
- * A running node of a Raft group: drives the core (RaftCore), which decides. The core's actions go to the log (LogCopy,
+ * A running node of a Raft group: drives the core (RaftCore), which decides. The core's actions go to the log (FollowerLog,
  * RaftRecords) and to the other nodes (Peers). Inputs are handled one at a time. While the log is being cut, they wait.
  */
 export class RaftNode implements NodeHost {
@@ -54,7 +54,7 @@ export class RaftNode implements NodeHost {
   private readonly deps: RaftNodeDeps
   private readonly core: RaftCore
   private readonly records: RaftRecords
-  private readonly copy: LogCopy
+  private readonly copy: FollowerLog
   private readonly others: Peers
   /** End of the log when the store was opened. The queues hold everything below it, committed or not. */
   private readonly openedEnd: number
@@ -70,11 +70,11 @@ export class RaftNode implements NodeHost {
   private isRetiring = false
   /** Whether this node leaves the election to one with a more recent log. */
   private isDeferring = false
-  private readonly fitness: Fitness
-  private toldSettled = false
-  private toldObstacle: string | null = null
+  private readonly fitness: LeaderFitness
+  private wasSettled = false
+  private loggedObstacle: string | null = null
   private readonly roleLog: RoleLog
-  private toldRole: RaftRole = 'follower'
+  private lastRole: RaftRole = 'follower'
   private lastLeader: NodeId | null = null
   private timer: Timer | null = null
   private timerDueMs = Number.POSITIVE_INFINITY
@@ -95,11 +95,11 @@ export class RaftNode implements NodeHost {
     this.replication = raftLog.replication
     this.sharedSecret = options.sharedSecret
     this.openedEnd = raftLog.confirmed
-    this.fitness = new Fitness(raftLog, env.clock.monotonicMs())
-    const { core, kept } = restoreCore(options, env, raftLog)
+    this.fitness = new LeaderFitness(raftLog, env.clock.monotonicMs())
+    const { core, persistent } = restoreCore(options, env, raftLog)
     this.core = core
     this.roleLog = new RoleLog(log)
-    this.edits = new MemberEdits(core, kept, options.peers)
+    this.edits = new MemberEdits(core, persistent, options.peers)
     const { appended: end } = this.replication
     if (core.isDoubtful && end > 0) log.warn({ event: 'raft_log_doubtful', end }, DOUBTFUL)
     const failed = this.afterStop(deps.failed)
@@ -108,11 +108,11 @@ export class RaftNode implements NodeHost {
       diverged: this.afterStop(deps.diverged),
       reseed: this.afterStop(deps.reseed),
     }
-    const records = new RaftRecords({ core, raftLog, kept, failed })
+    const records = new RaftRecords({ core, raftLog, persistent, failed })
     this.records = records
-    const onCut = (): void => this.act()
+    const onTruncated = (): void => this.performActions()
     const isCompared = (id: NodeId): boolean => this.others.linkTo(id)?.isCompared === true
-    this.copy = new LogCopy({ core, raftLog, log, records, onCut, isCompared, ...ends })
+    this.copy = new FollowerLog({ core, raftLog, log, records, onTruncated, isCompared, ...ends })
     this.logs = new LogComparison({
       replication: this.replication,
       terms: () => core.terms,
@@ -120,10 +120,10 @@ export class RaftNode implements NodeHost {
     })
     this.others = new Peers(options, this)
     const run = (input: () => void): void => this.run(input)
-    const parts = { clock: env.clock, core, identity: deps.identity, kept, log, run }
+    const parts = { clock: env.clock, core, identity: deps.identity, persistent, log, run }
     this.admission = new Admission(options, { ...parts, peers: this.others })
     this.members = core.members
-    this.others.follow(this.members)
+    this.others.applyMembers(this.members)
   }
 
   /** Returns a function that stops this node, and then calls `end`. */
@@ -136,7 +136,7 @@ export class RaftNode implements NodeHost {
 
   /** Joins the group; rejects when the port cannot be listened on. */
   async start(): Promise<void> {
-    await this.logs.look()
+    await this.logs.load()
     await this.others.start()
     this.endProgress = this.replication.onProgress(() => this.progressed())
     this.run(() => {})
@@ -191,7 +191,7 @@ export class RaftNode implements NodeHost {
   /** Whether the queues hold exactly what is committed. Until they do, clients must not read from this node. */
   get isSettled(): boolean {
     const isKnown = this.core.commit >= this.openedEnd
-    return this.fitness.isWhole(this.nowMs, isKnown) && isKnown
+    return this.fitness.isRepairOver(this.nowMs, isKnown) && isKnown
   }
 
   /** Whether this node's store may lack what the group has committed, as an empty or a restored one does. */
@@ -257,7 +257,7 @@ export class RaftNode implements NodeHost {
    */
   transferLeadership(): boolean {
     const { core } = this
-    const to = successorOf(this.peers.filter(({ id }) => core.isFitElsewhere(id)))
+    const to = transfereeOf(this.peers.filter(({ id }) => core.isPeerFit(id)))
     if (to === null) return false
     if (!core.isTransferring) this.run(() => core.transferTo(to, this.nowMs))
     return true
@@ -290,7 +290,7 @@ export class RaftNode implements NodeHost {
     this.deps.changed()
   }
 
-  cameFrom(id: NodeId): void {
+  peerConnected(id: NodeId): void {
     this.others.wake(id)
   }
 
@@ -309,9 +309,9 @@ export class RaftNode implements NodeHost {
     // This message can discard the log, so this node must have admitted its sender, too. The leader repeats it.
     if (message.kind === 'restart' && this.others.clientAddress(from) === null) return
     // The caller reuses the memory of `bytes`: an input that has to wait needs a copy.
-    const kept = this.copy.isBeingCut || this.isActing ? Buffer.from(bytes) : bytes
+    const held = this.copy.isTruncating || this.isActing ? Buffer.from(bytes) : bytes
     this.run(() => {
-      this.copy.hold(message, kept)
+      this.copy.hold(message, held)
       this.core.receive(from, message, this.nowMs)
     })
   }
@@ -328,24 +328,24 @@ export class RaftNode implements NodeHost {
 
   private run(input: () => void): void {
     if (this.isStopped) return
-    if (this.copy.isBeingCut || this.isActing) {
+    if (this.copy.isTruncating || this.isActing) {
       this.inputs.push(input)
       return
     }
-    this.take(input)
-    this.act()
+    this.step(input)
+    this.performActions()
   }
 
-  private take(input: () => void): void {
-    this.core.accepts(this.replication.appended)
+  private step(input: () => void): void {
+    this.core.setAcceptedEnd(this.replication.appended)
     input()
   }
 
   /** Performs the core's actions in order. Inputs that arrive in the meantime are handled by this loop, not recursively. */
-  private act(): void {
+  private performActions(): void {
     if (this.isActing) return
     this.isActing = true
-    while (!this.copy.isBeingCut && !this.isStopped) {
+    while (!this.copy.isTruncating && !this.isStopped) {
       const action = this.actions.shift()
       if (action !== undefined) {
         this.perform(action)
@@ -355,12 +355,12 @@ export class RaftNode implements NodeHost {
       if (this.actions.length > 0) continue
       const input = this.inputs.shift()
       if (input === undefined) break
-      this.take(input)
+      this.step(input)
     }
     this.isActing = false
     this.leaseUntilMs = this.core.leaseUntilMs
     this.followMembers()
-    this.arm()
+    this.armTimer()
     const { isTransferring } = this.core
     if (isTransferring === this.isTransferring) return
     this.isTransferring = isTransferring
@@ -375,7 +375,7 @@ export class RaftNode implements NodeHost {
     this.log.info({ event: 'raft_members', voters, learners })
     // A node that copies an old part of the log finds old members there, among which its leader may not be.
     const { end, heardCommit, leader } = this.core
-    this.others.follow(members, heardCommit > end ? leader : null)
+    this.others.applyMembers(members, heardCommit > end ? leader : null)
     this.deps.changed()
   }
 
@@ -425,8 +425,8 @@ export class RaftNode implements NodeHost {
   }
 
   private roleChanged({ leader, reason, role, term }: RaftAction & { kind: 'role' }): void {
-    const wasLeader = this.toldRole === 'leader'
-    this.toldRole = role
+    const wasLeader = this.lastRole === 'leader'
+    this.lastRole = role
     this.measured = null
     if (role === 'candidate') this.elections++
     if (leader !== null && leader !== this.lastLeader) {
@@ -438,14 +438,14 @@ export class RaftNode implements NodeHost {
       this.admission.ledBy(leader)
     }
     this.copy.version++
-    this.others.forget()
+    this.others.dropQueued()
     this.records.forgetChange()
     this.roleLog.write({ role, term, leader, reason })
     if (wasLeader) {
       this.isLeading = false
       this.deps.raftLog.follow()
       // Only written bytes were sent to other nodes. The rest exists nowhere else, and is cut off.
-      if (this.replication.appended > this.ledEnd) this.copy.cut(this.ledEnd)
+      if (this.replication.appended > this.ledEnd) this.copy.truncateNow(this.ledEnd)
     } else this.replication.replica.reset()
     if ((this.isRetiring || this.isDeferring) && role === 'follower') this.checkFitness()
     this.deps.changed()
@@ -459,12 +459,12 @@ export class RaftNode implements NodeHost {
       if (core.role === 'leader') this.reportWritten()
       else if (replica.received < core.end) core.dropped(replication.appended)
       core.stored(stored, nowMs)
-      core.keepsFrom(minOffset)
+      core.maybeCompact(minOffset)
       this.others.grown(core.end)
       this.checkFitness()
     })
     if (this.core.role === 'leader' && !this.isLeading) this.lead()
-    this.tellSettled()
+    this.notifySettled()
   }
 
   private reportWritten(): void {
@@ -476,24 +476,25 @@ export class RaftNode implements NodeHost {
     core.appended(written, nowMs, this.records.takeWrittenChange(written))
   }
 
-  private tellSettled(): void {
-    if (this.isSettled === this.toldSettled) return
-    this.toldSettled = this.isSettled
+  private notifySettled(): void {
+    if (this.isSettled === this.wasSettled) return
+    this.wasSettled = this.isSettled
     this.deps.changed()
   }
 
   private checkFitness(): void {
     const { core, logs, others } = this
     const obstacle =
-      others.obstacle(core.end, () => isApart(logs.summary)) ?? this.admission.unheardMember
+      others.leadershipObstacle(core.end, () => isApart(logs.summary)) ??
+      this.admission.unheardMember
     const isGone = this.isRetiring && core.role === 'follower'
     const deferral = this.admission.check(this.nowMs)
     this.isDeferring = deferral !== null
     const hindrance = obstacle ?? deferral
     const problem = isGone ? 'it stops' : (this.fitness.problem(this.nowMs, core) ?? hindrance)
     core.setFit(problem === null, this.nowMs, problem ?? '')
-    if (obstacle === this.toldObstacle) return
-    this.toldObstacle = obstacle
+    if (obstacle === this.loggedObstacle) return
+    this.loggedObstacle = obstacle
     if (obstacle !== null) this.log.info({ event: 'raft_waits', reason: obstacle }, WAITS)
   }
 
@@ -504,7 +505,7 @@ export class RaftNode implements NodeHost {
   }
 
   /** Makes retention keep the files that a connected node still has to copy. */
-  private keepForOthers(): void {
+  private retainLogForPeers(): void {
     const isLeader = this.core.role === 'leader'
     const stored = isLeader
       ? this.peers.filter((one) => one.isConnected).map((one) => one.stored)
@@ -512,9 +513,9 @@ export class RaftNode implements NodeHost {
     this.replication.keepFrom(Math.min(...stored))
   }
 
-  private arm(): void {
-    // While the log is being cut, everything that is due waits; act() calls arm() again afterwards.
-    if (this.isStopped || this.copy.isBeingCut) return
+  private armTimer(): void {
+    // While the log is being cut, everything that is due waits; performActions() calls armTimer() again afterwards.
+    if (this.isStopped || this.copy.isTruncating) return
     const dueMs = this.core.nextDeadlineMs
     if (dueMs >= this.timerDueMs) return
     this.timer?.cancel()
@@ -531,9 +532,9 @@ export class RaftNode implements NodeHost {
         this.reportWritten()
         this.core.stored(this.replication.stored, this.nowMs)
       })
-      this.tellSettled()
-      this.keepForOthers()
-      this.arm()
+      this.notifySettled()
+      this.retainLogForPeers()
+      this.armTimer()
       if (this.core.role === 'leader' && !this.isLeading) this.lead()
     })
   }

@@ -101,7 +101,7 @@ export class RaftProblems {
   }
 
   /** A node that is no member has greeted this one. With an empty log, it is a new broker that nobody has added. */
-  strangerGreeted({ id, log, members = {} }: NodeGreeting): void {
+  unknownPeerGreeted({ id, log, members = {} }: NodeGreeting): void {
     if (log === undefined || !isEmpty(log) || !Object.hasOwn(members, id)) return
     const add = addMemberCommand(this.name, id, members[id]!)
     const message = `${id} runs with an empty store, but is no member of the group, and an edit of its own dLegerPeers does not make it one: run ${add}, or stop it`

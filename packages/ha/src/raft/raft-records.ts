@@ -1,12 +1,12 @@
 import { ApogeeError } from '@apogee/base'
 import type { Members, MembersAt, NodeId, RaftCore, TermStart } from '@apogee/raft'
 import type { RaftLog } from '@apogee/store'
-import type { KeptState } from './state-files.ts'
+import type { PersistentState } from './state-files.ts'
 
 interface RaftRecordsDeps {
   readonly core: RaftCore
   readonly raftLog: RaftLog
-  readonly kept: KeptState
+  readonly persistent: PersistentState
   /** The node's state could not be saved. It must stop, since it cannot keep its promises to the group any more. */
   readonly failed: (error: ApogeeError) => void
 }
@@ -27,13 +27,13 @@ export class RaftRecords {
 
   /** The terms of the log as the files of the node's state have them. */
   get savedTerms(): readonly TermStart[] {
-    return this.deps.kept.terms
+    return this.deps.persistent.terms
   }
 
   /** Saves the node's state. Returns false when that has failed. */
-  save(...state: Parameters<KeptState['save']>): boolean {
+  save(...state: Parameters<PersistentState['save']>): boolean {
     try {
-      this.deps.kept.save(...state)
+      this.deps.persistent.save(...state)
       return true
     } catch (cause) {
       const message = `the vote of this node cannot be kept: ${(cause as Error).message}`
@@ -43,12 +43,12 @@ export class RaftRecords {
   }
 
   /** Saves the terms and members of the log if they are new. Returns false when that has failed: then append nothing. */
-  saveAbout(
+  saveTermsAndMembers(
     terms: readonly TermStart[] = this.deps.core.terms,
     members: readonly MembersAt[] = this.deps.core.memberChanges,
   ): boolean {
-    const { core, kept } = this.deps
-    if (kept.knows(terms, members)) return true
+    const { core, persistent } = this.deps
+    if (persistent.knows(terms, members)) return true
     return this.save(core, { terms, members })
   }
 
@@ -56,7 +56,7 @@ export class RaftRecords {
   appendTerm(term: number, leader: NodeId, nowMs: number): void {
     const { core, raftLog } = this.deps
     const { appended } = raftLog.replication
-    if (!this.saveAbout([...core.terms, { term, from: appended }])) return
+    if (!this.saveTermsAndMembers([...core.terms, { term, from: appended }])) return
     const about = JSON.stringify({ term, leader, voters: core.members.voters })
     if (raftLog.append(Buffer.from(`term\n${about}`))) return
     core.setFit(false, nowMs, 'its log takes nothing')
@@ -67,7 +67,7 @@ export class RaftRecords {
     const { core, raftLog } = this.deps
     if (core.role !== 'leader' || this.change !== null) return
     const change = { from: raftLog.replication.appended, members }
-    if (!this.saveAbout(core.terms, [...core.memberChanges, change])) return
+    if (!this.saveTermsAndMembers(core.terms, [...core.memberChanges, change])) return
     if (raftLog.append(Buffer.from(`members\n${JSON.stringify(members)}`))) this.change = change
   }
 

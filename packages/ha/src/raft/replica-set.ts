@@ -23,7 +23,7 @@ export class ReplicaSet {
   private readonly identity: ReplicaSetIdentity
   private readonly announce: () => void
   /** The id that each other node has told last. */
-  private readonly told = new Map<NodeId, string>()
+  private readonly peerIds = new Map<NodeId, string>()
 
   /** `announce` tells the other nodes the current id. */
   constructor(identity: ReplicaSetIdentity, announce: () => void) {
@@ -38,16 +38,16 @@ export class ReplicaSet {
   /** A node that was admitted to the group has sent a greeting. `leader` is the leader as far as this node knows. */
   greeted({ id, log, replicaSet }: NodeGreeting, leader: NodeId | null): void {
     if (replicaSet === undefined) {
-      this.told.delete(id)
+      this.peerIds.delete(id)
       return
     }
-    this.told.set(id, replicaSet)
+    this.peerIds.set(id, replicaSet)
     const hasData = log !== undefined && !isEmpty(log)
     if (id === leader || (this.id === undefined && hasData)) this.join(replicaSet)
   }
 
   follow(leader: NodeId): void {
-    const id = this.told.get(leader)
+    const id = this.peerIds.get(leader)
     if (id !== undefined) this.join(id)
   }
 

@@ -25,11 +25,11 @@ test('a log that may lack synced records stays doubtful when the node starts aga
 test('states that the disk does not take leave the last one as it is', () => {
   const env = simEnv(1)
   env.disk.makeFolder('/raft')
-  const { core, kept } = restoreCore(OPTIONS, env, LOG)
-  kept.save({ isDoubtful: false, isNew: false, term: 4, vote: 'n1' })
+  const { core, persistent } = restoreCore(OPTIONS, env, LOG)
+  persistent.save({ isDoubtful: false, isNew: false, term: 4, vote: 'n1' })
   env.disk.faults.failWhen(({ kind }) => kind === 'write', { code: 'EIO' }, 2)
-  throws(() => kept.save(core), { code: 'EIO' })
-  throws(() => kept.save(core), { code: 'EIO' })
+  throws(() => persistent.save(core), { code: 'EIO' })
+  throws(() => persistent.save(core), { code: 'EIO' })
   const again = restoreCore(OPTIONS, env, LOG).core
   equal(`${again.term} ${again.vote}`, '4 n1')
 })

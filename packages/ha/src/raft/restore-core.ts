@@ -1,7 +1,7 @@
 import type { Env } from '@apogee/env'
 import { type Addresses, type NodeId, RaftCore } from '@apogee/raft'
 import type { LogReplication, RaftLog } from '@apogee/store'
-import { KeptState, StateFiles } from './state-files.ts'
+import { PersistentState, StateFiles } from './state-files.ts'
 
 /** A follower that has heard no leader for one to two times this long stands for election. */
 const ELECTION_MS = 600
@@ -32,14 +32,19 @@ export function restoreCore(
   raftLog: Pick<RaftLog, 'isDoubtful'> & {
     readonly replication: Pick<LogReplication, 'appended' | 'minOffset'>
   },
-): { core: RaftCore; kept: KeptState } {
+): { core: RaftCore; persistent: PersistentState } {
   const { appended: end, minOffset: min } = raftLog.replication
   const nowMs = clock.wallMs()
-  const kept = new KeptState(new StateFiles(folder, disk), { end, firstTerm, nowMs, peers })
-  const { members, term, terms, vote } = kept
+  const persistent = new PersistentState(new StateFiles(folder, disk), {
+    end,
+    firstTerm,
+    nowMs,
+    peers,
+  })
+  const { members, term, terms, vote } = persistent
   // An empty log may be that of a new group, of a lost disk, or of a reseed: see Bootstrap.
-  const isNew = kept.isNew || end === 0
-  const isDoubtful = kept.isDoubtful || raftLog.isDoubtful || end === 0
+  const isNew = persistent.isNew || end === 0
+  const isDoubtful = persistent.isDoubtful || raftLog.isDoubtful || end === 0
   const core = new RaftCore(
     {
       id,
@@ -56,11 +61,11 @@ export function restoreCore(
     () => random.below(1 << 30) / (1 << 30),
   )
   // A store that has met this node was another member's: it lacks the votes and acknowledgements of this one.
-  if (kept.storeOf(id) !== undefined) {
-    core.hasOlderStore(clock.monotonicMs())
-    kept.forget(id)
+  if (persistent.storeOf(id) !== undefined) {
+    core.markStoreOlder(clock.monotonicMs())
+    persistent.forget(id)
   }
-  if (core.isDoubtful || kept.isUnsaved) kept.save(core)
-  kept.saveStart(core, nowMs)
-  return { core, kept }
+  if (core.isDoubtful || persistent.isUnsaved) persistent.save(core)
+  persistent.saveStart(core, nowMs)
+  return { core, persistent }
 }

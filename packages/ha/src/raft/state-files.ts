@@ -16,7 +16,7 @@ interface StoredState {
   readonly peers?: Addresses
   /** The broker has run without its group: from this offset on, no group has decided about the log. */
   readonly alone?: number
-  /** See KeptState. Absent in the files of earlier versions. */
+  /** See PersistentState. Absent in the files of earlier versions. */
   readonly store?: number
   readonly stores?: Stores
   readonly isNew?: boolean
@@ -28,7 +28,7 @@ interface StoredState {
   readonly isFounded?: boolean
 }
 
-/** The store that each other node had when it was met last: see KeptState.store. */
+/** The store that each other node had when it was met last: see PersistentState.store. */
 type Stores = Readonly<Record<NodeId, number>>
 
 /** A peer that has missed more starts than this cannot tell whether the store was set back. */
@@ -130,7 +130,7 @@ export interface LastPart {
 export function lastPartOf(folder: string, disk: Disk, end: number): LastPart {
   const found = new StateFiles(folder, disk).load()
   if (found === null) return { lastTerm: null, aloneFrom: null }
-  const { terms } = found.alone === undefined ? found : returned(found, end)
+  const { terms } = found.alone === undefined ? found : stateAfterStandalone(found, end)
   const last = terms.findLast(({ from }) => from < end) ?? { term: 0, from: 0 }
   return { lastTerm: last.term, aloneFrom: isTermAlone(last.term) ? last.from : null }
 }
@@ -139,7 +139,7 @@ export function lastPartOf(folder: string, disk: Disk, end: number): LastPart {
  * Returns the state of a node whose broker has run without the group. What was appended then gets a term of its own,
  * above all terms of the group: only a node that has this part of the log can lead.
  */
-function returned(
+function stateAfterStandalone(
   { alone = 0, term, terms, vote, ...others }: StoredState,
   end: number,
 ): StoredState {
@@ -154,7 +154,7 @@ function returned(
 /**
  * The part of a node's state that its files keep: its term and vote, the terms of its log, and the members of its group.
  */
-export class KeptState {
+export class PersistentState {
   readonly term: number
   readonly vote: NodeId | null
   readonly isDoubtful: boolean
@@ -203,7 +203,7 @@ export class KeptState {
   ) {
     const found = files.load() ?? { term: firstTerm, vote: null, terms: [], isNew: true }
     const hasReturned = found.alone !== undefined
-    const stored = hasReturned ? returned(found, end) : found
+    const stored = hasReturned ? stateAfterStandalone(found, end) : found
     this.files = files
     this.peers = peers
     this.term = stored.term
@@ -239,7 +239,7 @@ export class KeptState {
   /** Throws a DiskError. */
   save(
     { isDoubtful, isNew, term, vote }: Pick<RaftCore, 'isDoubtful' | 'isNew' | 'term' | 'vote'>,
-    about: KeptState['about'] = this.about,
+    about: PersistentState['about'] = this.about,
   ): void {
     const { configured, lastStarts, peers, store, stores } = this
     // A store that has everything again owes nothing to its past, which absent nodes still remember.
@@ -256,7 +256,7 @@ export class KeptState {
   }
 
   /** Adds this start to `starts`. If the disk takes nothing, the node goes on under its last start. */
-  saveStart(state: Parameters<KeptState['save']>[0], nowMs: number): void {
+  saveStart(state: Parameters<PersistentState['save']>[0], nowMs: number): void {
     const before = this.starts
     this.starts = [...before, Math.max(nowMs, (before.at(-1) ?? 0) + 1)].slice(-STARTS_MAX)
     try {

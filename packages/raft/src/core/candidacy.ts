@@ -50,7 +50,7 @@ export class Candidacy {
     return this.countOf(this.refused) >= quorumOf(this.state.members.current)
   }
 
-  voted(from: NodeId, { isDoubtful, isGranted, isPre, term }: Vote): void {
+  recordVote(from: NodeId, { isDoubtful, isGranted, isPre, term }: Vote): void {
     if (isPre !== this.isPre || (isGranted && term !== this.term)) return
     if (isDoubtful) this.doubtful.add(from)
     if (isGranted) this.granted.add(from)

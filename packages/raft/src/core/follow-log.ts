@@ -5,24 +5,24 @@ import type { RaftState } from './state.ts'
 /** Handles an append from the leader of this term: takes its bytes if the logs agree at `from`. Returns the answer. */
 export function followLog(state: RaftState, message: Append): AppendAnswer {
   const { from, length } = message
-  if (!agreesAt(state, message)) return refusal(state, message)
+  if (!matchesAt(state, message)) return refusal(state, message)
   // The driver has not said yet which records the new bytes complete.
   const incomplete = incompleteBytes(state)
-  if (length > 0) take(state, message)
+  if (length > 0) appendBytes(state, message)
   state.matched = Math.max(state.matched, from + length)
-  state.heardOfCommit(message.commit)
-  return stored(state, message, incomplete)
+  state.handleLeaderCommit(message.commit)
+  return acceptance(state, message, incomplete)
 }
 
-function incompleteBytes({ end, whole }: RaftState): number {
-  return Math.max(0, end - whole)
+function incompleteBytes({ end, completeEnd }: RaftState): number {
+  return Math.max(0, end - completeEnd)
 }
 
 /**
  * Whether the leader's log has other terms than the committed part of this log. No leader that was rightly elected sends
  * such a message, since everything that is committed stands in its log as well.
  */
-export function contradicts(
+export function conflictsWithCommitted(
   { commit, min, terms }: RaftState,
   { entryTerm, from, length, prevTerm }: Append,
 ): boolean {
@@ -43,21 +43,21 @@ export function contradicts(
  */
 export function restartLog(state: RaftState, message: Restart): AppendAnswer {
   const { from, members, prevTerm } = message
-  if (!agreesAt(state, message)) {
+  if (!matchesAt(state, message)) {
     state.terms.restart(prevTerm, from)
     state.members.restart({ from: from - 1, members })
-    state.min = state.end = state.whole = state.stored = state.matched = from
+    state.min = state.end = state.completeEnd = state.stored = state.matched = from
     state.actions.push({ kind: 'restart', offset: from })
     state.commitTo(from)
   }
-  return stored(state, message)
+  return acceptance(state, message)
 }
 
 /**
  * Whether this log agrees with the leader's at `from`. The committed part agrees with every later
  * leader's log, even where it has been deleted here.
  */
-function agreesAt(
+function matchesAt(
   { commit, end, terms }: RaftState,
   { from, prevTerm }: Pick<Append, 'from' | 'prevTerm'>,
 ): boolean {
@@ -68,19 +68,19 @@ function agreesAt(
  * Returns the answer that tells how much of the leader's log is stored here. From a node that does not count, that is only
  * what others have committed.
  */
-export function stored(
+export function acceptance(
   state: RaftState,
   { from, sentMs }: Pick<Append, 'from' | 'sentMs'>,
   incomplete: number = incompleteBytes(state),
 ): AppendAnswer {
-  const { counts, heardCommit, matched } = state
+  const { countsForQuorum, heardCommit, matched } = state
   return {
     kind: 'append-answer',
     term: state.term,
-    sentMs: counts ? sentMs : NEVER_MS,
+    sentMs: countsForQuorum ? sentMs : NEVER_MS,
     isAccepted: true,
     from,
-    stored: Math.min(state.stored, counts ? matched : Math.min(matched, heardCommit)),
+    stored: Math.min(state.stored, countsForQuorum ? matched : Math.min(matched, heardCommit)),
     hintTerm: incomplete,
     hintEnd: state.isFit ? 0 : UNFIT,
   }
@@ -88,8 +88,8 @@ export function stored(
 
 /**
  * Returns the answer to an append that does not fit, with a hint where the logs may agree: at the end of the follower's
- * last bytes whose term is not above `prevTerm`. The leader looks for such a place in its own log, too (`agreementAt`), so
- * that each round trip leaves at least one term behind.
+ * last bytes whose term is not above `prevTerm`. The leader looks for such a place in its own log, too
+ * (`findConflictByTerm`), so that each round trip leaves at least one term behind.
  */
 function refusal(state: RaftState, { from, prevTerm, sentMs }: Append): AppendAnswer {
   const { end, terms } = state
@@ -98,7 +98,7 @@ function refusal(state: RaftState, { from, prevTerm, sentMs }: Append): AppendAn
   return {
     kind: 'append-answer',
     term: state.term,
-    sentMs: state.counts ? sentMs : NEVER_MS,
+    sentMs: state.countsForQuorum ? sentMs : NEVER_MS,
     isAccepted: false,
     from,
     stored: 0,
@@ -107,16 +107,16 @@ function refusal(state: RaftState, { from, prevTerm, sentMs }: Append): AppendAn
   }
 }
 
-function take(state: RaftState, { entryTerm, from, length, members }: Append): void {
+function appendBytes(state: RaftState, { entryTerm, from, length, members }: Append): void {
   const { terms } = state
   const to = from + length
-  const agreed = agreedEnd(state, entryTerm, from, to)
+  const agreed = findConflict(state, entryTerm, from, to)
   if (agreed === to) return
   if (state.end > agreed) {
     assert(agreed >= state.commit, 'a committed part of the log would be cut', agreed, state.commit)
-    terms.cut(agreed)
-    state.members.cut(agreed)
-    state.end = state.whole = agreed
+    terms.truncate(agreed)
+    state.members.truncate(agreed)
+    state.end = state.completeEnd = agreed
     state.stored = Math.min(state.stored, agreed)
     state.matched = Math.min(state.matched, agreed)
     state.actions.push({ kind: 'truncate', to: agreed })
@@ -134,7 +134,7 @@ function take(state: RaftState, { entryTerm, from, length, members }: Append): v
  * Returns up to where this log has the leader's bytes already. Committed bytes are the same in both logs, and so
  * are bytes of the same term at the same offset.
  */
-function agreedEnd(
+function findConflict(
   { commit, end, terms }: RaftState,
   entryTerm: number,
   from: number,

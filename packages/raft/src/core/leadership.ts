@@ -23,7 +23,7 @@ export class Leadership {
   /** The voters that the group is to have, as long as no record in the log names them. */
   private goal: Addresses | null = null
   /** The change that the driver was asked to append. */
-  private asked: { readonly goal: Addresses; readonly atMs: number } | null = null
+  private pendingChange: { readonly goal: Addresses; readonly atMs: number } | null = null
 
   constructor(state: RaftState, nowMs: number) {
     this.state = state
@@ -48,21 +48,21 @@ export class Leadership {
    * after that. The time is measured from when this leader sent its message, not from when the others received it.
    */
   get leaseUntilMs(): number {
-    return this.transfer?.isAsked === true ? Number.NEGATIVE_INFINITY : this.heardUntilMs
+    return this.transfer?.isAsked === true ? Number.NEGATIVE_INFINITY : this.quorumLeaseUntilMs
   }
 
-  private get heardUntilMs(): number {
+  private get quorumLeaseUntilMs(): number {
     const { electionMs, driftMs } = this.state.options
-    return this.reached((peer) => peer.answeredMs) + electionMs - driftMs
+    return this.quorumValue((peer) => peer.answeredMs) + electionMs - driftMs
   }
 
   /** Time at which this leader gives up, unless it hears from a majority before. */
-  get lonelyAtMs(): number {
-    return this.reached((peer) => peer.lastHeardMs) + this.state.options.electionMs
+  get checkQuorumAtMs(): number {
+    return this.quorumValue((peer) => peer.lastHeardMs) + this.state.options.electionMs
   }
 
   get nextDeadlineMs(): number {
-    let dueMs = Math.min(this.lonelyAtMs, this.transfer?.untilMs ?? Number.POSITIVE_INFINITY)
+    let dueMs = Math.min(this.checkQuorumAtMs, this.transfer?.untilMs ?? Number.POSITIVE_INFINITY)
     for (const peer of this.peers.values()) {
       const beatMs = peer.lastSentMs + this.state.options.heartbeatMs
       dueMs = Math.min(dueMs, beatMs, peer.noticeAtMs)
@@ -82,8 +82,8 @@ export class Leadership {
     for (const id of others) {
       if (!this.peers.has(id)) this.peers.set(id, new Progress(this.state.end, nowMs))
     }
-    if (this.asked?.goal === this.goal) this.goal = null
-    this.asked = null
+    if (this.pendingChange?.goal === this.goal) this.goal = null
+    this.pendingChange = null
   }
 
   /** Lets nodes join and leave, one at a time, until the voters are those of `goal`. */
@@ -95,7 +95,7 @@ export class Leadership {
   /** The log has grown, or a disk has stored more of it: commits what a majority has stored, and sends what is new. */
   advance(nowMs: number): void {
     const before = this.state.commit
-    const reached = this.reached((peer) => peer.match, this.state.stored)
+    const reached = this.quorumValue((peer) => peer.match, this.state.stored)
     if (reached > this.from) this.state.commitTo(reached)
     const isNews = this.state.commit > before
     if (isNews) this.state.endDoubt()
@@ -105,52 +105,52 @@ export class Leadership {
       const mark = Math.min(peer.match, commit)
       if (mark > (acknowledged.get(id) ?? 0)) acknowledged.set(id, mark)
       if (isNews) peer.noticeAtMs = Math.min(peer.noticeAtMs, nowMs + noticeMs)
-      this.sendTo(id, peer, nowMs, this.takeNotice(peer, nowMs))
+      this.sendAppends(id, peer, nowMs, this.consumeCommitNotice(peer, nowMs))
     }
-    this.handOver(nowMs)
+    this.maybeSendTakeOver(nowMs)
   }
 
   /** Does what is due. Returns why the term must end; null: it goes on. */
   tick(nowMs: number): string | null {
-    if (nowMs >= this.lonelyAtMs) return 'no majority was heard'
+    if (nowMs >= this.checkQuorumAtMs) return 'no majority was heard'
     if (this.transfer !== null && nowMs >= this.transfer.untilMs) {
       // The node that was asked to take over may still win an election at any time: this
       // leader can never rely on a lease again.
       if (this.transfer.isAsked) return `${this.transfer.to} did not take over in time`
       this.transfer = null
     }
-    const successor = this.successor(nowMs)
+    const successor = this.transferTarget(nowMs)
     if (successor !== null) this.transferTo(successor, nowMs)
-    this.handOver(nowMs)
+    this.maybeSendTakeOver(nowMs)
     this.changeMembers(nowMs)
     const { heartbeatMs } = this.state.options
     for (const [id, peer] of this.peers) {
-      const isNotice = this.takeNotice(peer, nowMs)
+      const isNotice = this.consumeCommitNotice(peer, nowMs)
       const isBeat = nowMs >= peer.lastSentMs + heartbeatMs
       if (isBeat) peer.probeAgain()
-      if (isBeat || isNotice) this.sendTo(id, peer, nowMs, true)
+      if (isBeat || isNotice) this.sendAppends(id, peer, nowMs, true)
     }
     return null
   }
 
   /** Whether the node must be told of a commit now. If no message can be sent to it now, the next heartbeat tells. */
-  private takeNotice(peer: Progress, nowMs: number): boolean {
+  private consumeCommitNotice(peer: Progress, nowMs: number): boolean {
     if (nowMs < peer.noticeAtMs) return false
     peer.noticeAtMs = Number.POSITIVE_INFINITY
     return true
   }
 
-  answered(from: NodeId, answer: AppendAnswer, nowMs: number): void {
+  handleAppendAnswer(from: NodeId, answer: AppendAnswer, nowMs: number): void {
     const peer = this.peers.get(from)
     if (peer === undefined) return
     // A leader that has a majority only with nodes that do not count gives up. When all elect it anew, these nodes count.
     if (answer.sentMs !== NEVER_MS) peer.lastHeardMs = nowMs
     peer.answeredMs = Math.max(peer.answeredMs, answer.sentMs)
     if (answer.isAccepted) {
-      peer.accepted(answer.from, answer.stored)
+      peer.handleAccepted(answer.from, answer.stored)
       peer.incomplete = answer.hintTerm
       peer.isFit = answer.hintEnd !== UNFIT
-    } else peer.refused(answer.from, this.agreementAt(answer))
+    } else peer.handleRejected(answer.from, this.findConflictByTerm(answer))
     this.advance(nowMs)
     this.changeMembers(nowMs)
   }
@@ -161,7 +161,7 @@ export class Leadership {
   }
 
   disconnected(id: NodeId): void {
-    this.peers.get(id)?.lost()
+    this.peers.get(id)?.handleDisconnect()
   }
 
   /** Lets `to` take over once it has the whole log. Returns null when this is under way, or why it is not possible. */
@@ -177,11 +177,11 @@ export class Leadership {
       return { code: 'RAFT_NOT_FIT', message: `${to} cannot lead at the moment: see its log` }
     }
     this.transfer = { to, untilMs: nowMs + this.state.options.electionMs, isAsked: false }
-    this.handOver(nowMs)
+    this.maybeSendTakeOver(nowMs)
     return null
   }
 
-  private handOver(nowMs: number): void {
+  private maybeSendTakeOver(nowMs: number): void {
     const { transfer } = this
     if (transfer === null || transfer.isAsked) return
     const { accepted, commit, end, options, stored } = this.state
@@ -201,12 +201,13 @@ export class Leadership {
     const { actions, commit, members, options } = this.state
     const { current } = members
     const goal = this.goal ?? current.goal
-    const isAsked = this.asked !== null && nowMs < this.asked.atMs + options.electionMs
-    const isUnderWay = isAsked || members.changedAt >= commit
-    if (goal === undefined || isUnderWay || !this.hasCommitted || this.transfer !== null) return
-    const next = nextMembers(current, goal, options.id, (id) => this.isLevel(id, nowMs))
+    const isAsked =
+      this.pendingChange !== null && nowMs < this.pendingChange.atMs + options.electionMs
+    const isInFlight = isAsked || members.changedAt >= commit
+    if (goal === undefined || isInFlight || !this.hasCommitted || this.transfer !== null) return
+    const next = nextMembers(current, goal, options.id, (id) => this.isCaughtUp(id, nowMs))
     if (next !== null) {
-      this.asked = { goal, atMs: nowMs }
+      this.pendingChange = { goal, atMs: nowMs }
       actions.push({ kind: 'change', members: next })
       return
     }
@@ -214,7 +215,7 @@ export class Leadership {
   }
 
   /** Whether a node answers, and lacks so little of the log that nobody has to wait for it. */
-  private isLevel(id: NodeId, nowMs: number): boolean {
+  private isCaughtUp(id: NodeId, nowMs: number): boolean {
     const { commit, options } = this.state
     const peer = this.peers.get(id)
     if (peer === undefined || peer.answeredMs < nowMs - options.electionMs) return false
@@ -222,20 +223,20 @@ export class Leadership {
   }
 
   /** Returns the node that the next `tick` lets take over, if any. */
-  successor(nowMs: number): NodeId | null {
+  transferTarget(nowMs: number): NodeId | null {
     if (this.transfer !== null || !this.hasCommitted) return null
-    return this.preferred(nowMs) ?? this.heir(nowMs)
+    return this.preferredTransferee(nowMs) ?? this.transferee(nowMs)
   }
 
   /** Returns the first preferred leader that could lead, unless this node comes before it. */
-  private preferred(nowMs: number): NodeId | null {
+  private preferredTransferee(nowMs: number): NodeId | null {
     const { options, preferredLeaders } = this.state
     const first = preferredLeaders.find((id) => id === options.id || this.couldLead(id, nowMs))
     return first === undefined || first === options.id ? null : first
   }
 
   /** When only this leader still has to leave the group: returns the node that takes over, and then removes this one. */
-  private heir(nowMs: number): NodeId | null {
+  private transferee(nowMs: number): NodeId | null {
     const { commit, members, options } = this.state
     const { goal, learners, voters } = members.current
     if (goal === undefined || options.id in goal || members.changedAt >= commit) return null
@@ -252,7 +253,7 @@ export class Leadership {
   }
 
   /** Returns where this log may agree with that of a node that has refused an append. See `refusal` in follow-log. */
-  private agreementAt({ hintEnd, hintTerm }: AppendAnswer): number {
+  private findConflictByTerm({ hintEnd, hintTerm }: AppendAnswer): number {
     const { end, terms } = this.state
     return Math.min(hintEnd, terms.endOf(terms.atMost(hintTerm), end))
   }
@@ -261,28 +262,28 @@ export class Leadership {
    * Returns the commit that a message tells. A leader that may have been replaced tells none: a node that has lost its
    * store could otherwise believe that it has everything.
    */
-  private commitToTell(nowMs: number): number {
-    return nowMs < this.heardUntilMs ? this.state.commit : 0
+  private advertisedCommit(nowMs: number): number {
+    return nowMs < this.quorumLeaseUntilMs ? this.state.commit : 0
   }
 
   /** Sends as much of the log as the node can take. `isDue`: sends a message even when there are no new bytes. */
-  private sendTo(id: NodeId, peer: Progress, nowMs: number, isDue: boolean): void {
+  private sendAppends(id: NodeId, peer: Progress, nowMs: number, isDue: boolean): void {
     const { state } = this
-    let speaks = isDue
-    while (peer.isFree) {
+    let mustSend = isDue
+    while (peer.canSend) {
       if (peer.next < state.min) {
-        this.sendBeginning(id, peer, nowMs)
+        this.sendRestart(id, peer, nowMs)
         return
       }
       const length = peer.sendSize(state)
-      if (length === 0 && !speaks) return
-      speaks = false
+      if (length === 0 && !mustSend) return
+      mustSend = false
       const { next: from } = peer
       const { term, terms } = state
       const prevTerm = terms.termBefore(from)
       const entryTerm = terms.termAt(from)
       const members = length === 0 ? null : state.members.beginningAt(from)
-      const commit = this.commitToTell(nowMs)
+      const commit = this.advertisedCommit(nowMs)
       const about = { term, from, prevTerm, entryTerm, length, members, commit, sentMs: nowMs }
       state.send(id, { kind: 'append', ...about })
       peer.sent(length, nowMs)
@@ -291,7 +292,7 @@ export class Leadership {
   }
 
   /** The node lacks bytes that were deleted here: lets its log begin where this one begins. */
-  private sendBeginning(id: NodeId, peer: Progress, nowMs: number): void {
+  private sendRestart(id: NodeId, peer: Progress, nowMs: number): void {
     const { members, min: from, term, terms } = this.state
     const prevTerm = terms.termBefore(from)
     peer.next = from
@@ -301,7 +302,7 @@ export class Leadership {
   }
 
   /** The highest value that a majority has reached, this node included. */
-  private reached(markOf: (peer: Progress) => number, own = Number.POSITIVE_INFINITY): number {
+  private quorumValue(markOf: (peer: Progress) => number, own = Number.POSITIVE_INFINITY): number {
     const { members, options } = this.state
     return reachedByMajority(members.current, (id) => {
       if (id === options.id) return own

@@ -68,18 +68,18 @@ export function nextMembers(
   members: Members,
   goal: Addresses,
   leader: NodeId,
-  isLevel: (id: NodeId) => boolean,
+  isCaughtUp: (id: NodeId) => boolean,
 ): Members | null {
   const { learners, voters } = members
   const addresses = { ...members.addresses, ...goal }
   const step = (changes: Partial<Members>): Members =>
-    settled({ voters, learners, addresses, ...changes }, goal)
+    normalizeMembers({ voters, learners, addresses, ...changes }, goal)
 
   const unwanted = learners.find((id) => !(id in goal))
   if (unwanted !== undefined) return step({ learners: without(learners, unwanted) })
   const missing = Object.keys(goal).find((id) => !voters.includes(id) && !learners.includes(id))
   if (missing !== undefined) return step({ learners: [...learners, missing] })
-  const ready = learners.find(isLevel)
+  const ready = learners.find(isCaughtUp)
   if (ready !== undefined) {
     return step({ voters: [...voters, ready], learners: without(learners, ready) })
   }
@@ -93,7 +93,7 @@ export function nextMembers(
  * Returns the members as their record names them: with the goal until it is reached, and
  * without the addresses of nodes that have left.
  */
-function settled(members: Members, goal: Addresses): Members {
+function normalizeMembers(members: Members, goal: Addresses): Members {
   const { learners, voters } = members
   const isReached =
     learners.length === 0 &&
@@ -177,12 +177,12 @@ export class MembersTable {
     if (!isKnown) this.restart({ from: -1, members })
   }
 
-  cut(to: number): void {
+  truncate(to: number): void {
     const left = this.changes.filter(({ from }) => from < to)
     this.changes = left.length === 0 ? this.changes.slice(0, 1) : left
   }
 
-  forgetBelow(offset: number): void {
+  compact(offset: number): void {
     const first = this.changes.findLastIndex(({ from }) => from <= offset)
     if (first > 0) this.changes = this.changes.slice(first)
   }

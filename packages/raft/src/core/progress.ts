@@ -33,7 +33,7 @@ export class Progress {
   }
 
   /** The logs agree at `from`, and the node has stored the leader's log up to `stored`. */
-  accepted(from: number, stored: number): void {
+  handleAccepted(from: number, stored: number): void {
     if (from === this.probeAt) {
       this.isProbing = false
       this.probeAt = -1
@@ -43,7 +43,7 @@ export class Progress {
   }
 
   /** The logs do not agree at `from`, but may at `hint`. Answers to messages from before the probe are ignored. */
-  refused(from: number, hint: number): void {
+  handleRejected(from: number, hint: number): void {
     const isNews = this.isProbing ? from === this.probeAt : from > this.match
     if (!isNews) return
     // The node lacks what it had stored: its store was set back, and a late answer of its last process has raised `match`.
@@ -57,7 +57,7 @@ export class Progress {
    * The connection was lost, and the messages on their way with it. The node may have restarted with a shorter log, so that
    * what it had stored must be confirmed again.
    */
-  lost(): void {
+  handleDisconnect(): void {
     this.next = this.match
     this.match = 0
     this.incomplete = 0
@@ -73,7 +73,7 @@ export class Progress {
   }
 
   /** Whether a message may be sent at the moment. */
-  get isFree(): boolean {
+  get canSend(): boolean {
     return this.probeAt < 0
   }
 

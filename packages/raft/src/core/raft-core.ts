@@ -1,6 +1,6 @@
 import { assert, unreachable } from '@apogee/base'
 import { Candidacy, isUpToDate } from './candidacy.ts'
-import { contradicts, followLog, restartLog, stored } from './follow-log.ts'
+import { acceptance, conflictsWithCommitted, followLog, restartLog } from './follow-log.ts'
 import { Leadership, type Refusal } from './leadership.ts'
 import { type Addresses, isOneStep, type Members, type MembersAt, type NodeId } from './members.ts'
 import type { Append, RaftMessage, Restart, Vote, VoteRequest } from './messages.ts'
@@ -48,7 +48,7 @@ export class RaftCore {
     this.random = random
     this.heardMs = nowMs
     this.electionAtMs = 0
-    this.waitForLeader(nowMs)
+    this.resetElectionTimer(nowMs)
   }
 
   get role(): RaftRole {
@@ -112,7 +112,7 @@ export class RaftCore {
 
   /** Whether the next `tick` lets another node take over. */
   willTransfer(nowMs: number): boolean {
-    return this.leadership !== null && this.leadership.successor(nowMs) !== null
+    return this.leadership !== null && this.leadership.transferTarget(nowMs) !== null
   }
 
   /**
@@ -152,7 +152,7 @@ export class RaftCore {
   }
 
   /** Whether another node could take over from this one, which leads: it has not said that it is unfit. */
-  isFitElsewhere(id: NodeId): boolean {
+  isPeerFit(id: NodeId): boolean {
     return this.leadership?.isFit(id) === true
   }
 
@@ -179,7 +179,7 @@ export class RaftCore {
   tick(nowMs: number): void {
     if (this.leadership !== null) {
       const reason = this.leadership.tick(nowMs)
-      if (reason !== null) this.follow(this.state.term, null, nowMs, reason)
+      if (reason !== null) this.becomeFollower(this.state.term, null, nowMs, reason)
     } else if (nowMs >= this.electionAtMs) this.campaign(nowMs, true, false)
   }
 
@@ -191,7 +191,7 @@ export class RaftCore {
     const { leadership, state } = this
     assert(leadership !== null && end >= state.end, 'an append of no leader', end, state.end)
     state.terms.begin(state.term, state.end)
-    state.end = state.whole = end
+    state.end = state.completeEnd = end
     state.matched = end
     if (change !== null) {
       const isSafe = isOneStep(state.members.current, change.members)
@@ -206,13 +206,13 @@ export class RaftCore {
    * This node, the leader, has accepted records up to `end`, and will report them with `appended` once they are written. No
    * other node takes over before it has them. To be called before each input that may let another node take over.
    */
-  accepts(end: number): void {
+  setAcceptedEnd(end: number): void {
     if (!this.isTransferring) this.state.accepted = end
   }
 
   /** The driver has performed an `append`. The last complete record in the log ends at `end`. */
   received(end: number): void {
-    this.state.whole = end
+    this.state.completeEnd = end
   }
 
   /**
@@ -220,8 +220,8 @@ export class RaftCore {
    * incomplete record, or the disk did not take them.
    */
   dropped(end: number): void {
-    this.state.whole = end
-    this.state.settle()
+    this.state.completeEnd = end
+    this.state.dropIncompleteRecord()
   }
 
   /**
@@ -237,7 +237,7 @@ export class RaftCore {
       state.followCommit()
       if (state.leader !== null && this.last !== null) {
         this.answeredMs = nowMs
-        state.send(state.leader, stored(state, this.last))
+        state.send(state.leader, acceptance(state, this.last))
       }
     }
   }
@@ -246,18 +246,18 @@ export class RaftCore {
    * The log begins at `offset`. Ignored as long as `offset` is above the commit: a node that has just started may not
    * know yet that everything below was committed.
    */
-  keepsFrom(offset: number): void {
+  maybeCompact(offset: number): void {
     const { commit, min } = this.state
-    if (offset > min && offset <= commit) this.deletedBelow(offset)
+    if (offset > min && offset <= commit) this.compact(offset)
   }
 
   /** Retention has deleted the log below `offset`. */
-  deletedBelow(offset: number): void {
+  compact(offset: number): void {
     const { state } = this
     assert(offset <= state.commit, 'what is not committed was deleted', offset, state.commit)
     state.min = offset
-    state.terms.forgetBelow(offset)
-    state.members.forgetBelow(offset)
+    state.terms.compact(offset)
+    state.members.compact(offset)
   }
 
   /**
@@ -292,14 +292,15 @@ export class RaftCore {
   setFit(isFit: boolean, nowMs: number, reason: string): void {
     if (isFit === this.state.isFit) return
     this.state.isFit = isFit
-    if (!isFit && this.role !== 'follower') this.follow(this.state.term, null, nowMs, reason)
+    if (!isFit && this.role !== 'follower')
+      this.becomeFollower(this.state.term, null, nowMs, reason)
   }
 
   /**
    * Another node knows this one with another store, which is gone. That store may have had records, and have given votes,
    * on which other nodes rely. The call has no effect once the new store has had everything that was committed.
    */
-  hasLostStore(): void {
+  markStoreLost(): void {
     const { state } = this
     if (state.isNew && !state.isDoubtful) state.setDoubtful(true)
   }
@@ -308,14 +309,15 @@ export class RaftCore {
    * Another node has seen a later state of this store, which was restored from a backup or has lost synced writes. The node
    * has forgotten acknowledgements and votes, and is treated like one that has lost its store.
    */
-  hasOlderStore(nowMs: number): void {
+  markStoreOlder(nowMs: number): void {
     const { state } = this
     state.isNew = true
     state.firstHeardCommit = 0
     // The restored vote may not be the last one: it must neither make this node count for a leader, nor be given again.
     state.vote = state.options.id
     state.setDoubtful(true)
-    if (this.role !== 'follower') this.follow(state.term, null, nowMs, 'its store is an older one')
+    if (this.role !== 'follower')
+      this.becomeFollower(state.term, null, nowMs, 'its store is an older one')
   }
 
   /**
@@ -333,7 +335,7 @@ export class RaftCore {
 
   receive(from: NodeId, message: RaftMessage, nowMs: number): void {
     if (message.kind === 'vote-request') {
-      this.voteRequested(from, message, nowMs)
+      this.handleVoteRequest(from, message, nowMs)
       return
     }
     const refusal = refusalOf(this.state, from, message)
@@ -344,22 +346,22 @@ export class RaftCore {
     if (message.term > this.state.term) {
       // A granted pre-vote names the term in which the voter would vote. No node needs to be in that term yet.
       if (message.kind !== 'vote' || !message.isPre || !message.isGranted) {
-        this.follow(message.term, null, nowMs, `${from} is in a later term`)
+        this.becomeFollower(message.term, null, nowMs, `${from} is in a later term`)
       }
     } else if (message.term < this.state.term) {
-      this.tellTerm(from, message)
+      this.rejectStaleTerm(from, message)
       return
     }
     switch (message.kind) {
       case 'vote':
-        this.voted(from, message, nowMs)
+        this.handleVote(from, message, nowMs)
         break
       case 'append':
       case 'restart':
-        this.leaderSpoke(from, message, nowMs)
+        this.handleAppend(from, message, nowMs)
         break
       case 'append-answer':
-        this.leadership?.answered(from, message, nowMs)
+        this.leadership?.handleAppendAnswer(from, message, nowMs)
         break
       case 'take-over':
         if (this.state.isVoter && this.state.isFit) this.campaign(nowMs, false, true)
@@ -370,22 +372,22 @@ export class RaftCore {
   }
 
   /** Answers a leader of an old term, so that it hears of the later one. */
-  private tellTerm(from: NodeId, message: RaftMessage): void {
+  private rejectStaleTerm(from: NodeId, message: RaftMessage): void {
     if (message.kind !== 'append' && message.kind !== 'restart') return
     const { term } = this.state
     const about = { isAccepted: false, from: message.from, stored: 0, hintTerm: 0, hintEnd: 0 }
     this.state.send(from, { kind: 'append-answer', term, sentMs: message.sentMs, ...about })
   }
 
-  private leaderSpoke(from: NodeId, message: Append | Restart, nowMs: number): void {
+  private handleAppend(from: NodeId, message: Append | Restart, nowMs: number): void {
     const { state } = this
-    if (message.kind === 'append' && contradicts(state, message)) {
+    if (message.kind === 'append' && conflictsWithCommitted(state, message)) {
       this.refuseLeader(from, nowMs)
       return
     }
-    if (state.leader !== from) this.follow(state.term, from, nowMs, `${from} leads`)
+    if (state.leader !== from) this.becomeFollower(state.term, from, nowMs, `${from} leads`)
     this.heardMs = nowMs
-    this.waitForLeader(nowMs)
+    this.resetElectionTimer(nowMs)
     this.last = message
     const answer =
       message.kind === 'append' ? followLog(state, message) : restartLog(state, message)
@@ -406,58 +408,58 @@ export class RaftCore {
     if (this.refusedTerm === state.term) return
     this.refusedTerm = state.term
     const reason = `the log of ${from} contradicts what is committed here`
-    if (state.leader === null) this.tellRole(reason)
-    else this.follow(state.term, null, nowMs, reason)
+    if (state.leader === null) this.emitRole(reason)
+    else this.becomeFollower(state.term, null, nowMs, reason)
   }
 
-  private voteRequested(from: NodeId, request: VoteRequest, nowMs: number): void {
+  private handleVoteRequest(from: NodeId, request: VoteRequest, nowMs: number): void {
     const { state } = this
     const { isPre, isTransfer, term } = request
     const hasLeader = this.leadership !== null || nowMs < this.heardMs + state.options.electionMs
     // While the leader may rely on its lease, this node helps no other node to be elected,
     // unless the leader itself hands over.
-    const isKept = hasLeader && !isTransfer
-    if (!isKept && !isPre && term > state.term) {
-      this.follow(term, null, nowMs, `${from} wants to be elected`)
+    const isInLease = hasLeader && !isTransfer
+    if (!isInLease && !isPre && term > state.term) {
+      this.becomeFollower(term, null, nowMs, `${from} wants to be elected`)
     }
     const isFree = isPre
       ? term > state.term
       : term === state.term && (state.vote === null || state.vote === from)
-    const isGranted = !isKept && isFree && isUpToDate(state, request)
+    const isGranted = !isInLease && isFree && isUpToDate(state, request)
     if (isGranted && !isPre) {
       state.save(term, from)
-      this.waitForLeader(nowMs)
+      this.resetElectionTimer(nowMs)
     }
     const { isDoubtful } = state
     const vote = { isPre, isGranted, isDoubtful, term: isGranted ? term : state.term }
     state.send(from, { kind: 'vote', ...vote })
   }
 
-  private voted(from: NodeId, vote: Vote, nowMs: number): void {
+  private handleVote(from: NodeId, vote: Vote, nowMs: number): void {
     const { candidacy } = this
     if (candidacy === null) return
-    candidacy.voted(from, vote)
-    if (candidacy.isLost) this.follow(this.state.term, null, nowMs, 'a majority refuses')
-    else if (candidacy.isWon) this.won(candidacy, nowMs)
+    candidacy.recordVote(from, vote)
+    if (candidacy.isLost) this.becomeFollower(this.state.term, null, nowMs, 'a majority refuses')
+    else if (candidacy.isWon) this.handleElectionWon(candidacy, nowMs)
   }
 
   private campaign(nowMs: number, isPre: boolean, isTransfer: boolean): void {
     const { state } = this
     if (!state.isVoter || !state.isFit) {
       // The driver must hear that the leader is gone: it may not take another node's messages until then.
-      this.follow(state.term, null, nowMs, 'no leader is heard')
+      this.becomeFollower(state.term, null, nowMs, 'no leader is heard')
       return
     }
-    this.waitForLeader(nowMs)
-    state.settle()
+    this.resetElectionTimer(nowMs)
+    state.dropIncompleteRecord()
     state.leader = null
     if (!isPre) state.save(state.term + 1, state.options.id)
     this.candidacy = new Candidacy(state, isPre, isTransfer)
-    this.tellRole(isTransfer ? 'the leader hands over' : 'no leader is heard')
-    if (this.candidacy.isWon) this.won(this.candidacy, nowMs)
+    this.emitRole(isTransfer ? 'the leader hands over' : 'no leader is heard')
+    if (this.candidacy.isWon) this.handleElectionWon(this.candidacy, nowMs)
   }
 
-  private won({ hasQuorum, isPre }: Candidacy, nowMs: number): void {
+  private handleElectionWon({ hasQuorum, isPre }: Candidacy, nowMs: number): void {
     if (isPre) {
       this.campaign(nowMs, false, false)
       return
@@ -468,14 +470,14 @@ export class RaftCore {
     state.leader = state.options.id
     state.matched = state.end
     this.leadership = new Leadership(state, nowMs)
-    this.tellRole('a majority has voted for it')
+    this.emitRole('a majority has voted for it')
     state.actions.push({ kind: 'lead', term: state.term })
   }
 
-  private follow(term: number, leader: NodeId | null, nowMs: number, reason: string): void {
+  private becomeFollower(term: number, leader: NodeId | null, nowMs: number, reason: string): void {
     const { state } = this
     const isSame = this.role === 'follower' && term === state.term && leader === state.leader
-    if (!isSame) state.settle()
+    if (!isSame) state.dropIncompleteRecord()
     if (term > state.term) state.save(term, null)
     this.candidacy = null
     this.leadership = null
@@ -483,16 +485,16 @@ export class RaftCore {
     // Only the committed part of this log is sure to agree with the log of any leader.
     state.matched = state.commit
     this.last = null
-    this.waitForLeader(nowMs)
-    if (!isSame) this.tellRole(reason)
+    this.resetElectionTimer(nowMs)
+    if (!isSame) this.emitRole(reason)
   }
 
-  private waitForLeader(nowMs: number): void {
+  private resetElectionTimer(nowMs: number): void {
     const { electionMs } = this.state.options
     this.electionAtMs = nowMs + electionMs * (1 + this.random())
   }
 
-  private tellRole(reason: string): void {
+  private emitRole(reason: string): void {
     const { leader, term } = this.state
     this.state.actions.push({ kind: 'role', role: this.role, term, leader, reason })
   }

@@ -42,7 +42,7 @@ export interface Restored {
   readonly commit: number
   /** The log may lack records that this node had stored, and on which other nodes rely. */
   readonly isDoubtful: boolean
-  /** The store has never had everything that the group had committed: see RaftCore.hasLostStore. */
+  /** The store has never had everything that the group had committed: see RaftCore.markStoreLost. */
   readonly isNew?: boolean
 }
 
@@ -97,12 +97,12 @@ export class RaftState {
   preferredLeaders: readonly NodeId[]
   min: number
   end: number
-  /** See RaftCore.accepts. */
+  /** See RaftCore.setAcceptedEnd. */
   accepted = 0
   /** The log is on this node's disk up to here. */
   stored: number
   /** End of the last complete record: a part of the next one may have arrived. */
-  whole: number
+  completeEnd: number
   commit: number
   /** Highest commit that a leader has told. This node's log may not reach that far. */
   heardCommit = 0
@@ -129,7 +129,7 @@ export class RaftState {
     this.min = restored.min
     this.end = restored.end
     this.stored = restored.end
-    this.whole = restored.end
+    this.completeEnd = restored.end
     this.commit = restored.commit
     this.matched = restored.commit
     this.isDoubtful = restored.isDoubtful
@@ -144,7 +144,7 @@ export class RaftState {
    * Whether a leader may count this node for a majority. A node that has lost its store may have followed a later leader
    * with it. So it only counts again when it has everything, or for a leader that it has elected with its new store.
    */
-  get counts(): boolean {
+  get countsForQuorum(): boolean {
     const hasLostStore = this.isDoubtful && this.isNew
     return !hasLostStore || (this.leader !== null && this.leader === this.vote)
   }
@@ -175,18 +175,18 @@ export class RaftState {
    * Drops an incomplete record at the end of the log, since the leader that was sending it is not heard any more. A part of
    * a record was never reported as stored, so that nobody relies on it.
    */
-  settle(): void {
-    const { whole } = this
-    if (whole === this.end) return
-    this.terms.cut(whole)
-    this.members.cut(whole)
-    this.end = whole
-    this.stored = Math.min(this.stored, whole)
-    this.matched = Math.min(this.matched, whole)
+  dropIncompleteRecord(): void {
+    const { completeEnd } = this
+    if (completeEnd === this.end) return
+    this.terms.truncate(completeEnd)
+    this.members.truncate(completeEnd)
+    this.end = completeEnd
+    this.stored = Math.min(this.stored, completeEnd)
+    this.matched = Math.min(this.matched, completeEnd)
   }
 
   /** A leader has said that the log is committed up to `offset`. */
-  heardOfCommit(offset: number): void {
+  handleLeaderCommit(offset: number): void {
     this.heardCommit = Math.max(this.heardCommit, offset)
     this.firstHeardCommit ||= offset
     this.followCommit()

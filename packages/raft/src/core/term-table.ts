@@ -63,7 +63,7 @@ export class TermTable {
   }
 
   /** Forgets what begins at `to` or behind it: the log was cut there. */
-  cut(to: number): void {
+  truncate(to: number): void {
     this.starts = this.starts.filter(({ from }) => from < to)
   }
 
@@ -71,7 +71,7 @@ export class TermTable {
    * Forgets terms that end below `minOffset`, where the log begins after a deletion. The term of the byte before
    * `minOffset` stays, since logs are compared by it.
    */
-  forgetBelow(minOffset: number): void {
+  compact(minOffset: number): void {
     const first = this.starts.findLastIndex(({ from }) => from < minOffset)
     if (first > 0) this.starts = this.starts.slice(first)
   }

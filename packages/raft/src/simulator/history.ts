@@ -216,10 +216,10 @@ export function runHistory(
   heal(world)
   const endMs = world.nowMs + CONVERGE_MS
   let isTaken = false
-  while (world.nowMs < endMs && !(isTaken && world.isLevel)) {
+  while (world.nowMs < endMs && !(isTaken && world.isCaughtUp)) {
     isTaken ||= world.propose()
     world.pass(50)
   }
-  if (!isTaken || !world.isLevel) throw new Breach('the group does not come to rest')
+  if (!isTaken || !world.isCaughtUp) throw new Breach('the group does not come to rest')
   return world.tally()
 }

@@ -184,7 +184,7 @@ export class RaftWorld implements NodeHost {
   }
 
   /** Whether all members run and have the same log, and all of it is committed. */
-  get isLevel(): boolean {
+  get isCaughtUp(): boolean {
     const { serving } = this
     if (serving === null) return false
     const { goal, learners, voters } = serving.core!.members

@@ -94,10 +94,13 @@ test('logs that are compared by their length alone', (t) => {
 })
 
 test('a vote of a node whose disk has lost what it knew', (t) => {
-  const before = Object.getOwnPropertyDescriptor(Candidacy.prototype, 'voted')!
-  const voted = before.value as (this: Candidacy, ...it: Parameters<Candidacy['voted']>) => void
-  plant(t, Candidacy.prototype, 'voted', {
-    value(this: Candidacy, ...[from, vote]: Parameters<Candidacy['voted']>) {
+  const before = Object.getOwnPropertyDescriptor(Candidacy.prototype, 'recordVote')!
+  const voted = before.value as (
+    this: Candidacy,
+    ...it: Parameters<Candidacy['recordVote']>
+  ) => void
+  plant(t, Candidacy.prototype, 'recordVote', {
+    value(this: Candidacy, ...[from, vote]: Parameters<Candidacy['recordVote']>) {
       voted.call(this, from, { ...vote, isDoubtful: false })
     },
   })

@@ -178,7 +178,7 @@ export class SimRaftNode {
     this.isDoubtful = isDoubtful
     this.isNew = isNew
     this.agreed.clear()
-    if (this.isOlder) this.core.hasOlderStore(this.nowMs)
+    if (this.isOlder) this.core.markStoreOlder(this.nowMs)
     this.isOlder = false
     this.host.note(this, 'starts', restored)
     this.act(NO_ENTRIES)
@@ -320,7 +320,7 @@ export class SimRaftNode {
     if (place >= 0) this.membersBelow = { from: this.min + place, members: gone[place]!.members! }
     this.min = offset
     this.storedEnd = Math.max(this.storedEnd, offset)
-    core.deletedBelow(offset)
+    core.compact(offset)
     this.host.note(this, `deletes what is below ${offset}`)
     return true
   }

@@ -166,7 +166,7 @@ export class RaftScript implements Script {
         core.bootstrap()
         break
       case 'older':
-        core.hasOlderStore(nowMs)
+        core.markStoreOlder(nowMs)
         break
       case 'disconnected':
         core.disconnected(word)

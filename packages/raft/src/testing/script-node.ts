@@ -95,12 +95,12 @@ export class ScriptNode {
   }
 
   deletedBelow(offset: number): void {
-    this.core.deletedBelow(offset)
+    this.core.compact(offset)
     this.forgetBelow(offset)
   }
 
   keepsFrom(offset: number): void {
-    this.core.keepsFrom(offset)
+    this.core.maybeCompact(offset)
     if (offset <= this.core.commit) this.forgetBelow(offset)
   }
 

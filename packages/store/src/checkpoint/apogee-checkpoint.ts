@@ -33,7 +33,7 @@ export interface ApogeeCheckpointValues {
   indexedThrough: number
   /** End of the log after a clean stop, otherwise `null`. */
   logEnd: number | null
-  /** Damaged parts of the log below `dispatchedThrough`. Their messages are in no queue; see SteppedOver. */
+  /** Damaged parts of the log below `dispatchedThrough`. Their messages are in no queue; see SkippedRanges. */
   missing: readonly LogRange[]
 }
 

@@ -105,7 +105,7 @@ export class AckGate {
   }
 
   /** The log was cut at `end`. Nothing above `end` was confirmed. */
-  cutTo(end: number): void {
+  truncateTo(end: number): void {
     assert(end >= this.confirmed, 'what is confirmed was cut', end, this.confirmed)
     this.local = Math.min(this.local, end)
   }
@@ -151,7 +151,7 @@ export class AckGate {
   }
 
   /** The log is closed and stored up to `local`: answers the remaining senders, since no replica will confirm any more. */
-  giveUpReplicas(): void {
+  stopWaitingForReplicas(): void {
     if (this.isGroup) {
       this.failAll(NOT_KNOWN)
       return

@@ -260,7 +260,7 @@ export class LogFiles {
    * exactly at the end of newer ones and become part of the log again (rocketmq#10666). Without `sync` the caller must
    * sync the newest file before writing to it.
    */
-  cutAt(end: number, sync: boolean): void {
+  truncateAt(end: number, sync: boolean): void {
     this.closeAll()
     for (let i = this.starts.length - 1; i >= 0; i--) {
       const start = this.starts[i]!

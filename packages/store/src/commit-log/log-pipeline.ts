@@ -7,13 +7,13 @@ import type { CommitLogDeps, CommitLogOptions, LogFollowers } from './commit-log
 import { eraseRefused, FullDevice, isNoSpace, writeAgain } from './full-device.ts'
 import { encodeBlank } from './record-draft.ts'
 import { RecordGroups } from './record-groups.ts'
-import { type TailChunk, takeBackOffsets } from './tail.ts'
+import { rollBackOffsets, type TailChunk } from './tail.ts'
 
 // The log as a pipeline of watermarks. Each is a log offset:
 //
 //   append ──► appended ──(one pwrite per batch, off the loop)──► written ──(fdatasync)──► flushed
 //
-// `written` and `flushed` move back only in `cut`, which a Raft group uses to remove records that were never confirmed.
+// `written` and `flushed` move back only in `truncate`, which a Raft group uses to remove records that were never confirmed.
 // `appended` also moves back when a full device refuses records that were not written yet.
 //
 // `stored` is the watermark that the flush mode asks for: `written` with ASYNC_FLUSH, `flushed` with SYNC_FLUSH.
@@ -27,7 +27,7 @@ import { type TailChunk, takeBackOffsets } from './tail.ts'
 // - When only the sync reports it (NFS, quotas), the written records stay in the log. They are written and synced again
 //   when there is space.
 
-/** Interval at which `cut` checks whether the write or sync under way has ended. */
+/** Interval at which `truncate` checks whether the write or sync under way has ended. */
 const CUT_LOOK_MS = 1
 /** A batch of this many bytes is written at once, without waiting for more records. */
 const EAGER_BYTES = 32 * 1024
@@ -73,7 +73,7 @@ export class LogPipeline {
   private nowMs = 0
   private busy = false
   private flushing = false
-  /** Set while `cut` waits for the write under way: no new batch may begin. */
+  /** Set while `truncate` waits for the write under way: no new batch may begin. */
   private isCutting = false
   private closed = true
   private readonly device: FullDevice
@@ -146,7 +146,7 @@ export class LogPipeline {
   }
 
   /** Calls `listener` after records were removed from the end of the log: refused by a full device, or cut. */
-  onTakenBack(listener: () => void): void {
+  onRolledBack(listener: () => void): void {
     this.takenBack = listener
   }
 
@@ -216,7 +216,7 @@ export class LogPipeline {
    * none. Confirmed records are never cut. Calls `done` once the cut is durable; never when the log fails or closes
    * before that.
    */
-  cut(to: number, done: () => void): void {
+  truncate(to: number, done: () => void): void {
     assert(this.sync && this.options.isReplica(), 'only a log that is always synced is cut')
     this.isCutting = true
     const wait = (): void => {
@@ -231,7 +231,7 @@ export class LogPipeline {
         return
       }
       this.isCutting = false
-      if (!this.cutNow(Math.min(to, this.appended))) return
+      if (!this.truncateNow(Math.min(to, this.appended))) return
       // No batch could begin in the meantime.
       this.startOrGather()
       done()
@@ -329,7 +329,7 @@ export class LogPipeline {
         return wait()
       }
       if (this.failure === null && this.flushed < this.written) return this.flush(wait)
-      if (this.failure === null) this.gate.giveUpReplicas()
+      if (this.failure === null) this.gate.stopWaitingForReplicas()
       this.deps.files.closeAll()
       done()
     }
@@ -431,7 +431,7 @@ export class LogPipeline {
    */
   private refuseUnwritten(): void {
     const from = this.written
-    this.takeBack(from)
+    this.rollBack(from)
     this.busy = true
     this.device.becomeFull()
     eraseRefused(this.deps.files, this.deps.clock, from, (error) => {
@@ -446,15 +446,15 @@ export class LogPipeline {
 
   /** Refuses the records that wait for a write. No write of them was started, so there is nothing to erase. */
   private refuseWaiting(): void {
-    this.takeBack(this.written)
+    this.rollBack(this.written)
     this.gate.failAbove(this.written, NOT_STORED_DISK_FULL)
   }
 
   /** Removes the records from `from` on from the tail, and gives their queue offsets back. */
-  private takeBack(from: number): void {
+  private rollBack(from: number): void {
     const { files, queues, tail } = this.deps
     // On a slave, queues get their offsets only when records are dispatched: nothing to give back.
-    if (!this.options.isReplica()) takeBackOffsets(tail, queues, from, this.appended)
+    if (!this.options.isReplica()) rollBackOffsets(tail, queues, from, this.appended)
     tail.rewind(from)
     this.appended = from
     this.fileEnd = files.startOf(from) + files.fileSize
@@ -463,13 +463,13 @@ export class LogPipeline {
   }
 
   /** Returns false when the disk fails. */
-  private cutNow(to: number): boolean {
-    this.takeBack(to)
+  private truncateNow(to: number): boolean {
+    this.rollBack(to)
     if (to >= this.written) return true
-    this.gate.cutTo(to)
+    this.gate.truncateTo(to)
     this.written = this.flushed = to
     try {
-      this.deps.files.cutAt(to, true)
+      this.deps.files.truncateAt(to, true)
     } catch (error) {
       this.fail('write', error as DiskError)
       return false

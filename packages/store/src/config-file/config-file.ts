@@ -67,7 +67,7 @@ export class ConfigFile {
       }
       try {
         const value = decode(text)
-        if (path === this.path) this.keep(text)
+        if (path === this.path) this.rememberCurrent(text)
         if (failure !== null) this.onError(failure as Error)
         return value
       } catch (error) {
@@ -104,7 +104,7 @@ export class ConfigFile {
     else this.callbacks.push(() => done())
   }
 
-  private keep(text: ConfigText): void {
+  private rememberCurrent(text: ConfigText): void {
     const isShort = typeof text === 'string' && text.length <= KEPT_LENGTH_MAX
     this.current = isShort ? text : null
   }
@@ -134,7 +134,7 @@ export class ConfigFile {
       failure ??= swapError as DiskError
     }
     if (failure === null) {
-      this.keep(text)
+      this.rememberCurrent(text)
       this.damaged = false
     }
     this.finish(failure)

@@ -74,7 +74,7 @@ export class BlockCache {
     const block = this.take()
     const file = this.disk.open(place.path)
     try {
-      this.settle(block, place, file.readNow(block.bytes, 0, place.length, place.position))
+      this.finishLoad(block, place, file.readNow(block.bytes, 0, place.length, place.position))
     } finally {
       file.close()
     }
@@ -106,7 +106,7 @@ export class BlockCache {
     file.read(block.bytes, 0, place.length, place.position, (error, bytesRead) => {
       file.close()
       this.reads--
-      if (error === null) this.settle(block, place, bytesRead)
+      if (error === null) this.finishLoad(block, place, bytesRead)
       this.finish(waiting, error, error === null ? block : null)
       const next = this.line.shift()
       if (next !== undefined) this.start(next)
@@ -128,7 +128,7 @@ export class BlockCache {
    * Marks the block as read. A file can end before its last unit only after damage; missing bytes read as zeros, like a
    * hole.
    */
-  private settle(block: Block, place: BlockPlace, bytesRead: number): void {
+  private finishLoad(block: Block, place: BlockPlace, bytesRead: number): void {
     block.bytes.fill(0, bytesRead, place.length)
     block.units = place.units
   }

@@ -100,7 +100,7 @@ export class ConsumeQueue {
    * its oldest file. When that read fails the last known value stands.
    */
   minOffset(): number {
-    if (this.minVersion !== this.context.logMinVersion) this.lookForMin()
+    if (this.minVersion !== this.context.logMinVersion) this.findMinOffset()
     return Math.min(this.min, this.end)
   }
 
@@ -201,7 +201,7 @@ export class ConsumeQueue {
   /** @internal Makes the queue start at `offset`: forgets its files, and puts fillers before `offset` in the new one. */
   startAt(offset: number): void {
     const context = this.context
-    this.cutTo(Math.min(offset, this.end))
+    this.truncateTo(Math.min(offset, this.end))
     this.dropBuffer()
     this.firstFile = -1
     this.lastFile = -1
@@ -223,9 +223,9 @@ export class ConsumeQueue {
   }
 
   /** @internal Removes units from `offset` on, in memory only. */
-  cutTo(offset: number): void {
+  truncateTo(offset: number): void {
     const context = this.context
-    context.cuts++
+    context.truncations++
     context.dirtyUnits -= this.unwritten()
     if (this.buffer !== null && offset < this.memoryStart) this.dropBuffer()
     this.end = offset
@@ -367,18 +367,18 @@ export class ConsumeQueue {
     }
   }
 
-  private lookForMin(): void {
+  private findMinOffset(): void {
     const version = this.context.logMinVersion
     try {
       let low = Math.max(this.min, this.lowest())
       let high = this.end
-      if (low < high && !this.isKept(low)) {
+      if (low < high && !this.isInLog(low)) {
         low++
         // Check the last unit first: most queues that come here have no record left in the log.
-        if (low < high && !this.isKept(high - 1)) low = high
+        if (low < high && !this.isInLog(high - 1)) low = high
         while (low < high) {
           const middle = Math.floor((low + high) / 2)
-          if (this.isKept(middle)) high = middle
+          if (this.isInLog(middle)) high = middle
           else low = middle + 1
         }
       }
@@ -391,7 +391,7 @@ export class ConsumeQueue {
   }
 
   /** Whether the unit refers to a record that is still in the log. */
-  private isKept(offset: number): boolean {
+  private isInLog(offset: number): boolean {
     if (!this.unitNow(offset)) return false
     const { physicalOffset, size } = this.context.unit
     if (size <= 0 || physicalOffset < this.context.logMin) return false

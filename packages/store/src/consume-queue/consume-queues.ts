@@ -3,12 +3,12 @@ import type { Done } from '@apogee/env'
 import { RECORD_MIN_SIZE } from '@apogee/protocol'
 import { advanceQueue } from './advance-queue.ts'
 import { ConsumeQueue } from './consume-queue.ts'
-import { FlushRun, settle } from './flush-run.ts'
+import { FlushRun, updateDirtyLists } from './flush-run.ts'
 import { checkTopic, queueOfName, UNIT_SIZE } from './layout.ts'
 import { type ConsumeQueuesDeps, type ConsumeQueuesOptions, QueueContext } from './queue-context.ts'
 import { QueueExpiry } from './queue-expiry.ts'
 import { clearTail, placeOnDisk, readRange } from './queue-files.ts'
-import { beginAnew, finishRecovery, isDoubtful, prepare, settleDoubts } from './queue-recovery.ts'
+import { beginAnew, finishRecovery, isDoubtful, prepare, resolveDoubts } from './queue-recovery.ts'
 import { QueueTable } from './queue-table.ts'
 import type { QueueUnit } from './queue-units.ts'
 
@@ -217,7 +217,7 @@ export class ConsumeQueues {
   endRecovery(logEnd: number): void {
     const context = this.context
     assert(context.recovering, 'recovery ended that had not begun')
-    settleDoubts(context)
+    resolveDoubts(context)
     context.recovering = false
     context.loadEnd = logEnd
     if (context.recoveringWhole) context.syncLost = false
@@ -257,7 +257,7 @@ export class ConsumeQueues {
   emptyQueue(topic: string, queueId: number): void {
     const queue = this.queue(topic, queueId)
     beginAnew(queue, 0)
-    settle(this.context, queue)
+    updateDirtyLists(this.context, queue)
   }
 
   /** Tells that a part of the log with this many bytes is missing, so a queue may lack as many units as fit into it. */
@@ -290,7 +290,7 @@ export class ConsumeQueues {
 
   /** Frees the memory of queues that were not used for `idleMs`. */
   evictIdle(idleMs: number): void {
-    this.context.lookAtClock()
+    this.context.refreshClock()
     this.drop(0, this.context.tick - this.context.ticks(idleMs), true)
   }
 
@@ -313,9 +313,9 @@ export class ConsumeQueues {
 
   private startFlush(options: { sync: boolean; all: boolean }, done: Done): void {
     const context = this.context
-    context.lookAtClock()
+    context.refreshClock()
     const through = context.dispatchedOffset
-    const queues = options.all ? context.unsynced.slice() : this.ripeQueues()
+    const queues = options.all ? context.unsynced.slice() : this.queuesDueForFlush()
     this.staging ??= Buffer.allocUnsafeSlow(context.options.flushBatchBytes)
     const run = new FlushRun(context, queues, options.sync, this.staging, (error) => {
       this.run = null
@@ -336,7 +336,7 @@ export class ConsumeQueues {
   }
 
   /** Returns the queues whose unwritten units are many or old. */
-  private ripeQueues(): ConsumeQueue[] {
+  private queuesDueForFlush(): ConsumeQueue[] {
     const { flushAfterMs, flushUnits } = this.context.options
     const oldest = this.context.tick - this.context.ticks(flushAfterMs)
     return this.context.unsynced.filter((queue) => {
@@ -406,8 +406,8 @@ export class ConsumeQueues {
     queue.fillerEnd = 0
     queue.written = queue.end
     queue.synced = queue.end
-    settle(this.context, queue)
-    this.context.cutBack.delete(queue)
+    updateDirtyLists(this.context, queue)
+    this.context.truncated.delete(queue)
     this.context.forgetBlocks(queue.serial, 0)
     queue.waiter?.deleted?.()
   }

@@ -23,7 +23,7 @@ export function fillHole(
     queue.buffer.set(bytes, (queueOffset - queue.memoryStart) * UNIT_SIZE)
     // A flush under way may have copied the filler already. Counting this as a cut makes the next flush write the unit
     // again.
-    context.cuts++
+    context.truncations++
   }
   if (queueOffset >= queue.written) return
   const { queueId, topic } = queue

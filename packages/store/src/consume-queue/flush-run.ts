@@ -63,9 +63,11 @@ export class FlushRun {
       this.index++
       this.target = -1
     }
-    this.cuts = this.context.cuts
+    this.cuts = this.context.truncations
     if (this.pieces.length > 0) {
-      this.context.disk.writeMany(this.pieces, { sync: this.sync }, (error) => this.landed(error))
+      this.context.disk.writeMany(this.pieces, { sync: this.sync }, (error) =>
+        this.writeDone(error),
+      )
     } else if (this.sync && this.context.foldersToSync.size > 0) {
       this.syncFolders()
     } else {
@@ -81,7 +83,7 @@ export class FlushRun {
     const from = queue.written
     const unsynced = this.sync && queue.synced < from
     if (from >= to && !unsynced) {
-      settle(this.context, queue)
+      updateDirtyLists(this.context, queue)
       return true
     }
     const files = unsynced
@@ -147,10 +149,10 @@ export class FlushRun {
     )
   }
 
-  private landed(error: DiskError | null): void {
+  private writeDone(error: DiskError | null): void {
     // Units were removed or replaced during the write, so the files may differ from the queues. The next flush writes
     // them again.
-    const isStale = this.cuts !== this.context.cuts
+    const isStale = this.cuts !== this.context.truncations
     if (isStale) this.isComplete = false
     for (const share of this.shares) {
       if (share.queue.deleted) continue
@@ -171,7 +173,7 @@ export class FlushRun {
     context.dirtyUnits -= unwritten - queue.unwritten()
     if (this.sync) queue.synced = to
     if (queue.fillerEnd > 0 && queue.synced >= queue.fillerEnd) queue.fillerEnd = 0
-    settle(context, queue)
+    updateDirtyLists(context, queue)
   }
 
   private noteFiles(queue: ConsumeQueue, from: number, to: number): void {
@@ -258,7 +260,7 @@ export class FlushRun {
 }
 
 /** Removes a queue from the lists of dirty and unsynced queues if it no longer belongs there. */
-export function settle(context: QueueContext<ConsumeQueue>, queue: ConsumeQueue): void {
+export function updateDirtyLists(context: QueueContext<ConsumeQueue>, queue: ConsumeQueue): void {
   if (queue.dirtySince !== -1 && queue.written === queue.end) {
     queue.dirtySince = -1
     context.dirtyQueues--

@@ -113,7 +113,7 @@ export class QueueContext<Queue = unknown> {
    */
   readonly putAgain: Set<Queue> = new Set()
   /** Queues that recovery cut back, with their former end on disk. */
-  readonly cutBack: Map<Queue, number> = new Map()
+  readonly truncated: Map<Queue, number> = new Map()
   /** Number of unwritten units in all queues. */
   dirtyUnits = 0
   dirtyQueues = 0
@@ -136,7 +136,7 @@ export class QueueContext<Queue = unknown> {
   recoveringWhole = false
   gapFound = false
   /** How often units were removed from a queue or replaced. */
-  cuts = 0
+  truncations = 0
   /** Coarse time in ticks of 100 ms, so that it fits into a small integer in each queue. */
   tick = 0
 
@@ -161,10 +161,10 @@ export class QueueContext<Queue = unknown> {
       },
       deps.disk,
     )
-    this.lookAtClock()
+    this.refreshClock()
   }
 
-  lookAtClock(): void {
+  refreshClock(): void {
     this.tick = Math.floor(this.clock.monotonicMs() / TICK_MS)
   }
 

@@ -26,7 +26,7 @@ export function isDoubtful(queue: ConsumeQueue, unit: DoubtfulUnit): boolean {
     context.doubts.set(queue, unit)
     return true
   }
-  settleDoubt(queue, doubt, unit.queueOffset === queue.end + 1)
+  resolveDoubt(queue, doubt, unit.queueOffset === queue.end + 1)
   return false
 }
 
@@ -34,13 +34,13 @@ export function isDoubtful(queue: ConsumeQueue, unit: DoubtfulUnit): boolean {
  * Decides about the waiting units when no more records follow. If one would leave a gap larger than holeUnitsMax, its
  * queue offset counts as damaged.
  */
-export function settleDoubts({ doubts, options }: QueueContext<ConsumeQueue>): void {
+export function resolveDoubts({ doubts, options }: QueueContext<ConsumeQueue>): void {
   for (const [queue, doubt] of doubts) {
-    settleDoubt(queue, doubt, doubt.queueOffset - queue.end > options.holeUnitsMax)
+    resolveDoubt(queue, doubt, doubt.queueOffset - queue.end > options.holeUnitsMax)
   }
 }
 
-function settleDoubt(
+function resolveDoubt(
   queue: ConsumeQueue,
   { physicalOffset, queueOffset, size, tagsCode }: DoubtfulUnit,
   isMisplaced: boolean,
@@ -78,7 +78,7 @@ function prepareInRecovery(
     const lowest = queue.lowest()
     const fits = queueOffset <= lowest || hasUnitBefore(queue, queueOffset - 1, physicalOffset)
     if (fits && queueOffset >= lowest) {
-      cutBack(queue, queueOffset)
+      truncateQueue(queue, queueOffset)
       return true
     }
   }
@@ -90,7 +90,7 @@ function prepareInRecovery(
   const { holeUnitsMax } = context.options
   if (first && context.logMin === 0 && queueOffset <= holeUnitsMax) {
     // Nothing was deleted at the beginning of the log, so the queue had its first message at 0.
-    cutBack(queue, 0)
+    truncateQueue(queue, 0)
     bridge(queue, queueOffset, physicalOffset)
   } else if (first || hole < 0 || hole > holeUnitsMax) startMidway(queue, queueOffset)
   else bridge(queue, queueOffset, physicalOffset)
@@ -173,27 +173,27 @@ export function finishRecovery(
     queue.nextOffset = queue.end
     queue.openedEnd = queue.end
   }
-  for (const [queue, endBefore] of context.cutBack) {
+  for (const [queue, endBefore] of context.truncated) {
     if (endBefore <= queue.end) continue
     const { topic, queueId, firstFile, lastFile, end } = queue
     clearTail(context, topic, queueId, { firstFile, lastFile, end, junk: true })
   }
-  context.cutBack.clear()
+  context.truncated.clear()
   context.putAgain.clear()
 }
 
-function cutBack(queue: ConsumeQueue, queueOffset: number): void {
+function truncateQueue(queue: ConsumeQueue, queueOffset: number): void {
   const context = queue.context
   if (queue.end > queueOffset) {
-    const before = context.cutBack.get(queue) ?? 0
-    context.cutBack.set(queue, Math.max(before, queue.end))
+    const before = context.truncated.get(queue) ?? 0
+    context.truncated.set(queue, Math.max(before, queue.end))
   }
   const file = context.fileOf(queueOffset)
   if (file < queue.lastFile) {
     removeFiles(queue, file + 1)
     queue.lastFile = file
   }
-  queue.cutTo(queueOffset)
+  queue.truncateTo(queueOffset)
 }
 
 /** Whether an empty queue must have its first message at 0, because nothing was deleted at the beginning of the log. */

@@ -66,7 +66,7 @@ export class RecordDispatcher {
     } else if (holeEndOf(buffer, view) >= 0) {
       this.queues.allowGaps(view.queueOffset - view.physicalOffset)
       this.onHole(view.physicalOffset, view.queueOffset)
-    } else if (this.control !== null) this.tell(this.control, buffer, view)
+    } else if (this.control !== null) this.notifyControl(this.control, buffer, view)
     if (withIndex) this.putKeys(buffer, view)
   }
 
@@ -75,7 +75,7 @@ export class RecordDispatcher {
    * filler in its queue. Control records are not passed on, because they hold whole tables: newer ones have come since,
    * and an old one would undo their changes.
    */
-  putBack(buffer: Buffer, view: RecordView): void {
+  dispatchRepaired(buffer: Buffer, view: RecordView): void {
     const { spans } = this
     scanProperties(buffer, view.propertiesStart, view.propertiesEnd, spans)
     if (hasQueue(view.sysFlag)) {
@@ -96,7 +96,7 @@ export class RecordDispatcher {
     return this.queues.queueOfRecord(topic, view.queueId, view.physicalOffset)
   }
 
-  private tell(control: ControlListener, buffer: Buffer, view: RecordView): void {
+  private notifyControl(control: ControlListener, buffer: Buffer, view: RecordView): void {
     if (this.names.at(buffer, view.topicStart, view.topicEnd) !== CONTROL_TOPIC) return
     const { bodyEnd, bodyStart, physicalOffset, totalSize } = view
     // The listener may keep the body, but the log's memory is reused: pass a copy.

@@ -94,14 +94,14 @@ export class IndexQuery {
         return
       }
       entry = recent
-        ? this.look(file, entry, file.recent!.chunkOf(entry), file.recent!.positionOf(entry))
-        : this.look(file, entry, this.window, (entry - this.windowStart) * ENTRY_SIZE)
+        ? this.visitEntry(file, entry, file.recent!.chunkOf(entry), file.recent!.positionOf(entry))
+        : this.visitEntry(file, entry, this.window, (entry - this.windowStart) * ENTRY_SIZE)
     }
     this.leave(file)
   }
 
   /** Adds the entry to the results if it matches. Returns the next entry of the chain, or 0 at its end. */
-  private look(file: IndexFile, entry: number, bytes: Uint8Array, at: number): number {
+  private visitEntry(file: IndexFile, entry: number, bytes: Uint8Array, at: number): number {
     this.steps++
     const seconds = readInt32(bytes, at + 12)
     if (seconds < 0) return 0

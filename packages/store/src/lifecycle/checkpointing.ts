@@ -2,7 +2,7 @@ import type { ApogeeCheckpointValues, LogRange } from '../checkpoint/apogee-chec
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { IndexCatchUp } from '../dispatch/index-catch-up.ts'
 import type { TailDispatcher } from '../dispatch/tail-dispatcher.ts'
-import type { SteppedOver } from '../recovery/stepped-over.ts'
+import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import type { StoredParts } from './store-parts.ts'
 
 /**
@@ -13,7 +13,7 @@ export class Checkpointing {
   private readonly log: CommitLog
   private readonly tailDispatcher: TailDispatcher
   private readonly catchUp: IndexCatchUp
-  private readonly steppedOver: SteppedOver
+  private readonly skippedRanges: SkippedRanges
   /** Parts of the log that the queues on disk lack, as far as is certain. */
   private missing: readonly LogRange[]
   /** Values of the last checkpoint that was saved. */
@@ -26,14 +26,14 @@ export class Checkpointing {
     log: CommitLog,
     tailDispatcher: TailDispatcher,
     catchUp: IndexCatchUp,
-    steppedOver: SteppedOver,
+    skippedRanges: SkippedRanges,
   ) {
     this.stored = stored
     this.log = log
     this.tailDispatcher = tailDispatcher
     this.catchUp = catchUp
-    this.steppedOver = steppedOver
-    this.missing = steppedOver.missing
+    this.skippedRanges = skippedRanges
+    this.missing = skippedRanges.missing
   }
 
   /** Writes a checkpoint if anything has moved since the last one, and calls `done` in any case. */
@@ -58,7 +58,7 @@ export class Checkpointing {
   async save(logEnd: number | null): Promise<void> {
     const { log, tailDispatcher } = this
     const { checkpoint, index, sidecar } = this.stored
-    if (logEnd !== null) this.missing = this.steppedOver.missing
+    if (logEnd !== null) this.missing = this.skippedRanges.missing
     const values: ApogeeCheckpointValues = {
       dispatchedThrough: this.dispatchedThrough(),
       flushedThrough: log.flushed,
@@ -77,14 +77,14 @@ export class Checkpointing {
   }
 
   private async runOnce(): Promise<void> {
-    const { catchUp, log, steppedOver } = this
+    const { catchUp, log, skippedRanges } = this
     const { checkpoint, index, options, queues } = this.stored
     if (log.failure !== null) return
     const { dispatched, lastStoreTimestamp } = this.tailDispatcher
     const indexBehind = options.indexEnabled && index.syncedThrough < index.endPhysicalOffset
-    const { missing } = steppedOver
-    const isMended = !isSame(missing, this.missing)
-    if (queues.syncedThrough === dispatched && !indexBehind && !isMended && this.isSaved()) return
+    const { missing } = skippedRanges
+    const isRepaired = !isSame(missing, this.missing)
+    if (queues.syncedThrough === dispatched && !indexBehind && !isRepaired && this.isSaved()) return
     await new Promise<void>((resolve) => log.flush(resolve))
     const { wholeFlushes } = queues
     await asPromise((finished) => queues.flush({ sync: true, all: true }, finished))

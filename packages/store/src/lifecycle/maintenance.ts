@@ -86,7 +86,7 @@ export class Maintenance {
     this.room.check()
     this.every(options.cleanIntervalMs, () => {
       this.room.check()
-      this.attempt('file_ages_unread', () => this.ages.look())
+      this.attempt('file_ages_unread', () => this.ages.measure())
     })
     this.later(options.checkpointIntervalMs, () => this.runCheckpoint())
     this.later(FIRST_CLEAN_MS, () => {
@@ -202,7 +202,7 @@ export class Maintenance {
     const limitMs = options.retention.reservedMs * EXPIRING_SHARE
     let below = 0
     this.attempt('file_ages_unread', () => {
-      const kept = this.ages.look().find(({ ageMs }) => ageMs < limitMs)
+      const kept = this.ages.measure().find(({ ageMs }) => ageMs < limitMs)
       below = kept?.start ?? files.fileStarts().at(-1) ?? 0
     })
     return below
@@ -229,7 +229,7 @@ export class Maintenance {
     return decideRetention(options.retention, {
       hour: options.hourOf(clock.wallMs()),
       usedRatio: this.room.check(),
-      files: asked ? this.ages.claimed() : this.ages.look(),
+      files: asked ? this.ages.claimed() : this.ages.measure(),
       asked,
       keepFrom: this.keptFrom,
       fileSize: files.fileSize,

@@ -44,7 +44,7 @@ export function openStore(
 export async function closeStore(parts: OpenStore): Promise<void> {
   parts.dispatchLoop.stop()
   parts.catchUp.stop()
-  parts.steppedOver.stop()
+  parts.skippedRanges.stop()
   parts.holes.stop()
   parts.damaged.repairFrom(null)
   await parts.maintenance.stop()

@@ -102,9 +102,9 @@ export function recoverStore(parts: StoredParts): Recovered {
     { ...plan, onlyKilled: last.onlyKilled, isSynced: sync, beforeWhole: lowered.forQueues },
     deps.log,
   )
-  if (last.failed) rewriteWhole(files, plan.durableThrough, recovered)
+  if (last.failed) rewriteIntactParts(files, plan.durableThrough, recovered)
   const cut = crashed || own?.logEnd !== recovered.end
-  if (cut) files.cutAt(recovered.end, sync)
+  if (cut) files.truncateAt(recovered.end, sync)
   if (sync && plan.durableThrough < recovered.end) files.syncFrom(plan.durableThrough)
   queues.setLogRange(files.minOffset, recovered.end)
   // The deletions concern recovered records only. New records may use the same topic names.
@@ -125,7 +125,7 @@ export function recoverStore(parts: StoredParts): Recovered {
 /**
  * Writes the log again from `from` on; see LogFiles.rewrite. Damaged parts are left out: the disk may not give them back.
  */
-function rewriteWhole(files: LogFiles, from: number, { damaged, end }: RecoveredLog): void {
+function rewriteIntactParts(files: LogFiles, from: number, { damaged, end }: RecoveredLog): void {
   let at = from
   for (const part of damaged) {
     files.rewrite(at, part.from)

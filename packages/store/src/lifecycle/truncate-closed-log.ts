@@ -39,7 +39,7 @@ export async function truncateClosedLog(
   const lock = lockStore(disk, options.root)
   try {
     const parts = createStoredParts(options, deps, lock)
-    await cutLog(parts, cut)
+    await truncateLog(parts, cut)
   } finally {
     lock.release()
   }
@@ -62,7 +62,7 @@ export async function discardClosedLog(
   const lock = lockStore(disk, root)
   try {
     const { abort, files } = createStoredParts(options, deps, lock)
-    if (kept !== null) await keepTail(disk, files, kept).finally(() => files.closeAll())
+    if (kept !== null) await backUpTail(disk, files, kept).finally(() => files.closeAll())
     if (!abort.read().crashed) abort.write(options.processId, false)
     for (const name of ['apogee.checkpoint', 'checkpoint']) disk.remove(`${root}/${name}`)
     disk.syncDirectory(root)
@@ -95,7 +95,7 @@ function removeTree(disk: Disk, path: string): void {
   disk.remove(path)
 }
 
-async function cutLog(parts: StoredParts, cut: LogTruncation): Promise<void> {
+async function truncateLog(parts: StoredParts, cut: LogTruncation): Promise<void> {
   const { deps, files } = parts
   try {
     const { minOffset, endOffset } = files
@@ -103,9 +103,9 @@ async function cutLog(parts: StoredParts, cut: LogTruncation): Promise<void> {
       const text = `cannot cut at ${cut.at}: the log holds ${minOffset} to ${endOffset}`
       throw new ApogeeError('LOG_CUT_OUTSIDE', text)
     }
-    await keepTail(deps.disk, files, cut)
-    await forgetBeyond(parts, cut.at)
-    files.cutAt(cut.at, true)
+    await backUpTail(deps.disk, files, cut)
+    await lowerCheckpoints(parts, cut.at)
+    files.truncateAt(cut.at, true)
     deps.log.warn({ event: 'log_cut', ...cut }, 'the end of the log was cut off and kept aside')
   } finally {
     files.closeAll()
@@ -113,7 +113,7 @@ async function cutLog(parts: StoredParts, cut: LogTruncation): Promise<void> {
 }
 
 /** Copies the part that will be cut off, without blocking the loop. The copy is synced when this resolves. */
-async function keepTail(disk: Disk, files: LogFiles, cut: LogTruncation): Promise<void> {
+async function backUpTail(disk: Disk, files: LogFiles, cut: LogTruncation): Promise<void> {
   const folder = folderOf(cut.keep)
   disk.makeFolder(folder)
   const kept = disk.open(cut.keep, { create: true })
@@ -153,7 +153,7 @@ function readSome(file: DiskFile, into: Buffer, length: number, position: number
  * The abort file makes an Apache broker check everything that its checkpoint does not cover, and drop the index files
  * with newer entries. Our own checkpoint then covers the log up to `at`, which is true before the cut as well.
  */
-async function forgetBeyond(parts: StoredParts, at: number): Promise<void> {
+async function lowerCheckpoints(parts: StoredParts, at: number): Promise<void> {
   const { abort, checkpoint, files, options, sidecar } = parts
   if (!abort.read().crashed) abort.write(options.processId, false)
   checkpoint.load()

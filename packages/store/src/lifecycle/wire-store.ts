@@ -16,7 +16,7 @@ import type { ReadDeps } from '../read/get-message.ts'
 import { LogProbe } from '../read/log-probe.ts'
 import { LogReader } from '../read/log-reader.ts'
 import { LogHoles } from '../recovery/log-holes.ts'
-import { SteppedOver } from '../recovery/stepped-over.ts'
+import { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import { ReplicaAppender } from '../replication/replica-appender.ts'
 import { ProgressListeners, StoreReplication } from '../replication/store-replication.ts'
 import type { StoreLogger } from '../store-logger.ts'
@@ -41,7 +41,7 @@ export interface OpenStore extends StoredParts {
   readonly tailDispatcher: TailDispatcher
   readonly catchUp: IndexCatchUp
   readonly dispatchLoop: DispatchLoop
-  readonly steppedOver: SteppedOver
+  readonly skippedRanges: SkippedRanges
   readonly holes: LogHoles
   readonly checkpointing: Checkpointing
   readonly maintenance: Maintenance
@@ -86,20 +86,20 @@ export function wireStore(
     catchUp,
     progress,
   })
-  const steppedOver = new SteppedOver(missing, { ...common, dispatcher, repaired: progress })
-  const holes = wireHoles(stored, { tail, log, reader, probe, steppedOver }, dispatcher)
+  const skippedRanges = new SkippedRanges(missing, { ...common, dispatcher, repaired: progress })
+  const holes = wireHoles(stored, { tail, log, reader, probe, skippedRanges }, dispatcher)
 
-  const checkpointing = new Checkpointing(stored, log, tailDispatcher, catchUp, steppedOver)
+  const checkpointing = new Checkpointing(stored, log, tailDispatcher, catchUp, skippedRanges)
   const maintenance = wireMaintenance(stored, log, reader, checkpointing, progress)
   const parts = { tail, log, damaged, holes, tailDispatcher, maintenance }
   const replication = wireReplication(stored, parts, listeners)
-  const others = { report, reader, readDeps, catchUp, dispatchLoop, steppedOver, checkpointing }
+  const others = { report, reader, readDeps, catchUp, dispatchLoop, skippedRanges, checkpointing }
   return { ...stored, ...parts, ...others, probe, replication }
 }
 
 function wireHoles(
   { deps, files, options }: StoredParts,
-  parts: Pick<OpenStore, 'tail' | 'log' | 'reader' | 'probe' | 'steppedOver'>,
+  parts: Pick<OpenStore, 'tail' | 'log' | 'reader' | 'probe' | 'skippedRanges'>,
   dispatcher: RecordDispatcher,
 ): LogHoles {
   const { clock, log } = deps
@@ -107,7 +107,7 @@ function wireHoles(
     const text =
       'the master lacks this part of the log: its messages are skipped until a broker with a good copy returns'
     log.error({ event: 'log_hole_copied', code: 'LOG_HOLE', from, to }, text)
-    parts.steppedOver.add(from, to)
+    parts.skippedRanges.add(from, to)
   }
   const onError = (err: Error): void =>
     log.warn({ event: 'config_file_failed', table: 'logHoles', err })

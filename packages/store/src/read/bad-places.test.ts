@@ -121,7 +121,7 @@ test('a bad place is written anew from another copy of the log, and no message i
   it.store.repairFrom((offset, size) => Promise.resolve(whole.subarray(offset, offset + size)))
   deepEqual(await scene.read(0), ['FOUND', COUNT, numbers(0, COUNT)])
   deepEqual(it.store.damage, { found: 2, repaired: 2 })
-  // Services that read single records, such as the delivery of delayed messages, mend them, too.
+  // Services that read single records, such as the delivery of delayed messages, repair them, too.
   await scene.spoil(9)
   const { physicalOffset, size } = scene.sent[9]!
   const record = await it.resolve(it.store.readRecord(physicalOffset, size))

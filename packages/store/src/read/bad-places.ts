@@ -20,11 +20,11 @@ interface BadPlacesDeps {
 export class BadPlaces {
   private readonly deps: BadPlacesDeps
   /** Parts of the log that have failed, by their number. */
-  private readonly unread: UnreadableRecords
+  private readonly unreadable: UnreadableRecords
 
   constructor(deps: BadPlacesDeps) {
     this.deps = deps
-    this.unread = new UnreadableRecords(deps.clock)
+    this.unreadable = new UnreadableRecords(deps.clock)
   }
 
   /**
@@ -42,8 +42,8 @@ export class BadPlaces {
     try {
       return await recordAt(checked, physicalOffset, size)
     } catch (error) {
-      this.unread.failed(part, error)
-      return this.unread.isLost(part) && (await probe.isReadable()) ? null : undefined
+      this.unreadable.failed(part, error)
+      return this.unreadable.isLost(part) && (await probe.isReadable()) ? null : undefined
     }
   }
 }

@@ -9,14 +9,14 @@ import { isRecordOf } from './record-check.ts'
 
 /**
  * Fetches the record of at most `size` bytes at `offset` from another copy of the log. Resolves with `null` when no copy
- * has a record for which `isWhole` returns true: some copies may have the same damage. Rejects when a node that may have
+ * has a record for which `isIntact` returns true: some copies may have the same damage. Rejects when a node that may have
  * the record does not answer; the request is then repeated, because the record would be lost to its readers otherwise.
  * Readers wait for the result, so the promise must settle.
  */
 export type FetchRecord = (
   offset: number,
   size: number,
-  isWhole: (record: Uint8Array) => boolean,
+  isIntact: (record: Uint8Array) => boolean,
 ) => Promise<Uint8Array | null>
 
 /** Damaged places that are logged within one period. Further ones are only counted. */
@@ -51,7 +51,7 @@ export class DamagedRecords {
   /** Monotonic time from which on a copy may be requested again, by the record's offset. */
   private readonly known = new Map<number, number>()
   private readonly units = new Set<string>()
-  private readonly mending = new Map<number, Promise<void>>()
+  private readonly repairing = new Map<number, Promise<void>>()
   private periodEndMs = 0
   private reports = 0
 
@@ -76,14 +76,16 @@ export class DamagedRecords {
       if (this.known.size >= KNOWN_MAX) this.known.clear()
       this.known.set(offset, now)
       this.found++
-      this.tell(now, { event: 'record_damaged', ...this.place(offset), size, ...about })
+      this.logLimited(now, { event: 'record_damaged', ...this.place(offset), size, ...about })
     }
-    const running = this.mending.get(offset)
+    const running = this.repairing.get(offset)
     if (running !== undefined) return running
     if (this.fetch === null || now < (askAgainMs ?? 0)) return null
-    const mending = this.mend(this.fetch, offset, size).finally(() => this.mending.delete(offset))
-    this.mending.set(offset, mending)
-    return mending
+    const repairing = this.repair(this.fetch, offset, size).finally(() =>
+      this.repairing.delete(offset),
+    )
+    this.repairing.set(offset, repairing)
+    return repairing
   }
 
   /** Reports a queue unit that points to a place where no record can be. */
@@ -94,10 +96,10 @@ export class DamagedRecords {
     if (this.units.size >= KNOWN_MAX) this.units.clear()
     this.units.add(key)
     this.found++
-    this.tell(this.deps.clock.monotonicMs(), { event: 'queue_unit_damaged', ...about })
+    this.logLimited(this.deps.clock.monotonicMs(), { event: 'queue_unit_damaged', ...about })
   }
 
-  private async mend(fetch: FetchRecord, offset: number, size: number): Promise<void> {
+  private async repair(fetch: FetchRecord, offset: number, size: number): Promise<void> {
     const { clock, log } = this.deps
     try {
       const bytes = await this.ask(fetch, offset, size)
@@ -110,7 +112,7 @@ export class DamagedRecords {
         )
       }
     } catch (error) {
-      this.tell(clock.monotonicMs(), { event: 'record_not_mended', offset, err: error })
+      this.logLimited(clock.monotonicMs(), { event: 'record_not_mended', offset, err: error })
     }
     // Also wait after a successful repair: if the record is damaged again, another copy would not help.
     this.known.set(offset, clock.monotonicMs() + FETCH_AGAIN_MS)
@@ -122,14 +124,14 @@ export class DamagedRecords {
    */
   private async ask(fetch: FetchRecord, offset: number, size: number): Promise<Uint8Array | null> {
     const { clock } = this.deps
-    const isWhole = (record: Uint8Array): boolean =>
-      record.length === size && isWholeRecord(record, offset)
+    const isIntact = (record: Uint8Array): boolean =>
+      record.length === size && isIntactRecord(record, offset)
     while (this.fetch !== null) {
       try {
-        const record = await fetch(offset, size, isWhole)
-        return record !== null && isWhole(record) ? record : null
+        const record = await fetch(offset, size, isIntact)
+        return record !== null && isIntact(record) ? record : null
       } catch (error) {
-        this.tell(clock.monotonicMs(), { event: 'record_copy_awaited', offset, err: error })
+        this.logLimited(clock.monotonicMs(), { event: 'record_copy_awaited', offset, err: error })
         await sleep(clock, SILENT_AGAIN_MS)
       }
     }
@@ -140,7 +142,7 @@ export class DamagedRecords {
     return { offset, file: this.deps.files.pathOf(this.deps.files.startOf(offset)) }
   }
 
-  private tell(now: number, fields: object): void {
+  private logLimited(now: number, fields: object): void {
     if (now >= this.periodEndMs) {
       this.periodEndMs = now + REPORT_PERIOD_MS
       this.reports = 0
@@ -151,7 +153,7 @@ export class DamagedRecords {
 }
 
 /** Whether these bytes are the record at `offset`, and its checksum is right. A hole record is no copy of a record. */
-export function isWholeRecord(
+export function isIntactRecord(
   record: Uint8Array,
   offset: number,
   view: RecordView = new RecordView(),

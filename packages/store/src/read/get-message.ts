@@ -327,15 +327,15 @@ export class GetResult {
     check.expect(topic, queueId)
     for (let i = 0; i < this.count; i++) {
       const unit = this.chosen[i]!
-      if (this.isWhole(unit)) {
+      if (this.isIntact(unit)) {
         this.chosen[kept++] = unit
         continue
       }
       const about = { topic, queueId, queueOffset: units.firstOffset + unit }
       const size = units.size[unit]!
-      const mending = deps.damaged.report(units.physicalOffset[unit]!, size, about)
-      if (mending !== null) {
-        void mending.then(this.chooseAgain)
+      const repairing = deps.damaged.report(units.physicalOffset[unit]!, size, about)
+      if (repairing !== null) {
+        void repairing.then(this.chooseAgain)
         return false
       }
       this.bytes -= size
@@ -351,7 +351,7 @@ export class GetResult {
     this.step()
   }
 
-  private isWhole(unit: number): boolean {
+  private isIntact(unit: number): boolean {
     const { check, pins, reader, units } = this
     const offset = units.physicalOffset[unit]!
     if (this.deps.isTrusted(offset)) return true

@@ -39,9 +39,9 @@ export async function recordAt(
     } catch (error) {
       // A disk often gets a bad place back into order when the place is written anew.
       const isHere = size > 0 && isBadPlace(error)
-      const mending = isHere ? damaged.report(physicalOffset, wanted, { err: error }) : null
-      if (mending === null) throw error
-      await mending
+      const repairing = isHere ? damaged.report(physicalOffset, wanted, { err: error }) : null
+      if (repairing === null) throw error
+      await repairing
       continue
     }
     if (record === null) return null
@@ -51,9 +51,9 @@ export async function recordAt(
     if (holds && ((await source.isPlaced?.(record, view)) ?? true)) return record
     // Without a size, the offset may come from any client and need not be that of a record: that is no damage.
     if (!isHere && size === 0) return null
-    const mending = damaged.report(physicalOffset, wanted)
-    if (mending === null) return null
-    await mending
+    const repairing = damaged.report(physicalOffset, wanted)
+    if (repairing === null) return null
+    await repairing
   }
 }
 

@@ -8,7 +8,7 @@ export const UNREADABLE_MAX_MS = 600_000
  */
 export const UNREADABLE_START_MS = 60_000
 /** After a record that was given up, the next one that cannot be read is tried for this long only. */
-const NEXT_UNREAD_MS = 10_000
+const NEXT_UNREADABLE_MS = 10_000
 /**
  * Services try a waiting message again within this time. Two failures that are further apart do not show that the
  * message could not be read in between.
@@ -123,7 +123,7 @@ export class UnreadableWait {
     if (record !== this.record) {
       const isNext = nowMs - this.lostMs < this.firstMs
       this.record = record
-      this.untilMs = nowMs + (isNext ? NEXT_UNREAD_MS : this.firstMs)
+      this.untilMs = nowMs + (isNext ? NEXT_UNREADABLE_MS : this.firstMs)
     }
     if (nowMs < this.untilMs) return false
     this.record = -1

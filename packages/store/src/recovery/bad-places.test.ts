@@ -64,7 +64,7 @@ class Scene {
   }
 
   /** Lets the store take its records from another copy of the log. */
-  async mend(): Promise<void> {
+  async repair(): Promise<void> {
     this.again.store.repairFrom((offset) => {
       const size = this.sent.find(({ physicalOffset }) => physicalOffset === offset)?.size
       return Promise.resolve(size === undefined ? null : this.whole.subarray(offset, offset + size))
@@ -93,7 +93,7 @@ for (const end of ['kill', 'power cut'] as const) {
         again.bodies(),
         BODIES.filter((_, i) => !isLost(i)),
       )
-      await scene.mend()
+      await scene.repair()
       deepEqual(again.bodies(), BODIES)
       equal(again.store.lacksRecords, false)
       await again.close()

@@ -11,7 +11,7 @@ import type { LogReader } from '../read/log-reader.ts'
 import { isRecordOf } from '../read/record-check.ts'
 import type { StoreLogger } from '../store-logger.ts'
 import { type FoundHole, findHoles } from './find-holes.ts'
-import type { SteppedOver } from './stepped-over.ts'
+import type { SkippedRanges } from './skipped-ranges.ts'
 
 /** How long the repair from another copy is tried before replicas get hole records. A disk may also recover by itself. */
 const REPAIR_MS = 2000
@@ -29,7 +29,7 @@ interface LogHolesDeps {
   tail: Tail
   reader: LogReader
   probe: Pick<LogProbe, 'isReadable'>
-  steppedOver: SteppedOver
+  skippedRanges: SkippedRanges
   /** config/logHoles.json: `[{"from":0,"to":512,"storeMs":1700000000000}]`. */
   file: ConfigFile
   written: () => number
@@ -37,7 +37,7 @@ interface LogHolesDeps {
 
 /**
  * The parts of the log that replicas get as hole records, because they are damaged or unreadable and no other copy has
- * them. The log itself stays as it is, and SteppedOver goes on asking for a copy. The list is saved, because later
+ * them. The log itself stays as it is, and SkippedRanges goes on asking for a copy. The list is saved, because later
  * comparisons with a replica must see the same bytes.
  */
 export class LogHoles {
@@ -98,7 +98,7 @@ export class LogHoles {
 
   /** Returns the part of a hole that is not repaired yet. */
   private unrepaired(hole: Hole): Hole | null {
-    const range = this.deps.steppedOver.missing.find(
+    const range = this.deps.skippedRanges.missing.find(
       ([from, to]) => from < hole.to && hole.from < to,
     )
     return range === undefined ? null : { ...hole, from: Math.max(hole.from, range[0]) }
@@ -120,9 +120,9 @@ export class LogHoles {
     return record === null || !isRecordOf(record, 0, size, offset, view) || !hasPlace(record, view)
   }
 
-  /** Searches a file. A hole is first given to SteppedOver, and is published when a later search still finds it. */
+  /** Searches a file. A hole is first given to SkippedRanges, and is published when a later search still finds it. */
   private async search(start: number): Promise<void> {
-    const { clock, files, steppedOver, written } = this.deps
+    const { clock, files, skippedRanges, written } = this.deps
     if (this.isStopped) return
     const end = Math.min(start + files.fileSize, written())
     const before = this.last
@@ -130,7 +130,7 @@ export class LogHoles {
     const all = await findHoles({ clock, files, isStopped: () => this.isStopped }, start, end)
     const found = all.filter(({ from, to }) => (this.next(from)?.from ?? to) > from)
     if (found.length === 0 || this.isStopped) return
-    for (const { from, to } of found) steppedOver.add(from, to)
+    for (const { from, to } of found) skippedRanges.add(from, to)
     const nowMs = clock.monotonicMs()
     const foundMs = Math.min(nowMs, before.start === start ? before.foundMs : nowMs)
     const dueMs = foundMs + (found.some((one) => one.isUnreadable) ? RECOVER_MS : REPAIR_MS)

@@ -16,7 +16,7 @@ import {
   lacksSector,
   RECORD_SIZE_MAX,
 } from '../commit-log/plausible-record.ts'
-import { UnreadPieces } from './unread-pieces.ts'
+import { UnreadablePieces } from './unreadable-pieces.ts'
 
 /** Bytes read at once. A longer record is read on its own. */
 const WINDOW_SIZE = 4 << 20
@@ -48,7 +48,7 @@ export class LogWalker {
   at: number
   private readonly files: LogFiles
   private readonly ending: LogEnding
-  private readonly unread = new UnreadPieces()
+  private readonly unread = new UnreadablePieces()
   private windowStart = 0
   private windowLength = 0
 
@@ -137,7 +137,7 @@ export class LogWalker {
   }
 
   private genuine(offset: number): boolean {
-    return this.holds(offset) && (offset < this.ending.durableThrough || this.isWhole(offset))
+    return this.holds(offset) && (offset < this.ending.durableThrough || this.isIntact(offset))
   }
 
   /** Whether the record has its right place, a matching body checksum, and a possible topic, queue and time. */
@@ -156,7 +156,7 @@ export class LogWalker {
    * went down and batches were not synced one by one, that proves nothing about earlier sectors: a whole sector of zeros
    * then always counts as lost.
    */
-  private isWhole(offset: number): boolean {
+  private isIntact(offset: number): boolean {
     const { buffer, ending, view } = this
     const position = offset % this.files.fileSize
     const { onlyKilled, isSynced } = ending

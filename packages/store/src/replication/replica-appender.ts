@@ -78,7 +78,7 @@ export class ReplicaAppender implements ReplicaWriter {
     this.options = options
     this.deps = deps
     this.log = deps.log
-    this.log.onTakenBack(() => this.reset())
+    this.log.onRolledBack(() => this.reset())
   }
 
   get received(): number {
@@ -103,7 +103,7 @@ export class ReplicaAppender implements ReplicaWriter {
     }
     log.beginEvent()
     log.noteMessages()
-    const taken = this.take(bytes, verify)
+    const taken = this.appendBytes(bytes, verify)
     log.startIfMuch()
     if (taken) return REPLICA_OK
     this.refuse(log.appended)
@@ -129,7 +129,7 @@ export class ReplicaAppender implements ReplicaWriter {
   }
 
   /** Returns false at the first malformed record. */
-  private take(bytes: Buffer, verify: boolean): boolean {
+  private appendBytes(bytes: Buffer, verify: boolean): boolean {
     let at = 0
     while (at < bytes.length) {
       if (this.restLeft > 0) {
@@ -139,15 +139,15 @@ export class ReplicaAppender implements ReplicaWriter {
         continue
       }
       const from = at
-      if (this.part === 0) at = this.takeWhole(bytes, at, verify)
-      if (at === from) at = this.takePart(bytes, at, verify)
+      if (this.part === 0) at = this.appendCompleteRecords(bytes, at, verify)
+      if (at === from) at = this.appendPartialRecord(bytes, at, verify)
       if (at === MALFORMED) return false
     }
     return true
   }
 
   /** Takes the records that are complete, up to the end of the file. Returns where they end, or MALFORMED. */
-  private takeWhole(bytes: Buffer, from: number, verify: boolean): number {
+  private appendCompleteRecords(bytes: Buffer, from: number, verify: boolean): number {
     const { log, view } = this
     let chunk: TailChunk | null = null
     let run = from
@@ -172,7 +172,7 @@ export class ReplicaAppender implements ReplicaWriter {
     }
     this.put(bytes, run, at, chunk, count)
     if (status === RECORD_SHORT) return at
-    if (status !== RECORD_BLANK || !this.takeBlank(view.totalSize)) return MALFORMED
+    if (status !== RECORD_BLANK || !this.appendBlank(view.totalSize)) return MALFORMED
     return at + RECORD_BLANK_MIN_SIZE
   }
 
@@ -190,7 +190,7 @@ export class ReplicaAppender implements ReplicaWriter {
   }
 
   /** Takes bytes of a record that is incomplete in `bytes`. Returns where they end, or MALFORMED. */
-  private takePart(bytes: Buffer, from: number, verify: boolean): number {
+  private appendPartialRecord(bytes: Buffer, from: number, verify: boolean): number {
     let at = from
     if (this.part < this.head.length) {
       at += bytes.copy(this.head, this.part, at, at + this.head.length - this.part)
@@ -214,7 +214,7 @@ export class ReplicaAppender implements ReplicaWriter {
     const magic = readInt32(head, RECORD_MAGIC)
     if (magic === RECORD_MAGIC_BLANK) {
       this.part = 0
-      return this.takeBlank(size)
+      return this.appendBlank(size)
     }
     if (magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2) return false
     if (size < RECORD_MIN_SIZE || !this.fits(size, log.left)) return false
@@ -265,7 +265,7 @@ export class ReplicaAppender implements ReplicaWriter {
     return size <= this.options.recordSizeMax && size + RECORD_BLANK_MIN_SIZE <= left
   }
 
-  private takeBlank(size: number): boolean {
+  private appendBlank(size: number): boolean {
     if (size !== this.log.left) return false
     this.restLeft = size - RECORD_BLANK_MIN_SIZE
     this.log.roll()

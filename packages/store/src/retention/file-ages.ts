@@ -56,7 +56,7 @@ export class FileAges {
   }
 
   /** Returns the ages of all files but the newest, oldest first. Must be called every few minutes. */
-  look(): FileAge[] {
+  measure(): FileAge[] {
     const now = this.clock.monotonicMs()
     const starts = this.files.fileStarts().slice(0, -1)
     for (const start of this.writtenMs.keys())
@@ -72,14 +72,14 @@ export class FileAges {
    */
   claimed(): FileAge[] {
     const wallMs = this.clock.wallMs()
-    return this.look().map(({ ageMs, start }) => ({
+    return this.measure().map(({ ageMs, start }) => ({
       start,
       ageMs: Math.max(ageMs, wallMs - this.files.modifiedMs(start)),
     }))
   }
 
   encode(): string {
-    const ages = this.look().map(({ ageMs, start }) => [start, Math.round(ageMs)])
+    const ages = this.measure().map(({ ageMs, start }) => [start, Math.round(ageMs)])
     return JSON.stringify(Object.fromEntries(ages))
   }
 

@@ -76,13 +76,13 @@ export class MasterCore {
   /** The master has saved for its next start that the slave follows. */
   saved(peer: Peer): void {
     peer.isUnsaved = false
-    this.sync.settle(this.peers)
+    this.sync.recompute(this.peers)
   }
 
   /** The connection is gone. */
   closed(peer: Peer): void {
     peer.phase = 'closed'
-    if (this.peers.delete(peer)) this.sync.settle(this.peers)
+    if (this.peers.delete(peer)) this.sync.recompute(this.peers)
   }
 
   /** Bytes have arrived from the peer. */
@@ -213,7 +213,7 @@ export class MasterCore {
     }
     this.sync.end = log.written
     this.sync.stored = log.stored
-    this.sync.settle(this.peers)
+    this.sync.recompute(this.peers)
   }
 
   /** Returns how many bytes to send next, from `peer.sent` on; 0: there is nothing to send, or not yet. */
@@ -251,7 +251,7 @@ export class MasterCore {
       }
       if (peer.isFollowing && nowMs >= this.sync.lapseMs(peer)) peer.lapsed = true
     }
-    this.sync.settle(this.peers)
+    this.sync.recompute(this.peers)
     return due
   }
 
@@ -297,7 +297,7 @@ export class MasterCore {
     peer.mustReach = this.log.written
     peer.lastWriteMs = nowMs
     peer.waitingSinceMs = offset < this.log.written ? nowMs : -1
-    this.sync.settle(this.peers)
+    this.sync.recompute(this.peers)
   }
 
   private acknowledged(peer: Peer, offset: number, nowMs: number): HaRefusal | null {
@@ -312,7 +312,7 @@ export class MasterCore {
       peer.mustReach = this.log.written
     }
     peer.waitingSinceMs = offset < this.log.written ? nowMs : -1
-    this.sync.settle(this.peers)
+    this.sync.recompute(this.peers)
     return null
   }
 

@@ -18,7 +18,7 @@ class SlaveScript implements Script {
   run(command: Command): string[] {
     const answers = this.answer(command)
     const judged = this.core.actions.find((action) => action.kind === 'verdict')
-    if (judged !== undefined) this.core.verdictTold(judged.verdict, this.nowMs)
+    if (judged !== undefined) this.core.verdictSent(judged.verdict, this.nowMs)
     for (const action of this.core.actions.splice(0)) answers.push(`> ${describe(action)}`)
     const { state, problem, masterOffset } = this.core
     const text = `= ${state} master=${masterOffset}${problem === null ? '' : ` ${problem.code}: ${problem.message}`}`

@@ -47,7 +47,7 @@ export type SlaveAction =
   | { readonly kind: 'start-at'; readonly offset: number }
   | { readonly kind: 'follow'; readonly offset: number }
   | { readonly kind: 'diverged'; readonly at: number; readonly end: number }
-  /** Tell the master why this log cannot follow its log, and call `verdictTold`. This log's own part begins at `from`. */
+  /** Tell the master why this log cannot follow its log, and call `verdictSent`. This log's own part begins at `from`. */
   | { readonly kind: 'verdict'; readonly verdict: HaVerdict['kind']; readonly from: number }
   /** The next bytes have expired at the master: the log must be emptied. */
   | { readonly kind: 'reseed' }
@@ -202,7 +202,7 @@ export class SlaveCore {
    * The master has lost the end of its log, and copies it from this slave over this connection. Until the connection
    * closes, the driver handles everything that arrives on it, and this core must not take that for silence.
    */
-  lent(nowMs: number): void {
+  tailRecoveryStarted(nowMs: number): void {
     const message = 'the master is starting, and takes back what it lacks'
     this.problem = { code: 'HA_MASTER_TAKES_BACK', message }
     this.pausedReading(true, nowMs)
@@ -260,8 +260,8 @@ export class SlaveCore {
   boundaryFound(offset: number): void {
     assert(this.state === 'checking', 'a boundary out of turn', this.state)
     const { end } = this.log
-    if (offset <= this.floor) return this.judge('unrelated')
-    if (end - offset > this.options.divergedTailMax) return this.judge('diverged', offset)
+    if (offset <= this.floor) return this.emitVerdict('unrelated')
+    if (end - offset > this.options.divergedTailMax) return this.emitVerdict('diverged', offset)
     this.stop()
     const message = `the log differs from the master's from ${offset} on, to its end at ${end}`
     this.problem = { code: 'HA_DIVERGED', message }
@@ -269,7 +269,7 @@ export class SlaveCore {
   }
 
   /** Ends the connection after a `verdict`. The log stays as it is, and the slave compares it again after retryMs. */
-  verdictTold(verdict: HaVerdict['kind'], nowMs: number): void {
+  verdictSent(verdict: HaVerdict['kind'], nowMs: number): void {
     const ends = `the log, which ends at ${this.log.end},`
     const masters = `the master's, which ends at ${this.masterEnd}`
     if (verdict === 'ahead') {
@@ -366,7 +366,7 @@ export class SlaveCore {
       return
     }
     const masterIsEmpty = master.endOffset === master.minOffset
-    if (masterIsEmpty && this.masterStore?.takesBack) return this.judge('ahead')
+    if (masterIsEmpty && this.masterStore?.takesBack) return this.emitVerdict('ahead')
     if (!masterIsEmpty && end <= master.minOffset) return this.logGone(master.minOffset, nowMs)
     this.floor = Math.max(minOffset, master.minOffset)
     const bounds = { floor: this.floor, end, masterEnd: master.endOffset }
@@ -378,7 +378,7 @@ export class SlaveCore {
     const { end, isBegun } = this.log
     if (isBegun) {
       if (end < minOffset) this.logGone(minOffset, nowMs)
-      else if (end > endOffset) this.judge('unrelated')
+      else if (end > endOffset) this.emitVerdict('unrelated')
       else this.followFrom(end)
       return
     }
@@ -398,11 +398,12 @@ export class SlaveCore {
         this.followFrom(this.log.end)
         break
       case 'differs':
-        if (step.at === this.masterEnd && this.masterStore?.takesBack) this.judge('ahead', step.at)
+        if (step.at === this.masterEnd && this.masterStore?.takesBack)
+          this.emitVerdict('ahead', step.at)
         else this.actions.push({ kind: 'find-boundary', offset: step.at })
         break
       case 'unrelated':
-        this.judge('unrelated')
+        this.emitVerdict('unrelated')
     }
   }
 
@@ -421,10 +422,10 @@ export class SlaveCore {
       this.stop()
       this.problem = { code: 'HA_LOG_GONE', message: `${message}: the slave reseeds` }
       this.actions.push({ kind: 'reseed' })
-    } else this.judge('unrelated')
+    } else this.emitVerdict('unrelated')
   }
 
-  private judge(verdict: HaVerdict['kind'], from = this.log.minOffset): void {
+  private emitVerdict(verdict: HaVerdict['kind'], from = this.log.minOffset): void {
     this.search = null
     this.actions.push({ kind: 'verdict', verdict, from })
   }

@@ -88,7 +88,7 @@ test('watermark and count are those of the rule, and the watermark never goes ba
           naive.end = set.end
           set.stored = Math.max(set.stored, set.end - waits)
           naive.stored = set.stored
-          set.settle(slaves.map(toPeer))
+          set.recompute(slaves.map(toPeer))
           naive.settle(slaves)
           equal(set.count, naive.inSync.length)
           equal(set.replicated, naive.replicated)
@@ -104,23 +104,23 @@ test('a slave that begins at the last file does not answer for what waits below 
   const set = new SyncSet({ inSyncReplicas: 2, slaveTimeoutMs: 1, gapMax: 1_000 }, hundred)
   const plain = { following: true, lapsed: false, mustReach: 0 }
   const slow = toPeer({ ...plain, acked: 100, holdsFrom: 0 })
-  set.settle([slow])
+  set.recompute([slow])
   ok(set.available)
   set.end = 300
   const fresh = toPeer({ ...plain, acked: 300, holdsFrom: 200 })
-  set.settle([slow, fresh])
+  set.recompute([slow, fresh])
   // A message at 150 waits for the slow one.
   equal(set.replicated, 100)
   slow.acked = 200
-  set.settle([slow, fresh])
+  set.recompute([slow, fresh])
   equal(set.replicated, 300)
   // When none was in sync nobody waited, but for what the master has to sync itself.
   const other = new SyncSet({ inSyncReplicas: 2, slaveTimeoutMs: 1, gapMax: 1_000 }, hundred)
   other.end = 300
-  other.settle([fresh])
+  other.recompute([fresh])
   equal(other.available, false)
   other.stored = 300
-  other.settle([fresh])
+  other.recompute([fresh])
   equal(other.replicated, 300)
 })
 

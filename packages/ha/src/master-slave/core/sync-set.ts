@@ -66,7 +66,7 @@ export class SyncSet {
   }
 
   /** Computes `count` and `replicated` anew. Must be called after every change. */
-  settle(peers: Iterable<Peer>): void {
+  recompute(peers: Iterable<Peer>): void {
     const { inSync } = this
     const needed = this.options.inSyncReplicas - 1
     if (needed < 1 || !this.available) this.settled = Math.max(this.settled, this.stored)

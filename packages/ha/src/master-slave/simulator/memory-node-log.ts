@@ -39,13 +39,13 @@ export class MemoryNodeLog implements NodeLog {
     const { replication } = this
     const end = replication.appended
     return new Promise((resolve) => {
-      const look = (): void => {
+      const checkProgress = (): void => {
         if (replication.flushed < end) return
-        stopLooking()
+        stopChecking()
         resolve()
       }
-      const stopLooking = replication.onProgress(look)
-      look()
+      const stopChecking = replication.onProgress(checkProgress)
+      checkProgress()
     })
   }
 

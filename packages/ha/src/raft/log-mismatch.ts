@@ -2,10 +2,10 @@ import { shellWord } from '@apogee/base'
 import type { Refusal } from '@apogee/raft'
 import type { NodeGreeting } from './greeting.ts'
 import { isApart, lastPlaceOf } from './log-summary.ts'
-import { OTHER_LOG } from './old-log.ts'
+import { LOG_DIFFERS } from './pre-raft-log.ts'
 
 /** Says what each of two logs has that are no copies of each other, and which store to keep. */
-export function otherLog(own: NodeGreeting, other: NodeGreeting): Refusal {
+export function logMismatch(own: NodeGreeting, other: NodeGreeting): Refusal {
   const sides = `${logText(own)}, and ${logText(other)}`
   const [led, apart] = own.isLed === true ? [own, other] : [other, own]
   const keep = (id: string): string =>
@@ -15,7 +15,7 @@ export function otherLog(own: NodeGreeting, other: NodeGreeting): Refusal {
       ? `Clients use the log of ${led.id}, so keep that one with ${keep(led.id)}, which moves the log of ${apart.id} to diverged/. If you need those messages, first start ${apart.id} alone, with a brokerName of its own, and consume them`
       : `Keep the store whose messages you need, with ${keep(own.id)} or \`--keep ${other.id}\`, or by giving the other brokers an empty store folder`
   const message = `${own.id} and ${other.id} have different messages, and only copies of one log can form a group: ${sides}. ${advice}`
-  return { code: OTHER_LOG.code, message }
+  return { code: LOG_DIFFERS.code, message }
 }
 
 function logText({ id, log, replicaSet }: NodeGreeting): string {

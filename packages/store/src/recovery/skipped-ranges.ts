@@ -12,14 +12,14 @@ import type { LogFiles } from '../commit-log/log-files.ts'
 import { hasPlace, isTorn, RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
 import type { Tail } from '../commit-log/tail.ts'
 import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
-import { type FetchRecord, isWholeRecord, rewriteRecord } from '../read/damaged-records.ts'
+import { type FetchRecord, isIntactRecord, rewriteRecord } from '../read/damaged-records.ts'
 import type { LogReader } from '../read/log-reader.ts'
 import type { StoreLogger } from '../store-logger.ts'
 
 const RETRY_MIN_MS = 200
 const RETRY_MAX_MS = 60_000
 
-interface SteppedOverDeps {
+interface SkippedRangesDeps {
   clock: Clock
   files: LogFiles
   tail: Tail
@@ -40,16 +40,16 @@ interface Range {
  * records may be in no queue, so no reader would notice them. They are requested again and again until a copy provides
  * them, then written in their places and dispatched.
  */
-export class SteppedOver {
-  private readonly deps: SteppedOverDeps
+export class SkippedRanges {
+  private readonly deps: SkippedRangesDeps
   private ranges: Range[]
   private timer: Timer | null = null
   private retryMs = RETRY_MIN_MS
   private isStopped = false
-  private isMending = false
+  private isRepairing = false
   private source: { fetch: FetchRecord; sameBelow: () => number } | null = null
 
-  constructor(missing: readonly LogRange[], deps: SteppedOverDeps) {
+  constructor(missing: readonly LogRange[], deps: SkippedRangesDeps) {
     this.deps = deps
     this.ranges = []
     for (const [from, to] of missing) this.add(from, to)
@@ -77,7 +77,7 @@ export class SteppedOver {
     const others = this.ranges.filter((one) => !near.includes(one))
     this.ranges = [...others, merged].sort((a, b) => a.from - b.from)
     this.retryMs = RETRY_MIN_MS
-    if (this.source !== null && !this.isMending)
+    if (this.source !== null && !this.isRepairing)
       this.repairFrom(this.source.fetch, this.source.sameBelow)
   }
 
@@ -98,15 +98,15 @@ export class SteppedOver {
   }
 
   /** Asks for the missing records at once if the one at `offset` is among them, because another copy may have it now. */
-  async mendAt(offset: number): Promise<void> {
+  async repairAt(offset: number): Promise<void> {
     if (this.ranges.some(({ from, to }) => from <= offset && offset < to)) await this.attempt()
   }
 
   private async attempt(): Promise<void> {
-    if (this.source === null || this.isMending || this.isStopped) return
-    this.isMending = true
-    await this.mend(this.source.fetch, this.source.sameBelow())
-    this.isMending = false
+    if (this.source === null || this.isRepairing || this.isStopped) return
+    this.isRepairing = true
+    await this.repair(this.source.fetch, this.source.sameBelow())
+    this.isRepairing = false
     this.repairFrom(this.source.fetch, this.source.sameBelow)
   }
 
@@ -122,12 +122,12 @@ export class SteppedOver {
     this.ranges = this.ranges.filter(({ from, to }) => from < to)
   }
 
-  private async mend(fetch: FetchRecord, sameBelow: number): Promise<void> {
+  private async repair(fetch: FetchRecord, sameBelow: number): Promise<void> {
     this.forgetDeleted()
     for (const range of this.ranges) {
       if (range.to > sameBelow) continue
       try {
-        while (range.from < range.to && (await this.mendRecord(fetch, range)));
+        while (range.from < range.to && (await this.repairRecord(fetch, range)));
       } catch (error) {
         this.deps.log.warn({ event: 'record_not_mended', offset: range.from, err: error })
       }
@@ -137,22 +137,22 @@ export class SteppedOver {
   }
 
   /** Repairs the first record of the range. Returns false when no copy provides it. */
-  private async mendRecord(fetch: FetchRecord, range: Range): Promise<boolean> {
+  private async repairRecord(fetch: FetchRecord, range: Range): Promise<boolean> {
     if (this.isStopped) return false
     if (await this.skipPadding(range)) return true
     const { dispatcher, log } = this.deps
     const { from: offset, to } = range
     const view = new RecordView()
-    const isWhole = (copy: Uint8Array): boolean =>
-      copy.length <= to - offset && isWholeRecord(copy, offset, view)
+    const isIntact = (copy: Uint8Array): boolean =>
+      copy.length <= to - offset && isIntactRecord(copy, offset, view)
     const own = await this.readOwn(offset, to)
-    const bytes = own !== null && isWhole(own) ? own : await fetch(offset, to - offset, isWhole)
-    if (bytes === null || !isWhole(bytes) || this.isStopped) return false
+    const bytes = own !== null && isIntact(own) ? own : await fetch(offset, to - offset, isIntact)
+    if (bytes === null || !isIntact(bytes) || this.isStopped) return false
     const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
     if (bytes !== own) await rewriteRecord(this.deps, offset, record)
     // The store may have closed its queues meanwhile.
     if (this.isStopped) return false
-    dispatcher.putBack(record, view)
+    dispatcher.dispatchRepaired(record, view)
     const text = bytes === own ? 'the disk gives it back again' : 'written anew from a copy'
     log.warn({ event: 'record_mended', offset, size: record.length }, text)
     range.from += record.length
@@ -168,8 +168,9 @@ export class SteppedOver {
     const record = await reader.fetchAlone(offset, size).catch(() => null)
     // Recovery has stepped over records with zeros in their properties, although their checksums are right.
     const view = new RecordView()
-    const isWhole = record !== null && isWholeRecord(record, offset, view) && hasPlace(record, view)
-    return isWhole && !isTorn(record, view, offset % this.deps.files.fileSize) ? record : null
+    const isIntact =
+      record !== null && isIntactRecord(record, offset, view) && hasPlace(record, view)
+    return isIntact && !isTorn(record, view, offset % this.deps.files.fileSize) ? record : null
   }
 
   /** Moves the range to the next file of the log when only the padding of a file is left in front of it. */

@@ -6,7 +6,7 @@ import { type LogRecord, type LogRecords, PRINT_SIZE } from './log-records.ts'
  * The part of a node's log that is older than the group, from the time when the store was a master's or a slave's.
  * Nodes of earlier versions compare one record of this part when they connect. See LogComparison for the others.
  */
-export class OldLog {
+export class PreRaftLog {
   /** The first record of the newest file that has such a part; undefined: there is none. */
   newest: LogRecord | undefined
   private readonly log: LogReplication
@@ -20,7 +20,7 @@ export class OldLog {
   }
 
   /** Finds `newest`. */
-  async look(): Promise<void> {
+  async load(): Promise<void> {
     const { fileSize, minOffset } = this.log
     const last = this.end - PRINT_SIZE
     if (last < minOffset) return
@@ -28,7 +28,7 @@ export class OldLog {
   }
 
   /** Whether another node's old log, of which `record` is the `newest`, differs from this one. */
-  async isOther(record: LogRecord | undefined): Promise<boolean> {
+  async differs(record: LogRecord | undefined): Promise<boolean> {
     if (record === undefined || record.offset + PRINT_SIZE > this.end) return false
     return (await this.records.has(record)) === false
   }
@@ -39,7 +39,7 @@ export class OldLog {
   }
 }
 
-export const OTHER_LOG = {
+export const LOG_DIFFERS = {
   code: 'RAFT_LOG_DIFFERS',
   message:
     'it has other messages than this broker: only copies of one log can form a group. Keep the store of one broker, start it first, and give the others an empty store folder',

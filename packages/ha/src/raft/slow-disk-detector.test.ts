@@ -1,7 +1,7 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
-import { DiskPace } from './disk-pace.ts'
+import { SlowDiskDetector } from './slow-disk-detector.ts'
 
 const TICK_MS = 20
 const RECORD = 100
@@ -28,7 +28,7 @@ class ModelDisk {
 
 /** A leader with two followers. A record comes at each tick. */
 class ModelRaftGroup {
-  readonly pace = new DiskPace(0)
+  readonly pace = new SlowDiskDetector(0)
   nowMs = 0
   role: 'leader' | 'follower' = 'leader'
   leader: string | null = 'n0'
@@ -56,7 +56,7 @@ class ModelRaftGroup {
     // A follower hears of a commit only as far as it has stored the log.
     const commit = role === 'leader' ? stored[1]! : Math.min(stored[1]!, own.stored)
     const log = { appended: this.appended, written: this.appended, stored: own.stored }
-    this.pace.look(nowMs, log, { commit, leader, role })
+    this.pace.sample(nowMs, log, { commit, leader, role })
     this.nowMs += TICK_MS
   }
 }

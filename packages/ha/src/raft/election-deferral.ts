@@ -16,11 +16,11 @@ interface Shown {
  * store has what it has acknowledged. But nobody notices a store that was set back while all who knew it restarted, and it
  * could elect a node that lacks committed messages, although a node that has them is there.
  */
-export class BetterLogs {
+export class ElectionDeferral {
   private readonly core: Pick<RaftCore, 'end' | 'members' | 'terms'>
   private readonly shown = new Map<NodeId, Shown>()
 
-  constructor(core: BetterLogs['core']) {
+  constructor(core: ElectionDeferral['core']) {
     this.core = core
   }
 

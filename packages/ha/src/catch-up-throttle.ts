@@ -7,18 +7,18 @@ const BYTES_PER_MS = 32 * 1024
 /** The limit is at least this many times the growth of the log: otherwise the node would never catch up. */
 const GROWTH = 2
 /** Interval over which the growth of the log is measured, ms. */
-const LOOK_MS = 50
+const SAMPLE_MS = 50
 
 /**
  * Slows down the copy of old parts of the log to a node that was away, while producers send. At full speed the copy would
  * take half of the broker's capacity until the node has caught up.
  */
-export class CopyPace {
+export class CatchUpThrottle {
   /** Whether the next frame has to wait. */
-  isResting = false
+  isPaused = false
   private readonly clock: Clock
   private readonly resume: () => void
-  private looked: { readonly atMs: number; readonly end: number } | null = null
+  private lastSample: { readonly atMs: number; readonly end: number } | null = null
   /** Growth of the log, bytes per millisecond. */
   private growth = 0
 
@@ -32,9 +32,9 @@ export class CopyPace {
   sent(bytes: number, log: { end: number; gap: number }): void {
     const waitMs = this.waitMs(bytes, log, this.clock.monotonicMs())
     if (waitMs === 0) return
-    this.isResting = true
+    this.isPaused = true
     this.clock.after(waitMs, () => {
-      this.isResting = false
+      this.isPaused = false
       this.resume()
     })
   }
@@ -44,10 +44,10 @@ export class CopyPace {
    * the node lacks of a log that ends at `end`.
    */
   waitMs(bytes: number, { end, gap }: { end: number; gap: number }, nowMs: number): number {
-    const { looked } = this
-    if (looked === null || nowMs >= looked.atMs + LOOK_MS) {
-      this.growth = looked === null ? 0 : (end - looked.end) / (nowMs - looked.atMs)
-      this.looked = { atMs: nowMs, end }
+    const { lastSample } = this
+    if (lastSample === null || nowMs >= lastSample.atMs + SAMPLE_MS) {
+      this.growth = lastSample === null ? 0 : (end - lastSample.end) / (nowMs - lastSample.atMs)
+      this.lastSample = { atMs: nowMs, end }
     }
     if (gap < NEAR_BYTES || this.growth <= 0) return 0
     return bytes / Math.max(BYTES_PER_MS, GROWTH * this.growth)

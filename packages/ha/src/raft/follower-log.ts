@@ -6,13 +6,13 @@ import type { RaftRecords } from './raft-records.ts'
 
 const NOT_TAKEN = 'this node falls behind until its log takes messages again'
 
-interface LogCopyDeps {
+interface FollowerLogDeps {
   readonly core: RaftCore
   readonly raftLog: RaftLog
   readonly log: Logger
   readonly records: RaftRecords
-  /** The log was cut, and `isBeingCut` is false again. */
-  readonly onCut: () => void
+  /** The log was cut, and `isTruncating` is false again. */
+  readonly onTruncated: () => void
   /** Whether the greetings have shown that another node's store belongs to this node's replica set. */
   readonly isCompared: (id: NodeId) => boolean
   /** See RaftNodeDeps. The node must stop. */
@@ -25,12 +25,12 @@ interface LogCopyDeps {
  * Makes this node's log a copy of the leader's: appends the bytes that the leader sends, and cuts off those that the group
  * does not have.
  */
-export class LogCopy {
+export class FollowerLog {
   /** Rises whenever bytes of the log may have been replaced by others. */
   version = 0
   /** While the log is being cut, no message and no action may be handled. */
-  isBeingCut = false
-  private readonly deps: LogCopyDeps
+  isTruncating = false
+  private readonly deps: FollowerLogDeps
   /** The log's bytes in the append message that is being handled. */
   private bytes: Buffer = Buffer.alloc(0)
   private isOld = false
@@ -40,7 +40,7 @@ export class LogCopy {
    */
   private storedAtRefusal = -1
 
-  constructor(deps: LogCopyDeps) {
+  constructor(deps: FollowerLogDeps) {
     this.deps = deps
   }
 
@@ -55,7 +55,7 @@ export class LogCopy {
   append(offset: number, skip: number, nowMs: number): void {
     const { core, raftLog, log, records } = this.deps
     const { replication } = raftLog
-    if (!records.saveAbout()) return
+    if (!records.saveTermsAndMembers()) return
     const status = replication.replica.append(offset, this.bytes.subarray(skip), this.isOld)
     if (status === REPLICA_OK) {
       core.received(replication.appended)
@@ -81,15 +81,15 @@ export class LogCopy {
       return
     }
     log.warn({ event: 'raft_log_cut', at: to, bytes: appended - to })
-    this.cut(to)
+    this.truncateNow(to)
   }
 
-  cut(to: number): void {
-    this.isBeingCut = true
+  truncateNow(to: number): void {
+    this.isTruncating = true
     this.bytes = Buffer.from(this.bytes)
-    this.deps.raftLog.cut(to, () => {
-      this.isBeingCut = false
-      this.deps.onCut()
+    this.deps.raftLog.truncate(to, () => {
+      this.isTruncating = false
+      this.deps.onTruncated()
     })
   }
 
@@ -99,7 +99,7 @@ export class LogCopy {
     const { appended, minOffset, replica } = raftLog.replication
     this.version++
     if (appended === minOffset) {
-      if (records.saveAbout()) replica.startAt(offset)
+      if (records.saveTermsAndMembers()) replica.startAt(offset)
     } else if (core.leader === null || !isCompared(core.leader)) {
       const message = `the group has deleted what follows offset ${appended}, where the log of this node ends, and its leader runs a version that cannot prove that both belong together: upgrade the leader, or start this broker with an empty store`
       failed(new ApogeeError('RAFT_TOO_FAR_BEHIND', message))

@@ -1,19 +1,19 @@
 import type { RaftLog } from '@apogee/store'
-import { DiskPace, type RaftGroupView } from './disk-pace.ts'
+import { type RaftGroupView, SlowDiskDetector } from './slow-disk-detector.ts'
 
 /**
  * How long a node waits for the others to send it the records that its disk has damaged, ms. It first leaves the
  * leadership to them. If none of them can lead, since their logs are shorter, this node leads, and waits this long once
  * more before it serves clients without these records.
  */
-const MEND_MS = 15_000
+const REPAIR_MS = 15_000
 /**
  * A disk that has stored nothing for this long hangs, ms. Sends are given up before that, after slaveTimeout (3 s), so
  * that a leader with such a disk serves nobody.
  */
 const HANG_MS = 5000
 /** A node that could not read its log for another one leaves the leadership to others for this long, ms. */
-const UNREAD_MS = 60_000
+const UNREADABLE_MS = 60_000
 /** Failed reads that are further apart do not belong together, ms. */
 const READ_AGAIN_MS = 2000
 /** A node whose disk is short of room leaves an election to the others for this long, ms. */
@@ -22,7 +22,7 @@ const SHORT_OF_ROOM_MS = 2000
 type JudgedLog = Pick<RaftLog, 'isShortOfRoom' | 'isStuck' | 'lacksRecords' | 'replication'>
 
 /** Whether a node may lead its group, as far as its log and its disk are concerned. */
-export class Fitness {
+export class LeaderFitness {
   private readonly log: JudgedLog
   private readonly startedMs: number
   /** When this node began to ask the others for the missing records. */
@@ -32,43 +32,43 @@ export class Fitness {
   private followedMs: number
   /** When the disk last stored something, or had nothing to store. */
   private movedMs: number
-  private readonly pace: DiskPace
+  private readonly slowDisk: SlowDiskDetector
   /** When reads of the log for other nodes began to fail, and when the last one failed. */
-  private unread = { sinceMs: 0, lastMs: Number.NEGATIVE_INFINITY }
+  private failedReads = { sinceMs: 0, lastMs: Number.NEGATIVE_INFINITY }
   /** Until then, this node leaves the leadership to others, because its disk does not give back a part of the log. */
-  private leavesUntilMs = Number.NEGATIVE_INFINITY
+  private defersUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(log: JudgedLog, nowMs: number) {
     this.log = log
     this.startedMs = nowMs
     this.movedMs = nowMs
     this.followedMs = nowMs
-    this.pace = new DiskPace(nowMs)
+    this.slowDisk = new SlowDiskDetector(nowMs)
   }
 
   /** The disk has not given back a part of the log that another node needs. Only another leader can send it. */
   readFailed(nowMs: number): void {
-    const isNew = nowMs > this.unread.lastMs + READ_AGAIN_MS
-    this.unread = { sinceMs: isNew ? nowMs : this.unread.sinceMs, lastMs: nowMs }
-    if (nowMs >= this.unread.sinceMs + HANG_MS) this.leavesUntilMs = nowMs + UNREAD_MS
+    const isNew = nowMs > this.failedReads.lastMs + READ_AGAIN_MS
+    this.failedReads = { sinceMs: isNew ? nowMs : this.failedReads.sinceMs, lastMs: nowMs }
+    if (nowMs >= this.failedReads.sinceMs + HANG_MS) this.defersUntilMs = nowMs + UNREADABLE_MS
   }
 
   /**
-   * Whether the log has all its records, or the others have had MEND_MS to send those that were damaged at the start.
+   * Whether the log has all its records, or the others have had REPAIR_MS to send those that were damaged at the start.
    * `isKnown`: everything that was found at the start is committed. The others are asked only from then on.
    */
-  isWhole(nowMs: number, isKnown: boolean): boolean {
+  isRepairOver(nowMs: number, isKnown: boolean): boolean {
     if (!this.log.lacksRecords) return true
     if (!isKnown) return false
     this.askedMs ??= nowMs
-    return nowMs > this.askedMs + MEND_MS
+    return nowMs > this.askedMs + REPAIR_MS
   }
 
   /** Returns why another node must lead; null: this one may. Must be called whenever the log moves, and at each tick. */
   problem(nowMs: number, group: RaftGroupView): string | null {
     const { replication } = this.log
     const { appended, stored } = replication
-    this.pace.look(nowMs, replication, group)
+    this.slowDisk.sample(nowMs, replication, group)
     if (stored !== this.stored || stored >= appended) {
       this.stored = stored
       this.movedMs = nowMs
@@ -76,14 +76,14 @@ export class Fitness {
     if (group.role === 'follower' && group.leader !== null) this.followedMs = nowMs
     if (this.log.isStuck) return 'its log takes nothing'
     if (nowMs > this.movedMs + HANG_MS) return 'its disk hangs'
-    if (nowMs < this.leavesUntilMs && !this.pace.isLeaderless(nowMs)) {
+    if (nowMs < this.defersUntilMs && !this.slowDisk.isLeaderless(nowMs)) {
       return 'its disk does not give back a part of the log that another node needs'
     }
-    if (this.pace.isTooSlow) return 'its disk is much slower than those of the others'
+    if (this.slowDisk.isTooSlow) return 'its disk is much slower than those of the others'
     // A nearly full leader stays fit, because it still serves consumers. It hands over when a follower has room.
     const defers = group.role === 'follower' && nowMs < this.followedMs + SHORT_OF_ROOM_MS
     if (defers && this.log.isShortOfRoom) return 'its disk is nearly full'
-    const leavesToOthers = this.log.lacksRecords && nowMs <= this.startedMs + MEND_MS
+    const leavesToOthers = this.log.lacksRecords && nowMs <= this.startedMs + REPAIR_MS
     return leavesToOthers ? 'its log lacks messages' : null
   }
 }

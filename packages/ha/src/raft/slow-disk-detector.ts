@@ -40,28 +40,28 @@ interface Batch {
  *
  * A node that has given up does not lead again until its disk has been prompt for a while.
  */
-export class DiskPace {
+export class SlowDiskDetector {
   /** Whether another node must lead. */
   isTooSlow = false
   private batch: Batch | null = null
   /** The time that the others took for the latest batch, ms. */
   private othersMs = 0
   private lateMs = 0
-  private lookedMs: number
+  private sampledMs: number
   /** When the group had a leader last, as far as this node knows. */
   private ledMs: number
   private isLeading = false
 
   constructor(nowMs: number) {
-    this.lookedMs = nowMs
+    this.sampledMs = nowMs
     this.ledMs = nowMs
   }
 
   /** Must be called whenever the log or the commit has moved, and at short intervals. */
-  look(nowMs: number, log: LogEnds, { commit, leader, role }: RaftGroupView): void {
+  sample(nowMs: number, log: LogEnds, { commit, leader, role }: RaftGroupView): void {
     if (this.isLeading !== (role === 'leader')) this.roleChanged()
-    this.count(nowMs)
-    this.follow(nowMs, log, commit)
+    this.accumulateDelay(nowMs)
+    this.trackBatch(nowMs, log, commit)
     if (leader !== null) this.ledMs = nowMs
     if (this.isLeading) this.isTooSlow = this.lateMs >= LATE_MAX_MS
     else if (this.lateMs === 0 || this.isLeaderless(nowMs)) this.isTooSlow = false
@@ -80,11 +80,11 @@ export class DiskPace {
   }
 
   /** Adds up the time since the last call, in which nothing has changed. */
-  private count(nowMs: number): void {
-    const lateMs = Math.max(0, nowMs - Math.max(this.lookedMs, this.lateFromMs))
-    const promptMs = nowMs - this.lookedMs - lateMs
+  private accumulateDelay(nowMs: number): void {
+    const lateMs = Math.max(0, nowMs - Math.max(this.sampledMs, this.lateFromMs))
+    const promptMs = nowMs - this.sampledMs - lateMs
     this.lateMs = Math.max(0, Math.min(LATE_MAX_MS, this.lateMs + lateMs - promptMs * RECOVERY))
-    this.lookedMs = nowMs
+    this.sampledMs = nowMs
   }
 
   /** Time from which on the disk is late; Infinity: it is not. */
@@ -95,7 +95,7 @@ export class DiskPace {
     return batch.atMs + PROMPT_MS + 2 * this.othersMs
   }
 
-  private follow(nowMs: number, { appended, stored, written }: LogEnds, commit: number): void {
+  private trackBatch(nowMs: number, { appended, stored, written }: LogEnds, commit: number): void {
     const { batch, isLeading } = this
     if (batch !== null) {
       if (isLeading && written >= batch.end) batch.writtenMs ??= nowMs

@@ -8,10 +8,10 @@ const TRIES = 3
 /** With more pieces that cannot be read, the disk counts as failed: nothing is concluded from the rest, nothing cut off. */
 const PIECES_MAX = 64
 /** Stands for bytes that cannot be read. No record begins with it, and it does not look like empty space. */
-const UNREAD_BYTE = 0xff
+const UNREADABLE_BYTE = 0xff
 
 /** Reads the log around places of the disk that cannot be read. */
-export class UnreadPieces {
+export class UnreadablePieces {
   /** The errors of the pieces that were given up, by the log offset at which each begins. */
   private readonly errors = new Map<number, DiskError>()
 
@@ -51,7 +51,7 @@ export class UnreadPieces {
         if (tries < TRIES) continue
         this.errors.set(offset - (position % PIECE_BYTES), error as DiskError)
         if (this.errors.size > PIECES_MAX) throw error
-        into.fill(UNREAD_BYTE)
+        into.fill(UNREADABLE_BYTE)
         return into.length
       }
     }

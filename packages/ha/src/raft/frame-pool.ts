@@ -8,17 +8,17 @@ const KEPT_MAX = 8
  * Lends memory for the frames to one node, and uses it again once they are sent. New memory for each frame would be
  * hundreds of megabytes a second under load, and the garbage collector would take a tenth of the leader's time.
  */
-export class FrameMemory {
+export class FramePool {
   private readonly free: Buffer[] = []
 
-  readonly take = (size: number): Buffer => {
+  readonly acquire = (size: number): Buffer => {
     if (size <= SMALL_SIZE || size > LENT_SIZE) return Buffer.allocUnsafe(size)
     const memory = this.free.pop() ?? Buffer.allocUnsafeSlow(LENT_SIZE)
     return memory.subarray(0, size)
   }
 
   /** Takes back the memory of a frame that was sent, or never will be. */
-  giveBack(frame: Buffer): void {
+  release(frame: Buffer): void {
     const { buffer } = frame
     if (buffer.byteLength !== LENT_SIZE || this.free.length >= KEPT_MAX) return
     this.free.push(Buffer.from(buffer, 0, LENT_SIZE))
