@@ -17,7 +17,7 @@ import type { NamesrvServices } from './handlers/services.ts'
 import { KvStore } from './kv/kv-store.ts'
 import { type MinBrokerIdNotice, RouteDriver } from './route-driver.ts'
 
-/** Time to connect to a broker that is notified of the new lowest id of its group. The same as in Apache's NameServer. */
+/** Time to connect to a broker that is notified of the new lowest id of its replica set, as in Apache's NameServer. */
 const NOTICE_CONNECT_TIMEOUT_MS = 300
 
 /** While the notices of this many changes are being sent, those of further changes are dropped. */
@@ -116,7 +116,7 @@ export class NameServer {
       routes: this.routes,
       kv: this.kv,
       settings: this.settings,
-      keepSettings: this.deps.keepConfig ?? ((changes) => this.settingsFile.keep(changes)),
+      keepSettings: this.deps.keepConfig ?? ((changes) => this.settingsFile.save(changes)),
       upMs: () => this.deps.env.clock.monotonicMs() - this.startedMs,
       log: this.deps.log,
     }
@@ -179,7 +179,7 @@ export class NameServer {
     })
   }
 
-  /** Sends a notice to its brokers. A failure is only logged, because brokers also ask for their group themselves. */
+  /** Sends a notice to its brokers. A failure is only logged, because brokers also ask for the members themselves. */
   private async notify(notice: MinBrokerIdNotice): Promise<void> {
     if (this.noticesUnderWay >= NOTICES_MAX) {
       this.deps.log.warn({ event: 'min_broker_id_notice_dropped', noticesMax: NOTICES_MAX })

@@ -18,7 +18,7 @@ import type { RequestObserver } from './requests/dispatcher.ts'
 import type { HandlerRegistry } from './requests/handler.ts'
 
 /** Interval at which a stopping server looks for connections that can be closed. */
-const STOP_LOOK_MS = 5
+const STOP_POLL_MS = 5
 
 interface RemotingServerDeps {
   env: Pick<Env, 'clock' | 'net'>
@@ -126,7 +126,7 @@ export class RemotingServer {
       else if (!this.loop.busy(connection)) connection.close('stopped')
     }
     if (this.loop.connections.size === 0) return
-    this.loop.clock.after(STOP_LOOK_MS, () => this.closeIdle(untilMs))
+    this.loop.clock.after(STOP_POLL_MS, () => this.closeIdle(untilMs))
   }
 
   private accept(socket: Socket): void {

@@ -24,7 +24,7 @@ import {
   queueKey,
   withUnbegun,
 } from './group-lag.ts'
-import { changedGroup, defaultsOf, type GroupSettings, type GroupWish } from './group-settings.ts'
+import { changedGroup, defaultsOf, type GroupSettings, type GroupSpec } from './group-settings.ts'
 import { GroupPages } from './table-pages.ts'
 import type { TopicOperations } from './topic/topic-operations.ts'
 import type { Where } from './where.ts'
@@ -172,7 +172,7 @@ export class GroupOperations {
    * or none. Settings that are left out stay as each broker has them.
    */
   async createMany(
-    groups: readonly GroupWish[],
+    groups: readonly GroupSpec[],
     where: Where = {},
   ): Promise<Answers<OfBroker<number>>> {
     return askEach(
@@ -181,8 +181,8 @@ export class GroupOperations {
       async (broker) => {
         const configs = await this.configs(broker.address)
         const known = new Map(configs.map((config) => [config.groupName, config]))
-        const groupConfigList = groups.map((wish) =>
-          changedGroup(known.get(wish.groupName) ?? null, wish),
+        const groupConfigList = groups.map((spec) =>
+          changedGroup(known.get(spec.groupName) ?? null, spec),
         )
         const body = encodeBody(SubscriptionGroupList, { groupConfigList })
         const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST

@@ -4,7 +4,7 @@ import type { SubscriptionGroupConfig } from '@apogee/protocol'
 export type GroupSettings = Partial<Omit<SubscriptionGroupConfig, 'groupName'>>
 
 /** The name of a group and the settings for it. */
-export type GroupWish = Readonly<GroupSettings> & Pick<SubscriptionGroupConfig, 'groupName'>
+export type GroupSpec = Readonly<GroupSettings> & Pick<SubscriptionGroupConfig, 'groupName'>
 
 const RETRY_QUEUES = 1
 const RETRY_MAX_TIMES = 16
@@ -16,10 +16,10 @@ const CONSUME_TIMEOUT_MINUTES = 15
  */
 export function changedGroup(
   known: SubscriptionGroupConfig | null,
-  wish: GroupWish,
+  spec: GroupSpec,
 ): SubscriptionGroupConfig {
-  const given = Object.entries(wish).filter(([, value]) => value !== undefined)
-  const kept = { ...(known ?? defaultsOf(wish.groupName)), attributes: new Map<string, string>() }
+  const given = Object.entries(spec).filter(([, value]) => value !== undefined)
+  const kept = { ...(known ?? defaultsOf(spec.groupName)), attributes: new Map<string, string>() }
   return { ...kept, ...Object.fromEntries(given) }
 }
 

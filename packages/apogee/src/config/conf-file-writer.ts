@@ -39,11 +39,11 @@ export class ConfFileWriter {
 
   private async write(changes: ReadonlyMap<string, string>): Promise<string | null> {
     const before = statSync(this.path, { throwIfNoEntry: false })
-    if (before === undefined) return await new SettingsFile(this.path, this.env).keep(changes)
+    if (before === undefined) return await new SettingsFile(this.path, this.env).save(changes)
     // Follow the link each time: Kubernetes points it to another file when a ConfigMap changes.
     const path = realpathSync(this.path)
     if (before.uid === (process.geteuid?.() ?? before.uid)) {
-      const failure = await new SettingsFile(path, this.env).keep(changes)
+      const failure = await new SettingsFile(path, this.env).save(changes)
       if (failure === null) chmodSync(path, before.mode)
       if (failure === null || !NOT_REPLACEABLE.test(failure)) return failure
       if (failure.includes(' rename ')) rmSync(`${path}.tmp`, { force: true })

@@ -21,7 +21,7 @@ import { type Answer, refuse, succeedWith } from '@apogee/remoting'
 import { APPEND_OK, type MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
-import { type AppendedRecord, appendedTo, isInLater } from '../redelivery/late-record.ts'
+import { type AppendedRecord, appendedTo, awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { CheckPoint } from './core/check-point.ts'
@@ -43,7 +43,7 @@ import type { Reviver } from './reviver.ts'
 /** Room for the two records of a changed invisible time. */
 const CHANGE_BYTES = 4096
 /** How often to look whether a message was acknowledged with its old receipt. */
-const LOOK_MS = 100
+const POLL_MS = 100
 
 export interface AcknowledgerDeps {
   store: Pick<
@@ -168,7 +168,7 @@ export class Acknowledger {
     const record = appendedTo(store)
     old.moving |= bit
     if (!(await ack.isStored)) {
-      void this.movedLater(old, bit, point, record)
+      void this.awaitRenewalOutcome(old, bit, point, record)
       return refuse(ResponseCode.SYSTEM_ERROR, 'the new invisible time was not stored')
     }
     old.moving &= ~bit
@@ -178,8 +178,8 @@ export class Acknowledger {
       inFlight.done(point, 1)
       doneWriter.add(point)
     }
-    inFlight.settle(point)
-    reviver.look()
+    inFlight.markStored(point)
+    reviver.scheduleNext()
     const reviveQid = point.reviveQueueId
     const invisibleTime = invisibleMs
     return succeedWith(ChangeInvisibleTimeResponseHeader, { popTime, invisibleTime, reviveQid })
@@ -190,21 +190,21 @@ export class Acknowledger {
    * the same, the next master revives the message from that. So this one must do so, too: a copy of each check point would
    * reach the consumers.
    */
-  private async movedLater(
+  private async awaitRenewalOutcome(
     old: CheckPoint,
     bit: number,
     point: CheckPoint,
     record: AppendedRecord,
   ): Promise<void> {
     const { inFlight, reviveLog, reviver } = this.deps
-    const isIn = await isInLater(this.deps, record, () => reviveLog.isOver)
+    const isIn = await awaitAppendOutcome(this.deps, record, () => reviveLog.isOver)
     if (reviveLog.isOver) return
     if (!isIn) {
       old.moving &= ~bit
       return this.endWith(old, bit, point)
     }
-    inFlight.settle(point)
-    reviver.look()
+    inFlight.markStored(point)
+    reviver.scheduleNext()
     if (!(await this.waitWhile(() => old.isIn && (old.done & bit) === 0 && point.isIn))) return
     old.moving &= ~bit
     old.logged |= bit
@@ -228,7 +228,7 @@ export class Acknowledger {
   private async waitWhile(isSo: () => boolean): Promise<boolean> {
     const { clock, reviveLog } = this.deps
     while (isSo()) {
-      await sleep(clock, LOOK_MS)
+      await sleep(clock, POLL_MS)
       if (reviveLog.isOver) return false
     }
     return true

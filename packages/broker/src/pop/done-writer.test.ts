@@ -52,7 +52,7 @@ function popped(log: FakeLog, start: number): CheckPoint {
   const point = new CheckPoint(log.inFlight.queue('orders', 'g', 0), start, [start], times)
   log.appendPoint(point, null, 0)
   log.inFlight.add(point)
-  log.inFlight.settle(point)
+  log.inFlight.markStored(point)
   return point
 }
 

@@ -103,7 +103,7 @@ export class OrderedAcks {
     }
     inFlight.moved(point, movedTo)
     inFlight.postpone(point, lock.freeMs)
-    reviver.look()
+    reviver.scheduleNext()
     const invisibleTime = clock.wallMs() + invisibleMs - popTime
     return succeedWith(ChangeInvisibleTimeResponseHeader, { popTime, invisibleTime, reviveQid })
   }

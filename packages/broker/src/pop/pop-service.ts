@@ -34,11 +34,11 @@ import { ReviveState } from './revive-state.ts'
 import { Reviver } from './reviver.ts'
 
 /** How often the service looks for records that others have written to the revive queues. */
-const LOOK_MS = 1000
+const CATCH_UP_INTERVAL_MS = 1000
 /** At most so many requests wait until the service has learnt what is in flight. */
 const WAITING_MAX = 100_000
 /** After so many looks, the service forgets queues that nobody reads any more. */
-const LOOKS_TO_FORGET = 600
+const CATCH_UPS_TO_FORGET = 600
 
 export interface PopServiceDeps extends Omit<ReviveLogDeps, 'store' | 'inFlight'> {
   store: MessageStore
@@ -89,7 +89,7 @@ export class PopService {
   private phase: 'resting' | 'loading' | 'ready' = 'resting'
   private waiting: ((refusal: Answer | null, parts: PopParts) => void)[] = []
   private timer: Timer | null = null
-  private looks = 0
+  private catchUps = 0
 
   constructor(config: BrokerConfig, deps: PopServiceDeps) {
     this.config = config
@@ -136,7 +136,7 @@ export class PopService {
       (err: unknown) => {
         this.deps.log.error({ event: 'pop_not_loaded', err })
         if (this.current !== parts || parts.state.isOver) return
-        this.timer = this.deps.clock.after(LOOK_MS, () => this.start())
+        this.timer = this.deps.clock.after(CATCH_UP_INTERVAL_MS, () => this.start())
       },
     )
   }
@@ -201,19 +201,19 @@ export class PopService {
         this.deps.log.error({ event: 'pop_request_failed', err })
       }
     }
-    parts.reviver.look()
+    parts.reviver.scheduleNext()
     parts.mover.start()
-    this.lookAgain(parts)
+    this.scheduleCatchUp(parts)
   }
 
-  private lookAgain(parts: PopParts): void {
-    this.timer = this.deps.clock.after(LOOK_MS, () => {
+  private scheduleCatchUp(parts: PopParts): void {
+    this.timer = this.deps.clock.after(CATCH_UP_INTERVAL_MS, () => {
       parts.state.catchUp().then(
-        () => parts.reviver.look(),
+        () => parts.reviver.scheduleNext(),
         (err: unknown) => this.deps.log.warn({ event: 'revive_queue_unread', err }),
       )
-      if (++this.looks % LOOKS_TO_FORGET === 0) parts.inFlight.forgetIdle()
-      this.lookAgain(parts)
+      if (++this.catchUps % CATCH_UPS_TO_FORGET === 0) parts.inFlight.forgetIdle()
+      this.scheduleCatchUp(parts)
     })
   }
 
@@ -236,7 +236,7 @@ export class PopService {
       polling.freed()
     }
     const retryTopics = new RetryTopics(deps)
-    const leases: Leases = new Leases({ ...shared, postponed: () => reviver.look() })
+    const leases: Leases = new Leases({ ...shared, postponed: () => reviver.scheduleNext() })
     const reviver = new Reviver(config, { ...shared, leases, retryTopics, finished, unlocked })
     const offsets = new PopOffsets(config, deps)
     const mover: RetryMover = new RetryMover({

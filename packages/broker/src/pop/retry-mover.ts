@@ -2,7 +2,7 @@ import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { ownerInRetryTopicV2, type RetryOwner } from '@apogee/protocol'
 import { APPEND_OK, type GetResult, type MessageStore } from '@apogee/store'
-import { type AppendedRecord, appendedTo, isInLater } from '../redelivery/late-record.ts'
+import { type AppendedRecord, appendedTo, awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
@@ -16,7 +16,7 @@ import type { RetryTopics } from './retry-topics.ts'
 import type { ReviveLog } from './revive-log.ts'
 import type { Reviver } from './reviver.ts'
 
-const LOOK_MS = 5000
+const SCAN_INTERVAL_MS = 5000
 /** A consumer that pulls asks again within this time, even when there are no messages. */
 const PULL_MS = 40_000
 const BYTES_MAX = 1024 * 1024
@@ -58,7 +58,7 @@ export class RetryMover {
   }
 
   start(): void {
-    this.look()
+    this.scanRetryTopics()
   }
 
   stop(): void {
@@ -91,9 +91,9 @@ export class RetryMover {
     }
   }
 
-  private look(): void {
+  private scanRetryTopics(): void {
     const { clock, retryOwners, stats } = this.deps
-    this.timer = clock.after(LOOK_MS, () => this.look())
+    this.timer = clock.after(SCAN_INTERVAL_MS, () => this.scanRetryTopics())
     this.groupsOfPop = stats.groupsOfPop(clock.monotonicMs() - PULL_MS)
     if (!this.isRecovered) this.recover()
     retryOwners.record()
@@ -143,7 +143,7 @@ export class RetryMover {
     store.getMessage({ topic, queueId, offset, ...limits, ...disk, filter }, (result) => {
       queue.isReading = false
       if (this.timer === null || queue.epoch !== epoch) return
-      if (result.count > 0) return this.take(from, queue, offset, result)
+      if (result.count > 0) return this.appendCheckPoint(from, queue, offset, result)
       if (result.nextBeginOffset <= offset) return
       // These messages are those of other owners, or have expired.
       popOffsets.advance(queue, result.nextBeginOffset)
@@ -151,7 +151,12 @@ export class RetryMover {
     })
   }
 
-  private take(from: OwnedRetryTopic, queue: PopQueue, offset: number, result: GetResult): void {
+  private appendCheckPoint(
+    from: OwnedRetryTopic,
+    queue: PopQueue,
+    offset: number,
+    result: GetResult,
+  ): void {
     const { clock, inFlight, reviveLog } = this.deps
     const popTime = clock.wallMs()
     if (queue.find(offset, popTime) !== null) return
@@ -166,11 +171,11 @@ export class RetryMover {
     this.moving.set(point, from)
     queue.next = result.nextBeginOffset
     queue.storing++
-    void this.settle(point, queue.next, ack, record)
+    void this.awaitCheckPoint(point, queue.next, ack, record)
   }
 
   /** Waits until the check point is in the log. The group then reads on at `next`. */
-  private async settle(
+  private async awaitCheckPoint(
     point: CheckPoint,
     next: number,
     ack: StoredPromise,
@@ -179,11 +184,12 @@ export class RetryMover {
     const { inFlight, popOffsets, reviver } = this.deps
     const { queue } = point
     const isIn =
-      (await ack.isStored) || (await isInLater(this.deps, record, () => this.timer === null))
+      (await ack.isStored) ||
+      (await awaitAppendOutcome(this.deps, record, () => this.timer === null))
     queue.storing--
     if (!isIn) return inFlight.finish(point)
     if (point.epoch === queue.epoch) popOffsets.commit(queue, next)
-    inFlight.settle(point)
-    reviver.look()
+    inFlight.markStored(point)
+    reviver.scheduleNext()
   }
 }

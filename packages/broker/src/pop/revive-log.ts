@@ -104,7 +104,7 @@ export class ReviveLog {
   appendMessage(point: CheckPoint, record: Buffer): AppendStatus {
     if (this.isOver) return APPEND_UNAVAILABLE
     this.fill(COPY_TAG, record, point.reviveQueueId)
-    return this.noted(this.deps.store.appendAgain(NOBODY, 0))
+    return this.trackAppend(this.deps.store.appendAgain(NOBODY, 0))
   }
 
   private get wallAheadMs(): number {
@@ -123,10 +123,12 @@ export class ReviveLog {
   }
 
   private append(sink: AckSink | null, token: number, room: AppendRoom): AppendStatus {
-    return this.isOver ? APPEND_UNAVAILABLE : this.noted(this.deps.store.append(sink, token, room))
+    return this.isOver
+      ? APPEND_UNAVAILABLE
+      : this.trackAppend(this.deps.store.append(sink, token, room))
   }
 
-  private noted(status: AppendStatus): AppendStatus {
+  private trackAppend(status: AppendStatus): AppendStatus {
     const { inFlight, store } = this.deps
     if (status === APPEND_OK) inFlight.wrote(store.draft.queueId, store.draft.queueOffset)
     return status

@@ -82,7 +82,7 @@ export class ReviveReader {
         resolve({ body: result.body, next: result.nextBeginOffset })
       })
     })
-    if (body !== null) this.take(body)
+    if (body !== null) this.visitRecords(body)
     if (next > this.offset) {
       this.offset = next
       this.deps.unread.wasRead()
@@ -107,7 +107,7 @@ export class ReviveReader {
     unread.wasRead()
     this.count = Math.min(COUNT_MAX, this.count * 2)
     for (const [i, record] of records.entries()) {
-      if (record !== null) this.take(record)
+      if (record !== null) this.visitRecords(record)
       else if (units.hasRecord(i)) this.visitor.lost(this.offset, null)
       this.offset++
     }
@@ -129,7 +129,7 @@ export class ReviveReader {
     await this.deps.pause(RetryPause.READ_FAILED_MS)
   }
 
-  private take(body: Buffer): void {
+  private visitRecords(body: Buffer): void {
     const { view, visitor } = this
     for (let at = 0; at < body.length; at += view.totalSize) {
       if (inspectRecord(body, at, body.length, view) !== RECORD_OK) break

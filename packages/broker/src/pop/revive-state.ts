@@ -9,7 +9,7 @@ import {
   UnreadableWait,
 } from '@apogee/store'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
-import { type AppendedRecord, appendedTo, isInLater } from '../redelivery/late-record.ts'
+import { type AppendedRecord, appendedTo, awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { verdictOf } from '../redelivery/retry-pauses.ts'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
 import type { Fences } from '../subscription/fences.ts'
@@ -21,7 +21,7 @@ import { INVISIBLE_MAX_MS } from './pop-checks.ts'
 import { REVIVE_GROUP, type ReviveLog } from './revive-log.ts'
 import { ReviveReader } from './revive-reader.ts'
 
-const DISPATCH_LOOK_MS = 5
+const DISPATCH_POLL_MS = 5
 /** At most so many check points are written again in one turn of the event loop. */
 const AT_ONCE = 500
 /**
@@ -131,7 +131,7 @@ export class ReviveState {
   private async untilDispatched(): Promise<void> {
     const { store } = this.deps
     const end = store.maxPhysicalOffset
-    while (store.watermarks.dispatched < end && !this.isOver) await this.pause(DISPATCH_LOOK_MS)
+    while (store.watermarks.dispatched < end && !this.isOver) await this.pause(DISPATCH_POLL_MS)
   }
 
   private readonly pause = (ms: number): Promise<void> => {
@@ -254,7 +254,7 @@ export class ReviveState {
     }
     // The log has all of them if it has the last one.
     if (last !== null && !(await last.ack.isStored)) {
-      const isIn = await isInLater(this.deps, last.record, () => this.isOver)
+      const isIn = await awaitAppendOutcome(this.deps, last.record, () => this.isOver)
       if (!isIn && !this.isOver) throw new Error('check points were not stored again')
     }
     if (this.isOver) return
@@ -421,7 +421,7 @@ export class ReviveState {
     if (order !== null) this.lock(point, order, next)
     if (reviveOffset === NOWHERE) this.oldPoints.add(point)
     inFlight.add(point)
-    inFlight.settle(point)
+    inFlight.markStored(point)
   }
 
   /** The messages were received in order: they replace those that the group had received before. */

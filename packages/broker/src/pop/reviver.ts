@@ -16,7 +16,7 @@ import {
 } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { appendCopy } from '../redelivery/append-copy.ts'
-import { appendedTo, isInLater } from '../redelivery/late-record.ts'
+import { appendedTo, awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { readMessage } from '../redelivery/read-message.ts'
 import { RetryPause, verdictOf } from '../redelivery/retry-pauses.ts'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
@@ -90,7 +90,7 @@ export class Reviver {
   }
 
   /** Called when a check point may have become the first one that is due. */
-  look(): void {
+  scheduleNext(): void {
     const { clock, inFlight } = this.deps
     const { first } = inFlight.due
     if (this.isStopped || first === null) return
@@ -120,7 +120,7 @@ export class Reviver {
         if (this.isStopped || !point.isIn || group === undefined) return false
         if ((await this.copy(point, queueOffset, message, group)) >= 0) return false
       } catch (err) {
-        this.unread(point.queue, queueOffset, err)
+        this.onReadFailed(point.queue, queueOffset, err)
         return false
       }
     }
@@ -146,7 +146,7 @@ export class Reviver {
       this.working++
       void this.revive(first)
     }
-    if (this.working < this.config.values.popReviveConcurrency) this.look()
+    if (this.working < this.config.values.popReviveConcurrency) this.scheduleNext()
   }
 
   /** Lets the group have the next messages of a queue, but remembers for a while how often it has received these. */
@@ -216,7 +216,7 @@ export class Reviver {
         else copies.push(this.copy(point, queueOffset, readMessage(record), group))
       } catch (err) {
         // One bad place of the disk must not hold up the others.
-        pausesMs.push(this.unread(queue, queueOffset, err))
+        pausesMs.push(this.onReadFailed(queue, queueOffset, err))
       }
     }
     for (const againMs of await Promise.all(copies)) if (againMs >= 0) pausesMs.push(againMs)
@@ -224,7 +224,7 @@ export class Reviver {
   }
 
   /** A message cannot be read at the moment. Returns after how many ms to try again. */
-  private unread({ queueId, topic }: PopQueue, queueOffset: number, err: unknown): number {
+  private onReadFailed({ queueId, topic }: PopQueue, queueOffset: number, err: unknown): number {
     const nowMs = this.deps.clock.monotonicMs()
     // Only the first message of each pause is logged. When the whole disk fails, one line for each message would fill
     // the log.
@@ -269,7 +269,8 @@ export class Reviver {
     const noted = reviveLog.appendDone(point, bit, ack, 0)
     if (noted !== APPEND_OK) return this.refused(point, queueOffset, noted)
     const record = appendedTo(store)
-    const isIn = (await ack.isStored) || (await isInLater(this.deps, record, () => this.isStopped))
+    const isIn =
+      (await ack.isStored) || (await awaitAppendOutcome(this.deps, record, () => this.isStopped))
     if (!isIn) return RetryPause.APPEND_FAILED_MS
     inFlight.done(point, bit)
     point.logged |= bit

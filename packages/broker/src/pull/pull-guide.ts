@@ -41,13 +41,13 @@ export class PullGuide {
     situation.checksOffset = values.offsetCheckInSlave
     situation.groupBrokerId = group.brokerId
     situation.groupSlowBrokerId = group.whichBrokerWhenConsumeSlowly
-    if (deps.ha.slave === null) this.lookAtSlaves(result.endPhysicalOffset)
-    else this.lookAtMaster(result.endPhysicalOffset, query, group.groupName)
+    if (deps.ha.slave === null) this.assessSlaves(result.endPhysicalOffset)
+    else this.assessMaster(result.endPhysicalOffset, query, group.groupName)
     advise(advice, situation)
     return advice
   }
 
-  private lookAtSlaves(readTo: number): void {
+  private assessSlaves(readTo: number): void {
     const { deps, situation } = this
     situation.bytesBehind = deps.store.maxPhysicalOffset - readTo
     // Nearly all consumers read near the end of the log and stay here. Look at the slaves only for the others.
@@ -57,7 +57,7 @@ export class PullGuide {
     situation.slaveHasIt = peers.some(({ ackOffset }) => ackOffset >= readTo)
   }
 
-  private lookAtMaster(readTo: number, query: GetQuery, group: string): void {
+  private assessMaster(readTo: number, query: GetQuery, group: string): void {
     const { deps, situation } = this
     const { masterOffset, state } = deps.ha.slave!.status
     const { maxPhysicalOffset } = deps.store

@@ -3,9 +3,9 @@ import { inspectRecord, RECORD_OK, RecordView } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 
 /** How often to look whether a late record is stored by now. */
-const LOOK_MS = 100
+const POLL_MS = 100
 /** A late record that cannot be read for this long counts as not stored. */
-const LATE_UNREAD_MS = 60_000
+const READ_RETRY_MAX_MS = 60_000
 
 /** A record that was appended. If the log loses it, another record can get its position, but has another store time. */
 export interface AppendedRecord {
@@ -24,14 +24,14 @@ export function appendedTo({ draft }: Pick<MessageStore, 'draft'>): AppendedReco
  * Waits until it is known whether the log has a record that was not confirmed in time. The record must not be written
  * again before that, because consumers could then get its message twice. Returns false when `isOver()`.
  */
-export async function isInLater(
+export async function awaitAppendOutcome(
   { clock, store }: { clock: Clock; store: Pick<MessageStore, 'readRecord' | 'watermarks'> },
   appended: AppendedRecord,
   isOver: () => boolean,
 ): Promise<boolean> {
   const end = appended.physicalOffset + appended.size
   let unreadMs = 0
-  while (!isOver() && unreadMs < LATE_UNREAD_MS) {
+  while (!isOver() && unreadMs < READ_RETRY_MAX_MS) {
     const { appended: logEnd, confirmed } = store.watermarks
     // The disk was full, and the store has removed the end of the log.
     if (logEnd < end) return false
@@ -42,10 +42,10 @@ export async function isInLater(
         return record !== null && isSame(record, appended)
       } catch {
         // The disk cannot be read at the moment.
-        unreadMs += LOOK_MS
+        unreadMs += POLL_MS
       }
     }
-    await sleep(clock, LOOK_MS)
+    await sleep(clock, POLL_MS)
   }
   return false
 }

@@ -8,7 +8,7 @@ import {
   type MessageStore,
 } from '@apogee/store'
 import { appendCopy } from './append-copy.ts'
-import { isInLater } from './late-record.ts'
+import { awaitAppendOutcome } from './late-record.ts'
 
 export interface AppendOutcome {
   /** APPEND_OK, or why the store did not take it. */
@@ -88,5 +88,5 @@ export async function appendUntilKnown(
 ): Promise<AppendOutcome> {
   const outcome = await appendDraftCopy(deps.store)
   if (outcome.isStored || outcome.status !== APPEND_OK) return outcome
-  return { ...outcome, isStored: await isInLater(deps, outcome, isOver) }
+  return { ...outcome, isStored: await awaitAppendOutcome(deps, outcome, isOver) }
 }

@@ -13,7 +13,7 @@ import {
   UnreadableWait,
 } from '@apogee/store'
 import { appendCopy } from '../redelivery/append-copy.ts'
-import { isInLater } from '../redelivery/late-record.ts'
+import { awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { RetryPause, verdictOf } from '../redelivery/retry-pauses.ts'
 import type { DelayedRetries } from './delayed-retries.ts'
 import { type DueMessage, isDroppedOnPurpose } from './due-message.ts'
@@ -85,7 +85,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
   private renewsBelow = 0
   private busy = false
   private running = false
-  /** Whether `settleLate` runs. */
+  /** Whether `awaitLateCopies` runs. */
   private isSettling = false
   private readonly unread: UnreadableWait
   private timer: Timer | null = null
@@ -157,21 +157,21 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     if (isStored(outcome)) {
       if (this.copies.stored(token)) this.moved()
     } else if (outcome === NOT_KNOWN) {
-      this.copies.late(token)
-      if (!this.isSettling) void this.settleLate()
-    } else this.takeBackFrom(token, outcome)
+      this.copies.markLate(token)
+      if (!this.isSettling) void this.awaitLateCopies()
+    } else this.redeliverFrom(token, outcome)
   }
 
   /** Waits for copies that were not confirmed in time, one after the other: only the log can tell whether it has them. */
-  private async settleLate(): Promise<void> {
+  private async awaitLateCopies(): Promise<void> {
     const { copies, deps } = this
     this.isSettling = true
     while (this.running && copies.isFirstLate) {
       const { first, firstCopy } = copies
       const isOver = (): boolean => !this.running || copies.first !== first
-      const isIn = await isInLater(deps, firstCopy, isOver)
+      const isIn = await awaitAppendOutcome(deps, firstCopy, isOver)
       if (isOver()) continue
-      if (!isIn) this.takeBackFrom(first, NOT_KNOWN)
+      if (!isIn) this.redeliverFrom(first, NOT_KNOWN)
       else if (copies.stored(first)) this.moved()
     }
     this.isSettling = false
@@ -181,9 +181,9 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
    * Call this when the log has lost the copy of a message. The later copies do not count either: all these messages are
    * read again, and delivered after a pause.
    */
-  private takeBackFrom(queueOffset: number, outcome: number): void {
+  private redeliverFrom(queueOffset: number, outcome: number): void {
     if (queueOffset >= this.copies.next) return
-    this.copies.takeBackFrom(queueOffset)
+    this.copies.truncateFrom(queueOffset)
     this.deps.log.warn({ event: 'delayed_copy_refused', level: this.level, outcome })
     this.sleep(RetryPause.APPEND_FAILED_MS)
   }
@@ -206,8 +206,8 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     if (!this.running || this.busy) return
     this.correctOffset()
     const { next } = this.copies
-    if (next >= this.queue.maxOffset) return this.levelClock.rest()
-    this.levelClock.look(next, this.queue.maxOffset)
+    if (next >= this.queue.maxOffset) return this.levelClock.reset()
+    this.levelClock.detectClockJump(next, this.queue.maxOffset)
     const room = this.inFlightMax() - this.inFlight
     if (room <= 0) return
     this.busy = true
@@ -259,7 +259,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
       if (retryMs > 0) return retryMs
     }
     if (this.copies.next < this.queue.maxOffset) return this.inFlight < this.inFlightMax() ? 0 : -1
-    this.levelClock.rest()
+    this.levelClock.reset()
     return -1
   }
 
@@ -326,7 +326,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     const fields = { event: 'delayed_message_dropped', level, queueOffset, physicalOffset, reason }
     if (isDroppedOnPurpose(reason)) log.debug(fields)
     else log.error(fields)
-    if (this.copies.passed()) this.moved()
+    if (this.copies.skipNext()) this.moved()
   }
 
   private failed(error: unknown): void {

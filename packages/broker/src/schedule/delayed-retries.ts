@@ -62,7 +62,7 @@ export class DelayedRetries {
 
   /** Whether `of` knows all waiting retries. */
   get isComplete(): boolean {
-    return this.unread >= this.queue.maxOffset
+    return this.firstUnreadOffset >= this.queue.maxOffset
   }
 
   /** Returns the waiting retries of a retry topic, oldest first. */
@@ -79,8 +79,8 @@ export class DelayedRetries {
   /** Notes a new entry of the queue. Its record is the `size` bytes at `at` of `buffer`. */
   arrived(queueOffset: number, buffer: Uint8Array, at: number, size: number): void {
     if (this.size >= this.sweepsAt) this.sweep()
-    if (queueOffset !== this.unread || this.size >= this.sizeMax) return
-    this.note(queueOffset, buffer, at, size)
+    if (queueOffset !== this.firstUnreadOffset || this.size >= this.sizeMax) return
+    this.indexRecord(queueOffset, buffer, at, size)
     this.next = queueOffset + 1
   }
 
@@ -92,7 +92,7 @@ export class DelayedRetries {
     return this.reading
   }
 
-  private get unread(): number {
+  private get firstUnreadOffset(): number {
     return Math.max(this.next, this.deps.delivered())
   }
 
@@ -103,22 +103,24 @@ export class DelayedRetries {
     this.sweep()
     while (!this.isComplete && this.size < this.sizeMax) {
       await new Promise<void>((resolve, reject) => {
-        this.queue.read(this.unread, UNITS, units, (error) => (error ? reject(error) : resolve()))
+        this.queue.read(this.firstUnreadOffset, UNITS, units, (error) =>
+          error ? reject(error) : resolve(),
+        )
       })
       // Retention has deleted the entries, and the delivery has not passed them yet.
       if (units.count === 0) return
       const { count, firstOffset, physicalOffset: position, size } = units
       const records = await store.readRecords({ count, position, size })
       for (const [i, record] of records.entries()) {
-        if (firstOffset + i < this.unread) continue
-        if (record !== null) this.note(firstOffset + i, record, 0, record.length)
+        if (firstOffset + i < this.firstUnreadOffset) continue
+        if (record !== null) this.indexRecord(firstOffset + i, record, 0, record.length)
         this.next = firstOffset + i + 1
       }
       await new Promise<void>((resolve) => clock.soon(resolve))
     }
   }
 
-  private note(queueOffset: number, buffer: Uint8Array, at: number, size: number): void {
+  private indexRecord(queueOffset: number, buffer: Uint8Array, at: number, size: number): void {
     const { properties, view } = this
     if (inspectRecord(buffer, at, at + size, view) !== RECORD_OK || view.reconsumeTimes === 0)
       return

@@ -28,13 +28,13 @@ function waits(
       if (time === at) entries.push({ deliver: clock.wallMs() + delayMs, at })
     }
     if (at % LOOK_MS !== 0) continue
-    level.look(waited.length, entries.length)
+    level.detectClockJump(waited.length, entries.length)
     while (waited.length < entries.length) {
       const { at: storedAt, deliver } = entries[waited.length]!
       if (level.waitMs(waited.length, deliver) > 0) break
       waited.push(at - storedAt)
     }
-    if (waited.length === entries.length) level.rest()
+    if (waited.length === entries.length) level.reset()
   }
   return waited
 }
@@ -81,7 +81,7 @@ test('messages of before a start with a clock that is a year behind keep their d
   const deliver = [now + 20_000, now + 30_000, now + 50_000]
   const waited: number[] = []
   for (let at = 0; waited.length < 3 && at < 5 * MINUTE; at += LOOK_MS) {
-    level.look(waited.length, 3)
+    level.detectClockJump(waited.length, 3)
     while (waited.length < 3 && level.waitMs(waited.length, deliver[waited.length]!) <= 0) {
       waited.push(at)
     }

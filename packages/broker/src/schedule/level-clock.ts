@@ -41,7 +41,7 @@ export class LevelClock {
    * Notices when the wall clock was set. Call this at least once a second while entries wait. `next`: queue offset of the
    * first entry that waits; `end`: the end of the queue.
    */
-  look(next: number, end: number): void {
+  detectClockJump(next: number, end: number): void {
     const { changes, clock } = this
     while (changes.length > 0 && changes[0]!.end <= next) changes.shift()
     const nowMs = clock.wallMs()
@@ -54,8 +54,8 @@ export class LevelClock {
     this.end = end
   }
 
-  /** Call this when no entry waits. `look` need not be called until an entry waits again. */
-  rest(): void {
+  /** Call this when no entry waits. `detectClockJump` need not be called until an entry waits again. */
+  reset(): void {
     this.skewMs = null
     this.changes.length = 0
   }

@@ -38,7 +38,7 @@ export class LevelCopies {
 
   /** The copy of the message at `next` was appended. */
   appended({ physicalOffset, size, storeTimestamp }: RecordDraft): void {
-    const at = this.takeNext()
+    const at = this.allocateSlot()
     this.state[at] = OPEN
     this.physicalOffset[at] = physicalOffset
     this.size[at] = size
@@ -46,8 +46,8 @@ export class LevelCopies {
   }
 
   /** The message at `next` needs no copy. Returns whether `first` has moved. */
-  passed(): boolean {
-    this.state[this.takeNext()] = DONE
+  skipNext(): boolean {
+    this.state[this.allocateSlot()] = DONE
     return this.advance()
   }
 
@@ -58,7 +58,7 @@ export class LevelCopies {
     return this.advance()
   }
 
-  late(queueOffset: number): void {
+  markLate(queueOffset: number): void {
     if (this.has(queueOffset)) this.state[this.placeOf(queueOffset)] = LATE
   }
 
@@ -81,7 +81,7 @@ export class LevelCopies {
   }
 
   /** Forgets the copy of this message and all later ones, because the log has lost them. */
-  takeBackFrom(queueOffset: number): void {
+  truncateFrom(queueOffset: number): void {
     this.next = Math.max(this.first, Math.min(this.next, queueOffset))
   }
 
@@ -106,7 +106,7 @@ export class LevelCopies {
     return queueOffset % this.state.length
   }
 
-  private takeNext(): number {
+  private allocateSlot(): number {
     if (this.count === this.state.length) this.grow()
     return this.placeOf(this.next++)
   }

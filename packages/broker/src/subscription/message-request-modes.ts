@@ -49,7 +49,7 @@ export class MessageRequestModes {
       if (!groups.has(mode.consumerGroup)) this.size++
       this.modes.set(mode.topic, groups.set(mode.consumerGroup, mode))
     }
-    this.tell(modes)
+    this.notifyListeners(modes)
   }
 
   /** Yields all modes. The table may change in between: a mode that was removed meanwhile is left out. */
@@ -64,7 +64,7 @@ export class MessageRequestModes {
       for (const [group, mode] of groups) if (!isRetained(mode) && groups.delete(group)) this.size--
       if (groups.size === 0) this.modes.delete(topic)
     }
-    if (this.size < before) this.tell()
+    if (this.size < before) this.notifyListeners()
   }
 
   /** Forgets the modes of deleted topics. */
@@ -75,7 +75,7 @@ export class MessageRequestModes {
       this.modes.get(topic)?.clear()
       this.modes.delete(topic)
     }
-    if (this.size < before) this.tell()
+    if (this.size < before) this.notifyListeners()
   }
 
   /** Forgets the modes of deleted groups. */
@@ -97,10 +97,10 @@ export class MessageRequestModes {
   /** Takes over the whole table of a master. */
   replaceAll(wrapper: MessageRequestModeSerializeWrapper): void {
     this.load(wrapper)
-    this.tell()
+    this.notifyListeners()
   }
 
-  private tell(changed: readonly Mode[] = []): void {
+  private notifyListeners(changed: readonly Mode[] = []): void {
     this.dataVersion.next()
     for (const listener of this.listeners) listener(changed)
   }

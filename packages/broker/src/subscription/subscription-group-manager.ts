@@ -80,7 +80,7 @@ export class SubscriptionGroupManager {
     const created = subscriptionGroup(group)
     this.groups.set(group, created)
     this.log.info({ event: 'group_created', group })
-    this.tell({ changed: [created] })
+    this.notifyListeners({ changed: [created] })
     return created
   }
 
@@ -116,7 +116,7 @@ export class SubscriptionGroupManager {
       changed.push({ ...config, attributes })
     }
     for (const config of changed) this.groups.set(config.groupName, config)
-    if (configs.length > 0) this.tell({ changed })
+    if (configs.length > 0) this.notifyListeners({ changed })
     return null
   }
 
@@ -126,7 +126,7 @@ export class SubscriptionGroupManager {
     this.forbidden.get(group)?.clear()
     const hadBits = this.forbidden.delete(group)
     const existed = this.groups.delete(group)
-    if (existed || hadBits) this.tell({ deleted: [group] })
+    if (existed || hadBits) this.notifyListeners({ deleted: [group] })
     return existed
   }
 
@@ -150,14 +150,14 @@ export class SubscriptionGroupManager {
     if (after === before) return true
     if (before === 0 && this.forbiddenCount >= this.config.values.groupsMax) return false
     this.putForbidden([group, topic, after])
-    this.tell({ forbidden: [[group, topic, after]] })
+    this.notifyListeners({ forbidden: [[group, topic, after]] })
     return true
   }
 
   /** Takes over forbidden bits from the master of this broker's Raft group. */
   takeForbidden(rows: readonly ForbiddenRow[]): void {
     for (const row of rows) this.putForbidden(row)
-    this.tell({})
+    this.notifyListeners({})
   }
 
   private putForbidden([group, topic, bits]: ForbiddenRow): void {
@@ -204,7 +204,7 @@ export class SubscriptionGroupManager {
       this.forbiddenCount = 0
     }
     this.load(groups, forbidden ?? new Map(), null)
-    this.tell({})
+    this.notifyListeners({})
   }
 
   /** Takes over the groups of a file. Groups that the file lacks stay. */
@@ -225,7 +225,7 @@ export class SubscriptionGroupManager {
     return this.groups.size + added > this.config.values.groupsMax
   }
 
-  private tell(change: GroupChange): void {
+  private notifyListeners(change: GroupChange): void {
     this.dataVersion.next()
     for (const listener of this.listeners) listener(change)
   }

@@ -11,10 +11,10 @@ import {
   UnreadableRecords,
 } from '@apogee/store'
 import { appendCopy } from '../redelivery/append-copy.ts'
-import { isInLater } from '../redelivery/late-record.ts'
+import { awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { RetryPause, verdictOf } from '../redelivery/retry-pauses.ts'
 import { isDroppedOnPurpose } from '../schedule/due-message.ts'
-import { SetClock } from './core/set-clock.ts'
+import { ClockJumpDetector } from './core/clock-jump-detector.ts'
 import type { TimerProgress } from './core/timer-progress.ts'
 import { flagsOfInfo, TimerTable } from './core/timer-table.ts'
 import { WaitingTimers } from './core/waiting-timers.ts'
@@ -76,7 +76,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   private readonly queue: ConsumeQueue
   private readonly source: TimerQueue
   private readonly review: TimerReview
-  private readonly setClock: SetClock
+  private readonly clockJumps: ClockJumpDetector
   private readonly unreadRecords: UnreadableRecords
   private readonly batches: DueBatch[] = []
   private readonly free: DueBatch[] = []
@@ -94,20 +94,29 @@ export class TimerDelivery implements AckSink, QueueWaiter {
     this.deps = deps
     this.progress = progress
     this.queue = queue
-    this.setClock = new SetClock(deps.clock)
+    this.clockJumps = new ClockJumpDetector(deps.clock)
     this.unreadRecords = new UnreadableRecords(deps.clock)
     this.waiting = new WaitingTimers(deps.store.replication.fileSize)
-    const { setClock, unreadRecords: unread, waiting } = this
-    const look = (): void => this.look()
-    const moved = (): void => this.settle()
+    const { clockJumps, unreadRecords: unread, waiting } = this
+    const detectClockJump = (): void => this.detectClockJump()
+    const moved = (): void => this.advanceProgress()
     const ended = (): void => this.wake()
     this.topics = new TimerTopics(deps.clock)
     const { topics } = this
-    this.rolls = new TimerRolls({ ...deps, ended, look, moved, progress, topics, unread, waiting })
+    this.rolls = new TimerRolls({
+      ...deps,
+      ended,
+      detectClockJump,
+      moved,
+      progress,
+      topics,
+      unread,
+      waiting,
+    })
     const { rolls } = this
-    this.source = new TimerQueue(queue, { ...deps, progress, rolls, setClock, topics, waiting })
+    this.source = new TimerQueue(queue, { ...deps, progress, rolls, clockJumps, topics, waiting })
     const foundDelay = (record: Buffer): void => {
-      look()
+      detectClockJump()
       this.source.checkDelay(record)
     }
     this.review = new TimerReview({ ...deps, foundDelay, topics, unread, waiting })
@@ -149,7 +158,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
     this.queue.waiter = this
     this.source.load(() => {
       this.review.begin(this.source.readFrom)
-      this.settle()
+      this.advanceProgress()
       this.work()
     })
   }
@@ -188,8 +197,8 @@ export class TimerDelivery implements AckSink, QueueWaiter {
     at: number,
     size: number,
   ): void {
-    this.look()
-    if (!this.source.take(queueOffset, code, buffer, at, size)) return
+    this.detectClockJump()
+    if (!this.source.admitEntry(queueOffset, code, buffer, at, size)) return
     this.deps.came()
     if (this.waiting.nextDue < this.wakesAtMs) this.wake()
   }
@@ -197,19 +206,19 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   stored(token: number, outcome: number): void {
     const batch = this.batches[Math.floor(token / BATCH_SIZE)]!
     const i = token % BATCH_SIZE
-    if (outcome === NOT_KNOWN) void this.storedLater(batch, i)
+    if (outcome === NOT_KNOWN) void this.awaitLateCopy(batch, i)
     // The copy is in the log, even if a flush or a replica was late. A second copy would be a duplicate.
-    else this.judge(batch, i, isStored(outcome), outcome)
+    else this.onCopyOutcome(batch, i, isStored(outcome), outcome)
   }
 
   /** The copy was not confirmed in time, but may still come into the log. Only the log can tell. */
-  private async storedLater(batch: DueBatch, i: number): Promise<void> {
-    const isIn = await isInLater(this.deps, batch.appendedFor(i), () => !this.isRunning)
+  private async awaitLateCopy(batch: DueBatch, i: number): Promise<void> {
+    const isIn = await awaitAppendOutcome(this.deps, batch.appendedFor(i), () => !this.isRunning)
     // After a stop the message counts as one that waits, and the next start looks for it in the queue.
-    if (this.isRunning) this.judge(batch, i, isIn, NOT_KNOWN)
+    if (this.isRunning) this.onCopyOutcome(batch, i, isIn, NOT_KNOWN)
   }
 
-  private judge(batch: DueBatch, i: number, isIn: boolean, outcome: number): void {
+  private onCopyOutcome(batch: DueBatch, i: number, isIn: boolean, outcome: number): void {
     if (isIn) this.done(batch, i)
     else {
       this.deps.log.warn({ event: 'timer_copy_refused', outcome })
@@ -237,12 +246,12 @@ export class TimerDelivery implements AckSink, QueueWaiter {
     if (batch.open > 0 || batch.count === 0) return
     batch.reset()
     this.free.push(batch)
-    this.settle()
+    this.advanceProgress()
     if (this.timer === null && !this.isDelivering) this.wake()
   }
 
   /** Writes into the progress what is delivered by now. */
-  private settle(): void {
+  private advanceProgress(): void {
     const { progress, source, waiting } = this
     if (!source.isLoaded) return
     const { firstOffset } = waiting
@@ -282,8 +291,8 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   }
 
   /** Notices that the wall clock was set, and lets delays last as long as before. */
-  look(): void {
-    const setMs = this.setClock.look()
+  detectClockJump(): void {
+    const setMs = this.clockJumps.detectJump()
     if (setMs === 0) return
     this.freeStuck()
     this.rolls.putAllBack()
@@ -314,7 +323,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
 
   private work(): void {
     if (!this.isRunning || this.isDelivering) return
-    this.look()
+    this.detectClockJump()
     const { clock, isHeld } = this.deps
     if (isHeld()) this.pausedUntilMs = clock.monotonicMs() + SLEEP_MAX_MS
     const isPaused = clock.monotonicMs() < this.pausedUntilMs

@@ -200,7 +200,7 @@ export class TimerMessageService {
    * before the message is in its queue, nothing else would show that its time is not right.
    */
   nowMs(): number {
-    this.delivery?.look()
+    this.delivery?.detectClockJump()
     return this.deps.clock.wallMs()
   }
 

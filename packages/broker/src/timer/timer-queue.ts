@@ -14,8 +14,8 @@ import {
   UnreadableWait,
 } from '@apogee/store'
 import { RetryPause } from '../redelivery/retry-pauses.ts'
+import type { ClockJumpDetector } from './core/clock-jump-detector.ts'
 import { type Candidate, ReplacedRecords } from './core/replaced-records.ts'
-import type { SetClock } from './core/set-clock.ts'
 import type { TimerProgress } from './core/timer-progress.ts'
 import type { WaitingTimers } from './core/waiting-timers.ts'
 import { queueOffsetOf, storeTimeOf, type TimerMessage } from './timer-message.ts'
@@ -36,7 +36,7 @@ interface TimerQueueDeps {
   message: TimerMessage
   progress: TimerProgress
   rolls: TimerRolls
-  setClock: SetClock
+  clockJumps: ClockJumpDetector
   waiting: WaitingTimers
   topics: TimerTopics
   /** Called for each new message that begins to wait. `delayMs`: from its creation to its delivery time. */
@@ -86,7 +86,7 @@ export class TimerQueue {
   load(loaded: () => void): void {
     const { progress } = this.deps
     this.loaded = loaded
-    progress.cutTo(this.queue.maxOffset)
+    progress.truncateTo(this.queue.maxOffset)
     this.next = Math.max(progress.from, this.queue.minOffset())
     this.checkClock().then(this.read, this.failed)
   }
@@ -114,10 +114,16 @@ export class TimerQueue {
    * Takes over an entry that has just come. Returns false when it does not wait, or when `load` will find it. Its record is
    * the `size` bytes at `at` of `buffer`.
    */
-  take(queueOffset: number, code: number, buffer: Uint8Array, at: number, size: number): boolean {
+  admitEntry(
+    queueOffset: number,
+    code: number,
+    buffer: Uint8Array,
+    at: number,
+    size: number,
+  ): boolean {
     if (!this.isLoaded || queueOffset < this.next) return false
     if (queueOffset > this.next) {
-      // Some entries before this one came without a call of `take`. They are read from the queue.
+      // Some entries before this one came without a call of `admitEntry`. They are read from the queue.
       this.isLoaded = false
       this.readsSinceMs = this.deps.clock.monotonicMs()
       this.readFrom = Number.POSITIVE_INFINITY
@@ -125,7 +131,7 @@ export class TimerQueue {
       return false
     }
     this.next++
-    const { message, progress, setClock, topics, waiting } = this.deps
+    const { message, progress, clockJumps, topics, waiting } = this.deps
     const position = readInt64(buffer, at + RECORD_PHYSICAL_OFFSET)
     if (!isTimerCode(code)) {
       this.deps.log.error({ event: 'timer_message_dropped', queueOffset, reason: 'no_time' })
@@ -134,11 +140,11 @@ export class TimerQueue {
     const flags = timerFlags(code)
     const isRecall = (flags & TIMER_RECALLS) !== 0
     const isDelay = (flags & TIMER_DELAYS) !== 0
-    const isLate = isDelay && setClock.wasJustSet
+    const isLate = isDelay && clockJumps.hasJustJumped
     const record = recordIn(buffer, at, size)
     if (isRecall || isLate) {
       if (isRecall) waiting.recalls.add(message.recallOf(record))
-      const changes = isLate ? setClock.changesSince(storeTimeOf(record)) : 0
+      const changes = isLate ? clockJumps.changesSince(storeTimeOf(record)) : 0
       if (changes > 0) progress.clockWasSetAt(this.next, changes)
     }
     const dueMs = progress.dueOf(queueOffset, code)
@@ -170,7 +176,7 @@ export class TimerQueue {
       if (error !== null) return this.failed(error)
       // Retention has deleted entries that were about to be read.
       if (this.units.count === 0) this.next = Math.max(this.next + 1, this.queue.minOffset())
-      this.takeUnits().then(() => this.deps.clock.soon(this.read), this.failed)
+      this.loadUnits().then(() => this.deps.clock.soon(this.read), this.failed)
     })
   }
 
@@ -179,7 +185,7 @@ export class TimerQueue {
     const candidates = this.replaced.candidates(waiting)
     if (candidates.length > 0) {
       // Entries can arrive while records are read.
-      this.judge(candidates).then(this.read, this.failed)
+      this.findReplaced(candidates).then(this.read, this.failed)
       return
     }
     this.replaced.forget(waiting)
@@ -187,11 +193,11 @@ export class TimerQueue {
     this.loaded()
   }
 
-  private async judge(candidates: readonly Candidate[]): Promise<void> {
+  private async findReplaced(candidates: readonly Candidate[]): Promise<void> {
     const { message } = this.deps
     for (const candidate of candidates) {
       const record = await this.readCandidate(candidate)
-      if (record !== null) this.replaced.judge(candidate, message.originOf(record).key)
+      if (record !== null) this.replaced.markIfReplaced(candidate, message.originOf(record).key)
     }
   }
 
@@ -224,7 +230,7 @@ export class TimerQueue {
     this.timer = this.deps.clock.after(RetryPause.READ_FAILED_MS, this.read)
   }
 
-  private async takeUnits(): Promise<void> {
+  private async loadUnits(): Promise<void> {
     const { progress, waiting } = this.deps
     const { units } = this
     for (let i = 0; i < units.count; i++) {

@@ -10,11 +10,11 @@ import {
   TIMER_RECALLS,
   type UnreadableRecords,
 } from '@apogee/store'
-import { isInLater } from '../redelivery/late-record.ts'
+import { awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { isDroppedOnPurpose } from '../schedule/due-message.ts'
 import type { TimerProgress } from './core/timer-progress.ts'
 import { flagsOfInfo, TimerTable } from './core/timer-table.ts'
-import { keptMs, type WaitingTimers } from './core/waiting-timers.ts'
+import { extraDelayMs, type WaitingTimers } from './core/waiting-timers.ts'
 import { DueBatch, type RecordsStore } from './due-batch.ts'
 import { queueOffsetOf, storeTimeOf, type TimerMessage } from './timer-message.ts'
 import type { TimerTopics } from './timer-topics.ts'
@@ -44,7 +44,7 @@ export interface TimerRollsDeps {
   unread: UnreadableRecords
   waiting: WaitingTimers
   /** Notices when the wall clock was set. */
-  look: () => void
+  detectClockJump: () => void
   /** Called when messages have got a new place. */
   moved: () => void
   /** Called when all messages that have got no new place wait in the table again. */
@@ -120,19 +120,22 @@ export class TimerRolls implements AckSink {
   }
 
   stored(token: number, outcome: number): void {
-    if (outcome === NOT_KNOWN) void this.storedLater(token)
-    else this.judge(token, isStored(outcome))
+    if (outcome === NOT_KNOWN) void this.awaitLateRoll(token)
+    else this.onRollOutcome(token, isStored(outcome))
   }
 
   /**
    * The new record was not confirmed in time, but may still come into the log. The message must not be written once
    * more before that is known.
    */
-  private async storedLater(i: number): Promise<void> {
-    this.judge(i, await isInLater(this.deps, this.batch.appendedFor(i), () => this.isStopped))
+  private async awaitLateRoll(i: number): Promise<void> {
+    this.onRollOutcome(
+      i,
+      await awaitAppendOutcome(this.deps, this.batch.appendedFor(i), () => this.isStopped),
+    )
   }
 
-  private judge(i: number, isIn: boolean): void {
+  private onRollOutcome(i: number, isIn: boolean): void {
     if (isIn) {
       this.deps.waiting.done(this.batch.position[i]!)
       this.rolled++
@@ -153,7 +156,7 @@ export class TimerRolls implements AckSink {
         if (isHastened) batch.fillEarlier(waiting, earlierMs)
         else {
           if (taken.size === 0) {
-            this.take(end)
+            this.collectBelow(end)
             untilMs = clock.monotonicMs() + TAKEN_MS
           }
           batch.fillFrom(taken)
@@ -173,7 +176,7 @@ export class TimerRolls implements AckSink {
   }
 
   /** Takes out what lies in the log below `end`, except for what is about to be delivered. */
-  private take(end: number): void {
+  private collectBelow(end: number): void {
     const { clock, waiting } = this.deps
     const { taken } = this
     const nowMs = clock.wallMs()
@@ -195,7 +198,7 @@ export class TimerRolls implements AckSink {
     let i = 0
     try {
       await batch.read(this.deps.store, this.deps.unread)
-      this.deps.look()
+      this.deps.detectClockJump()
       while (i < batch.count && !this.isStopped && this.writeOne(i)) i++
     } finally {
       for (let left = i; left < batch.count; left++) this.putBack(left)
@@ -242,7 +245,7 @@ export class TimerRolls implements AckSink {
   private dueOf(i: number, record: Buffer): number {
     const { clock, message, progress } = this.deps
     const flags = flagsOfInfo(this.batch.info[i]!)
-    const dueMs = this.batch.dueMs[i]! - keptMs(flags)
+    const dueMs = this.batch.dueMs[i]! - extraDelayMs(flags)
     if ((flags & TIMER_DELAYS) === 0) return dueMs
     const queueOffset = queueOffsetOf(record)
     const aheadMs = progress.aheadMs(queueOffset, storeTimeOf(record), clock.wallMs())

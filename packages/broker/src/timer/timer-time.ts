@@ -18,7 +18,7 @@ const APACHE_PRECISION_MS = 1000
  * The time that a producer asks for: the texts of TIMER_DELAY_SEC, TIMER_DELAY_MS and TIMER_DELIVER_MS. The first one
  * counts.
  */
-export interface AskedTime {
+export interface RequestedTime {
   readonly delaySec: string | null
   readonly delayMs: string | null
   readonly deliverMs: string | null
@@ -29,13 +29,13 @@ export interface AskedTime {
  * HookUtils.transformTimerMessage.
  */
 export function timerOut(
-  { delayMs, delaySec, deliverMs }: AskedTime,
+  { delayMs, delaySec, deliverMs }: RequestedTime,
   nowMs: number,
   maxDelaySec: number,
 ): number {
-  let due = wholeNumber(deliverMs)
-  if (delaySec !== null) due = nowMs + wholeNumber(delaySec) * 1000
-  else if (delayMs !== null) due = nowMs + wholeNumber(delayMs)
+  let due = parseLong(deliverMs)
+  if (delaySec !== null) due = nowMs + parseLong(delaySec) * 1000
+  else if (delayMs !== null) due = nowMs + parseLong(delayMs)
   if (Number.isNaN(due) || due - nowMs > maxDelaySec * 1000) return TIMER_ILLEGAL
   return due <= nowMs ? TIMER_AT_ONCE : outOfDue(due)
 }
@@ -80,7 +80,7 @@ export function outOfDue(dueMs: number): number {
 }
 
 /** Parses a number like Java's Long.parseLong; NaN where that throws. */
-function wholeNumber(text: string | null): number {
+function parseLong(text: string | null): number {
   const value = text !== null && /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN
   return Math.abs(value) < 2 ** 63 ? value : Number.NaN
 }

@@ -7,7 +7,7 @@ import type { DeletedTopics } from './deleted-topics.ts'
 import type { TopicConfigManager } from './topic-config-manager.ts'
 
 /** How often lite topics are looked for that have expired. */
-const LOOK_MS = 60_000
+const EXPIRY_INTERVAL_MS = 60_000
 const MINUTE_MS = 60_000
 
 /** A lite topic that has a message, or somebody who subscribes to it. */
@@ -84,11 +84,11 @@ export class LiteTopics {
     const queueBytes = Buffer.from(queueName)
     const liteTopic = { queueName, queueBytes, queue, usedMs: clock.monotonicMs() }
     this.byQueue.set(queueName, liteTopic)
-    this.timer ??= clock.after(LOOK_MS, this.look)
+    this.timer ??= clock.after(EXPIRY_INTERVAL_MS, this.deleteExpired)
     return liteTopic
   }
 
-  private readonly look = (): void => {
+  private readonly deleteExpired = (): void => {
     this.deleteNext([...this.byQueue.values()].filter((one) => this.isExpired(one)))
   }
 
@@ -97,7 +97,8 @@ export class LiteTopics {
     const { clock } = this.deps
     const next = expired.pop()
     if (next === undefined) {
-      this.timer = this.byQueue.size === 0 ? null : clock.after(LOOK_MS, this.look)
+      this.timer =
+        this.byQueue.size === 0 ? null : clock.after(EXPIRY_INTERVAL_MS, this.deleteExpired)
       return
     }
     // In the meantime it can have been used, or deleted with its topic.

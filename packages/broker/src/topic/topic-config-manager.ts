@@ -174,7 +174,7 @@ export class TopicConfigManager {
     const limit = this.limitOf(changed)
     if (limit !== null) return limit
     for (const topic of changed) this.put(topic)
-    if (changed.length > 0) this.tell({ changed, deleted: [] })
+    if (changed.length > 0) this.notifyListeners({ changed, deleted: [] })
     return null
   }
 
@@ -185,7 +185,7 @@ export class TopicConfigManager {
       const topic = this.topics.get(name)
       if (topic !== undefined && !topic.order) changed.push(this.put(topic.with({ order: true })))
     }
-    if (changed.length > 0) this.tell({ changed, deleted: [] })
+    if (changed.length > 0) this.notifyListeners({ changed, deleted: [] })
   }
 
   delete(topics: readonly string[]): void {
@@ -197,7 +197,7 @@ export class TopicConfigManager {
       this.queues -= queuesOf(topic)
       deleted.push(name)
     }
-    if (deleted.length > 0) this.tell({ changed: [], deleted })
+    if (deleted.length > 0) this.notifyListeners({ changed: [], deleted })
   }
 
   /**
@@ -211,7 +211,7 @@ export class TopicConfigManager {
 
   /** Gives the topics a new version and reports all of them as changed, for example after a new broker permission. */
   touch(): void {
-    this.tell({ changed: [...this.topics.values()], deleted: [] })
+    this.notifyListeners({ changed: [...this.topics.values()], deleted: [] })
   }
 
   /**
@@ -249,7 +249,7 @@ export class TopicConfigManager {
       if (existing?.sameSettings(topic) || validateTopic(topic.topicName) !== null) continue
       changed.push(this.put(new TopicConfig(topic.topicName, topic, existing)))
     }
-    if (changed.length > 0) this.tell({ changed, deleted: [] })
+    if (changed.length > 0) this.notifyListeners({ changed, deleted: [] })
   }
 
   /** Takes over the topics of a file. Topics that the file lacks stay; these are the system topics. */
@@ -290,7 +290,7 @@ export class TopicConfigManager {
 
   private replace(topic: TopicConfig): TopicConfig {
     this.put(topic)
-    this.tell({ changed: [topic], deleted: [] })
+    this.notifyListeners({ changed: [topic], deleted: [] })
     return topic
   }
 
@@ -318,7 +318,7 @@ export class TopicConfigManager {
     return null
   }
 
-  private tell(change: TopicChange): void {
+  private notifyListeners(change: TopicChange): void {
     this.dataVersion.next()
     for (const listener of this.listeners) listener(change)
   }

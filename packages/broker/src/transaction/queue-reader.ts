@@ -53,17 +53,17 @@ export class QueueReader {
   }
 
   private async message(physicalOffset: number, size: number): Promise<MessageExt | null> {
-    await this.giveWay()
+    await this.yieldToEventLoop()
     return readMessage(await this.store.readRecord(physicalOffset, size))
   }
 
-  private async giveWay(): Promise<void> {
+  private async yieldToEventLoop(): Promise<void> {
     if (++this.reads % READS_PER_TURN !== 0) return
     await new Promise<void>((resolve) => this.clock.soon(resolve))
   }
 
   private async load(from: number): Promise<void> {
-    await this.giveWay()
+    await this.yieldToEventLoop()
     await new Promise<void>((resolve, reject) => {
       this.queue.read(from, UNITS, this.units, (error) => {
         if (error === null) resolve()

@@ -143,7 +143,7 @@ export class TransactionChecks implements QueueWaiter {
       // A copy of a decided message could lie behind its op message, and would look undecided after a restart.
       if (!(await this.read())) return
       const below = [...this.ledger.pendingHalves].filter((half) => half.physicalOffset < end)
-      await this.takeAll(below.map((half) => ({ half, action: 'move' })))
+      await this.checkAll(below.map((half) => ({ half, action: 'move' })))
     })
     this.isReleasing = false
   }
@@ -242,7 +242,7 @@ export class TransactionChecks implements QueueWaiter {
       end,
       (offset, message) => {
         if (ledger.isKnown(offset)) {
-          ledger.placePassed()
+          ledger.skipOffset()
           return true
         }
         return !ledger.isFull && this.readHalf(offset, message)
@@ -264,7 +264,7 @@ export class TransactionChecks implements QueueWaiter {
       return true
     }
     this.deps.log.error({ event: 'half_message_unreadable', offset })
-    this.ledger.placePassed()
+    this.ledger.skipOffset()
     return true
   }
 
@@ -283,12 +283,12 @@ export class TransactionChecks implements QueueWaiter {
     const { config, turns } = this.deps
     const isBusy = (identity: number): boolean => turns.isBusy(identity)
     const policy = this.policy(isCaughtUp)
-    await this.takeAll(this.ledger.due(policy, config.values.transactionChecksPerRoundMax, isBusy))
+    await this.checkAll(this.ledger.due(policy, config.values.transactionChecksPerRoundMax, isBusy))
   }
 
-  private async takeAll(due: readonly Due[]): Promise<void> {
+  private async checkAll(due: readonly Due[]): Promise<void> {
     for (let at = 0; at < due.length && !this.isStopped; at += AT_ONCE) {
-      const done = await Promise.all(due.slice(at, at + AT_ONCE).map((one) => this.take(one)))
+      const done = await Promise.all(due.slice(at, at + AT_ONCE).map((one) => this.checkOne(one)))
       this.advance()
       if (done.includes(false)) break
     }
@@ -310,7 +310,7 @@ export class TransactionChecks implements QueueWaiter {
   }
 
   /** Handles one half message. Returns false when the round should end, because the store refused it or a read failed. */
-  private async take(due: Due): Promise<boolean> {
+  private async checkOne(due: Due): Promise<boolean> {
     try {
       return await this.deps.turns.run(due.half.identity, () => this.act(due))
     } catch (error) {
@@ -350,7 +350,7 @@ export class TransactionChecks implements QueueWaiter {
       log.warn({ event: 'half_message_not_renewed', offset: half.offset, status: outcome.status })
       return false
     }
-    this.put(HALF, outcome.size)
+    this.countPut(HALF, outcome.size)
     const { physicalOffset, queueOffset: offset } = outcome
     const copy = { ...half, offset, physicalOffset, checkTimes }
     this.ledger.renewed(half, copy, action === 'renew')
@@ -370,7 +370,7 @@ export class TransactionChecks implements QueueWaiter {
       log.warn({ event: 'half_message_not_given_up', offset: half.offset, status: outcome.status })
       return false
     }
-    this.put(topic.topicName, outcome.size)
+    this.countPut(topic.topicName, outcome.size)
     counters.discarded++
     const { checkTimes, group, identity, topic: realTopic } = half
     log.warn({ event: 'transaction_given_up', topic: realTopic, group, identity, checkTimes })
@@ -378,7 +378,7 @@ export class TransactionChecks implements QueueWaiter {
     return true
   }
 
-  private put(name: string, size: number): void {
+  private countPut(name: string, size: number): void {
     const topic = this.deps.topics.select(name)
     if (topic !== undefined) this.deps.stats.messagePut(topic, 1, size)
   }

@@ -122,7 +122,7 @@ export class TransactionalMessageService {
     const ops = new OpWriter({
       ...shared,
       host: { address, port: storeHost.port },
-      written: (size) => this.put(SystemTopic.TRANS_OP_HALF, size),
+      written: (size) => this.countPut(SystemTopic.TRANS_OP_HALF, size),
     })
     const lookup = new CommitLookup(config, deps)
     const sender = new CheckSender(shared)
@@ -215,7 +215,7 @@ export class TransactionalMessageService {
       const remark = 'Put message back to RMQ_SYS_TRANS_HALF_TOPIC failed.'
       return refuse(ResponseCode.SYSTEM_ERROR, remark)
     }
-    this.put(SystemTopic.TRANS_HALF, size)
+    this.countPut(SystemTopic.TRANS_HALF, size)
     const topic = message.properties.get(MessageConst.REAL_TOPIC)
     log.info({ event: 'transaction_resumed', topic, physicalOffset, queueOffset })
     return success()
@@ -328,8 +328,8 @@ export class TransactionalMessageService {
     draftCommitted(store.draft, message, topic, { delayLevelMax, outMs })
     const { isStored, size, status } = await this.append()
     if (isStored) {
-      if (delayLevelOf(message) > 0) this.put(SystemTopic.SCHEDULE, size)
-      else if (outMs > 0) this.put(SystemTopic.TIMER, size)
+      if (delayLevelOf(message) > 0) this.countPut(SystemTopic.SCHEDULE, size)
+      else if (outMs > 0) this.countPut(SystemTopic.TIMER, size)
       else stats.messagePut(topic, 1, size)
       return null
     }
@@ -364,7 +364,7 @@ export class TransactionalMessageService {
     return this.deps.clock.wallMs() - half.bornMs > limitMs
   }
 
-  private put(name: string, size: number): void {
+  private countPut(name: string, size: number): void {
     const topic = this.deps.topics.select(name)
     if (topic !== undefined) this.deps.stats.messagePut(topic, 1, size)
   }

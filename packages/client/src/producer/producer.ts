@@ -274,7 +274,7 @@ export class Producer {
     options: SendOptions,
   ): Promise<SendResult | SendResult[]> {
     try {
-      if (options !== NO_OPTIONS) this.lookAtOptions(options)
+      if (options !== NO_OPTIONS) this.checkFirstOptions(options)
       if (!isList(given)) return this.sendOne(given, options, shardingProperties(options), 0)
       if (given.length === 1) {
         return this.sendOne(given[0]!, options, shardingProperties(options), 0).then((result) => [
@@ -299,7 +299,7 @@ export class Producer {
    * Looks for unknown options in the first options only. A program that misspells an option does so in every call, and
    * checking each call would cost time.
    */
-  private lookAtOptions(options: SendOptions): void {
+  private checkFirstOptions(options: SendOptions): void {
     if (this.hasSeenOptions && options !== null) return
     checkOptions('producer.send', options, this.parts.client.log)
     this.hasSeenOptions = true

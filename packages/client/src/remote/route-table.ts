@@ -80,7 +80,7 @@ export class RouteTable implements Routes {
   private listener: AddressListener | null = null
   private readonly missing = new MissingMasters()
   private timer: Timer | null = null
-  private lookTimer: Timer | null = null
+  private missingTimer: Timer | null = null
   private readonly closeWatch = new CloseWatch()
   private closeTimer: Timer | null = null
   private isClosed = false
@@ -168,8 +168,8 @@ export class RouteTable implements Routes {
     this.isClosed = true
     this.timer?.cancel()
     this.timer = null
-    this.lookTimer?.cancel()
-    this.lookTimer = null
+    this.missingTimer?.cancel()
+    this.missingTimer = null
     this.closeTimer?.cancel()
     this.closeTimer = null
     for (const entry of this.entries.values()) entry.watchers.clear()
@@ -264,7 +264,7 @@ export class RouteTable implements Routes {
     this.forgetBrokers()
     this.tell(entry)
     const mastersBefore = before === null ? new Set<string>() : mastersOf(before.data)
-    this.lookFor(entry.topic, mastersBefore, mastersOf(data))
+    this.trackMissingMasters(entry.topic, mastersBefore, mastersOf(data))
     if (before !== null) this.tellOfLeaving(entry.topic, before.data, data)
   }
 
@@ -298,23 +298,27 @@ export class RouteTable implements Routes {
    * Starts looking for masters that have disappeared from the route. When a master is back, asks for the routes of all
    * other topics that had lost it.
    */
-  private lookFor(topic: string, before: ReadonlySet<string>, after: ReadonlySet<string>): void {
+  private trackMissingMasters(
+    topic: string,
+    before: ReadonlySet<string>,
+    after: ReadonlySet<string>,
+  ): void {
     for (const old of this.missing.routeChanged(topic, before, after, this.nowMs)) {
       const entry = this.entries.get(old)
       if (entry !== undefined) void this.ask(entry)
     }
-    if (this.missing.isEmpty || this.lookTimer !== null || this.isClosed) return
-    this.lookTimer = this.deps.env.clock.after(LOOK_FOR_MS, () => this.look())
+    if (this.missing.isEmpty || this.missingTimer !== null || this.isClosed) return
+    this.missingTimer = this.deps.env.clock.after(LOOK_FOR_MS, () => this.pollMissingMasters())
   }
 
-  private look(): void {
-    this.lookTimer = null
+  private pollMissingMasters(): void {
+    this.missingTimer = null
     const isWatched = (topic: string): boolean => (this.entries.get(topic)?.watchers.size ?? 0) > 0
     for (const topic of this.missing.due(this.nowMs, isWatched)) {
       void this.ask(this.entries.get(topic)!)
     }
     if (this.missing.isEmpty) return
-    this.lookTimer = this.deps.env.clock.after(LOOK_FOR_MS, () => this.look())
+    this.missingTimer = this.deps.env.clock.after(LOOK_FOR_MS, () => this.pollMissingMasters())
   }
 
   private unknown(entry: Entry): void {

@@ -21,7 +21,7 @@ export class SettingsFile {
   }
 
   /** Resolves to null once the changes are durable, or to the reason why they are not. */
-  keep(changes: ReadonlyMap<string, string>): Promise<string | null> {
+  save(changes: ReadonlyMap<string, string>): Promise<string | null> {
     const turn = this.saving.then(() => this.write(changes))
     this.saving = turn
     return turn

@@ -25,11 +25,11 @@ export function claimOf({ claim, heldSinceMs }: BrokerMember, nowMs: number): St
 }
 
 /** All processes of one broker name. */
-export interface BrokerGroup {
+export interface ReplicaSet {
   readonly brokerName: string
   zoneName: string | null
   enableActingMaster: boolean
-  /** The members by broker id. Never empty while the group is in the table. No two members have the same address. */
+  /** The members by broker id. Never empty while the replica set is in the table. No two members have the same address. */
   readonly members: Map<number, BrokerMember>
 }
 
@@ -39,7 +39,7 @@ export interface BrokerGroup {
  * cluster; every member is in the set of its connection.
  */
 export class BrokerTable {
-  private readonly groups = new Map<string, BrokerGroup>()
+  private readonly replicaSets = new Map<string, ReplicaSet>()
   private readonly clusters = new Map<string, Set<string>>()
   private readonly byConnection = new Map<number, Set<BrokerMember>>()
   private count = 0
@@ -49,12 +49,12 @@ export class BrokerTable {
     return this.count
   }
 
-  group(brokerName: string): BrokerGroup | null {
-    return this.groups.get(brokerName) ?? null
+  replicaSet(brokerName: string): ReplicaSet | null {
+    return this.replicaSets.get(brokerName) ?? null
   }
 
-  allGroups(): IterableIterator<BrokerGroup> {
-    return this.groups.values()
+  allReplicaSets(): IterableIterator<ReplicaSet> {
+    return this.replicaSets.values()
   }
 
   allClusters(): ReadonlyMap<string, ReadonlySet<string>> {
@@ -63,8 +63,8 @@ export class BrokerTable {
 
   /** Returns the member of this broker name that has this address. */
   member(brokerName: string, brokerAddr: string): BrokerMember | null {
-    const group = this.groups.get(brokerName)
-    return group === undefined ? null : memberAt(group, brokerAddr)
+    const replicaSet = this.replicaSets.get(brokerName)
+    return replicaSet === undefined ? null : memberAt(replicaSet, brokerAddr)
   }
 
   ofConnection(connectionId: number): readonly BrokerMember[] {
@@ -72,63 +72,64 @@ export class BrokerTable {
     return members === undefined ? [] : [...members]
   }
 
-  /** Returns the group of a broker name, and creates it if need be. The caller must then `put` a member. */
-  join(brokerName: string): BrokerGroup {
-    let group = this.groups.get(brokerName)
-    if (group === undefined) {
-      group = {
+  /** Returns the replica set of a broker name, and creates it if need be. The caller must then `put` a member. */
+  join(brokerName: string): ReplicaSet {
+    let replicaSet = this.replicaSets.get(brokerName)
+    if (replicaSet === undefined) {
+      replicaSet = {
         brokerName,
         zoneName: null,
         enableActingMaster: false,
         members: new Map(),
       }
-      this.groups.set(brokerName, group)
+      this.replicaSets.set(brokerName, replicaSet)
     }
-    return group
+    return replicaSet
   }
 
-  /** Puts a member under its id, in place of the member that had it. The group must exist. */
+  /** Puts a member under its id, in place of the member that had it. The replica set must exist. */
   put(member: BrokerMember): void {
-    const group = this.groups.get(member.brokerName)
-    assert(group !== undefined, 'member without a group', member.brokerName)
-    const previous = group.members.get(member.brokerId)
+    const replicaSet = this.replicaSets.get(member.brokerName)
+    assert(replicaSet !== undefined, 'member without a replica set', member.brokerName)
+    const previous = replicaSet.members.get(member.brokerId)
     if (previous !== undefined) this.unbind(previous)
     assert(
-      memberAt(group, member.brokerAddr) === null || previous?.brokerAddr === member.brokerAddr,
+      memberAt(replicaSet, member.brokerAddr) === null ||
+        previous?.brokerAddr === member.brokerAddr,
       'an address under two ids',
       member.brokerAddr,
     )
-    group.members.set(member.brokerId, member)
+    replicaSet.members.set(member.brokerId, member)
     const names = this.clusters.get(member.clusterName)
     if (names === undefined) this.clusters.set(member.clusterName, new Set([member.brokerName]))
     else names.add(member.brokerName)
-    if (previous !== undefined) this.leaveCluster(previous, group)
+    if (previous !== undefined) this.leaveCluster(previous, replicaSet)
     const bound = this.byConnection.get(member.connectionId)
     if (bound === undefined) this.byConnection.set(member.connectionId, new Set([member]))
     else bound.add(member)
     this.count++
   }
 
-  /** Removes a member but keeps its group, even an empty one. The caller must `put` another or call `dropIfEmpty`. */
-  take(member: BrokerMember): void {
-    const group = this.groups.get(member.brokerName)
-    assert(group?.members.get(member.brokerId) === member, 'not a member', member.brokerAddr)
-    group.members.delete(member.brokerId)
-    this.leaveCluster(member, group)
+  /** Removes a member but keeps its replica set, even an empty one. The caller must `put` another or call `dropIfEmpty`. */
+  removeMember(member: BrokerMember): void {
+    const replicaSet = this.replicaSets.get(member.brokerName)
+    assert(replicaSet?.members.get(member.brokerId) === member, 'not a member', member.brokerAddr)
+    replicaSet.members.delete(member.brokerId)
+    this.leaveCluster(member, replicaSet)
     this.unbind(member)
   }
 
-  /** Removes a group that has no members. Returns whether it did. */
+  /** Removes a replica set that has no members. Returns whether it did. */
   dropIfEmpty(brokerName: string): boolean {
-    const group = this.groups.get(brokerName)
-    if (group === undefined || group.members.size > 0) return false
-    this.groups.delete(brokerName)
+    const replicaSet = this.replicaSets.get(brokerName)
+    if (replicaSet === undefined || replicaSet.members.size > 0) return false
+    this.replicaSets.delete(brokerName)
     return true
   }
 
   /** Takes the name of a member that has left out of its cluster, unless other members are registered for that cluster. */
-  private leaveCluster({ brokerName, clusterName }: BrokerMember, group: BrokerGroup): void {
-    for (const member of group.members.values()) if (member.clusterName === clusterName) return
+  private leaveCluster({ brokerName, clusterName }: BrokerMember, replicaSet: ReplicaSet): void {
+    for (const member of replicaSet.members.values()) if (member.clusterName === clusterName) return
     const names = this.clusters.get(clusterName)
     names?.delete(brokerName)
     if (names?.size === 0) this.clusters.delete(clusterName)
@@ -142,39 +143,39 @@ export class BrokerTable {
   }
 }
 
-export function memberAt(group: BrokerGroup, brokerAddr: string): BrokerMember | null {
-  for (const member of group.members.values()) {
+export function memberAt(replicaSet: ReplicaSet, brokerAddr: string): BrokerMember | null {
+  for (const member of replicaSet.members.values()) {
     if (member.brokerAddr === brokerAddr) return member
   }
   return null
 }
 
-/** The lowest broker id of a group; `null` when it has no member. */
-export function minBrokerId(group: BrokerGroup): number | null {
+/** The lowest broker id of a replica set; `null` when it has no member. */
+export function minBrokerId(replicaSet: ReplicaSet): number | null {
   let min: number | null = null
-  for (const brokerId of group.members.keys()) {
+  for (const brokerId of replicaSet.members.keys()) {
     if (min === null || brokerId < min) min = brokerId
   }
   return min
 }
 
-export function hasMaster(group: BrokerGroup): boolean {
-  return group.members.has(MASTER_ID)
+export function hasMaster(replicaSet: ReplicaSet): boolean {
+  return replicaSet.members.has(MASTER_ID)
 }
 
 /**
- * Returns a copy of the group in the form of the wire protocol, with ascending ids. While members are registered for
+ * Returns a copy of the replica set in the form of the wire protocol, with ascending ids. While members are registered for
  * different clusters, that of the lowest id counts.
  */
-export function brokerDataOf(group: BrokerGroup): BrokerData {
+export function brokerDataOf(replicaSet: ReplicaSet): BrokerData {
   const brokerAddrs = new Map<number, string>()
-  const members = [...group.members.values()].sort((a, b) => a.brokerId - b.brokerId)
+  const members = [...replicaSet.members.values()].sort((a, b) => a.brokerId - b.brokerId)
   for (const member of members) brokerAddrs.set(member.brokerId, member.brokerAddr)
   return {
     cluster: members[0]?.clusterName ?? '',
-    brokerName: group.brokerName,
+    brokerName: replicaSet.brokerName,
     brokerAddrs,
-    zoneName: group.zoneName,
-    enableActingMaster: group.enableActingMaster,
+    zoneName: replicaSet.zoneName,
+    enableActingMaster: replicaSet.enableActingMaster,
   }
 }

@@ -1,7 +1,7 @@
 import { equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { NO_CLAIM, type StoreClaim } from '@apogee/protocol'
-import type { BrokerGroup, BrokerMember } from './broker-table.ts'
+import type { BrokerMember, ReplicaSet } from './broker-table.ts'
 import { blockerOf, type Claimant } from './place-conflicts.ts'
 
 const NOW_MS = 60_000
@@ -56,7 +56,7 @@ for (const [what, facts, held, blocker] of cases) {
   test(`${what} is ${blocker === null ? 'admitted' : 'refused'}`, () => {
     const members = held.map((one, i) => broker(String(i), one))
     const group = { members: new Map(members.map((one) => [one.brokerId, one])) }
-    const found = blockerOf(broker('new', facts), group as unknown as BrokerGroup, NOW_MS)
+    const found = blockerOf(broker('new', facts), group as unknown as ReplicaSet, NOW_MS)
     equal(found?.brokerAddr ?? null, blocker === null ? null : String(blocker))
   })
 }

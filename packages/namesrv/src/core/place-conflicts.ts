@@ -1,5 +1,5 @@
 import { type BrokerConflict, isForeign, judgeClaim, type StoreClaim } from '@apogee/protocol'
-import { type BrokerGroup, type BrokerMember, claimOf } from './broker-table.ts'
+import { type BrokerMember, claimOf, type ReplicaSet } from './broker-table.ts'
 import { MASTER_ID } from './route-types.ts'
 
 /** A broker that wants a place: a brokerId of a brokerName. */
@@ -20,11 +20,13 @@ const CLAIMANTS_MAX = 1000
  */
 export function blockerOf(
   claimant: Claimant,
-  group: BrokerGroup | null,
+  replicaSet: ReplicaSet | null,
   nowMs: number,
 ): BrokerMember | null {
-  if (group === null) return null
-  const others = [...group.members.values()].filter((member) => !isSameBroker(member, claimant))
+  if (replicaSet === null) return null
+  const others = [...replicaSet.members.values()].filter(
+    (member) => !isSameBroker(member, claimant),
+  )
   const master = others.find(({ brokerId }) => brokerId === MASTER_ID)
   const holder = others.find(({ brokerId }) => brokerId === claimant.brokerId)
   if (claimant.brokerId !== MASTER_ID) {
@@ -71,7 +73,7 @@ export class PlaceConflicts {
 
   note(claimant: Claimant): void {
     const { brokerAddr, brokerId, brokerName, claim, clusterName, connectionId } = claimant
-    this.settle(claimant)
+    this.removeClaimant(claimant)
     const kept = { brokerAddr, brokerId, brokerName, claim, clusterName, connectionId }
     this.claimants.set(keyOf(claimant), kept)
     const [oldest] = this.claimants.keys()
@@ -83,7 +85,7 @@ export class PlaceConflicts {
   }
 
   /** Forgets a claimant that has got its place. It may have asked over another connection before. */
-  settle({ brokerAddr, claim }: Claimant): void {
+  removeClaimant({ brokerAddr, claim }: Claimant): void {
     for (const [key, one] of this.claimants) {
       if (one.brokerAddr === brokerAddr && one.claim.storeId === claim.storeId) {
         this.claimants.delete(key)
@@ -98,10 +100,10 @@ export class PlaceConflicts {
   }
 
   /** Describes each refused broker of a name together with the member that is in its way now. */
-  of(group: BrokerGroup | null, nowMs: number): BrokerConflict[] {
+  of(replicaSet: ReplicaSet | null, nowMs: number): BrokerConflict[] {
     return [...this.claimants.values()].flatMap((one) => {
-      if (one.brokerName !== group?.brokerName) return []
-      const holder = blockerOf(one, group, nowMs) ?? group.members.get(one.brokerId)
+      if (one.brokerName !== replicaSet?.brokerName) return []
+      const holder = blockerOf(one, replicaSet, nowMs) ?? replicaSet.members.get(one.brokerId)
       if (holder === undefined) return []
       const isSelf =
         holder.brokerAddr === one.brokerAddr && holder.claim.storeId === one.claim.storeId

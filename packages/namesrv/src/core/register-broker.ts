@@ -1,5 +1,5 @@
 import { NO_CLAIM, type StoreClaim } from '@apogee/protocol'
-import { type BrokerGroup, type BrokerMember, memberAt, minBrokerId } from './broker-table.ts'
+import { type BrokerMember, memberAt, minBrokerId, type ReplicaSet } from './broker-table.ts'
 import type { RouteTable } from './route-table.ts'
 import {
   type BrokerRegistration,
@@ -20,7 +20,7 @@ export function registerBroker(
   nowMs: number,
 ): RegisterOutcome {
   const { brokerName, brokerId, brokerAddr } = registration
-  const known = table.brokers.group(brokerName)
+  const known = table.brokers.replicaSet(brokerName)
   const owner = known?.members.get(brokerId) ?? null
   const previous = known === null ? null : memberAt(known, brokerAddr)
 
@@ -34,21 +34,21 @@ export function registerBroker(
   if (refusal !== null) return { kind: 'refused', reason: refusal }
 
   const lowestBefore = known === null ? null : minBrokerId(known)
-  const group = table.brokers.join(brokerName)
-  group.enableActingMaster = registration.enableActingMaster === true
-  group.zoneName = registration.zoneName
+  const replicaSet = table.brokers.join(brokerName)
+  replicaSet.enableActingMaster = registration.enableActingMaster === true
+  replicaSet.zoneName = registration.zoneName
   // An address has only one id: a slave that becomes master gives up its old one, and the other way round.
-  if (previous !== null && previous.brokerId !== brokerId) table.brokers.take(previous)
+  if (previous !== null && previous.brokerId !== brokerId) table.brokers.removeMember(previous)
   if (owner !== null && owner !== previous) table.report('broker_address_replaced', owner)
   const member = memberOf(registration, previous, nowMs)
   table.brokers.put(member)
   if (previous === null) table.report('broker_registered', member)
 
-  if (bringsTopics) mergeTopics(table, group, registration, owner === null, previous)
+  if (bringsTopics) mergeTopics(table, replicaSet, registration, owner === null, previous)
   if (lowestBefore !== null && brokerId < lowestBefore) {
     table.notifyMinBrokerId(brokerName, null, member.haServerAddr)
   }
-  return outcomeFor(group, brokerId)
+  return outcomeFor(replicaSet, brokerId)
 }
 
 /** Returns the claim of a registration. Every broker tells its state version, also one that tells nothing else. */
@@ -69,7 +69,7 @@ function isStaleClaim(owner: BrokerMember, registration: BrokerRegistration): bo
  * Whether the topics of a registration are taken. A master's topics always are. A slave's topics are taken if its version
  * knows acting masters and no other member has a lower id, which means that there is no master.
  */
-function isTopicSource(registration: BrokerRegistration, known: BrokerGroup | null): boolean {
+function isTopicSource(registration: BrokerRegistration, known: ReplicaSet | null): boolean {
   if (registration.brokerId === MASTER_ID) return true
   if (registration.enableActingMaster === null) return false
   for (const member of known?.members.values() ?? []) {
@@ -129,7 +129,7 @@ function memberOf(
  */
 function mergeTopics(
   table: RouteTable,
-  group: BrokerGroup,
+  replicaSet: ReplicaSet,
   registration: BrokerRegistration,
   isFirst: boolean,
   previous: BrokerMember | null,
@@ -144,7 +144,7 @@ function mergeTopics(
     previous === null ||
     previous.claim.storeId !== claimIn(registration).storeId ||
     !sameDataVersion(previous.dataVersion, dataVersion)
-  const isReadOnly = registration.brokerId !== MASTER_ID && group.enableActingMaster
+  const isReadOnly = registration.brokerId !== MASTER_ID && replicaSet.enableActingMaster
   for (const topic of registration.topics) {
     if (!isChanged && table.topics.has(topic.topicName, brokerName)) continue
     table.topics.put(brokerName, topic, isReadOnly ? topic.perm & ~PERM_WRITE : topic.perm)
@@ -163,8 +163,8 @@ function deleteMissingTopics(table: RouteTable, registration: BrokerRegistration
 }
 
 /** Tells a slave where its master is, and where the master serves replication. */
-function outcomeFor(group: BrokerGroup, brokerId: number): RegisterOutcome {
-  const master = brokerId === MASTER_ID ? undefined : group.members.get(MASTER_ID)
+function outcomeFor(replicaSet: ReplicaSet, brokerId: number): RegisterOutcome {
+  const master = brokerId === MASTER_ID ? undefined : replicaSet.members.get(MASTER_ID)
   return {
     kind: 'registered',
     masterAddr: master?.brokerAddr ?? null,

@@ -172,7 +172,7 @@ function viewOf(table: RouteTable): unknown {
 /** A notice names the lowest member as it is, and goes to members only. */
 function checkDecisions(table: RouteTable): void {
   const members = new Map<string, number>()
-  for (const group of table.brokers.allGroups()) {
+  for (const group of table.brokers.allReplicaSets()) {
     for (const member of group.members.values()) members.set(member.brokerAddr, member.brokerId)
   }
   for (const decision of table.takeDecisions()) {

@@ -63,8 +63,8 @@ export class RouteTable {
 
   /** Removes the brokers of all names that were registered at this address with another store. */
   addressTaken(brokerAddr: string, storeId: string | null): void {
-    const stale = [...this.brokers.allGroups()]
-      .flatMap((group) => memberAt(group, brokerAddr) ?? [])
+    const stale = [...this.brokers.allReplicaSets()]
+      .flatMap((replicaSet) => memberAt(replicaSet, brokerAddr) ?? [])
       .filter(({ claim }) => claim.storeId !== storeId)
     this.leave(stale, 'broker_address_replaced')
   }
@@ -72,8 +72,8 @@ export class RouteTable {
   /** Removes every broker that has been silent for longer than its own timeout, and closes its connection. */
   expire(nowMs: number): void {
     const expired: BrokerMember[] = []
-    for (const group of this.brokers.allGroups()) {
-      for (const member of group.members.values()) {
+    for (const replicaSet of this.brokers.allReplicaSets()) {
+      for (const member of replicaSet.members.values()) {
         if (member.lastSeenMs + member.heartbeatTimeoutMs < nowMs) expired.push(member)
       }
     }
@@ -120,7 +120,7 @@ export class RouteTable {
   ): 'done' | 'unknown-broker' | 'full' {
     if (queueDatas.length === 0) return 'done'
     for (const queueData of queueDatas) {
-      if (this.brokers.group(queueData.brokerName) === null) return 'unknown-broker'
+      if (this.brokers.replicaSet(queueData.brokerName) === null) return 'unknown-broker'
     }
     const isNew = this.topics.queuesOf(topic) === null
     if (isNew && this.topics.size >= this.options.topicsMax) return 'full'
@@ -140,31 +140,35 @@ export class RouteTable {
   }
 
   /**
-   * Removes members, and with them what depends on them: empty groups, their topics, and the write permission of a group
-   * without a master. Decides which notices to send.
+   * Removes members, and with them what depends on them: empty replica sets, their topics, and the write permission of a
+   * replica set without a master. Decides which notices to send.
    */
   leave(members: readonly BrokerMember[], event: RouteEvent): void {
     const offline = new Map<string, string>()
     for (const member of members) {
       const { brokerName, brokerAddr } = member
-      const group = this.brokers.group(brokerName)
-      assert(group !== null && memberAt(group, brokerAddr) === member, 'left twice', brokerAddr)
-      if (minBrokerId(group) === member.brokerId) offline.set(brokerName, brokerAddr)
-      this.brokers.take(member)
+      const replicaSet = this.brokers.replicaSet(brokerName)
+      assert(
+        replicaSet !== null && memberAt(replicaSet, brokerAddr) === member,
+        'left twice',
+        brokerAddr,
+      )
+      if (minBrokerId(replicaSet) === member.brokerId) offline.set(brokerName, brokerAddr)
+      this.brokers.removeMember(member)
       this.report(event, member)
       if (this.brokers.dropIfEmpty(brokerName)) {
         this.topics.removeBroker(brokerName)
         this.absent.add(member, event === 'broker_unregistered')
-      } else if (group.enableActingMaster && !hasMaster(group))
+      } else if (replicaSet.enableActingMaster && !hasMaster(replicaSet))
         this.topics.wipeWritePerm(brokerName)
     }
     for (const [brokerName, brokerAddr] of offline) this.notifyLoss(brokerName, brokerAddr)
   }
 
-  /** Notifies the remaining members of a group that has lost its lowest id, if the group uses acting masters. */
+  /** Notifies the remaining members of a replica set that has lost its lowest id, if the replica set uses acting masters. */
   private notifyLoss(brokerName: string, offlineBrokerAddr: string): void {
-    const group = this.brokers.group(brokerName)
-    if (group?.enableActingMaster === true)
+    const replicaSet = this.brokers.replicaSet(brokerName)
+    if (replicaSet?.enableActingMaster === true)
       this.notifyMinBrokerId(brokerName, offlineBrokerAddr, null)
   }
 
@@ -173,14 +177,14 @@ export class RouteTable {
    * lowest member itself, unless that is the only one: then it has just changed its own id.
    */
   notifyMinBrokerId(brokerName: string, offline: string | null, haBrokerAddr: string | null): void {
-    const group = this.brokers.group(brokerName)
-    if (!this.options.notifyMinBrokerIdChanged || group === null) return
-    const lowest = minBrokerId(group)
-    const member = lowest === null ? undefined : group.members.get(lowest)
-    assert(lowest !== null && member !== undefined, 'group without members', brokerName)
+    const replicaSet = this.brokers.replicaSet(brokerName)
+    if (!this.options.notifyMinBrokerIdChanged || replicaSet === null) return
+    const lowest = minBrokerId(replicaSet)
+    const member = lowest === null ? undefined : replicaSet.members.get(lowest)
+    assert(lowest !== null && member !== undefined, 'replica set without members', brokerName)
     const to: string[] = []
-    for (const other of group.members.values()) {
-      if (offline !== null || group.members.size === 1 || other !== member)
+    for (const other of replicaSet.members.values()) {
+      if (offline !== null || replicaSet.members.size === 1 || other !== member)
         to.push(other.brokerAddr)
     }
     this.decide({

@@ -69,7 +69,7 @@ export type RegisterOutcome =
 export interface RouteTableOptions {
   /** Show the slave with the lowest id as master 0 while the master is gone. */
   supportActingMaster: boolean
-  /** Tell the brokers of a group when its lowest id changes (NOTIFY_MIN_BROKER_ID_CHANGE, 905). */
+  /** Tell the brokers of a replica set when its lowest id changes (NOTIFY_MIN_BROKER_ID_CHANGE, 905). */
   notifyMinBrokerIdChanged: boolean
   /** Delete the topics of a broker that its next registration does not contain. */
   deleteTopicWithBrokerRegistration: boolean

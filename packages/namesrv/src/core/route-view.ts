@@ -5,7 +5,7 @@ import type {
   TopicList,
   TopicRouteData,
 } from '@apogee/protocol'
-import { type BrokerGroup, brokerDataOf, minBrokerId } from './broker-table.ts'
+import { brokerDataOf, minBrokerId, type ReplicaSet } from './broker-table.ts'
 import type { RouteTable } from './route-table.ts'
 import {
   MASTER_ID,
@@ -26,11 +26,11 @@ export function pickTopicRoute(table: RouteTable, topic: string): TopicRouteData
   const withActingMaster =
     table.options.supportActingMaster && !topic.startsWith(SYNC_BROKER_MEMBER_PREFIX)
   for (const [brokerName, queueData] of queues) {
-    const group = table.brokers.group(brokerName)
-    if (group === null) continue
-    const brokerData = brokerDataOf(group)
+    const replicaSet = table.brokers.replicaSet(brokerName)
+    if (replicaSet === null) continue
+    const brokerData = brokerDataOf(replicaSet)
     brokerDatas.push(withActingMaster ? showActingMaster(brokerData, queueData) : brokerData)
-    addFilterServers(filterServerTable, group)
+    addFilterServers(filterServerTable, replicaSet)
   }
   if (brokerDatas.length === 0) return null
   const mappings = table.topics.mappingsOf(topic)
@@ -56,15 +56,15 @@ function showActingMaster(brokerData: BrokerData, queueData: QueueData): BrokerD
   return { ...brokerData, brokerAddrs: shown }
 }
 
-function addFilterServers(into: Map<string, string[]>, group: BrokerGroup): void {
-  for (const member of group.members.values()) {
+function addFilterServers(into: Map<string, string[]>, replicaSet: ReplicaSet): void {
+  for (const member of replicaSet.members.values()) {
     if (member.filterServers.length > 0) into.set(member.brokerAddr, [...member.filterServers])
   }
 }
 
 /**
  * Returns the route as a client of one zone sees it (Java: ZoneRouteRPCHook). Brokers of other zones are left out, except
- * groups without a master: that they can be reached matters more than their zone.
+ * replica sets without a master: that they can be reached matters more than their zone.
  */
 export function filterByZone(route: TopicRouteData, zoneName: string): TopicRouteData {
   const zone = zoneName.toLowerCase()
@@ -87,8 +87,8 @@ export function filterByZone(route: TopicRouteData, zoneName: string): TopicRout
 /** GET_BROKER_CLUSTER_INFO (106). */
 export function clusterView(table: RouteTable): ClusterInfo {
   const brokerAddrTable = new Map<string, BrokerData>()
-  for (const group of table.brokers.allGroups()) {
-    brokerAddrTable.set(group.brokerName, brokerDataOf(group))
+  for (const replicaSet of table.brokers.allReplicaSets()) {
+    brokerAddrTable.set(replicaSet.brokerName, brokerDataOf(replicaSet))
   }
   const clusterAddrTable = new Map<string, string[]>()
   for (const [clusterName, names] of table.brokers.allClusters()) {
@@ -99,8 +99,8 @@ export function clusterView(table: RouteTable): ClusterInfo {
 
 /** GET_BROKER_MEMBER_GROUP (901): broker id → address; empty when the broker name is unknown. */
 export function memberAddrs(table: RouteTable, brokerName: string): Map<number, string> {
-  const group = table.brokers.group(brokerName)
-  return group === null ? new Map() : brokerDataOf(group).brokerAddrs
+  const replicaSet = table.brokers.replicaSet(brokerName)
+  return replicaSet === null ? new Map() : brokerDataOf(replicaSet).brokerAddrs
 }
 
 /** GET_ALL_TOPIC_LIST_FROM_NAMESERVER (206). */
@@ -128,8 +128,8 @@ export function systemTopics(table: RouteTable): TopicList {
     for (const brokerName of brokerNames) topics.add(brokerName)
   }
   let brokerAddr: string | null = null
-  for (const group of table.brokers.allGroups()) {
-    const member = group.members.get(minBrokerId(group) ?? MASTER_ID)
+  for (const replicaSet of table.brokers.allReplicaSets()) {
+    const member = replicaSet.members.get(minBrokerId(replicaSet) ?? MASTER_ID)
     brokerAddr ??= member?.brokerAddr ?? null
   }
   return { topicList: [...topics], brokerAddr }

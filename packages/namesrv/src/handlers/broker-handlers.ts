@@ -48,7 +48,7 @@ import { type NamesrvServices, refuseBody } from './services.ts'
 export const ZONE_NAME = '__ZONE_NAME'
 
 /**
- * Handles the requests by which brokers register, report that they are alive, find their group, and leave: REGISTER_BROKER,
+ * Handles the requests by which brokers register, report that they are alive, find their peers, and leave: REGISTER_BROKER,
  * UNREGISTER_BROKER, QUERY_DATA_VERSION, BROKER_HEARTBEAT, GET_BROKER_MEMBER_GROUP.
  */
 export function brokerHandlers(services: NamesrvServices): Handler[] {
@@ -150,13 +150,13 @@ function register({ routes }: NamesrvServices, registration: BrokerRegistration)
   return routes.change((table, nowMs) => {
     const { brokerAddr, brokerId, brokerName, connectionId } = registration
     const claimant = { ...registration, claim: claimIn(registration) }
-    const group = table.brokers.group(brokerName)
-    const owner = group?.members.get(brokerId) ?? null
-    const blocker = blockerOf(claimant, group, nowMs)
+    const replicaSet = table.brokers.replicaSet(brokerName)
+    const owner = replicaSet?.members.get(brokerId) ?? null
+    const blocker = blockerOf(claimant, replicaSet, nowMs)
     const twin = owner?.claim.storeId === claimant.claim.storeId ? owner : null
     if (blocker === null && routes.claims.mayTake(registration, twin)) {
       const outcome = registerBroker(table, registration, nowMs)
-      if (outcome.kind === 'registered') routes.conflicts.settle(claimant)
+      if (outcome.kind === 'registered') routes.conflicts.removeClaimant(claimant)
       if (outcome.kind !== 'ignored') return outcome
     } else {
       const previous = table.brokers.member(brokerName, brokerAddr)
@@ -179,7 +179,7 @@ function ignored(
   holder: BrokerMember,
 ): Answer {
   const { routes } = services
-  const master = routes.table.brokers.group(brokerName)?.members.get(MASTER_ID)
+  const master = routes.table.brokers.replicaSet(brokerName)?.members.get(MASTER_ID)
   const isMaster = brokerId === MASTER_ID
   const told = isMaster || master?.clusterName === clusterName ? master : undefined
   const answer = succeedWith(
@@ -204,8 +204,8 @@ function memberGroup(
   { connection, fields, header }: Request<GetBrokerMemberGroupRequestHeader>,
 ): Answer {
   const { brokerName, clusterName } = header
-  const group = routes.table.brokers.group(brokerName)
-  const master = group?.members.get(MASTER_ID)
+  const replicaSet = routes.table.brokers.replicaSet(brokerName)
+  const master = replicaSet?.members.get(MASTER_ID)
   const brokerAddr = fields.get(CLAIMANT_ADDR)
   const found = routes.change((_, nowMs) => {
     const claim = decodeClaim(fields)
@@ -216,7 +216,7 @@ function memberGroup(
       const place = { clusterName, brokerName, brokerId: MASTER_ID }
       routes.conflicts.note({ ...place, brokerAddr, connectionId: connection.id, claim })
     }
-    return routes.conflicts.of(group, nowMs)
+    return routes.conflicts.of(replicaSet, nowMs)
   })
   const masters = found.filter(({ refused }) => refused.brokerId === MASTER_ID)
   // MasterClaims also remembers brokers of earlier versions, which give up their connection when they are refused.

@@ -20,7 +20,7 @@ const BREAK_MS = 100
 /** Shortest time between two connections that heartbeats open to the same broker. It may be down for hours. */
 const CONNECT_GAP_MS = 5_000
 /** Topics whose routes are asked for at the same time. Clients can name topics that do not exist. */
-const LOOKS_MAX = 1_000
+const ROUTE_FETCHES_MAX = 1_000
 
 interface BrokerHeartbeatsDeps {
   readonly clock: Clock
@@ -49,7 +49,7 @@ export class BrokerHeartbeats {
   /** Clients of which a broker has to hear before their time. */
   private readonly due = new Map<Connection, Set<Client>>()
   /** Topics whose routes are being asked for, with the clients that wait for them. */
-  private readonly looks = new Map<string, Set<Client>>()
+  private readonly routeFetches = new Map<string, Set<Client>>()
   /** When heartbeats have last opened a connection to an address, the oldest first. */
   private readonly connects = new Map<string, number>()
   private timer: Timer | null = null
@@ -59,7 +59,7 @@ export class BrokerHeartbeats {
 
   constructor(deps: BrokerHeartbeatsDeps) {
     this.deps = deps
-    this.registrations = new Registrations(deps, (connection) => this.tellAll(connection))
+    this.registrations = new Registrations(deps, (connection) => this.resendAll(connection))
   }
 
   /** A client is new, or has other topics than before. */
@@ -80,7 +80,7 @@ export class BrokerHeartbeats {
   /** The broker at the other end of a new connection knows nobody yet. It hears of its clients when it is made. */
   opened(connection: Connection): void {
     connection.onEstablished((error) => {
-      if (error === null) this.tellAll(connection)
+      if (error === null) this.resendAll(connection)
     })
   }
 
@@ -91,7 +91,7 @@ export class BrokerHeartbeats {
     this.timer = null
   }
 
-  private tellAll(connection: Connection): void {
+  private resendAll(connection: Connection): void {
     if (this.told.size === 0) return
     this.outdated.add(connection)
     this.arm(0)
@@ -182,7 +182,7 @@ export class BrokerHeartbeats {
     const addresses = new Set<string>()
     for (const topic of topicsOf(client)) {
       const route = this.deps.topics().peek(topic)
-      if (route === undefined) this.look(client, topic)
+      if (route === undefined) this.fetchRoute(client, topic)
       const found = route === undefined ? before?.keys() : route.addresses.values()
       for (const address of found ?? []) addresses.add(address)
     }
@@ -193,26 +193,26 @@ export class BrokerHeartbeats {
    * Asks for the route of a topic. A topic that does not exist yet, or for which there is no room, is asked for again with
    * the next heartbeat.
    */
-  private look(client: Client, topic: string): void {
-    const waiting = this.looks.get(topic)
+  private fetchRoute(client: Client, topic: string): void {
+    const waiting = this.routeFetches.get(topic)
     if (waiting !== undefined) {
       waiting.add(client)
       return
     }
-    if (this.looks.size >= LOOKS_MAX) return
+    if (this.routeFetches.size >= ROUTE_FETCHES_MAX) return
     const clients = new Set([client])
-    this.looks.set(topic, clients)
+    this.routeFetches.set(topic, clients)
     this.deps
       .topics()
       .get(topic)
       .then(
         ({ addresses }) => {
-          this.looks.delete(topic)
+          this.routeFetches.delete(topic)
           for (const it of clients)
             for (const address of addresses.values()) this.found(it, address)
         },
         (err) => {
-          this.looks.delete(topic)
+          this.routeFetches.delete(topic)
           this.deps.log.debug({ event: 'proxy_topic_unknown', topic, err })
         },
       )

@@ -8,7 +8,7 @@ import { Code, encodeTelemetryCommand, type TelemetryCommand } from '../proto/mo
 import { type ClientOrigin, originOfCall } from './client-origin.ts'
 
 /** How often clients are looked for that have been silent for too long. */
-const LOOK_MS = 10_000
+const SCAN_INTERVAL_MS = 10_000
 
 /** A client with an open stream may be silent for so many times longer: a busy program sends its heartbeats late. */
 const CONNECTED_FACTOR = 4
@@ -182,7 +182,7 @@ export class ClientTable {
   }
 
   /** Sends a command to a client. Returns false when it takes none. */
-  tell(id: string, command: TelemetryCommand): boolean {
+  sendCommand(id: string, command: TelemetryCommand): boolean {
     const telemetry = this.clients.get(id)?.telemetry
     if (telemetry?.open !== true) return false
     telemetry.send(encodeTelemetryCommand(command))
@@ -190,11 +190,11 @@ export class ClientTable {
   }
 
   /** Sends a command to one of the producers of a topic, each in its turn. Returns false when none takes it. */
-  tellProducer(topic: string, commandFor: (client: Client) => TelemetryCommand): boolean {
+  sendToProducer(topic: string, commandFor: (client: Client) => TelemetryCommand): boolean {
     const producers = this.producers.get(topic)
     if (producers === undefined) return false
     for (const client of producers) {
-      if (!this.tell(client.id, commandFor(client))) continue
+      if (!this.sendCommand(client.id, commandFor(client))) continue
       // The next command goes to another one.
       producers.delete(client)
       producers.add(client)
@@ -252,7 +252,7 @@ export class ClientTable {
 
   private arm(): void {
     if (this.timer !== null || this.clients.size === 0) return
-    this.timer = this.clock.after(LOOK_MS, () => {
+    this.timer = this.clock.after(SCAN_INTERVAL_MS, () => {
       this.timer = null
       for (const client of this.clients.values()) {
         if (this.leftMs(client) >= 0) continue

@@ -60,7 +60,7 @@ class TelemetryStream implements GrpcReceiver {
     const command = decodeTelemetryCommand(bytes)
     if (isMalformed(command)) {
       this.call.end(GrpcStatus.INTERNAL, `the command is malformed: ${command.detail}`)
-    } else if (command.settings !== undefined) void this.take(command.settings)
+    } else if (command.settings !== undefined) void this.applySettings(command.settings)
     else if (this.client !== null) {
       this.deps.clients.seen(this.client.id, this.call.remoteAddress)
       this.deps.questions.answered(this.client, command)
@@ -78,7 +78,7 @@ class TelemetryStream implements GrpcReceiver {
     if (this.client?.telemetry === this.call) this.client.telemetry = null
   }
 
-  private async take(settings: Settings): Promise<void> {
+  private async applySettings(settings: Settings): Promise<void> {
     try {
       const client = this.touch()
       const merged = await this.merge(client, settings)

@@ -60,21 +60,24 @@ export async function syncLiteSubscription(
   }
   const client = deps.clients.seen(clientId, call.remoteAddress)
   if (client !== null) client.terminated = () => void endSubscriptions(deps, subscription)
-  await tellBrokers(deps, subscription)
+  await sendToBrokers(deps, subscription)
   return { status: OK }
 }
 
 /** Ends all subscriptions of a client that has terminated. */
 async function endSubscriptions(deps: LiteDeps, last: LiteSubscription): Promise<void> {
   try {
-    await tellBrokers(deps, { ...last, action: 'COMPLETE_REMOVE', liteTopicSet: [] })
+    await sendToBrokers(deps, { ...last, action: 'COMPLETE_REMOVE', liteTopicSet: [] })
   } catch (err) {
     // A broker ends subscriptions by itself when it has not heard of them for some minutes.
     deps.log.debug({ event: 'proxy_lite_subscriptions_left', clientId: last.clientId, err })
   }
 }
 
-async function tellBrokers({ remote, topics }: LiteDeps, change: LiteSubscription): Promise<void> {
+async function sendToBrokers(
+  { remote, topics }: LiteDeps,
+  change: LiteSubscription,
+): Promise<void> {
   const { addresses } = await topics.get(change.topic)
   const body = encodeBody(LiteSubscriptionCtlRequestBody, { subscriptionSet: [change] })
   const code = RequestCode.LITE_SUBSCRIPTION_CTL
@@ -98,7 +101,7 @@ export function unsubscribeHandler(clients: ClientTable): Handler {
     permission: 'client',
     header: NotifyUnsubscribeLiteRequestHeader,
     handle({ header: { clientId, liteTopic } }) {
-      clients.tell(clientId, { notifyUnsubscribeLiteCommand: { liteTopic } })
+      clients.sendCommand(clientId, { notifyUnsubscribeLiteCommand: { liteTopic } })
       return success()
     },
   })

@@ -11,13 +11,13 @@ import { leaseMessageOf, parseReceiptHandle } from './receipt-handle.ts'
 import type { Receipts } from './receipts.ts'
 
 /** How often the messages are looked through. */
-const LOOK_MS = 1_000
+const SCAN_INTERVAL_MS = 1_000
 /** Most messages are acknowledged within this time, and need no lease. */
 const LEASE_AFTER_MS = 500
 /** Messages that one request leases. */
 const LEASE_BATCH_MAX = 1_000
 /** Clients that go within this time share the look for their messages. */
-const GONE_LOOK_MS = 200
+const GONE_SCAN_MS = 200
 /** A message is renewed this long before it would become visible. */
 const AHEAD_MS = 10_000
 /** Invisible times of the renewals of one message, in order. The last one repeats. */
@@ -152,9 +152,9 @@ export class Renewals {
 
   private arm(): void {
     if (this.timer !== null || this.held.size === 0 || this.isClosed) return
-    this.timer = this.deps.clock.after(LOOK_MS, () => {
+    this.timer = this.deps.clock.after(SCAN_INTERVAL_MS, () => {
       this.timer = null
-      this.look()
+      this.renewDue()
       this.arm()
     })
   }
@@ -162,14 +162,14 @@ export class Renewals {
   /** Gives back the messages of a client that has just gone. */
   clientGone(): void {
     if (this.held.size === 0) return
-    this.goneTimer ??= this.deps.clock.after(GONE_LOOK_MS, () => {
+    this.goneTimer ??= this.deps.clock.after(GONE_SCAN_MS, () => {
       this.goneTimer = null
-      this.look()
+      this.renewDue()
     })
   }
 
   /** Leases or renews the messages that need it, and gives back those of clients that are gone. */
-  private look(): void {
+  private renewDue(): void {
     const { clients, clock } = this.deps
     const nowMs = clock.monotonicMs()
     const unleased: Held[] = []
@@ -187,7 +187,7 @@ export class Renewals {
         if (nowMs - held.sinceMs < this.limits.renewMaxMs) held.renewing = this.renew(key, held)
         else {
           this.held.delete(key)
-          void this.giveUp(held)
+          void this.releaseHung(held)
         }
       }
     }
@@ -247,7 +247,7 @@ export class Renewals {
   }
 
   /** Lets a message of a hung listener go to another consumer, after the delay that the group has for failed messages. */
-  private async giveUp(held: Held): Promise<void> {
+  private async releaseHung(held: Held): Promise<void> {
     try {
       const config = await this.deps.groupConfig(held.group, held.topic)
       await this.release(held, retryDelayMs(config.groupRetryPolicy, held.reconsumeTimes))

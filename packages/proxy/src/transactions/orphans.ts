@@ -70,7 +70,7 @@ function passOn(
       transactionId,
     },
   })
-  if (deps.clients.tellProducer(topic, commandFor)) return null
+  if (deps.clients.sendToProducer(topic, commandFor)) return null
   deps.log.debug({ event: 'proxy_orphan_without_producer', topic, brokerName })
   return `no producer of topic ${topic} is connected`
 }

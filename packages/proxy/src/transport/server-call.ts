@@ -161,7 +161,7 @@ export class ServerCall extends StreamOutput implements GrpcCall, CountedStream 
         const left = end - next
         const size = left < MESSAGE_HEAD ? MESSAGE_HEAD : this.messageSize(bytes, next)
         if (!this.open) return
-        if (left < size) return this.keep(bytes, next, end)
+        if (left < size) return this.bufferPartial(bytes, next, end)
         const message = Buffer.from(bytes.subarray(next + MESSAGE_HEAD, next + size))
         if (bytes[next] === 0) this.deliver(message)
         else this.unpack(message)
@@ -341,7 +341,7 @@ export class ServerCall extends StreamOutput implements GrpcCall, CountedStream 
     } else this.end(GrpcStatus.UNIMPLEMENTED, `messages with ${encoding} are not read, only gzip`)
   }
 
-  private keep(bytes: Buffer, at: number, end: number): void {
+  private bufferPartial(bytes: Buffer, at: number, end: number): void {
     const size = end - at
     if (!this.hold(size)) return
     this.partial = Buffer.allocUnsafe(Math.max(size, MESSAGE_HEAD))

@@ -112,7 +112,7 @@ export class ConnectionInput {
   }
 
   /** Copies the unread rest of a lent chunk, whose buffer is about to be reused. */
-  keep(): void {
+  copyRemainder(): void {
     this.scanner.keep()
   }
 

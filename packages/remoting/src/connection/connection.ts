@@ -370,7 +370,7 @@ export class Connection extends ConnectionMemory {
       this.takesMs = nowMs
     } else if (pending === 0) this.takesMs = nowMs
     if (pending === 0) this.clearMs = nowMs
-    if (this.takenListeners.length > 0 && this.pendingOutput === 0) this.tellTaken(null)
+    if (this.takenListeners.length > 0 && this.pendingOutput === 0) this.notifyTaken(null)
     if (this.pauses === 0) return
     if (pending <= this.host.limits.outputPauseBytes / 2) this.resume(Pause.OUTPUT)
     if (pending === 0 && (this.pauses & Pause.TOTAL) !== 0) this.host.wake(this)
@@ -413,7 +413,7 @@ export class Connection extends ConnectionMemory {
     this.takesMs = this.host.clock.monotonicMs()
     this.sendBacklog()
     this.flush()
-    this.tellEstablished(null)
+    this.notifyEstablished(null)
   }
 
   private drained(): void {
@@ -433,8 +433,8 @@ export class Connection extends ConnectionMemory {
     this.input.clear()
     const failure = this.closedError(error)
     this.requests.failAll(failure)
-    this.tellEstablished(failure)
-    this.tellTaken(failure)
+    this.notifyEstablished(failure)
+    this.notifyTaken(failure)
     const listeners = this.closeListeners
     this.closeListeners = []
     this.host.gone(this)
@@ -447,13 +447,13 @@ export class Connection extends ConnectionMemory {
     }
   }
 
-  private tellEstablished(error: ApogeeError | null): void {
+  private notifyEstablished(error: ApogeeError | null): void {
     const listeners = this.establishedListeners
     this.establishedListeners = []
     for (const listener of listeners) listener(error)
   }
 
-  private tellTaken(error: ApogeeError | null): void {
+  private notifyTaken(error: ApogeeError | null): void {
     const listeners = this.takenListeners
     this.takenListeners = []
     for (const listener of listeners) listener(error)

@@ -73,7 +73,7 @@ export class Inbound {
     }
     input.push(bytes, nowMs)
     this.run(connection, nowMs)
-    if (lent) input.keep()
+    if (lent) input.copyRemainder()
   }
 
   /** Puts a connection that may have waiting frames into the queue. */

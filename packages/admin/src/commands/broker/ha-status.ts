@@ -53,10 +53,13 @@ export const haStatus: AdminCommand = command<Options>({
     'haStatus -n 10.0.0.1:9876 -c DefaultCluster',
   ],
   run: (context, options) =>
-    onceOrRepeated(context, options.intervalSeconds, () => look(context, options)),
+    onceOrRepeated(context, options.intervalSeconds, () => readHaStatus(context, options)),
 })
 
-async function look({ admin }: CommandContext, where: WhereOptions): Promise<CommandOutput> {
+async function readHaStatus(
+  { admin }: CommandContext,
+  where: WhereOptions,
+): Promise<CommandOutput> {
   const { results, problems } = await admin.brokers.replication(where)
   return table(COLUMNS, results.flatMap(rowsOf), { problems })
 }

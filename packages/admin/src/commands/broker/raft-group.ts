@@ -29,13 +29,10 @@ export const brokerMembers: AdminCommand = command<MembersOptions>({
   options: [BROKER_NAME, INTERVAL],
   examples: ['broker members -b RaftNode00'],
   run: (context, { brokerName, intervalSeconds }) =>
-    onceOrRepeated(context, intervalSeconds, () => lookAtMembers(context, brokerName)),
+    onceOrRepeated(context, intervalSeconds, () => readMembers(context, brokerName)),
 })
 
-async function lookAtMembers(
-  { admin }: CommandContext,
-  brokerName: string,
-): Promise<CommandOutput> {
+async function readMembers({ admin }: CommandContext, brokerName: string): Promise<CommandOutput> {
   const members = await admin.raft.members(brokerName)
   return table(
     MEMBER_COLUMNS,
@@ -135,10 +132,10 @@ export const getBrokerEpoch: AdminCommand = command<EpochOptions>({
   options: [...perhapsOne('where', optional(BROKER_NAME), CLUSTER_NAME), INTERVAL],
   examples: ['broker epochs -b RaftNode00', 'getBrokerEpoch -n 10.0.0.1:9876 -c RaftCluster'],
   run: (context, options) =>
-    onceOrRepeated(context, options.intervalSeconds, () => lookAtEpochs(context, options)),
+    onceOrRepeated(context, options.intervalSeconds, () => readEpochs(context, options)),
 })
 
-async function lookAtEpochs(
+async function readEpochs(
   { admin }: CommandContext,
   options: EpochOptions,
 ): Promise<CommandOutput> {

@@ -40,10 +40,10 @@ export const clusterReplicas: AdminCommand = command<Options>({
   summary: 'Show masters and slaves: how far each is, who is in sync, who serves',
   options: [CLUSTER_NAME],
   examples: ['cluster replicas', 'cluster replicas --watch 2', 'cluster replicas -o json'],
-  run: look,
+  run: readReplicas,
 })
 
-async function look({ admin }: CommandContext, options: Options): Promise<CommandOutput> {
+async function readReplicas({ admin }: CommandContext, options: Options): Promise<CommandOutput> {
   const { results, problems } = await admin.cluster.replicas(options.clusterName)
   const notes = results.flatMap(({ brokerId, brokerName, problem }) =>
     problem === null ? [] : [`${brokerName}/${brokerId}: ${problem}`],

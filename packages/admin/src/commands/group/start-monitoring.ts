@@ -42,12 +42,12 @@ export const startMonitoring: AdminCommand = command<Options>({
   examples: ['group monitor --interval 30'],
   run(context, { intervalSeconds }) {
     const before = new Map<string, GroupSnapshot>()
-    return repeated(context, intervalSeconds * 1_000, () => look(context, before))
+    return repeated(context, intervalSeconds * 1_000, () => sampleGroups(context, before))
   },
 })
 
 /** Compares each group with its snapshot from the last round. A group that is new has no findings yet. */
-async function look(
+async function sampleGroups(
   { admin, transport, progress }: CommandContext,
   before: Map<string, GroupSnapshot>,
 ): Promise<CommandOutput> {
@@ -55,12 +55,12 @@ async function look(
   const names = groups.results.filter(({ isSystem }) => !isSystem).map(({ group }) => group)
   progress?.(`looking at ${names.length} groups`)
   const collector = new Collector(transport)
-  const looked = await tryEach(
+  const sampled = await tryEach(
     names,
     (group) => group,
     async (group) => ({ group, later: await collector.snapshot(group) }),
   )
-  const rows = looked.results.flatMap(({ group, later }): Row[] => {
+  const rows = sampled.results.flatMap(({ group, later }): Row[] => {
     const first = before.get(group)
     before.set(group, later)
     const lag = later.totals?.unknown.length === 0 ? later.totals.totalLag : null
@@ -69,5 +69,5 @@ async function look(
     if (findings.length === 0) return [{ ...state, severity: null, code: null, message: null }]
     return findings.map(({ severity, code, message }) => ({ ...state, severity, code, message }))
   })
-  return table(COLUMNS, rows, { problems: [...groups.problems, ...looked.problems] })
+  return table(COLUMNS, rows, { problems: [...groups.problems, ...sampled.problems] })
 }

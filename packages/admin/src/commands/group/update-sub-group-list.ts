@@ -1,5 +1,5 @@
 import { SubscriptionGroupConfig } from '@apogee/protocol'
-import type { GroupWish } from '../../operations/group-settings.ts'
+import type { GroupSpec } from '../../operations/group-settings.ts'
 import { type AdminCommand, type CommandContext, command } from '../command.ts'
 import { fileError, readJson } from '../shared/files.ts'
 import { listedItems, onceEach, readListed, shareOf, unknownWarnings } from '../shared/listed.ts'
@@ -30,8 +30,8 @@ export const updateSubGroupList: AdminCommand = command<Options>({
   ],
   async run(context, { filename, ...where }) {
     const targets = await context.admin.cluster.targets(where)
-    const { warnings, wishes } = await readGroupList(context, filename, targets.length)
-    const { results, problems } = await context.admin.groups.createMany(wishes, where)
+    const { warnings, specs } = await readGroupList(context, filename, targets.length)
+    const { results, problems } = await context.admin.groups.createMany(specs, where)
     const columns = [
       column('address', 'ADDRESS'),
       column('broker', 'BROKER'),
@@ -56,11 +56,11 @@ async function readGroupList(
   context: Pick<CommandContext, 'files'>,
   path: string,
   targets: number,
-): Promise<{ wishes: GroupWish[]; warnings: string[] }> {
+): Promise<{ specs: GroupSpec[]; warnings: string[] }> {
   const unknown: string[] = []
   const document = await readJson(context, path)
   const items = listedItems(document, path, ['subscriptionGroupTable'], targets)
-  const wishes = items.map(({ item, place, sharedBy }): GroupWish => {
+  const specs = items.map(({ item, place, sharedBy }): GroupSpec => {
     const names = { aliases: ALIASES, others: OTHERS }
     const { given, unknown: more } = readListed(item, place, SubscriptionGroupConfig, names)
     const { groupName = '', retryQueueNums } = given
@@ -70,7 +70,7 @@ async function readGroupList(
     return { ...given, groupName, retryQueueNums: shareOf(retryQueueNums, sharedBy) }
   })
   return {
-    wishes: onceEach(wishes, ({ groupName }) => groupName, path),
+    specs: onceEach(specs, ({ groupName }) => groupName, path),
     warnings: unknownWarnings(path, unknown),
   }
 }

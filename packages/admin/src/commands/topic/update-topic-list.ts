@@ -1,5 +1,5 @@
 import { TopicConfig } from '@apogee/protocol'
-import type { TopicWish } from '../../operations/topic/topic-change.ts'
+import type { TopicSpec } from '../../operations/topic/topic-change.ts'
 import { lossText } from '../../operations/topic/topic-loss.ts'
 import { kindOf } from '../../operations/topic/topic-settings.ts'
 import { type AdminCommand, type CommandContext, command } from '../command.ts'
@@ -32,13 +32,13 @@ export const updateTopicList: AdminCommand = command<Options>({
   ],
   async loss(context, { filename, ...where }) {
     const targets = await context.admin.cluster.targets(where)
-    const { wishes } = await readTopicList(context, filename, targets.length)
-    return lossText((await context.admin.topics.previewMany(wishes, where)).losses)
+    const { specs } = await readTopicList(context, filename, targets.length)
+    return lossText((await context.admin.topics.previewMany(specs, where)).losses)
   },
   async run(context, { filename, ...where }) {
     const targets = await context.admin.cluster.targets(where)
-    const { notes, warnings, wishes } = await readTopicList(context, filename, targets.length)
-    const { results, problems } = await context.admin.topics.createMany(wishes, where)
+    const { notes, warnings, specs } = await readTopicList(context, filename, targets.length)
+    const { results, problems } = await context.admin.topics.createMany(specs, where)
     const columns = [
       column('address', 'ADDRESS'),
       column('broker', 'BROKER'),
@@ -63,8 +63,8 @@ async function readTopicList(
   context: Pick<CommandContext, 'files'>,
   path: string,
   targets: number,
-): Promise<{ wishes: TopicWish[]; notes: string[]; warnings: string[] }> {
-  const wishes: TopicWish[] = []
+): Promise<{ specs: TopicSpec[]; notes: string[]; warnings: string[] }> {
+  const specs: TopicSpec[] = []
   const unknown: string[] = []
   let internal = 0
   const document = await readJson(context, path)
@@ -85,7 +85,7 @@ async function readTopicList(
     }
     const type = listed.source.get('messageType')
     const typed: [string, string][] = typeof type === 'string' ? [['message.type', type]] : []
-    wishes.push({
+    specs.push({
       ...listed.given,
       topicName,
       attributes: new Map([...typed, ...(listed.given.attributes ?? [])]),
@@ -96,7 +96,7 @@ async function readTopicList(
     })
   }
   return {
-    wishes: onceEach(wishes, ({ topicName }) => topicName, path),
+    specs: onceEach(specs, ({ topicName }) => topicName, path),
     notes: internal > 0 ? [`${countOf(internal, 'internal topic')} of ${path} left out`] : [],
     warnings: unknownWarnings(path, unknown),
   }

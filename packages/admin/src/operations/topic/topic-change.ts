@@ -2,8 +2,8 @@
 import { PermName, type TopicConfig } from '@apogee/protocol'
 import type { TopicSettings } from './topic-settings.ts'
 
-/** The wished configuration of a topic. Missing members stay as the broker has them, or get defaults in a new topic. */
-export type TopicWish = Readonly<Partial<TopicConfig>> & Pick<TopicConfig, 'topicName'>
+/** The desired configuration of a topic. Missing members stay as the broker has them, or get defaults in a new topic. */
+export type TopicSpec = Readonly<Partial<TopicConfig>> & Pick<TopicConfig, 'topicName'>
 
 /** The configuration of a topic at one broker, before and after a change. */
 export interface TopicChange {
@@ -18,12 +18,12 @@ const DEFAULT_QUEUES = 8
 const UNIT_FLAG = 1
 const UNIT_SUB_FLAG = 2
 
-/** Converts settings to a wish. `before` is the current configuration, whose other flags are kept. */
-export function wishOf(
+/** Converts settings to a spec. `before` is the current configuration, whose other flags are kept. */
+export function specOf(
   topicName: string,
   settings: TopicSettings,
   before: TopicConfig | null,
-): TopicWish {
+): TopicSpec {
   const { hasUnitSub, isUnit, order, perm, queues, type } = settings
   const readQueueNums = settings.readQueues ?? queues
   const writeQueueNums = settings.writeQueues ?? queues
@@ -47,28 +47,28 @@ function withFlag(flags: number, flag: number, isSet: boolean | undefined): numb
 }
 
 /**
- * Returns the change that fulfils a wish. `newQueues` is the number of read queues, and of write queues, in a new topic. A
- * new topic gets no fewer read queues than write queues, unless the wish says so.
+ * Returns the change that fulfils a spec. `newQueues` is the number of read queues, and of write queues, in a new topic. A
+ * new topic gets no fewer read queues than write queues, unless the spec says so.
  */
 export function changeOf(
   before: TopicConfig | null,
-  wish: TopicWish,
+  spec: TopicSpec,
   newQueues: number = DEFAULT_QUEUES,
 ): TopicChange {
   const writeQueueNums =
-    wish.writeQueueNums ??
+    spec.writeQueueNums ??
     before?.writeQueueNums ??
-    Math.min(newQueues, wish.readQueueNums ?? newQueues)
-  const attributeChanges = neededChanges(before, wish.attributes ?? new Map())
+    Math.min(newQueues, spec.readQueueNums ?? newQueues)
+  const attributeChanges = neededChanges(before, spec.attributes ?? new Map())
   const after: TopicConfig = {
-    topicName: wish.topicName,
+    topicName: spec.topicName,
     readQueueNums:
-      wish.readQueueNums ?? before?.readQueueNums ?? Math.max(newQueues, writeQueueNums),
+      spec.readQueueNums ?? before?.readQueueNums ?? Math.max(newQueues, writeQueueNums),
     writeQueueNums,
-    perm: wish.perm ?? before?.perm ?? PermName.READ | PermName.WRITE,
-    topicFilterType: wish.topicFilterType ?? before?.topicFilterType ?? 'SINGLE_TAG',
-    topicSysFlag: wish.topicSysFlag ?? before?.topicSysFlag ?? 0,
-    order: wish.order ?? before?.order ?? false,
+    perm: spec.perm ?? before?.perm ?? PermName.READ | PermName.WRITE,
+    topicFilterType: spec.topicFilterType ?? before?.topicFilterType ?? 'SINGLE_TAG',
+    topicSysFlag: spec.topicSysFlag ?? before?.topicSysFlag ?? 0,
+    order: spec.order ?? before?.order ?? false,
     attributes: changed(before?.attributes ?? new Map(), attributeChanges),
   }
   return { before, after, attributeChanges }
@@ -76,15 +76,15 @@ export function changeOf(
 
 /**
  * Returns the changes of attributes that a broker needs. A name without a sign means that the attribute is to be set.
- * Attributes that have the wished value already are left out: brokers refuse to set some of them again, even to the same
+ * Attributes that have the desired value already are left out: brokers refuse to set some of them again, even to the same
  * value.
  */
 function neededChanges(
   before: TopicConfig | null,
-  wished: ReadonlyMap<string, string>,
+  desired: ReadonlyMap<string, string>,
 ): Map<string, string> {
   const needed = new Map<string, string>()
-  for (const [name, value] of wished) {
+  for (const [name, value] of desired) {
     const signed = /^[+-]/.test(name) ? name : `+${name}`
     const isSo = signed.startsWith('+') && before?.attributes.get(signed.slice(1)) === value
     if (!isSo) needed.set(signed, value)

@@ -17,12 +17,12 @@ import type { OfBroker } from '../broker-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
 import { TopicPages } from '../table-pages.ts'
 import type { BrokerTarget, Where } from '../where.ts'
-import { changeOf, type TopicChange, type TopicWish } from './topic-change.ts'
+import { changeOf, type TopicChange, type TopicSpec } from './topic-change.ts'
 import { lossesOf, mayLose, type QueueSizes, type TopicLoss } from './topic-loss.ts'
 import { formatAttributes } from './topic-settings.ts'
 
-/** Returns the wish for one broker, given what the broker has of the topic; null if nothing is wished there. */
-type WishOfBroker = (before: TopicConfig | null) => TopicWish | null
+/** Returns the spec for one broker, given what the broker has of the topic; null if nothing is specified there. */
+type SpecOfBroker = (before: TopicConfig | null) => TopicSpec | null
 
 /** The configuration of a topic at one broker after a change. `before` is null if the topic is new there. */
 export interface ChangedTopic extends OfBroker<TopicConfig> {
@@ -48,10 +48,10 @@ export class TopicChanger {
     this.cluster = cluster
   }
 
-  /** GET_TOPIC_CONFIG (351), then UPDATE_AND_CREATE_TOPIC (17) if there is a wish. Rejects like TopicOperations.create. */
-  async apply(topic: string, wish: WishOfBroker, where: Where): Promise<Answers<ChangedTopic>> {
+  /** GET_TOPIC_CONFIG (351), then UPDATE_AND_CREATE_TOPIC (17) if there is a spec. Rejects like TopicOperations.create. */
+  async apply(topic: string, spec: SpecOfBroker, where: Where): Promise<Answers<ChangedTopic>> {
     const { problems, results } = await this.each(where, async ({ address }) => {
-      const change = await this.plan(address, topic, wish)
+      const change = await this.plan(address, topic, spec)
       if (change !== null) await this.write(address, change)
       return change
     })
@@ -59,20 +59,20 @@ export class TopicChanger {
   }
 
   /** Returns what `apply` would do, and changes nothing. */
-  async preview(topic: string, wish: WishOfBroker, where: Where): Promise<TopicPreview> {
+  async preview(topic: string, spec: SpecOfBroker, where: Where): Promise<TopicPreview> {
     const { problems, results } = await this.each(where, ({ address }) =>
-      this.plan(address, topic, wish),
+      this.plan(address, topic, spec),
     )
     return { results: results.map(changedTopic), problems, losses: await this.losses(results) }
   }
 
   /** GET_ALL_TOPIC_CONFIG (21), then UPDATE_AND_CREATE_TOPIC_LIST (18). Each broker takes all changes or none. */
   async applyList(
-    wishes: readonly TopicWish[],
+    specs: readonly TopicSpec[],
     where: Where,
   ): Promise<Answers<OfBroker<readonly TopicChange[]>>> {
     return this.each(where, async ({ address }) => {
-      const changes = await this.planList(address, wishes)
+      const changes = await this.planList(address, specs)
       const topicConfigList = changes.map(({ after, attributeChanges }) => ({
         ...after,
         attributes: new Map(attributeChanges),
@@ -85,9 +85,9 @@ export class TopicChanger {
   }
 
   /** Returns what `applyList` would do, and changes nothing. */
-  async previewList(wishes: readonly TopicWish[], where: Where): Promise<TopicPreview> {
+  async previewList(specs: readonly TopicSpec[], where: Where): Promise<TopicPreview> {
     const { problems, results } = await this.each(where, ({ address }) =>
-      this.planList(address, wishes),
+      this.planList(address, specs),
     )
     const changes = results.flatMap(({ broker, value }) =>
       value.map((change) => ({ broker, value: change })),
@@ -98,16 +98,16 @@ export class TopicChanger {
   private async plan(
     address: string,
     topic: string,
-    wish: WishOfBroker,
+    spec: SpecOfBroker,
   ): Promise<TopicChange | null> {
     const before = await this.configOrNull(address, topic)
-    const wished = wish(before)
-    return wished === null ? null : changeOf(before, wished)
+    const desired = spec(before)
+    return desired === null ? null : changeOf(before, desired)
   }
 
-  private async planList(address: string, wishes: readonly TopicWish[]): Promise<TopicChange[]> {
+  private async planList(address: string, specs: readonly TopicSpec[]): Promise<TopicChange[]> {
     const known = await this.table(address)
-    return wishes.map((wish) => changeOf(known.get(wish.topicName) ?? null, wish, LISTED_QUEUES))
+    return specs.map((spec) => changeOf(known.get(spec.topicName) ?? null, spec, LISTED_QUEUES))
   }
 
   private async configOrNull(address: string, topic: string): Promise<TopicConfig | null> {

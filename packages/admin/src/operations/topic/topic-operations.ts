@@ -23,7 +23,7 @@ import type { OfBroker } from '../broker-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
 import { TopicPages } from '../table-pages.ts'
 import type { BrokerTarget, Where } from '../where.ts'
-import { type TopicWish, wishOf } from './topic-change.ts'
+import { specOf, type TopicSpec } from './topic-change.ts'
 import { type ChangedTopic, TopicChanger, type TopicPreview } from './topic-changer.ts'
 import { summaryOf, type TopicSettings, type TopicSummary } from './topic-settings.ts'
 
@@ -132,12 +132,12 @@ export class TopicOperations {
     settings: TopicSettings = {},
     where: Where = {},
   ): Promise<Answers<ChangedTopic>> {
-    return this.changes.apply(topic, (before) => wishOf(topic, settings, before), where)
+    return this.changes.apply(topic, (before) => specOf(topic, settings, before), where)
   }
 
   /** Returns what `create` would do and which messages it would hide, and changes nothing. */
   preview(topic: string, settings: TopicSettings = {}, where: Where = {}): Promise<TopicPreview> {
-    return this.changes.preview(topic, (before) => wishOf(topic, settings, before), where)
+    return this.changes.preview(topic, (before) => specOf(topic, settings, before), where)
   }
 
   /**
@@ -145,7 +145,7 @@ export class TopicOperations {
    * Members that are left out stay as each broker has them.
    */
   async createMany(
-    topicConfigList: readonly TopicWish[],
+    topicConfigList: readonly TopicSpec[],
     where: Where = {},
   ): Promise<Answers<OfBroker<number>>> {
     const { results, problems } = await this.changes.applyList(topicConfigList, where)
@@ -156,7 +156,7 @@ export class TopicOperations {
   }
 
   /** Returns what `createMany` would do and which messages it would hide, and changes nothing. */
-  previewMany(topicConfigList: readonly TopicWish[], where: Where = {}): Promise<TopicPreview> {
+  previewMany(topicConfigList: readonly TopicSpec[], where: Where = {}): Promise<TopicPreview> {
     return this.changes.previewList(topicConfigList, where)
   }
 

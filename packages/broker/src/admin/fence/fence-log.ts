@@ -14,7 +14,7 @@ import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager
 import { REVIVE_GROUP } from '../../pop/revive-log.ts'
 import { ReviveReader } from '../../pop/revive-reader.ts'
 import type { LongPolling, QueueWatcher } from '../../pull/long-polling.ts'
-import { appendedTo, isInLater } from '../../redelivery/late-record.ts'
+import { appendedTo, awaitAppendOutcome } from '../../redelivery/late-record.ts'
 import { StoredPromise } from '../../redelivery/stored-appends.ts'
 import { draftNew } from '../../send/message-drafts.ts'
 import { type Fence, readFence } from '../../subscription/fence-record.ts'
@@ -133,7 +133,7 @@ export class FenceLog implements QueueWatcher {
     const placed = { fence, position: draft.physicalOffset, queueOffset: draft.queueOffset }
     this.appended.push(placed)
     fences.setAppended(this.appended)
-    return { position: placed.position, isStored: this.settle(placed, ack) }
+    return { position: placed.position, isStored: this.awaitCommit(placed, ack) }
   }
 
   /** Forgets the fences that the log may lose, because another broker is the master now. */
@@ -147,11 +147,11 @@ export class FenceLog implements QueueWatcher {
     this.isClosed = true
   }
 
-  private async settle(placed: PlacedFence, ack: StoredPromise): Promise<boolean> {
+  private async awaitCommit(placed: PlacedFence, ack: StoredPromise): Promise<boolean> {
     const { deps, term } = this
     const record = appendedTo(deps.store)
     const isOver = (): boolean => this.term !== term
-    const isIn = (await ack.isStored) || (await isInLater(deps, record, isOver))
+    const isIn = (await ack.isStored) || (await awaitAppendOutcome(deps, record, isOver))
     if (isIn) {
       await this.untilDispatched(record.physicalOffset + record.size, isOver)
       await this.catchUp()

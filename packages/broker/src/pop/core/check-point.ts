@@ -43,7 +43,7 @@ export class PopQueue {
    * The record of a check point did not come into the log, so the group gets its messages again. Later check points do
    * not move the group's offset any more, but earlier ones still do.
    */
-  takeBack(lost: CheckPoint): void {
+  rollBack(lost: CheckPoint): void {
     // An operator has sent the group elsewhere since. In ordered consumption the offset has not moved.
     if (lost.isOrdered || lost.epoch !== this.epoch) return
     this.epoch++

@@ -37,7 +37,7 @@ function added(
   point.reviveOffset = end[point.reviveQueueId]!++
   inFlight.wrote(point.reviveQueueId, point.reviveOffset)
   inFlight.add(point)
-  inFlight.settle(point)
+  inFlight.markStored(point)
   return point
 }
 
@@ -102,7 +102,7 @@ test('a check point that is stored after its topic was deleted changes nothing',
   const point = new CheckPoint(queue, 0, [0], { popTime: 1, invisibleMs: 10, dueMs: 0 })
   inFlight.add(point)
   inFlight.forget('orders')
-  inFlight.settle(point)
+  inFlight.markStored(point)
   deepEqual([inFlight.size, inFlight.due.size], [0, 0])
   // The group's offset moves only for check points of the queue's epoch.
   equal(point.epoch === queue.epoch, false)
@@ -114,7 +114,7 @@ test('a queue that was read in order is forgotten once all messages are acknowle
   const point = new CheckPoint(queue, 0, [0], { popTime: 1, invisibleMs: 10, dueMs: 0 })
   queue.order = new OrderLock(point, '', new Map())
   inFlight.add(point)
-  inFlight.settle(point)
+  inFlight.markStored(point)
   inFlight.forgetIdle()
   equal(inFlight.findQueue('orders', 'g', 0), queue)
   inFlight.done(point, 1)

@@ -110,7 +110,7 @@ export class InFlight {
     return changed
   }
 
-  /** Adds a check point whose record is appended. It becomes due after `settle`. */
+  /** Adds a check point whose record is appended. It becomes due after `markStored`. */
   add(point: CheckPoint): void {
     const { points } = point.queue
     point.sameStart = points.get(point.startOffset) ?? null
@@ -131,7 +131,7 @@ export class InFlight {
   }
 
   /** The record of a check point is stored: from now on its messages may become visible again. */
-  settle(point: CheckPoint): void {
+  markStored(point: CheckPoint): void {
     // Its topic was deleted in the meantime.
     if (!point.isIn) return
     if (point.isDone) this.finish(point)

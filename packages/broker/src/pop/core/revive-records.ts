@@ -119,27 +119,28 @@ export function readReviveRecord(body: string): ReviveRecord | null {
   const place = {
     topic: textOf(json['t'] ?? json['topic']),
     group: textOf(json['c'] ?? json['consumerGroup']),
-    queueId: wholeOf(json['q'] ?? json['queueId']),
-    startOffset: wholeOf(json['so'] ?? json['startOffset']),
-    popTime: wholeOf(json['pt'] ?? json['popTime']),
+    queueId: nonNegativeIntOf(json['q'] ?? json['queueId']),
+    startOffset: nonNegativeIntOf(json['so'] ?? json['startOffset']),
+    popTime: nonNegativeIntOf(json['pt'] ?? json['popTime']),
   }
   const { group, popTime, queueId, startOffset, topic } = place
   if (topic === '' || group === '' || Math.min(queueId, startOffset, popTime) < 0) return null
   if (json['it'] === undefined) {
-    const one = wholeOf(json['ao'] ?? json['ackOffset'])
+    const one = nonNegativeIntOf(json['ao'] ?? json['ackOffset'])
     const several = json['aol'] ?? json['ackOffsetList']
-    const offsets = Array.isArray(several) ? several.map(wholeOf) : [one]
+    const offsets = Array.isArray(several) ? several.map(nonNegativeIntOf) : [one]
     return offsets.some((offset) => offset < 0) ? null : { kind: 'ack', ...place, offsets }
   }
-  const count = wholeOf(json['n'])
+  const count = nonNegativeIntOf(json['n'])
   // Clients may send to the revive topic, too, so the number can be anything.
   if (count > POINT_MESSAGES_MAX) return null
-  const diffs = Array.isArray(json['d']) && json['d'].length > 0 ? json['d'].map(wholeOf) : null
+  const diffs =
+    Array.isArray(json['d']) && json['d'].length > 0 ? json['d'].map(nonNegativeIntOf) : null
   // Old records have no list: their messages follow each other.
   const offsets = (diffs ?? Array.from({ length: Math.max(0, count) }, (_, i) => i)).map(
     (diff) => startOffset + diff,
   )
-  const invisibleMs = wholeOf(json['it'])
+  const invisibleMs = nonNegativeIntOf(json['it'])
   if (invisibleMs < 0 || offsets.length > POINT_MESSAGES_MAX) return null
   const done = Number(json['bm'] ?? 0) | 0
   const isSuspended = json['sp'] === true
@@ -157,19 +158,19 @@ export function readReviveRecord(body: string): ReviveRecord | null {
 }
 
 function changeOf(json: Record<string, unknown>): { receivedMs?: number; isFailed?: boolean } {
-  const receivedMs = wholeOf(json['rt'])
+  const receivedMs = nonNegativeIntOf(json['rt'])
   return receivedMs < 0 ? {} : { receivedMs, isFailed: json['f'] === true }
 }
 
 function leaseOf(json: Record<string, unknown>): { lease?: Lease } {
   const clientId = textOf(json['lc'])
   if (clientId === '') return {}
-  return { lease: { clientId, bits: Number(json['lb']) | 0, maxMs: wholeOf(json['lm']) } }
+  return { lease: { clientId, bits: Number(json['lb']) | 0, maxMs: nonNegativeIntOf(json['lm']) } }
 }
 
 function copiesOf(places: unknown, offsets: readonly number[]): { copies?: Map<number, number> } {
   if (!Array.isArray(places)) return {}
-  const entries = offsets.map((offset, index) => [offset, wholeOf(places[index])] as const)
+  const entries = offsets.map((offset, index) => [offset, nonNegativeIntOf(places[index])] as const)
   return { copies: new Map(entries.filter(([, position]) => position > 0)) }
 }
 
@@ -178,8 +179,8 @@ function orderOf(json: Record<string, unknown>): OrderFields | null {
   if (!Array.isArray(times) || !Array.isArray(visibleAtMs)) return null
   return {
     attemptId: textOf(attemptId),
-    times: times.map(wholeOf),
-    visibleAtMs: visibleAtMs.map(wholeOf),
+    times: times.map(nonNegativeIntOf),
+    visibleAtMs: visibleAtMs.map(nonNegativeIntOf),
   }
 }
 
@@ -188,6 +189,6 @@ function textOf(value: unknown): string {
 }
 
 /** A whole number that is not negative; −1 for everything else. */
-function wholeOf(value: unknown): number {
+function nonNegativeIntOf(value: unknown): number {
   return Number.isSafeInteger(value) && (value as number) >= 0 ? (value as number) : -1
 }

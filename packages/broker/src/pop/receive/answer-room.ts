@@ -51,13 +51,13 @@ export class AnswerRoom {
     this.isScheduled = true
     this.deps.clock.after(TURN_MS, () => {
       this.isScheduled = false
-      if (this.usedBytes < ROOM_BYTES) this.letOneGo()
+      if (this.usedBytes < ROOM_BYTES) this.admitNext()
       this.schedule()
     })
   }
 
   /** The oldest and the newest request take turns, so that one client's burst does not delay those that come after it. */
-  private letOneGo(): void {
+  private admitNext(): void {
     let chosen: PopWaiter | undefined
     for (chosen of this.waiting) if (!this.isTurnOfNewest) break
     if (chosen === undefined) return

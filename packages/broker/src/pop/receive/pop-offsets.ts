@@ -47,12 +47,12 @@ export class PopOffsets {
   }
 
   /**
-   * Like `rest`, but returns −1 when the queue cannot be loaded from disk, as happens at its first use. Other queues can be
+   * Like `remainingCount`, but returns −1 when the queue cannot be loaded from disk, as happens at its first use. Other queues can be
    * read all the same.
    */
   restIfLoaded(queue: PopQueue): number {
     try {
-      return this.rest(queue)
+      return this.remainingCount(queue)
     } catch (err) {
       const { clock, log } = this.deps
       const { queueId, topic } = queue
@@ -66,7 +66,7 @@ export class PopOffsets {
   }
 
   /** Number of messages that the group has not received from the queue yet. Throws when the queue cannot be loaded. */
-  rest(queue: PopQueue): number {
+  remainingCount(queue: PopQueue): number {
     const { store } = this.deps
     const max = store.maxOffset(queue.topic, queue.queueId)
     if (max === 0) return 0

@@ -34,7 +34,7 @@ export async function peek(source: PopSource, header: PeekMessageRequestHeader):
     for (let i = 0; i < section.count; i++) {
       const id = queueIdAt(section, i)
       const queue = deps.inFlight.queue(section.topic, group, id)
-      const rest = deps.offsets.rest(queue)
+      const rest = deps.offsets.remainingCount(queue)
       restNum += rest
       if (rest === 0 || count >= countMax) continue
       const offset = deps.store.maxOffset(section.topic, id) - rest

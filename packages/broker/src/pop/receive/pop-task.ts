@@ -14,7 +14,11 @@ import {
   type MessageFilter,
 } from '@apogee/store'
 import type { Subscription } from '../../clients/subscription.ts'
-import { type AppendedRecord, appendedTo, isInLater } from '../../redelivery/late-record.ts'
+import {
+  type AppendedRecord,
+  appendedTo,
+  awaitAppendOutcome,
+} from '../../redelivery/late-record.ts'
 import { appendRefusal } from '../../send/append-refusal.ts'
 import { CheckPoint, OrderLock, POINT_MESSAGES_MAX, type PopQueue } from '../core/check-point.ts'
 import { NOT_DELIVERED, type OrderedBatch, orderedBatch } from '../core/ordered-batch.ts'
@@ -181,40 +185,40 @@ export class PopTask implements PopWaiter, AckSink {
   stored(token: number, outcome: number): void {
     const piece = this.pieces[token]!
     piece.isStored = isStored(outcome)
-    if (piece.isStored) this.settle(piece)
-    else void this.settleLater(piece)
+    if (piece.isStored) this.onCheckPointStored(piece)
+    else void this.awaitCheckPointOutcome(piece)
     if (--this.storing === 0 && this.isRead) this.finish()
   }
 
   /** The check point is in the log. */
-  private settle({ next, point, replaced }: Piece): void {
+  private onCheckPointStored({ next, point, replaced }: Piece): void {
     const { inFlight, offsets, reviver } = this.source.deps
     const { queue } = point
     queue.storing--
     if (!point.isOrdered && point.epoch === queue.epoch) offsets.commit(queue, next)
     if (replaced !== null) inFlight.finish(replaced.point)
-    inFlight.settle(point)
-    reviver.look()
+    inFlight.markStored(point)
+    reviver.scheduleNext()
   }
 
   /** The check point was not stored in time, so that nobody gets its messages. It may still come into the log. */
-  private async settleLater(piece: Piece): Promise<void> {
+  private async awaitCheckPointOutcome(piece: Piece): Promise<void> {
     const { clock, inFlight, reviveLog } = this.source.deps
     const { point, record, replaced } = piece
     const { queue } = point
-    const isIn = await isInLater(this.source.deps, record, () => reviveLog.isOver)
+    const isIn = await awaitAppendOutcome(this.source.deps, record, () => reviveLog.isOver)
     if (reviveLog.isOver) return
     if (isIn) {
       // The messages come again at once, and not as another attempt.
       point.isSuspended = true
       point.dueMs = clock.monotonicMs()
       if (queue.order?.point === point) queue.order.visibleMs.fill(point.dueMs)
-      return this.settle(piece)
+      return this.onCheckPointStored(piece)
     }
     queue.storing--
     inFlight.finish(point)
     if (queue.order?.point === point) queue.order = replaced
-    queue.takeBack(point)
+    queue.rollBack(point)
   }
 
   private nextQueue(): PopQueue | null {
@@ -303,15 +307,15 @@ export class PopTask implements PopWaiter, AckSink {
     if (queue.epoch !== this.epoch) this.rest++
     else if (result.count > 0) {
       const selected = this.source.unwanted.select(queue, this, result)
-      if (selected !== null) this.take(queue, selected, offset)
+      if (selected !== null) this.addToResponse(queue, selected, offset)
     } else if (result.nextBeginOffset !== offset) {
       this.source.deps.offsets.advance(queue, result.nextBeginOffset)
     } else if (!this.lacksRoom) this.source.unreadable(queue)
-    this.rest += this.source.deps.offsets.rest(queue)
+    this.rest += this.source.deps.offsets.remainingCount(queue)
     if (!this.isSync) this.readOn()
   }
 
-  private take(queue: PopQueue, result: Selected, startOffset: number): void {
+  private addToResponse(queue: PopQueue, result: Selected, startOffset: number): void {
     const { clock, inFlight, reviveLog } = this.source.deps
     const records = result.body!
     const read = offsetsIn(records)

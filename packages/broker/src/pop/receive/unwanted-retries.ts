@@ -39,7 +39,7 @@ export interface Selected extends Pick<GetResult, 'body' | 'bytes' | 'count' | '
 }
 
 /** A request for messages. */
-interface Asker {
+interface PopRequester {
   readonly topic: string
   readonly isOrdered: boolean
   readonly expression: string
@@ -118,7 +118,7 @@ export class UnwantedRetries {
   }
 
   /** Returns the part of the messages that a request takes. Returns null when it has to leave the queue alone. */
-  select(queue: PopQueue, asker: Asker, result: GetResult): Selected | null {
+  select(queue: PopQueue, asker: PopRequester, result: GetResult): Selected | null {
     const { subscription } = asker
     if (subscription.filter === null) return result
     const isRetry = isRetryTopic(queue.topic)
@@ -165,7 +165,7 @@ export class UnwantedRetries {
     return count < 0 ? starts.length : count
   }
 
-  private holdOrdered(queue: PopQueue, asker: Asker, stuck: readonly number[]): null {
+  private holdOrdered(queue: PopQueue, asker: PopRequester, stuck: readonly number[]): null {
     const { clock, groups, offsets, polling, reviver } = this.deps
     const hold = this.holdOf(queue)
     if (hold === null || hold.untilMs > clock.monotonicMs()) {
@@ -187,13 +187,17 @@ export class UnwantedRetries {
     return null
   }
 
-  private hold(queue: PopQueue, { expression, subscription, topic }: Asker, holdMs: number): null {
+  private hold(
+    queue: PopQueue,
+    { expression, subscription, topic }: PopRequester,
+    holdMs: number,
+  ): null {
     const { clock, offsets, polling } = this.deps
     let hold = this.holdOf(queue)
     if (hold === null || hold.untilMs <= clock.monotonicMs()) {
       const startOffset = offsets.next(queue)
       const untilMs = clock.monotonicMs() + holdMs
-      const end = startOffset + offsets.rest(queue)
+      const end = startOffset + offsets.remainingCount(queue)
       hold = { startOffset, lock: queue.order, untilMs, end, askers: new Map() }
       this.holds.set(queue, hold)
       this.untilMs = Math.max(this.untilMs, untilMs)
@@ -224,7 +228,7 @@ export class UnwantedRetries {
     return lookup.get(MessageConst.TAGS)
   }
 
-  private warn({ group }: PopQueue, { expression, topic }: Asker): void {
+  private warn({ group }: PopQueue, { expression, topic }: PopRequester): void {
     const filter = expression.slice(0, 200)
     this.limited.warn('pop_retry_unwanted', { group, topic, filter, hint: UNWANTED })
   }

@@ -47,7 +47,7 @@ export class ReplacedRecords {
     else atTime.set(key, position)
   }
 
-  /** Returns the waiting records that may be old ones. Call `judge` for each, then `forget`. */
+  /** Returns the waiting records that may be old ones. Call `markIfReplaced` for each, then `forget`. */
   candidates(waiting: WaitingTimers): Candidate[] {
     const found: Candidate[] = []
     const all = this.newest
@@ -61,7 +61,7 @@ export class ReplacedRecords {
   }
 
   /** Notes the candidate if it is an old record. `key`: topic and unique key of its message. */
-  judge({ newest, position }: Candidate, key: string): void {
+  markIfReplaced({ newest, position }: Candidate, key: string): void {
     if (position < (newest.get(key) ?? 0)) this.positions.add(position)
   }
 

@@ -31,9 +31,9 @@ test('a queue that ends earlier than before forgets nothing that will be stored 
   const progress = new TimerProgress()
   progress.moveTo(40)
   progress.add({ dueMs: 1000, queueOffset: 50 })
-  progress.cutTo(45)
+  progress.truncateTo(45)
   deepEqual([progress.covers(44, 900), progress.covers(45, 900)], [true, false])
-  progress.cutTo(30)
+  progress.truncateTo(30)
   equal(progress.covers(30, 0), false)
 })
 

@@ -140,7 +140,7 @@ export class TimerProgress {
    * Makes the progress fit a queue that ends at `maxOffset`. After a power cut the queue can end earlier than before, and
    * other messages will get the offsets behind that end.
    */
-  cutTo(maxOffset: number): void {
+  truncateTo(maxOffset: number): void {
     const cut = <T extends { queueOffset: number }>(one: T): T => {
       return { ...one, queueOffset: Math.min(one.queueOffset, maxOffset) }
     }

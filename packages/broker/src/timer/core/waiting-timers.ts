@@ -11,7 +11,7 @@ import { WaitingPlaces } from './waiting-places.ts'
 const RECALL_KEPT_MS = 60_000
 
 /** Returns how much later than its own time a record leaves the table, ms. `flags`: see timer-code.ts of the store. */
-export function keptMs(flags: number): number {
+export function extraDelayMs(flags: number): number {
   return (flags & TIMER_RECALLS) === 0 ? 0 : RECALL_KEPT_MS
 }
 
@@ -66,7 +66,7 @@ export class WaitingTimers {
   /** Adds a record of the timer queue; call this in the order of the queue. `flags`: see timer-code.ts of the store. */
   add(queueOffset: number, dueMs: number, flags: number, position: number, size: number): void {
     this.places.add(queueOffset, position)
-    this.putBack(dueMs + keptMs(flags), position, timerInfo(size, flags))
+    this.putBack(dueMs + extraDelayMs(flags), position, timerInfo(size, flags))
   }
 
   /** Takes the next message out. It counts as waiting until `done` or `putBack` is called for it. */
@@ -83,7 +83,7 @@ export class WaitingTimers {
   forEach(each: (dueMs: number, flags: number, position: number, size: number) => void): void {
     this.table.forEach((dueMs, position, info) => {
       const flags = flagsOfInfo(info)
-      each(dueMs - keptMs(flags), flags, position, sizeOfInfo(info))
+      each(dueMs - extraDelayMs(flags), flags, position, sizeOfInfo(info))
     })
   }
 

@@ -86,9 +86,9 @@ test('op messages that were read decide over halves that are read after them', (
   const it = ledger()
   ok(it.opFound([0, 2]))
   ok(it.isKnown(0) && !it.isKnown(1) && it.isKnown(2))
-  it.placePassed()
+  it.skipOffset()
   it.halfFound(half(1))
-  it.placePassed()
+  it.skipOffset()
   it.advance()
   deepEqual([it.progress, it.pendingCount, it.isEnded(2, 2)], [1, 1, true])
 })
@@ -123,8 +123,8 @@ test('after a restart the newest copy stands for those before it, and its decisi
   equal(it.progress, 1)
   const other = ledger()
   other.opFound([0, 1])
-  other.placePassed()
-  other.placePassed()
+  other.skipOffset()
+  other.skipOffset()
   other.halfFound(half(2, { identity: 0, checkTimes: 2 }))
   deepEqual([other.pendingCount, other.progress], [0, 0])
   other.advance()
@@ -221,7 +221,7 @@ class Model {
     const { it } = this
     while (it.opScanned < this.ops.length && it.opFound(this.ops[it.opScanned]!));
     while (it.scanned < this.halves.length) {
-      if (it.isKnown(it.scanned)) it.placePassed()
+      if (it.isKnown(it.scanned)) it.skipOffset()
       else if (it.isFull) break
       else it.halfFound(this.halves[it.scanned]!)
     }

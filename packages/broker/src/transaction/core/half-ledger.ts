@@ -162,11 +162,11 @@ export class HalfLedger {
       return
     }
     if (known !== undefined) this.mark(known.offset, LEFT)
-    this.keep(half)
+    this.addPending(half)
   }
 
   /** Moves `scanned` past an offset whose state is known, or where no half message can be read. */
-  placePassed(): void {
+  skipOffset(): void {
     if (this.at(this.read) === UNKNOWN) this.mark(this.read, LEFT)
     this.read++
   }
@@ -193,7 +193,7 @@ export class HalfLedger {
   renewed(half: Half, copy: Half, forget: boolean): void {
     this.mark(half.offset, LEFT)
     this.pending.delete(half.identity)
-    if (!forget && !this.isEnded(half.identity, half.offset)) this.keep(copy)
+    if (!forget && !this.isEnded(half.identity, half.offset)) this.addPending(copy)
   }
 
   /** Forgets a half message that was moved to TRANS_CHECK_MAX_TIME_TOPIC or cannot be read. */
@@ -249,19 +249,19 @@ export class HalfLedger {
   private end(offset: number): void {
     const wasKept = this.at(offset) === KEPT
     this.mark(offset, ENDED)
-    const known = this.pending.get(offset) ?? (wasKept ? this.keptAt(offset) : undefined)
+    const known = this.pending.get(offset) ?? (wasKept ? this.pendingAt(offset) : undefined)
     if (known === undefined) return
     this.mark(known.offset, ENDED)
     this.pending.delete(known.identity)
   }
 
   /** Finds a half message by its newest copy: Apache's op messages name that copy only, not the identity. */
-  private keptAt(offset: number): Half | undefined {
+  private pendingAt(offset: number): Half | undefined {
     for (const half of this.pending.values()) if (half.offset === offset) return half
     return undefined
   }
 
-  private keep(half: Half): void {
+  private addPending(half: Half): void {
     this.pending.delete(half.identity)
     this.pending.set(half.identity, half)
     this.mark(half.offset, KEPT)

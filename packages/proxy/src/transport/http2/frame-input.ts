@@ -31,7 +31,7 @@ export class FrameInput {
       const left = bytes.length - at
       const size = left < FRAME_HEAD ? FRAME_HEAD : frameSize(bytes, at)
       if (size > FRAME_HEAD + FRAME_PAYLOAD_MAX) return receiver.frameTooLarge(size)
-      if (left < size) return this.keep(bytes.subarray(at), size)
+      if (left < size) return this.bufferPartial(bytes.subarray(at), size)
       this.deliver(bytes, at, at + size)
       at += size
     }
@@ -41,7 +41,7 @@ export class FrameInput {
     this.partial = null
   }
 
-  private keep(bytes: Buffer, size: number): void {
+  private bufferPartial(bytes: Buffer, size: number): void {
     this.partial = Buffer.allocUnsafe(size)
     this.partialSize = bytes.copy(this.partial)
   }
@@ -58,7 +58,7 @@ export class FrameInput {
       const size = frameSize(partial, 0)
       this.partial = null
       if (size > FRAME_HEAD + FRAME_PAYLOAD_MAX) this.receiver.frameTooLarge(size)
-      else if (size > partial.length) this.keep(partial, size)
+      else if (size > partial.length) this.bufferPartial(partial, size)
       else this.deliver(partial, 0, size)
     }
     return taken

@@ -73,7 +73,7 @@ export class HeaderDecoder {
   private readHeader(): boolean {
     const first = this.bytes[this.at]!
     if (first >= 0x80) {
-      this.look(this.integer(7))
+      this.loadIndexed(this.integer(7))
       return true
     }
     if (first >= 0x40) {
@@ -98,12 +98,12 @@ export class HeaderDecoder {
     if (index === 0) {
       this.name = this.text()
       this.traits = nameTraits(this.name)
-    } else this.look(index)
+    } else this.loadIndexed(index)
     this.value = this.text()
     this.traits = headerTraits(this.traits & NAME_TRAITS, this.value)
   }
 
-  private look(index: number): void {
+  private loadIndexed(index: number): void {
     const known = index <= STATIC_COUNT ? STATIC_HEADERS[index - 1] : undefined
     const place = this.names.length - (index - STATIC_COUNT)
     if (known !== undefined) {

@@ -12,7 +12,7 @@ import { MessageWriter } from '../message-writer.ts'
 import { type BacklogQueue, mergedBacklog } from './backlog.ts'
 import { LiveTail, type TailTrouble } from './live-tail.ts'
 import type { TailFilter } from './queue-tail.ts'
-import { RouteLook } from './route-look.ts'
+import { RouteWatcher } from './route-watcher.ts'
 import { StartedQueue } from './started-queue.ts'
 
 export interface TailFlags extends ConnectionFlags, MessageOutputFlags {
@@ -63,7 +63,7 @@ export async function tail(
     const isOver = !flags.follow || (untilMs !== null && untilMs <= io.now())
     if (!isOver && !end.signal.aborted) {
       const timer = untilMs === null ? null : endAt(untilMs - io.now(), end)
-      const route = new RouteLook(async () => {
+      const route = new RouteWatcher(async () => {
         const found = await admin.offsets.queues(named)
         return found.filter((one) => isChosen(one, flags))
       })
@@ -157,7 +157,7 @@ interface Following {
   readonly shower: Shower
   readonly end: AbortController
   readonly trouble: Trouble
-  readonly route: RouteLook
+  readonly route: RouteWatcher
   readonly open: (queue: QueueAt) => StartedQueue
 }
 
@@ -177,14 +177,14 @@ async function follow(
     route.know(source)
     live.add(source)
   }
-  const looking = route.watch(end.signal, (queue) => {
+  const watching = route.watch(end.signal, (queue) => {
     const source = open(queue)
     route.know(source)
     live.add(source)
   })
   await shower.showAll(live.messages())
   end.abort()
-  await looking
+  await watching
 }
 
 /** Reports an error only once for each broker, because brokers are asked again and again. */

@@ -3,15 +3,15 @@ import { sleep } from '../../../cli/sleep.ts'
 import type { StartedQueue } from './started-queue.ts'
 
 /** How often the route is read. */
-const LOOK_MS = 2_000
+const REFRESH_MS = 2_000
 /** How soon the route is read after a queue could not be read. */
-const LOOK_SOON_MS = 200
+const REFRESH_SOON_MS = 200
 
 /**
  * Watches the route of a topic for new queues, and for queues that are read from another broker because their master is
  * away or back.
  */
-export class RouteLook {
+export class RouteWatcher {
   private readonly queues: () => Promise<readonly QueueAt[]>
   private readonly known = new Map<string, StartedQueue>()
   private wake: AbortController = new AbortController()
@@ -34,14 +34,14 @@ export class RouteLook {
   async watch(signal: AbortSignal, added: (queue: QueueAt) => void): Promise<void> {
     while (!signal.aborted) {
       this.wake = new AbortController()
-      await sleep(LOOK_MS, AbortSignal.any([signal, this.wake.signal]))
-      if (this.wake.signal.aborted) await sleep(LOOK_SOON_MS, signal)
+      await sleep(REFRESH_MS, AbortSignal.any([signal, this.wake.signal]))
+      if (this.wake.signal.aborted) await sleep(REFRESH_SOON_MS, signal)
       if (signal.aborted) return
-      await this.look(added)
+      await this.refresh(added)
     }
   }
 
-  private async look(added: (queue: QueueAt) => void): Promise<void> {
+  private async refresh(added: (queue: QueueAt) => void): Promise<void> {
     let queues: readonly QueueAt[]
     try {
       queues = await this.queues()

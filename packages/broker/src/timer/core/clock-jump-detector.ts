@@ -8,7 +8,7 @@ const LATE_MS = 10_000
 const CHANGES_MAX = 8
 
 /** Notices when the wall clock is set. */
-export class SetClock {
+export class ClockJumpDetector {
   private readonly clock: Clock
   private skewMs: number
   /** The changes that followed each other within LATE_MS, the last one first, and when the last one was noticed. */
@@ -21,7 +21,7 @@ export class SetClock {
   }
 
   /** Returns by how much the wall clock was set since the last look, ms; 0 when it was not. */
-  look(): number {
+  detectJump(): number {
     const monotonicMs = this.clock.monotonicMs()
     const skewMs = this.clock.wallMs() - monotonicMs
     const setMs = Math.round(skewMs - this.skewMs)
@@ -31,13 +31,13 @@ export class SetClock {
       return 0
     }
     this.skewMs = skewMs
-    this.changesMs = [setMs, ...(this.wasJustSet ? this.changesMs : [])].slice(0, CHANGES_MAX)
+    this.changesMs = [setMs, ...(this.hasJustJumped ? this.changesMs : [])].slice(0, CHANGES_MAX)
     this.noticedMs = monotonicMs
     return setMs
   }
 
   /** Whether a record that arrives now may be older than the last change. */
-  get wasJustSet(): boolean {
+  get hasJustJumped(): boolean {
     return this.clock.monotonicMs() - this.noticedMs < LATE_MS
   }
 
