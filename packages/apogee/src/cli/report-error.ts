@@ -3,6 +3,7 @@
 import { inspect } from 'node:util'
 import { CommanderError } from 'commander'
 import { ExitCode } from './exit-codes.ts'
+import { systemHint, systemProblem } from './system-error.ts'
 
 /** An error as `-o json` writes it to standard error: see docs/cli/error.schema.json. */
 export interface ErrorReport {
@@ -95,6 +96,15 @@ export function describeError(error: unknown): DescribedError {
   if (error instanceof CommanderError) return describeUsage(error)
   const { code, message, hint, exitCode, mayBeStored, responseCode, retriable } = membersOf(error)
   const stack = stackOf(error)
+  const problem = systemProblem(error)
+  if (problem !== null) {
+    const report = {
+      code: problem.code,
+      message: `${message}: ${problem.reason}`,
+      hint: problem.hint,
+    }
+    return { report, exitCode: ExitCode.FAILURE, stack, isUnexpected: false }
+  }
   if (typeof code !== 'string' || !isOurs(code)) {
     return {
       report: { code: 'INTERNAL', message },
@@ -103,7 +113,8 @@ export function describeError(error: unknown): DescribedError {
       isUnexpected: true,
     }
   }
-  const advice = typeof hint === 'string' ? hint : hintFor(code, mayBeStored)
+  const advice =
+    typeof hint === 'string' ? hint : (hintFor(code, mayBeStored) ?? systemHint(error, code))
   return {
     report: {
       code,
@@ -149,8 +160,8 @@ function oneLine(text: string): string {
 }
 
 /**
- * Whether a code is one of this product: UPPER_SNAKE with a prefix. Node's own codes (ENOENT, ERR_…) belong to errors
- * that no code has handled, which is a bug.
+ * Whether a code is one of this product: UPPER_SNAKE with a prefix. Node's own codes (EBADF, ERR_…) belong to errors
+ * that no code has handled, which is a bug, unless `systemProblem` explains them.
  */
 function isOurs(code: string): boolean {
   return /^[A-Z][A-Z0-9]*_[A-Z0-9_]+$/.test(code) && !code.startsWith('ERR_')

@@ -12,6 +12,7 @@ const BESIDE: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   start: { '--namesrv-port': '0', '--port': '0', '--store': 'store-2' },
   broker: { '--port': '0', '--store': 'store-2' },
   namesrv: { '--port': '0' },
+  proxy: { '--port': '0' },
 }
 
 /** Explains an error of a start. Returns null when a port or store in use is not the cause, and for other commands. */
@@ -39,6 +40,12 @@ export function startProblem(error: unknown, io: Pick<CliIo, 'words'>): StartPro
     }
   }
   const message = `port ${cause.port} of ${cause.address} is in use by another program`
+  if (code === 'GRPC_BIND_FAILED' && command !== 'proxy') {
+    return {
+      message,
+      hint: 'grpcServerPort sets the port for gRPC clients: 0 takes any free one, and -1 none',
+    }
+  }
   const options = code === 'HTTP_BIND_FAILED' ? { '--http-port': '0' } : beside
   const hint = `is an \`apogee ${command}\` running already? ${again(command, rest, options)} starts one beside it, on free ports`
   return { message, hint }

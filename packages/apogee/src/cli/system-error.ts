@@ -1,0 +1,152 @@
+// Explains the errors of system calls that ordinary mistakes cause: a wrong owner, a wrong path, a full disk, a port
+// that needs privileges. They are no bugs, so they get a stable code and a hint instead of a stack.
+import { readFileSync, type Stats, statSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
+
+export interface SystemProblem {
+  readonly code: string
+  /** What is wrong, for example `/data belongs to root (mode 755), and this process runs as apogee`. */
+  readonly reason: string
+  readonly hint: string
+}
+
+interface SystemError {
+  readonly code?: unknown
+  readonly cause?: unknown
+  readonly path?: unknown
+  /** Node names the failed call in `syscall`, and a DiskError in `call`. */
+  readonly syscall?: unknown
+  readonly call?: unknown
+}
+
+type Explain = (path: string) => SystemProblem
+
+const denied: Explain = (path) => ({
+  code: 'FILE_PERMISSION_DENIED',
+  reason: ownerAndUser(path),
+  hint: 'give this user access with chown or chmod, run as the owner, or name another path',
+})
+const noFolder: Explain = (path) => {
+  const found = nearestExisting(path)
+  const isFile = found?.stats.isDirectory() === false
+  const reason = isFile ? `${found.path} is a file, not a folder` : 'the path is in use'
+  return { code: 'FILE_WRONG_TYPE', reason, hint: 'name another path, or move the file away' }
+}
+const diskFull = fixed(
+  'DISK_FULL',
+  'the disk or its quota is full',
+  'free space on it (df -h, df -i), or name a folder on another disk',
+)
+const openFiles = fixed(
+  'TOO_MANY_OPEN_FILES',
+  'the limit of open files is reached',
+  'raise it with ulimit -n, or with LimitNOFILE in systemd',
+)
+const BY_ERRNO: Readonly<Record<string, Explain>> = {
+  EACCES: denied,
+  EPERM: denied,
+  EEXIST: noFolder,
+  ENOTDIR: noFolder,
+  EISDIR: fixed(
+    'FILE_WRONG_TYPE',
+    'it is a folder, not a file',
+    'name a file, or move the folder away',
+  ),
+  ENOENT: fixed(
+    'FILE_NOT_FOUND',
+    'the path does not exist',
+    'check the path; a relative one begins at the working folder',
+  ),
+  ELOOP: fixed(
+    'FILE_PATH_INVALID',
+    'a symbolic link cannot be followed',
+    'check the links in the path',
+  ),
+  ENAMETOOLONG: fixed('FILE_PATH_INVALID', 'the path is too long', 'name a shorter path'),
+  EROFS: fixed(
+    'DISK_READ_ONLY',
+    'the file system is read-only',
+    'mount it for writing, or name a folder on another one',
+  ),
+  ENOSPC: diskFull,
+  EDQUOT: diskFull,
+  EFBIG: fixed(
+    'FILE_TOO_LARGE',
+    'the file exceeds the limit of file sizes',
+    'raise it with ulimit -f, or with LimitFSIZE in systemd',
+  ),
+  EIO: fixed(
+    'DISK_FAILED',
+    'the disk reports an error',
+    'the log of the kernel (dmesg) has the details',
+  ),
+  EMFILE: openFiles,
+  ENFILE: openFiles,
+}
+const NOT_OWN_ADDRESS =
+  '--host (bindAddress) and --http-host take an address of this machine, or 0.0.0.0; the address for clients is brokerIP1'
+const BIND_HINTS: Readonly<Record<string, string>> = {
+  EACCES: 'a port below 1024 needs root or CAP_NET_BIND_SERVICE; choose a higher one',
+  EADDRINUSE: 'stop the program that uses the port, or choose another port',
+  EADDRNOTAVAIL: NOT_OWN_ADDRESS,
+  EAFNOSUPPORT: NOT_OWN_ADDRESS,
+  EAI_AGAIN: NOT_OWN_ADDRESS,
+  EINVAL: NOT_OWN_ADDRESS,
+  ENOTFOUND: NOT_OWN_ADDRESS,
+}
+const CAUSES_MAX = 8
+
+function fixed(code: string, reason: string, hint: string): Explain {
+  return () => ({ code, reason, hint })
+}
+
+/** Explains an error of a system call. Returns null for other errors, and for those that only a bug causes. */
+export function systemProblem(error: unknown): SystemProblem | null {
+  const { call, code, path, syscall } = (error ?? {}) as SystemError
+  const explain = typeof code === 'string' ? BY_ERRNO[code] : undefined
+  if (explain === undefined || (call ?? syscall) === undefined) return null
+  // These two explanations are about a file, but sockets and signals fail with the same codes.
+  if (typeof path !== 'string' && (explain === denied || explain === noFolder)) return null
+  return explain(String(path))
+}
+
+/** Returns the hint for an error of this product with this `code`, when a system call has caused it. */
+export function systemHint(error: unknown, code: string): string | null {
+  let { cause } = error as SystemError
+  for (let depth = 0; depth < CAUSES_MAX && cause instanceof Error; depth++) {
+    const bindHint = BIND_HINTS[String((cause as SystemError).code)]
+    if (code.endsWith('_BIND_FAILED') && bindHint !== undefined) return bindHint
+    const problem = systemProblem(cause)
+    if (problem !== null) return `${problem.reason}: ${problem.hint}`
+    cause = cause.cause
+  }
+  return null
+}
+
+function ownerAndUser(path: string): string {
+  const found = nearestExisting(path)
+  const uid = process.geteuid?.()
+  if (found === null || uid === undefined) return 'access is denied'
+  const mode = (found.stats.mode & 0o777).toString(8)
+  return `${found.path} belongs to ${userName(found.stats.uid)} (mode ${mode}), and this process runs as ${userName(uid)}`
+}
+
+/** Returns the path itself, or else the nearest folder above it that this user can see. */
+function nearestExisting(start: string): { path: string; stats: Stats } | null {
+  const path = resolve(start)
+  try {
+    return { path, stats: statSync(path) }
+  } catch {
+    return dirname(path) === path ? null : nearestExisting(dirname(path))
+  }
+}
+
+function userName(uid: number): string {
+  try {
+    const entry = new RegExp(`^([^:\\n]+):[^:\\n]*:${uid}:`, 'm')
+    return entry.exec(readFileSync('/etc/passwd', 'utf8'))?.[1] ?? `uid ${uid}`
+  } catch {
+    // Some containers have no list of users.
+    return `uid ${uid}`
+  }
+}
