@@ -163,13 +163,13 @@ test('a store that cannot be closed ends TERM with 1, and the next start recover
   mkdirSync(checkpoint)
   run.kill('SIGTERM')
   equal(await run.ended, 1)
-  const errors = run.log.filter(({ level }) => level === 50)
+  const errors = run.log.filter(({ level }) => level === 'error')
   deepEqual(
     errors.map(({ event }) => event),
     ['stop_failed'],
     run.everything(),
   )
-  match(String(errors[0]?.['msg']), /not everything was written: the store .* EISDIR/)
+  match(JSON.stringify(errors[0]?.['err']), /not everything was written: the store .* EISDIR/)
   equal(run.events('shutdown_finished')[0]?.['clean'], false)
   ok(existsSync(join(store, 'abort')))
 

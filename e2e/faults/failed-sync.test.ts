@@ -76,7 +76,7 @@ async function failUnderLoad(
 /** Matches the log line for operators: which call failed on which file, and why. */
 function failureOf(error: string): RegExp {
   const code = '"event":"store_failed","code":"STORE_(SYNC|WRITE)_FAILED"'
-  return new RegExp(`"level":50.*${code}.*${error} [^ ]*commitlog`)
+  return new RegExp(`"level":"error".*${code}.*${error} [^ ]*commitlog`)
 }
 
 const failedCalls: readonly FailedCall[] = [

@@ -96,7 +96,7 @@ export class Victim {
   complaints(): string[] {
     const lines = this.log()
       .split('\n')
-      .filter((line) => /"level":[56]0/.test(line))
+      .filter((line) => /"level":"error"/.test(line))
     return lines.slice(-10)
   }
 

@@ -6,8 +6,8 @@ import { RunningProcess, temporaryFolder } from '../harness/processes.ts'
 import { type NodeVersion, nodeEnvironment } from './tools.ts'
 
 const START_LIMIT_MS = 60_000
-/** Matches log lines of pino's levels for errors. A broker can end normally although its store has reported an error. */
-const ERROR_LINE = /"level":[56]0/
+/** Matches log lines of errors. A broker can end normally although its store has reported an error. */
+const ERROR_LINE = /"level":"error"/
 const FREE_PORTS = ['--port', '0', '--namesrv-port', '0', '--http-port', '0']
 
 interface InstalledServer extends AsyncDisposable {

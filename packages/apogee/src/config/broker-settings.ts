@@ -1,5 +1,6 @@
 import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
+import { brokerLabel } from '@apogee/base'
 import { BrokerConfig, brokerConfigTable, startRefusals } from '@apogee/broker'
 import { homeFolder } from '@apogee/env/node'
 import { type ConfEntry, readConfFile } from './conf-file.ts'
@@ -51,6 +52,12 @@ export function brokerSettings(sources: BrokerSources): BrokerSettings {
     ...templateProblems({ entries, origins }, brokerConfigTable),
   )
   return { config, problems: placed, entries, origins }
+}
+
+/** Returns the name under which the broker writes its log lines. */
+export function labelOf({ config: { values } }: BrokerSettings): string {
+  const memberId = values.enableDLegerCommitLog ? values.dLegerSelfId : null
+  return brokerLabel(values.brokerName, values.brokerId, memberId)
 }
 
 /** Makes the paths of the store absolute. Relative ones begin at the working folder, as in Java. */

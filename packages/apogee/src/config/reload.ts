@@ -1,6 +1,8 @@
 import type { Logger } from '@apogee/base'
 import { formatProblem, type PlacedProblem } from './placed-problem.ts'
 
+const NOT_RELOADED = 'The configuration could not be reloaded, and stays as it was'
+
 /** A configuration that was read again. */
 export interface Reread {
   entries: ReadonlyMap<string, string>
@@ -40,13 +42,13 @@ export class ConfigReload {
     try {
       fresh = this.target.read()
     } catch (error) {
-      this.log.error({ event: 'config_reload_failed', part: name, err: error })
+      this.log.error({ event: 'config_reload_failed', part: name, err: error }, NOT_RELOADED)
       return
     }
     const problem = fresh.problems.find(({ severity }) => severity === 'error')
     if (problem !== undefined) {
       const fields = { event: 'config_reload_failed', part: name, code: problem.code }
-      this.log.error(fields, formatProblem(problem))
+      this.log.error(fields, `${NOT_RELOADED}: ${formatProblem(problem)}`)
       return
     }
     this.take(fresh)
@@ -61,14 +63,21 @@ export class ConfigReload {
       // Unknown keys have no value.
       if (value === undefined) continue
       if (this.target.isReloadable(key)) changes.set(key, value)
-      else this.log.warn({ event: 'config_change_waits_for_restart', part, key })
+      else
+        this.log.warn(
+          { event: 'config_change_waits_for_restart', part, key },
+          'A changed key takes effect only after a restart',
+        )
     }
     const failure = changes.size === 0 ? null : this.target.update(changes)
     if (failure !== null) {
-      this.log.error({ event: 'config_reload_failed', part, reason: failure })
+      this.log.error({ event: 'config_reload_failed', part, reason: failure }, NOT_RELOADED)
       return
     }
     this.last = entries
-    this.log.info({ event: 'config_reloaded', part, changes: Object.fromEntries(changes) })
+    this.log.info(
+      { event: 'config_reloaded', part, changes: Object.fromEntries(changes) },
+      'The configuration is reloaded',
+    )
   }
 }

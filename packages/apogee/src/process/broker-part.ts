@@ -57,7 +57,8 @@ export async function startBroker(
   const file = sources.path === undefined ? null : new ConfFileWriter(sources.path, deps.env)
   if (values.bindAddress === ANYWHERE && !settings.entries.has('bindAddress')) {
     const fields = { event: 'listens_everywhere', brokerIP1: values.brokerIP1 }
-    const text = `the broker listens on ${ANYWHERE}, since clients are told ${values.brokerIP1}: bindAddress changes that`
+    const text =
+      'The broker listens on all addresses, because bindAddress is not set and brokerIP1 is not a loopback address'
     deps.log.info(fields, text)
   }
   checkOpenFiles(values.connectionsMax, deps.log)
@@ -180,7 +181,7 @@ class RunningBroker {
     const { port } = await this.starting!
     log.warn(
       { event: 'broker_restart', port },
-      'the broker starts anew, to bring its log together with that of a replica',
+      'The broker restarts within its process, to reconcile its commit log with that of a replica',
     )
     // Use the current values and do not read the file again: what was changed at runtime stays, and what needs a
     // restart of the process still waits for it.
@@ -188,9 +189,12 @@ class RunningBroker {
     this.broker = this.make(BrokerConfig.of({ ...values, listenPort: port }))
     try {
       await this.start()
-      log.info({ event: 'broker_restarted', port })
+      log.info({ event: 'broker_restarted', port }, 'The broker has restarted within its process')
     } catch (err) {
-      log.error({ event: 'broker_restart_failed', err })
+      log.error(
+        { event: 'broker_restart_failed', err },
+        'The broker could not restart, so the process exits',
+      )
       failed()
     }
   }

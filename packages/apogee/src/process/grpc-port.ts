@@ -47,7 +47,10 @@ export async function startGrpcPort(
     const { message } = cause as Error
     const text = `cannot listen on ${host}:${port} for gRPC clients: ${message}`
     if (isPortAsked) throw new ApogeeError('GRPC_BIND_FAILED', text, { cause })
-    deps.log.warn({ event: 'grpc_port_taken', port }, `${text}; grpcServerPort sets another port`)
+    deps.log.warn(
+      { event: 'grpc_port_taken', port },
+      `The default gRPC port cannot be opened, so gRPC clients are not served: ${message}`,
+    )
     return null
   }
   return {
@@ -70,7 +73,11 @@ function proxyHeaderOptions(balancers: string, { env, log }: GrpcPortDeps): Prox
   return {
     isBalancer: (address) => filter.allows(address),
     refused: (address, reason) => {
-      limited.warn('proxy_header_refused', { address, reason, key: 'proxyProtocolAllowedPeers' })
+      limited.warn(
+        'proxy_header_refused',
+        { address, reason, key: 'proxyProtocolAllowedPeers' },
+        'A gRPC connection is closed because of its PROXY protocol header',
+      )
     },
   }
 }
@@ -143,7 +150,10 @@ class GrpcPort {
     try {
       this.served = await this.load()
     } catch (error) {
-      this.deps.log.error({ event: 'grpc_failed', err: error }, 'gRPC clients cannot be served')
+      this.deps.log.error(
+        { event: 'grpc_failed', err: error },
+        'The gRPC server could not be loaded; its waiting connections are closed',
+      )
       this.loading = null
     }
     const early = [...this.early]

@@ -1,4 +1,9 @@
-import { type Logger, type LoggerOptions, pino, stdTimeFunctions } from 'pino'
+import { hostname } from 'node:os'
+import { type Logger, pino, stdTimeFunctions } from 'pino'
+import { streamOutput } from '../cli/io.ts'
+import { describeError } from '../cli/report-error.ts'
+import { startProblem } from '../cli/start-problem.ts'
+import { type LogLine, textOf } from './log-text.ts'
 
 export type LogFormat = 'auto' | 'json' | 'pretty'
 
@@ -7,30 +12,45 @@ export interface LogOptions {
   format: LogFormat
 }
 
-/** Creates the logger of the process. It writes JSON lines to stdout, or readable lines to a terminal. */
-export async function createLogger(options: LogOptions): Promise<Logger> {
-  const settings: LoggerOptions = {
-    level: options.level,
-    base: null,
-    timestamp: stdTimeFunctions.isoTime,
-  }
-  // A closed pipe or a terminal that is gone must not stop a broker.
-  process.stdout.on('error', ignore)
-  const pretty = options.format === 'pretty' || (options.format === 'auto' && process.stdout.isTTY)
-  if (!pretty) {
+/** The log output of the process: JSON lines on stdout, or lines of text on a terminal. docs/LOGS.md shows both. */
+export class ProcessLog {
+  /** Name under which the process writes its own lines. A broker sets it as soon as it has read its configuration. */
+  node: string
+  private readonly root: Logger
+  private readonly isText: boolean
+
+  constructor({ format, level }: LogOptions, node: string) {
+    this.node = node
     const lines = pino.destination({ fd: 1, sync: true })
+    // A closed pipe or a terminal that is gone must not stop a broker.
     lines.on('error', ignore)
-    return pino(settings, lines)
+    const out = streamOutput(process.stdout, process.env)
+    this.isText = format === 'pretty' || (format === 'auto' && out.isTerminal)
+    const text = { write: (json: string) => lines.write(textOf(JSON.parse(json) as LogLine, out)) }
+    const settings = {
+      level,
+      base: { hostname: hostname() },
+      timestamp: stdTimeFunctions.isoTime,
+      formatters: { level: (name: string) => ({ level: name }) },
+    }
+    this.root = pino(settings, this.isText ? text : lines)
   }
-  const { default: build } = await import('pino-pretty')
-  const pipe = build({
-    sync: true,
-    ignore: 'pid,hostname',
-    translateTime: 'SYS:HH:MM:ss.l',
-    singleLine: true,
-  })
-  pipe.on('error', ignore)
-  return pino(settings, pipe)
+
+  /** Returns a logger whose lines have `node` as their writer. */
+  of(node: string = this.node): Logger {
+    return this.root.child({ node })
+  }
+
+  /** Logs the error that ends a start, for collectors of JSON lines. People read it on stderr. */
+  startFailed(error: unknown): void {
+    if (this.isText) return
+    const { isUnexpected, report } = describeError(error)
+    const words = process.argv.slice(2)
+    const { code, hint, message } = { ...report, ...startProblem(error, { words }) }
+    const log = this.of()
+    const fields = { event: 'start_failed', code, hint, err: isUnexpected ? error : undefined }
+    log.error(fields, `The server could not start: ${message}`)
+  }
 }
 
 function ignore(): void {

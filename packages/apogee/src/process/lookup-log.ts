@@ -9,13 +9,21 @@ const NAMES_MAX = 1_024
 export function lookupLog(log: Logger): (problem: LookupProblem) => void {
   const loggedMs = new Map<string, number>()
   return ({ elapsedMs, error, host }) => {
-    const event = error === null ? 'dns_lookup_slow' : 'dns_lookup_failed'
-    const key = `${event} ${host}`
+    const key = `${error === null ? 'slow' : 'failed'} ${host}`
     const nowMs = performance.now()
     if (nowMs - (loggedMs.get(key) ?? Number.NEGATIVE_INFINITY) < AGAIN_MS) return
     if (loggedMs.size >= NAMES_MAX) loggedMs.clear()
     loggedMs.set(key, nowMs)
-    const text = error?.message ?? `the DNS lookup of ${host} took ${elapsedMs} ms`
-    log.warn({ event, host, elapsedMs }, text)
+    if (error === null) {
+      log.warn(
+        { event: 'dns_lookup_slow', host, elapsedMs },
+        'A DNS lookup was slow, and delayed connections to this host',
+      )
+      return
+    }
+    log.warn(
+      { event: 'dns_lookup_failed', host, elapsedMs },
+      `A DNS lookup failed: ${error.message}`,
+    )
   }
 }

@@ -15,7 +15,8 @@ export function checkOpenFiles(
 ): void {
   if (openFilesMax >= connectionsMax + OTHER_FILES) return
   const fields = { event: 'open_files_few', openFilesMax, connectionsMax }
-  const text = `the system gives this process ${openFilesMax} open files, and each connection needs one: connectionsMax=${connectionsMax} cannot be reached; raise the limit (ulimit -n, LimitNOFILE in systemd)`
+  const text =
+    'The limit of open files is too low for connectionsMax; raise it with ulimit -n or LimitNOFILE'
   log.warn(fields, text)
 }
 

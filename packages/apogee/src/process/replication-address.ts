@@ -25,7 +25,10 @@ export async function withReplicationAddress(
   const own = Object.values(networkInterfaces()).flatMap((all) => all ?? [])
   const address = named.find((one) => own.some((card) => card.address === one))
   if (address === undefined) return net
-  log.info({ event: 'listens_for_replication', address, bindAddress })
+  log.info(
+    { event: 'listens_for_replication', address, bindAddress },
+    'The broker also listens on the address at which other brokers replicate from it',
+  )
   return {
     listen: listenAlso(net, address),
     connect: (options) => net.connect(options),

@@ -2,7 +2,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { keyValue, port } from '../cli/options.ts'
 import type { Flag } from '../config/sources.ts'
 import type { TlsFlags } from '../tls/tls-settings.ts'
-import type { LogFormat } from './logging.ts'
+import type { LogFormat, ProcessLog } from './logging.ts'
+import { type PrintFlags, printFormat } from './print-options.ts'
 
 /** Options of all commands that run a server. */
 export interface ServerOptions extends TlsFlags {
@@ -63,6 +64,30 @@ export function addServerOptions(command: Command): Command {
       seconds,
       30,
     )
+}
+
+/**
+ * Returns the action of a server command. It opens the log under the name `node`, calls `run`, and logs the error that
+ * ends the start.
+ */
+export function serverAction<
+  Options extends ServerOptions & PrintFlags & { printLogEnd?: boolean },
+>(
+  node: string,
+  run: (options: Options, output: ProcessLog) => Promise<void>,
+): (options: Options) => Promise<void> {
+  return async (options) => {
+    const logging = await import('./logging.ts')
+    const { logFormat: format, logLevel: level } = options
+    const output = new logging.ProcessLog({ format, level }, node)
+    const isStart = printFormat(options) === null && options.printLogEnd !== true
+    try {
+      await run(options, output)
+    } catch (error) {
+      if (isStart) output.startFailed(error)
+      throw error
+    }
+  }
 }
 
 /**

@@ -14,7 +14,6 @@ import type { AdminHttp } from '../http/admin-http.ts'
 import { programVersion } from '../own-package.ts'
 import type { TlsPorts } from '../tls/process-tls.ts'
 import { announce } from './banner.ts'
-import { createLogger } from './logging.ts'
 import { lookupLog } from './lookup-log.ts'
 import type { ServerOptions } from './server-options.ts'
 import { Shutdown, type Stoppable } from './shutdown.ts'
@@ -84,7 +83,9 @@ export class ServerProcess {
   private isStarted = false
   private left = false
 
-  private constructor(options: ServerOptions, defaultHttpPort: number | null, log: Logger) {
+  /** `defaultHttpPort` is used when there is no `--http-port`; with null there are no probes then. */
+  constructor(options: ServerOptions, log: Logger, defaultHttpPort: number | null = null) {
+    if (options.portsFile !== undefined) removePortsFile(options.portsFile)
     this.options = options
     this.defaultHttpPort = defaultHttpPort
     this.log = log
@@ -104,30 +105,21 @@ export class ServerProcess {
     this.shutdown.listen()
   }
 
-  /**
-   * Makes the process with its logger. `defaultHttpPort` is used when there is no `--http-port`; with null there are no
-   * probes then.
-   */
-  static async create(
-    options: ServerOptions,
-    defaultHttpPort: number | null = null,
-  ): Promise<ServerProcess> {
-    if (options.portsFile !== undefined) removePortsFile(options.portsFile)
-    const { logFormat: format, logLevel: level } = options
-    return new ServerProcess(options, defaultHttpPort, await createLogger({ level, format }))
-  }
-
   /** Logs the problems of a configuration. Ends the process when the configuration cannot be used. */
-  report(problems: readonly PlacedProblem[]): void {
+  report(problems: readonly PlacedProblem[], log: Logger = this.log): void {
     for (const problem of problems) {
       const place = problem.origin?.name
       const fields = { event: 'config_problem', code: problem.code, key: problem.key, place }
-      if (problem.severity === 'error') this.log.error(fields, formatProblem(problem))
-      else if (problem.severity === 'warning') this.log.warn(fields, formatProblem(problem))
-      else this.log.debug(fields, formatProblem(problem))
+      const text = `The configuration has a problem: ${formatProblem(problem)}`
+      if (problem.severity === 'error') log.error(fields, text)
+      else if (problem.severity === 'warning') log.warn(fields, text)
+      else log.debug(fields, text)
     }
     if (!isFatal(problems, this.options.strict)) return
-    this.log.error({ event: 'config_invalid' }, 'the configuration cannot be used')
+    log.error(
+      { event: 'config_invalid' },
+      'The configuration cannot be used, so the server does not start',
+    )
     process.exit(ExitCode.CONFIG)
   }
 
@@ -152,11 +144,14 @@ export class ServerProcess {
   }
 
   /** Adds a part. Parts stop in reverse order, so that the HTTP port answers probes to the end. */
-  add(part: Part): void {
+  add(part: Part, log: Logger = this.log): void {
     this.parts.push(part)
     if (isLoopbackHost(part.host)) return
     const fields = { event: 'no_access_control', part: part.name, host: part.host }
-    this.log.warn(fields, 'whoever reaches this address can read, write and administer everything')
+    log.warn(
+      fields,
+      'There is no access control: anyone who reaches this address can read, write and administer everything',
+    )
   }
 
   /** Opens the HTTP port, runs `start`, then reports that all parts serve. Rejects with the error of `start`. */
@@ -181,7 +176,7 @@ export class ServerProcess {
       addresses.push({ what: 'http', address: `http://${this.options.httpHost}:${port}/readyz` })
       // Warn only now: when a second process fails for its store or another port, that is the error to read.
       if (this.options.httpPort === undefined && port !== this.defaultHttpPort) {
-        const text = `port ${this.defaultHttpPort} is taken: probes are on another one`
+        const text = `The default HTTP port is in use, so probes and metrics are served on port ${port}`
         this.log.warn({ event: 'http_port_taken', port: this.defaultHttpPort }, text)
       }
     }

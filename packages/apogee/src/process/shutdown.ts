@@ -85,11 +85,17 @@ export class Shutdown {
         this.begin('SIGHUP', 0)
         return
       }
-      log.info({ event: 'reload' })
+      log.info(
+        { event: 'reload' },
+        'SIGHUP received: the configuration and TLS files are read again',
+      )
       for (const task of this.reloads) task()
     })
     process.on('SIGUSR2', () => {
-      log.info({ event: 'leaving' }, 'clients are sent elsewhere; end me when they are gone')
+      log.info(
+        { event: 'leaving' },
+        'SIGUSR2 received: clients are sent to other servers; stop the process when they have left',
+      )
       for (const task of this.leaves) task()
     })
     this.followLauncher()
@@ -101,20 +107,26 @@ export class Shutdown {
     const isFailure = exitCode === ExitCode.FAILURE
     if (this.stopping) {
       if (!isFailure && performance.now() - this.startedMs < SAME_SIGNAL_MS) return
-      log.warn({ event: 'shutdown_forced', reason }, 'ending at once')
+      log.warn(
+        { event: 'shutdown_forced', reason },
+        'The shutdown is interrupted, and the process exits at once',
+      )
       process.exit(exitCode === 0 ? 1 : exitCode)
     }
     this.startedMs = performance.now()
     this.hasFailed = isFailure
     const graceMs = isFailure ? 0 : this.graceMs
-    log.info({ event: 'shutdown_started', reason, graceMs })
+    log.info({ event: 'shutdown_started', reason, graceMs }, 'The process is shutting down')
     const limit = setTimeout(() => {
-      log.error({ event: 'shutdown_timeout' }, 'draining took too long')
+      log.error(
+        { event: 'shutdown_timeout' },
+        'The shutdown timed out, and the process exits at once',
+      )
       process.exit(1)
     }, graceMs + WRITES_MS)
     limit.unref()
     void this.stopAll(graceMs).then((clean) => {
-      log.info({ event: 'shutdown_finished', clean })
+      log.info({ event: 'shutdown_finished', clean }, 'The shutdown is finished')
       process.exit(clean ? exitCode : 1)
     })
   }
@@ -126,7 +138,7 @@ export class Shutdown {
     if (start !== undefined && !(await endsWithin(start, START_WAIT_MS))) {
       log.info(
         { event: 'start_abandoned' },
-        'the start was still waiting: the next one continues it',
+        'The start is abandoned while it waits for other servers; the next start continues it',
       )
     }
     const endMs = this.startedMs + graceMs
@@ -136,7 +148,10 @@ export class Shutdown {
         await part.stop(Math.max(0, endMs - performance.now()))
       } catch (error) {
         clean = false
-        log.error({ event: 'stop_failed', part: part.name, err: error })
+        log.error(
+          { event: 'stop_failed', part: part.name, err: error },
+          'A part of the process did not stop cleanly',
+        )
       }
     }
     return clean

@@ -27,7 +27,10 @@ export class ClientTls {
     try {
       Object.assign(this.options, readOptions(this.files))
     } catch (error) {
-      this.log.error({ event: 'tls_client_files_bad', err: error })
+      this.log.error(
+        { event: 'tls_client_reload_failed', err: error },
+        'The TLS files for outgoing connections could not be reloaded; the old ones stay in use',
+      )
     }
   }
 }

@@ -38,7 +38,11 @@ export class ProcessTls {
       const limited = new LimitedLog(log, () => env.clock.monotonicMs(), REFUSED_LOG_MS)
       const refused = (remoteAddress: string): void => {
         const reason = 'tls.server.mode is enforcing'
-        limited.warn('plain_connection_refused', { remoteAddress, reason })
+        limited.warn(
+          'plain_connection_refused',
+          { remoteAddress, reason },
+          'A connection without TLS is refused',
+        )
       }
       this.ports.env = { ...env, net: tlsOnlyNet(env.net, refused) }
     }
@@ -46,7 +50,7 @@ export class ProcessTls {
     else if (selfSigned) {
       log.warn(
         { event: 'tls_self_signed' },
-        'tls.test.mode.enable: the certificate is made up at each start, clients cannot verify it',
+        'The TLS certificate is self-signed and new at each start (tls.test.mode.enable), so clients cannot verify it',
       )
       const made = selfSignedIdentity()
       this.ports.tls = () => made

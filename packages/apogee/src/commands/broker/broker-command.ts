@@ -4,8 +4,14 @@ import { examples, port } from '../../cli/options.ts'
 import type { BrokerSources } from '../../config/broker-settings.ts'
 import type { PlacedProblem } from '../../config/placed-problem.ts'
 import type { GrpcSettings } from '../../process/grpc-part.ts'
+import type { ProcessLog } from '../../process/logging.ts'
 import { addPrintOptions, type PrintFlags, printFormat } from '../../process/print-options.ts'
-import { addServerOptions, flagsOf, type ServerOptions } from '../../process/server-options.ts'
+import {
+  addServerOptions,
+  flagsOf,
+  type ServerOptions,
+  serverAction,
+} from '../../process/server-options.ts'
 
 export interface BrokerOptions extends ServerOptions, PrintFlags {
   config?: string
@@ -42,7 +48,7 @@ export function addBrokerCommand(program: Command): void {
       'apogee broker -c conf/broker.conf --print-log-end',
     ),
   )
-  command.action((options: BrokerOptions) => runBroker(options))
+  command.action(serverAction('broker', runBroker))
 }
 
 /** The settings of `apogee proxy` when it runs a broker in its process. */
@@ -51,8 +57,12 @@ export interface LocalProxy {
   grpc: GrpcSettings
 }
 
-export async function runBroker(options: BrokerOptions, proxy?: LocalProxy): Promise<void> {
-  const { brokerSettings } = await import('../../config/broker-settings.ts')
+export async function runBroker(
+  options: BrokerOptions,
+  output: ProcessLog,
+  proxy?: LocalProxy,
+): Promise<void> {
+  const { brokerSettings, labelOf } = await import('../../config/broker-settings.ts')
   const sources = await sourcesOf(options)
   const settings = brokerSettings(sources)
   const format = printFormat(options)
@@ -69,7 +79,8 @@ export async function runBroker(options: BrokerOptions, proxy?: LocalProxy): Pro
   const { startBroker } = await import('../../process/broker-part.ts')
   const { startBrokerGrpc } = await import('../../process/grpc-part.ts')
   const { ServerProcess } = await import('../../process/server-process.ts')
-  const server = await ServerProcess.create(options)
+  output.node = labelOf(settings)
+  const server = new ServerProcess(options, output.of())
   server.report([...(proxy?.problems ?? []), ...settings.problems])
   const { brokerName, useTLS } = settings.config.values
   await server.run(`broker ${brokerName}`, async () => {

@@ -10,7 +10,7 @@ import { writeOutput } from '../../cli/output/write-output.ts'
 import { runnable } from '../../cli/runnable.ts'
 import { programVersion } from '../../own-package.ts'
 import { announce } from '../../process/banner.ts'
-import { createLogger } from '../../process/logging.ts'
+import { ProcessLog } from '../../process/logging.ts'
 import { checkFits } from './check-fits.ts'
 import { ClusterError } from './cluster-error.ts'
 import type { ClusterFlags, ClusterStartFlags } from './cluster-flags.ts'
@@ -59,19 +59,24 @@ export async function startCluster(
   )
   try {
     const behind = await slavesInSync(processes, signal, progress).finally(() => line.clear())
-    const log = await createLogger({ level: 'info', format: 'auto' })
+    const output = new ProcessLog({ level: 'info', format: 'auto' }, 'cluster')
+    const log = output.of()
     const addresses = addressesOf(dir, processes)
     const name = `cluster ${modeOf(nodes)}`
     const facts = { name, version: programVersion(), addresses, store: null }
     announce({ ...facts, readyMs: performance.now() }, log, io.out.isTerminal)
     for (const node of behind) {
-      log.warn({ event: 'slave_not_in_sync', node }, `${node} is not in sync yet`)
+      output
+        .of(node)
+        .warn({ event: 'slave_not_in_sync' }, 'The slave is not in sync with its master yet')
     }
     if (!attached) return ExitCode.OK
     await watch(processes, signal, (node, state) =>
-      log.info({ event: 'node_state', node, state }, `${node}: ${state}`),
+      output
+        .of(node)
+        .info({ event: 'node_state', state }, `The process of the node is now ${state}`),
     )
-    log.info({ event: 'cluster_stopping' })
+    log.info({ event: 'cluster_stopping' }, 'The cluster is stopping')
   } finally {
     if (attached) await stopNodes(processes)
     // Interrupted during the start: stop the nodes that were started so far.

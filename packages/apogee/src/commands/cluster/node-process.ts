@@ -151,7 +151,7 @@ export class NodeProcess {
   lastWords(): string {
     const text = readFileSync(this.node.log).subarray(this.logFrom).toString().trimEnd()
     const lines = text.split('\n').slice(-LAST_LINES)
-    const errors = lines.filter((line) => /^\{"level":(?:50|60),|^apogee: /.test(line))
+    const errors = lines.filter((line) => ERROR_LINE.test(line))
     // This event only ends the list of the problems, which are more useful.
     const wrong = errors.findLast((line) => !line.includes('"event":"config_invalid"'))
     return messageOf(wrong ?? lines.at(-1) ?? '')
@@ -193,6 +193,8 @@ export class NodeProcess {
 }
 
 const LAST_LINES = 200
+/** An error in the log or on stderr. Versions before 0.2.0 wrote the level as a number. */
+const ERROR_LINE = /^\{"level":(?:"error"|50|60),|^apogee: /
 
 function stateOf({ pid, identity }: PidFile): NodeState {
   const found = runningProcess(pid)
@@ -218,7 +220,7 @@ interface LoggedLine {
 function messageOf(line: string): string {
   try {
     const { code, err, msg } = JSON.parse(line) as LoggedLine
-    const text = msg ?? err?.message ?? line
+    const text = [msg, err?.message].filter((part) => part !== undefined).join(': ') || line
     // The sentence about a problem of the configuration ends with its code.
     return typeof code === 'string' && !text.endsWith(`[${code}]`) ? `${text} [${code}]` : text
   } catch {

@@ -1,7 +1,13 @@
 import type { Command } from 'commander'
 import { examples, port } from '../../cli/options.ts'
+import type { ProcessLog } from '../../process/logging.ts'
 import { addPrintOptions, type PrintFlags, printFormat } from '../../process/print-options.ts'
-import { addServerOptions, flagsOf, type ServerOptions } from '../../process/server-options.ts'
+import {
+  addServerOptions,
+  flagsOf,
+  type ServerOptions,
+  serverAction,
+} from '../../process/server-options.ts'
 
 interface NamesrvOptions extends ServerOptions, PrintFlags {
   config?: string
@@ -21,10 +27,10 @@ export function addNamesrvCommand(program: Command): void {
     'after',
     examples('apogee namesrv', 'apogee namesrv --host 0.0.0.0 -c conf/namesrv.conf'),
   )
-  command.action((options: NamesrvOptions) => run(options))
+  command.action(serverAction('namesrv', run))
 }
 
-async function run(options: NamesrvOptions): Promise<void> {
+async function run(options: NamesrvOptions, output: ProcessLog): Promise<void> {
   const { namesrvDump, namesrvSettings } = await import('../../config/namesrv-settings.ts')
   const flags = flagsOf(options.set, [
     ['listenPort', options.port, '--port'],
@@ -40,7 +46,7 @@ async function run(options: NamesrvOptions): Promise<void> {
   }
   const { startNamesrv } = await import('../../process/namesrv-part.ts')
   const { ServerProcess } = await import('../../process/server-process.ts')
-  const server = await ServerProcess.create(options)
+  const server = new ServerProcess(options, output.of())
   server.report(settings.problems)
   await server.run('namesrv', async () => {
     const deps = { ...(await server.partDeps(false)), shutdown: server.shutdown }

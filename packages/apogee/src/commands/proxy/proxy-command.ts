@@ -4,8 +4,14 @@ import { badValue, type PlacedProblem } from '../../config/placed-problem.ts'
 import type { ProxySettings } from '../../config/proxy-settings.ts'
 import type { Flag } from '../../config/sources.ts'
 import type { GrpcSettings } from '../../process/grpc-part.ts'
+import type { ProcessLog } from '../../process/logging.ts'
 import { addPrintOptions, type PrintFlags, printFormat } from '../../process/print-options.ts'
-import { addServerOptions, flagsOf, type ServerOptions } from '../../process/server-options.ts'
+import {
+  addServerOptions,
+  flagsOf,
+  type ServerOptions,
+  serverAction,
+} from '../../process/server-options.ts'
 import { runBroker } from '../broker/broker-command.ts'
 
 interface ProxyCommandOptions extends ServerOptions, PrintFlags {
@@ -45,10 +51,10 @@ export function addProxyCommand(program: Command): void {
       'apogee proxy --proxy-config-path conf/rmq-proxy.json --print-config',
     ),
   )
-  command.action((options: ProxyCommandOptions) => run(options))
+  command.action(serverAction('proxy', run))
 }
 
-async function run(options: ProxyCommandOptions): Promise<void> {
+async function run(options: ProxyCommandOptions, output: ProcessLog): Promise<void> {
   const { proxySettings } = await import('../../config/proxy-settings.ts')
   const settings = proxySettings({
     path: options.proxyConfigPath,
@@ -64,8 +70,8 @@ async function run(options: ProxyCommandOptions): Promise<void> {
     printConfig(dump, settings.origins, format)
     return
   }
-  if (settings.config.proxyMode.toUpperCase() === 'LOCAL') await runLocal(options, settings)
-  else await runCluster(options, settings)
+  if (settings.config.proxyMode.toUpperCase() === 'LOCAL') await runLocal(options, settings, output)
+  else await runCluster(options, settings, output)
 }
 
 function proxyFlags(options: ProxyCommandOptions): Flag[] {
@@ -78,10 +84,14 @@ function proxyFlags(options: ProxyCommandOptions): Flag[] {
   ])
 }
 
-async function runCluster(options: ProxyCommandOptions, settings: ProxySettings): Promise<void> {
+async function runCluster(
+  options: ProxyCommandOptions,
+  settings: ProxySettings,
+  output: ProcessLog,
+): Promise<void> {
   const { startProxy } = await import('../../process/proxy-part.ts')
   const { ServerProcess } = await import('../../process/server-process.ts')
-  const server = await ServerProcess.create({ ...options, ...tlsFlags(settings) })
+  const server = new ServerProcess({ ...options, ...tlsFlags(settings) }, output.of())
   server.report([...settings.problems, ...missingNameServers(settings)])
   await server.run('proxy', async () => {
     server.add(await startProxy(settings, await server.partDeps(false)))
@@ -114,6 +124,7 @@ const PORT_KEYS: ReadonlySet<string> = new Set([
 async function runLocal(
   { port: _grpcServerPort, ...options }: ProxyCommandOptions,
   settings: ProxySettings,
+  output: ProcessLog,
 ): Promise<void> {
   const { configKey } = await import('@apogee/broker')
   const isOfBroker = (key: string): boolean => configKey(key) !== undefined
@@ -134,7 +145,7 @@ async function runLocal(
   const problems = settings.problems.filter(({ key, origin, severity }) => {
     return severity === 'error' || origin?.name !== '--set' || !isOfBroker(key)
   })
-  await runBroker(broker, { problems, grpc: await grpcSettings(settings) })
+  await runBroker(broker, output, { problems, grpc: await grpcSettings(settings) })
 }
 
 /** Leaves out what has its default, if the broker has a setting of its own for it. */

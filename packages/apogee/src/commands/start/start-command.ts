@@ -6,7 +6,13 @@ import { ExitCode } from '../../cli/exit-codes.ts'
 import { examples, port } from '../../cli/options.ts'
 import type { BrokerSources } from '../../config/broker-settings.ts'
 import type { NamesrvSources } from '../../config/namesrv-settings.ts'
-import { addServerOptions, flagsOf, type ServerOptions } from '../../process/server-options.ts'
+import type { ProcessLog } from '../../process/logging.ts'
+import {
+  addServerOptions,
+  flagsOf,
+  type ServerOptions,
+  serverAction,
+} from '../../process/server-options.ts'
 import type { PartDeps, ServerProcess } from '../../process/server-process.ts'
 
 interface StartOptions extends ServerOptions {
@@ -43,19 +49,21 @@ export function addStartCommand(program: Command): void {
       'apogee start --port 0 --namesrv-port 0 --http-port 0 --ports-file ports.json',
     ),
   )
-  command.action((options: StartOptions) => run(options))
+  command.action(serverAction('broker', run))
 }
 
-async function run(options: StartOptions): Promise<void> {
+async function run(options: StartOptions, output: ProcessLog): Promise<void> {
   const { ServerProcess: Server } = await import('../../process/server-process.ts')
-  const { brokerSettings } = await import('../../config/broker-settings.ts')
-  const server = await Server.create(options, HTTP_PORT)
+  const { brokerSettings, labelOf } = await import('../../config/broker-settings.ts')
   const sources = brokerSources(options)
   const first = brokerSettings(sources)
   const { values } = first.config
+  output.node = labelOf(first)
+  const server = new Server(options, output.of(), HTTP_PORT)
   await server.run('broker and namesrv', async () => {
     const deps = await server.partDeps(false)
-    const port = await startNameServer(options.namesrvPort, values, server, deps)
+    const log = output.of('namesrv')
+    const port = await startNameServer(options.namesrvPort, values, server, { ...deps, log })
     const address = `${loopback(values.bindAddress)}:${port}`
     const flag = { key: 'namesrvAddr', value: address, flag: 'start' }
     await startItsBroker({ ...sources, flags: [...sources.flags, flag] }, server, deps)
@@ -104,13 +112,13 @@ async function startNameServer(
     environment: {},
   }
   const settings = namesrvSettings(sources)
-  server.report(settings.problems)
+  server.report(settings.problems, deps.log)
   const part = await startNamesrv(settings, sources, {
     ...deps,
     shutdown: server.shutdown,
     hasOwnBroker: true,
   })
-  server.add(part)
+  server.add(part, deps.log)
   return part.ports.namesrv!
 }
 

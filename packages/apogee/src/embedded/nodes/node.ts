@@ -172,7 +172,10 @@ export abstract class EmbeddedNode<S extends Server> implements ClusterNode {
       await this.start()
     } catch (error) {
       // The node was killed during the restart, or its server cannot start: it stays down.
-      this.deps.log.error({ event: 'reboot_failed', err: error })
+      this.deps.log.error(
+        { event: 'reboot_failed', err: error },
+        'The node could not restart, and stays down',
+      )
     } finally {
       this.rebooting = false
     }
