@@ -36,8 +36,9 @@ export function compatibilityPage(input: PageInput): string {
     'The SDKs of RocketMQ 5 speak gRPC instead: [SDKS.md](SDKS.md) says what works with them.',
     'Apogee also [differs on purpose](#where-apogee-differs-on-purpose) in some situations.',
     '',
-    'Lane: how a request is admitted and shed under load. Permission: `admin` changes or reveals the server. Tests: files',
-    'that name the code. Recorded: programs whose real frames of the code the protocol tests read back byte for byte.',
+    'In the tables, the lane decides how a request is admitted and shed under load. The permission `admin` marks requests that',
+    'change or reveal the server. The ports are the main port and the VIP channel. "Tests" lists the files that name the code, and',
+    '"Recorded" the programs whose real frames the protocol tests read back byte for byte.',
   ]
   return `${[head.join('\n'), ...sections, sentSection(input), missingSection(input), DIFFERENCES].join('\n\n')}\n`
 }
@@ -60,7 +61,7 @@ function servedSection({ served, sources, recorded }: PageInput, server: ServerN
       if (files.length === 0) throw new Error(`no handler file of ${server} names ${name}`)
       const tests = links(testingFiles(sources, server, name))
       const from = recorded.get(code)?.join(', ') ?? '-'
-      const ports = mainPortOnly ? 'main' : 'main, fast'
+      const ports = mainPortOnly ? 'main' : 'main, VIP'
       const place = server === 'broker' ? [ports] : []
       return row([String(code), name, links(files), ...place, lane, permission, tests, from])
     })
@@ -78,7 +79,9 @@ function sentSection({ sources }: PageInput): string {
       return files.length === 0 ? [] : [row([String(code), name, links(files)])]
     })
   const titles = ['Code', 'Name', 'Sent by']
-  return ['## Sent by us', '', row(titles), row(titles.map(() => '---')), ...rows].join('\n')
+  return ['## Sent by the servers', '', row(titles), row(titles.map(() => '---')), ...rows].join(
+    '\n',
+  )
 }
 
 function missingSection({ served, sources }: PageInput): string {

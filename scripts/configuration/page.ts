@@ -22,9 +22,9 @@ Servers read RocketMQ's own files: \`apogee broker -c broker.conf\`, \`apogee na
   filled in (\`\${NAME}\`, \`{{ name }}\`, \`$NAME\`, …) are warnings, and stop it with \`--strict\`.
 - Files may be UTF-8 or UTF-16, with any line ends. A comment is a line that begins with \`#\`, or follows a value after a space. A
   \`#\` that belongs to a value is written as \`\\#\`.
-- A change works "at once" where \`mqadmin updateBrokerConfig\` (\`updateNamesrvConfig\`), or an edited file and SIGHUP, change the key
-  of a running server. The others are refused there and work after a restart.
-- Apache's servers do not know the keys with a \\*, and pass over them.
+- A change that takes effect "at once" can be made on a running server, with \`mqadmin updateBrokerConfig\` (\`updateNamesrvConfig\`) or with
+  an edited file and SIGHUP. A running server refuses to change the other keys; they take effect after a restart.
+- Apache's servers do not know the keys with a \\*, and ignore them.
 `
 
 export function configurationPage(files: readonly ConfigFile[]): string {
@@ -55,7 +55,7 @@ function usedTable(rows: readonly ConfigKey[]): string {
     const standards = apache === null ? usual : `${usual} (Apache: ${shown(apache, unit)})`
     return [name, meaning, standards, values, changesAtRuntime ? 'at once' : 'after a restart']
   })
-  return tableOf(['key', 'meaning', 'default', 'values', 'a change works'], lines)
+  return tableOf(['key', 'meaning', 'default', 'values', 'a change takes effect'], lines)
 }
 
 function inertTable(rows: readonly ConfigKey[]): string {
