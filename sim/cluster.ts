@@ -122,9 +122,9 @@ export class Cluster extends ServerWorld {
   get masters(): BrokerProcess[] {
     return this.brokers.filter((one) => {
       const services = one.isUp ? one.broker?.services : null
-      // A master with a `startCut` restarts in place before it serves.
-      if (services?.config.values.brokerId !== 0 || services.startCut !== null) return false
-      return services.ha.group === null || services.ha.group.refusal() === null
+      // A master with a `startTruncation` restarts in place before it serves.
+      if (services?.config.values.brokerId !== 0 || services.startTruncation !== null) return false
+      return services.ha.raft === null || services.ha.raft.refusal() === null
     })
   }
 
@@ -136,12 +136,12 @@ export class Cluster extends ServerWorld {
   /** Asks the leader of a Raft group to change its members to `goal`. Does nothing when there is no leader. */
   changeMembers(goal: Readonly<Record<string, string>>): void {
     if (Object.keys(goal).length > 0)
-      this.masters[0]?.broker?.services?.ha.group?.node.reconfigure(goal)
+      this.masters[0]?.broker?.services?.ha.raft?.node.reconfigure(goal)
   }
 
   /** True when all members of the Raft group are back. */
   get isGroupWhole(): boolean {
-    const members = this.masters[0]?.broker?.services?.ha.group?.node.membership
+    const members = this.masters[0]?.broker?.services?.ha.raft?.node.membership
     return members?.goal === undefined && members?.voters.length === this.brokers.length
   }
 }

@@ -27,7 +27,7 @@ export async function commitOffsets(
     const [leader] = cluster.masters
     if (leader === undefined) continue
     const { ha, store } = leader.broker!.services!
-    const { term } = ha.group!.node
+    const { term } = ha.raft!.node
     const commitOffset = store.maxOffset(TOPIC, 0)
     const values = { consumerGroup: COMMITTER, topic: TOPIC, queueId: 0, commitOffset }
     const fields = encodeHeader(UpdateConsumerOffsetRequestHeader, values)
@@ -36,7 +36,7 @@ export async function commitOffsets(
       .invoke(`${leader.address}:10911`, request, TIMEOUT_MS)
       .catch(() => null)
     // A broker that has become a follower and reaches no leader promises less: the offset is on its own disk.
-    const hasLed = ha.group!.node.isLeading && ha.group!.node.term === term
+    const hasLed = ha.raft!.node.isLeading && ha.raft!.node.term === term
     if (answer?.code === ResponseCode.SUCCESS && hasLed) truth.offsets.answered = commitOffset
   }
 }

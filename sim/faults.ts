@@ -141,7 +141,7 @@ export class Faults {
       return () => this.cluster.startConsumer(place)
     },
     'hand-over': (node) => {
-      void node.broker?.services?.ha.group?.handOver()
+      void node.broker?.services?.ha.raft?.handOver()
       return NOTHING
     },
   }

@@ -31,7 +31,7 @@ export class Mastership {
     if (this.ranMs < this.nextMs) return
     this.nextMs = this.ranMs + LOOK_MS
     this.samples.push({ ranMs: this.ranMs, end })
-    const stable = ha.group?.node.commit ?? flushed
+    const stable = ha.raft?.node.commit ?? flushed
     const place = this.samples.findLastIndex((one) => one.end <= stable)
     if (place < 0) return
     this.safeMs = this.samples[place]!.ranMs - WRITTEN_MS

@@ -188,7 +188,7 @@ export class Truth {
     this.timers.look()
     for (const { broker, name } of masters) {
       const services = broker!.services!
-      const node = services.ha.group?.node
+      const node = services.ha.raft?.node
       if (node === undefined) continue
       if (masters.length > 1)
         throw new Breach(`${masters.map((one) => one.name).join(', ')} lead at once`)

@@ -9,7 +9,7 @@ export const OPERATION_BUGS: readonly PlantedBug[] = [
     shape: 'sync-replica',
     seed: 12,
     what: 'a master with an empty or restored store serves without asking its slave',
-    file: `${BROKER}/replication/take-back-tail.ts`,
+    file: `${BROKER}/replication/tail-recovery.ts`,
     find: 'if (this.waitMs === 0) return',
     replace: 'if (!deps.endMissing) return',
   },

@@ -118,7 +118,7 @@ export class Operations {
     const end = Math.max(...all.map(({ store }) => store.watermarks.appended))
     const isCovered = all.every(({ ha, store, topics }) => {
       const isMember =
-        ha.group === null || (this.cluster.isGroupWhole && ha.group.node.commit === end)
+        ha.raft === null || (this.cluster.isGroupWhole && ha.raft.node.commit === end)
       return isMember && store.watermarks.flushed === end && topics.select(TOPIC) !== undefined
     })
     if (!isCovered) return null

@@ -1,8 +1,8 @@
 import type { ApogeeError, Logger } from '@apogee/base'
 import type { ConnectOptions, Env, TlsIdentity } from '@apogee/env'
 import type { BrokerMachine } from './broker-options.ts'
-import type { LogCut } from './replication/mend-log.ts'
-import type { TakeBackDeps } from './replication/take-back-tail.ts'
+import type { TailRecoveryDeps } from './replication/tail-recovery.ts'
+import type { LogTruncation } from './replication/truncate-diverged-log.ts'
 
 export interface BrokerDeps {
   env: Env
@@ -26,10 +26,10 @@ export interface BrokerDeps {
 export interface StartDeps extends BrokerDeps {
   /** The main port in use. It is written into records. */
   port: number
-  /** Restarts the broker in place, with its log cut as given. */
-  diverged: (cut: LogCut) => void
-  /** See TakeBackDeps. */
-  answer: TakeBackDeps['answer']
+  /** Restarts the broker in place, with its log truncated as given. */
+  diverged: (truncation: LogTruncation) => void
+  /** See TailRecoveryDeps. */
+  answer: TailRecoveryDeps['answer']
   /** The broker cannot keep its guarantees any more. */
   failed: (error: ApogeeError) => void
 }

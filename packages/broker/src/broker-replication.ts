@@ -21,7 +21,7 @@ import { RaftMember } from './replication/raft/raft-member.ts'
 import type { RaftTables } from './replication/raft/raft-tables.ts'
 import { RecordCopies } from './replication/record-copies.ts'
 import { SlaveService } from './replication/slave/slave-service.ts'
-import { TakeBack, type TakeBackResult } from './replication/take-back-tail.ts'
+import { TailRecovery, type TailRecoveryResult } from './replication/tail-recovery.ts'
 import { recoverTopics } from './topic/topic-recovery.ts'
 
 export interface ReplicationServices {
@@ -34,20 +34,20 @@ export interface ReplicationServices {
  * Makes the tables fit the recovered log, and waits until the topics are on disk. A master first takes back what only
  * its slaves have.
  */
-export async function settleTables(
+export async function reconcileTables(
   base: BaseServices,
   { crashed, endMissing }: RecoveryReport,
   { answer, env, log, port }: StartDeps,
-): Promise<TakeBackResult> {
+): Promise<TailRecoveryResult> {
   const { config, files, identity, replicaState, slaveOffsets, store, timers, topics } = base
   identity.open()
   const isMaster = config.values.brokerRole !== 'SLAVE'
-  let result: TakeBackResult = { takesBack: false, cut: null, haPort: null }
+  let result: TailRecoveryResult = { recoversTail: false, truncation: null, haPort: null }
   if (isMaster) {
     if (replicaState.wasSlave) topics.takeOver()
     const flush = (): Promise<Error[]> => flushTables(files)
     const deps = { ...base, answer, env, log, port, flush, endMissing }
-    result = await new TakeBack(config, deps).run()
+    result = await new TailRecovery(config, deps).run()
     advanceToProgress(base, log)
     boundOffsets(base.offsets, store, { clock: env.clock, crashed })
   }
@@ -71,20 +71,29 @@ export async function settleTables(
 export function replicationServices(
   base: BaseServices,
   opened: OpenedStore,
-  { haPort, takesBack }: TakeBackResult,
+  { haPort, recoversTail }: TailRecoveryResult,
   deps: StartDeps,
 ): ReplicationServices {
   const { client, config, outer, store } = base
-  const { diverged: mend, env, log, port } = deps
-  const isWholeAgain = (at: number): Promise<boolean> => copies.isWholeAgain(store, at)
+  const { diverged: truncateAndRestart, env, log, port } = deps
+  const agreesAfterRepair = (at: number): Promise<boolean> => copies.agreesAfterRepair(store, at)
   const ha =
-    opened.groupTables === null
-      ? haServices(config, { ...base, env, log, port, haPort, takesBack, isWholeAgain, mend })
-      : joinRaftGroup(base, opened.groupTables, opened.committed, deps)
-  const { group } = ha
+    opened.raftTables === null
+      ? haServices(config, {
+          ...base,
+          env,
+          log,
+          port,
+          haPort,
+          recoversTail,
+          agreesAfterRepair,
+          truncateAndRestart,
+        })
+      : joinRaftGroup(base, opened.raftTables, opened.committed, deps)
+  const { raft } = ha
   const masterWatch = new MasterWatch(ha)
-  const copies = new RecordCopies(config, { client, replicas: replicasOf(base), outer, group })
-  store.repairFrom(copies.fetch, () => group?.node.commit ?? Number.POSITIVE_INFINITY)
+  const copies = new RecordCopies(config, { client, replicas: replicasOf(base), outer, raft })
+  store.repairFrom(copies.fetch, () => raft?.node.commit ?? Number.POSITIVE_INFINITY)
   return { ha, masterWatch, copies }
 }
 
@@ -138,7 +147,7 @@ export function slaveService(
 ): SlaveService | null {
   const { config, ha, masterWatch: watch, slaveOffsets: committed } = parts
   // In a Raft group any node can become the master while it runs; RoleChanges sees to that.
-  if (ha.group !== null) return null
+  if (ha.raft !== null) return null
   // Consumers go on without the group, so that its next master must not send them back to these offsets.
   parts.offsetResets.clear()
   if (ha.slave === null) {

@@ -24,7 +24,7 @@ interface RetentionDeps {
   log: Logger
   replicas: Pick<RemotingClient, 'invoke'>
   outer: Pick<BrokerOuterApi, 'master'>
-  group: RaftMember | null
+  raft: RaftMember | null
   snapshot: SnapshotPlace
 }
 
@@ -34,15 +34,15 @@ export function withRetention(
   services: readonly MasterService[],
   deps: RetentionDeps,
 ): { masterServices: MasterServices; logUsers: LogUsers } {
-  const { group, outer, store } = deps
-  const handover = group === null ? [] : [new RoomHandover({ ...deps, member: group })]
+  const { raft, outer, store } = deps
+  const handover = raft === null ? [] : [new RoomHandover({ ...deps, member: raft })]
   const masterServices = new MasterServices([...services, ...handover])
   const logUsers = new LogUsers(config, {
     ...deps,
     masterServices,
-    group: group && new RaftReferences({ ...deps, node: group.node, tables: group.tables }),
+    raft: raft && new RaftReferences({ ...deps, node: raft.node, tables: raft.tables }),
     masterAddress: () =>
-      group === null ? (outer.master.addresses?.masterAddr ?? null) : group.node.leaderAddress,
+      raft === null ? (outer.master.addresses?.masterAddr ?? null) : raft.node.leaderAddress,
   })
   store.releaseBy(logUsers.find)
   return { masterServices, logUsers }

@@ -6,9 +6,9 @@ import type { MemoryServices } from './broker-memory.ts'
 import { storeAddress, storeHostOf } from './broker-options.ts'
 import {
   type ReplicationServices,
+  reconcileTables,
   replicasOf,
   replicationServices,
-  settleTables,
   slaveService,
 } from './broker-replication.ts'
 import { withRetention } from './broker-retention.ts'
@@ -20,8 +20,8 @@ import { PopService } from './pop/pop-service.ts'
 import { advanceToProgress } from './replication/emptied-queues.ts'
 import type { LogUsers } from './replication/log-users.ts'
 import type { MasterServices } from './replication/master-services.ts'
-import type { LogCut } from './replication/mend-log.ts'
 import type { SlaveService } from './replication/slave/slave-service.ts'
+import type { LogTruncation } from './replication/truncate-diverged-log.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 import { TopicSpreader } from './topic/topic-spreader.ts'
 import { TransactionalMessageService } from './transaction/transactional-message-service.ts'
@@ -37,8 +37,8 @@ export interface BrokerServices extends BaseServices, ReplicationServices {
   logUsers: LogUsers
   metrics: BrokerMetrics
   spreader: TopicSpreader
-  /** See TakeBackResult.cut. */
-  startCut: LogCut | null
+  /** See TailRecoveryResult.cut. */
+  startTruncation: LogTruncation | null
   /** Null on a master. */
   slave: SlaveService | null
 }
@@ -54,14 +54,14 @@ export async function storeServices(
   const opened = openStore(memory, deps)
   let base: BaseServices | null = null
   try {
-    if (opened.groupTables === null) {
+    if (opened.raftTables === null) {
       const folder = raftFolder(memory.config.values.storePathRootDir)
       leaveRaftGroup(folder, deps.env.disk, opened.report.end)
     }
     base = baseServices(memory, opened, deps)
     return await servicesOf(base, opened, deps)
   } catch (error) {
-    // A take-back has connected to other servers, and may have registered this broker.
+    // A tail recovery has connected to other servers, and may have registered this broker.
     void base?.outer.stop()
     base?.claim.stop()
     await base?.client.close()
@@ -81,12 +81,12 @@ async function servicesOf(
   const { env, log } = deps
   const { clock } = env
   const { client, config, outer, peers, schedule, timers, topics } = base
-  const takenBack = await settleTables(base, opened.report, deps)
+  const tailRecovery = await reconcileTables(base, opened.report, deps)
   const transactions = transactionService(base, deps)
   const pop = popService(base, deps)
   const lag = new ConsumerLag({ ...base, clock, log, pop })
   const changes = await groupChangeServices(base, pop, deps)
-  const replication = replicationServices(base, opened, takenBack, deps)
+  const replication = replicationServices(base, opened, tailRecovery, deps)
   const queueStarter = { start: () => advanceToProgress(base, log), stop: () => {} }
   const retention = withRetention(
     config,
@@ -97,13 +97,13 @@ async function servicesOf(
       log,
       replicas: replicasOf(base),
       outer,
-      group: replication.ha.group,
+      raft: replication.ha.raft,
     },
   )
   const parts = { ...base, ...replication, ...retention, ...changes, transactions, pop, lag }
   return {
     ...parts,
-    startCut: takenBack.cut,
+    startTruncation: tailRecovery.truncation,
     metrics: new BrokerMetrics({ ...parts, clock }),
     spreader: new TopicSpreader(config, { client, peers, clock, log, topics }),
     slave: slaveService(parts, { clock, log }),

@@ -5,9 +5,9 @@ import type { BrokerServices } from './broker-services.ts'
 import { flushTables } from './broker-tables.ts'
 import { stopReplication } from './replication/ha-services.ts'
 
-/** A leaving broker looks for new requests this often, and stops waiting after so many looks in a row without one. */
-const LINGER_LOOK_MS = 50
-const LINGER_QUIET_LOOKS = 5
+/** A leaving broker polls for new requests this often, and stops waiting after so many polls in a row without one. */
+const LINGER_POLL_MS = 50
+const LINGER_QUIET_POLLS = 5
 
 export interface BrokerShutdownDeps {
   clock: Clock
@@ -34,7 +34,7 @@ export class BrokerShutdown {
 
   /** See Broker.leave. */
   leave(): Promise<void> {
-    this.leaving ??= this.sendClientsAway()
+    this.leaving ??= this.withdrawFromRoutes()
     return this.leaving
   }
 
@@ -44,7 +44,7 @@ export class BrokerShutdown {
     const { clock } = this.deps
     const untilMs = clock.monotonicMs() + graceMs
     this.lingerEndMs = untilMs
-    if (graceMs > 0) await this.seeClientsOff(untilMs)
+    if (graceMs > 0) await this.drainClients(untilMs)
     // Unregister even when the grace period is over; do not wait for the NameServers' replies.
     void services.outer.stop()
     services.masterServices.drain()
@@ -61,7 +61,7 @@ export class BrokerShutdown {
     await services.masterServices.stop()
     // Replication ends after the clients and everything that appends for them: their acknowledgements may need replicas.
     const { ha } = services
-    if (ha.group === null) await stopReplication(ha, this.services.config, clock, untilMs)
+    if (ha.raft === null) await stopReplication(ha, this.services.config, clock, untilMs)
     else ha.stop()
     services.claim.stop()
     const unwritten = await writeAll(services)
@@ -71,9 +71,9 @@ export class BrokerShutdown {
     throw new ApogeeError('BROKER_STOP_INCOMPLETE', message, { cause: unwritten[0] })
   }
 
-  private async sendClientsAway(): Promise<void> {
+  private async withdrawFromRoutes(): Promise<void> {
     const { ha, outer } = this.services
-    await ha.group?.retire()
+    await ha.raft?.retire()
     if (this.services.config.values.brokerId === 0 && outer.nameServerCount > 0) {
       await outer.retire()
       await this.linger(() => this.requestCount(true))
@@ -83,16 +83,16 @@ export class BrokerShutdown {
 
   /**
    * Gives clients with an outdated route time to move on; their requests are still served. Ends when `count` has not grown
-   * for LINGER_QUIET_LOOKS looks, which a broker without traffic reaches soon, or when no client is connected.
+   * for LINGER_QUIET_POLLS polls, which a broker without traffic reaches soon, or when no client is connected.
    */
   private async linger(count: () => number): Promise<void> {
     const { clock } = this.deps
     const lastMs = clock.monotonicMs() + this.services.config.values.drainLingerMillis
     let quiet = 0
     let before = count()
-    while (quiet < LINGER_QUIET_LOOKS && clock.monotonicMs() < Math.min(lastMs, this.lingerEndMs)) {
+    while (quiet < LINGER_QUIET_POLLS && clock.monotonicMs() < Math.min(lastMs, this.lingerEndMs)) {
       if (this.deps.servers.every((server) => server.connections.size === 0)) return
-      await sleep(clock, LINGER_LOOK_MS)
+      await sleep(clock, LINGER_POLL_MS)
       const now = count()
       quiet = now === before ? quiet + 1 : 0
       before = now
@@ -109,7 +109,7 @@ export class BrokerShutdown {
   }
 
   /** Waits for `leave`, but not beyond `untilMs` when NameServers do not answer, and then for the last requests. */
-  private async seeClientsOff(untilMs: number): Promise<void> {
+  private async drainClients(untilMs: number): Promise<void> {
     const { clock } = this.deps
     // Clients learn of other brokers from the NameServers: without any, waiting for clients to move is pointless. `leave`
     // empties the list of NameServers, so a broker that has already left counts as one that had some.
@@ -123,7 +123,7 @@ export class BrokerShutdown {
 async function writeAll({ files, ha, store, timers }: BrokerServices): Promise<Error[]> {
   const unwritten = await flushTables(files)
   await timers.saveForApache().catch((error: Error) => unwritten.push(error))
-  if (unwritten.length === 0) ha.group?.tables.stop()
+  if (unwritten.length === 0) ha.raft?.tables.stop()
   await store.close().catch((error: Error) => unwritten.push(error))
   return unwritten
 }

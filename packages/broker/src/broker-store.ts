@@ -37,7 +37,7 @@ export interface OpenedStore {
   deletedFile: TableFile
   tableDeps: TableDeps
   /** Null unless the broker belongs to a Raft group. */
-  groupTables: RaftTables | null
+  raftTables: RaftTables | null
   snapshot: SnapshotPlace
   /** Calls back when the Raft group has committed what the tables say; outside of a group, at once. */
   committed: { ready: Ready }
@@ -51,18 +51,18 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
   // Check the delay levels before the store is touched: this throws when they are illegal.
   const levels = ScheduleMessageService.levelsOf(config)
   const options = storeOptions(config.values, levels, deps.port, machine)
-  const isGroup = config.values.enableDLegerCommitLog
-  const groupTables = isGroup ? new RaftTables(memory, { clock, log }) : null
+  const isRaft = config.values.enableDLegerCommitLog
+  const raftTables = isRaft ? new RaftTables(memory, { clock, log }) : null
   const snapshot = new SnapshotPlace()
-  const ofGroup = groupTables && {
+  const raftHooks = raftTables && {
     control: (body: Buffer, from: number, end: number) => {
-      snapshot.came(body, from)
-      groupTables.came(body, from, end)
+      snapshot.onControlRecord(body, from)
+      raftTables.onControlRecord(body, from, end)
     },
-    controlsKept: groupTables.kept,
+    controlsKept: raftTables.savedBelow,
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),
   }
-  const store = new MessageStore(options, { disk, clock, log, ...ofGroup })
+  const store = new MessageStore(options, { disk, clock, log, ...raftHooks })
   const committed: { ready: Ready } = { ready: (done) => done(true) }
   const ready: Ready = (done) => committed.ready(done)
   const tableDeps = { config, clock, log, store, committed: ready }
@@ -71,7 +71,7 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
   const report = store.open(memory.deleted.entries())
   store.releaseBy(() => STARTING)
   log.info({ event: 'store_open', ...report })
-  return { store, report, levels, deletedFile, tableDeps, groupTables, snapshot, committed }
+  return { store, report, levels, deletedFile, tableDeps, raftTables, snapshot, committed }
 }
 
 /** Loads the tables. Throws what ConfigFile.load throws. */

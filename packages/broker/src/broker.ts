@@ -27,9 +27,15 @@ import { refuseMisdirected } from './peers/addressee.ts'
 import { replicationHost } from './peers/replication-host.ts'
 import { startReplication } from './replication/ha-services.ts'
 import { forRole, forUnadmitted, install } from './replication/master-only.ts'
-import { keptTailPath, type LogCut, logCut, mendLog, restartOf } from './replication/mend-log.ts'
 import { RequestForwarder } from './replication/raft/request-forwarder.ts'
 import { RoleChanges, type RoleChangesDeps } from './replication/raft/role-changes.ts'
+import {
+  divergedTailPath,
+  type LogTruncation,
+  logTruncation,
+  restartOf,
+  truncateDivergedLog,
+} from './replication/truncate-diverged-log.ts'
 
 /** The ports that a started broker listens on. */
 export interface BrokerPorts {
@@ -40,8 +46,8 @@ export interface BrokerPorts {
   readonly haPort: number
 }
 
-/** Grace period for requests in flight when a broker stops itself in order to cut its log. */
-const MEND_GRACE_MS = 2000
+/** Grace period for requests in flight when a broker stops itself in order to truncate its log. */
+const TRUNCATE_GRACE_MS = 2000
 
 /** How often expired clients, subscriptions and locks are dropped (Java: ClientHousekeepingService). */
 const HOUSEKEEPING_MS = 10_000
@@ -99,9 +105,9 @@ export class Broker {
 
   /**
    * Calls `listener` when this broker's log did not fit that of its master or slave. The broker has then stopped by itself,
-   * and has cut, emptied or repaired its log, or is ready to take a slave's longer one. The listener must start a new
+   * and has truncated, emptied or repaired its log, or is ready to take a slave's longer one. The listener must start a new
    * broker with the same configuration and ports. Without a listener this counts as a failure (HA_RESTART_NEEDED), like a
-   * log that could not be cut (HA_LOG_NOT_CUT).
+   * log that could not be truncated (HA_LOG_NOT_CUT).
    */
   onRestartNeeded(listener: () => void): void {
     this.restartListeners.push(listener)
@@ -119,17 +125,17 @@ export class Broker {
       const port = early || asked
       const services = await this.openServices(port, asked)
       const { ha, store } = services
-      if (services.startCut !== null) {
-        this.diverged(services.startCut)
+      if (services.startTruncation !== null) {
+        this.diverged(services.startTruncation)
         return { port, fastPort: 0, haPort: 0 }
       }
-      const haPort = ha.group ? 0 : await startReplication(ha, this.config, store.replication)
+      const haPort = ha.raft ? 0 : await startReplication(ha, this.config, store.replication)
       const brokerAddr = hostAndPort(this.config.values.brokerIP1, port)
       const { env, keepConfig, log, machine = {} } = this.deps
       const ports = { port, fastPort: () => this.openFastPort }
       const handlerDeps = { env, log, machine, ...ports, brokerAddr, keepConfig }
       const handlers = allHandlers(services, handlerDeps)
-      const isMaster = ha.group === null && this.config.values.brokerRole !== 'SLAVE'
+      const isMaster = ha.raft === null && this.config.values.brokerRole !== 'SLAVE'
       const first = isMaster
         ? forUnadmitted(handlers, this.config, null)
         : forRole(handlers, this.config)
@@ -146,7 +152,7 @@ export class Broker {
       const addresses = { brokerAddr, haServerAddr }
       this.run(services)
       if (isMaster) await this.admit(services, addresses, handlers, registries)
-      else if (ha.group === null) services.outer.start(addresses)
+      else if (ha.raft === null) services.outer.start(addresses)
       else await this.joinRaftGroup({ services, member: ha, handlers, registries, addresses, log })
       return { port, fastPort: this.openFastPort, haPort }
     } catch (error) {
@@ -251,7 +257,7 @@ export class Broker {
       services.masterServices.start()
       install(registries, handlers)
     }
-    const giveWay = (by: string): void => {
+    const fenceMaster = (by: string): void => {
       install(registries, forUnadmitted(handlers, this.config, by))
       if (isServing) services.masterServices.stepDown()
       isServing = false
@@ -261,7 +267,7 @@ export class Broker {
       this.diverged(restartOf(services.store.replication))
       return true
     }
-    const deps = { ...services, env, log, addresses, serve, giveWay, restart }
+    const deps = { ...services, env, log, addresses, serve, fenceMaster, restart }
     this.admission = new MasterAdmission(this.config, deps)
     return this.admission.start()
   }
@@ -275,7 +281,7 @@ export class Broker {
     const forwarder = new RequestForwarder(this.config, forwarding)
     this.registry.add(forwarder.handler)
     this.roles = new RoleChanges({ ...deps, forwarder })
-    member.changed = () => this.roles?.look()
+    member.changed = () => this.roles?.reconcileRole()
     await member.node.start()
   }
 
@@ -300,27 +306,31 @@ export class Broker {
     for (const listener of this.failureListeners) listener(error)
   }
 
-  private readonly diverged = (cut: LogCut): void => {
-    // A broker that is already stopping mends nothing: its next start finds the divergence again.
-    if (this.stopping === null) void this.mend(cut)
+  private readonly diverged = (truncation: LogTruncation): void => {
+    // A broker that is already stopping repairs nothing: its next start finds the divergence again.
+    if (this.stopping === null) void this.truncateAndRestart(truncation)
   }
 
-  private async mend(cut: LogCut): Promise<void> {
+  private async truncateAndRestart(truncation: LogTruncation): Promise<void> {
     const { copies, store } = this.open!
-    const isGroup = this.config.values.enableDLegerCommitLog
-    const mayBeDamage = !isGroup && cut.keeps === undefined
-    const isWhole = mayBeDamage && (await copies.isWholeAgain(store, cut.at))
+    const isRaft = this.config.values.enableDLegerCommitLog
+    const mayBeDamage = !isRaft && truncation.keeps === undefined
+    const isRepaired = mayBeDamage && (await copies.agreesAfterRepair(store, truncation.at))
     if (this.stopping !== null) return
     const { clock } = this.deps.env
-    const keep = keptTailPath(this.config.values.storePathRootDir, cut, clock.wallMs())
-    if (!isWhole) logCut(this.deps.log, cut, keep)
+    const tailPath = divergedTailPath(
+      this.config.values.storePathRootDir,
+      truncation,
+      clock.wallMs(),
+    )
+    if (!isRepaired) logTruncation(this.deps.log, truncation, tailPath)
     // A master must not take another send, which would make its log differ from the slave's.
-    const isMaster = !isGroup && this.config.values.brokerRole !== 'SLAVE'
-    await this.stop(isMaster ? 0 : MEND_GRACE_MS).catch((err: unknown) => {
+    const isMaster = !isRaft && this.config.values.brokerRole !== 'SLAVE'
+    await this.stop(isMaster ? 0 : TRUNCATE_GRACE_MS).catch((err: unknown) => {
       this.deps.log.error({ event: 'stop_failed', err })
     })
     try {
-      if (!isWhole) await mendLog(store, this.deps, cut, keep)
+      if (!isRepaired) await truncateDivergedLog(store, this.deps, truncation, tailPath)
     } catch (error) {
       this.failed('log_not_cut', error as ApogeeError)
       return

@@ -11,6 +11,6 @@ export {
   type FlushDiskType,
 } from './config/config-table.ts'
 export { nameServers } from './config/name-server-addresses.ts'
-export { ownGroupHost } from './config/raft-group.ts'
+export { ownRaftHost } from './config/raft-group.ts'
 export type { Metric } from './metrics/broker-metrics.ts'
 export { type StoppedLog, stoppedLog } from './stopped-log.ts'

@@ -49,12 +49,12 @@ test('a nearly full leader hands over to the follower with room, even if it is t
   await scene.untilSame()
   await scene.use(0.91, first!, second!)
   await group!.leader([roomy!])
-  const { term } = roomy!.services.ha.group!.node
+  const { term } = roomy!.services.ha.raft!.node
   equal((await scene.send('taken')).code, SUCCESS)
   await scene.use(0.91, roomy!)
   await cluster.pass(12_000)
   equal(scene.master, roomy)
-  equal(roomy!.services.ha.group!.node.term, term)
+  equal(roomy!.services.ha.raft!.node.term, term)
   await scene.stop()
 })
 

@@ -243,7 +243,7 @@ async function waitForRegistration(running: RunningBroker, shutdown: Shutdown): 
     if (services === null) return true
     const { ha, outer } = services
     // A slave whose master has not started yet has nothing to wait for.
-    const isLookingForMaster = ha.group === null && ha.slave?.status.problem === null
+    const isLookingForMaster = ha.raft === null && ha.slave?.status.problem === null
     if (isLookingForMaster) return outer.nameServerCount > 0 && outer.registeredCount === 0
     return running.notReady() !== null
   }

@@ -11,8 +11,8 @@ export function brokerNotReady({ services }: Broker): string | null {
     ? null
     : `does not follow its master: ${slave.problem?.code ?? (slave.state === 'idle' ? 'none is known' : slave.state)}`
   // A member of a Raft group registers only when it has found its group, so that the group is the first reason.
-  if (ha.group !== null) {
-    const { hasLeft, isLeading, isSettled } = ha.group.node
+  if (ha.raft !== null) {
+    const { hasLeft, isLeading, isSettled } = ha.raft.node
     if (notFollowing !== null) return notFollowing
     if (hasLeft) return 'is outside its Raft group: RAFT_NOT_MEMBER'
     if (!isLeading && !isSettled) return 'is still joining its Raft group'

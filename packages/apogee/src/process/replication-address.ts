@@ -1,6 +1,6 @@
 import { networkInterfaces } from 'node:os'
 import type { Logger } from '@apogee/base'
-import { type BrokerConfigValues, ownGroupHost } from '@apogee/broker'
+import { type BrokerConfigValues, ownRaftHost } from '@apogee/broker'
 import type { Listener, Net } from '@apogee/env'
 import { isLoopbackHost } from '@apogee/remoting'
 
@@ -15,7 +15,7 @@ export async function withReplicationAddress(
   log: Logger,
 ): Promise<Net> {
   const { bindAddress, brokerIP1, brokerIP2 } = values
-  const host = ownGroupHost(values) ?? (brokerIP2 === brokerIP1 ? bindAddress : brokerIP2)
+  const host = ownRaftHost(values) ?? (brokerIP2 === brokerIP1 ? bindAddress : brokerIP2)
   const isEverywhere = ['', '0.0.0.0', '::'].includes(bindAddress)
   if (host === bindAddress || isEverywhere || isLoopbackHost(bindAddress)) return net
   const resolve = (name: string): Promise<readonly string[]> =>

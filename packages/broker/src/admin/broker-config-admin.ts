@@ -32,7 +32,7 @@ export interface BrokerConfigAdminDeps {
   log: Logger
   /** Saves changes for the next start. Resolves to null, or to the reason why it failed. */
   keep: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
-  ha: Pick<HaServices, 'group'>
+  ha: Pick<HaServices, 'raft'>
   claim: { readonly current: StoreClaim }
 }
 
@@ -81,10 +81,10 @@ async function updateConfig(
   }
   const { remoteAddress } = request.connection
   const peers = entries.get(PEERS)
-  const { group } = deps.ha
-  if (peers !== undefined && group !== null) {
+  const { raft } = deps.ha
+  if (peers !== undefined && raft !== null) {
     if (entries.size > 1) return refuse(ResponseCode.INVALID_PARAMETER, `${PEERS} changes alone`)
-    const reason = await group.peers.change(peers)
+    const reason = await raft.peers.change(peers)
     deps.log.info({ event: 'group_change_asked', remoteAddress, peers, reason })
     if (reason === null) return success()
     return refuse(ResponseCode.INVALID_PARAMETER, `${PEERS}: ${reason}`)

@@ -68,7 +68,7 @@ function counterOf(
   const { config, stats, topics } = deps
   const at = key.indexOf('@')
   const group = at < 0 ? undefined : stats.findGroup(key.slice(0, at), key.slice(at + 1))
-  const isOurs = key === config.values.brokerClusterName
+  const isApogee = key === config.values.brokerClusterName
   switch (name) {
     case 'TOPIC_PUT_NUMS':
       return counted(topics.select(key)?.counters.putNums)
@@ -85,9 +85,9 @@ function counterOf(
     case 'SNDBCK_PUT_NUMS':
       return counted(group?.sendBackNums)
     case 'BROKER_PUT_NUMS':
-      return isOurs ? stats.brokerPut : undefined
+      return isApogee ? stats.brokerPut : undefined
     case 'BROKER_GET_NUMS':
-      return isOurs ? stats.brokerGet : undefined
+      return isApogee ? stats.brokerGet : undefined
     default:
       return undefined
   }

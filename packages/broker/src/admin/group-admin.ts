@@ -149,7 +149,7 @@ function versionedGroups(
   return answerTable(request.fields, {
     version: versionText(deps.groups.dataVersion),
     logEnd: deps.store.maxPhysicalOffset,
-    whole: () => allGroups(deps, request),
+    fullTable: () => allGroups(deps, request),
   })
 }
 

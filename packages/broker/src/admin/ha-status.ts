@@ -54,12 +54,12 @@ export function haStatusHandlers(deps: HaStatusDeps): Handler[] {
 
 /** Answers with the terms of a Raft group, which correspond to Apache's epochs. Other logs have none. */
 function epochs({ config, ha, store }: HaStatusDeps): Answer {
-  if (ha.group === null) {
+  if (ha.raft === null) {
     const remark = 'this broker is in no Raft group: its log has no epochs'
     return refuse(ResponseCode.SYSTEM_ERROR, remark)
   }
   const { brokerClusterName: clusterName, brokerId, brokerName } = config.values
-  const { terms } = ha.group.node
+  const { terms } = ha.raft.node
   const maxOffset = store.maxPhysicalOffset
   const epochList = terms.map(({ from, term }, place) => ({
     epoch: term,

@@ -106,7 +106,7 @@ async function allOffsets(
         })
       })
   const logEnd = store.commitLog.confirmed
-  return answerTable(fields, { version, logEnd, whole: () => success(body) })
+  return answerTable(fields, { version, logEnd, fullTable: () => success(body) })
 }
 
 function allDelays({ schedule, store }: OffsetAdminDeps, fields: ExtFields): Answer {
@@ -116,7 +116,7 @@ function allDelays({ schedule, store }: OffsetAdminDeps, fields: ExtFields): Ans
     version: `v${levels.join(',')}`,
     // Progress includes only deliveries that are confirmed, so it refers to no message beyond this end.
     logEnd: store.commitLog.confirmed,
-    whole: () => success(encodeBody(DelayOffsetSerializeWrapper, delayWrapper(schedule))),
+    fullTable: () => success(encodeBody(DelayOffsetSerializeWrapper, delayWrapper(schedule))),
   })
 }
 

@@ -48,7 +48,7 @@ export function requestModeAdminHandlers(deps: RequestModeAdminDeps): Handler[] 
         answerTable(fields, {
           version: versionText(modes.dataVersion),
           logEnd: store.maxPhysicalOffset,
-          whole: () => success(encodeBody(MessageRequestModeSerializeWrapper, modes.wrapper)),
+          fullTable: () => success(encodeBody(MessageRequestModeSerializeWrapper, modes.wrapper)),
         }),
     }),
     handler({

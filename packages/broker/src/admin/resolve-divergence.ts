@@ -17,7 +17,7 @@ export function divergenceHandlers({ ha }: { ha: HaServices }): Handler[] {
       handle: ({ header }) => {
         const { from, slaveId } = header
         const refusal =
-          ha.group === null ? ha.conflicts.giveUp(slaveId, from) : ha.giveUpFor(slaveId)
+          ha.raft === null ? ha.conflicts.discardOwnSide(slaveId, from) : ha.discardLogFor(slaveId)
         return refusal === null ? success() : refuse(ResponseCode.SYSTEM_ERROR, refusal)
       },
     }),

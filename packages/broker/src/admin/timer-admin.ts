@@ -45,7 +45,7 @@ function checkpoint({ config, store, timers }: TimerAdminDeps, fields: ExtFields
     version,
     // Progress includes only deliveries that are confirmed, so it refers to no message beyond this end.
     logEnd: store.commitLog.confirmed,
-    whole: () => {
+    fullTable: () => {
       const answer = success(timers.checkpoint())
       return { ...answer, fields: new Map([[TIMER_PROGRESS_FIELD, version]]) }
     },

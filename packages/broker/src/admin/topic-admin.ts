@@ -209,7 +209,7 @@ function versionedTopics(
   const answer = answerTable(request.fields, {
     version: versionText(deps.topics.dataVersion),
     logEnd: deps.store.maxPhysicalOffset,
-    whole: () => allTopics(deps, request),
+    fullTable: () => allTopics(deps, request),
   })
   return withDeletions(request.fields, answer, deps)
 }
@@ -257,9 +257,9 @@ function deleteTopic(deps: TopicAdminDeps, topic: string): Answer | Promise<Answ
   for (const name of doomed) deps.locks.releaseTopic(name)
   const { deleted, offsets, topics } = deps.files
   const known = (): Promise<Answer> => whenKnown(deps, [deleted, topics, offsets])
-  if (deps.ha.group !== null) {
+  if (deps.ha.raft !== null) {
     const text = `no majority of the group has confirmed that ${topic} is deleted: it may be, or not`
-    const done = deps.ha.group.tables.deleteTopics(doomed)
+    const done = deps.ha.raft.tables.deleteTopics(doomed)
     return done.then((isDone) => (isDone ? known() : refuse(ResponseCode.SYSTEM_ERROR, text)))
   }
   const logEnd = deps.store.maxPhysicalOffset

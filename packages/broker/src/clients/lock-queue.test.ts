@@ -12,7 +12,7 @@ class SlowLog implements LockLog {
   isFull = false
   end = 0
   committed = 0
-  readonly waiting: ((isKept: boolean) => void)[] = []
+  readonly waiting: ((isCommitted: boolean) => void)[] = []
 
   refusal(): string | null {
     return this.reason
@@ -22,17 +22,17 @@ class SlowLog implements LockLog {
     return this.isFull ? -1 : ++this.end
   }
 
-  isKept(end: number): boolean {
+  isCommitted(end: number): boolean {
     return end <= this.committed
   }
 
-  whenKept(_end: number, done: (isKept: boolean) => void): void {
+  whenCommitted(_end: number, done: (isCommitted: boolean) => void): void {
     this.waiting.push(done)
   }
 
-  settle(isKept: boolean): void {
-    if (isKept) this.committed = this.end
-    for (const done of this.waiting.splice(0)) done(isKept)
+  settle(isCommitted: boolean): void {
+    if (isCommitted) this.committed = this.end
+    for (const done of this.waiting.splice(0)) done(isCommitted)
   }
 }
 

@@ -39,8 +39,10 @@ export function lockQueueHandlers({ locks }: { locks: RebalanceLockManager }): H
         if (refusal !== null) return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, refusal)
         const lockOKMQSet = locks.tryLockBatch(consumerGroup, mqSet, clientId)
         const answer = success(encodeBody(LockBatchResponseBody, { lockOKMQSet: [...lockOKMQSet] }))
-        const kept = locks.whenKept(consumerGroup, lockOKMQSet)
-        return kept === null ? answer : kept.then((isKept) => (isKept ? answer : LOST_ROLE))
+        const kept = locks.whenCommitted(consumerGroup, lockOKMQSet)
+        return kept === null
+          ? answer
+          : kept.then((isCommitted) => (isCommitted ? answer : LOST_ROLE))
       },
     }),
     handler({

@@ -31,9 +31,9 @@ export interface LockLog {
    */
   write(group: string, queues: readonly string[], clientId: string | null): number
   /** Whether every later master has the records up to this offset. */
-  isKept(end: number): boolean
-  /** Calls back when `isKept` is true, or with false when this broker has lost its role before that. */
-  whenKept(end: number, done: (isKept: boolean) => void): void
+  isCommitted(end: number): boolean
+  /** Calls back when `isCommitted` is true, or with false when this broker has lost its role before that. */
+  whenCommitted(end: number, done: (isCommitted: boolean) => void): void
 }
 
 /**
@@ -118,13 +118,13 @@ export class RebalanceLockManager {
    * Returns null when every later master knows that these queues are locked. Right after a change of their owner, returns a
    * promise instead. It resolves to false when this broker has lost its role, so that the locks may not hold.
    */
-  whenKept(group: string, queues: readonly LockedQueue[]): Promise<boolean> | null {
+  whenCommitted(group: string, queues: readonly LockedQueue[]): Promise<boolean> | null {
     const { log } = this
     if (log === null) return null
     const locks = this.groups.get(group)
     let end = 0
     for (const queue of queues) end = Math.max(end, locks?.get(keyOf(queue))?.recordEnd ?? 0)
-    return log.isKept(end) ? null : new Promise((resolve) => log.whenKept(end, resolve))
+    return log.isCommitted(end) ? null : new Promise((resolve) => log.whenCommitted(end, resolve))
   }
 
   /** Frees those of the queues that this client holds; locks of other clients stay. */

@@ -8,7 +8,7 @@ import {
 } from '@apogee/remoting'
 import { type BrokerConfigValues, brokerConfigTable } from './config-table.ts'
 import { contradictions } from './contradictions.ts'
-import { followerId, groupProblem, ownGroupHost } from './raft-group.ts'
+import { followerId, ownRaftHost, raftConfigProblem } from './raft-group.ts'
 import { replicationKeys } from './replication-keys.ts'
 
 /** Facts about the machine. The caller finds them out, since this package must not. */
@@ -21,7 +21,7 @@ export interface MachineFacts {
 
 /**
  * The broker's configuration: Apache's keys and Apogee's own. Services read `values` at each use, so that a change at
- * runtime (request code 25) takes effect at once. `values` is changed only by `update`, `take` and `takeRole`. Java:
+ * runtime (request code 25) takes effect at once. `values` is changed only by `update`, `setDerived` and `setRaftRole`. Java:
  * BrokerConfig, MessageStoreConfig, NettyServerConfig, NettyClientConfig, Configuration.
  */
 export class BrokerConfig {
@@ -90,7 +90,7 @@ export class BrokerConfig {
       else changed.push([name as keyof BrokerConfigValues, found.value, text.trim()])
     }
     const next = { ...this.values, ...Object.fromEntries(changed) }
-    const problem = groupProblem(next)
+    const problem = raftConfigProblem(next)
     if (problem?.severity === 'error') problems.push(problem)
     if (problems.length > 0) return problems
     for (const [key, value, text] of changed) {
@@ -105,12 +105,12 @@ export class BrokerConfig {
   }
 
   /** Sets the role that the broker's Raft group has given it. Listeners are not called. */
-  takeRole(brokerRole: BrokerConfigValues['brokerRole'], brokerId: number): void {
+  setRaftRole(brokerRole: BrokerConfigValues['brokerRole'], brokerId: number): void {
     Object.assign(this.values, { brokerRole, brokerId })
   }
 
   /** Takes over values that the broker has found out itself, not an operator's changes. Listeners are not called. */
-  take(entries: ReadonlyMap<string, string>): void {
+  setDerived(entries: ReadonlyMap<string, string>): void {
     Object.assign(this.values, Object.fromEntries(entries))
     for (const [key, text] of entries) this.entries.set(key, text)
     this.changes++
@@ -177,7 +177,7 @@ function derive(
   const advertised = given.get('brokerIP1') ?? ''
   // An operator who sets an address for clients or for other brokers wants the broker to be reachable there: listen on
   // all interfaces.
-  const named = [advertised, given.get('brokerIP2') ?? '', ownGroupHost(values) ?? '']
+  const named = [advertised, given.get('brokerIP2') ?? '', ownRaftHost(values) ?? '']
   if (named.some((host) => host !== '' && !isLoopbackHost(host)) && !given.has('bindAddress')) {
     values.bindAddress = ANYWHERE
   }

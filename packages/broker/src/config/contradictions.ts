@@ -2,7 +2,7 @@ import { isMalformed } from '@apogee/base'
 import { parseAllowedPeers } from '@apogee/ha'
 import type { ConfigProblem } from '@apogee/remoting'
 import type { BrokerConfigValues } from './config-table.ts'
-import { groupProblem } from './raft-group.ts'
+import { raftConfigProblem } from './raft-group.ts'
 
 /** Clients that avoid the main port use the port two below it. */
 const FAST_PORT_DISTANCE = 2
@@ -12,7 +12,7 @@ const PEER_KEYS = ['haAllowedPeers', 'proxyProtocolAllowedPeers'] as const
 /** Finds values that are valid one by one but together keep a broker from starting. */
 export function contradictions(values: BrokerConfigValues): ConfigProblem[] {
   const peers = PEER_KEYS.map((key) => allowedPeers(key, values[key]))
-  return [fastPort(values), haPort(values), ...peers, groupProblem(values)].filter(
+  return [fastPort(values), haPort(values), ...peers, raftConfigProblem(values)].filter(
     (one) => one !== null,
   )
 }

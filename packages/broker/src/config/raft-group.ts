@@ -2,20 +2,20 @@ import { type ConfigProblem, hostAndPort } from '@apogee/remoting'
 import type { BrokerConfigValues } from './config-table.ts'
 
 /** The address at which the others of a Raft group reach a node. */
-export interface GroupPeer {
+export interface RaftPeer {
   readonly host: string
   readonly port: number
 }
 
 const PEER = /^(n\d{1,9})-([^\s,]+):(\d{1,5})$/
 
-/** Says how dLegerPeers must look, for a text that `groupPeers` cannot read. */
+/** Says how dLegerPeers must look, for a text that `parseRaftPeers` cannot read. */
 export const PEERS_FORM =
   'must name each broker of the group once, with semicolons between them: n0-host:port;n1-host:port;n2-host:port'
 
 /** Parses dLegerPeers into addresses by node id; null when the text is not valid. */
-export function groupPeers(text: string): ReadonlyMap<string, GroupPeer> | null {
-  const peers = new Map<string, GroupPeer>()
+export function parseRaftPeers(text: string): ReadonlyMap<string, RaftPeer> | null {
+  const peers = new Map<string, RaftPeer>()
   for (const part of text.split(';').map((one) => one.trim())) {
     if (part === '') continue
     const [, id = '', host = '', port] = PEER.exec(part) ?? []
@@ -27,15 +27,15 @@ export function groupPeers(text: string): ReadonlyMap<string, GroupPeer> | null 
 
 /** Parses dLegerPeers into host:port by node id; null when the text is not valid. */
 export function peerAddresses(text: string): Record<string, string> | null {
-  const peers = groupPeers(text)
+  const peers = parseRaftPeers(text)
   if (peers === null) return null
   return Object.fromEntries([...peers].map(([id, { host, port }]) => [id, hostAndPort(host, port)]))
 }
 
 /** The host of this broker's own entry in dLegerPeers; undefined when the broker is in no Raft group. */
-export function ownGroupHost(values: BrokerConfigValues): string | undefined {
+export function ownRaftHost(values: BrokerConfigValues): string | undefined {
   if (!values.enableDLegerCommitLog) return undefined
-  return groupPeers(values.dLegerPeers)?.get(values.dLegerSelfId)?.host
+  return parseRaftPeers(values.dLegerPeers)?.get(values.dLegerSelfId)?.host
 }
 
 /** Formats addresses by node id as the text of dLegerPeers. */
@@ -64,10 +64,10 @@ export function followerId(selfId: string): number {
 }
 
 /** Why a broker with these values cannot be in a Raft group. Null when it can, or when it is not meant to be in one. */
-export function groupProblem(values: BrokerConfigValues): ConfigProblem | null {
+export function raftConfigProblem(values: BrokerConfigValues): ConfigProblem | null {
   const { dLegerPeers, dLegerSelfId, enableDLegerCommitLog, preferredLeaderId } = values
   if (!enableDLegerCommitLog) return null
-  const peers = groupPeers(dLegerPeers)
+  const peers = parseRaftPeers(dLegerPeers)
   if (peers === null) return problem('dLegerPeers', dLegerPeers, PEERS_FORM)
   const ids = [...peers.keys()]
   if (!peers.has(dLegerSelfId)) {

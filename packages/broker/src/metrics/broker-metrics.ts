@@ -284,14 +284,14 @@ export class BrokerMetrics {
     for (const { labels, name, value } of replicationNumbers(this.deps)) {
       yield this.one(name, 'gauge', labels, value)
     }
-    const { group } = this.deps.ha
-    if (group === null) return
-    const { elections, leaderChanges } = group.node
+    const { raft } = this.deps.ha
+    if (raft === null) return
+    const { elections, leaderChanges } = raft.node
     yield this.one('apogee_raft_elections_total', 'counter', {}, elections)
     yield this.one('apogee_raft_leader_changes_total', 'counter', {}, leaderChanges)
-    const forwarded = group.forwardedRequests
+    const forwarded = raft.forwardedRequests
     yield this.one('apogee_raft_forwarded_requests_total', 'counter', {}, forwarded)
-    const { bounds, counts, sum } = group.commits
+    const { bounds, counts, sum } = raft.commits
     yield* this.histogram('apogee_raft_commit_latency_milliseconds', {}, bounds, counts, sum)
   }
 

@@ -26,7 +26,7 @@ export function* replicationNumbers(deps: ReplicationNumbersDeps): Generator<Rep
   const { appended, confirmed } = store.watermarks
   yield { name: 'apogee_replication_log_end_offset', labels: {}, value: appended }
   yield { name: 'apogee_replication_confirmed_offset', labels: {}, value: confirmed }
-  if (ha.group !== null) yield* ofGroup(ha.group)
+  if (ha.raft !== null) yield* ofGroup(ha.raft)
   if (ha.master !== null) yield* ofMaster(ha.master)
   if (ha.slave !== null) yield* ofSlave(ha.slave)
 }

@@ -27,7 +27,7 @@ const PERIOD_MAX_MS = 60_000
 const SEARCH_MS = 2000
 const SEARCH_BYTES_PER_MS = 1024
 /** How long `waitUntilTold` waits at most for the NameServers' responses. */
-const TOLD_MAX_MS = 3000
+const REGISTERED_WAIT_MS = 3000
 
 /**
  * Keeps this broker registered at all its NameServers. It registers all topics at the start, in each
@@ -130,7 +130,7 @@ export class BrokerOuterApi {
   private drop(link: NameServerLink): void {
     const { address } = link
     this.deps.log.info({ event: 'name_server_dropped', nameServer: address })
-    link.unregister(this.goodbye(), () => {
+    link.unregister(this.unregisterFields(), () => {
       if (!this.list.servers.has(address)) link.disconnect()
     })
     if (this.isSlave && this.master.answered(address, null, null)) this.onMaster()
@@ -192,7 +192,7 @@ export class BrokerOuterApi {
   }
 
   /** Resolves when every NameServer that can be reached has taken all changes made so far, after `limitMs` in any case. */
-  waitUntilTold(limitMs: number = TOLD_MAX_MS): Promise<void> {
+  waitUntilTold(limitMs: number = REGISTERED_WAIT_MS): Promise<void> {
     if (this.nameServerCount === 0) return Promise.resolve()
     return new Promise((resolve) => {
       const timer = this.deps.clock.after(limitMs, () => {
@@ -200,7 +200,9 @@ export class BrokerOuterApi {
         resolve()
       })
       const awaitAnswers = (): void => {
-        const answers = this.links.map((link) => new Promise<void>((done) => link.whenTold(done)))
+        const answers = this.links.map(
+          (link) => new Promise<void>((done) => link.whenRegistered(done)),
+        )
         void Promise.all(answers).then(() => {
           timer.cancel()
           resolve()
@@ -232,13 +234,13 @@ export class BrokerOuterApi {
     this.isOpen = false
     this.deps.claim.setServing(false)
     this.list.replace([])
-    const goodbyes = links.map(
-      (link) => new Promise<void>((resolve) => link.unregister(this.goodbye(), resolve)),
+    const unregistrations = links.map(
+      (link) => new Promise<void>((resolve) => link.unregister(this.unregisterFields(), resolve)),
     )
-    return Promise.all(goodbyes).then(() => undefined)
+    return Promise.all(unregistrations).then(() => undefined)
   }
 
-  private goodbye(): ExtFields {
+  private unregisterFields(): ExtFields {
     const { brokerName, brokerClusterName: clusterName, brokerId } = this.config.values
     const { brokerAddr } = this.addresses!
     const header = { brokerName, brokerAddr, clusterName, brokerId }

@@ -33,7 +33,7 @@ export interface MasterAdmissionDeps extends Pick<RivalSearchDeps, 'client'> {
   /** Makes the broker serve as a master. */
   serve: () => void
   /** Makes the broker refuse what only a master serves, because of the master at `by`. */
-  giveWay: (by: string) => void
+  fenceMaster: (by: string) => void
   /** Restarts the broker in place, so that it takes back what its slaves have. Returns false when that is not possible. */
   restart: () => boolean
 }
@@ -65,13 +65,13 @@ export class MasterAdmission {
     this.search = new RivalSearch(config, { ...deps, brokerAddr: deps.addresses.brokerAddr })
   }
 
-  /** Resolves when the broker serves or has given way, or when the NameServers take long to answer. */
+  /** Resolves when the broker serves or is fenced, or when the NameServers take long to answer. */
   start(): Promise<void> {
     const { env, outer } = this.deps
     outer.onAnswer(() => {
       if (this.state !== 'serving' || outer.holders.length === 0) return
       // The word of one NameServer is enough for a successor, which this broker may be unable to reach.
-      this.yieldTo(outer.successors)
+      this.fenceIfOutranked(outer.successors)
       void this.step()
     })
     return within(env.clock, START_MAX_MS, this.step(), undefined)
@@ -99,7 +99,7 @@ export class MasterAdmission {
   private async apply(): Promise<void> {
     const { addresses, claim, log, outer, restart, serve } = this.deps
     const { hasOrphans, rivals } = await this.search.find(outer.replacedBy)
-    if (this.state !== 'waiting' || this.yieldTo(rivals, true)) return
+    if (this.state !== 'waiting' || this.fenceIfOutranked(rivals, true)) return
     // The slaves have followed the other master until it left, so they may have messages that this broker lacks.
     if (hasOrphans && outer.replacedBy !== null && restart()) return
     outer.start(addresses)
@@ -107,7 +107,7 @@ export class MasterAdmission {
     if (this.state !== 'waiting') return
     const { holders } = outer
     if (holders[0] !== undefined) {
-      if (!this.yieldTo(holders)) this.giveWay(holders[0].address, 'waiting')
+      if (!this.fenceIfOutranked(holders)) this.fenceMaster(holders[0].address, 'waiting')
       return
     }
     if (outer.replacedBy !== null) log.info({ event: 'master_admitted', after: outer.replacedBy })
@@ -138,24 +138,25 @@ export class MasterAdmission {
   private async review(): Promise<void> {
     const { outer } = this.deps
     const { rivals } = await this.search.find(outer.holders[0]?.address ?? null)
-    if (this.state !== 'serving' || this.yieldTo(rivals, true) || rivals.length === 0) return
+    if (this.state !== 'serving' || this.fenceIfOutranked(rivals, true) || rivals.length === 0)
+      return
     // This broker wins against the one that has its place.
     if (outer.holders.length === 0) outer.registerNow()
   }
 
-  /** Gives way if one of the rivals wins against this broker. Returns whether one does. */
-  private yieldTo(rivals: readonly Holder[], haveAnswered = false): boolean {
+  /** Fences this broker if one of the rivals wins against this broker. Returns whether one does. */
+  private fenceIfOutranked(rivals: readonly Holder[], haveAnswered = false): boolean {
     const { current } = this.deps.claim
     const successor = rivals.find(({ claim }) => judgeClaim(current, claim) === 'superseded')
     const winner = successor ?? rivals.find(({ claim }) => judgeClaim(current, claim) === 'waits')
     if (winner === undefined) return false
     const isFinal = successor !== undefined || (haveAnswered && winner.claim.hasMessages === true)
-    this.giveWay(winner.address, isFinal ? 'superseded' : 'waiting')
+    this.fenceMaster(winner.address, isFinal ? 'superseded' : 'waiting')
     return true
   }
 
-  private giveWay(by: string, state: 'waiting' | 'superseded'): void {
-    const { giveWay, log, outer } = this.deps
+  private fenceMaster(by: string, state: 'waiting' | 'superseded'): void {
+    const { fenceMaster, log, outer } = this.deps
     const isNews = state !== this.state || by !== outer.replacedBy
     this.state = state
     outer.replacedBy = by
@@ -164,6 +165,6 @@ export class MasterAdmission {
     const { brokerName } = this.config.values
     const fields = { event: 'master_replaced', code: 'BROKER_REPLACED', brokerName, by }
     log.error(fields, state === 'waiting' ? WAITS : SUPERSEDED)
-    giveWay(by)
+    fenceMaster(by)
   }
 }

@@ -111,7 +111,7 @@ export class NameServerLink {
    * Calls `done` when the NameServer has answered the registration of all changes made so far, or when that has failed.
    * Calls it at once when there is nothing to register, or when the NameServer cannot be reached at the moment.
    */
-  whenTold(done: () => void): void {
+  whenRegistered(done: () => void): void {
     const isAway = this.logged.code !== '' && this.watched?.established !== true
     if (!this.inFlight || this.stopped || isAway) done()
     else if (this.wantsFull || this.changed.size > 0) this.waiting.push(done)
@@ -170,11 +170,11 @@ export class NameServerLink {
       if (error !== null) this.failed(error.message, error.code)
       else if (response!.code !== ResponseCode.SUCCESS) {
         this.failed(response!.remark ?? '', String(response!.code))
-      } else this.taken(response!)
+      } else this.onRegisterResponse(response!)
     })
   }
 
-  private taken(response: Response): void {
+  private onRegisterResponse(response: Response): void {
     const { fields } = response
     const holder = holderIn(fields)
     if (holder !== null) {
@@ -190,9 +190,9 @@ export class NameServerLink {
     this.failures = 0
     this.logged.code = ''
     if (this.heartbeatTimer === null && !this.stopped) this.beatLater()
-    const told = this.current
+    const callbacks = this.current
     this.current = []
-    for (const done of told) done()
+    for (const done of callbacks) done()
     this.deps.master(fields.get('masterAddr') ?? null, fields.get('haServerAddr') ?? null)
     if (!this.stopped) this.deps.answered(true)
     if (response.body.length > 0) {
@@ -277,10 +277,10 @@ export class NameServerLink {
   }
 
   private release(): void {
-    const told = [...this.current, ...this.waiting]
+    const callbacks = [...this.current, ...this.waiting]
     this.current = []
     this.waiting = []
-    for (const done of told) done()
+    for (const done of callbacks) done()
   }
 
   private retryAfter(delayMs: number): void {

@@ -82,8 +82,8 @@ export class NameServerList {
       // An answer within the call needed no lookup, and never changes.
       if (isFixed) return
       onChange()
-      const isSettled = error === null && [...entry.seenMs.keys()].every(isReached)
-      const delayMs = isSettled ? REFRESH_MS : SEARCH_MS
+      const isStable = error === null && [...entry.seenMs.keys()].every(isReached)
+      const delayMs = isStable ? REFRESH_MS : SEARCH_MS
       entry.timer = clock.after(delayMs, () => this.resolve(address, entry))
     })
     isFixed = false

@@ -42,7 +42,7 @@ class RouteProducer {
     for (const [name, node] of Object.entries(nodes)) this.addresses.set(name, node.address)
   }
 
-  async look(): Promise<void> {
+  async refreshRoute(): Promise<void> {
     const seen = await perms(this.cluster)
     this.writable = seen.split(' ').flatMap((one) => {
       const [name = '', perm] = one.split(':')
@@ -70,7 +70,7 @@ test('a planned stop: read-only first, served meanwhile, then out of the route; 
   const { cluster, a, b } = await masters(1)
   const nodes = { a, b }
   const producer = new RouteProducer(cluster, nodes)
-  await producer.look()
+  await producer.refreshRoute()
   const seen: string[] = []
   let isOver = false
   const run = async (ms: number): Promise<void> => {
@@ -90,7 +90,7 @@ test('a planned stop: read-only first, served meanwhile, then out of the route; 
   })
   // The producer learns of it late, but within drainLingerMillis.
   await run(600)
-  await producer.look()
+  await producer.refreshRoute()
   while (!isOver) await run(50)
   await stopped
   deepEqual(producer.failures, [])

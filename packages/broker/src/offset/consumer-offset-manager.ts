@@ -78,7 +78,7 @@ export class ConsumerOffsetManager {
    * Resolves to true once every later master has all offsets and resets; to false when that is not certain. Set on the
    * master of a Raft group.
    */
-  whenKept: (() => Promise<boolean>) | null = null
+  whenCommitted: (() => Promise<boolean>) | null = null
   /** Set in a Raft group. */
   replicas: OffsetReplicas | null = null
   private readonly config: BrokerConfig

@@ -8,7 +8,7 @@ interface ReplicationFacts {
   }
   readonly copies: { readonly slaveIds: ReadonlyMap<string, number> }
   readonly ha: {
-    readonly group: {
+    readonly raft: {
       readonly node: {
         readonly peers: readonly { id: string; address: string }[]
         readonly membership: { readonly addresses?: Readonly<Record<string, string>> }
@@ -32,8 +32,8 @@ export function replicationHost(facts: ReplicationFacts, clientAddress: string):
 
 function replicationAddress(facts: ReplicationFacts, clientAddress: string): string | undefined {
   const { config, copies, ha, outer } = facts
-  if (ha.group !== null) {
-    const { membership, peers } = ha.group.node
+  if (ha.raft !== null) {
+    const { membership, peers } = ha.raft.node
     const peer = peers.find(({ address }) => address === clientAddress)
     return peer && membership.addresses?.[peer.id]
   }

@@ -45,7 +45,7 @@ function bytesOf(text: string, free: Buffer[]): Buffer {
 }
 
 /** Puts the buffers of a text back that is not needed any more. */
-export function giveBack(text: ConfigText, free: Buffer[]): void {
+export function recycleBuffers(text: ConfigText, free: Buffer[]): void {
   if (typeof text === 'string') return
   for (const { buffer } of text) {
     if (buffer.byteLength === BUFFER_SIZE) free.push(Buffer.from(buffer))

@@ -49,7 +49,7 @@ export function offsetLines(
   const lines = new OffsetLines(text, at + TABLE.length)
   // Read the whole text before anything is loaded from it, because it may be damaged at its end.
   for (const _ of lines.read());
-  if (!lines.isWhole) return null
+  if (!lines.isComplete) return null
   return { entries: lines.read(), rest: `${text.slice(0, at).replace(/,$/, '')}\n}` }
 }
 
@@ -58,7 +58,7 @@ const ZERO = 48
 const COLON = 58
 
 class OffsetLines {
-  isWhole = false
+  isComplete = false
   private readonly text: string
   private readonly start: number
   private at = 0
@@ -68,11 +68,11 @@ class OffsetLines {
     this.start = start
   }
 
-  /** Yields the offsets of each group on each topic. Ends early when a line has another form; `isWhole` is then false. */
+  /** Yields the offsets of each group on each topic. Ends early when a line has another form; `isComplete` is then false. */
   *read(): Generator<LoadedOffsets> {
     const { text } = this
     this.at = this.start
-    this.isWhole = false
+    this.isComplete = false
     while (text.startsWith('\n\t\t"', this.at)) {
       const end = text.indexOf('":{', this.at)
       const key = end === -1 ? null : keyOf(text.slice(this.at + 3, end + 1))
@@ -87,7 +87,7 @@ class OffsetLines {
       if (text.charCodeAt(this.at) !== COMMA) break
       this.at++
     }
-    this.isWhole = this.at === text.length - '\n\t}\n}'.length
+    this.isComplete = this.at === text.length - '\n\t}\n}'.length
   }
 
   private queues(): [number, number][] | null {

@@ -1,7 +1,7 @@
 import { ApogeeError, type Logger } from '@apogee/base'
 import type { Clock, DiskError, Timer } from '@apogee/env'
 import type { ConfigFile, ConfigText } from '@apogee/store'
-import { giveBack, inSlices } from './in-slices.ts'
+import { inSlices, recycleBuffers } from './in-slices.ts'
 import type { PersistedTable } from './tables.ts'
 
 type Saved = (error: DiskError | null) => void
@@ -87,8 +87,8 @@ export class TableFile {
   }
 
   private wait(saved: Saved): void {
-    const isUnderWay = this.saving && !this.dirty
-    if (isUnderWay) this.current.push(saved)
+    const isInFlight = this.saving && !this.dirty
+    if (isInFlight) this.current.push(saved)
     else this.waiting.push(saved)
   }
 
@@ -132,7 +132,7 @@ export class TableFile {
   }
 
   private written(text: ConfigText, error: DiskError | null): void {
-    giveBack(text, this.free)
+    recycleBuffers(text, this.free)
     this.ended(error)
   }
 

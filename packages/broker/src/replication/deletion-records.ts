@@ -38,7 +38,7 @@ export function answerDeletionRecords(
     // A slave compares versions only within one connection, so counters that begin at each start are enough.
     version: `${deleted.changes}.${deletedGroups.changes}`,
     logEnd: store.maxPhysicalOffset,
-    whole: () => {
+    fullTable: () => {
       const topics = [...deleted.entries()].filter(([, end]) => end >= Number(from))
       return success(Buffer.from(JSON.stringify({ topics, groups: [...deletedGroups.entries()] })))
     },

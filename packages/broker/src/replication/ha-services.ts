@@ -17,7 +17,7 @@ export type HaServices = ReplicationPair | RaftMember
 export interface ReplicationPair {
   readonly master: HaMaster | null
   readonly slave: HaSlave | null
-  readonly group: null
+  readonly raft: null
   readonly conflicts: LogConflicts
   /** Called when a slave's replication changes its state. */
   changed: () => void
@@ -28,7 +28,7 @@ export interface HaServiceDeps extends Omit<LogConflictsDeps, 'clock'> {
   files: { readonly replicaState: TableFile }
   /** The main port in use. */
   port: number
-  /** See TakeBackResult. */
+  /** See TailRecoveryResult. */
   haPort: number | null
 }
 
@@ -41,7 +41,7 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
   const { env, identity, log, replicaState, store } = deps
   const conflicts = new LogConflicts(config, { ...deps, clock: env.clock })
   const address = hostAndPort(values.brokerIP1, deps.port)
-  const storeNote = (): HaStoreNote => storeNoteOf(identity, address, conflicts.takesBack)
+  const storeNote = (): HaStoreNote => storeNoteOf(identity, address, conflicts.recoversTail)
   const common = { env, log, replication: store.replication, storeNote }
   if (values.brokerRole !== 'SLAVE') {
     const master = new HaMaster(
@@ -55,12 +55,12 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
         },
       },
     )
-    return { master, slave: null, group: null, conflicts, changed: () => {} }
+    return { master, slave: null, raft: null, conflicts, changed: () => {} }
   }
   const slave = new HaSlave(haSlaveOptions(values), {
     ...common,
     conflicts: conflicts.ofSlave,
-    onDiverged: deps.mend,
+    onDiverged: deps.truncateAndRestart,
     onVerified: (master) => {
       if (master?.replicaSetId) identity.join(master.replicaSetId)
       replicaState.compared('copied')
@@ -72,7 +72,7 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
   const services: ReplicationPair = {
     master: null,
     slave,
-    group: null,
+    raft: null,
     conflicts,
     changed: () => {},
   }
@@ -92,7 +92,7 @@ async function saveFollower(
 
 /** How long a master that stops waits at most until its slaves have the end of the log. */
 const DRAIN_MAX_MS = 2000
-const DRAIN_LOOK_MS = 10
+const DRAIN_POLL_MS = 10
 
 /**
  * Makes a master listen for slaves. From then on, a SYNC_MASTER with inSyncReplicas > 1 acknowledges a message only when
@@ -132,7 +132,7 @@ export async function stopReplication(
   const endMs = Math.min(untilMs, clock.monotonicMs() + DRAIN_MAX_MS)
   const isNear = ({ gap }: HaPeerStatus): boolean => gap > 0 && gap <= values.haMaxGapNotInSync
   while (clock.monotonicMs() < endMs && master.peers.some(isNear)) {
-    await sleep(clock, DRAIN_LOOK_MS)
+    await sleep(clock, DRAIN_POLL_MS)
   }
   master.stop()
 }

@@ -11,8 +11,8 @@ import {
 } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { countPart, uncountedPart } from './log-part.ts'
-import { type LogCut, reseedOf, restartOf } from './mend-log.ts'
 import type { ReplicaOwners } from './replica-owners.ts'
+import { type LogTruncation, reseedOf, restartOf } from './truncate-diverged-log.ts'
 
 const DIVERGED = 'HA_DIVERGED_TOO_FAR'
 
@@ -25,11 +25,11 @@ export interface LogConflictsDeps extends ReplicaOwners {
   clock: Clock
   log: Logger
   /** Restarts the broker in place, with this change of its log. */
-  mend: (cut: LogCut) => void
-  /** See RecordCopies.isWholeAgain. */
-  isWholeAgain: (offset: number) => Promise<boolean>
+  truncateAndRestart: (truncation: LogTruncation) => void
+  /** See RecordCopies.agreesAfterRepair. */
+  agreesAfterRepair: (offset: number) => Promise<boolean>
   /** Whether this broker is a master that copies from a slave whose log continues its own. */
-  takesBack: boolean
+  recoversTail: boolean
 }
 
 /**
@@ -59,7 +59,7 @@ export class LogConflicts {
   private readonly startEnd: number
   /** On a slave: the offset at which both brokers have last checked their disks for damage. */
   private checkedAt = -1
-  private isMending = false
+  private isRestarting = false
 
   constructor(config: BrokerConfig, deps: LogConflictsDeps) {
     this.config = config
@@ -67,8 +67,8 @@ export class LogConflicts {
     this.startEnd = deps.store.maxPhysicalOffset
   }
 
-  get takesBack(): boolean {
-    return this.deps.takesBack
+  get recoversTail(): boolean {
+    return this.deps.recoversTail
   }
 
   /** The divergences that the latest comparisons have shown. */
@@ -90,7 +90,7 @@ export class LogConflicts {
   }
 
   readonly ofMaster: MasterConflicts = {
-    onVerdict: (slaveId, verdict, store) => this.judgedBySlave(slaveId, verdict, store),
+    onVerdict: (slaveId, verdict, store) => this.onSlaveVerdict(slaveId, verdict, store),
     // Such a slave has not compared the logs. Its log cannot continue one to which this master has added.
     recoversTailFrom: (slaveId) =>
       this.deps.store.maxPhysicalOffset === this.startEnd && this.restartFor(slaveId),
@@ -106,14 +106,14 @@ export class LogConflicts {
     reseed: ({ replicaSetId }) => {
       const { identity, replicaState, store } = this.deps
       const isCopy = replicaState.origin === 'copied' && identity.replicaSetId === replicaSetId
-      this.mend(reseedOf(store.replication, isCopy ? 'nothing' : 'for-good'))
+      this.truncateAndRestart(reseedOf(store.replication, isCopy ? 'nothing' : 'for-good'))
     },
     describe: async (kind, from) => {
-      const { isWholeAgain, store } = this.deps
+      const { agreesAfterRepair, store } = this.deps
       if (kind === 'ahead') return uncountedPart(from, store.maxPhysicalOffset)
       const isNew = from !== this.checkedAt
       this.checkedAt = from
-      if (isNew && (await isWholeAgain(from))) return null
+      if (isNew && (await agreesAfterRepair(from))) return null
       const known = this.found.get(this.config.values.brokerId)?.divergence.slave ?? null
       return await countPart(store.replication, from, known)
     },
@@ -126,10 +126,10 @@ export class LogConflicts {
   }
 
   /**
-   * Gives up this broker's side of a divergence, because an operator has chosen the other side. `from` is where the
+   * Discards this broker's side of a divergence, because an operator has chosen the other side. `from` is where the
    * operator has seen this broker's part begin. Returns why that is refused, or null.
    */
-  giveUp(slaveId: number, from: number): string | null {
+  discardOwnSide(slaveId: number, from: number): string | null {
     const divergence = this.divergences.find((one) => one.slaveId === slaveId)
     const isSlave = this.config.values.brokerRole === 'SLAVE'
     if (
@@ -146,7 +146,7 @@ export class LogConflicts {
   }
 
   private truncate({ hasCommonPart, slaveId }: HaDivergence, at: number, isSlave: boolean): void {
-    if (this.isMending) return
+    if (this.isRestarting) return
     const { deleted, deletedGroups, groups, offsets, replicaState, slaveOffsets, store, topics } =
       this.deps
     const { appended: end, minOffset } = store.replication
@@ -163,11 +163,11 @@ export class LogConflicts {
       const names = [...topics.all()].map(({ topicName }) => topicName)
       topics.delete(names.filter((name) => !topics.isSystemTopic(name)))
       replicaState.compared('unproven')
-    } else replicaState.beginTakeBack({ brokerId: slaveId, isChosen: true })
-    this.mend({ at: Math.max(at, minOffset), end, isReseed, keeps: 'for-good' })
+    } else replicaState.beginTailRecovery({ brokerId: slaveId, isChosen: true })
+    this.truncateAndRestart({ at: Math.max(at, minOffset), end, isReseed, keeps: 'for-good' })
   }
 
-  private async judgedBySlave(
+  private async onSlaveVerdict(
     slaveId: number,
     { kind, part: slave }: HaVerdict,
     slaveStore: HaStoreNote | null,
@@ -182,9 +182,9 @@ export class LogConflicts {
     }
     const replicaSetId = slaveStore?.replicaSetId ?? null
     const other = { replicaSetId, minOffset: slave.from, firstMs: slave.firstMs }
-    if (kind === 'unrelated' && this.takesBack && hasExpiredAt(other, this.deps)) {
-      replicaState.beginTakeBack({ brokerId: slaveId, isChosen: false })
-      this.mend(reseedOf(store.replication, 'for-good'))
+    if (kind === 'unrelated' && this.recoversTail && hasExpiredAt(other, this.deps)) {
+      replicaState.beginTailRecovery({ brokerId: slaveId, isChosen: false })
+      this.truncateAndRestart(reseedOf(store.replication, 'for-good'))
       return uncountedPart(from, appended)
     }
     const known = this.found.get(slaveId)?.divergence.master ?? null
@@ -196,18 +196,18 @@ export class LogConflicts {
   /** Restarts the master, which then asks this slave for the end of the log. Returns false when it takes nothing back. */
   private restartFor(slaveId: number): boolean {
     const { log, replicaState, store } = this.deps
-    if (!this.takesBack || this.isMending) return this.isMending
+    if (!this.recoversTail || this.isRestarting) return this.isRestarting
     const text = "a slave's log continues this one: the master restarts in place to take the rest"
     log.warn({ event: 'slave_ahead', code: 'HA_MASTER_BEHIND', slaveId }, text)
-    replicaState.beginTakeBack({ brokerId: slaveId, isChosen: false })
-    this.mend(restartOf(store.replication))
+    replicaState.beginTailRecovery({ brokerId: slaveId, isChosen: false })
+    this.truncateAndRestart(restartOf(store.replication))
     return true
   }
 
-  private mend(cut: LogCut): void {
-    if (this.isMending) return
-    this.isMending = true
-    this.deps.mend(cut)
+  private truncateAndRestart(truncation: LogTruncation): void {
+    if (this.isRestarting) return
+    this.isRestarting = true
+    this.deps.truncateAndRestart(truncation)
   }
 
   /** Remembers a divergence, and logs it when it is new. */

@@ -26,7 +26,7 @@ export interface LogUsersDeps {
   replicas: Pick<RemotingClient, 'invoke'>
   masterServices: MasterServices
   /** Null outside of a Raft group. */
-  group: LogUser | null
+  raft: LogUser | null
   /** host:port of this broker's master; null while it is not known. */
   masterAddress: () => string | null
 }
@@ -49,13 +49,13 @@ export class LogUsers {
 
   /** See MessageStore.releaseBy. */
   readonly find = (end: number, isNeeded: boolean): LogUser | null => {
-    const { group, log, masterServices, store } = this.deps
+    const { raft, log, masterServices, store } = this.deps
     const user =
-      group?.release(end, isNeeded) === false ? group : masterServices.userBelow(end, isNeeded)
+      raft?.release(end, isNeeded) === false ? raft : masterServices.userBelow(end, isNeeded)
     if (user === null || !isNeeded || this.config.values.brokerRole !== 'SLAVE') return user
     void this.askMaster(end)
     // A full device cannot take the records that say so. In a Raft group, this node cannot be elected without them.
-    if (user === group || !store.commitLog.deviceFull || end > this.releasedBelow) return user
+    if (user === raft || !store.commitLog.deviceFull || end > this.releasedBelow) return user
     const text =
       'the device is full, and the master has renewed or finished the records of the oldest file: it is deleted before this broker has the new records'
     log.warn({ event: 'log_file_released_by_master', end }, text)

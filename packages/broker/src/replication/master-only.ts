@@ -26,13 +26,16 @@ export function forRole(handlers: readonly Handler[], { values }: BrokerConfig):
  * Returns the handlers for a broker that does not know yet whether its log agrees with that of its Raft group. It answers
  * questions about itself, but neither takes nor delivers messages.
  */
-export function forNobody(handlers: readonly Handler[], { values }: BrokerConfig): Handler[] {
+export function forJoiningMember(
+  handlers: readonly Handler[],
+  { values }: BrokerConfig,
+): Handler[] {
   const who = `broker ${values.brokerName} has not heard of a leader of its group`
   return handlers.map((one) => {
     const { code, lane } = one
     // The consumer offsets are as old as the file they were read from. A consumer that gets one could go back.
-    const tells = code === RequestCode.QUERY_CONSUMER_OFFSET
-    if (lane !== 'send' && lane !== 'pull' && !tells) return refusing(one, who)
+    const isOffsetQuery = code === RequestCode.QUERY_CONSUMER_OFFSET
+    if (lane !== 'send' && lane !== 'pull' && !isOffsetQuery) return refusing(one, who)
     const refusal = refuse(ResponseCode.SERVICE_NOT_AVAILABLE, `${who}: try again in a moment`)
     return handler({ ...factsOf(one), header: {}, handle: () => refusal })
   })

@@ -52,11 +52,11 @@ test('a member is admitted when its name resolves late, and when the name has mo
   network.setName('b2', [nodes[2]!.host])
   await group.lead(nodes[2]!)
   const moved = await move(cluster, nodes[1]!, 'b1', '10.0.0.11')
-  ok((await cluster.until(() => moved.services.ha.group!.node.leader === 'n2')) < 4_000)
+  ok((await cluster.until(() => moved.services.ha.raft!.node.leader === 'n2')) < 4_000)
   nodes[2]!.kill()
   const leader = await group.leader([nodes[0]!, moved])
   equal((await cluster.createTopic(leader, 'orders')).code, ResponseCode.SUCCESS)
-  ok(!nodes[0]!.services.ha.group!.node.isAllowed(nodes[1]!.host))
+  ok(!nodes[0]!.services.ha.raft!.node.isAllowed(nodes[1]!.host))
 })
 
 test('a master and a slave that know each other by name follow each other to new addresses', async () => {

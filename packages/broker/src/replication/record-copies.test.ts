@@ -112,7 +112,12 @@ test('a copy with the same damage does not end the search for a whole one', asyn
   const group = { node: { leader: 'a:1', peers } } as unknown as RaftMember
   const outer = { master: { addresses: null } } as unknown as BrokerOuterApi
   const client = { invoke }
-  const copies = new RecordCopies(BrokerConfig.of({}), { client, replicas: client, outer, group })
+  const copies = new RecordCopies(BrokerConfig.of({}), {
+    client,
+    replicas: client,
+    outer,
+    raft: group,
+  })
   const fetched = (text: string): Promise<Uint8Array | null> =>
     copies.fetch(0, 5, (record) => Buffer.from(record).toString() === text)
   equal(Buffer.from((await fetched('whole'))!).toString(), 'whole')

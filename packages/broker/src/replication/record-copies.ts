@@ -25,7 +25,7 @@ export interface RecordCopiesDeps {
   replicas: Pick<RemotingClient, 'invoke'>
   outer: Pick<BrokerOuterApi, 'master'>
   /** The broker's Raft group, if it is in one. Its members are known even if they have not registered at a NameServer. */
-  group: RaftMember | null
+  raft: RaftMember | null
 }
 
 /**
@@ -44,12 +44,12 @@ export class RecordCopies {
   }
 
   /** See FetchRecord. */
-  readonly fetch: FetchRecord = (offset, _size, isWhole) =>
-    this.ask({ offset, isForCopy: true }, isWhole)
+  readonly fetch: FetchRecord = (offset, _size, isIntact) =>
+    this.ask({ offset, isForCopy: true }, isIntact)
 
   private async ask(
     header: HeaderInput<typeof ViewMessageRequestHeader>,
-    isWhole: (record: Uint8Array) => boolean = () => true,
+    isIntact: (record: Uint8Array) => boolean = () => true,
   ): Promise<Uint8Array | null> {
     let silent = 0
     for (const address of await this.holders()) {
@@ -59,7 +59,7 @@ export class RecordCopies {
         address === ''
           ? null
           : await this.deps.replicas.invoke(address, request, TIMEOUT_MS).catch(() => null)
-      if (answer?.code === ResponseCode.SUCCESS && isWhole(answer.body)) return answer.body
+      if (answer?.code === ResponseCode.SUCCESS && isIntact(answer.body)) return answer.body
       if (answer === null) silent++
     }
     if (silent > 0) throw new Error(`${silent} of those who have a copy do not answer`)
@@ -71,7 +71,7 @@ export class RecordCopies {
    * that a disk changed the record on one side. So both brokers read it from disk, and a broker that finds its record
    * damaged replaces it with the copy of the other.
    */
-  async isWholeAgain(
+  async agreesAfterRepair(
     store: Pick<MessageStore, 'readRecordAnew'>,
     offset: number,
   ): Promise<boolean> {
@@ -90,9 +90,9 @@ export class RecordCopies {
   }
 
   private async holders(): Promise<string[]> {
-    const { group } = this.deps
-    if (group !== null) {
-      const { leader, peers } = group.node
+    const { raft } = this.deps
+    if (raft !== null) {
+      const { leader, peers } = raft.node
       return peers.sort((a) => (a.id === leader ? -1 : 1)).map(({ address }) => address)
     }
     if (this.config.values.brokerRole !== 'SLAVE') return await this.slaves()

@@ -16,8 +16,8 @@ export interface ReplicaShortage {
  * PutMessageStatus.IN_SYNC_REPLICAS_NOT_ENOUGH, which clients get as SYSTEM_ERROR.
  */
 export function replicaShortage({ values }: BrokerConfig, ha: HaServices): ReplicaShortage | null {
-  if (ha.group !== null) {
-    const remark = ha.group.refusal()
+  if (ha.raft !== null) {
+    const remark = ha.raft.refusal()
     return remark === null ? null : { code: ResponseCode.SERVICE_NOT_AVAILABLE, remark }
   }
   const { master } = ha

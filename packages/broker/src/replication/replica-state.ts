@@ -1,5 +1,5 @@
 /** A slave whose log a master is going to copy, or has begun to. */
-export interface PendingTakeBack {
+export interface PendingTailRecovery {
   readonly brokerId: number
   /** An operator has chosen this slave: no other one is asked, and its tables replace those of the master. */
   readonly isChosen: boolean
@@ -24,7 +24,7 @@ export class ReplicaState {
   /** Whether the store was last a slave's. A broker that opens it as a master takes over from another master. */
   wasSlave = false
   /** Set until the master has the slave's log and tables on its disk, so that a crash in between repeats the rest. */
-  takeBack: PendingTakeBack | null = null
+  tailRecovery: PendingTailRecovery | null = null
   origin: LogOrigin = 'unproven'
   private known: Set<number> | null = null
 
@@ -46,7 +46,7 @@ export class ReplicaState {
     if (this.wasSlave === isSlave && this.known !== null) return
     this.origin = isSlave && !hasReplicaSet ? 'own' : 'unproven'
     this.wasSlave = isSlave
-    if (isSlave) this.takeBack = null
+    if (isSlave) this.tailRecovery = null
     if (isSlave || this.known === null) this.known = new Set()
     this.onChange()
   }
@@ -63,17 +63,17 @@ export class ReplicaState {
     this.onChange()
   }
 
-  beginTakeBack(takeBack: PendingTakeBack): void {
-    this.takeBack = takeBack
+  beginTailRecovery(tailRecovery: PendingTailRecovery): void {
+    this.tailRecovery = tailRecovery
     this.onChange()
   }
 
   /** Records that the end of the log is settled. A `missing` slave is waited for again only after it has followed again. */
-  endSettled(missing: readonly number[]): void {
+  endTailRecovery(missing: readonly number[]): void {
     const known = this.slaves?.filter((id) => !missing.includes(id)) ?? []
-    if (this.takeBack === null && known.length === this.known?.size) return
+    if (this.tailRecovery === null && known.length === this.known?.size) return
     this.known = new Set(known)
-    this.takeBack = null
+    this.tailRecovery = null
     this.onChange()
   }
 }

@@ -69,27 +69,27 @@ export function offsetResetTable(resets: OffsetResets): PersistedTable {
       const offsetTable = new Map([...resets.all()].map(([key, queues]) => [key, new Map(queues)]))
       return encodeTable(ConsumerOffsetSerializeWrapper, { offsetTable, dataVersion: null })
     },
-    decode: (text) => resets.take(decodeTable(ConsumerOffsetSerializeWrapper, text).offsetTable),
+    decode: (text) => resets.apply(decodeTable(ConsumerOffsetSerializeWrapper, text).offsetTable),
   }
 }
 
 /**
  * config/replicaState.json, which Apache does not have:
  * `{"wasSlave":false,"slaves":[1,2],"origin":"unproven","takeBackFrom":1,"isChosen":false}`. The last two members are there
- * only during a take-back.
+ * only during a tail recovery.
  */
 export function replicaStateTable(state: ReplicaState): PersistedTable {
   return {
     name: 'replicaState',
     encode: () => {
-      const { origin, slaves, takeBack, wasSlave } = state
+      const { origin, slaves, tailRecovery, wasSlave } = state
       const fields: [string, JsonOutput][] = [
         ['wasSlave', wasSlave],
         ['slaves', [...(slaves ?? [])]],
         ['origin', origin],
       ]
-      if (takeBack !== null)
-        fields.push(['takeBackFrom', takeBack.brokerId], ['isChosen', takeBack.isChosen])
+      if (tailRecovery !== null)
+        fields.push(['takeBackFrom', tailRecovery.brokerId], ['isChosen', tailRecovery.isChosen])
       return prettyFastjson(new Map(fields))
     },
     decode: (text) => {
@@ -101,7 +101,7 @@ export function replicaStateTable(state: ReplicaState): PersistedTable {
       state.load(wasSlave === true, ids as number[] | null)
       if (origin === 'copied' || origin === 'own') state.origin = origin
       if (typeof takeBackFrom === 'number')
-        state.takeBack = { brokerId: takeBackFrom, isChosen: isChosen === true }
+        state.tailRecovery = { brokerId: takeBackFrom, isChosen: isChosen === true }
     },
   }
 }

@@ -49,9 +49,9 @@ export function replicationInfo({
     ['hasMessages', String(claim.hasMessages)],
   ]
   if (identity.replicaSetId !== null) both.push(['replicaSetId', identity.replicaSetId])
-  if (ha.group !== null) both.push(...raftInfo(ha.group))
+  if (ha.raft !== null) both.push(...raftInfo(ha.raft))
   const { master, slave } = ha
-  const conflicts = ha.group === null ? ha.conflicts : null
+  const conflicts = ha.raft === null ? ha.conflicts : null
   for (const one of conflicts?.divergences ?? [])
     both.push([DIVERGENCE_KEY_PREFIX + one.slaveId, JSON.stringify(one)])
   const diverged = conflicts?.problem ?? null

@@ -68,8 +68,8 @@ export class ApacheTimers {
     const file = this.disk.open(this.checkPath)
     try {
       const size = Math.min(CHECKPOINT_SIZE, file.readNow(bytes, 0, bytes.length, 0))
-      const isOurs = bytes.compare(bytes, COPY_AT, COPY_AT + size, 0, size) === 0
-      return isOurs ? null : decodeCheckpoint(bytes.subarray(0, size))
+      const isApogee = bytes.compare(bytes, COPY_AT, COPY_AT + size, 0, size) === 0
+      return isApogee ? null : decodeCheckpoint(bytes.subarray(0, size))
     } finally {
       file.close()
     }

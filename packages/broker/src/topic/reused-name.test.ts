@@ -78,7 +78,7 @@ test('an offset that is committed while a Raft group deletes its topic does not 
   const deleted = cluster.client.invoke(master.address, request, 5000)
   await cluster.until(() => master.services.deleted.isPending('orders'))
   master.services.offsets.commitOffset('g', 'orders', 0, 2)
-  void master.services.offsets.whenKept!()
+  void master.services.offsets.whenCommitted!()
   await cluster.pass(10)
   cluster.world.network.heal()
   equal((await cluster.settle(deleted)).code, ResponseCode.SUCCESS)

@@ -30,7 +30,7 @@ export interface VersionedTable {
   readonly version: string
   readonly logEnd: number
   /** Returns the whole table, for a slave that names no version or holds another one. */
-  whole(): Answer
+  fullTable(): Answer
 }
 
 /** Whether the slave holds this version already, and so needs no body. */
@@ -46,9 +46,9 @@ export function answerTable(
   fields: { get(name: string): string | undefined },
   table: VersionedTable,
 ): Answer {
-  if (fields.get(KNOWN_VERSION_FIELD) === undefined) return table.whole()
+  if (fields.get(KNOWN_VERSION_FIELD) === undefined) return table.fullTable()
   const { logEnd, version } = table
-  const answer = isKnown(fields, version) ? { code: ResponseCode.SUCCESS } : table.whole()
+  const answer = isKnown(fields, version) ? { code: ResponseCode.SUCCESS } : table.fullTable()
   const versioned = new Map(answer.fields)
   versioned.set(TABLE_VERSION_FIELD, version)
   versioned.set(LOG_END_FIELD, String(logEnd))

@@ -82,7 +82,7 @@ test('the master of a Raft group hands over under load: senders find the new one
   const dLegerPeers = ids.map((id) => `n${id}-${brokerHost(id)}:40911`).join(';')
   const group = { brokerName: 'group', enableDLegerCommitLog: true, dLegerPeers }
   for (const id of ids) await world.startBroker(id, { ...group, dLegerSelfId: `n${id}` })
-  const nodes = () => [...world.brokers.values()].map((it) => it.services!.ha.group!.node)
+  const nodes = () => [...world.brokers.values()].map((it) => it.services!.ha.raft!.node)
   await world.pass(3_000)
   await world.settle(producer.send({ topic: 'T', body: 'first' }))
   await world.pass(1_000)

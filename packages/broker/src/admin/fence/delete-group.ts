@@ -33,8 +33,8 @@ export async function deleteGroup(
   const deletion = deletedGroups.next(group, withOffsets)
   const change = makeChange(deps, { kind: 'delete', group, deletion, withOffsets })
   if ('refusal' in change) return change.refusal
-  if (ha.group === null) removeTopics(deps, doomed, store.maxPhysicalOffset)
-  else if (doomed.length > 0 && !(await ha.group.tables.deleteTopics(doomed))) {
+  if (ha.raft === null) removeTopics(deps, doomed, store.maxPhysicalOffset)
+  else if (doomed.length > 0 && !(await ha.raft.tables.deleteTopics(doomed))) {
     const remark = `no majority of the Raft group has confirmed that ${group} is deleted: delete it again`
     return refuse(ResponseCode.SYSTEM_ERROR, remark)
   }

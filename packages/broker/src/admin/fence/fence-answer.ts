@@ -54,6 +54,6 @@ export async function whenDurable(
   const isIn = await isStored
   if (offsets.isForwardOnly) return OTHER_MASTER
   if (!isIn) return NOT_STORED
-  if (offsets.whenKept === null) return whenSaved([files.offsets], answer)
-  return (await offsets.whenKept()) ? answer : OTHER_MASTER
+  if (offsets.whenCommitted === null) return whenSaved([files.offsets], answer)
+  return (await offsets.whenCommitted()) ? answer : OTHER_MASTER
 }

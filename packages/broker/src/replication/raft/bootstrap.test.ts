@@ -41,7 +41,7 @@ test('a group begins whenever a member crashes in its bootstrap, and has one rep
     let victim: BrokerNode | undefined
     const info = (fields: { role?: string }): void => {
       if (fields.role !== role || victim !== undefined) return
-      victim = nodes.find(({ services }) => services.ha.group!.node.role !== 'follower')!
+      victim = nodes.find(({ services }) => services.ha.raft!.node.role !== 'follower')!
       cluster.world.network.partition(
         [victim.host],
         nodes.filter((one) => one !== victim).map(({ host }) => host),
@@ -55,7 +55,7 @@ test('a group begins whenever a member crashes in its bootstrap, and has one rep
     cluster.world.network.heal()
     const leader = await stores.leader(nodes.filter((node) => node !== victim))
     await stores.join(victim!)
-    await stores.until(() => victim!.services.ha.group!.node.isSettled)
+    await stores.until(() => victim!.services.ha.raft!.node.isSettled)
     await stores.untilSame()
     const { replicaSetId } = leader.services.identity
     for (const { services } of nodes) equal(services.identity.replicaSetId, replicaSetId ?? 'none')

@@ -18,9 +18,9 @@ export interface ControlLog {
   /** The log offset at which the last record ends. */
   end(): number
   /** Whether the group has committed the record that ends there. */
-  isKept(end: number): boolean
-  /** Calls back when `isKept` is true, or with false when this broker has lost its role before that. */
-  whenKept(end: number, done: (isKept: boolean) => void): void
+  isCommitted(end: number): boolean
+  /** Calls back when `isCommitted` is true, or with false when this broker has lost its role before that. */
+  whenCommitted(end: number, done: (isCommitted: boolean) => void): void
 }
 
 /** A committed control record. */
@@ -57,7 +57,7 @@ export interface ReplicatedTable {
   lead?(): void
   follow?(): void
   /** Called when the records that were found at the start have been applied. */
-  settled?(): void
+  recovered?(): void
   /** On the other nodes: a snapshot begins. `keeps` names those optional kinds that its master writes. */
   snapshotBegan?(keeps: readonly string[]): void
   /** On the other nodes: the snapshot is complete, so an entry that it has not named does not exist. */

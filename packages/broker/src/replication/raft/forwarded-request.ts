@@ -36,7 +36,7 @@ export function readRequest(bytes: Buffer, into: Frame): boolean {
 }
 
 /** A request that waits for the master, or for its answer. */
-export class KeptRequest {
+export class PendingRequest {
   readonly connection: Connection
   /** The frame, as the client has sent it. */
   readonly bytes: Buffer

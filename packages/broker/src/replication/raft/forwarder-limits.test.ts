@@ -86,7 +86,7 @@ class Member {
   private serve(mayServe: boolean): void {
     const isServing = mayServe && this.forwarder.isDrained
     this.registry.replace(isServing ? this.send : this.forwarder.insteadOf(this.send))
-    this.forwarder.look(isServing)
+    this.forwarder.dispatchWaiting(isServing)
   }
 }
 

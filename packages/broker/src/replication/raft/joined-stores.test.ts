@@ -186,7 +186,7 @@ test('a broker that took messages alone stays out of a group that has deleted al
   })
   await stores.join(alone)
   await stores.pass(500)
-  const { logs } = alone.services.ha.group!.node
+  const { logs } = alone.services.ha.raft!.node
   const answer = logs.answer.bind(logs)
   let greetings = 0
   logs.answer = (...both) => {

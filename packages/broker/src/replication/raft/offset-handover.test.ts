@@ -38,7 +38,7 @@ class Bench {
 
   commit(offset: number): void {
     this.committed.committed('g', 'orders', 0, offset)
-    this.handover.look()
+    this.handover.scheduleHandover()
   }
 
   /** A master is heard, in a new term. */

@@ -4,11 +4,11 @@ import type { RaftNode } from '@apogee/ha'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { QueueOffset } from '../slave/core/offset-merge.ts'
-import { OffsetTeller } from '../slave/offset-teller.ts'
+import { OffsetReporter } from '../slave/offset-reporter.ts'
 import type { SlaveOffsets } from '../slave/slave-offsets.ts'
 
 /** How often a follower looks whether it can hand over offsets, while it has some. */
-const LOOK_MS = 200
+const HANDOVER_DELAY_MS = 200
 /**
  * How long a follower listens to a master before it relies on the commit that the master tells. After a cut, the first
  * messages may be old ones that the network has kept.
@@ -18,7 +18,7 @@ const LISTEN_MS = 500
  * How long an offset is kept after the master has taken it. The master writes offsets to the log once a second. When one
  * does not come back within this time, the master did not need it, for example because an operator had reset the offset.
  */
-const TAKEN_MS = 5000
+const ACCEPTED_MS = 5000
 
 export interface OffsetHandoverDeps {
   client: Pick<RemotingClient, 'invoke'>
@@ -37,37 +37,37 @@ export interface OffsetHandoverDeps {
  */
 export class OffsetHandover {
   private readonly deps: OffsetHandoverDeps
-  private readonly teller: OffsetTeller
-  /** The master that `taken` is about, in its term. */
+  private readonly reporter: OffsetReporter
+  /** The master that `accepted` is about, in its term. */
   private master = ''
   /** When this broker began to hear this master, by the monotonic clock. */
   private heardMs = 0
   /** The end of what was committed LISTEN_MS later; Infinity until then. Any reset before that is in the log by then. */
   private caughtUpAt = Number.POSITIVE_INFINITY
   /** When the master has taken each of these offsets, or refused it for good, by the monotonic clock. */
-  private taken = new WeakMap<QueueOffset, number>()
+  private accepted = new WeakMap<QueueOffset, number>()
   /** Whether the log says that this master has taken offsets. Consumers that read here commit several times a second. */
-  private hasTold = false
+  private hasLogged = false
   private timer: Timer | null = null
-  private isTelling = false
+  private isReporting = false
   private isStopped = false
 
   constructor(config: BrokerConfig, deps: OffsetHandoverDeps) {
     this.deps = deps
-    const settle = (one: QueueOffset): void => {
-      this.taken.set(one, deps.clock.monotonicMs())
+    const remove = (one: QueueOffset): void => {
+      this.accepted.set(one, deps.clock.monotonicMs())
     }
     const stopped = (): boolean => this.isStopped
-    this.teller = new OffsetTeller(config, { ...deps, committed: { settle }, stopped })
+    this.reporter = new OffsetReporter(config, { ...deps, committed: { remove }, stopped })
   }
 
   /** Called when there may be offsets to hand over. */
-  look(): void {
-    const isIdle = this.timer === null && !this.isTelling && !this.isStopped
+  scheduleHandover(): void {
+    const isIdle = this.timer === null && !this.isReporting && !this.isStopped
     if (!isIdle || this.deps.committed.size === 0) return
-    this.timer = this.deps.clock.after(LOOK_MS, () => {
+    this.timer = this.deps.clock.after(HANDOVER_DELAY_MS, () => {
       this.timer = null
-      void this.tell()
+      void this.handOver()
     })
   }
 
@@ -76,25 +76,29 @@ export class OffsetHandover {
     this.timer?.cancel()
   }
 
-  private async tell(): Promise<void> {
+  private async handOver(): Promise<void> {
     const address = this.readyMaster()
     if (address !== null) {
-      this.isTelling = true
+      this.isReporting = true
       try {
-        const { length: count } = await this.teller.tell(address, this.untold())
+        const { length: count } = await this.reporter.report(address, this.unreported())
         if (count > 0) this.log(address, count)
       } catch (error) {
         // The master is gone or does not answer. It, or the next one, is asked again.
         this.deps.log.debug({ event: 'offsets_not_handed_over', master: address, err: error })
       }
-      this.isTelling = false
+      this.isReporting = false
     }
-    this.look()
+    this.scheduleHandover()
   }
 
   private log(master: string, count: number): void {
-    this.deps.log[this.hasTold ? 'debug' : 'info']({ event: 'offsets_flowed_back', master, count })
-    this.hasTold = true
+    this.deps.log[this.hasLogged ? 'debug' : 'info']({
+      event: 'offsets_flowed_back',
+      master,
+      count,
+    })
+    this.hasLogged = true
   }
 
   /** host:port of the master; null when there is none, or while this broker may not know all resets of offsets. */
@@ -106,8 +110,8 @@ export class OffsetHandover {
       this.master = master
       this.heardMs = clock.monotonicMs()
       this.caughtUpAt = Number.POSITIVE_INFINITY
-      this.taken = new WeakMap()
-      this.hasTold = false
+      this.accepted = new WeakMap()
+      this.hasLogged = false
     }
     const hasListened = clock.monotonicMs() - this.heardMs >= LISTEN_MS
     if (hasListened && this.caughtUpAt === Number.POSITIVE_INFINITY) this.caughtUpAt = heardCommit
@@ -115,15 +119,15 @@ export class OffsetHandover {
     return isFollowing && applied() >= this.caughtUpAt ? leaderAddress : null
   }
 
-  private untold(): QueueOffset[] {
+  private unreported(): QueueOffset[] {
     const { clock, committed } = this.deps
     const nowMs = clock.monotonicMs()
-    const untold: QueueOffset[] = []
+    const unreported: QueueOffset[] = []
     for (const one of committed.all()) {
-      const takenMs = this.taken.get(one)
-      if (takenMs === undefined) untold.push(one)
-      else if (nowMs - takenMs >= TAKEN_MS) committed.settle(one)
+      const acceptedMs = this.accepted.get(one)
+      if (acceptedMs === undefined) unreported.push(one)
+      else if (nowMs - acceptedMs >= ACCEPTED_MS) committed.remove(one)
     }
-    return untold
+    return unreported
   }
 }

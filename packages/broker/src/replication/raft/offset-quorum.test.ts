@@ -102,7 +102,7 @@ test('commits beyond the limit of waiters are refused, and the others time out',
       role: 'leader',
       refusal: () => null,
     },
-    offsets: { whenKept: () => new Promise(() => {}) },
+    offsets: { whenCommitted: () => new Promise(() => {}) },
     saveCommitted: () => Promise.resolve(null),
     limits: { waitersMax: 1 },
   })

@@ -45,7 +45,7 @@ export interface OffsetQuorumDeps {
   clock: Clock
   log: Logger
   node: Pick<RaftNode, 'hasLeft' | 'isDoubtful' | 'leader' | 'leaderAddress' | 'refusal' | 'role'>
-  offsets: Pick<ConsumerOffsetManager, 'whenKept'>
+  offsets: Pick<ConsumerOffsetManager, 'whenCommitted'>
   /** Saves the offsets that consumers have committed to this follower. */
   saveCommitted: () => Promise<DiskError | null>
   limits?: Partial<OffsetQuorumLimits>
@@ -73,7 +73,7 @@ export class OffsetQuorum implements OffsetReplicas {
   }
 
   get isLeader(): boolean {
-    return this.deps.offsets.whenKept !== null && this.deps.node.refusal() === null
+    return this.deps.offsets.whenCommitted !== null && this.deps.node.refusal() === null
   }
 
   /** Must be called when the leader may have changed. */
@@ -89,7 +89,7 @@ export class OffsetQuorum implements OffsetReplicas {
 
   commit(fields: ExtFields, isLowered: boolean, again: () => void): Promise<Answer> {
     return this.limited(async (endMs) => {
-      const wasLeader = this.deps.offsets.whenKept !== null
+      const wasLeader = this.deps.offsets.whenCommitted !== null
       if (wasLeader) {
         if (await this.untilCommitted(endMs)) return success()
         // The next leader takes only higher offsets from a follower.
@@ -137,7 +137,7 @@ export class OffsetQuorum implements OffsetReplicas {
 
   private untilCommitted(endMs: number): Promise<boolean> {
     const { clock, offsets } = this.deps
-    const committed = offsets.whenKept?.() ?? Promise.resolve(false)
+    const committed = offsets.whenCommitted?.() ?? Promise.resolve(false)
     return within(clock, Math.max(0, endMs - clock.monotonicMs()), committed, false)
   }
 

@@ -16,7 +16,7 @@ export class OffsetResets {
   }
 
   /** Takes over some entries; a negative offset means that a consumer has picked up the reset. */
-  take(table: Rows): void {
+  apply(table: Rows): void {
     for (const [key, changes] of table) {
       const queues = this.rows.get(key) ?? new Map<number, number>()
       for (const [queueId, offset] of changes) {

@@ -28,7 +28,7 @@ test('a restored backup elects nobody who lacks messages, when a peer has seen a
   await restored.stop()
   const backup = restored.simHost.backUp()
   await stores.join(restored)
-  await stores.until(() => restored.services.ha.group!.node.peers.every((one) => one.isConnected))
+  await stores.until(() => restored.services.ha.raft!.node.peers.every((one) => one.isConnected))
   await stores.pass(100)
   lagging.kill()
   await stores.send(leader, 'two')
@@ -41,7 +41,7 @@ test('a restored backup elects nobody who lacks messages, when a peer has seen a
   await stores.join(leader)
   await stores.untilSame()
   // The node has its whole vote again.
-  await stores.until(() => restored.services.ha.group!.node.isSettled)
+  await stores.until(() => restored.services.ha.raft!.node.isSettled)
   await stores.pass(200)
   leader.kill()
   await stores.leader([restored, lagging])

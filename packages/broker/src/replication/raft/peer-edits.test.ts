@@ -9,7 +9,7 @@ const SEED = 64_000
 const ELECTIONS_MS = 5000
 
 const votersOf = (node: BrokerNode): string =>
-  String(node.services.ha.group!.node.membership.voters.toSorted())
+  String(node.services.ha.raft!.node.membership.voters.toSorted())
 
 /** Returns the brokers that a group lacks to have `size`, and the dLegerPeers of that group. */
 function scaled({ cluster, nodes }: Stores, size: number): [BrokerNode[], string] {
@@ -63,7 +63,7 @@ test('brokers whose files name fewer members stay one group, and name the comman
   const dLegerPeers = peersOf([first], ['n0'])
   await first.stop()
   await first.start({ dLegerPeers })
-  await stores.until(() => first.services.ha.group!.node.leader !== null)
+  await stores.until(() => first.services.ha.raft!.node.leader !== null)
   equal(votersOf(first), 'n0,n1,n2')
   equal(first.services.config.values.dLegerPeers, dLegerPeers)
   ok(stores.codes.has('RAFT_PEERS_EDITED'))
@@ -86,7 +86,7 @@ test('removed brokers with empty stores do not come back through files that are 
   await stores.join(...removed, first)
   await stores.pass(ELECTIONS_MS)
   deepEqual(stores.nodes.map(isLeader), [true, false, false])
-  deepEqual(Object.keys(first.services.ha.group!.node.membership.addresses!), ['n0'])
+  deepEqual(Object.keys(first.services.ha.raft!.node.membership.addresses!), ['n0'])
   ok(!stores.codes.has('RAFT_PEERS_EDITED'))
   stores.end()
 })
@@ -132,9 +132,9 @@ for (const isInterrupted of [false, true]) {
       await stores.join(survivor)
     }
     equal(await stores.leader(), survivor)
-    const { term } = survivor.services.ha.group!.node
+    const { term } = survivor.services.ha.raft!.node
     await stores.untilSame()
-    equal(survivor.services.ha.group!.node.term, term)
+    equal(survivor.services.ha.raft!.node.term, term)
     for (const texts of await stores.shown()) deepEqual(texts, ['one', 'two'])
     stores.end()
   })

@@ -99,8 +99,7 @@ test('the preferred master does not get the lead back while it stops', async () 
   for (const { address } of others) {
     await cluster.call(address, RequestCode.UPDATE_BROKER_CONFIG, {}, {}, body)
   }
-  const changes = (): number[] =>
-    others.map(({ services }) => services.ha.group!.node.leaderChanges)
+  const changes = (): number[] => others.map(({ services }) => services.ha.raft!.node.leaderChanges)
   const before = changes()
   // A client keeps the broker from stopping at once.
   await cluster.fill(preferred, 'orders', 1)

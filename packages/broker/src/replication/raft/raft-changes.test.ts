@@ -20,7 +20,7 @@ async function whileHandingOver(
   const { cluster, nodes } = group
   const first = await group.leader()
   const next = nodes.find((node) => node !== first)!
-  const { node } = first.services.ha.group!
+  const { node } = first.services.ha.raft!
   const done: number[] = []
   const answers: Promise<unknown>[] = []
   const lead = group.lead(next)
@@ -87,7 +87,7 @@ test('a change that the log could not take is not acknowledged, and follows as s
   const group = await new RaftBrokers(SEED + 3).start()
   const { cluster, nodes } = group
   const first = await group.leader()
-  const { node } = first.services.ha.group!
+  const { node } = first.services.ha.raft!
   const append = node.append.bind(node)
   node.append = () => false
   const refused = await cluster.createTopic(first, 'orders')

@@ -124,7 +124,7 @@ test('brokers ignore control records of a later version', async () => {
     await node.stop()
     await node.start()
   }
-  ok(first.services.ha.group!.node.append(Buffer.from('not-known-yet\n{"some":"thing"}')))
+  ok(first.services.ha.raft!.node.append(Buffer.from('not-known-yet\n{"some":"thing"}')))
   await cluster.createTopic(first, 'orders')
   await group.until(() => nodes.every(({ services }) => services.topics.select('orders')))
   deepEqual(errors, [])
@@ -396,7 +396,7 @@ test('preferredLeaderId moves the leadership while clients send; terms and metri
   }
   const value = (name: string): number | undefined =>
     [...next.broker!.metrics()].find((metric) => metric.name === name)?.value
-  equal(value('apogee_raft_term'), next.services.ha.group!.node.term)
+  equal(value('apogee_raft_term'), next.services.ha.raft!.node.term)
   equal(value('apogee_raft_elections_total'), 1)
   equal(value('apogee_raft_leader_changes_total'), 2)
   ok(value('apogee_raft_commit_latency_milliseconds_count')! > 0)

@@ -140,7 +140,7 @@ test('a master that was suspended for a minute does not renew locks that others 
   // The request is refused when it comes before the timer that ends the term, and is passed on to the master otherwise.
   if (code === ResponseCode.SUCCESS) deepEqual(JSON.parse(body.toString()), { lockOKMQSet: [] })
   else deepEqual(code, ResponseCode.SERVICE_NOT_AVAILABLE)
-  await cluster.until(() => first.services.ha.group!.node.leader !== null && !isLeader(first))
+  await cluster.until(() => first.services.ha.raft!.node.leader !== null && !isLeader(first))
   deepEqual(await lock(group, first, 'a'), [])
   await group.stop()
 })
@@ -152,7 +152,7 @@ test('locks from before the term of an earlier version, which wrote none to the 
   const next = nodes.find((node) => node !== first)!
   deepEqual(await lock(group, first, 'a'), [0])
   // Earlier versions begin their terms, too, with this record.
-  ok(first.services.ha.group!.node.append(Buffer.from('whole\n{}')))
+  ok(first.services.ha.raft!.node.append(Buffer.from('whole\n{}')))
   await cluster.pass(100)
   await group.lead(next)
   deepEqual(await lock(group, next, 'b'), [0])

@@ -97,12 +97,12 @@ export class RaftLocks implements LockLog, ReplicatedTable {
     return this.writeOne({ group, clientId, queues: some }) ? log.end() : -1
   }
 
-  isKept(end: number): boolean {
-    return this.deps.log.isKept(end)
+  isCommitted(end: number): boolean {
+    return this.deps.log.isCommitted(end)
   }
 
-  whenKept(end: number, done: (isKept: boolean) => void): void {
-    this.deps.log.whenKept(end, done)
+  whenCommitted(end: number, done: (isCommitted: boolean) => void): void {
+    this.deps.log.whenCommitted(end, done)
   }
 
   private writeOne(record: LockRecord): boolean {

@@ -13,24 +13,24 @@ import type { BrokerConfig } from '../../config/broker-config.ts'
 import { allowedNetworks } from '../../config/contradictions.ts'
 import {
   followerId,
-  groupPeers,
-  groupProblem,
+  parseRaftPeers,
   peerAddresses,
   preferredLeaders,
+  raftConfigProblem,
   raftFolder,
 } from '../../config/raft-group.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { LatencyHistogram } from '../../stats/latency-histogram.ts'
 import type { StoreIdentity } from '../../versions/store-identity.ts'
-import { type LogCut, reseedOf } from '../mend-log.ts'
+import { type LogTruncation, reseedOf } from '../truncate-diverged-log.ts'
 import { PeerEdits } from './peer-edits.ts'
 import { RaftPeers } from './raft-peers.ts'
 import type { RaftTables } from './raft-tables.ts'
 
 /** How long a stopping leader waits for another node to take over. */
 const HAND_OVER_MS = 1000
-const LOOK_MS = 5
-const COMMIT_LOOK_MS = 1
+const HAND_OVER_POLL_MS = 5
+const COMMIT_POLL_MS = 1
 const COMMIT_BOUNDS_MS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 5000]
 
 export interface RaftMemberDeps {
@@ -45,7 +45,7 @@ export interface RaftMemberDeps {
   /** Number of takeovers that the store has seen: see RaftNodeOptions.firstTerm. */
   firstTerm: number
   keepConfig: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
-  diverged: (cut: LogCut) => void
+  diverged: (truncation: LogTruncation) => void
   failed: (error: ApogeeError) => void
 }
 
@@ -95,7 +95,7 @@ export class RaftMember {
       diverged: deps.diverged,
       reseed: (isApart) => this.reseed(isApart),
       failed: deps.failed,
-      beforeTransfer: () => this.tellAll(),
+      beforeTransfer: () => this.flushBeforeTransfer(),
       committedIn: (tookMs) => this.commits.add(tookMs),
     })
     this.edits = new PeerEdits(config, { log, node: this.node })
@@ -104,17 +104,17 @@ export class RaftMember {
       clock: env.clock,
       log,
       node: this.node,
-      keep: keepConfig,
+      saveConfig: keepConfig,
     })
     config.onChange((keys) => {
       if (!keys.includes('preferredLeaderId')) return
-      const problem = groupProblem(values)
+      const problem = raftConfigProblem(values)
       if (problem !== null) log.warn({ event: 'raft_preference_unclear', ...problem })
       this.node.prefer(preferredLeaders(values.preferredLeaderId))
     })
   }
 
-  get group(): this {
+  get raft(): this {
     return this
   }
 
@@ -150,13 +150,13 @@ export class RaftMember {
     const { deps, node, tables } = this
     if (tables.isDoubtful && !this.isStopped) return done(false)
     const target = node.isLeading ? deps.store.replication.appended : 0
-    const look = (): void => {
+    const pollCommit = (): void => {
       // A broker that stops saves its tables as they are. The next master's tables say which changes hold.
       const isCommitted = node.commit >= target || this.isStopped
       if (isCommitted || !node.isLeading) done(isCommitted)
-      else deps.env.clock.after(COMMIT_LOOK_MS, look)
+      else deps.env.clock.after(COMMIT_POLL_MS, pollCommit)
     }
-    look()
+    pollCommit()
   }
 
   /** Why this broker takes no messages at the moment; null when it takes them. */
@@ -215,9 +215,9 @@ export class RaftMember {
   async handOver(): Promise<void> {
     const { clock } = this.deps.env
     const endMs = clock.monotonicMs() + HAND_OVER_MS
-    this.tellAll()
+    this.flushBeforeTransfer()
     while (this.node.transferLeadership() && clock.monotonicMs() < endMs)
-      await sleep(clock, LOOK_MS)
+      await sleep(clock, HAND_OVER_POLL_MS)
   }
 
   /** Called when the broker is about to stop. */
@@ -230,7 +230,7 @@ export class RaftMember {
    * Moves the log of this broker to diverged/, because the operator keeps that of the member with this brokerId. Returns
    * null, or the reason why nothing was done.
    */
-  giveUpFor(brokerId: number): string | null {
+  discardLogFor(brokerId: number): string | null {
     const ids = Object.keys(this.node.admission.problems.diverged)
     if (!ids.some((id) => followerId(id) === brokerId)) {
       return `the log of this broker is not known to differ from that of n${brokerId - 1}`
@@ -255,7 +255,7 @@ export class RaftMember {
       this.checked = [membership, leader, isLeading]
       this.edits.check()
     }
-    this.peers.look()
+    this.peers.syncConfig()
     if (this.bootstraps && node.commit > 0) void this.endBootstrap()
   }
 
@@ -272,17 +272,17 @@ export class RaftMember {
   }
 
   /** Discards the log. The consumer offsets go with it, because no snapshot names those that were deleted meanwhile. */
-  private reseed(isKept: boolean): void {
+  private reseed(savesLog: boolean): void {
     const { diverged, offsets, store } = this.deps
     // The control records that were found at the start would bring offsets back if they were applied later.
-    this.tables.settle()
+    this.tables.applyRecoveredRecords()
     for (const { group, topic } of offsets.all()) offsets.removeTable(topic, group)
-    diverged(reseedOf(store.replication, isKept ? 'for-good' : 'nothing'))
+    diverged(reseedOf(store.replication, savesLog ? 'for-good' : 'nothing'))
   }
 
-  private tellAll(): void {
+  private flushBeforeTransfer(): void {
     this.leaves()
-    this.tables.tell()
+    this.tables.appendProgress()
   }
 
   private peerStatus({ address, id, isConnected, stored }: PeerStatus): HaPeerStatus {
@@ -317,7 +317,7 @@ function nodeOptions(
     bootstraps: values.dLegerBootstrap,
     preferredLeaders: preferredLeaders(values.preferredLeaderId),
     bindAddress: values.bindAddress,
-    port: groupPeers(dLegerPeers)!.get(dLegerSelfId)!.port,
+    port: parseRaftPeers(dLegerPeers)!.get(dLegerSelfId)!.port,
     allowed: allowedNetworks(values),
     sharedSecret: values.haSharedSecret,
     folder: raftFolder(values.storePathRootDir),

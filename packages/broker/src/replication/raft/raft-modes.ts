@@ -22,7 +22,7 @@ import { LegacyRecord } from './legacy-record.ts'
  */
 export class RaftModes implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
-    'modes-set': { apply: ({ json }) => this.take(json) },
+    'modes-set': { apply: ({ json }) => this.applyModes(json) },
     modes: {
       apply: ({ json }) => this.modes.replaceAll(decode(MessageRequestModeSerializeWrapper, json)),
     },
@@ -76,7 +76,7 @@ export class RaftModes implements ReplicatedTable {
     })
   }
 
-  private take(json: Buffer): void {
+  private applyModes(json: Buffer): void {
     const byTopic = decode(MessageRequestModeSerializeWrapper, json).messageRequestModeMap
     const rows = [...byTopic.values()].flatMap((groups) => [...groups.values()])
     for (const mode of rows) this.named?.add(keyOf(mode))

@@ -248,7 +248,7 @@ test('a reset waits for its consumer while all brokers start again', async () =>
 
 test('a master that cannot write a reset to the log does not acknowledge it', async () => {
   const { first, group } = await startedAt(SEED + 8, 9)
-  first.services.ha.group!.node.append = () => false
+  first.services.ha.raft!.node.append = () => false
   equal(await reset(group, first, 3), ResponseCode.SYSTEM_ERROR)
   await group.stop()
 })
@@ -273,7 +273,7 @@ test('a reset from before the term of an earlier version, which knew nothing of 
   const [next] = others as [BrokerNode]
   equal(await reset(group, first, 3), ResponseCode.SUCCESS)
   // Earlier versions begin their terms, too, with this record.
-  ok(first.services.ha.group!.node.append(Buffer.from('whole\n{}')))
+  ok(first.services.ha.raft!.node.append(Buffer.from('whole\n{}')))
   await cluster.pass(100)
   await group.lead(next)
   equal(await cluster.commit(next, 'g', 'orders', 9), ResponseCode.SUCCESS)

@@ -4,7 +4,7 @@ import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { ConsumerOffsetManager, LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
 import { offsetEntries, putOffset } from '../../persist/tables.ts'
 import type { DeletedTopics } from '../../topic/deleted-topics.ts'
-import { type MasterOffsets, mergedOffsets, offsetsToTell } from '../slave/core/offset-merge.ts'
+import { type MasterOffsets, mergedOffsets, offsetsToReport } from '../slave/core/offset-merge.ts'
 import { isProgress } from '../slave/core/progress-offsets.ts'
 import type { SlaveOffsets } from '../slave/slave-offsets.ts'
 import {
@@ -27,7 +27,7 @@ interface RaftOffsetsDeps {
   clock: Clock
   log: ControlLog
   /** Called when this broker has an offset that it must hand over to the master. */
-  kept: () => void
+  onHeld: () => void
 }
 
 interface Memory {
@@ -56,7 +56,7 @@ interface Memory {
 export class RaftOffsets implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
     offsets: {
-      apply: ({ json }) => this.take(tableOf(json)),
+      apply: ({ json }) => this.applyOffsets(tableOf(json)),
       confirm: ({ end, json }) => this.committed(end, json),
     },
     // Commits to this broker do not count in queues whose offsets were moved back at the master later.
@@ -72,7 +72,7 @@ export class RaftOffsets implements ReplicatedTable {
         for (const key of namesOf(json)) this.resets.forget(key)
       },
     },
-    resets: forAll(({ json }) => this.resets.take(tableOf(json))),
+    resets: forAll(({ json }) => this.resets.apply(tableOf(json))),
   }
   private readonly offsets: ConsumerOffsetManager
   private readonly resets: OffsetResets
@@ -91,8 +91,11 @@ export class RaftOffsets implements ReplicatedTable {
   private sentEnd = 0
   /** The end of the last record of offsets. */
   private writtenEnd = 0
-  /** The callers of `whenKept` whose records are not written yet, and whether those of earlier callers are in flight. */
-  private batch: { committed: Promise<boolean>; settle: (isKept: boolean) => void } | null = null
+  /** The callers of `whenCommitted` whose records are not written yet, and whether those of earlier callers are in flight. */
+  private batch: {
+    committed: Promise<boolean>
+    resolveBatch: (isCommitted: boolean) => void
+  } | null = null
   private isInFlight = false
   /** Tells which keys, `topic@group`, have offsets. */
   private readonly known = {
@@ -117,7 +120,7 @@ export class RaftOffsets implements ReplicatedTable {
     for (const { group, offset, queueId, topic } of this.slaveOffsets.all()) {
       this.offsets.commitOffset(group, topic, queueId, offset)
     }
-    if (this.slaveOffsets.size > 0) this.deps.kept()
+    if (this.slaveOffsets.size > 0) this.deps.onHeld()
   }
 
   /** Called when this broker becomes the master. */
@@ -145,7 +148,7 @@ export class RaftOffsets implements ReplicatedTable {
       putOffset(commits, key, queueId, start)
       this.movedBack(key, queueId, start)
     }
-    offsets.whenKept = () => this.whenKept()
+    offsets.whenCommitted = () => this.whenCommitted()
     // A start applies the last records over the file. If the file were newer, they would set back a group's offset, but
     // not the progress of POP, which has passed the group's check points.
     offsets.onSave = () => this.flush()
@@ -176,20 +179,21 @@ export class RaftOffsets implements ReplicatedTable {
     const unsure = [...sent, ...commits]
     for (const changes of [sent, commits, back, gone, pending]) changes.clear()
     this.writtenEnd = 0
-    this.batch?.settle(false)
+    this.batch?.resolveBatch(false)
     this.batch = null
     // Consumers pick up a reset at the next master. `resets` follows that.
     offsets.forgetResets()
     offsets.onPending = null
-    offsets.whenKept = null
+    offsets.whenCommitted = null
     offsets.onSave = null
     offsets.isForwardOnly = true
-    offsets.onCommit = (group, topic, queueId, offset) => this.keep(group, topic, queueId, offset)
+    offsets.onCommit = (group, topic, queueId, offset) =>
+      this.holdForLeader(group, topic, queueId, offset)
     offsets.onRemove = (group, topic, removed) => this.removed(group, topic, removed.entries())
     for (const { group, offsets: queues, topic } of offsetEntries(unsure)) {
       // The log may lack the records that this broker was done with, so their progress goes on where the log says.
       if (isProgress({ group, topic }, this.known)) continue
-      for (const [queueId, offset] of queues) this.keep(group, topic, queueId, offset)
+      for (const [queueId, offset] of queues) this.holdForLeader(group, topic, queueId, offset)
     }
   }
 
@@ -229,13 +233,13 @@ export class RaftOffsets implements ReplicatedTable {
   }
 
   /** Group commit: all callers of one turn, or of the time while a batch is in flight, share the records of one batch. */
-  private whenKept(): Promise<boolean> {
+  private whenCommitted(): Promise<boolean> {
     if (this.batch === null) {
-      let settle: (isKept: boolean) => void = () => {}
+      let resolveBatch: (isCommitted: boolean) => void = () => {}
       const committed = new Promise<boolean>((resolve) => {
-        settle = resolve
+        resolveBatch = resolve
       })
-      this.batch = { committed, settle }
+      this.batch = { committed, resolveBatch }
       if (!this.isInFlight) this.deps.clock.soon(() => this.writeBatch())
     }
     return this.batch.committed
@@ -247,14 +251,14 @@ export class RaftOffsets implements ReplicatedTable {
     this.batch = null
     this.flush()
     const isWritten = [back, commits, gone, pending].every(({ size }) => size === 0)
-    if (!isWritten || deps.log.isKept(this.writtenEnd)) {
-      batch.settle(isWritten)
+    if (!isWritten || deps.log.isCommitted(this.writtenEnd)) {
+      batch.resolveBatch(isWritten)
       return
     }
     this.isInFlight = true
-    deps.log.whenKept(this.writtenEnd, (isKept) => {
+    deps.log.whenCommitted(this.writtenEnd, (isCommitted) => {
       this.isInFlight = false
-      batch.settle(isKept)
+      batch.resolveBatch(isCommitted)
       if (this.batch !== null) deps.clock.soon(() => this.writeBatch())
     })
   }
@@ -267,17 +271,17 @@ export class RaftOffsets implements ReplicatedTable {
   /** On the master: the group has committed a record of offsets that ends there. */
   private committed(end: number, json: Buffer): void {
     if (end >= this.sentEnd) this.sent.clear()
-    if (this.slaveOffsets.size > 0) this.settle(tableOf(json))
+    if (this.slaveOffsets.size > 0) this.removeReplicated(tableOf(json))
   }
 
   /** On the other brokers: takes over offsets of the log, but none below what a consumer has committed here. */
-  private take(table: MasterOffsets): void {
-    this.offsets.merge(offsetEntries(mergedOffsets(table, this.settle(table))))
+  private applyOffsets(table: MasterOffsets): void {
+    this.offsets.merge(offsetEntries(mergedOffsets(table, this.removeReplicated(table))))
   }
 
   private forget(entries: readonly LoadedOffsets[]): void {
     const { slaveOffsets } = this
-    for (const one of slaveOffsets.among(entries)) slaveOffsets.settle(one)
+    for (const one of slaveOffsets.among(entries)) slaveOffsets.remove(one)
   }
 
   private removed(group: string, topic: string, offsets: LoadedOffsets['offsets']): void {
@@ -286,19 +290,19 @@ export class RaftOffsets implements ReplicatedTable {
   }
 
   /** Forgets the offsets kept here that the log has. Returns those that are higher than in `table`. */
-  private settle(table: MasterOffsets): ReturnType<typeof offsetsToTell>['higher'] {
+  private removeReplicated(table: MasterOffsets): ReturnType<typeof offsetsToReport>['higher'] {
     const { slaveOffsets } = this
     if (slaveOffsets.size === 0) return []
-    const { higher, settled } = offsetsToTell(table, slaveOffsets.among(offsetEntries(table)))
-    for (const one of settled) slaveOffsets.settle(one)
+    const { higher, settled } = offsetsToReport(table, slaveOffsets.among(offsetEntries(table)))
+    for (const one of settled) slaveOffsets.remove(one)
     return higher
   }
 
-  private keep(group: string, topic: string, queueId: number, offset: number): void {
+  private holdForLeader(group: string, topic: string, queueId: number, offset: number): void {
     // A service that is still stopping may commit its progress. The next master's service goes on where the log says.
     if (isSystemGroup(group)) return
     this.slaveOffsets.committed(group, topic, queueId, offset)
-    this.deps.kept()
+    this.deps.onHeld()
   }
 
   /** Writes the changes, and leaves those in `changes` that could not be written. */

@@ -47,7 +47,7 @@ test('every broker of a group is replaced, one after the other, while clients se
     const isDone = (node: BrokerNode): boolean => node.services.config.values.dLegerPeers === wanted
     await cluster.until(() => members.every(isDone))
     // A broker that has left the group serves nobody.
-    await cluster.until(() => gone!.services.ha.group!.node.hasLeft)
+    await cluster.until(() => gone!.services.ha.raft!.node.hasLeft)
     equal((await cluster.send(gone!, 'orders', 'late')).code, ResponseCode.SERVICE_NOT_AVAILABLE)
     equal(gone!.services.ha.slave?.status.problem?.code, 'RAFT_NOT_MEMBER')
     await gone!.stop()
@@ -79,7 +79,7 @@ test('a change is refused with its reason, and a group remembers its members ove
   equal((await group.setPeers(leader, two)).code, ResponseCode.SUCCESS)
   const left = nodes.slice(0, 2)
   const voters = (node: BrokerNode): readonly string[] =>
-    node.services.ha.group!.node.membership.voters
+    node.services.ha.raft!.node.membership.voters
   await cluster.until(() => left.every((node) => voters(node).length === 2))
   await cluster.pass(1000)
   for (const { services } of left) equal(services.config.values.preferredLeaderId, 'n1')
@@ -113,7 +113,7 @@ test('a new broker knows topics, offsets and locks whose records the group has d
   const fresh = cluster.node('10.0.0.4', { ...small, ...raft })
   await fresh.start()
   equal((await group.setPeers(leader, wanted)).code, ResponseCode.SUCCESS)
-  await cluster.until(() => leader.services.ha.group!.node.membership.voters.length === 4)
+  await cluster.until(() => leader.services.ha.raft!.node.membership.voters.length === 4)
   await cluster.until(() => fresh.services.offsets.queryOffset('g', 'old', 0) === 7)
   ok(fresh.services.topics.select('old') !== undefined)
   deepEqual([...fresh.services.lockOwners.all().get('g')!], [[`old@${brokerName}@0`, 'a']])
@@ -152,7 +152,7 @@ test('members that the configuration file does not take are named in the log', a
   const membership = { voters: ['n0', 'n2'], learners: [], addresses: peerAddresses(after)! }
   const node = { membership } as never
   const keep = (): Promise<string> => Promise.resolve('read-only file system')
-  new RaftPeers(config, { clock: new ManualClock(), log, node, keep }).look()
+  new RaftPeers(config, { clock: new ManualClock(), log, node, saveConfig: keep }).syncConfig()
   await new Promise((resolve) => setImmediate(resolve))
   equal(config.values.dLegerPeers, after)
   const reason = 'read-only file system'

@@ -3,8 +3,8 @@ import { type Clock, sleep } from '@apogee/env'
 import { type Addresses, type Members, type RaftNode, sameAddresses } from '@apogee/ha'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import {
-  groupPeers,
   PEERS_FORM,
+  parseRaftPeers,
   peerAddresses,
   peersText,
   preferredLeaders,
@@ -12,7 +12,7 @@ import {
 
 /** How long `change` waits until a majority has confirmed the new members. */
 const CHANGE_MS = 5000
-const LOOK_MS = 10
+const POLL_MS = 10
 
 export interface RaftPeersDeps {
   clock: Clock
@@ -29,7 +29,7 @@ export interface RaftPeersDeps {
   /** Guards an edited dLegerPeers against being overwritten, and hears when the file has the members. */
   edits?: { isOpen(): boolean; written(peers: Addresses): void }
   /** Saves configuration changes for the next start. Resolves to null, or to the reason why it failed. */
-  keep: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
+  saveConfig: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
 }
 
 /**
@@ -39,7 +39,7 @@ export interface RaftPeersDeps {
 export class RaftPeers {
   private readonly config: BrokerConfig
   private readonly deps: RaftPeersDeps
-  /** The members as of the last call of `look`. */
+  /** The members as of the last call of `syncConfig`. */
   private seen: Members | null = null
 
   constructor(config: BrokerConfig, deps: RaftPeersDeps) {
@@ -51,7 +51,7 @@ export class RaftPeers {
    * Called when the members may have changed. Once a change is complete, writes the new members to dLegerPeers, and clears
    * preferredLeaderId of nodes that have left.
    */
-  look(): void {
+  syncConfig(): void {
     const { config, deps } = this
     const { membership } = deps.node
     // A doubtful node may be copying an old part of the log, with old members.
@@ -66,14 +66,14 @@ export class RaftPeers {
     const preferred = preferredLeaders(preferredLeaderId)
     const left = preferred.filter((id) => id in addresses)
     if (left.length < preferred.length) changes.set('preferredLeaderId', left.join(';'))
-    config.take(changes)
-    void this.keep(changes, addresses)
+    config.setDerived(changes)
+    void this.saveMembers(changes, addresses)
   }
 
-  private async keep(changes: ReadonlyMap<string, string>, peers: Addresses): Promise<void> {
-    const { edits, keep } = this.deps
-    if (keep === undefined) return
-    const reason = await keep(changes)
+  private async saveMembers(changes: ReadonlyMap<string, string>, peers: Addresses): Promise<void> {
+    const { edits, saveConfig } = this.deps
+    if (saveConfig === undefined) return
+    const reason = await saveConfig(changes)
     if (reason === null) return edits?.written(peers)
     const text = 'the configuration file names other members than the group has: change it by hand'
     const dLegerPeers = changes.get('dLegerPeers')
@@ -87,7 +87,7 @@ export class RaftPeers {
    */
   async change(text: string): Promise<string | null> {
     const { clock, node } = this.deps
-    if (groupPeers(text) === null) return PEERS_FORM
+    if (parseRaftPeers(text) === null) return PEERS_FORM
     const goal: Addresses = peerAddresses(text)!
     if (!node.isLeading) {
       const master = node.leaderAddress ?? 'not elected yet'
@@ -96,15 +96,15 @@ export class RaftPeers {
     const refusal = node.reconfigure(goal)
     if (refusal !== null) return refusal.message
     const endMs = clock.monotonicMs() + CHANGE_MS
-    const isKept = (): boolean => {
+    const isCommitted = (): boolean => {
       const { addresses, goal: next = addresses } = node.membership
       return node.isMembershipCommitted && sameAddresses(next, goal)
     }
-    while (!isKept()) {
+    while (!isCommitted()) {
       if (!node.isLeading || clock.monotonicMs() > endMs) {
         return 'it is not known whether the change holds: no majority of the group has answered in time'
       }
-      await sleep(clock, LOOK_MS)
+      await sleep(clock, POLL_MS)
     }
     return null
   }

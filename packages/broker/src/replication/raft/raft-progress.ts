@@ -10,7 +10,7 @@ import { type ControlLog, decode, type ReplicatedTable, textOf } from './control
  *     delays    the offset of each delay level, in the form of delayOffset.json
  *     timers    the progress of timer messages, see TimerProgress
  */
-export function groupProgress(
+export function raftProgress(
   { schedule, timers }: { schedule: ScheduleMessageService; timers: TimerMessageService },
   log: ControlLog,
 ): ReplicatedTable {

@@ -30,7 +30,9 @@ interface Owners {
  */
 export class RaftQueues implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
-    queues: { apply: (record) => (record.isLive ? this.take(record) : this.held.push(record)) },
+    queues: {
+      apply: (record) => (record.isLive ? this.applyQueueOffsets(record) : this.held.push(record)),
+    },
   }
   private readonly owners: Owners
   private readonly log: ControlLog
@@ -63,8 +65,8 @@ export class RaftQueues implements ReplicatedTable {
     this.write(rows)
   }
 
-  settled(): void {
-    for (const record of this.held.splice(0)) this.take(record)
+  recovered(): void {
+    for (const record of this.held.splice(0)) this.applyQueueOffsets(record)
   }
 
   /** Yields each queue of the store, and the id −1 for each topic, because listing its queues costs a read, too. */
@@ -84,7 +86,7 @@ export class RaftQueues implements ReplicatedTable {
     for (const { json } of recordsOf(this.log, rows, JSON.stringify)) this.log.write('queues', json)
   }
 
-  private take({ end, json }: ControlRecord): void {
+  private applyQueueOffsets({ end, json }: ControlRecord): void {
     const { deleted, store } = this.owners
     for (const [topic, queueId, offset] of JSON.parse(json.toString()) as QueueRow[]) {
       if ((deleted.endOf(topic) ?? 0) > end) continue

@@ -12,7 +12,7 @@ export class SnapshotPlace {
   private begunAt = Number.POSITIVE_INFINITY
 
   /** Gets each control record of the log: see ControlListener. */
-  came(body: Buffer, from: number): void {
+  onControlRecord(body: Buffer, from: number): void {
     if (BEGIN.equals(body.subarray(0, BEGIN.length))) this.begunAt = from
     else if (END.equals(body.subarray(0, END.length))) this.from = this.begunAt
   }
@@ -22,7 +22,7 @@ interface RaftReferencesDeps {
   store: Pick<MessageStore, 'commitLog'>
   node: Pick<RaftNode, 'commit'>
   snapshot: SnapshotPlace
-  tables: Pick<RaftTables, 'kept' | 'renewSnapshotBelow'>
+  tables: Pick<RaftTables, 'savedBelow' | 'renewSnapshotBelow'>
 }
 
 /**
@@ -47,7 +47,7 @@ export class RaftReferences implements LogUser {
 
   private kindBelow(end: number): string | null {
     const { node, snapshot, store, tables } = this.deps
-    if (tables.kept() < end) return 'changes of tables that are not saved yet'
+    if (tables.savedBelow() < end) return 'changes of tables that are not saved yet'
     // When all devices are full, there is no leader to tell the commit or to write a snapshot before a file is deleted.
     if (store.commitLog.deviceFull) return null
     if (node.commit < end) return 'records that are not known to be committed'

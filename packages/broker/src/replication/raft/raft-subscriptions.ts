@@ -29,13 +29,13 @@ const PARTIAL = { stateVersion: 0, timestamp: 0, counter: -1 }
  */
 export class RaftSubscriptions implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
-    groups: { apply: ({ json }) => this.takeGroups(json) },
+    groups: { apply: ({ json }) => this.applyGroups(json) },
     'groups-gone': {
       apply: ({ json }) => {
         for (const name of namesOf(json)) this.groups.delete(name)
       },
     },
-    forbidden: { apply: ({ json }) => this.takeForbidden(JSON.parse(json.toString())) },
+    forbidden: { apply: ({ json }) => this.applyForbidden(JSON.parse(json.toString())) },
   }
   private readonly groups: SubscriptionGroupManager
   private readonly log: ControlLog
@@ -102,14 +102,14 @@ export class RaftSubscriptions implements ReplicatedTable {
     return textOf(SubscriptionGroupWrapper, { ...wrapper, dataVersion: groups.dataVersion })
   }
 
-  private takeGroups(json: Buffer): void {
+  private applyGroups(json: Buffer): void {
     const wrapper = decode(SubscriptionGroupWrapper, json)
     const { dataVersion, forbiddenTable, subscriptionGroupTable: rows } = wrapper
     for (const name of rows.keys()) this.namedGroups?.add(name)
     this.groups.take(rows.values(), dataVersion.counter === PARTIAL.counter ? null : forbiddenTable)
   }
 
-  private takeForbidden(rows: readonly ForbiddenRow[]): void {
+  private applyForbidden(rows: readonly ForbiddenRow[]): void {
     for (const row of rows) this.namedForbidden?.add(keyOf(row))
     this.groups.takeForbidden(rows)
   }

@@ -18,7 +18,7 @@ import type { OffsetResets } from './offset-resets.ts'
 import { RaftLocks } from './raft-locks.ts'
 import { RaftModes } from './raft-modes.ts'
 import { RaftOffsets } from './raft-offsets.ts'
-import { groupProgress } from './raft-progress.ts'
+import { raftProgress } from './raft-progress.ts'
 import { RaftQueues } from './raft-queues.ts'
 import { RaftSubscriptions } from './raft-subscriptions.ts'
 import { RaftTopics } from './raft-topics.ts'
@@ -59,7 +59,7 @@ export interface RaftTablesDeps {
   hasLegacyMember: () => boolean
   /** Why this broker does not act as the master at the moment; null when it does. */
   refusal: () => string | null
-  handover: Pick<OffsetHandover, 'look' | 'stop'>
+  handover: Pick<OffsetHandover, 'scheduleHandover' | 'stop'>
   quorum: OffsetQuorum
   /** Writes all tables to their files. */
   save: () => Promise<void>
@@ -110,8 +110,10 @@ export class RaftTables {
   private timer: Timer | null = null
   private saveTimer: Timer | null = null
   /** Callbacks that wait until the record that ends there is committed, in the order of the log. */
-  private readonly waiting: { readonly end: number; readonly done: (isKept: boolean) => void }[] =
-    []
+  private readonly waiting: {
+    readonly end: number
+    readonly done: (isCommitted: boolean) => void
+  }[] = []
   /**
    * Whether the next master may lack a change of topics, groups or modes that was made here: the record was not written, or
    * was not committed when the term of this broker ended. A snapshot in the log, written here or by the next master, ends
@@ -141,10 +143,14 @@ export class RaftTables {
     this.deps = deps
     const log = this.controlLog(store)
     const topics = new RaftTopics({ ...memory, store }, log)
-    const offsets = new RaftOffsets(memory, { clock, log, kept: () => handover.look() })
+    const offsets = new RaftOffsets(memory, {
+      clock,
+      log,
+      onHeld: () => handover.scheduleHandover(),
+    })
     // All replicated tables, in the order of a snapshot.
     const tables = [
-      groupProgress(deps, log),
+      raftProgress(deps, log),
       topics,
       new RaftSubscriptions(memory.groups, log),
       new RaftModes(memory.modes, log),
@@ -184,15 +190,15 @@ export class RaftTables {
       },
       bytesMax: () => Math.min(RECORD_BYTES_MAX, replication.fileSize * RECORD_FILE_SHARE),
       end: () => replication.appended,
-      isKept: (end) => end <= this.appliedEnd,
-      whenKept: (end, done) => {
+      isCommitted: (end) => end <= this.appliedEnd,
+      whenCommitted: (end, done) => {
         waiting.splice(waiting.findLastIndex((one) => one.end <= end) + 1, 0, { end, done })
       },
     }
   }
 
   /** Gets each control record of the log: see ControlListener. */
-  readonly came = (body: Buffer, from: number, end: number): void => {
+  readonly onControlRecord = (body: Buffer, from: number, end: number): void => {
     const line = body.indexOf(10)
     const control = { kind: body.toString('latin1', 0, line), json: body.subarray(line + 1), end }
     this.unsavedFrom = Math.min(this.unsavedFrom, from)
@@ -204,13 +210,13 @@ export class RaftTables {
   /**
    * The table files contain all control records below this log offset; the next start reads the rest from the log again.
    */
-  readonly kept = (): number => Math.min(this.savingFrom, this.unsavedFrom)
+  readonly savedBelow = (): number => Math.min(this.savingFrom, this.unsavedFrom)
 
   /** Applies the control records found at the start, which are committed by now. */
-  settle(): void {
+  applyRecoveredRecords(): void {
     for (const control of this.held ?? []) this.apply(control, false)
     this.held = null
-    for (const table of this.tables) table.settled?.()
+    for (const table of this.tables) table.recovered?.()
   }
 
   /**
@@ -224,7 +230,7 @@ export class RaftTables {
     for (const table of this.tables) table.lead?.()
     this.snapshots!.run()
     this.log.debug({ event: 'group_tables_led', topics: topics.size, groups: groups.size })
-    this.tellLater()
+    this.scheduleProgress()
   }
 
   endTerm(): void {
@@ -240,7 +246,7 @@ export class RaftTables {
    * Writes to the log what consumers have committed and which delayed messages were delivered, and a snapshot when the log
    * has begun a new file or lacks a change.
    */
-  tell(): void {
+  appendProgress(): void {
     if (!this.isLeading) return
     // The control records in a hole do not reach a node that copies the log.
     this.snapshots!.renewBelow(this.deps!.store.holesEnd)
@@ -277,16 +283,16 @@ export class RaftTables {
   stop(): void {
     this.leave()
     this.saveTimer?.cancel()
-    // Records from the start that were never applied are in no file. `kept` must go on naming their offset, so that the
+    // Records from the start that were never applied are in no file. `savedBelow` must go on naming their offset, so that the
     // next start reads them from the log again.
     if (this.held === null) this.savingFrom = this.unsavedFrom = Number.POSITIVE_INFINITY
   }
 
-  private tellLater(): void {
+  private scheduleProgress(): void {
     this.timer?.cancel()
     this.timer = this.clock.after(PROGRESS_MS, () => {
-      this.tell()
-      this.tellLater()
+      this.appendProgress()
+      this.scheduleProgress()
     })
   }
 

@@ -21,7 +21,7 @@ import {
  */
 export class RaftTopics implements ReplicatedTable {
   readonly kinds: ReplicatedTable['kinds'] = {
-    topics: { apply: ({ json }) => this.take(json) },
+    topics: { apply: ({ json }) => this.applyTopics(json) },
     'topics-gone': forAll((record) => this.remove(record)),
   }
   /** The end of the last record that deletes topics. Until it is committed, the master's tables still have them. */
@@ -67,10 +67,11 @@ export class RaftTopics implements ReplicatedTable {
     for (const { json, rows } of recordsOf(log, names, JSON.stringify)) {
       if (!log.write('topics-gone', json)) return Promise.resolve(false)
       this.deletionsEnd = log.end()
-      if (!log.isKept(this.deletionsEnd)) this.owners.deleted.addPending(rows, this.deletionsEnd)
+      if (!log.isCommitted(this.deletionsEnd))
+        this.owners.deleted.addPending(rows, this.deletionsEnd)
     }
-    if (log.isKept(this.deletionsEnd)) return Promise.resolve(true)
-    return new Promise((done) => log.whenKept(this.deletionsEnd, done))
+    if (log.isCommitted(this.deletionsEnd)) return Promise.resolve(true)
+    return new Promise((done) => log.whenCommitted(this.deletionsEnd, done))
   }
 
   private write(changed: readonly TopicConfig[]): void {
@@ -81,7 +82,7 @@ export class RaftTopics implements ReplicatedTable {
     })
   }
 
-  private take(json: Buffer): void {
+  private applyTopics(json: Buffer): void {
     const rows = decode(TopicConfigSerializeWrapper, json).topicConfigTable
     for (const name of rows.keys()) this.named?.add(name)
     this.owners.topics.take(rows.values())

@@ -29,8 +29,8 @@ import {
   FORWARD_REQUEST,
   forwardFields,
   isFromNoMaster,
-  KeptRequest,
   NOT_MASTER_FIELDS,
+  PendingRequest,
   readRequest,
 } from './forwarded-request.ts'
 import type { RaftMember } from './raft-member.ts'
@@ -64,9 +64,9 @@ export const forwarderDefaults: ForwarderLimits = {
 }
 
 /** Interval at which waiting requests are tried again. */
-const LOOK_MS = 10
+const RETRY_MS = 10
 
-const TOLD = 'clients that do not know the master yet send to this broker, which passes it on'
+const FORWARDING = 'clients that do not know the master yet send to this broker, which passes it on'
 
 const NOT_KNOWN = refuse(
   ResponseCode.SERVICE_NOT_AVAILABLE,
@@ -109,20 +109,20 @@ export class RequestForwarder {
   private readonly frame = new Frame()
   /** Whether this broker is the master, and serves all requests itself. */
   private isServing = false
-  private waiting: KeptRequest[] = []
-  private readonly sent = new Set<KeptRequest>()
+  private waiting: PendingRequest[] = []
+  private readonly sent = new Set<PendingRequest>()
   private bytes = 0
   private count = 0
   /** host:port of the master that gets the requests; null when the last one has refused or was not reached. */
   private master: string | null = null
-  private toldMaster: string | null = null
+  private loggedMaster: string | null = null
   /** Time from which on the next master waits for the answers of the last one; −1: none waits. */
   private drainsSinceMs = -1
   /** Time at which the last master was lost; −1: there is a master. */
   private lostSinceMs: number
   private notBeforeMs = 0
   private timer: Timer | null = null
-  private isLooking = false
+  private isDispatching = false
   private isStopped = false
 
   constructor(config: BrokerConfig, deps: ForwarderDeps) {
@@ -132,7 +132,7 @@ export class RequestForwarder {
     this.limits = { ...forwarderDefaults, ...deps.limits }
     this.lostSinceMs = deps.clock.monotonicMs()
     const handleFrame = (frame: Frame, connection: Connection): void => {
-      this.keep(new KeptRequest(frame, connection, this.nextPlace()))
+      this.enqueue(new PendingRequest(frame, connection, this.nextPlace()))
     }
     for (const one of deps.handlers) {
       if (one.forwarded) this.passing.set(one.code, { ...factsOf(one), handleFrame })
@@ -162,27 +162,30 @@ export class RequestForwarder {
    * Called when this broker or another one may have become the master. `isServing`: this broker is, and its registries
    * serve the requests.
    */
-  look(isServing: boolean = this.isServing): void {
+  dispatchWaiting(isServing: boolean = this.isServing): void {
     const { node } = this.deps.member
     const isLost = !isServing && node.leader === null
     const isSame = isServing === this.isServing && isLost === this.lostSinceMs >= 0
     this.isServing = isServing
     const isIdle = this.waiting.length === 0 && this.sent.size === 0
-    if (this.isLooking || this.isStopped || (isSame && isIdle)) return
-    this.isLooking = true
+    if (this.isDispatching || this.isStopped || (isSame && isIdle)) return
+    this.isDispatching = true
     const nowMs = this.deps.clock.monotonicMs()
     if (!isSame) this.lostSinceMs = isLost ? nowMs : -1
     const isOwn = node.role === 'leader'
     const next = isOwn ? null : node.leaderAddress
     const isOther = isOwn || (next !== null && next !== this.master)
     if (isOther && this.hasDrained(nowMs)) this.master = next
-    let settled = 0
-    while (settled < this.waiting.length && this.settle(this.waiting[settled]!, next, nowMs)) {
-      settled++
+    let dispatched = 0
+    while (
+      dispatched < this.waiting.length &&
+      this.dispatch(this.waiting[dispatched]!, next, nowMs)
+    ) {
+      dispatched++
     }
-    this.waiting.splice(0, settled)
-    this.isLooking = false
-    if (this.waiting.length > 0 || this.drainsSinceMs >= 0) this.lookLater()
+    this.waiting.splice(0, dispatched)
+    this.isDispatching = false
+    if (this.waiting.length > 0 || this.drainsSinceMs >= 0) this.scheduleRetry()
   }
 
   /** Refuses the requests that still wait. */
@@ -214,10 +217,10 @@ export class RequestForwarder {
     // Only another broker of the group is trusted to name the client.
     const isMember = this.deps.member.node.isAllowed(connection.socket.remoteAddress)
     const from = isMember ? clientOf(fields) : null
-    this.keep(new KeptRequest(frame, connection, this.nextPlace(), { frame: outer, from }))
+    this.enqueue(new PendingRequest(frame, connection, this.nextPlace(), { frame: outer, from }))
   }
 
-  private keep(one: KeptRequest): void {
+  private enqueue(one: PendingRequest): void {
     const { bytesMax, requestBytesMax, requestsMax } = this.limits
     const { length } = one.bytes
     const isFull = this.waiting.length + this.sent.size >= requestsMax
@@ -228,23 +231,23 @@ export class RequestForwarder {
       return
     }
     this.waiting.push(one)
-    this.look()
+    this.dispatchWaiting()
   }
 
-  private lookLater(): void {
-    this.timer ??= this.deps.clock.after(LOOK_MS, () => {
+  private scheduleRetry(): void {
+    this.timer ??= this.deps.clock.after(RETRY_MS, () => {
       this.timer = null
-      this.lookAgain()
+      this.retryWaiting()
     })
   }
 
-  private lookAgain(): void {
-    this.look()
+  private retryWaiting(): void {
+    this.dispatchWaiting()
     if (this.isDrained) this.onDrained()
   }
 
   /** Serves, passes on or refuses a request. Returns false when it has to wait. `next`: the master, as far as known. */
-  private settle(one: KeptRequest, next: string | null, nowMs: number): boolean {
+  private dispatch(one: PendingRequest, next: string | null, nowMs: number): boolean {
     const { node } = this.deps.member
     if (this.isServing) {
       this.serve(one)
@@ -282,7 +285,7 @@ export class RequestForwarder {
     return true
   }
 
-  private serve(one: KeptRequest): void {
+  private serve(one: PendingRequest): void {
     const { connection } = one
     this.drop(one)
     readRequest(one.bytes, this.frame)
@@ -295,11 +298,11 @@ export class RequestForwarder {
     }
   }
 
-  private send(one: KeptRequest, master: string, connection: Connection): void {
+  private send(one: PendingRequest, master: string, connection: Connection): void {
     const { log, member } = this.deps
-    if (master !== this.toldMaster) {
-      this.toldMaster = master
-      log.info({ event: 'raft_requests_forwarded', master }, TOLD)
+    if (master !== this.loggedMaster) {
+      this.loggedMaster = master
+      log.info({ event: 'raft_requests_forwarded', master }, FORWARDING)
     }
     this.sent.add(one)
     member.forwardedRequests++
@@ -310,28 +313,32 @@ export class RequestForwarder {
     )
   }
 
-  private answered(one: KeptRequest, error: ApogeeError | null, response: Response | null): void {
+  private answered(
+    one: PendingRequest,
+    error: ApogeeError | null,
+    response: Response | null,
+  ): void {
     // Otherwise the client was told already that the outcome is not known.
     if (!this.sent.delete(one)) return
     if (this.sent.size === 0) this.drainsSinceMs = -1
     if (error !== null && MAYBE_SERVED.has(error.code)) this.finish(one, NOT_KNOWN)
-    else if (response === null || isNotServed(response)) this.takeBack(one)
+    else if (response === null || isNotServed(response)) this.requeue(one)
     else if (response.code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED) this.refuse(one)
     else {
       const { body, code, fields, remark } = response
       this.finish(one, { code, fields, body, ...(remark === null ? {} : { remark }) })
     }
-    this.lookAgain()
+    this.retryWaiting()
   }
 
   /** Lets a request wait again that was certainly not served, before all that have come after it. */
-  private takeBack(one: KeptRequest): void {
+  private requeue(one: PendingRequest): void {
     if (this.isStopped) {
       this.refuse(one)
       return
     }
     this.master = null
-    this.notBeforeMs = this.deps.clock.monotonicMs() + LOOK_MS
+    this.notBeforeMs = this.deps.clock.monotonicMs() + RETRY_MS
     const { waiting } = this
     let low = 0
     let high = waiting.length
@@ -344,13 +351,13 @@ export class RequestForwarder {
   }
 
   /** Answers as a broker does that is no master, and passes nothing on. */
-  private refuse(one: KeptRequest, reason = 'reaches no master of its group'): void {
+  private refuse(one: PendingRequest, reason = 'reaches no master of its group'): void {
     const who = `broker ${this.config.values.brokerName} ${reason}`
     const refusal = masterOnlyRefusal(this.passing.get(one.code)!, who)!
     this.finish(one, one.isPassedOn ? { ...refusal, fields: NOT_MASTER_FIELDS } : refusal)
   }
 
-  private finish(one: KeptRequest, answer: Answer): void {
+  private finish(one: PendingRequest, answer: Answer): void {
     const { connection, isPassedOn, startedMs } = one
     this.drop(one)
     if (!one.isOneway || isPassedOn) connection.answer(one.opaque, one.serializeType, answer)
@@ -359,7 +366,7 @@ export class RequestForwarder {
     this.deps.requests.requestDone(one.code, answer.code, micros)
   }
 
-  private drop(one: KeptRequest): void {
+  private drop(one: PendingRequest): void {
     this.bytes -= one.bytes.length
     one.connection.requestFinished()
   }

@@ -41,7 +41,7 @@ test('a member whose next bytes have expired reseeds, also when it is killed mea
   await cluster.texts(leader, 'gone')
   await cluster.commit(leader, 'g', 'gone', 2)
   await stores.until(() => behind.services.offsets.queryOffset('g', 'gone', 0) === 2)
-  const { term } = behind.services.ha.group!.node
+  const { term } = behind.services.ha.raft!.node
   await behind.stop()
   await cluster.deleteTopic(leader, 'gone')
   await stores.send(leader, 'three')
@@ -52,7 +52,7 @@ test('a member whose next bytes have expired reseeds, also when it is killed mea
   await behind.start()
   await cluster.until(() => behind.isCut)
   await behind.start()
-  equal(behind.services.ha.group!.node.term, term)
+  equal(behind.services.ha.raft!.node.term, term)
   await cluster.until(() => behind.services.store.replication.minOffset > 0, 5000, 1)
   behind.kill()
   await behind.start()
@@ -77,14 +77,14 @@ test('the store of another replica set neither reseeds nor changes a term', asyn
   await foreign.stop()
   await expire(stores, others)
   const leader = await stores.leader(others)
-  const { term } = leader.services.ha.group!.node
+  const { term } = leader.services.ha.raft!.node
   foreign.simHost.restore(backup)
   await foreign.start()
   const { appended } = foreign.services.store.watermarks
   await stores.pass(5000)
   ok(problemsOf(leader).includes('RAFT_REPLICA_SET_MISMATCH'), problemsOf(leader))
   equal(foreign.services.store.watermarks.appended, appended)
-  equal(leader.services.ha.group!.node.term, term)
+  equal(leader.services.ha.raft!.node.term, term)
   stores.end()
 })
 

@@ -5,7 +5,7 @@ import { followerId } from '../../config/raft-group.ts'
 import type { BrokerOuterApi } from '../../name-servers/broker-outer-api.ts'
 import type { BrokerAddresses } from '../../name-servers/registration.ts'
 import { recoverTopics, type TopicRecoveryDeps } from '../../topic/topic-recovery.ts'
-import { forNobody, forRole, install } from '../master-only.ts'
+import { forJoiningMember, forRole, install } from '../master-only.ts'
 import type { MasterServices } from '../master-services.ts'
 import type { RaftMember } from './raft-member.ts'
 import type { RequestForwarder } from './request-forwarder.ts'
@@ -55,21 +55,21 @@ export class RoleChanges {
 
   constructor(deps: RoleChangesDeps) {
     this.deps = deps
-    deps.forwarder.onDrained = () => this.look()
-    deps.services.outer.onAnswer(() => this.look())
+    deps.forwarder.onDrained = () => this.reconcileRole()
+    deps.services.outer.onAnswer(() => this.reconcileRole())
     deps.member.leaves = () => deps.services.masterServices.handOver()
     this.serve()
   }
 
   /** Called when the node's role or its leader may have changed. */
-  look(): void {
+  reconcileRole(): void {
     if (this.isStopped) return
     const { node } = this.deps.member
     const isFollower = node.isSettled && !node.hasLeft
     const role = node.isLeading ? 'leader' : isFollower ? 'follower' : 'joining'
     if (role !== this.role) this.become(role)
     else if (this.isServing !== this.mayServe) this.serve()
-    else if (!this.isServing) this.deps.forwarder.look()
+    else if (!this.isServing) this.deps.forwarder.dispatchWaiting()
     if (this.isRegistered !== this.mayRegister) this.register()
   }
 
@@ -98,7 +98,7 @@ export class RoleChanges {
 
   private become(role: RaftMemberRole): void {
     const wasLeader = this.role === 'leader'
-    if (this.role === 'joining') this.deps.member.tables.settle()
+    if (this.role === 'joining') this.deps.member.tables.applyRecoveredRecords()
     this.role = role
     if (wasLeader) this.endTerm()
     if (role === 'leader') void this.beginTerm()
@@ -125,7 +125,7 @@ export class RoleChanges {
       this.isStopped || this.role !== 'leader' || member.node.term !== term
     await services.fenceLog.catchUpWithLog(isOver)
     if (isOver()) return
-    config.takeRole('SYNC_MASTER', 0)
+    config.setRaftRole('SYNC_MASTER', 0)
     // With the higher state version NameServers refuse an older leader that still registers.
     topics.dataVersion.stateVersion = Math.max(topics.dataVersion.stateVersion, term)
     topics.dataVersion.next()
@@ -142,7 +142,7 @@ export class RoleChanges {
     const { config, masterServices } = services
     member.tables.endTerm()
     masterServices.stepDown()
-    config.takeRole('SLAVE', followerId(config.values.dLegerSelfId))
+    config.setRaftRole('SLAVE', followerId(config.values.dLegerSelfId))
   }
 
   private serve(): void {
@@ -150,11 +150,11 @@ export class RoleChanges {
     this.isServing = this.mayServe
     const served =
       this.role === 'joining'
-        ? forNobody(handlers, services.config)
+        ? forJoiningMember(handlers, services.config)
         : forRole(handlers, services.config)
     const current = this.isServing ? served : served.map((one) => forwarder.insteadOf(one))
     install(registries, current)
-    forwarder.look(this.isServing)
+    forwarder.dispatchWaiting(this.isServing)
   }
 
   private register(): void {

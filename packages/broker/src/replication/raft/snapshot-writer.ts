@@ -2,7 +2,7 @@ import type { Clock } from '@apogee/env'
 import type { ControlLog, ReplicatedTable } from './control-log.ts'
 
 /** The content of `whole`. */
-const WHOLE = JSON.stringify({ keeps: ['locks', 'resets', 'modes-set', 'forbidden'] })
+const SNAPSHOT_HEADER = JSON.stringify({ keeps: ['locks', 'resets', 'modes-set', 'forbidden'] })
 /** Batches of rows that are written in one turn of the event loop. */
 const BATCHES_AT_ONCE = 4
 /** A snapshot that is larger than this share of a log file is not written into each file. */
@@ -85,7 +85,7 @@ export class SnapshotWriter {
     const { log, tables, written } = this.deps
     const { steps } = this
     const from = log.end()
-    log.writeChange('whole', WHOLE)
+    log.writeChange('whole', SNAPSHOT_HEADER)
     // Other nodes delete the entries that were not named before `whole-end`, so no record may be missing.
     for (const table of tables) if (this.steps === steps) yield* table.snapshot()
     if (this.steps === steps) log.writeChange('whole-end', '{}')
@@ -99,8 +99,8 @@ export class SnapshotWriter {
     const { clock, log, pendingEnd } = this.deps
     const later = (): void => clock.soon(() => this.writePart(steps))
     if (this.steps !== steps) return
-    if (!log.isKept(Math.max(this.partEnd, pendingEnd()))) {
-      log.whenKept(Math.max(this.partEnd, pendingEnd()), later)
+    if (!log.isCommitted(Math.max(this.partEnd, pendingEnd()))) {
+      log.whenCommitted(Math.max(this.partEnd, pendingEnd()), later)
       return
     }
     this.isWriting = true

@@ -96,7 +96,7 @@ class Pasts {
 
   /** Members that serve readers show the same messages. */
   private async judgeShown(members: readonly BrokerNode[]): Promise<void> {
-    const serving = members.filter(({ services }) => services.ha.group!.node.leader !== null)
+    const serving = members.filter(({ services }) => services.ha.raft!.node.leader !== null)
     const shown = new Set<string>()
     for (const node of serving) {
       shown.add(String(await this.stores.cluster.allTexts(node, 'orders')))

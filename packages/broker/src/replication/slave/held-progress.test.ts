@@ -9,10 +9,10 @@ function setUp(): { taken: number[]; offer: (logEnd: number) => void; log: (end:
   const held = new HeldProgress(() => end)
   return {
     taken,
-    offer: (logEnd) => held.offer({ logEnd, take: () => taken.push(logEnd) }),
+    offer: (logEnd) => held.offer({ logEnd, apply: () => taken.push(logEnd) }),
     log: (to) => {
       end = to
-      held.settle()
+      held.applyCaughtUp()
     },
   }
 }

@@ -1,7 +1,7 @@
 /** Progress that a master reported, and the end of the master's log at that moment. */
 export interface Progress {
   readonly logEnd: number
-  readonly take: () => void
+  readonly apply: () => void
 }
 
 /**
@@ -28,16 +28,16 @@ export class HeldProgress {
       this.first = progress
       this.last = null
     } else this.last = progress
-    this.settle()
+    this.applyCaughtUp()
   }
 
   /** Takes over the progress that the log has caught up with. */
-  settle(): void {
+  applyCaughtUp(): void {
     while (this.first !== null && this.first.logEnd <= this.logEnd()) {
-      const { take } = this.first
+      const { apply } = this.first
       this.first = this.last
       this.last = null
-      take()
+      apply()
     }
   }
 }

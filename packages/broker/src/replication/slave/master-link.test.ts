@@ -53,14 +53,14 @@ class Bench {
 
   name(masterAddr: string, haServerAddr: string): void {
     this.known = { masterAddr, haServerAddr }
-    this.link.look()
+    this.link.reconcileTarget()
   }
 
   /** Takes the replication through these states, one after the other. */
   enter(...states: HaSlaveState[]): void {
     for (const state of states) {
       this.status.state = state
-      this.link.look()
+      this.link.reconcileTarget()
     }
   }
 
@@ -97,7 +97,7 @@ class Bench {
 test('a master says what it speaks before anything is sent to its replication port', async () => {
   const bench = new Bench()
   bench.masters.set('m:1', 'apogee').set('n:1', 'apache')
-  bench.link.look()
+  bench.link.reconcileTarget()
   deepEqual(bench.taken(), [])
   bench.name('m:1', 'm:2')
   deepEqual(bench.taken(), [])
@@ -168,7 +168,7 @@ test('one that answers without an answer is asked once a second', async () => {
   bench.masters.set('m:1', 'refuses')
   bench.name('m:1', 'm:2')
   for (let i = 0; i < 50; i++) {
-    bench.link.look()
+    bench.link.reconcileTarget()
     await bench.pass(100)
   }
   equal(bench.asked, 5)
@@ -196,7 +196,7 @@ test('a replication port that cannot be connected to keeps its protocol for a wh
 
 test('the address and the protocol of the configuration are used without asking', () => {
   const bench = new Bench({ haMasterAddress: 'x:9', haPeerProtocol: 'apache' })
-  bench.link.look()
+  bench.link.reconcileTarget()
   deepEqual(bench.taken(), ['x:9 apache'])
   bench.enter('following', 'connecting')
   deepEqual(bench.taken(), [])
@@ -228,8 +228,8 @@ test('a configuration that cannot work is reported once, with a code', async () 
   bench.masters.set('m:1', 'apache')
   bench.name('m:1', 'm:2')
   await bench.pass(20)
-  bench.link.look()
-  bench.link.look()
+  bench.link.reconcileTarget()
+  bench.link.reconcileTarget()
   deepEqual(bench.taken(), [])
   deepEqual(bench.errors, ['HA_SECRET_NEEDS_APOGEE'])
 })
@@ -243,7 +243,7 @@ test("files of another size than the master's are reported before anything is co
   equal(bench.link.problem?.code, 'HA_FILE_SIZE_DIFFERS')
   for (let i = 0; i < 50; i++) {
     await bench.pass(1000)
-    bench.link.look()
+    bench.link.reconcileTarget()
     equal(bench.link.problem?.code, 'HA_FILE_SIZE_DIFFERS')
   }
   deepEqual(bench.errors, ['HA_FILE_SIZE_DIFFERS'])
@@ -259,7 +259,7 @@ test('a master that was replaced by one that fits is followed', async () => {
   bench.masters.set('m:1', 'apogee')
   for (let i = 0; i < 12; i++) {
     await bench.pass(1000)
-    bench.link.look()
+    bench.link.reconcileTarget()
   }
   deepEqual(bench.taken(), ['m:2 apogee'])
   equal(bench.link.problem, null)

@@ -94,9 +94,9 @@ export class MasterLink {
   }
 
   /** Decides again. Called when the NameServers have news, and when replication may have changed its state. */
-  look(): void {
+  reconcileTarget(): void {
     if (this.isStopped) return
-    this.doubt()
+    this.expireIdentity()
     const decision = this.decide()
     this.report(decision)
     if (decision.kind === 'follow') {
@@ -109,7 +109,7 @@ export class MasterLink {
   }
 
   /** Forgets the master's protocol when another broker may have taken over its address. */
-  private doubt(): void {
+  private expireIdentity(): void {
     if (this.answered === null) return
     const { problem, state } = this.deps.replication.status
     const sinceMs = this.deps.clock.monotonicMs() - this.answered.atMs
@@ -154,8 +154,8 @@ export class MasterLink {
 
   private request(masterAddr: string): void {
     this.identify(masterAddr).then(
-      (answer) => this.said(answer),
-      (error: Error) => this.notAnswered(masterAddr, error.message),
+      (answer) => this.onIdentified(answer),
+      (error: Error) => this.onIdentifyFailed(masterAddr, error.message),
     )
   }
 
@@ -188,21 +188,21 @@ export class MasterLink {
     return (await this.deps.lacksOwnEnd?.(masterAddr, runtime)) ? 'HA_DIVERGED_TOO_FAR' : null
   }
 
-  private said(answer: MasterAnswer): void {
+  private onIdentified(answer: MasterAnswer): void {
     if (this.asking !== answer.masterAddr) return
     this.asking = ''
     this.wasConnected = false
     this.named.times++
     this.answered = answer
-    this.look()
+    this.reconcileTarget()
   }
 
-  private notAnswered(masterAddr: string, reason: string): void {
+  private onIdentifyFailed(masterAddr: string, reason: string): void {
     if (this.asking !== masterAddr || this.isStopped) return
     this.deps.log.debug({ event: 'master_not_identified', masterAddr, reason })
     this.timer = this.deps.clock.after(ASK_AGAIN_MS, () => {
       this.asking = ''
-      this.look()
+      this.reconcileTarget()
     })
   }
 

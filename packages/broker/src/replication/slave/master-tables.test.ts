@@ -58,7 +58,7 @@ test('a large table comes in parts, each of the same version', async () => {
   const fetched = await tables.topics('0.7.1')
   equal(fetched?.rows.size, 4500)
   equal(fetched?.logEnd, null)
-  equal(tables.isOurs, false)
+  equal(tables.isApogee, false)
   const version = '{"counter":1,"stateVersion":0,"timestamp":7}'
   deepEqual(master.asked, ['21 0 -', `21 2000 ${version}`, `21 4000 ${version}`])
 })
@@ -121,7 +121,7 @@ test('offsets are asked for by the last version, unless all are wanted', async (
   equal((await tables.offsets(true))?.table.offsetTable.size, 1)
   equal(await tables.offsets(false), null)
   deepEqual(known, ['', 'v1', '', 'v1'])
-  equal(tables.isOurs, true)
+  equal(tables.isApogee, true)
 })
 
 test('a refusal and a body that is none are errors with a code', async () => {

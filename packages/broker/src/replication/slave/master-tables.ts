@@ -124,7 +124,7 @@ const GROUPS: PagedTable<SubscriptionGroupConfig> = {
 export class MasterTables {
   readonly address: string
   /** Whether the master runs Apogee: only then do its responses name table versions. */
-  isOurs = false
+  isApogee = false
   /** Time spent on decoding responses and taking them over, ms. SlaveSynchronize resets it before each round. */
   busyMs = 0
   /** The end of the master's log when it sent its topics last; 0 before that. */
@@ -175,9 +175,9 @@ export class MasterTables {
     return this.paged(GROUPS, known)
   }
 
-  /** Fetches all consumer offsets; null when they are unchanged since the last fetch. `whole`: fetch them in any case. */
-  async offsets(whole: boolean): Promise<FetchedProgress<ConsumerOffsetSerializeWrapper> | null> {
-    const known = whole ? '' : this.offsetVersion
+  /** Fetches all consumer offsets; null when they are unchanged since the last fetch. `force`: fetch them in any case. */
+  async offsets(force: boolean): Promise<FetchedProgress<ConsumerOffsetSerializeWrapper> | null> {
+    const known = force ? '' : this.offsetVersion
     const fields = new Map([[KNOWN_VERSION_FIELD, known]])
     const response = await this.ask(RequestCode.GET_ALL_CONSUMER_OFFSET, fields, TABLE_TIMEOUT_MS)
     if (isUnchanged(response, known)) return null
@@ -304,7 +304,7 @@ export class MasterTables {
       const message = `request code ${code} was answered ${response.code}: ${response.remark ?? ''}`
       throw new ApogeeError('MASTER_REFUSED', message)
     }
-    if (fields.has(KNOWN_VERSION_FIELD)) this.isOurs = response.fields.has(TABLE_VERSION_FIELD)
+    if (fields.has(KNOWN_VERSION_FIELD)) this.isApogee = response.fields.has(TABLE_VERSION_FIELD)
     return response
   }
 

@@ -79,9 +79,9 @@ test('a deletion is news once, and only for a topic that exists', () => {
     ['orders', 500],
     ['../other', 500],
   ])
-  deepEqual(cleaning.hear(deletions), ['orders'])
-  deepEqual(cleaning.hear(deletions), [])
-  deepEqual(cleaning.hear(new Map([['orders', 600]])), ['orders'])
+  deepEqual(cleaning.recordDeletions(deletions), ['orders'])
+  deepEqual(cleaning.recordDeletions(deletions), [])
+  deepEqual(cleaning.recordDeletions(new Map([['orders', 600]])), ['orders'])
 })
 
 test('a topic made again loses its queues unless they hold a new message', async () => {

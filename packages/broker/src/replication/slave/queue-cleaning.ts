@@ -53,7 +53,7 @@ export class QueueCleaning {
    * Notes which topics the master has deleted and made again. `deletions`: where the master's log ended at each deletion.
    * Returns the topics whose deletion is news to this slave.
    */
-  hear(deletions: ReadonlyMap<string, number>): string[] {
+  recordDeletions(deletions: ReadonlyMap<string, number>): string[] {
     const { deleted, store, topics } = this.deps
     const news: string[] = []
     for (const [topic, end] of deletions) {

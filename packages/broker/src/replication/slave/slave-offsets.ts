@@ -27,7 +27,7 @@ export class SlaveOffsets {
   }
 
   /** Removes an offset that the master has taken or refused for good. A newer commit for the same queue stays. */
-  settle(one: QueueOffset): void {
+  remove(one: QueueOffset): void {
     const key = keyOf(one.group, one.topic, one.queueId)
     if (this.byKey.get(key) !== one) return
     this.byKey.delete(key)

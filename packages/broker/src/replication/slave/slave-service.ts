@@ -15,7 +15,7 @@ import {
 } from './slave-synchronize.ts'
 
 /** How often the slave checks whether its master is still there. It notices a lost connection at once. */
-const LOOK_MS = 1000
+const CHECK_MS = 1000
 const PROBE_TIMEOUT_MS = 3000
 
 export interface SlaveServiceDeps
@@ -60,7 +60,7 @@ export class SlaveService {
       committed.committed(group, topic, queueId, offset)
     outer.onMaster = () => this.replicationChanged()
     this.replicationChanged()
-    this.lookAgain()
+    this.scheduleCheck()
   }
 
   stop(): void {
@@ -83,7 +83,7 @@ export class SlaveService {
     // so that consumers can read them.
     if (this.wasFollowing && !isFollowing) void this.recoverTopics()
     this.wasFollowing = isFollowing
-    this.link.look()
+    this.link.reconcileTarget()
     this.synchronize.follow(this.followed())
     this.search()
   }
@@ -103,11 +103,11 @@ export class SlaveService {
     }
   }
 
-  private lookAgain(): void {
-    this.timer = this.deps.clock.after(LOOK_MS, () => {
+  private scheduleCheck(): void {
+    this.timer = this.deps.clock.after(CHECK_MS, () => {
       this.replicationChanged()
       void this.probe()
-      this.lookAgain()
+      this.scheduleCheck()
     })
   }
 

@@ -7,15 +7,15 @@ import { offsetEntries } from '../../persist/tables.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import { QueueStarts } from '../queue-starts.ts'
-import { mergedOffsets, offsetsToTell } from './core/offset-merge.ts'
+import { mergedOffsets, offsetsToReport } from './core/offset-merge.ts'
 import { isProgress } from './core/progress-offsets.ts'
 import { nextRoundMs } from './core/round-plan.ts'
 import { HeldProgress } from './held-progress.ts'
-import { KeptOffsets } from './kept-offsets.ts'
 import { MasterSession, type MasterSessionDeps } from './master-session.ts'
 import { MasterTables } from './master-tables.ts'
-import { OffsetTeller } from './offset-teller.ts'
+import { OffsetReporter } from './offset-reporter.ts'
 import { QueueCleaning } from './queue-cleaning.ts'
+import { SlaveOnlyOffsets } from './slave-only-offsets.ts'
 import { TableCopy, type TableCopyDeps } from './table-copy.ts'
 
 export interface SlaveSynchronizeDeps extends TableCopyDeps, Pick<MasterSessionDeps, 'peers'> {
@@ -39,8 +39,8 @@ interface Sync {
   readonly session: MasterSession
   readonly tables: MasterTables
   readonly copy: TableCopy
-  readonly kept: KeptOffsets
-  readonly teller: OffsetTeller
+  readonly slaveOnly: SlaveOnlyOffsets
+  readonly reporter: OffsetReporter
   readonly delays: HeldProgress
   readonly timers: HeldProgress
   readonly progress: HeldProgress
@@ -104,8 +104,12 @@ export class SlaveSynchronize {
       session,
       tables,
       copy: new TableCopy(session, tables, this.cleaning, deps),
-      kept: new KeptOffsets(deps),
-      teller: new OffsetTeller(config, { ...deps, client: session, stopped: () => session.isOver }),
+      slaveOnly: new SlaveOnlyOffsets(deps),
+      reporter: new OffsetReporter(config, {
+        ...deps,
+        client: session,
+        stopped: () => session.isOver,
+      }),
       delays: new HeldProgress(logEnd),
       timers: new HeldProgress(logEnd),
       progress: new HeldProgress(logEnd),
@@ -119,7 +123,7 @@ export class SlaveSynchronize {
     this.sync = null
     this.timer?.cancel()
     sync.session.end()
-    for (const held of [sync.delays, sync.timers, sync.progress]) held.settle()
+    for (const held of [sync.delays, sync.timers, sync.progress]) held.applyCaughtUp()
     this.deps.answering(false, false)
   }
 
@@ -136,10 +140,10 @@ export class SlaveSynchronize {
     tables.busyMs = 0
     const isDone = await this.round(sync)
     this.isRunning = false
-    const { busyMs, isOurs } = tables
+    const { busyMs, isApogee } = tables
     const { haMetadataIntervalMs } = this.config.values
     const isOther = this.sync !== sync
-    this.runIn(isOther ? 0 : nextRoundMs({ isDone, isOurs, busyMs }, haMetadataIntervalMs))
+    this.runIn(isOther ? 0 : nextRoundMs({ isDone, isApogee, busyMs }, haMetadataIntervalMs))
   }
 
   /**
@@ -151,17 +155,17 @@ export class SlaveSynchronize {
     let failure = ''
     const parts = [
       () => session.open().then(() => copy.fetchDeletions()),
-      () => this.takeTopics(sync),
+      () => this.syncTopics(sync),
       () => this.queueStarts.copy((topic) => tables.stats(topic), tables.topicsEnd),
       () => copy.copyGroups(),
-      () => this.takeOffsets(sync),
-      () => this.takeDelays(sync),
-      () => this.takeTimers(sync),
+      () => this.syncOffsets(sync),
+      () => this.syncDelays(sync),
+      () => this.syncTimers(sync),
       () => copy.copyModes(),
     ]
-    for (const take of parts) {
+    for (const apply of parts) {
       try {
-        await take()
+        await apply()
       } catch (error) {
         if (session.isOver) return true
         if (isAway(error)) {
@@ -177,29 +181,29 @@ export class SlaveSynchronize {
     return true
   }
 
-  private async takeTopics({ copy, session }: Sync): Promise<void> {
+  private async syncTopics({ copy, session }: Sync): Promise<void> {
     await copy.copyTopics()
     if (!session.isOver) this.deps.answering(true, false)
   }
 
-  private async takeDelays({ delays, tables }: Sync): Promise<void> {
+  private async syncDelays({ delays, tables }: Sync): Promise<void> {
     const { replication, schedule } = this.deps
-    delays.settle()
+    delays.applyCaughtUp()
     const fetched = await tables.delays()
     if (fetched === null) return
     const { dataVersion, offsetTable } = fetched.table
     delays.offer({
       logEnd: fetched.logEnd ?? replication.status.masterOffset,
-      take: () => {
+      apply: () => {
         schedule.load(offsetTable, dataVersion)
         schedule.onChange()
       },
     })
   }
 
-  private async takeTimers(sync: Sync): Promise<void> {
+  private async syncTimers(sync: Sync): Promise<void> {
     const { replication, timers } = this.deps
-    sync.timers.settle()
+    sync.timers.applyCaughtUp()
     const fetched = await sync.tables.timers()
     if (fetched === null) return
     const { checkpoint, text } = fetched.table
@@ -207,29 +211,30 @@ export class SlaveSynchronize {
     if (checkpoint === null) return
     sync.timers.offer({
       logEnd: fetched.logEnd ?? replication.status.masterOffset,
-      take: () => timers.follow(text, checkpoint),
+      apply: () => timers.follow(text, checkpoint),
     })
   }
 
-  private async takeOffsets(sync: Sync): Promise<void> {
+  private async syncOffsets(sync: Sync): Promise<void> {
     const { committed, offsets, replication } = this.deps
-    const { copy, kept, session, tables } = sync
-    sync.progress.settle()
+    const { copy, slaveOnly, session, tables } = sync
+    sync.progress.applyCaughtUp()
     const fetched = await tables.offsets(committed.size > 0 || copy.hasStaleOffsets)
     if (fetched === null) return
     copy.hasStaleOffsets = false
     const { dataVersion, offsetTable } = fetched.table
     const logEnd = fetched.logEnd ?? replication.status.masterOffset
-    copy.reportKept('offsets', await kept.find(offsetTable))
+    copy.logSlaveOnly('offsets', await slaveOnly.find(offsetTable))
     if (session.isOver) return
-    const { higher, settled } = offsetsToTell(offsetTable, committed.all())
-    for (const one of settled) committed.settle(one)
-    const told = await sync.teller.tell(tables.address, higher)
-    if (told.length > 0) this.deps.log.info({ event: 'offsets_flowed_back', count: told.length })
+    const { higher, settled } = offsetsToReport(offsetTable, committed.all())
+    for (const one of settled) committed.remove(one)
+    const reported = await sync.reporter.report(tables.address, higher)
+    if (reported.length > 0)
+      this.deps.log.info({ event: 'offsets_flowed_back', count: reported.length })
     if (session.isOver) return
     tables.busy(() => {
       // Include what clients committed during the requests.
-      const here = [...told, ...committed.all()]
+      const here = [...reported, ...committed.all()]
       const entries = offsetEntries(mergedOffsets(offsetTable, here))
       // A group's offset may be ahead of the log here. That is harmless: a broker that becomes the master lowers such
       // offsets to the ends of its queues. Only what `isProgress` names must wait for the log, see HeldProgress.
@@ -237,8 +242,8 @@ export class SlaveSynchronize {
       const progress = entries.filter(isHeld)
       const taken = progress.flatMap(({ group, topic }) => offsets.entryOf(group, topic))
       const direct = entries.filter((one) => !isHeld(one))
-      offsets.replaceAll([...taken, ...kept.besides(offsetTable), ...direct], dataVersion)
-      if (progress.length > 0) sync.progress.offer({ logEnd, take: () => offsets.merge(progress) })
+      offsets.replaceAll([...taken, ...slaveOnly.besides(offsetTable), ...direct], dataVersion)
+      if (progress.length > 0) sync.progress.offer({ logEnd, apply: () => offsets.merge(progress) })
     })
   }
 

@@ -99,15 +99,17 @@ export class TableCopy {
     }
     for (const [topic, end] of gone) if (end > (deleted.endOf(topic) ?? -1)) deleted.add(topic, end)
     this.extendUnbounded(rows, heardEnd)
-    const kept = [...topics.all()].filter(
+    const slaveOnly = [...topics.all()].filter(
       ({ topicName: name }) => !rows.has(name) && !gone.has(name) && !topics.isSystemTopic(name),
     )
-    const removed = tables.busy(() => topics.replaceAll([...rows.values(), ...kept], version))
-    const renewed = cleaning.hear(new Map([...ends].filter(([topic]) => rows.has(topic))))
+    const removed = tables.busy(() => topics.replaceAll([...rows.values(), ...slaveOnly], version))
+    const renewed = cleaning.recordDeletions(
+      new Map([...ends].filter(([topic]) => rows.has(topic))),
+    )
     this.forgetTopics([...gone.keys(), ...renewed], removed, logEnd ?? heardEnd)
-    this.reportKept(
+    this.logSlaveOnly(
       'topics',
-      kept.map(({ topicName }) => topicName),
+      slaveOnly.map(({ topicName }) => topicName),
     )
     for (const topic of renewed) await cleaning.renew(topic, ends.get(topic)!)
     await cleaning.clean()
@@ -134,12 +136,14 @@ export class TableCopy {
       this.offsetsRemoved()
     }
     groupRecords.clear()
-    const kept = [...groups.all()].filter(({ groupName: one }) => !rows.has(one) && !gone.has(one))
-    const names = new Set(kept.map(({ groupName }) => groupName))
-    const keptBits = [...groups.allForbidden()].filter(([group]) => names.has(group))
-    const forbidden = new Map([...fetched.forbidden, ...keptBits])
-    tables.busy(() => groups.replaceAll([...rows.values(), ...kept], forbidden, version))
-    this.reportKept('groups', [...names])
+    const slaveOnly = [...groups.all()].filter(
+      ({ groupName: one }) => !rows.has(one) && !gone.has(one),
+    )
+    const names = new Set(slaveOnly.map(({ groupName }) => groupName))
+    const slaveOnlyBits = [...groups.allForbidden()].filter(([group]) => names.has(group))
+    const forbidden = new Map([...fetched.forbidden, ...slaveOnlyBits])
+    tables.busy(() => groups.replaceAll([...rows.values(), ...slaveOnly], forbidden, version))
+    this.logSlaveOnly('groups', [...names])
   }
 
   /** Request modes are deleted only with their topic or group, so the slave keeps all that the master lacks. */
@@ -157,7 +161,7 @@ export class TableCopy {
   }
 
   /** Logs the names of a table that only this slave has, unless it has just logged the same ones. */
-  reportKept(table: 'topics' | 'groups' | 'offsets', names: readonly string[]): void {
+  logSlaveOnly(table: 'topics' | 'groups' | 'offsets', names: readonly string[]): void {
     const named = names.slice(0, NAMED_MAX)
     const key = `${names.length} ${named.join()}`
     const isNews = names.length > 0 && this.reported.get(table) !== key

@@ -131,7 +131,7 @@ export class ReplicaPair {
   /** Waits until the broker reports a divergence, and returns it. */
   async divergence(node: BrokerNode): Promise<HaDivergence> {
     const { ha } = node.services
-    await this.cluster.until(() => ha.group === null && ha.conflicts.divergences.length > 0)
+    await this.cluster.until(() => ha.raft === null && ha.conflicts.divergences.length > 0)
     return divergencesOf(await this.runtimeInfo(node))[0]!
   }
 

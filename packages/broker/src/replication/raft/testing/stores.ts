@@ -14,7 +14,7 @@ const MEMBER = { enableDLegerCommitLog: true, brokerRole: 'ASYNC_MASTER', broker
 
 /** The problems that a member reports, one in each line. */
 export function problemsOf({ services }: BrokerNode): string {
-  return services.ha.group!.problems.map(({ code, message }) => `${code}: ${message}`).join('\n')
+  return services.ha.raft!.problems.map(({ code, message }) => `${code}: ${message}`).join('\n')
 }
 
 /** A Raft group whose brokers can also run without it. */

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { mergedOffsets, offsetsToTell, type QueueOffset } from './offset-merge.ts'
+import { mergedOffsets, offsetsToReport, type QueueOffset } from './offset-merge.ts'
 
 /** `topic@group/queue=offset` words. */
 function offsets(text: string): QueueOffset[] {
@@ -62,7 +62,7 @@ const cases: readonly [
 
 for (const [what, master, committed, higher, settled, merged] of cases) {
   test(`offsets: ${what}`, () => {
-    const decided = offsetsToTell(table(master), offsets(committed))
+    const decided = offsetsToReport(table(master), offsets(committed))
     equal(words(decided.higher), higher)
     equal(words(decided.settled), settled)
     equal(tableWords(mergedOffsets(table(master), decided.higher)), merged)
@@ -79,7 +79,7 @@ test('nothing goes back by it, and only what was committed here is above the mas
   fc.assert(
     fc.property(fc.array(offset), fc.array(offset), (masters, committed) => {
       const master = table(words(masters))
-      const { higher, settled } = offsetsToTell(master, committed)
+      const { higher, settled } = offsetsToReport(master, committed)
       equal(higher.length + settled.length, committed.length)
       const merged = mergedOffsets(master, higher)
       for (const [key, queues] of merged) {

@@ -17,7 +17,7 @@ export type MasterOffsets = ReadonlyMap<string, ReadonlyMap<number, number>>
  * reset it. An offset that clients committed to the slave counts when it is higher than the master's; otherwise messages
  * would be consumed twice only because the master was away. So nothing that clients commit to a slave moves an offset back.
  */
-export function offsetsToTell(
+export function offsetsToReport(
   master: MasterOffsets,
   committed: Iterable<QueueOffset>,
 ): { higher: QueueOffset[]; settled: QueueOffset[] } {

@@ -5,7 +5,7 @@ import { nextRoundMs } from './round-plan.ts'
 const cases: readonly [
   what: string,
   isDone: boolean,
-  isOurs: boolean,
+  isApogee: boolean,
   busyMs: number,
   intervalMs: number,
   nextMs: number,
@@ -21,7 +21,7 @@ const cases: readonly [
   ['away in the middle of large tables', false, true, 200, 1000, 6600],
 ]
 
-for (const [what, isDone, isOurs, busyMs, intervalMs, nextMs] of cases) {
+for (const [what, isDone, isApogee, busyMs, intervalMs, nextMs] of cases) {
   test(`next round: ${what}`, () =>
-    equal(nextRoundMs({ isDone, isOurs, busyMs }, intervalMs), nextMs))
+    equal(nextRoundMs({ isDone, isApogee, busyMs }, intervalMs), nextMs))
 }

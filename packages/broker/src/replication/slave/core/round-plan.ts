@@ -3,7 +3,7 @@ export interface RoundOutcome {
   /** Whether the master answered every request. */
   readonly isDone: boolean
   /** Whether the master runs Apogee. Its responses name table versions, so that an unchanged table costs nothing. */
-  readonly isOurs: boolean
+  readonly isApogee: boolean
   /** How long this broker could do nothing else while it decoded the responses and took them over, ms. */
   readonly busyMs: number
 }
@@ -17,8 +17,8 @@ const BUSY_PARTS = 33
 
 /** Returns the pause between the end of a round and the next one, ms. `intervalMs`: haMetadataIntervalMs. Without I/O. */
 export function nextRoundMs(outcome: RoundOutcome, intervalMs: number): number {
-  const { busyMs, isDone, isOurs } = outcome
-  const usualMs = isOurs ? intervalMs : Math.max(intervalMs, APACHE_INTERVAL_MS)
+  const { busyMs, isDone, isApogee } = outcome
+  const usualMs = isApogee ? intervalMs : Math.max(intervalMs, APACHE_INTERVAL_MS)
   const waitMs = isDone ? usualMs : Math.min(usualMs, Math.max(intervalMs, RETRY_MS))
   return Math.max(waitMs, busyMs * BUSY_PARTS)
 }

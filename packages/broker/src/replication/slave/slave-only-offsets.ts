@@ -3,7 +3,7 @@ import type { ConsumerOffsetManager, LoadedOffsets } from '../../offset/consumer
 import { queueOf } from '../../topic/topic-recovery.ts'
 import type { MasterOffsets } from './core/offset-merge.ts'
 
-interface KeptQueue {
+interface SlaveOnlyQueue {
   readonly group: string
   readonly topic: string
   readonly queueId: number
@@ -15,12 +15,12 @@ interface KeptQueue {
  * The offsets that a slave had when a session with its master began, and that the master has not listed since. They stay on
  * the slave, because the master may have lost them. An offset that the master lists and then drops was deleted.
  */
-export class KeptOffsets {
+export class SlaveOnlyOffsets {
   private readonly offsets: ConsumerOffsetManager
   private readonly store: MessageStore
   /** The end of the slave's log when the session began. */
   private readonly logEnd: number
-  private queues: KeptQueue[] | null = null
+  private queues: SlaveOnlyQueue[] | null = null
 
   constructor({ offsets, store }: { offsets: ConsumerOffsetManager; store: MessageStore }) {
     this.offsets = offsets
@@ -36,7 +36,7 @@ export class KeptOffsets {
    */
   async find(master: MasterOffsets): Promise<string[]> {
     if (this.queues !== null) return []
-    const queues: KeptQueue[] = []
+    const queues: SlaveOnlyQueue[] = []
     for (const { group, offsets, topic } of this.offsets.all()) {
       const listed = master.get(`${topic}@${group}`)
       for (const [queueId, limit] of offsets.entries()) {

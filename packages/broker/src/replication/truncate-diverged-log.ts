@@ -8,7 +8,7 @@ import {
 } from '@apogee/store'
 
 /** The part of a slave's log that differs from its master's: it begins at `at`, and the log ends at `end`. */
-export interface LogCut {
+export interface LogTruncation {
   readonly at: number
   readonly end: number
   /** The whole log goes, with its queues and its index: the broker then copies the other log from its start. */
@@ -20,34 +20,38 @@ export interface LogCut {
   readonly keeps?: 'nothing' | 'for-good'
 }
 
-/** Returns the cut that empties a log. `keeps`: `nothing` when the log is known to have no message of its own. */
+/** Returns the truncation that empties a log. `keeps`: `nothing` when the log is known to have no message of its own. */
 export function reseedOf(
   { appended, minOffset }: Pick<LogReplication, 'appended' | 'minOffset'>,
   keeps: 'nothing' | 'for-good',
-): LogCut {
+): LogTruncation {
   return { at: minOffset, end: appended, isReseed: true, keeps }
 }
 
-/** Returns a cut that removes nothing, for a broker that only has to restart in place. */
-export function restartOf({ appended }: Pick<LogReplication, 'appended'>): LogCut {
+/** Returns a truncation that removes nothing, for a broker that only has to restart in place. */
+export function restartOf({ appended }: Pick<LogReplication, 'appended'>): LogTruncation {
   return { at: appended, end: appended, keeps: 'nothing' }
 }
 
 /** Parts that were cut off are kept for operators who look for a message, up to so many files and so many bytes in all. */
-const KEPT_FILES_MAX = 16
-const KEPT_BYTES_MAX = 2 ** 31
+const DIVERGED_FILES_MAX = 16
+const DIVERGED_BYTES_MAX = 2 ** 31
 
 /** Returns the path of the file in which a broker keeps what is cut off its log. */
-export function keptTailPath(root: string, { at, keeps }: LogCut, wallMs: number): string {
+export function divergedTailPath(
+  root: string,
+  { at, keeps }: LogTruncation,
+  wallMs: number,
+): string {
   return `${folderOf(root)}/${at}-${wallMs}${keeps === 'for-good' ? '-kept' : ''}.log`
 }
 
 /** Tells the operator which part of the log goes, and where it is kept. */
-export function logCut(log: Logger, cut: LogCut, keep: string): void {
-  const { at, end, keeps } = cut
+export function logTruncation(log: Logger, truncation: LogTruncation, keep: string): void {
+  const { at, end, keeps } = truncation
   const fields = { at, end, bytes: end - at }
   if (keeps === 'nothing') {
-    if (!cut.isReseed) return
+    if (!truncation.isReseed) return
     const text = 'the next part of the log has expired at the master: this broker reseeds from it'
     log.warn({ event: 'log_reseed', ...fields }, text)
     return
@@ -59,7 +63,7 @@ export function logCut(log: Logger, cut: LogCut, keep: string): void {
 const folderOf = (root: string): string => `${root}/diverged`
 
 /** Removes the oldest files beyond the limits above, but never `keep`, the newest. Throws a DiskError. */
-function forgetOldest(
+function pruneDivergedTails(
   root: string,
   { disk, log }: Pick<Env, 'disk'> & { log: Logger },
   keep: string,
@@ -77,31 +81,31 @@ function forgetOldest(
     const file = disk.open(path)
     bytes += file.size()
     file.close()
-    if (path === keep || (place < KEPT_FILES_MAX && bytes <= KEPT_BYTES_MAX)) continue
+    if (path === keep || (place < DIVERGED_FILES_MAX && bytes <= DIVERGED_BYTES_MAX)) continue
     disk.remove(path)
     log.warn({ event: 'diverged_tail_removed', path }, 'older than what else was cut off this log')
   }
 }
 
 /**
- * Cuts the log of a store that was just closed to the part that the master has, and saves the rest in the file `keep`.
+ * Truncates the log of a store that was just closed to the part that the master has, and saves the rest in the file `keep`.
  * Rejects with HA_LOG_NOT_CUT. The store can be opened after that too: its log ends where it did, or at the cut, or in
  * between.
  */
-export async function mendLog(
+export async function truncateDivergedLog(
   store: MessageStore,
   { env, log }: { env: Env; log: Logger },
-  cut: LogCut,
+  truncation: LogTruncation,
   keep: string,
 ): Promise<void> {
-  if (cut.keeps === 'nothing' && !cut.isReseed) return
+  if (truncation.keeps === 'nothing' && !truncation.isReseed) return
   try {
     const deps = { disk: env.disk, clock: env.clock, log }
     // A master may have appended more while it stopped.
-    const kept = { at: cut.at, end: Math.max(cut.end, store.maxPhysicalOffset), keep }
-    if (!cut.isReseed) await truncateClosedLog(store.options, deps, kept)
-    else await discardClosedLog(store.options, deps, cut.keeps === 'nothing' ? null : kept)
-    if (cut.keeps === undefined) forgetOldest(store.options.root, deps, keep)
+    const kept = { at: truncation.at, end: Math.max(truncation.end, store.maxPhysicalOffset), keep }
+    if (!truncation.isReseed) await truncateClosedLog(store.options, deps, kept)
+    else await discardClosedLog(store.options, deps, truncation.keeps === 'nothing' ? null : kept)
+    if (truncation.keeps === undefined) pruneDivergedTails(store.options.root, deps, keep)
   } catch (cause) {
     const reason = (cause as Error).message
     const message = `the log could not be cut to what the other broker has: ${reason}`

@@ -9,7 +9,7 @@ import { QueueStarts } from './queue-starts.ts'
 import type { ReplicaOwners } from './replica-owners.ts'
 import type { FetchedTable, MasterTables } from './slave/master-tables.ts'
 
-export interface TakeBackOwners extends ReplicaOwners {
+export interface TailRecoveryOwners extends ReplicaOwners {
   schedule: ScheduleMessageService
   timers: TimerMessageService
 }
@@ -35,8 +35,8 @@ export type TableStanding = 'equal' | 'lost-end' | 'older' | 'replaced'
  * progress counts records of the log. `loaded` is the version of the topics in the master's file. Resolves to false when
  * the master was not older. Rejects as MasterTables does; a second call, with a new MasterTables, completes the work.
  */
-export async function takeBackTables(
-  owners: TakeBackOwners,
+export async function recoverTablesFromSlave(
+  owners: TailRecoveryOwners,
   { tables: slave, hasDeletionRecords }: SlaveTables,
   standing: TableStanding,
   loaded: DataVersionFields,
@@ -73,7 +73,7 @@ function isNewer(version: DataVersionFields, than: DataVersionFields): boolean {
 }
 
 function mergeGroups(
-  { deletedGroups, groups, offsets }: TakeBackOwners,
+  { deletedGroups, groups, offsets }: TailRecoveryOwners,
   { forbidden, rows, version }: FetchedTable<SubscriptionGroupConfig>,
   deletions: DeletionRecords['groups'],
   isReplaced: boolean,
@@ -90,7 +90,7 @@ function mergeGroups(
 
 /** A topic that the slave lacks stays, unless the slave knows of its deletion or an operator has chosen the slave. */
 function mergeTopics(
-  { deleted, offsets, topics }: TakeBackOwners,
+  { deleted, offsets, topics }: TailRecoveryOwners,
   { deletions, rows, version }: FetchedTable<TopicConfig>,
   slaveWins: boolean,
   isReplaced: boolean,
@@ -116,7 +116,7 @@ function mergeTopics(
 }
 
 async function mergeOffsets(
-  { offsets }: TakeBackOwners,
+  { offsets }: TailRecoveryOwners,
   slave: MasterTables,
   isReplaced: boolean,
   isStale: (topic: string) => boolean,
@@ -133,7 +133,7 @@ async function mergeOffsets(
 }
 
 async function mergeProgress(
-  { schedule, timers }: TakeBackOwners,
+  { schedule, timers }: TailRecoveryOwners,
   slave: MasterTables,
   isReplaced: boolean,
 ): Promise<void> {

@@ -1,5 +1,5 @@
 import type { BrokerConfigValues } from '../config/config-table.ts'
-import type { PendingTakeBack } from './replica-state.ts'
+import type { PendingTailRecovery } from './replica-state.ts'
 import type { StoreFacts, Survey } from './replica-survey.ts'
 
 /** How long a master waits for a slave that may be down. A running slave finds its master and connects within this time. */
@@ -8,10 +8,10 @@ const SHORT_WAIT_MS = 4000
 const BLIND_WAIT_MS = 2500
 
 /** The facts from which a starting master decides which slaves it waits for. */
-export interface TakeBackFacts {
+export interface TailRecoveryFacts {
   /** See ReplicaState.slaves. */
   readonly known: readonly number[] | null
-  readonly pending: PendingTakeBack | null
+  readonly pending: PendingTailRecovery | null
   readonly survey: Survey
   /** End of the master's log. */
   readonly end: number
@@ -24,7 +24,7 @@ export interface TakeBackFacts {
 }
 
 /** See TailFetcherOptions. */
-export interface TakeBackPlan {
+export interface TailRecoveryPlan {
   readonly known: readonly number[] | null
   readonly needed: number
   readonly ahead: ReadonlyMap<number, number>
@@ -37,7 +37,10 @@ export interface TakeBackPlan {
 type Values = Pick<BrokerConfigValues, 'brokerRole' | 'inSyncReplicas' | 'listenPort'>
 
 /** Returns which slaves the master waits for, and how long; null when it need not wait. Without I/O. */
-export function planTakeBack(values: Values, facts: TakeBackFacts): TakeBackPlan | null {
+export function planTailRecovery(
+  values: Values,
+  facts: TailRecoveryFacts,
+): TailRecoveryPlan | null {
   const { end, endMissing, hasReplicaSet, pending, survey, waitMs } = facts
   const needed = values.brokerRole === 'SYNC_MASTER' ? values.inSyncReplicas - 1 : 0
   // A master that has lost its tables needs those of a slave, and only a comparison shows that they fit its log.

@@ -16,7 +16,7 @@ import type { QueueOffset } from './core/offset-merge.ts'
 import type { SlaveOffsets } from './slave-offsets.ts'
 
 /** Offsets that are sent to the master concurrently. */
-const TELL_AT_ONCE = 32
+const REPORTS_AT_ONCE = 32
 const TIMEOUT_MS = 3000
 /**
  * How long an offset is kept that the master refuses. When the master does not know the group, and slaves may not create it
@@ -24,12 +24,12 @@ const TIMEOUT_MS = 3000
  */
 const GROUP_WAIT_MS = 120_000
 
-export interface OffsetTellerDeps {
+export interface OffsetReporterDeps {
   client: Pick<RemotingClient, 'invoke'>
   clock: Clock
   log: Logger
   /** Offsets that clients committed here and that the master does not have yet. */
-  committed: Pick<SlaveOffsets, 'settle'>
+  committed: Pick<SlaveOffsets, 'remove'>
   stopped: () => boolean
 }
 
@@ -40,30 +40,30 @@ export interface OffsetTellerDeps {
  * A group whose first consumers came while the master was away is created there first (200). Otherwise the master would
  * refuse the group's offsets, and its consumers would start from the beginning when they return to the master.
  */
-export class OffsetTeller {
+export class OffsetReporter {
   private readonly config: BrokerConfig
-  private readonly deps: OffsetTellerDeps
+  private readonly deps: OffsetReporterDeps
   /** When the master first refused each of these offsets, by the monotonic clock. */
   private readonly waiting = new WeakMap<QueueOffset, number>()
 
-  constructor(config: BrokerConfig, deps: OffsetTellerDeps) {
+  constructor(config: BrokerConfig, deps: OffsetReporterDeps) {
     this.config = config
     this.deps = deps
   }
 
   /** Sends the offsets in `higher` to the master. Returns those that it has taken. Rejects when the master is gone. */
-  async tell(address: string, higher: readonly QueueOffset[]): Promise<QueueOffset[]> {
-    const told: QueueOffset[] = []
+  async report(address: string, higher: readonly QueueOffset[]): Promise<QueueOffset[]> {
+    const reported: QueueOffset[] = []
     const groups = new Map<string, Promise<void>>()
-    for (let i = 0; i < higher.length && !this.deps.stopped(); i += TELL_AT_ONCE) {
-      const some = higher.slice(i, i + TELL_AT_ONCE)
-      const taken = await Promise.all(some.map((one) => this.tellOne(address, one, groups)))
-      told.push(...some.filter((_, at) => taken[at]))
+    for (let i = 0; i < higher.length && !this.deps.stopped(); i += REPORTS_AT_ONCE) {
+      const some = higher.slice(i, i + REPORTS_AT_ONCE)
+      const accepted = await Promise.all(some.map((one) => this.reportOne(address, one, groups)))
+      reported.push(...some.filter((_, at) => accepted[at]))
     }
-    return told
+    return reported
   }
 
-  private async tellOne(
+  private async reportOne(
     address: string,
     one: QueueOffset,
     groups: Map<string, Promise<void>>,
@@ -71,13 +71,13 @@ export class OffsetTeller {
     const { clock, committed, log } = this.deps
     const { group, offset: commitOffset, queueId, topic } = one
     let response = await this.commit(address, one)
-    if (response.code === ResponseCode.SUBSCRIPTION_GROUP_NOT_EXIST && this.mayMakeGroups) {
-      if (!groups.has(group)) groups.set(group, this.makeGroup(address, group))
+    if (response.code === ResponseCode.SUBSCRIPTION_GROUP_NOT_EXIST && this.mayCreateGroups) {
+      if (!groups.has(group)) groups.set(group, this.createGroup(address, group))
       await groups.get(group)
       response = await this.commit(address, one)
     }
     if (response.code === ResponseCode.SUCCESS) {
-      committed.settle(one)
+      committed.remove(one)
       return true
     }
     const sinceMs = this.waiting.get(one) ?? clock.monotonicMs()
@@ -86,12 +86,12 @@ export class OffsetTeller {
     if (response.code === ResponseCode.TOPIC_NOT_EXIST || isLate) {
       const { code: answer, remark } = response
       log.warn({ event: 'offset_not_taken', group, topic, queueId, commitOffset, answer, remark })
-      committed.settle(one)
+      committed.remove(one)
     }
     return false
   }
 
-  private get mayMakeGroups(): boolean {
+  private get mayCreateGroups(): boolean {
     return this.config.values.autoCreateSubscriptionGroup
   }
 
@@ -108,7 +108,7 @@ export class OffsetTeller {
   }
 
   /** Creates the group on the master, with the settings that the first heartbeat of a consumer would give it. */
-  private async makeGroup(address: string, group: string): Promise<void> {
+  private async createGroup(address: string, group: string): Promise<void> {
     const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP
     const body = encodeBody(SubscriptionGroupConfig, subscriptionGroup(group))
     const response = await this.deps.client.invoke(

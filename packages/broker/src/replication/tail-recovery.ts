@@ -21,8 +21,7 @@ import type { DataVersionFields } from '../versions/data-version.ts'
 import { lostTailOptions, storeNoteOf } from './ha-options.ts'
 import { haPortFailure } from './ha-services.ts'
 import { hasExpiredAt } from './log-conflicts.ts'
-import { type LogCut, reseedOf } from './mend-log.ts'
-import type { PendingTakeBack } from './replica-state.ts'
+import type { PendingTailRecovery } from './replica-state.ts'
 import {
   BROKER_TIMEOUT_MS,
   type StoreFacts,
@@ -31,17 +30,18 @@ import {
 } from './replica-survey.ts'
 import { APOGEE_HA_VERSION } from './replication-info.ts'
 import { MasterTables } from './slave/master-tables.ts'
-import { planTakeBack, type TakeBackPlan } from './take-back-plan.ts'
+import { planTailRecovery, type TailRecoveryPlan } from './tail-recovery-plan.ts'
 import {
+  recoverTablesFromSlave,
   type SlaveTables,
   type TableStanding,
-  type TakeBackOwners,
-  takeBackTables,
-} from './take-back-tables.ts'
+  type TailRecoveryOwners,
+} from './tail-recovery-tables.ts'
+import { type LogTruncation, reseedOf } from './truncate-diverged-log.ts'
 
 /** How long a master waits until messages whose copies it has are back in their queues. */
-const PUT_BACK_MS = 1000
-const LOOK_MS = 10
+const REDISPATCH_MS = 1000
+const POLL_MS = 10
 /** How long a master waits for the NameServers: one that expects slaves, and one whose store knows of none. */
 const SURVEY_MS = 3000
 const LONE_SURVEY_MS = 700
@@ -50,7 +50,7 @@ const CHOSEN_WAIT_MS = 30_000
 /** Pause before a master asks again for the tables of a slave. */
 const TABLES_AGAIN_MS = 500
 
-export interface TakeBackDeps extends TakeBackOwners {
+export interface TailRecoveryDeps extends TailRecoveryOwners {
   env: Env
   log: Logger
   client: RemotingClient
@@ -70,11 +70,11 @@ export interface TakeBackDeps extends TakeBackOwners {
   answer: (registry: HandlerRegistry) => Promise<() => Promise<void>>
 }
 
-export interface TakeBackResult {
+export interface TailRecoveryResult {
   /** Whether the master may restart for a slave that turns out to be ahead. False when that has just been of no use. */
-  readonly takesBack: boolean
+  readonly recoversTail: boolean
   /** A change of the log that needs a restart in place before the master can serve. */
-  readonly cut: LogCut | null
+  readonly truncation: LogTruncation | null
   /** The replication port that the NameServers were told, which must stay even if the system has chosen it. */
   readonly haPort: number | null
 }
@@ -92,10 +92,10 @@ interface TableSource {
  * theirs: a restored backup and an empty volume look like any other store. So it asks at every start, copies the part by
  * which a slave's log continues its own, and then merges that slave's tables.
  */
-export class TakeBack {
+export class TailRecovery {
   private readonly config: BrokerConfig
-  private readonly deps: TakeBackDeps
-  private readonly pending: PendingTakeBack | null
+  private readonly deps: TailRecoveryDeps
+  private readonly pending: PendingTailRecovery | null
   /** The version of the topics before the registration at the NameServers raises it. */
   private readonly loaded: DataVersionFields
   private readonly startEnd: number
@@ -104,42 +104,47 @@ export class TakeBack {
   private hasMetLonger = false
   private haPort: number | null = null
 
-  constructor(config: BrokerConfig, deps: TakeBackDeps) {
+  constructor(config: BrokerConfig, deps: TailRecoveryDeps) {
     const { counter, stateVersion, timestamp } = deps.topics.dataVersion
     this.config = config
     this.deps = deps
-    this.pending = deps.replicaState.takeBack
+    this.pending = deps.replicaState.tailRecovery
     this.loaded = { counter, stateVersion, timestamp }
     this.startEnd = deps.store.maxPhysicalOffset
     this.waitMs = config.values.haTakeBackTimeout || (this.pending?.isChosen ? CHOSEN_WAIT_MS : 0)
   }
 
   /** Rejects when a port cannot be listened on, or the log has failed. */
-  async run(): Promise<TakeBackResult> {
+  async run(): Promise<TailRecoveryResult> {
     const { config, deps, pending } = this
     const { replicaState, store } = deps
-    if (this.waitMs === 0) return await this.settle([], false)
+    if (this.waitMs === 0) return await this.finish([], false)
     const survey = await this.survey()
     // A slave can be tied to this broker by haMasterAddress. Another restart for it would end here again.
-    if (survey.hasOtherMaster) return { takesBack: pending === null, cut: null, haPort: null }
+    if (survey.hasOtherMaster)
+      return { recoversTail: pending === null, truncation: null, haPort: null }
     const later = survey.slaves.find(({ facts }) => facts !== null && hasExpiredAt(facts, deps))
     if (later !== undefined && !pending?.isChosen) {
-      replicaState.beginTakeBack({ brokerId: later.brokerId, isChosen: false })
+      replicaState.beginTailRecovery({ brokerId: later.brokerId, isChosen: false })
       await deps.files.replicaState.saveSoon()
-      return { takesBack: true, cut: reseedOf(store.replication, 'for-good'), haPort: null }
+      return {
+        recoversTail: true,
+        truncation: reseedOf(store.replication, 'for-good'),
+        haPort: null,
+      }
     }
     this.warnOfApache(survey)
     const hasReplicaSet = deps.identity.replicaSetId !== null
     const facts = { ...deps, known: replicaState.slaves, end: this.startEnd, hasReplicaSet }
-    const plan = planTakeBack(config.values, { ...facts, pending, survey, waitMs: this.waitMs })
+    const plan = planTailRecovery(config.values, { ...facts, pending, survey, waitMs: this.waitMs })
     const missing = plan === null ? [] : await this.copyLog(plan)
     const source = this.tableSource(survey)
     if (source !== null) await this.copyTables(source)
-    const isInVain = pending !== null && this.hasMetLonger && !this.hasTaken
-    return await this.settle(missing, !isInVain && config.values.haTakeBackTimeout > 0)
+    const madeNoProgress = pending !== null && this.hasMetLonger && !this.hasCopied
+    return await this.finish(missing, !madeNoProgress && config.values.haTakeBackTimeout > 0)
   }
 
-  private get hasTaken(): boolean {
+  private get hasCopied(): boolean {
     return this.deps.store.maxPhysicalOffset > this.startEnd
   }
 
@@ -162,14 +167,14 @@ export class TakeBack {
   }
 
   /** Resolves to the slaves that were waited for in vain. */
-  private async copyLog(plan: TakeBackPlan): Promise<readonly number[]> {
+  private async copyLog(plan: TailRecoveryPlan): Promise<readonly number[]> {
     const { answer, endMissing, log, outer, store } = this.deps
     const { ahead, known, waitMs } = plan
     const isExpected = endMissing || ahead.size > 0
     const text = 'slaves may have messages that this master lacks: these are taken back first'
     const slaves = known && [...new Set([...known, ...ahead.keys()])]
     log[isExpected ? 'warn' : 'info']({ event: 'tail_wanted', slaves, waitMs }, text)
-    const done = await answer(greeting(this.config))
+    const done = await answer(recoveryHandlers(this.config))
     await store.setReplica(true)
     const search = this.lostTail(plan)
     const unlisten = outer.onAnswer(() => {
@@ -190,7 +195,7 @@ export class TakeBack {
     return missing
   }
 
-  private lostTail(plan: TakeBackPlan): TailFetcher {
+  private lostTail(plan: TailRecoveryPlan): TailFetcher {
     const { values } = this.config
     const { env, identity, log, outer, replicaState, store } = this.deps
     return new TailFetcher(lostTailOptions(values, plan), {
@@ -206,8 +211,8 @@ export class TakeBack {
       },
       onLonger: ({ brokerId }) => {
         this.hasMetLonger = true
-        if (replicaState.takeBack === null)
-          replicaState.beginTakeBack({ brokerId, isChosen: false })
+        if (replicaState.tailRecovery === null)
+          replicaState.beginTailRecovery({ brokerId, isChosen: false })
       },
       onHeld: (slave) => this.held.push(slave),
     })
@@ -244,7 +249,7 @@ export class TakeBack {
     if (this.pending !== null) return this.pending.isChosen ? 'replaced' : 'older'
     const { replicaSetId } = identity
     if ((store?.replicaSetId ?? replicaSetId) !== replicaSetId) return 'older'
-    if (!this.hasTaken) return 'equal'
+    if (!this.hasCopied) return 'equal'
     return endMissing ? 'lost-end' : 'older'
   }
 
@@ -257,13 +262,13 @@ export class TakeBack {
     const endMs = clock.monotonicMs() + (standing === 'equal' ? 0 : this.waitMs)
     for (;;) {
       try {
-        const isTaken = await takeBackTables(
+        const isMerged = await recoverTablesFromSlave(
           this.deps,
-          await this.reach(source),
+          await this.connectToSlave(source),
           standing,
           this.loaded,
         )
-        if (isTaken) log.info({ event: 'tables_taken_back', brokerId, standing })
+        if (isMerged) log.info({ event: 'tables_taken_back', brokerId, standing })
         break
       } catch (err) {
         if (clock.monotonicMs() >= endMs || source.addresses.length === 0) {
@@ -284,7 +289,7 @@ export class TakeBack {
   }
 
   /** Returns the tables at the address that has the store whose log was compared. */
-  private async reach({ addresses, brokerId, store }: TableSource): Promise<SlaveTables> {
+  private async connectToSlave({ addresses, brokerId, store }: TableSource): Promise<SlaveTables> {
     const { env, peers } = this.deps
     const { brokerClusterName: clusterName, brokerName } = this.config.values
     const slave = { clusterName, brokerName, brokerId, storeId: store?.storeId ?? null }
@@ -298,15 +303,18 @@ export class TakeBack {
     throw new Error(`the slave's main port does not answer (tried: ${addresses.join(', ')})`)
   }
 
-  /** Ends the take-back once its results are on disk. After a crash before that, the slaves are asked again. */
-  private async settle(missing: readonly number[], takesBack: boolean): Promise<TakeBackResult> {
+  /** Ends the tail recovery once its results are on disk. After a crash before that, the slaves are asked again. */
+  private async finish(
+    missing: readonly number[],
+    recoversTail: boolean,
+  ): Promise<TailRecoveryResult> {
     const { files, replicaState, store } = this.deps
-    const result = { takesBack, cut: null, haPort: this.haPort }
-    if (replicaState.takeBack !== null) {
+    const result = { recoversTail, truncation: null, haPort: this.haPort }
+    if (replicaState.tailRecovery !== null) {
       await new Promise((resolve) => store.whenDurable(resolve))
       if ((await this.deps.flush()).length > 0) return result
     }
-    replicaState.endSettled(missing)
+    replicaState.endTailRecovery(missing)
     if ((await files.replicaState.saveSoon()) === null) store.clearEndMissing()
     return result
   }
@@ -324,15 +332,15 @@ async function repairRecords(
     await store.readRecordAnew(offset, copies.get(offset)!.length).catch(() => null)
   }
   // The store puts records back into their queues that it has stepped over when it was opened. It asks for them by itself.
-  const endMs = clock.monotonicMs() + PUT_BACK_MS
+  const endMs = clock.monotonicMs() + REDISPATCH_MS
   while (store.lacksRecords && clock.monotonicMs() < endMs) {
-    await sleep(clock, LOOK_MS)
+    await sleep(clock, POLL_MS)
   }
   store.repairFrom(null)
 }
 
 /** Returns handlers that tell slaves which protocol the master speaks, and ask everybody else to try again later. */
-function greeting({ values }: BrokerConfig): HandlerRegistry {
+function recoveryHandlers({ values }: BrokerConfig): HandlerRegistry {
   const table = new Map([
     [APOGEE_HA_VERSION, String(HA_VERSION)],
     ['brokerRole', values.brokerRole],
@@ -341,8 +349,8 @@ function greeting({ values }: BrokerConfig): HandlerRegistry {
   const body = encodeBody(KVTable, { table })
   const text = `broker ${values.brokerName} takes back messages from its slaves: try again in a moment`
   const answers = Object.values(RequestCode).map((code): Handler => {
-    const isGreeting = code === RequestCode.GET_BROKER_RUNTIME_INFO
-    const answer = isGreeting ? success(body) : refuse(ResponseCode.SERVICE_NOT_AVAILABLE, text)
+    const isRuntimeInfo = code === RequestCode.GET_BROKER_RUNTIME_INFO
+    const answer = isRuntimeInfo ? success(body) : refuse(ResponseCode.SERVICE_NOT_AVAILABLE, text)
     return handler({ code, lane: 'admin', permission: 'client', header: {}, handle: () => answer })
   })
   return new HandlerRegistry().add(...answers)
