@@ -1,1 +1,2 @@
 export { type Command, replayFolder, type Script } from './script.ts'
+export { byForm, randomSeed, replayOf, runCount, type Seeds, seeds, testSeed } from './seeds.ts'
