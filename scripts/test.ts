@@ -1,22 +1,17 @@
 // `npm test` runs every test that needs only npm and does not take long. `npm run test:seeds` (here `--seeds`) runs the
-// random and the long tests with their full number of runs; `-- --simulated` runs only those of simulated clusters, and
-// `-- --others` only the rest.
+// long form of those that have one, and the tests in e2e/seeds; `-- --simulated` runs only those of simulated clusters,
+// and `-- --others` only the rest.
 //
 // Starting Node and loading the product takes longer than most test files. So the files of a package share a process, in
 // which each file is a suite. The compiled code is cached for the next run.
 import { spawnSync } from 'node:child_process'
-import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { ALONE, SEEDED, SIMULATED } from './test/long-tests.ts'
+import { ALONE, SIMULATED } from './test/long-tests.ts'
+import { LONG_PATTERN, QUICK_PATTERNS } from './test/patterns.ts'
 
-const PATTERNS = [
-  'packages/*/src/**/*.test.ts',
-  'scripts/*.test.ts',
-  'bench/**/*.test.ts',
-  'sim/**/*.test.ts',
-]
 /**
  * With more files in a process, less time goes into starting processes. With fewer, they end at about the same time, and a
  * test file which ends its process takes fewer others with it.
@@ -48,18 +43,27 @@ function writeGroups(files: readonly string[]): string[] {
   })
 }
 
+/** Tells whether a test file passes a `long` value to one of the helpers in packages/base/src/testing/seeds.ts. */
+function hasLongForm(file: string): boolean {
+  const text = readFileSync(file, 'utf8')
+  return text.includes("from '@apogee/base/testing'") && /\bquick: [^}]*\blong: /.test(text)
+}
+
+function longTests(): string[] {
+  return [...globSync(QUICK_PATTERNS).filter(hasLongForm), ...globSync(LONG_PATTERN)].sort()
+}
+
 const args = process.argv.slice(2)
 const isLong = args[0] === '--seeds'
 const patterns = (isLong ? args.slice(1) : args).filter((one) => !one.startsWith('--'))
 const isMeant = (file: string): boolean =>
   !args.includes(SIMULATED.has(file) ? '--others' : '--simulated')
-const long = Object.keys(SEEDED).filter(isMeant)
-const all = (isLong ? long : PATTERNS).flatMap((pattern) => globSync(pattern))
-const files = patterns.length > 0 ? patterns.flatMap((pattern) => globSync(pattern)) : all
+const all = isLong ? longTests().filter(isMeant) : globSync(QUICK_PATTERNS)
+const files = patterns.length > 0 ? globSync(patterns) : all
 if (files.length === 0) throw new Error(`no test file is ${patterns.join(' or ')}`)
 
-const counts = isLong ? Object.assign({}, ...Object.values(SEEDED)) : {}
-const env = { NODE_COMPILE_CACHE: join(CACHE, 'apogee'), ...counts, ...process.env }
+const form = isLong ? { APOGEE_LONG: '1' } : {}
+const env = { NODE_COMPILE_CACHE: join(CACHE, 'apogee'), ...form, ...process.env }
 // By default Node runs one test process less than there are cores. On a machine with two cores that is a single one,
 // although most tests only wait.
 const concurrency = Math.max(2, availableParallelism() - 1)

@@ -1,25 +1,24 @@
-// Whole clusters in random trouble: `npm run test:seeds` plays many more. APOGEE_SIM_SEED: the first seed;
-// APOGEE_SIM_SEEDS: how many.
+// Whole clusters in random trouble: `npm run test:seeds` plays many more.
 import { equal, match, ok } from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { seeds } from '@apogee/base/testing'
 import { hunt } from './hunt.ts'
 import { drawPlan, FAULT_KINDS, type FaultKind, LOSSES, OPERATION_KINDS } from './plan.ts'
 import { Pool } from './pool.ts'
 
 const MAIN = fileURLToPath(new URL('./main.ts', import.meta.url))
-const FIRST_SEED = Number(process.env['APOGEE_SIM_SEED'] ?? 1)
 /** A seed with groups that receive by POP. */
 const POP_SEED = 3
-const SEEDS = Number(process.env['APOGEE_SIM_SEEDS'] ?? 8)
+const SEEDS = seeds({ quick: 8, long: 1000 })
 
 test('a replay gives the history that a hunt has played', async () => {
   const pool = new Pool()
   after(() => pool.close())
   ok(drawPlan(POP_SEED).hasPop)
-  for (const [seed, shape] of [[FIRST_SEED, 'dledger'], [POP_SEED]] as const) {
+  for (const [seed, shape] of [[SEEDS.first, 'dledger'], [POP_SEED]] as const) {
     const command = [MAIN, '--quiet', '--seed', String(seed), ...(shape ? ['--shape', shape] : [])]
     const [one, replay] = await Promise.all([
       pool.play(drawPlan(seed, shape)),
@@ -35,8 +34,8 @@ test('a cluster keeps its promises, whatever happens to it', async (t) => {
   let acknowledged = 0
   let virtualMs = 0
   const find = await hunt({
-    firstSeed: FIRST_SEED,
-    seeds: SEEDS,
+    firstSeed: SEEDS.first,
+    seeds: SEEDS.count,
     played: (_plan, played) => {
       acknowledged += played.acknowledged
       virtualMs += played.virtualMs
@@ -44,11 +43,11 @@ test('a cluster keeps its promises, whatever happens to it', async (t) => {
     },
   })
   const virtualSeconds = Math.round(virtualMs / 1000)
-  t.diagnostic(JSON.stringify({ seeds: SEEDS, acknowledged, virtualSeconds }))
+  t.diagnostic(JSON.stringify({ seeds: SEEDS.count, acknowledged, virtualSeconds }))
   t.diagnostic(JSON.stringify(Object.fromEntries(fired)))
-  const again = `npm run sim -- --seed ${find?.seed}`
+  const again = `APOGEE_SEED=${find?.seed}, or npm run sim -- --seed ${find?.seed}`
   equal(find, null, `${find?.breach}: ${again}`)
-  if (SEEDS < 1000) return
+  if (SEEDS.count < 1000) return
   const rare = [...LOSSES, ...OPERATION_KINDS]
   for (const kind of FAULT_KINDS) ok(fired.get(kind)! > (rare.includes(kind) ? 40 : 300), kind)
 })

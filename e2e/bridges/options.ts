@@ -1,3 +1,4 @@
+import { randomSeed } from '@apogee/base/testing'
 import type { TargetKind } from '../harness/target.ts'
 
 /** BRIDGES_SELF_CHECK=1 uses Apache's servers in place of Apogee's. A test that then fails is wrong itself. */
@@ -5,5 +6,4 @@ export const selfCheck: boolean = process.env['BRIDGES_SELF_CHECK'] !== undefine
 
 export const ours: TargetKind = selfCheck ? 'apache' : 'apogee'
 
-/** BRIDGES_SEED repeats the load of an earlier run. */
-export const seed: number = Number(process.env['BRIDGES_SEED'] ?? Date.now() % 1_000_000)
+export const seed: number = randomSeed()

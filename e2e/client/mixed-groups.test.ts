@@ -1,9 +1,9 @@
 // Runs consumers of Apogee and Java in one group. Soon after each change, every queue has exactly one owner. No message
-// is lost, and the order holds across both clients. The seed decides who joins, leaves and is killed: MIXED_SEED
-// repeats a run, and MIXED_CHANGES makes it longer.
+// is lost, and the order holds across both clients. The seed decides who joins, leaves and is killed.
 import { deepEqual, ok } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -23,10 +23,10 @@ const SETTLE_LIMIT_MS = 20_000
  */
 const LOCKED_SETTLE_LIMIT_MS = 60_000 + SETTLE_LIMIT_MS
 /** An ordered group waits for these locks after each kill, so it has fewer kills. */
-const ORDERED_KILLS_MAX = Number(process.env['MIXED_ORDERED_KILLS'] ?? 1)
+const ORDERED_KILLS_MAX = runCount({ quick: 1 })
 const DRAIN_LIMIT_MS = 30_000
-const CHANGES = Number(process.env['MIXED_CHANGES'] ?? 40)
-const SEED = Number(process.env['MIXED_SEED'] ?? Date.now() % 1_000_000)
+const CHANGES = runCount({ quick: 40 })
+const SEED = randomSeed()
 /** How many of 100 changes kill the JVM. More would make the test too slow, because a JVM takes seconds to start. */
 const JAVA_KILLS_PERCENT = 5
 

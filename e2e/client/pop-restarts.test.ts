@@ -1,9 +1,10 @@
-// POP consumers of Apogee's client while brokers and consumers are killed, paused and restarted. Each acknowledged message
-// must be delivered at least once. RESTARTS_SEED repeats a run, and RESTARTS_STEPS makes it longer.
+// POP consumers of Apogee's client while brokers and consumers are killed, paused and restarted. Each acknowledged
+// message must be delivered at least once.
 import { deepEqual, equal } from 'node:assert/strict'
 import { afterEach, beforeEach, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -11,8 +12,8 @@ import { judgeWhenDelivered, unsureBodies } from './group-judge.ts'
 import { GroupMembers } from './group-members.ts'
 import { disturbServer, Masters } from './masters.ts'
 
-const SEED = Number(process.env['RESTARTS_SEED'] ?? Date.now() % 1_000_000)
-const STEPS = Number(process.env['RESTARTS_STEPS'] ?? 7)
+const SEED = randomSeed()
+const STEPS = runCount({ quick: 7 })
 const TOPIC = 'PopRestarts'
 const PAUSE_MS = 6_000
 /** Long enough for messages of a consumer that was killed to become visible again. */

@@ -1,11 +1,11 @@
 // Tests Apogee's producer and consumer while servers and consumers are killed, paused and restarted. Each message is
 // delivered at least once, and the number of repetitions is reported. The queues of a running broker never pause. A
-// consumer that is stopped with SIGTERM loses and repeats nothing. RESTARTS_SEED repeats a run, and RESTARTS_STEPS
-// makes it longer.
+// consumer that is stopped with SIGTERM loses and repeats nothing.
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { afterEach, beforeEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { until } from '../harness/broker-facts.ts'
 import type { ClientProgram, CommandResults } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
@@ -14,8 +14,8 @@ import { judgeWhenDelivered, unsureBodies, type Verdict } from './group-judge.ts
 import { GroupMembers } from './group-members.ts'
 import { disturbServer, Masters } from './masters.ts'
 
-const SEED = Number(process.env['RESTARTS_SEED'] ?? Date.now() % 1_000_000)
-const STEPS = Number(process.env['RESTARTS_STEPS'] ?? 7)
+const SEED = randomSeed()
+const STEPS = runCount({ quick: 7 })
 const TOPIC = 'Restarts'
 const QUEUES_OF_EACH = 4
 const PAUSE_MS = 6000

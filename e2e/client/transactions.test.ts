@@ -1,10 +1,10 @@
 // Runs 10,000 transactions with all outcomes, while the producer and the broker are killed. Consumers get every
-// committed message, and never one that was rolled back. TRANSACTIONS sets another number, and TRANSACTIONS_SEED
-// repeats the times of the kills.
+// committed message, and never one that was rolled back. The seed decides the times of the kills.
 import { deepEqual, ok } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -12,8 +12,8 @@ import { GroupMembers } from './group-members.ts'
 import { Masters } from './masters.ts'
 import { planOf } from './outcomes.ts'
 
-const COUNT = Number(process.env['TRANSACTIONS'] ?? 10_000)
-const SEED = Number(process.env['TRANSACTIONS_SEED'] ?? Date.now() % 1_000_000)
+const COUNT = runCount({ quick: 10_000 })
+const SEED = randomSeed()
 const TOPIC = 'Transactions'
 const BATCHES = 10
 const SETTLE_LIMIT_MS = 90_000

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed } from '@apogee/base/testing'
 import { committedOffset, until } from '../harness/broker-facts.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
@@ -17,7 +18,7 @@ import { loseTheTail } from './lost-tail.ts'
 import { sendOnce, sendWhole } from './one-send.ts'
 import { haStatus, ReplicaCluster } from './replica-cluster.ts'
 
-const SEED = Number(process.env['CLUSTER_SEED'] ?? Date.now() % 1_000_000)
+const SEED = randomSeed()
 const OK = 0
 const SERVICE_NOT_AVAILABLE = 14
 /**

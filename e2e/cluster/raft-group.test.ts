@@ -1,9 +1,9 @@
 // Kills the leader of a Raft group of three brokers under full load, and checks that every acknowledged message stays.
-// RAFT_SEED repeats a run, and RAFT_KILLS makes it longer.
 import { deepEqual, ok } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { temporaryFolder } from '../harness/processes.ts'
 import { History } from '../kill/history.ts'
 import { Load, queues, readAll, topic } from '../kill/load.ts'
@@ -11,8 +11,8 @@ import { assertSameLogs } from './compare-logs.ts'
 import { RaftGroup } from './raft-group.ts'
 import { USERS_TOPIC, Users } from './users.ts'
 
-const SEED = Number(process.env['RAFT_SEED'] ?? Date.now() % 1_000_000)
-const KILLS = Number(process.env['RAFT_KILLS'] ?? 20)
+const SEED = randomSeed()
+const KILLS = runCount({ quick: 20 })
 const CLIENTS_KILLS = 3
 const ENOUGH = 200
 const ENOUGH_MS_MAX = 30_000

@@ -5,6 +5,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { until } from '../harness/broker-facts.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { RawClient } from '../harness/raw-client.ts'
@@ -14,8 +15,8 @@ import { sendOnce } from './one-send.ts'
 import { RaftGroup } from './raft-group.ts'
 import { assertSteady, longestPauseMs } from './steady-sends.ts'
 
-const SEED = Number(process.env['RAFT_SEED'] ?? Date.now() % 1_000_000)
-const PAUSES = Number(process.env['RAFT_PAUSES'] ?? 3)
+const SEED = randomSeed()
+const PAUSES = runCount({ quick: 3 })
 /** The topic for messages that are not part of the load. */
 const SINGLES = 'Singles'
 const OK = 0

@@ -1,13 +1,13 @@
 // Tests masters and slaves under random faults, with several kinds of clients. Every replica must have every
-// acknowledged message. CLUSTER_SEED repeats a run, CLUSTER_SECONDS (25) makes it longer, and CLUSTER_JAVA=true adds
-// the clients for Java and Go.
+// acknowledged message. CLUSTER_JAVA=true adds the clients for Java and Go.
 import { deepEqual, ok } from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { temporaryFolder } from '../harness/processes.ts'
 import { FaultRun, showReport } from './fault-run.ts'
 
-const SEED = Number(process.env['CLUSTER_SEED'] ?? Date.now() % 1_000_000)
-const SECONDS = Number(process.env['CLUSTER_SECONDS'] ?? 25)
+const SEED = randomSeed()
+const SECONDS = runCount({ quick: 25 })
 const OTHERS = process.env['CLUSTER_JAVA'] === 'true'
 
 describe(`three masters and three slaves, seed ${SEED}`, () => {

@@ -1,11 +1,11 @@
 // Tests a master of the role SYNC_MASTER with its slave. After SEND_OK, a message is still there when the master is
-// killed. When the master cannot guarantee that, it gives other answers. CLUSTER_SEED repeats a run, and CLUSTER_KILLS
-// makes it longer.
+// killed. When the master cannot guarantee that, it gives other answers.
 
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { until } from '../harness/broker-facts.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { History } from '../kill/history.ts'
@@ -14,8 +14,8 @@ import { assertSameLogs } from './compare-logs.ts'
 import { sendOnce } from './one-send.ts'
 import { haStatus, ReplicaCluster } from './replica-cluster.ts'
 
-const SEED = Number(process.env['CLUSTER_SEED'] ?? Date.now() % 1_000_000)
-const KILLS = Number(process.env['CLUSTER_KILLS'] ?? 3)
+const SEED = randomSeed()
+const KILLS = runCount({ quick: 3 })
 const OK = 0
 const SYSTEM_ERROR = 1
 const SLAVE_NOT_AVAILABLE = 11

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { after, before, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { sendWhole } from '../cluster/one-send.ts'
 import { ReplicaCluster } from '../cluster/replica-cluster.ts'
 import { commitOffset, committedOffset } from '../harness/broker-facts.ts'
@@ -16,8 +17,8 @@ import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { requireTools } from './tools.ts'
 import { LoopVolume, nameAnotherBoot } from './volume.ts'
 
-const SEED = Number(process.env['FAULTS_SEED'] ?? Date.now() % 1_000_000)
-const CUTS = Number(process.env['FAULTS_PAIR_CUTS'] ?? 3)
+const SEED = randomSeed()
+const CUTS = runCount({ quick: 3 })
 const GROUP = 'cut_group'
 const OK = 0
 /** The broker saves the offsets at this interval (flushConsumerOffsetInterval), plus a reserve. */

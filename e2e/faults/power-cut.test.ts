@@ -1,12 +1,13 @@
-// Runs power-cut.ts with FAULTS_CYCLES (5) power cuts of each kind. FAULTS_SEED repeats a run.
+// Runs power-cut.ts with several power cuts of each kind.
 import { deepEqual, ok } from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { type PowerCutOptions, powerCutRun } from './power-cut.ts'
 import { requireTools } from './tools.ts'
 import { fileSystems } from './volume.ts'
 
-const cycles = Number(process.env['FAULTS_CYCLES'] ?? '5')
-const seed = Number(process.env['FAULTS_SEED'] ?? String(Date.now() % 1_000_000))
+const cycles = runCount({ quick: 5 })
+const seed = randomSeed()
 const log = (line: string): void => console.log(line)
 
 describe(`power cuts (seed ${seed})`, () => {

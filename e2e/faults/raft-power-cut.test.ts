@@ -4,6 +4,7 @@ import { deepEqual, ok } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { RaftGroup } from '../cluster/raft-group.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { History } from '../kill/history.ts'
@@ -11,8 +12,8 @@ import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { requireTools } from './tools.ts'
 import { LoopVolume, nameAnotherBoot } from './volume.ts'
 
-const SEED = Number(process.env['FAULTS_SEED'] ?? Date.now() % 1_000_000)
-const CUTS = Number(process.env['FAULTS_RAFT_CUTS'] ?? 3)
+const SEED = randomSeed()
+const CUTS = runCount({ quick: 3 })
 
 describe(`a Raft group that loses power, seed ${SEED}`, () => {
   let volume: LoopVolume

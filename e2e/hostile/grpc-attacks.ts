@@ -1,6 +1,7 @@
 // Attacks on the gRPC port, whose address is `broker` here. They come from the address of the honest client.
 import type { Socket } from 'node:net'
 import { gzipSync } from 'node:zlib'
+import { runCount } from '@apogee/base/testing'
 import { encodeHeartbeatRequest } from '@apogee/proxy/proto'
 import { block, field, frame, GREETING, GrpcClient, settings } from '@apogee/proxy/testing'
 import { type Attack, type AttackContext, openSockets, sleep, writeAll } from './attack.ts'
@@ -16,8 +17,7 @@ const STREAMS_MAX = 2048
 /** Longest wait for the server to close the first connection of an attack. */
 const CLOSED_MS = 20_000
 const UNREAD_CALLS = 4
-/** HOSTILE_TLS_CLIENTS sets another number. */
-const TLS_CLIENTS = Number(process.env['HOSTILE_TLS_CLIENTS'] ?? '600')
+const TLS_CLIENTS = runCount({ quick: 600 })
 
 function open(id: number, method: string, ...more: Buffer[]): Buffer {
   const client = field('x-mq-client-id', 'attacker')

@@ -1,12 +1,12 @@
 // Tests the replication port of a master during attacks, while its slave replicates and a client sends. No other peer
-// may read the log or acknowledge anything. HOSTILE_SEED repeats a run, and HOSTILE_MS (2500) is the duration of each
-// part.
+// may read the log or acknowledge anything.
 
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { ATTACK_NAMES, attackBytes } from '@apogee/ha/testing'
 import { sendOnce } from '../cluster/one-send.ts'
 import { haStatus, ReplicaCluster } from '../cluster/replica-cluster.ts'
@@ -18,8 +18,9 @@ import { History } from '../kill/history.ts'
 import { queues, readAll, topic } from '../kill/load.ts'
 import { HaPeer, type HaTarget, report, SessionRecorder } from './ha-peers.ts'
 
-const seed = Number(process.env['HOSTILE_SEED'] ?? String(Date.now() % 1_000_000))
-const attackMs = Number(process.env['HOSTILE_MS'] ?? '2500')
+const seed = randomSeed()
+/** The duration of each part. */
+const attackMs = runCount({ quick: 2500 })
 
 /** Only the slave's address is allowed. The other addresses of this machine are not. */
 const ALLOWED = '127.0.0.1'

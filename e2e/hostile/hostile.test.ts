@@ -1,9 +1,9 @@
 // Tests a broker and a NameServer during attacks. A normal client is served meanwhile, the memory stays bounded, and
-// nothing crashes. HOSTILE_SEED repeats a run, HOSTILE_MS (2500) is the duration of each attack, and HOSTILE_ONLY names
-// the attacks to run.
+// nothing crashes. HOSTILE_ONLY names the attacks to run.
 import { deepEqual, ok } from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { RawClient } from '../harness/raw-client.ts'
 import { History } from '../kill/history.ts'
 import { readAll } from '../kill/load.ts'
@@ -11,8 +11,9 @@ import { attackNames, runAttacker } from './attacker.ts'
 import { HonestClient, type HonestReport } from './honest-client.ts'
 import { topicsMax, Victim } from './victim.ts'
 
-const seed = Number(process.env['HOSTILE_SEED'] ?? String(Date.now() % 1_000_000))
-const attackMs = Number(process.env['HOSTILE_MS'] ?? '2500')
+const seed = randomSeed()
+/** The duration of each attack. */
+const attackMs = runCount({ quick: 2500 })
 const only = process.env['HOSTILE_ONLY']?.split(',') ?? attackNames
 
 /** The longest times that requests of the normal client may take. */

@@ -1,12 +1,13 @@
-// Kills the servers of INTEROP_TARGET with kill -9 under full load, KILL_CYCLES (35) times. KILL_SEED repeats a run.
-// run.ts can do more cycles.
+// Kills the servers of INTEROP_TARGET with kill -9 under full load, again and again. run.ts does the same from the
+// command line.
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { randomSeed, runCount } from '@apogee/base/testing'
 import { chosenTarget } from '../harness/target.ts'
 import { type KillOptions, killRun, showReport } from './run.ts'
 
-const cycles = Number(process.env['KILL_CYCLES'] ?? '35')
-const seed = Number(process.env['KILL_SEED'] ?? String(Date.now() % 1_000_000))
+const cycles = runCount({ quick: 35 })
+const seed = randomSeed()
 
 test(`nothing acknowledged or consumed is lost in ${cycles} kills (seed ${seed})`, async () => {
   const options: KillOptions = {

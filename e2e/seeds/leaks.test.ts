@@ -3,11 +3,12 @@ import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { runCount } from '@apogee/base/testing'
 import { startCluster } from 'apogee'
 import { RawClient } from 'apogee/testing'
 
-/** In tens. `npm run test:seeds` has a hundred. */
-const CLUSTERS = Number(process.env['APOGEE_CLUSTERS'] ?? 10)
+/** A multiple of ten. */
+const CLUSTERS = runCount({ quick: 10, long: 50 })
 const CYCLES = 2 * CLUSTERS
 /** Hundreds of nodes that begin at once keep a loaded machine busy for a while. */
 const SEND_MS = 30_000

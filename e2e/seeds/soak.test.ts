@@ -1,14 +1,15 @@
 // Virtual hours of traffic with restarts of brokers and NameServers: heap, timers and connections of everything must
-// stay level. SOAK_HOURS makes it longer (npm run test:soak: 24); APOGEE_SEED repeats a run.
+// stay level. `npm run test:soak` plays 24 hours.
 import { ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { Prng } from '@apogee/base'
+import { runCount, testSeed } from '@apogee/base/testing'
 import { ConsumerWorld, type Producer, startConsumer, startProducer } from '@apogee/client/testing'
 
-const HOURS = Number(process.env['SOAK_HOURS'] ?? 1)
-const SEED = Number(process.env['APOGEE_SEED'] ?? 20_26)
+const HOURS = runCount({ quick: 1 })
+const SEED = testSeed(20_26)
 const MINUTE_MS = 60_000
 const BURST = 10
 /** Of messages on simulated disks, of interned names: what a day may leave behind. */

@@ -1,13 +1,13 @@
 // Compares the proxy's codec with protobufjs on random messages, made from the SDK's .proto files and not from our
-// tables. APOGEE_SEED is the first seed, and APOGEE_PROTO_SEEDS the number of seeds for each message.
+// tables.
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import { decodeMessage, encodeMessage } from '@apogee/proxy/testing'
 import { type Definition, definitions, type ProtoField, tables } from './sdk-definitions.ts'
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_PROTO_SEEDS'] ?? 200)
+const SEEDS = seeds({ quick: 200 })
 const CHARACTERS = ['a', 'Z', '0', ' ', '_', '\0', '\x7f', 'ä', 'ß', '中', '\ufffd', '😀']
 /** Fields with the number 127, which no message has: a number, bytes, fixed numbers, and a group within a group. */
 const UNKNOWN_FIELDS = [
@@ -101,7 +101,7 @@ for (const table of tables) {
     const definition = definitions.get(table.name)!
     const read = (bytes: Buffer): Values =>
       converted(definition, definition.decode(bytes) as Values)
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+    for (const seed of SEEDS) {
       const random = new Prng(seed)
       const unknown = (): Buffer => Buffer.from(UNKNOWN_FIELDS[random.below(10)] ?? '', 'hex')
       const known = definition.encode(randomMessage(random, definition)).finish()

@@ -1,17 +1,16 @@
-// Consumer groups against their model: `npm run test:seeds` plays many more seeds, and plants mistakes. APOGEE_SEED: the
-// first seed; APOGEE_MODEL_SEEDS: how many.
+// Consumer groups against their model: `npm run test:seeds` plays many more seeds, and plants mistakes.
 import { deepEqual, fail, match, notEqual, ok } from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { seeds } from '@apogee/base/testing'
 import { GROUP_BUGS } from '../bugs/group-bugs.ts'
 import { describePlan, huntGroups } from './hunt.ts'
 import { STEP_KINDS, type Step } from './steps.ts'
 
 const MAIN = fileURLToPath(new URL('./main.ts', import.meta.url))
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_MODEL_SEEDS'] ?? 1)
+const SEEDS = seeds({ quick: 1, long: 100 })
 /** From so many seeds on, each kind of step must have been played. */
 const MANY = 100
 
@@ -19,8 +18,8 @@ test('each group gets its own messages, and its figures are true', async (t) => 
   const done = new Map<Step['kind'], number>()
   let deliveries = 0
   const find = await huntGroups({
-    firstSeed: FIRST_SEED,
-    seeds: SEEDS,
+    firstSeed: SEEDS.first,
+    seeds: SEEDS.count,
     played: (_plan, outcome) => {
       deliveries += outcome.deliveries
       for (const kind of outcome.done) done.set(kind, (done.get(kind) ?? 0) + 1)
@@ -28,28 +27,28 @@ test('each group gets its own messages, and its figures are true', async (t) => 
   })
   t.diagnostic(
     JSON.stringify({
-      firstSeed: FIRST_SEED,
-      seeds: SEEDS,
+      firstSeed: SEEDS.first,
+      seeds: SEEDS.count,
       deliveries,
       ...Object.fromEntries(done),
     }),
   )
-  if (find !== null) fail(`seed ${find.seed}: ${find.breach}\n${describePlan(find.plan)}`)
-  ok(deliveries > SEEDS)
-  if (SEEDS >= MANY) deepEqual(new Set(done.keys()), STEP_KINDS)
+  if (find !== null) fail(`APOGEE_SEED=${find.seed}: ${find.breach}\n${describePlan(find.plan)}`)
+  ok(deliveries > SEEDS.count)
+  if (SEEDS.count >= MANY) deepEqual(new Set(done.keys()), STEP_KINDS)
 })
 
-if (SEEDS >= MANY) {
+if (SEEDS.count >= MANY) {
   test('a replay gives the history that a hunt has played', async () => {
     let hash = ''
     await huntGroups({
-      firstSeed: FIRST_SEED,
+      firstSeed: SEEDS.first,
       seeds: 1,
       played: (_plan, outcome) => {
         hash = outcome.hash
       },
     })
-    const command = [MAIN, '--quiet', '--seed', String(FIRST_SEED)]
+    const command = [MAIN, '--quiet', '--seed', String(SEEDS.first)]
     match(
       (await promisify(execFile)(process.execPath, command)).stdout,
       new RegExp(`trace ${hash}\n`),

@@ -4,6 +4,7 @@ import { deepEqual, equal, notEqual, ok } from 'node:assert/strict'
 import { after, before, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed } from '@apogee/base/testing'
 import { sendOnce } from '../../cluster/one-send.ts'
 import { RaftGroup, type RaftMember } from '../../cluster/raft-group.ts'
 import { assertSteady, longestPauseMs } from '../../cluster/steady-sends.ts'
@@ -12,7 +13,7 @@ import { History } from '../../kill/history.ts'
 import { Load, queues, readAll, topic } from '../../kill/load.ts'
 import { type Place, SwitchedNetwork } from './switched-network.ts'
 
-const SEED = Number(process.env['RAFT_SEED'] ?? Date.now() % 1_000_000)
+const SEED = randomSeed()
 const SUBNET = 79
 const OK = 0
 const LIGHT = { connections: 2, inFlight: 8, bodyBytesMax: 2000 }

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { after, before, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { randomSeed } from '@apogee/base/testing'
 import { assertSameLogs } from '../../cluster/compare-logs.ts'
 import { sendOnce } from '../../cluster/one-send.ts'
 import { haStatus } from '../../cluster/replica-cluster.ts'
@@ -18,7 +19,7 @@ import { History } from '../../kill/history.ts'
 import { Load, queues, readAll, topic } from '../../kill/load.ts'
 import { NetworkNamespace } from './network-namespace.ts'
 
-const SEED = Number(process.env['CLUSTER_SEED'] ?? Date.now() % 1_000_000)
+const SEED = randomSeed()
 const SUBNET = 78
 const OK = 0
 const SLAVE_NOT_AVAILABLE = 11

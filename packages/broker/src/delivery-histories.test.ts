@@ -1,6 +1,7 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { javaHash, Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import {
   DeleteTopicRequestHeader,
   encodeHeader,
@@ -13,13 +14,12 @@ import type { RemotingClient, Response } from '@apogee/remoting'
 import { BrokerWorld } from './testing/broker-world.ts'
 import { pullHeader, textsOf } from './testing/requests.ts'
 
-// Random histories of one broker with SYNC_FLUSH and one group that always reads: the process is killed, the machine loses
-// power, clocks jump on either side, the key index cannot be read, the topic is deleted and made again under traffic, the
-// subscription changes while a pull waits. Every message that was acknowledged and that the group wanted from then on
-// arrives. APOGEE_SEED: where to start; APOGEE_DELIVERY_SEEDS: how many.
+// Random histories of one broker with SYNC_FLUSH and one group that always reads: the process is killed, the machine
+// loses power, clocks jump on either side, the key index cannot be read, the topic is deleted and made again under
+// traffic, the subscription changes while a pull waits. Every message that was acknowledged and that the group wanted
+// from then on arrives.
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_DELIVERY_SEEDS'] ?? 4)
+const SEEDS = seeds({ quick: 4, long: 40 })
 const STEPS = 30
 const TOPIC = 'orders'
 const GROUP = 'g'
@@ -231,12 +231,9 @@ class History {
 
 test('a group gets every message that it wants, whatever happens to its broker', async () => {
   let judged = 0
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-    try {
-      judged += await new History(seed).run()
-    } catch (error) {
-      throw new Error(`APOGEE_SEED=${seed}: ${(error as Error).message}`, { cause: error })
-    }
-  }
-  ok(judged > 15 * SEEDS, `${judged} messages judged`)
+  await SEEDS.each(async (seed) => {
+    judged += await new History(seed).run()
+  })
+  if (SEEDS.isReplay) return
+  ok(judged > 15 * SEEDS.count, `${judged} messages judged`)
 })

@@ -1,15 +1,15 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { replayOf, seeds } from '@apogee/base/testing'
 import { type ExtFields, encodeBatch, RequestCode, ResponseCode } from '@apogee/protocol'
 import { BrokerWorld } from './testing/broker-world.ts'
 import { pullHeader, pullWith, sendFields, sendHeader, sendWith } from './testing/requests.ts'
 
-// Random fields and bodies for every code that the broker serves: each request is answered with a code, no handler throws,
-// and an honest client is served afterwards. APOGEE_SEED: where to start; APOGEE_FUZZ_RUNS: how many seeds.
+// Random fields and bodies for every code that the broker serves: each request is answered with a code, no handler
+// throws, and an honest client is served afterwards.
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const RUNS = Number(process.env['APOGEE_FUZZ_RUNS'] ?? 1)
+const SEEDS = seeds({ quick: 1, long: 4 })
 
 /** Values that are wrong in most places, and right in some. */
 const VALUES: readonly string[] = [
@@ -112,13 +112,13 @@ const GOOD_FIELDS: ExtFields = new Map([
 /** Answers that a failing handler gets, and that no check of ours gives. */
 const THROWN = /is not a function|Cannot read|undefined|not iterable|Invalid array|out of range/
 
-for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) {
-  test(`random requests never make a handler throw (seed ${seed})`, () => run(seed))
+for (const seed of SEEDS) {
+  test(`random requests never make a handler throw (${replayOf(seed)})`, () => run(seed))
 }
 
 test('nor on a slave, which none of them changes', async () => {
-  const world = new BrokerWorld(FIRST_SEED, { brokerRole: 'SLAVE', brokerId: 1 })
-  const failures = await flood(world, FIRST_SEED)
+  const world = new BrokerWorld(SEEDS.first, { brokerRole: 'SLAVE', brokerId: 1 })
+  const failures = await flood(world, SEEDS.first)
   equal(failures.length, 0, JSON.stringify(failures[0]))
   const { store, topics } = world.broker!.services!
   equal(store.maxPhysicalOffset, 0)

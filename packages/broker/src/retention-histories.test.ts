@@ -1,16 +1,16 @@
-// Brokers that delete whatever they may, with nearly full disks and failovers, while clients leave references in the log.
-// APOGEE_SEED: the first seed; APOGEE_RETENTION_SEEDS: how many.
+// Brokers that delete whatever they may, with nearly full disks and failovers, while clients leave references in the
+// log.
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import { popRetryTopicV2Of, ResponseCode } from '@apogee/protocol'
 import { STARTING } from './broker-retention.ts'
 import type { Popped } from './testing/pop.ts'
 import { RetentionScene, type Shape } from './testing/retention-scene.ts'
 import type { Prepared } from './testing/transactions.ts'
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_RETENTION_SEEDS'] ?? 2)
+const SEEDS = seeds({ quick: 2, long: 15 })
 const SHAPES: readonly Shape[] = ['group', 'single', 'pair']
 const STEPS = 40
 const POP_TOPICS = ['orders', popRetryTopicV2Of('orders', 'g')]
@@ -115,7 +115,7 @@ class RetentionHistory {
   }
 }
 
-for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+for (const seed of SEEDS) {
   test(`no deletion loses a message that a service owes, APOGEE_SEED=${seed}`, async () => {
     const history = new RetentionHistory(seed)
     const scene = await history.scene.start()

@@ -3,6 +3,7 @@ import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { byForm } from '@apogee/base/testing'
 import { RocketMQ } from '@apogee/client'
 import { ResponseCode } from '@apogee/protocol'
 import { RawClient } from '../testing/raw-client.ts'
@@ -10,7 +11,7 @@ import type { Cluster } from './cluster.ts'
 import { startCluster } from './start-cluster.ts'
 
 /** 14 is ten minutes. `npm run test:seeds` has 18, the longest: two hours. */
-const DELAY_LEVEL = process.env['APOGEE_DELAY_LEVEL'] ?? '9'
+const DELAY_LEVEL = byForm({ quick: '9', long: '18' })
 const DELAY_MS = DELAY_LEVEL === '18' ? 2 * 3_600_000 : 600_000
 
 const { FLUSH_SLAVE_TIMEOUT, SLAVE_NOT_AVAILABLE, SUCCESS } = ResponseCode

@@ -1,6 +1,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed } from '@apogee/base'
+import { testSeed } from '@apogee/base/testing'
 import {
   type BrokerConflict,
   decodeBody,
@@ -12,7 +13,7 @@ import {
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { type BrokerNode, ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 81_000)
+const SEED = testSeed(81_000)
 const [FIRST, SECOND] = ['10.0.9.1', '10.0.9.2'] as const
 const { SERVICE_NOT_AVAILABLE, SUCCESS } = ResponseCode
 

@@ -1,15 +1,16 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { type Seeds, seeds } from '@apogee/base/testing'
 import { RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import { PopHistory } from './testing/pop-history.ts'
 
 // Random histories of a group that receives by POP while its broker is killed, loses power, or another one of its Raft
-// group takes over. APOGEE_SEED: where to start; APOGEE_POP_SEEDS: how many.
+// group takes over.
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_POP_SEEDS'] ?? 2)
+const SEEDS = seeds({ quick: 2, long: 20 })
+const RAFT_SEEDS = seeds({ quick: 1, long: 10 })
 const STEPS = 8
 
 async function brokerHistory(seed: number): Promise<PopHistory> {
@@ -88,18 +89,15 @@ async function endOf(history: PopHistory, pass: (ms: number) => Promise<void>): 
   history.stop()
 }
 
-async function run(play: (seed: number) => Promise<PopHistory>, seeds: number): Promise<void> {
+async function run(play: (seed: number) => Promise<PopHistory>, chosen: Seeds): Promise<void> {
   let judged = 0
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
-    try {
-      const history = await play(seed)
-      deepEqual({ lost: history.left, problems: history.problems }, { lost: [], problems: [] })
-      judged += history.size
-    } catch (error) {
-      throw new Error(`APOGEE_SEED=${seed}: ${(error as Error).message}`, { cause: error })
-    }
-  }
-  ok(judged > 40 * seeds, `${judged} messages judged`)
+  await chosen.each(async (seed) => {
+    const history = await play(seed)
+    deepEqual({ lost: history.left, problems: history.problems }, { lost: [], problems: [] })
+    judged += history.size
+  })
+  if (chosen.isReplay) return
+  ok(judged > 40 * chosen.count, `${judged} messages judged`)
 }
 
 test('a killed broker loses no message, and gives none to two consumers at once', async () => {
@@ -107,5 +105,5 @@ test('a killed broker loses no message, and gives none to two consumers at once'
 })
 
 test('nor does a Raft group whose master dies', async () => {
-  await run(groupHistory, Math.ceil(SEEDS / 2))
+  await run(groupHistory, RAFT_SEEDS)
 })

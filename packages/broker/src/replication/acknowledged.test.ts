@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import { RequestCode, ResponseCode } from '@apogee/protocol'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { messagesOf, sendFields, sendHeader } from '../testing/requests.ts'
@@ -8,12 +9,10 @@ import type { BrokerNode } from './slave/testing/cluster-world.ts'
 import { MASTER_HOST, ReplicaPair, SLAVE_HOST } from './testing/replica-pair.ts'
 
 // Random histories of a SYNC_MASTER and its slave: cables are cut, the slave dies and comes back, the master's machine
-// loses power and comes back, then the master dies at any moment. Everything that was acknowledged with SEND_OK is at its
-// place on whoever is left: on the slave, or on the master that returned from its last power cut. APOGEE_SEED: where to
-// start; APOGEE_REPLICA_SEEDS: how many.
+// loses power and comes back, then the master dies at any moment. Everything that was acknowledged with SEND_OK is at
+// its place on whoever is left: on the slave, or on the master that returned from its last power cut.
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_REPLICA_SEEDS'] ?? 5)
+const SEEDS = seeds({ quick: 5, long: 30 })
 const QUEUES = 4
 const STEPS = 30
 
@@ -172,7 +171,7 @@ class History {
 test('a message with SEND_OK of a synchronous master is at its place on the brokers that are left, whatever happens', async () => {
   const codes = new Map<number, number>()
   let safe = 0
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+  await SEEDS.each(async (seed) => {
     const history = new History(seed)
     await history.run()
     const stored = await history.stored()
@@ -192,9 +191,10 @@ test('a message with SEND_OK of a synchronous master is at its place on the brok
     }
     for (const [code, count] of history.codes) codes.set(code, (codes.get(code) ?? 0) + count)
     safe += history.safe.length
-  }
+  })
+  if (SEEDS.isReplay) return
   // Each answer was given, or the histories prove nothing.
-  ok(safe > 50 * SEEDS, String(safe))
+  ok(safe > 50 * SEEDS.count, String(safe))
   ok(codes.has(ResponseCode.SLAVE_NOT_AVAILABLE), JSON.stringify([...codes]))
   ok(codes.has(ResponseCode.FLUSH_SLAVE_TIMEOUT), JSON.stringify([...codes]))
 })

@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import { decodeRecords, ResponseCode } from '@apogee/protocol'
 import type { Broker } from '../broker.ts'
 import { textsOf } from '../testing/requests.ts'
@@ -8,7 +9,7 @@ import { ReplicaPair, SLAVE_HOST } from './testing/replica-pair.ts'
 // A master loses what it had not synced; its slave has more, or something else. The operator has switched the take-back
 // off, and has allowed the slave to truncate its log.
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 60_300)
+const SEED = testSeed(60_300)
 
 /** Collects the messages for the operator. */
 class Told {

@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import {
   decodeRecords,
   GIVE_UP_DIVERGED_LOG,
@@ -11,7 +12,7 @@ import type { BrokerNode } from './slave/testing/cluster-world.ts'
 import { ReplicaPair } from './testing/replica-pair.ts'
 import { expire, fillFiles, SMALL_FILES } from './testing/small-files.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 71_200)
+const SEED = testSeed(71_200)
 
 function keptTexts({ simHost }: BrokerNode): string[] {
   return simHost.disk.list('/store/diverged').flatMap((name) => {

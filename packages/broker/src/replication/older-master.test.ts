@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { mock, test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import { discardSocket } from '@apogee/env'
 import { ResponseCode } from '@apogee/protocol'
 import { BrokerConfig } from '../config/broker-config.ts'
@@ -9,7 +10,7 @@ import { expire, fillFiles, SMALL_FILES } from './testing/small-files.ts'
 
 // A master starts with a backup or with an empty volume. Its slave has the only copy of the rest.
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 71_100)
+const SEED = testSeed(71_100)
 const SYNC = { brokerRole: 'SYNC_MASTER' } as const
 
 /** Changes every kind of table, and waits until the slave has the changes. */

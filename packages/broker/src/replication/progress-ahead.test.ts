@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import { RequestCode, ResponseCode, UpdateConsumerOffsetRequestHeader } from '@apogee/protocol'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import { properties, textsOf } from '../testing/requests.ts'
@@ -7,7 +8,7 @@ import { ReplicaPair } from './testing/replica-pair.ts'
 
 // Offsets and progress speak of messages. Where a log is shorter than they say, no message may be passed over for it.
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 71_000)
+const SEED = testSeed(71_000)
 
 function saved(world: BrokerWorld, name: string, entry: RegExp): number {
   const bytes = world.host.disk.contents().get(`/store/config/${name}.json`)

@@ -1,12 +1,13 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import { ResponseCode } from '@apogee/protocol'
 import { messagesOf, properties, textsOf } from '../testing/requests.ts'
 import { ReplicaPair } from './testing/replica-pair.ts'
 
 // An operator makes the slave the master, and the old master its slave.
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 60_400)
+const SEED = testSeed(60_400)
 
 test('a slave that is made the master goes on where the master was: offsets, delays and half messages', async () => {
   const pair = await new ReplicaPair(SEED).start()

@@ -1,6 +1,7 @@
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
+import { testSeed } from '@apogee/base/testing'
 import {
   type HARuntimeInfo,
   RequestCode,
@@ -14,7 +15,7 @@ import { ReplicaPair } from './testing/replica-pair.ts'
 
 // Tests which requests a slave serves, which it refuses, and where it sends readers.
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 60_200)
+const SEED = testSeed(60_200)
 
 test('a slave refuses what only masters do, says so, and nothing changes', async () => {
   const pair = await new ReplicaPair(SEED).start()

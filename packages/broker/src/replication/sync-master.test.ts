@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import {
   ConsumerSendMsgBackRequestHeader,
   EndTransactionRequestHeader,
@@ -13,7 +14,7 @@ import { ReplicaPair } from './testing/replica-pair.ts'
 
 // Tests how a SYNC_MASTER answers sends: with a slave, without one, and with a slave that does not answer.
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 60_100)
+const SEED = testSeed(60_100)
 const SYNC = { brokerRole: 'SYNC_MASTER' } as const
 
 async function timed(

@@ -1,12 +1,13 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import { ResponseCode } from '@apogee/protocol'
 import { textsOf } from '../testing/requests.ts'
 import { MASTER_HOST, ReplicaPair, SLAVE_HOST } from './testing/replica-pair.ts'
 
 // Two brokers say that they are the master of one name.
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 70_100)
+const SEED = testSeed(70_100)
 
 test('an old master that starts again after a promotion takes no messages, and says why', async () => {
   const pair = await new ReplicaPair(SEED).start()

@@ -1,10 +1,11 @@
 import { ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { testSeed } from '@apogee/base/testing'
 import { ManualClock } from '@apogee/env/testing'
 import { LevelClock } from './level-clock.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 71_300)
+const SEED = testSeed(71_300)
 const MINUTE = 60_000
 const YEAR = 365 * 24 * 60 * MINUTE
 /** How often the delivery looks at least. */

@@ -1,5 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import {
   ConsumerSendMsgBackRequestHeader,
   encodeHeader,
@@ -14,7 +15,7 @@ import { popScene } from '../testing/pop.ts'
 import { messagesOf, textsOf, topicUpdate } from '../testing/requests.ts'
 import { allOf } from '../testing/transactions.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 71_600)
+const SEED = testSeed(71_600)
 const RETRY = '%RETRY%g'
 
 test('a group that gets more retry queues later gets all its failed messages back', async () => {

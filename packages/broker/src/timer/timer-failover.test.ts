@@ -1,17 +1,16 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import { ResponseCode } from '@apogee/protocol'
 import { isLeader, RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { type BrokerNode, ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 import { ReplicaPair } from '../replication/testing/replica-pair.ts'
 import { properties, sendRequest } from '../testing/requests.ts'
 
-// Messages that wait for their delivery time survive the broker that took them. APOGEE_SEED: where to start;
-// APOGEE_TIMER_GROUP_SEEDS: how many histories of a Raft group.
+// Messages that wait for their delivery time survive the broker that took them.
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const GROUP_SEEDS = Number(process.env['APOGEE_TIMER_GROUP_SEEDS'] ?? 2)
+const SEEDS = seeds({ quick: 2, long: 12 })
 const TOPIC = 'orders'
 const STEPS = 14
 
@@ -176,13 +175,10 @@ class RaftHistory {
 
 test('whichever node of a group leads, messages come at their time', async (context) => {
   let twice = 0
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + GROUP_SEEDS; seed++) {
-    try {
-      twice += await new RaftHistory(seed).run()
-    } catch (error) {
-      throw new Error(`APOGEE_SEED=${seed}: ${(error as Error).message}`, { cause: error })
-    }
-  }
-  ok(twice < 20 * GROUP_SEEDS, `${twice} came twice`)
+  await SEEDS.each(async (seed) => {
+    twice += await new RaftHistory(seed).run()
+  })
+  if (SEEDS.isReplay) return
+  ok(twice < 20 * SEEDS.count, `${twice} came twice`)
   context.diagnostic(`${twice} came twice`)
 })

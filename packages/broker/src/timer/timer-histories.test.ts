@@ -1,6 +1,7 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import {
   encodeHeader,
   RecallMessageRequestHeader,
@@ -12,12 +13,10 @@ import { BrokerWorld } from '../testing/broker-world.ts'
 import { messagesOf } from '../testing/requests.ts'
 
 // Random histories of one broker with SYNC_FLUSH and messages that wait for their delivery time: the broker stops, is
-// killed, loses power, its clock is set, and its log files are deleted while messages in them still wait. Everything that
-// was acknowledged comes, nothing comes before its time, and nothing that was recalled in time. APOGEE_SEED: where to
-// start; APOGEE_TIMER_SEEDS: how many.
+// killed, loses power, its clock is set, and its log files are deleted while messages in them still wait. Everything
+// that was acknowledged comes, nothing comes before its time, and nothing that was recalled in time.
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_TIMER_SEEDS'] ?? 2)
+const SEEDS = seeds({ quick: 2, long: 50 })
 const STEPS = 25
 const TOPIC = 'orders'
 const MINUTE_MS = 60_000
@@ -194,16 +193,18 @@ class History {
 
 test('messages come at their time, whatever happens to a broker', async (context) => {
   const total = { delivered: 0, twice: 0, recalled: 0, rolled: 0 }
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-    try {
-      const { counts } = await new History(seed).run()
-      for (const name of Object.keys(total) as (keyof typeof total)[]) total[name] += counts[name]
-    } catch (error) {
-      throw new Error(`APOGEE_SEED=${seed}: ${(error as Error).message}`, { cause: error })
-    }
-  }
+  await SEEDS.each(async (seed) => {
+    const { counts } = await new History(seed).run()
+    for (const name of Object.keys(total) as (keyof typeof total)[]) total[name] += counts[name]
+  })
+  if (SEEDS.isReplay) return
   const told = JSON.stringify(total)
-  ok(total.delivered > 30 * SEEDS && total.recalled > SEEDS && total.rolled > SEEDS, told)
+  ok(
+    total.delivered > 30 * SEEDS.count &&
+      total.recalled > SEEDS.count &&
+      total.rolled > SEEDS.count,
+    told,
+  )
   ok(total.twice < TWICE_MAX * total.delivered, told)
   context.diagnostic(told)
 })

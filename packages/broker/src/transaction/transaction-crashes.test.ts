@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { type Seeds, seeds } from '@apogee/base/testing'
 import { EndTransactionRequestHeader, encodeHeader, RequestCode } from '@apogee/protocol'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import {
@@ -12,8 +13,8 @@ import {
   TestTransactionProducer,
 } from '../testing/transactions.ts'
 
-const SEEDS = Number(process.env['APOGEE_TRANSACTION_SEEDS'] ?? 10)
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
+const SEEDS = seeds({ quick: 10, long: 100 })
+const SEEDS_WITHOUT_KILLS = seeds({ quick: 2, long: 20 })
 const ROUND_MS = 400
 const TOPIC = 'pay'
 
@@ -171,27 +172,24 @@ class CrashRun {
   }
 }
 
-async function runSeeds(killing: boolean, seeds: number, steps: number): Promise<Outcome> {
+async function runSeeds(killing: boolean, chosen: Seeds, steps: number): Promise<Outcome> {
   const total: Outcome = { committed: 0, seen: 0, kills: 0, checks: 0 }
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
-    try {
-      const outcome = await new CrashRun(seed, killing).run(steps)
-      for (const key of Object.keys(total) as (keyof Outcome)[]) total[key] += outcome[key]
-    } catch (error) {
-      throw new Error(`APOGEE_SEED=${seed}: ${(error as Error).message}`, { cause: error })
-    }
-  }
+  await chosen.each(async (seed) => {
+    const outcome = await new CrashRun(seed, killing).run(steps)
+    for (const key of Object.keys(total) as (keyof Outcome)[]) total[key] += outcome[key]
+  })
   return total
 }
 
 test('through kills and restarts committed messages come at least once and others never', async () => {
   const total = await runSeeds(true, SEEDS, 60)
-  ok(total.kills > SEEDS && total.checks > SEEDS, JSON.stringify(total))
+  if (SEEDS.isReplay) return
+  ok(total.kills > SEEDS.count && total.checks > SEEDS.count, JSON.stringify(total))
   // A kill takes decisions before they are written; the key index knows of the message. Where it does not, a copy comes.
   ok(total.seen - total.committed <= total.kills / 20, JSON.stringify(total))
 })
 
 test('without a crash every committed message comes exactly once, however often its end is sent', async () => {
-  const total = await runSeeds(false, Math.ceil(SEEDS / 5), 60)
+  const total = await runSeeds(false, SEEDS_WITHOUT_KILLS, 60)
   deepEqual(total.seen, total.committed)
 })

@@ -1,9 +1,10 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import { ResponseCode } from '@apogee/protocol'
 import { transactionScene } from '../testing/transactions.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 71_500)
+const SEED = testSeed(71_500)
 const MINUTE = 60_000
 const YEAR = 365 * 24 * 60 * MINUTE
 const ROUND_MS = 30_000

@@ -2,13 +2,14 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { replayOf, runCount, seeds } from '@apogee/base/testing'
 import type { Producer } from '../producer/producer.ts'
 import { startProducer } from '../producer/start-producer.ts'
 import { brokerHost } from '../testing/client-world.ts'
 import { ConsumerWorld } from '../testing/consumer-world.ts'
 import { startConsumer } from './start-consumer.ts'
 
-const ROUNDS = Number(process.env['APOGEE_FAILOVER_ROUNDS'] ?? 2)
+const ROUNDS = runCount({ quick: 2, long: 12 })
 const QUIET_MS = 40_000
 /** Machine → what its broker is: 1 and 2 are masters, 3 and 4 their slaves. */
 const NODES = {
@@ -78,10 +79,9 @@ async function fault(world: ConsumerWorld, prng: Prng): Promise<string> {
   return `${['kill', 'pause', 'cut'][kind]} ${number} for ${forMs} ms`
 }
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 6_001)
-const SEEDS = Number(process.env['APOGEE_FAILOVER_SEEDS'] ?? 1)
-for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-  test(`acknowledged messages are consumed, keys in their order, whichever broker dies or hangs (seed ${seed})`, async () => {
+const SEEDS = seeds({ first: 6_001, quick: 1, long: 2 })
+for (const seed of SEEDS) {
+  test(`acknowledged messages are consumed, keys in their order, whichever broker dies or hangs (${replayOf(seed)})`, async () => {
     const prng = new Prng(seed)
     const world = new ConsumerWorld(seed, { values: { haAllowedPeers: '10.0.0.0/24' } })
     await world.startNameServer(1)

@@ -1,8 +1,10 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { testSeed } from '@apogee/base/testing'
 import { type BrokerDoubts, QueueChoice, queueOfKey } from './queue-choice.ts'
 
+const SEED = testSeed(20_261)
 const NO_DOUBTS: BrokerDoubts = {
   isDown: () => false,
   isAvoided: () => false,
@@ -63,8 +65,7 @@ test('a quiet broker is better than a slow one, that better than a dead one, and
 })
 
 test('property: whatever the doubts, a queue is chosen when there is one, and no doubtful one when there is another', () => {
-  const seed = Number(process.env['SEED'] ?? 20_261)
-  const prng = new Prng(seed)
+  const prng = new Prng(SEED)
   for (let round = 0; round < 2_000; round++) {
     const brokers = ['a', 'b', 'c', 'd'].slice(0, 1 + prng.below(4))
     const queues = queuesOf(Object.fromEntries(brokers.map((name) => [name, 1 + prng.below(5)])))
@@ -75,7 +76,7 @@ test('property: whatever the doubts, a queue is chosen when there is one, and no
     const { brokerName } = choice.next(queues, doubts(down, avoided, stuck), failed)!
     const doubtful = new Set([...down, ...avoided, ...stuck, failed])
     const isGood = (name: string): boolean => !doubtful.has(name)
-    equal(isGood(brokerName), brokers.some(isGood), `seed ${seed}, round ${round}`)
+    equal(isGood(brokerName), brokers.some(isGood), `seed ${SEED}, round ${round}`)
   }
 })
 

@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { testSeed } from '@apogee/base/testing'
 import { BATCH_MESSAGES_MAX, splitBatch } from './batch-split.ts'
 import { avoidMsOf, FaultStrategy } from './broker-health.ts'
 import {
@@ -9,6 +10,8 @@ import {
   pauseBeforeAttempt,
   sendStatusOf,
 } from './send-retry.ts'
+
+const SEED = testSeed(77)
 
 test('a batch is cut where the next message would not fit, and none is lost or turned', () => {
   deepEqual(splitBatch([], 10), [])
@@ -29,21 +32,20 @@ test('a batch is cut where the next message would not fit, and none is lost or t
 })
 
 test('property: frames follow each other without a gap, and one of several messages fits', () => {
-  const seed = Number(process.env['SEED'] ?? 77)
-  const prng = new Prng(seed)
+  const prng = new Prng(SEED)
   for (let round = 0; round < 1_000; round++) {
     const sizes = Array.from({ length: prng.below(30) }, () => prng.below(60))
     const maxBytes = 1 + prng.below(100)
     const frames = splitBatch(sizes, maxBytes)
     let next = 0
     for (const [from, to] of frames) {
-      equal(from, next, `seed ${seed}`)
-      ok(to > from, `seed ${seed}`)
+      equal(from, next, `seed ${SEED}`)
+      ok(to > from, `seed ${SEED}`)
       const bytes = sizes.slice(from, to).reduce((sum, size) => sum + size, 0)
-      ok(to === from + 1 || bytes <= maxBytes, `seed ${seed}`)
+      ok(to === from + 1 || bytes <= maxBytes, `seed ${SEED}`)
       next = to
     }
-    equal(next, sizes.length, `seed ${seed}`)
+    equal(next, sizes.length, `seed ${SEED}`)
   }
 })
 

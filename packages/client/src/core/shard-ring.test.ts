@@ -1,10 +1,13 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { testSeed } from '@apogee/base/testing'
 import { queueOfKey } from './queue-choice.ts'
 import { ShardRing } from './shard-ring.ts'
 import type { TopicRoute } from './topic-route.ts'
 import { topicRouteOf } from './topic-route.ts'
+
+const SEED = testSeed(8_121)
 
 /** `a4 b2- c2! d2-!`: a has 4 queues, b 2 without write permission, c 2 and no master (a slave is left), d both. */
 function route(text: string, orderTopicConf: string | null = null): TopicRoute {
@@ -129,8 +132,7 @@ test('a queue is found by broker and id, as the object that the route has', () =
 })
 
 test('property: while brokers die and return in any order, no key changes its queue', () => {
-  const seed = Number(process.env['SEED'] ?? 8_121)
-  const prng = new Prng(seed)
+  const prng = new Prng(SEED)
   const keys = Array.from({ length: 50 }, (_, i) => `key-${i}`)
   for (let round = 0; round < 300; round++) {
     const all = ['a', 'b', 'c', 'd'].map((name) => `${name}${1 + prng.below(4)}`)
@@ -145,7 +147,7 @@ test('property: while brokers die and return in any order, no key changes its qu
       const parts = all.filter(() => prng.below(3) > 0)
       const text = parts.map((part) => `${part}${['!', '-!', '', '', ''][prng.below(5)]}`).join(' ')
       ring.update(route(text))
-      deepEqual(keys.map(queueOf), before, `seed ${seed}, round ${round}, ${text}`)
+      deepEqual(keys.map(queueOf), before, `seed ${SEED}, round ${round}, ${text}`)
     }
   }
 })

@@ -1,8 +1,8 @@
-// Whole connections with random frames, which are cut anywhere. APOGEE_SEED is the first seed, and APOGEE_HTTP2_SEEDS the
-// number of seeds of each test.
+// Whole connections with random frames, which are cut anywhere.
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Logger, Prng, silentLogger } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import { simEnv } from '@apogee/env/sim'
 import { GrpcServer, type GrpcServerOptions } from './grpc-server.ts'
 import {
@@ -18,8 +18,7 @@ import { ManualSocket } from './testing/manual-socket.ts'
 import { mutate, RandomFrames } from './testing/random-frames.ts'
 import { block, type Frame, frame, framesOf, GREETING, MESSAGE } from './testing/raw-peer.ts'
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_HTTP2_SEEDS'] ?? 40)
+const SEEDS = seeds({ quick: 40, long: 400 })
 const { DATA, GOAWAY, HEADERS, RST_STREAM, WINDOW_UPDATE } = FrameType
 const { END_HEADERS, END_STREAM } = FrameFlag
 
@@ -153,9 +152,9 @@ function eachSeed(play: (random: Prng) => number): void {
     turns++
     ;(original.value as () => void).call(this)
   }
-  let seed = FIRST_SEED
+  let seed = SEEDS.first
   try {
-    for (; seed < FIRST_SEED + SEEDS; seed++) {
+    for (; seed < SEEDS.first + SEEDS.count; seed++) {
       turns = 0
       const frames = play(new Prng(seed))
       ok(turns <= 2 * frames, `${turns} turns of streams for ${frames} frames`)

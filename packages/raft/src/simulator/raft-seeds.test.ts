@@ -1,12 +1,11 @@
-// Groups of cores in random trouble: `npm run test:seeds` runs many more. APOGEE_SEED: the first seed; APOGEE_RAFT_SEEDS:
-// how many.
+// Groups of cores in random trouble: `npm run test:seeds` runs many more.
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { seeds } from '@apogee/base/testing'
 import { runHistory } from './history.ts'
 import { runSeeds } from './run-seeds.ts'
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_RAFT_SEEDS'] ?? 500)
+const SEEDS = seeds({ quick: 500, long: 100_000 })
 
 /** For each event, the number of seeds in which it must happen at least once on average. */
 const SEEN: Readonly<Record<string, number>> = {
@@ -34,14 +33,14 @@ const SEEN: Readonly<Record<string, number>> = {
 
 test('committed entries stay, and only one leader can prove that it leads, whatever happens', (t) => {
   const before = process.cpuUsage()
-  const counts = runSeeds(FIRST_SEED, SEEDS)
+  const counts = runSeeds(SEEDS.first, SEEDS.count)
   const { system, user } = process.cpuUsage(before)
   const cpuSeconds = Math.round((system + user) / 1000) / 1000
-  t.diagnostic(JSON.stringify({ seeds: SEEDS, cpuSeconds, ...Object.fromEntries(counts) }))
-  if (SEEDS < 100) return
+  t.diagnostic(JSON.stringify({ seeds: SEEDS.count, cpuSeconds, ...Object.fromEntries(counts) }))
+  if (SEEDS.count < 100) return
   for (const [what, every] of Object.entries(SEEN)) {
     const count = counts.get(what) ?? 0
-    ok(count * every >= SEEDS, `${what} were seen ${count} times only`)
+    ok(count * every >= SEEDS.count, `${what} were seen ${count} times only`)
   }
 })
 
@@ -51,5 +50,5 @@ test('a seed gives the same history each time', () => {
     runHistory(seed, {}, (line) => lines.push(line))
     return lines.join('\n')
   }
-  equal(scriptOf(FIRST_SEED), scriptOf(FIRST_SEED))
+  equal(scriptOf(SEEDS.first), scriptOf(SEEDS.first))
 })

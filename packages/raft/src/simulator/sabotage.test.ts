@@ -9,7 +9,8 @@ import { TermTable } from '../core/term-table.ts'
 import { runHistory } from './history.ts'
 import type { Sabotage } from './sim-node.ts'
 
-const SEEDS = Number(process.env['APOGEE_RAFT_SABOTAGE_SEEDS'] ?? 3000)
+/** Each mistake must be found within this many seeds. */
+const SEEDS = 3000
 
 /** Changes a member of a class for one test. */
 function plant(t: TestContext, target: object, name: string, value: PropertyDescriptor): void {

@@ -1,8 +1,8 @@
 import { deepEqual, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import { crashOptions } from '../testing/crash-workload.ts'
-import { seeds } from '../testing/replica-pair.ts'
 import {
   killed,
   makeWorld,
@@ -20,7 +20,7 @@ function rangeOf({ clock, disk }: World): { min: number; end: number } {
 }
 
 test('the log of a closed store ends where the next start finds its end, and nothing is changed', async () => {
-  for (const seed of seeds(1, 10)) {
+  await seeds({ quick: 10 }).each(async (seed) => {
     for (const isClean of [true, false]) {
       const prng = new Prng(seed)
       const it = new TestStore(makeWorld(seed), options)
@@ -39,5 +39,5 @@ test('the log of a closed store ends where the next start finds its end, and not
       again.store.open()
       deepEqual(range, { min: 0, end: again.store.maxPhysicalOffset })
     }
-  }
+  })
 })

@@ -1,10 +1,11 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ApogeeError, Prng } from '@apogee/base'
+import { byForm, seeds } from '@apogee/base/testing'
 import { processKill, SimClock, type SimDisk } from '@apogee/env/sim'
 import { TearingPrng } from '../testing/crash-enumeration.ts'
 import { crashOptions } from '../testing/crash-workload.ts'
-import { contentOf, seeds } from '../testing/replica-pair.ts'
+import { contentOf } from '../testing/replica-pair.ts'
 import {
   killed,
   makeWorld,
@@ -19,7 +20,7 @@ import { discardClosedLog, truncateClosedLog } from './truncate-closed-log.ts'
 const KEEP = `${ROOT}/diverged/123-456.log`
 const options = crashOptions('SYNC_FLUSH')
 /** Of so many steps of a cut one is crashed, the last always. `npm run test:seeds` crashes each. */
-const CRASH_EVERY = Number(process.env['APOGEE_CUT_CRASH_EVERY'] ?? 2)
+const CRASH_EVERY = byForm({ quick: 2, long: 1 })
 
 interface Before {
   world: World
@@ -135,7 +136,7 @@ async function checkLife(it: TestStore, below: Before['content'], about: string)
 }
 
 test('the log ends at the cut, everything derived follows, and the rest is kept aside', async () => {
-  for (const seed of seeds(1, 8)) {
+  await seeds({ quick: 8 }).each(async (seed) => {
     for (const clean of [true, false]) {
       const before = await madeStore(seed, clean)
       const prng = new Prng(seed)
@@ -153,7 +154,7 @@ test('the log ends at the cut, everything derived follows, and the rest is kept 
       )
       equal(await openAndCheck(before.world, before, about), at, about)
     }
-  }
+  })
 })
 
 test('the checkpoint of an Apache broker is not ahead of what was cut', async () => {
@@ -209,7 +210,7 @@ test('a disk that fails before the cut leaves the log as it was', async () => {
 test('a crash of a cut leaves a store that opens, with what was cut kept aside', async (t) => {
   let images = 0
   const ends = new Map<string, number>()
-  for (const seed of seeds(30, 2)) {
+  await seeds({ first: 30, quick: 2 }).each(async (seed) => {
     const before = await madeStore(seed, seed % 2 === 0)
     const { disk } = before.world
     const at = before.boundaries[10 + new Prng(seed).below(20)]!
@@ -233,7 +234,7 @@ test('a crash of a cut leaves a store that opens, with what was cut kept aside',
         images++
       }
     }
-  }
+  })
   t.diagnostic(`${images} images: ${JSON.stringify([...ends])}`)
   ok((ends.get('cut') ?? 0) > 20 && (ends.get('whole') ?? 0) > 50)
 })

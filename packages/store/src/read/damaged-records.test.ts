@@ -1,10 +1,11 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { testSeed } from '@apogee/base/testing'
 import { powerCut } from '@apogee/env/sim'
 import { killed, nextWorld, openNew, ROOT, type Sent, TestStore } from '../testing/store-fixture.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 40_100)
+const SEED = testSeed(40_100)
 const LOG = `${ROOT}/commitlog/00000000000000000000`
 const COUNT = 40
 

@@ -1,9 +1,10 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { testSeed } from '@apogee/base/testing'
 import { killed, openNew, ROOT, type Sent, TestStore } from '../testing/store-fixture.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 40_200)
+const SEED = testSeed(40_200)
 const COUNT = 300
 
 test('records that are read together are those that are read one by one, wherever they lie', async () => {

@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import { APPEND_UNAVAILABLE } from '../commit-log/commit-log-options.ts'
 import {
   contentOf,
@@ -11,7 +12,6 @@ import {
   pieceSizes,
   readRaw,
   reopened,
-  seeds,
   sendDrawn,
   settle,
   stream,
@@ -24,8 +24,7 @@ import {
   REPLICA_UNAVAILABLE,
 } from './log-replication.ts'
 
-/** `npm run test:seeds` has 16. */
-const SEEDS = Number(process.env['APOGEE_APPENDER_SEEDS'] ?? 4)
+const RUNS = { quick: 4, long: 16 }
 
 const MAGIC_BLANK = 0xcbd43194 | 0
 
@@ -41,7 +40,7 @@ function assertEqualLogs(pair: Pair, about: string): void {
 
 for (const flushDiskType of ['ASYNC_FLUSH', 'SYNC_FLUSH'] as const) {
   test(`${flushDiskType}: a log in any pieces gives the same files, queues and keys`, async () => {
-    for (const seed of seeds(100, SEEDS)) {
+    await seeds({ first: 100, ...RUNS }).each(async (seed) => {
       const prng = new Prng(seed)
       const storeHost = new Uint8Array(prng.chance(0.5) ? 4 : 16).fill(10)
       const pair = openPair(seed, { flushDiskType, storeHost })
@@ -52,11 +51,11 @@ for (const flushDiskType of ['ASYNC_FLUSH', 'SYNC_FLUSH'] as const) {
       assertEqualLogs(pair, `seed ${seed}`)
       ok(pair.master.world.disk.list('/data/store/commitlog').length > 3, 'several files')
       deepEqual(await keysOf(pair.slave, 160), await keysOf(pair.master, 160))
-    }
+    })
   })
 
   test(`${flushDiskType}: a slave that stops or is killed anywhere goes on where it ends`, async () => {
-    for (const seed of seeds(200, SEEDS)) {
+    await seeds({ first: 200, ...RUNS }).each(async (seed) => {
       const prng = new Prng(seed)
       let pair = openPair(seed, { flushDiskType })
       sendDrawn(pair.master, prng, 0, 120)
@@ -70,7 +69,7 @@ for (const flushDiskType of ['ASYNC_FLUSH', 'SYNC_FLUSH'] as const) {
         equal(replica.received, appended, 'no part of a record')
       }
       assertEqualLogs(pair, `seed ${seed}`)
-    }
+    })
   })
 }
 

@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import type { DiskCall } from '@apogee/env/sim'
 import {
   contentOf,
@@ -9,7 +10,6 @@ import {
   pieceSizes,
   readRaw,
   reopened,
-  seeds,
   sendDrawn,
   settle,
   stream,
@@ -38,7 +38,7 @@ test('a slave whose disk is slow is full at the limit, and says when it no longe
 })
 
 test('a full device takes back what it did not write, and the slave goes on when there is space', async () => {
-  for (const seed of seeds(10, 10)) {
+  await seeds({ first: 10, quick: 10 }).each(async (seed) => {
     const prng = new Prng(seed)
     const about = `seed ${seed}`
     const flushDiskType = prng.chance(0.5) ? 'SYNC_FLUSH' : 'ASYNC_FLUSH'
@@ -76,7 +76,7 @@ test('a full device takes back what it did not write, and the slave goes on when
     deepEqual(contentOf(slave), contentOf(master), about)
     const again = await reopened(slave, false)
     deepEqual(contentOf(again), contentOf(master), about)
-  }
+  })
 })
 
 test('a record that has come in part is forgotten when the device is full', async () => {

@@ -1,8 +1,9 @@
 import { deepEqual, equal, ok, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import { messageStoreDefaults } from '../options.ts'
-import { logBytes, readRaw, reopened, seeds, sendDrawn } from '../testing/replica-pair.ts'
+import { logBytes, readRaw, reopened, sendDrawn } from '../testing/replica-pair.ts'
 import { killed, openNew, TestStore } from '../testing/store-fixture.ts'
 
 const FILE = 8192
@@ -14,7 +15,7 @@ function wholeLog(it: TestStore): Buffer {
 }
 
 test('reads give what the files hold, from memory and from disk, in any pieces', async () => {
-  for (const seed of seeds(1, 6)) {
+  await seeds({ quick: 6 }).each(async (seed) => {
     const prng = new Prng(seed)
     let it = openNew(seed)
     sendDrawn(it, prng, 0, 150)
@@ -32,7 +33,7 @@ test('reads give what the files hold, from memory and from disk, in any pieces',
       equal(readRaw(it, written, 100).length, 0)
       it = await reopened(it, prng.chance(0.5))
     }
-  }
+  })
 })
 
 test('messages in memory are read at once, and a place that is not written or gone is refused', () => {
@@ -72,7 +73,7 @@ test('the log below its first file is ENOENT, and a disk that fails says so', as
 })
 
 test('boundaries are found from the start of the file', async () => {
-  for (const seed of seeds(20, 4)) {
+  await seeds({ first: 20, quick: 4 }).each(async (seed) => {
     const prng = new Prng(seed)
     const it = openNew(seed)
     const starts = new Set<number>()
@@ -93,7 +94,7 @@ test('boundaries are found from the start of the file', async () => {
     }
     const beyond = await it.resolve(it.store.replication.boundaryAtOrBelow(written + 5000))
     equal(beyond, written)
-  }
+  })
 })
 
 test('the last boundary before a damaged record is the answer', async () => {

@@ -1,5 +1,6 @@
 import { fail, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { runCount, testSeed } from '@apogee/base/testing'
 import type { DiskFile } from '@apogee/env'
 import type { SimDisk } from '@apogee/env/sim'
 import {
@@ -10,9 +11,9 @@ import {
   shrink,
 } from './crash-enumeration.ts'
 
-// APOGEE_CRASH_IMAGES: images in all (test:seeds: 6,000; a million is a night). APOGEE_CRASH_SEED: where to start.
-const images = Number(process.env['APOGEE_CRASH_IMAGES'] ?? 150)
-const firstSeed = Number(process.env['APOGEE_CRASH_SEED'] ?? 11)
+/** The number of images in all. A million takes a night. */
+const images = runCount({ quick: 150, long: 4000 })
+const firstSeed = testSeed(11)
 const IMAGES_PER_RUN = Math.min(1500, images / 2)
 
 let total = 0

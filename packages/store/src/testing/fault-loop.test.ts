@@ -1,19 +1,21 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { byForm, seeds } from '@apogee/base/testing'
 import type { DiskCall, DiskFault } from '@apogee/env/sim'
 import { NOT_STORED_DISK_FULL, STORED } from '../commit-log/ack-queue.ts'
 import { checkImage } from './crash-checker.ts'
 import { crashOptions, drawOps, type FlushDiskType, type Op, Workload } from './crash-workload.ts'
 import { makeWorld, type World } from './store-fixture.ts'
 
-// The k-th-call loop: one workload, run as often as it makes disk calls, and each time another call fails. Whatever fails,
-// no promise is broken: not before the end of the process, and not after the kill that follows. APOGEE_FAULT_EVERY: of so
-// many calls one fails (`npm run test:seeds`: each); APOGEE_FAULT_SEEDS: how many runs have several faults.
+// The k-th-call loop: one workload, run as often as it makes disk calls, and each time another call fails. Whatever
+// fails, no promise is broken: not before the end of the process, and not after the kill that follows.
 
 const SEED = 21
-const FAULT_EVERY = Number(process.env['APOGEE_FAULT_EVERY'] ?? 9)
-const FAULT_SEEDS = Number(process.env['APOGEE_FAULT_SEEDS'] ?? 30)
+/** Of so many calls, one fails. */
+const FAULT_EVERY = byForm({ quick: 9, long: 1 })
+/** The runs with several faults. */
+const FAULT_SEEDS = seeds({ quick: 30, long: 100 })
 const modes: readonly FlushDiskType[] = ['SYNC_FLUSH', 'ASYNC_FLUSH']
 const faults: readonly DiskFault[] = [
   { code: 'EIO' },
@@ -140,7 +142,7 @@ for (const flushDiskType of modes) {
 
   test(`${flushDiskType}: several faults at once, by seed`, async (t) => {
     let runs = 0
-    for (let seed = 1; seed <= FAULT_SEEDS; seed++) {
+    await FAULT_SEEDS.each(async (seed) => {
       const prng = new Prng(seed)
       const rate = [0.003, 0.01, 0.05][prng.below(3)]!
       const ops = drawOps(prng, 20).filter((op) => op.kind !== 'wait' || op.ms < 1000)
@@ -150,12 +152,8 @@ for (const flushDiskType of modes) {
         return { code, appliedBytes: prng.below(600) }
       })
       runs++
-      try {
-        await mustKeepPromises(outcome, flushDiskType)
-      } catch (error) {
-        throw new Error(`seed ${seed}`, { cause: error })
-      }
-    }
+      await mustKeepPromises(outcome, flushDiskType)
+    })
     t.diagnostic(`${runs} runs`)
   })
 }

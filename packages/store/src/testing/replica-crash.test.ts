@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { runCount } from '@apogee/base/testing'
 import { type DiskStep, processKill, SimClock, type SimDisk } from '@apogee/env/sim'
 import { TearingPrng } from './crash-enumeration.ts'
 import { crashOptions, type FlushDiskType } from './crash-workload.ts'
@@ -106,8 +107,8 @@ function check(
   return appended
 }
 
-/** In each history; `npm run test:seeds` has 45. */
-const CRASHES = Number(process.env['APOGEE_REPLICA_CRASHES'] ?? 15)
+/** In each history. */
+const CRASHES = runCount({ quick: 15, long: 45 })
 
 for (const flushDiskType of ['SYNC_FLUSH', 'ASYNC_FLUSH'] as const) {
   test(`${flushDiskType}: acknowledged bytes survive every crash of a slave, and the slave catches up`, async (t) => {

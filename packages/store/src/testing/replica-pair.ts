@@ -138,7 +138,3 @@ export function pieceSizes(prng: Prng): () => number {
   const most = [3, 40, 300, 5000][prng.below(4)]!
   return () => 1 + prng.below(most)
 }
-
-export function seeds(from: number, count: number): number[] {
-  return Array.from({ length: count }, (_, i) => from + i)
-}

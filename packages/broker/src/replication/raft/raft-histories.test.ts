@@ -1,23 +1,20 @@
-// Raft groups of whole brokers in random trouble. APOGEE_SEED: the first seed; APOGEE_GROUP_SEEDS: how many.
+// Raft groups of whole brokers in random trouble.
 import { ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { seeds } from '@apogee/base/testing'
 import { runRaftHistory } from './testing/raft-history.ts'
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_GROUP_SEEDS'] ?? 2)
+const SEEDS = seeds({ quick: 2, long: 15 })
 
 test('acknowledged messages are on all brokers of a group, whatever happens to the brokers', async (t) => {
   const total = new Map<string, number>()
   const startMs = performance.now()
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-    try {
-      const counts = await runRaftHistory(seed)
-      for (const [what, count] of counts) total.set(what, (total.get(what) ?? 0) + count)
-    } catch (error) {
-      throw new Error(`APOGEE_SEED=${seed}: ${(error as Error).message}`, { cause: error })
-    }
-  }
+  await SEEDS.each(async (seed) => {
+    const counts = await runRaftHistory(seed)
+    for (const [what, count] of counts) total.set(what, (total.get(what) ?? 0) + count)
+  })
   const seconds = Math.round(performance.now() - startMs) / 1000
-  t.diagnostic(JSON.stringify({ seeds: SEEDS, seconds, ...Object.fromEntries(total) }))
-  ok((total.get('acknowledged') ?? 0) > 50 * SEEDS, 'messages were acknowledged')
+  t.diagnostic(JSON.stringify({ seeds: SEEDS.count, seconds, ...Object.fromEntries(total) }))
+  if (SEEDS.isReplay) return
+  ok((total.get('acknowledged') ?? 0) > 50 * SEEDS.count, 'messages were acknowledged')
 })

@@ -1,11 +1,11 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import { ResponseCode } from '@apogee/protocol'
 import { type BrokerNode, ClusterWorld } from './testing/cluster-world.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 20_260)
-const RUNS = Number(process.env['APOGEE_SLAVE_SEEDS'] ?? 2)
+const SEEDS = seeds({ first: 20_260, quick: 2, long: 12 })
 const STEPS = 14
 const GROUPS = ['g', 'h']
 const TOPICS = ['t', 'u', 'v']
@@ -138,11 +138,7 @@ class History {
 }
 
 test('master and slave have the same tables in the end and lose no offset, whatever stops, returns and is cut off', async () => {
-  for (let seed = SEED; seed < SEED + RUNS; seed++) {
-    try {
-      await new History(seed).run()
-    } catch (error) {
-      throw new Error(`APOGEE_SEED=${seed}`, { cause: error })
-    }
-  }
+  await SEEDS.each(async (seed) => {
+    await new History(seed).run()
+  })
 })

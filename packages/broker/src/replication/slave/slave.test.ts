@@ -1,11 +1,12 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import { RequestCode, ResponseCode } from '@apogee/protocol'
 import type { BrokerConfigValues } from '../../config/config-table.ts'
 import { subscriptionGroup } from '../../subscription/subscription-group-config.ts'
 import { type BrokerNode, ClusterWorld } from './testing/cluster-world.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 4711)
+const SEED = testSeed(4711)
 
 interface Pair {
   cluster: ClusterWorld

@@ -1,10 +1,11 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import { DeleteSubscriptionGroupRequestHeader, RequestCode } from '@apogee/protocol'
 import { ReplicaPair } from '../testing/replica-pair.ts'
 import type { BrokerNode } from './testing/cluster-world.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 82_000)
+const SEED = testSeed(82_000)
 
 /** A pair with three messages in `orders`, of which the group `g` has consumed two. The master takes nothing back. */
 async function filledPair(seed: number): Promise<ReplicaPair & { events: string[] }> {

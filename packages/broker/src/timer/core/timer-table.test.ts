@@ -1,9 +1,10 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { testSeed } from '@apogee/base/testing'
 import { flagsOfInfo, sizeOfInfo, TimerTable, timerInfo } from './timer-table.ts'
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 5)
+const SEED = testSeed(5)
 
 test('the earliest entry comes first, whatever is added, removed and moved', () => {
   const prng = new Prng(SEED)

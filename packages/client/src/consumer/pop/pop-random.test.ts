@@ -2,15 +2,15 @@
 import { deepEqual } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { replayOf, runCount, seeds } from '@apogee/base/testing'
 import type { Producer } from '../../producer/producer.ts'
 import { startProducer } from '../../producer/start-producer.ts'
 import { brokerHost, clientHost } from '../../testing/client-world.ts'
 import { ConsumerWorld, TestLog } from '../../testing/consumer-world.ts'
 import { startConsumer } from '../start-consumer.ts'
 
-const ROUNDS = Number(process.env['APOGEE_POP_CLIENT_ROUNDS'] ?? 3)
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 7_802)
-const SEEDS = Number(process.env['APOGEE_POP_CLIENT_SEEDS'] ?? 1)
+const ROUNDS = runCount({ quick: 3, long: 8 })
+const SEEDS = seeds({ first: 7_802, quick: 1, long: 8 })
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f']
 const QUIET_MS = 120_000
 
@@ -96,8 +96,8 @@ async function disturb(world: ConsumerWorld, prng: Prng): Promise<string> {
   return `${['kill', 'pause', 'cut'][kind]} ${number} for ${forMs} ms`
 }
 
-for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-  test(`popped messages are handled, keys in their order, whoever dies or hangs (seed ${seed})`, async () => {
+for (const seed of SEEDS) {
+  test(`popped messages are handled, keys in their order, whoever dies or hangs (${replayOf(seed)})`, async () => {
     const prng = new Prng(seed)
     const world = new ConsumerWorld(seed)
     await world.start(2)

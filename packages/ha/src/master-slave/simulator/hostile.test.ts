@@ -1,10 +1,10 @@
-// A master of the simulator under attack at its replication port while an honest slave follows. APOGEE_SEED: where to
-// start; APOGEE_HA_HOSTILE_SEEDS: how many seeds.
+// A master of the simulator under attack at its replication port while an honest slave follows.
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import type { Socket } from '@apogee/env'
 import { HA_MASTER_MAGIC } from '@apogee/protocol'
 import { STORED } from '@apogee/store'
@@ -14,8 +14,7 @@ import { HaWorld } from './ha-world.ts'
 import { drawPlan, type HistoryPlan, memoryShape } from './history-plan.ts'
 import { makeMemoryLog } from './memory-node-log.ts'
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_HA_HOSTILE_SEEDS'] ?? 3)
+const SEEDS = seeds({ quick: 3, long: 30 })
 /** Connections that the master of a simulated world takes. */
 const CONNECTIONS_MAX = 8
 
@@ -122,28 +121,24 @@ async function assertHealthy(it: Besieged): Promise<void> {
 
 test('no stranger reads the log or acknowledges messages, and the slave follows on', async () => {
   const names = new Set<string>()
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-    try {
-      const it = new Besieged(seed, [...INSIDE, ...OUTSIDE])
-      await it.start()
-      await siege(it, 250)
-      await assertHealthy(it)
-      for (const name of it.names) names.add(name)
-    } catch (error) {
-      throw new Error(`APOGEE_SEED=${seed}: ${(error as Error).message}`, { cause: error })
-    }
-  }
-  if (SEEDS >= 12) deepEqual([...names].sort(), [...ATTACK_NAMES].sort())
+  await SEEDS.each(async (seed) => {
+    const it = new Besieged(seed, [...INSIDE, ...OUTSIDE])
+    await it.start()
+    await siege(it, 250)
+    await assertHealthy(it)
+    for (const name of it.names) names.add(name)
+  })
+  if (SEEDS.count >= 12) deepEqual([...names].sort(), [...ATTACK_NAMES].sort())
 })
 
 test('without a secret the attackers do receive the log, and the test finds them', async () => {
-  const it = new Besieged(FIRST_SEED, INSIDE, '')
+  const it = new Besieged(SEEDS.first, INSIDE, '')
   await it.start()
   await rejects(siege(it, 250), /an attacker|too few slaves hold/)
 })
 
 test('a slave that was cut off comes back in spite of a flood', async () => {
-  const it = new Besieged(FIRST_SEED, INSIDE)
+  const it = new Besieged(SEEDS.first, INSIDE)
   const { world } = it
   await it.start()
   for (let round = 0; round < 5; round++) {
@@ -165,7 +160,7 @@ test('a slave that was cut off comes back in spite of a flood', async () => {
 test('probes by the thousand leave neither memory nor timers behind', async () => {
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as () => void
-  const it = new Besieged(FIRST_SEED, [...INSIDE, ...OUTSIDE])
+  const it = new Besieged(SEEDS.first, [...INSIDE, ...OUTSIDE])
   await it.start()
   const heap: number[] = []
   for (let round = 0; round < 4; round++) {
@@ -183,7 +178,7 @@ test('probes by the thousand leave neither memory nor timers behind', async () =
 })
 
 test('a master that is none gets nothing into the log of a slave', async () => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+  await SEEDS.each(async (seed) => {
     const it = new Besieged(seed, INSIDE)
     const { prng, world } = it
     await it.start()
@@ -215,5 +210,5 @@ test('a master that is none gets nothing into the log of a slave', async () => {
     world.lead(slave, true)
     ok(await world.until(() => world.master.master!.inSyncReplicas === 2, 2000), `seed ${seed}`)
     ok(slave.isEqualTo(world.master))
-  }
+  })
 })

@@ -1,13 +1,12 @@
-// Pairs and trios over logs in memory, in random trouble: `npm run test:seeds` runs thousands. APOGEE_SEED:
-// the first seed; APOGEE_HA_SEEDS: how many.
+// Pairs and trios over logs in memory, in random trouble: `npm run test:seeds` runs thousands.
 import { ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { seeds } from '@apogee/base/testing'
 import { memoryShape } from './history-plan.ts'
 import { makeMemoryLog } from './memory-node-log.ts'
 import { runSeeds, tellSeeds } from './run-seeds.ts'
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_HA_SEEDS'] ?? 100)
+const SEEDS = seeds({ quick: 100, long: 4000 })
 
 /** For each event, the number of seeds in which it must happen at least once on average. */
 const SEEN: Readonly<Record<string, number>> = {
@@ -40,11 +39,11 @@ const SEEN: Readonly<Record<string, number>> = {
 test('through any trouble a slave holds a prefix of its master, and nothing is acknowledged before it is there', async (t) => {
   const startMs = performance.now()
   const options = { shape: memoryShape, makeLog: makeMemoryLog }
-  const result = await runSeeds({ firstSeed: FIRST_SEED, seeds: SEEDS, ...options })
+  const result = await runSeeds({ firstSeed: SEEDS.first, seeds: SEEDS.count, ...options })
   t.diagnostic(tellSeeds(result, performance.now() - startMs))
-  if (SEEDS < 1000) return
+  if (SEEDS.count < 1000) return
   for (const [what, every] of Object.entries(SEEN)) {
     const count = result.counts.get(what) ?? 0
-    ok(count * every >= SEEDS, `${what} was seen ${count} times only`)
+    ok(count * every >= SEEDS.count, `${what} was seen ${count} times only`)
   }
 })

@@ -1,10 +1,13 @@
 import { deepEqual } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { randomSeed } from '@apogee/base/testing'
 import { toArray } from '../../../testing/to-array.ts'
 import type { ShownMessage } from '../message-view.ts'
 import { type BacklogQueue, mergedBacklog } from './backlog.ts'
 import type { QueueTail } from './queue-tail.ts'
+
+const SEED = randomSeed()
 
 /** A queue in memory whose messages were stored at these times, read `page` at a time. */
 function queue(
@@ -58,8 +61,7 @@ test('messages that were stored after the end of the queue was read are left for
 })
 
 test('random queues: everything comes once, in order', async () => {
-  const seed = Date.now() % 1_000_000
-  const random = new Prng(seed)
+  const random = new Prng(SEED)
   for (let round = 0; round < 50; round++) {
     const lists = Array.from({ length: 1 + random.below(5) }, () => {
       let time = 0
@@ -68,7 +70,7 @@ test('random queues: everything comes once, in order', async () => {
     const queues = lists.map((times, place) => queue(`q${place}`, times, 1 + random.below(7)))
     const times = (await merged(queues)).map(([, time]) => time)
     const expected = lists.flat().sort((a, b) => a - b)
-    deepEqual(times, expected, `seed ${seed}, round ${round}`)
+    deepEqual(times, expected, `seed ${SEED}, round ${round}`)
   }
 })
 

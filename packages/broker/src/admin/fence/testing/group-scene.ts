@@ -1,4 +1,5 @@
 import { equal } from 'node:assert/strict'
+import { testSeed } from '@apogee/base/testing'
 import {
   CloneGroupOffsetRequestHeader,
   ConsumerSendMsgBackRequestHeader,
@@ -19,7 +20,7 @@ import { RetentionScene, type Shape } from '../../../testing/retention-scene.ts'
 
 export const SHAPES: readonly Shape[] = ['single', 'pair', 'group']
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 5100)
+const SEED = testSeed(5100)
 /** Offsets are saved only when an operation asks for it, so that a kill shows what the operation has left out. */
 const VALUES: Partial<BrokerConfigValues> = {
   messageDelayLevel: '1s 12s 2h',
