@@ -153,7 +153,7 @@ export class RocketMQ {
 
   /**
    * Closes all producers and consumers of this client, then its connections. It waits for running handlers and for
-   * sends that are under way. Further calls return the same promise.
+   * sends that are in flight. Further calls return the same promise.
    *
    * When closing a producer or consumer fails, the others and the connections are closed all the same, and then `close`
    * rejects with the first error. Offsets that could not be stored do not make it reject: they are an error in the log,
@@ -184,7 +184,7 @@ export class RocketMQ {
   }
 
   /**
-   * Keeps the process alive while `work` is under way. Timers of the client, for example of its attempts to connect, do
+   * Keeps the process alive while `work` runs. Timers of the client, for example of its attempts to connect, do
    * not do so by themselves.
    */
   private async holding<T>(work: () => Promise<T>): Promise<T> {

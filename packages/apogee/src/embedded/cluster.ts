@@ -45,7 +45,7 @@ export interface ClusterTopics {
 }
 
 /**
- * Time limit for the nodes of the cluster to find each other, ms of real time. Brokers retry a registration every 1 to
+ * Timeout for the nodes of the cluster to find each other, ms of real time. Brokers retry a registration every 1 to
  * 10 s.
  */
 const REGISTERED_MS = 15_000
@@ -77,7 +77,7 @@ export interface Cluster {
   /**
    * Clock, network, disk and random numbers of the cluster. A client made with
    * `new RocketMQ({ nameservers: cluster.nameservers, env: cluster.env })` lives in the cluster's time: its heartbeats,
-   * time limits and retries pass with `clock.advance`. Close such clients before the cluster, because `env` ends with it.
+   * timeouts and retries pass with `clock.advance`. Close such clients before the cluster, because `env` ends with it.
    */
   readonly env: Env
   /**

@@ -2,7 +2,7 @@ import { ApogeeError } from '@apogee/base'
 
 /** Options of `cluster.waitFor` and `cluster.inSync`. */
 export interface WaitOptions {
-  /** Time limit in ms of real time. Default 5,000. */
+  /** Timeout in ms of real time. Default 5,000. */
   timeoutMs?: number
   /** Name of what is waited for, in the message of the error. Default: `'the predicate'`, or the state of the slaves. */
   what?: string

@@ -85,7 +85,7 @@ export interface PoppedMessage<T = Buffer> extends ReceivedMessage<T> {
  * - `route-changed`: the brokers of a topic have changed. Without a route, `brokers` is empty.
  * - `broker-avoided`: a producer prefers other brokers for `forMs`.
  * - `rebalanced`: a consumer has got or lost queues of a topic. `queues` are those that it reads now.
- * - `queue-lost`: a consumer has given up a queue.
+ * - `queue-lost`: a consumer has released a queue.
  * - `read-failed`: a consumer gets no messages of `queue`, or of the whole topic when `queue` is null. It keeps trying.
  *   `error` says why, and its `retriable` whether waiting may help.
  * - `slow`: a message has been with its handler, or has not been acknowledged, for `waitingMs`.

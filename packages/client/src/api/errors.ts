@@ -41,7 +41,7 @@ export const ErrorCode = {
    */
   SEND_FAILED: 'RMQ_SEND_FAILED',
   /**
-   * No broker has confirmed the message within the time limit of the send. `mayBeStored` says whether a broker may have
+   * No broker has confirmed the message within the timeout of the send. `mayBeStored` says whether a broker may have
    * stored the message all the same.
    */
   SEND_TIMEOUT: 'RMQ_SEND_TIMEOUT',
@@ -61,7 +61,7 @@ export const ErrorCode = {
    * for a reply.
    */
   TOO_MANY_IN_FLIGHT: 'RMQ_TOO_MANY_IN_FLIGHT',
-  /** No reply to a request (`producer.request`) has come within its time limit. */
+  /** No reply to a request (`producer.request`) has come within its timeout. */
   REQUEST_TIMEOUT: 'RMQ_REQUEST_TIMEOUT',
   /** The half message of a transaction was not stored, or the local part of the transaction has thrown. */
   TRANSACTION_FAILED: 'RMQ_TRANSACTION_FAILED',

@@ -93,9 +93,9 @@ export interface RocketMQOptions {
   pingIdleMs?: number
   /** Time that a server has to react to a ping. After that the connection counts as broken and is closed. Default 3,000. */
   pingTimeoutMs?: number
-  /** Time limit for establishing a connection. Default 3,000. */
+  /** Timeout for establishing a connection. Default 3,000. */
   connectTimeoutMs?: number
-  /** Time limit for the answer of a server, for requests that have no time limit of their own. Default 3,000. */
+  /** Timeout for the answer of a server, for requests that have no timeout of their own. Default 3,000. */
   requestTimeoutMs?: number
   /**
    * How long `mq.consumer()` and the other methods that make producers and consumers keep trying to reach servers that
@@ -129,7 +129,7 @@ export interface SendOptions {
    * broker may have stored the message all the same.
    */
   signal?: AbortSignal
-  /** Time limit in ms for the send, with all its attempts. Default: `timeoutMs` of the producer. */
+  /** Timeout in ms for the send, with all its attempts. Default: `timeoutMs` of the producer. */
   timeoutMs?: number
   /**
    * Chooses the queue: messages with equal keys go to the same queue, where `runOrdered` handles them one after the
@@ -157,7 +157,7 @@ export interface ProducerOptions extends StartOptions {
   /** How often a failed send is tried again, within `timeoutMs`. Default 2. */
   retries?: number
   /**
-   * Time limit for one send with all its attempts. Default 3,000. While another broker could take a retry, an attempt
+   * Timeout for one send with all its attempts. Default 3,000. While another broker could take a retry, an attempt
    * gets only half of the time that is left. A broker that has not answered in time may have stored the message, so a
    * retry can store it twice.
    */
@@ -344,7 +344,7 @@ export interface ConsumerOptions<T = Buffer> extends StartOptions {
   /**
    * Time that a handler has for one call. After that its `signal` is aborted, and its message is sent back and comes
    * again later, so that a handler that hangs does not hold it for ever. With `runOrdered` only the `signal` is
-   * aborted, because nothing may overtake the message. Messages of `messages()` have no time limit. Default 900,000.
+   * aborted, because nothing may overtake the message. Messages of `messages()` have no timeout. Default 900,000.
    */
   consumeTimeoutMs?: number
   /** Strategy that shares the queues among the members of the group. Default 'AVG'. */

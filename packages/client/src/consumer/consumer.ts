@@ -140,7 +140,7 @@ export class Consumer<T = Buffer> {
     this.engine?.topicsChanged()
   }
 
-  /** Ends the subscription to a topic. The consumer gives up its queues; handlers that are running may finish. */
+  /** Ends the subscription to a topic. The consumer releases its queues; handlers that are running may finish. */
   unsubscribe(topic: string): void {
     if (this.context.subscriptions.delete(topic) !== null) this.engine?.topicsChanged()
   }

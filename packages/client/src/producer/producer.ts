@@ -114,7 +114,7 @@ export class Producer {
 
   /**
    * Sends a message and resolves to the reply of the consumer that handles it, which calls `producer.reply` or its
-   * counterpart in Java. `timeoutMs` is the time limit for the request and the reply together. Rejects with
+   * counterpart in Java. `timeoutMs` is the timeout for the request and the reply together. Rejects with
    * RMQ_REQUEST_TIMEOUT when no reply has come by then, and with the errors of `send`.
    */
   async request(
@@ -206,7 +206,7 @@ export class Producer {
   }
 
   /**
-   * Closes the producer: it accepts no more messages, waits for the sends under way, each until its time limit at most,
+   * Closes the producer: it accepts no more messages, waits for the sends in flight, each until its timeout at most,
    * and leaves its group. Further calls return the same promise.
    */
   close(): Promise<void> {

@@ -23,7 +23,7 @@ import {
  * not have throws CLUSTER_OPTION_INVALID.
  */
 export interface ClusterFaults {
-  /** Loses the request on its way: the server does nothing, and the sender runs into its time limit. */
+  /** Loses the request on its way: the server does nothing, and the sender times out. */
   drop(match: FaultMatch): FaultRule
   /**
    * Loses the reply: the server carries out the request, but the sender does not hear of it. A sender that tries again
@@ -44,11 +44,11 @@ export interface ClusterFaults {
    */
   cutConnections(match?: { broker?: string }): number
   /**
-   * Cuts the network between two sides. A side is a node (`'broker-a'`, `'namesrv-1'`), several nodes, or `'clients'`,
+   * Partitions the network between two sides. A side is a node (`'broker-a'`, `'namesrv-1'`), several nodes, or `'clients'`,
    * which means everything outside of the cluster. With `oneWay`, only what `from` sends does not arrive.
    *
    * As with TCP, nothing is lost: what is sent waits until the partition is healed. Until then connections stay, unless
-   * one of their ends closes them after a time-out, and new ones are not established. Throws CLUSTER_OPTION_INVALID for
+   * one of their ends closes them after a timeout, and new ones are not established. Throws CLUSTER_OPTION_INVALID for
    * an unknown node.
    */
   partition(from: Side, to: Side, options?: { oneWay?: boolean }): LinkFault
