@@ -277,7 +277,7 @@ export class ApogeeSession extends SlaveSession {
   }
 
   private readFailed(error: DiskError | null): void {
-    const message = `our own log could not be read: ${error?.message ?? 'nothing was read'}`
+    const message = `the commit log of this slave could not be read: ${error?.message ?? 'nothing was read'}`
     this.fail({ code: 'HA_READ_FAILED', message })
   }
 

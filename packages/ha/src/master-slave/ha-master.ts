@@ -132,14 +132,21 @@ export class HaMaster {
   private accept(socket: Socket): void {
     const address = formatAddress(socket)
     if (!this.allowed.allows(socket.remoteAddress)) {
-      const hint = 'haAllowedPeers lists the addresses, networks and names that may connect'
-      this.limited.warn('ha_peer_not_allowed', { code: 'HA_PEER_NOT_ALLOWED', address, hint })
+      this.limited.warn(
+        'ha_peer_not_allowed',
+        { code: 'HA_PEER_NOT_ALLOWED', address },
+        'A connection to the replication port was refused, because its address is not in haAllowedPeers',
+      )
       discardSocket(socket)
       return
     }
     if (this.sockets.size >= this.options.connectionsMax || this.stopped) {
       const { connectionsMax } = this.options
-      this.limited.warn('ha_too_many_connections', { address, connectionsMax })
+      this.limited.warn(
+        'ha_too_many_connections',
+        { address, connectionsMax },
+        'A connection to the replication port was refused, because the port has too many connections',
+      )
       discardSocket(socket)
       return
     }
@@ -168,14 +175,21 @@ export class HaMaster {
 
   private refused(peer: Peer, { code, message }: HaRefusal): void {
     const fields = { code, address: peer.address, protocol: peer.protocol, reason: message }
-    this.limited.warn('ha_peer_refused', fields)
+    this.limited.warn(
+      'ha_peer_refused',
+      fields,
+      'The master has refused a slave and closed its connection',
+    )
   }
 
   private follows(peer: Peer): void {
     const { address, protocol, identity, sent, mustReach } = peer
     const brokerId = identity?.brokerId ?? null
     const fields = { address, protocol, brokerId, offset: sent, behind: mustReach - sent }
-    this.deps.log.info({ event: 'ha_peer_follows', ...fields })
+    this.deps.log.info(
+      { event: 'ha_peer_follows', ...fields },
+      'A slave has connected and replicates the commit log',
+    )
     const saving = brokerId === null ? undefined : this.deps.onFollows?.(brokerId)
     if (saving === undefined) this.core.saved(peer)
     else void saving.then(() => this.saved(peer))
@@ -190,7 +204,10 @@ export class HaMaster {
   private logClosed(peer: Peer, error: Error | null): void {
     const gap = this.deps.replication.written - peer.acked
     const fields = { address: peer.address, ackOffset: peer.acked, gap }
-    this.deps.log.info({ event: 'ha_peer_closed', ...fields, cause: error?.message ?? null })
+    this.deps.log.info(
+      { event: 'ha_peer_closed', ...fields, cause: error?.message ?? null },
+      'A slave has disconnected',
+    )
   }
 
   private superseded(older: Peer): void {
@@ -245,7 +262,12 @@ export class HaMaster {
     this.loggedInSync = inSyncReplicas
     const isWarning = this.waitsForSlaves && !available
     const level = isWarning ? 'warn' : 'info'
-    this.deps.log[level]({ event: 'ha_in_sync', inSyncReplicas, before, available })
+    this.deps.log[level](
+      { event: 'ha_in_sync', inSyncReplicas, before, available },
+      isWarning
+        ? 'Too few replicas are in sync; sends are answered with SLAVE_NOT_AVAILABLE until a slave catches up'
+        : 'The number of replicas in sync has changed',
+    )
   }
 
   /**

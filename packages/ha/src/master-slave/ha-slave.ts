@@ -251,7 +251,7 @@ export class HaSlave {
   private serveTail(session: SlaveSession, bytes: Buffer): void {
     const closed = (error: Error | null): void => {
       this.tailServer = null
-      const message = error?.message ?? 'the master has taken back what it lacked'
+      const message = error?.message ?? 'the master has finished its tail recovery'
       this.ifCurrent(session, () => this.core.closed(message, this.nowMs))
     }
     this.core.tailRecoveryStarted(this.nowMs)
@@ -270,7 +270,10 @@ export class HaSlave {
 
   private diverged(at: number, end: number): void {
     const fields = { at, end, bytes: end - at, master: this.core.target?.address }
-    this.deps.log.warn({ event: 'ha_diverged', code: 'HA_DIVERGED', ...fields })
+    this.deps.log.warn(
+      { event: 'ha_diverged', code: 'HA_DIVERGED', ...fields },
+      "The commit log of this slave has diverged from the master's; the slave backs up the diverged tail and truncates it",
+    )
     this.endProgress()
     this.deps.onDiverged({ at, end })
   }
@@ -394,17 +397,18 @@ export class HaSlave {
     const { log, replication } = this.deps
     const master = this.core.target?.address ?? ''
     if (state === 'following' && this.reportedState !== 'following') {
-      log.info({ event: 'ha_follows', master, offset: replication.appended })
+      log.info(
+        { event: 'ha_follows', master, offset: replication.appended },
+        'This slave has connected to its master and replicates the commit log',
+      )
     }
     if (problem === null || isSameProblem(problem, this.reportedProblem)) return
-    const fields = {
-      event: 'ha_not_following',
-      code: problem.code,
-      reason: problem.message,
-      master,
-    }
-    if (problem.code === this.reportedProblem?.code) log.debug(fields)
-    else log.warn(fields)
+    const { code, message: reason } = problem
+    const level = code === this.reportedProblem?.code ? 'debug' : 'warn'
+    log[level](
+      { event: 'ha_not_following', code, reason, master },
+      'This slave does not replicate from its master, and falls behind until the cause is gone',
+    )
   }
 }
 

@@ -275,7 +275,8 @@ export class MasterConnection {
       this.isSilentlyAhead &&
       this.host.conflicts?.recoversTailFrom(this.peer.identity!.brokerId)
     ) {
-      const message = "the slave's log is longer, and the master restarts to take the rest"
+      const message =
+        "the slave's log is longer, and the master restarts to recover the missing tail"
       this.refuse({ code: 'HA_MASTER_BEHIND', message })
     } else if (older !== null) this.host.superseded(older)
   }
@@ -370,7 +371,10 @@ export class MasterConnection {
     const isGone = error?.code === 'ENOENT'
     const code = isGone ? 'HA_LOG_GONE' : 'HA_READ_FAILED'
     const what = error?.message ?? 'nothing was read'
-    this.refuse({ code, message: isGone ? `the log is not stored (any more): ${what}` : what })
+    this.refuse({
+      code,
+      message: isGone ? `the requested part of the commit log has been deleted: ${what}` : what,
+    })
   }
 
   private refuseMalformed({ detail }: Malformed): void {

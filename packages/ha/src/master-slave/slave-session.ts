@@ -110,7 +110,7 @@ export abstract class SlaveSession {
    */
   checkForDroppedBytes(): void {
     if (this.isOver || this.host.replication.replica.received >= this.received) return
-    const message = 'the store took back what it could not write'
+    const message = 'the store has discarded replicated records that it could not write to the disk'
     this.fail({ code: 'HA_STORE_UNAVAILABLE', message })
   }
 
@@ -162,12 +162,15 @@ export abstract class SlaveSession {
 
 function appendProblem(status: ReplicaStatus, offset: number, received: number): HaRefusal {
   if (status === REPLICA_GAP) {
-    const message = `the master sends from ${offset}, and the log here goes to ${received}`
+    const message = `the master sends from ${offset}, but the commit log of this slave ends at ${received}`
     return { code: 'HA_OFFSET_GAP', message }
   }
   if (status === REPLICA_MALFORMED) {
-    const message = `what the master sent at ${offset} is no record that follows at ${received}`
+    const message = `the bytes that the master sent at ${offset} are not a valid record for offset ${received}`
     return { code: 'HA_FRAME_MALFORMED', message }
   }
-  return { code: 'HA_STORE_UNAVAILABLE', message: 'the store takes nothing' }
+  return {
+    code: 'HA_STORE_UNAVAILABLE',
+    message: 'the store accepts no records: its disk is full, or it has failed or is closed',
+  }
 }

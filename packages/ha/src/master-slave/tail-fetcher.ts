@@ -175,7 +175,11 @@ export class TailFetcher {
     const { remoteAddress: address } = socket
     const isAllowed = this.allowed.allows(address)
     if (!isAllowed)
-      this.limited.warn('ha_peer_not_allowed', { code: 'HA_PEER_NOT_ALLOWED', address })
+      this.limited.warn(
+        'ha_peer_not_allowed',
+        { code: 'HA_PEER_NOT_ALLOWED', address },
+        'A connection to the replication port was refused, because its address is not in haAllowedPeers',
+      )
     // One slave is served at a time. The others are disconnected, and connect again after their retryMs.
     const isBusy = this.socket !== null || this.isRepairing
     if (!isAllowed || isBusy || this.done === null) {
@@ -318,7 +322,10 @@ export class TailFetcher {
     if (slave !== this.slave) return
     const { masterId: brokerId } = slave
     const { appended } = this.deps.replication
-    this.deps.log.info({ event: 'ha_tail_compared', brokerId, outcome, end: appended })
+    this.deps.log.info(
+      { event: 'ha_tail_compared', brokerId, outcome, end: appended },
+      "Tail recovery has compared the commit log of this master with a slave's",
+    )
     if (outcome === 'held') this.deps.onHeld?.(sourceOf(slave, this.socket))
     this.disconnect()
     this.recordOutcome(brokerId, outcome)

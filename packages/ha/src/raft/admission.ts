@@ -34,7 +34,7 @@ interface AdmissionDeps {
 }
 
 const ELECTED_IN_DOUBT =
-  'most members have lost their stores: the group goes on with the log of this node, the best one that is left. Messages that only the lost stores had are gone'
+  'Most members have lost their stores; the Raft group continues with the commit log of this member, the most recent one left, and messages that only the lost stores had are gone'
 
 /** Draws from the greetings of the other nodes whether this node's store may take its full part in the group. */
 export class Admission {
@@ -81,7 +81,7 @@ export class Admission {
     if (!isDoubtful || !isNew || !members.voters.includes(this.options.id)) return null
     const id = Object.keys(this.options.peers).find((one) => !members.voters.includes(one))
     if (id === undefined) return null
-    return `${id} is in dLegerPeers, but no voter in the part of the log that this node has copied`
+    return `${id} is in dLegerPeers, but is not a voter in the part of the commit log that this member has copied`
   }
 
   /** Another node has answered this node's greeting, and was admitted. */
@@ -120,6 +120,6 @@ export class Admission {
     this.bootstrap.check(nowMs)
     this.problems.logWait(nowMs)
     const better = this.deferral.preferred(nowMs, (id) => peers.clientAddress(id) !== null)
-    return better === null ? null : `${better} has a more recent log`
+    return better === null ? null : `${better} has a more recent commit log`
   }
 }

@@ -4,8 +4,6 @@ import { type RaftLog, REPLICA_OK } from '@apogee/store'
 import { isApart, summaryOf } from './log-summary.ts'
 import type { RaftRecords } from './raft-records.ts'
 
-const NOT_TAKEN = 'this node falls behind until its log takes messages again'
-
 interface FollowerLogDeps {
   readonly core: RaftCore
   readonly raftLog: RaftLog
@@ -67,7 +65,10 @@ export class FollowerLog {
     const { stored } = replication
     const level = stored === this.storedAtRefusal ? 'debug' : 'warn'
     this.storedAtRefusal = stored
-    log[level]({ event: 'raft_bytes_not_taken', offset, status }, NOT_TAKEN)
+    log[level](
+      { event: 'raft_append_failed', offset, status },
+      'The store rejected records from the leader; this member falls behind until the store accepts them again',
+    )
   }
 
   /** Removes everything from `to` on, which the group does not have. */
@@ -80,7 +81,10 @@ export class FollowerLog {
       diverged({ at: to, end: appended })
       return
     }
-    log.warn({ event: 'raft_log_cut', at: to, bytes: appended - to })
+    log.warn(
+      { event: 'raft_log_truncated', at: to, bytes: appended - to },
+      "This member truncates uncommitted records that conflict with the leader's commit log",
+    )
     this.truncateNow(to)
   }
 
@@ -101,7 +105,7 @@ export class FollowerLog {
     if (appended === minOffset) {
       if (records.saveTermsAndMembers()) replica.startAt(offset)
     } else if (core.leader === null || !isCompared(core.leader)) {
-      const message = `the group has deleted what follows offset ${appended}, where the log of this node ends, and its leader runs a version that cannot prove that both belong together: upgrade the leader, or start this broker with an empty store`
+      const message = `the Raft group has deleted the records after offset ${appended}, where the commit log of this member ends, and the leader runs a version that cannot prove that both stores belong together: upgrade the leader, or start this broker with an empty store`
       failed(new ApogeeError('RAFT_TOO_FAR_BEHIND', message))
     } else {
       // The doubt is saved first, and with the terms of the old log: a crash may leave any part of that log.

@@ -125,13 +125,13 @@ export function mismatchOf(
   own: Omit<NodeGreeting, 'nonce'>,
   other: NodeGreeting,
 ): { code: string; message: string } | null {
-  const about = `${other.id} of group ${other.group}`
+  const about = `${other.id} of Raft group ${other.group}`
   if (other.version !== own.version) {
-    const message = `${about} speaks version ${other.version}, and ${own.id} version ${own.version}`
+    const message = `${about} speaks version ${other.version} of the Raft protocol, and ${own.id} version ${own.version}`
     return { code: 'RAFT_VERSION_MISMATCH', message }
   }
   if (other.group !== own.group) {
-    const message = `${about} asks for group ${own.group}: dLegerGroup must be the same everywhere`
+    const message = `${about} has reached a member of Raft group ${own.group}: dLegerGroup must be the same everywhere`
     return { code: 'RAFT_GROUP_MISMATCH', message }
   }
   if (other.cluster !== undefined && other.cluster !== own.cluster) {
@@ -143,6 +143,6 @@ export function mismatchOf(
     return { code: 'RAFT_NAME_MISMATCH', message }
   }
   if (other.fileSize === own.fileSize) return null
-  const message = `${about} has log files of ${other.fileSize} bytes, and ${own.id} of ${own.fileSize}: mappedFileSizeCommitLog must be the same everywhere`
+  const message = `${about} has commit log files of ${other.fileSize} bytes, and ${own.id} of ${own.fileSize}: mappedFileSizeCommitLog must be the same everywhere`
   return { code: 'RAFT_FILE_SIZE_MISMATCH', message }
 }

@@ -5,10 +5,10 @@ import { isBehind } from './log-summary.ts'
 import type { PersistentState } from './state-files.ts'
 
 const STORE_LOST =
-  'this node had another store before: it does not count for a majority until it has everything from the others'
+  'This member has lost its previous store; it does not count towards a quorum until it has caught up'
 
 const STORE_OLDER =
-  'this store was restored from a backup, or has lost synced writes: the node does not count for a majority until it has everything from the others'
+  'The store was restored from a backup or has lost synced writes; this member does not count towards a quorum until it has caught up'
 
 interface KnownStoresDeps {
   readonly core: RaftCore
@@ -113,11 +113,11 @@ export class KnownStores {
     // Another store that started after this process belongs to a second broker with this id, and not to this one's past.
     const isPast = isSameStore || startBefore < starts.at(-1)!
     if (isPast && startBefore > starts[0]! && !starts.includes(startBefore)) {
-      return `this store does not know its start at ${new Date(startBefore).toISOString()}`
+      return `the peer remembers a start that this store has no record of, at ${new Date(startBefore).toISOString()}`
     }
     const own = { term: core.terms.at(-1)?.term ?? 0, end: core.end }
     if (!isSameStore || acknowledged === undefined) return null
     if (own.end >= acknowledged.end && !isBehind(own, acknowledged)) return null
-    return `this node had acknowledged the log up to offset ${acknowledged.end}`
+    return `this member had acknowledged the commit log up to offset ${acknowledged.end}, and no longer has all of it`
   }
 }

@@ -74,16 +74,20 @@ export class LeaderFitness {
       this.movedMs = nowMs
     }
     if (group.role === 'follower' && group.leader !== null) this.followedMs = nowMs
-    if (this.log.isStuck) return 'its log takes nothing'
-    if (nowMs > this.movedMs + HANG_MS) return 'its disk hangs'
+    if (this.log.isStuck) return 'the commit log of this member accepts no writes'
+    if (nowMs > this.movedMs + HANG_MS)
+      return 'the disk of this member has stopped completing writes'
     if (nowMs < this.defersUntilMs && !this.slowDisk.isLeaderless(nowMs)) {
-      return 'its disk does not give back a part of the log that another node needs'
+      return 'this member cannot read a part of the commit log that another member needs'
     }
-    if (this.slowDisk.isTooSlow) return 'its disk is much slower than those of the others'
+    if (this.slowDisk.isTooSlow)
+      return 'the disk of this member is much slower than those of the others'
     // A nearly full leader stays fit, because it still serves consumers. It hands over when a follower has room.
     const defers = group.role === 'follower' && nowMs < this.followedMs + SHORT_OF_ROOM_MS
-    if (defers && this.log.isShortOfRoom) return 'its disk is nearly full'
+    if (defers && this.log.isShortOfRoom) return 'the disk of this member is nearly full'
     const leavesToOthers = this.log.lacksRecords && nowMs <= this.startedMs + REPAIR_MS
-    return leavesToOthers ? 'its log lacks messages' : null
+    return leavesToOthers
+      ? 'the commit log of this member has damaged records that await repair'
+      : null
   }
 }

@@ -133,7 +133,7 @@ export class PeerLink {
         this.isConnected = true
         this.wasReached = true
         this.timer = env.clock.after(GREETING_TIMEOUT_MS, () => {
-          if (!this.isReady) this.fail('RAFT_GREETING_LATE', 'it has not shown who it is')
+          if (!this.isReady) this.fail('RAFT_GREETING_LATE', 'the handshake has timed out')
         })
         socket.write(encodeHaFrame(HaFrameType.NODE_HELLO, 0, hello))
       },
@@ -143,7 +143,7 @@ export class PeerLink {
         this.pump()
       },
       closed: (error) => {
-        if (socket === this.socket) this.closed(error?.message ?? 'it closed the connection')
+        if (socket === this.socket) this.closed(error?.message ?? 'the peer closed the connection')
       },
     }
   }
@@ -200,7 +200,7 @@ export class PeerLink {
     const nowMs = this.host.env.clock.monotonicMs()
     if (this.waitingSinceMs < 0) this.waitingSinceMs = nowMs
     else if (nowMs - this.waitingSinceMs > SILENT_MS) {
-      this.fail('RAFT_PEER_SILENT', 'it gives no sign of life')
+      this.fail('RAFT_PEER_SILENT', `the peer has sent no heartbeat for ${SILENT_MS} ms`)
       return
     }
     this.queue.push(message)
@@ -237,7 +237,7 @@ export class PeerLink {
         continue
       }
       if (reader.type !== HaFrameType.NODE_WELCOME || this.isReady) {
-        return this.fail('RAFT_FRAME_UNEXPECTED', `frame ${reader.type}`)
+        return this.fail('RAFT_FRAME_UNEXPECTED', `a frame of type ${reader.type} was not expected`)
       }
       if (!this.handleWelcome(reader.payload, sent)) return
     }
@@ -256,12 +256,12 @@ export class PeerLink {
     const mismatch = mismatchOf(this.host.greeting(), other)
     const isOther = other.id !== this.id
     if (mismatch !== null || isOther) {
-      const message = `at its address is ${other.id}: dLegerPeers must be the same everywhere`
+      const message = `${other.id} answers at the address of ${this.id}: dLegerPeers must be the same everywhere`
       this.fail(mismatch?.code ?? 'RAFT_PEER_MISMATCH', mismatch?.message ?? message)
       return false
     }
     if (!isSameProof(proof, haProof(sharedSecret, 'accepting node', greetings))) {
-      this.fail('RAFT_PROOF_WRONG', 'it has another haSharedSecret')
+      this.fail('RAFT_PROOF_WRONG', `${this.id} has a different haSharedSecret`)
       return false
     }
     const own = encodeHaFrame(
@@ -334,7 +334,10 @@ export class PeerLink {
   private logProblem(code: string, message: string): void {
     if (this.problem === code) return
     this.problem = code
-    this.host.log.warn({ event: 'raft_peer_not_reached', code, peer: this.id, reason: message })
+    this.host.log.warn(
+      { event: 'raft_peer_connection_failed', code, peer: this.id, reason: message },
+      'The connection to another member of the Raft group failed; this member keeps reconnecting',
+    )
   }
 
   private closed(reason: string): void {

@@ -21,6 +21,8 @@ const GREETING_TIMEOUT_MS = 5000
 /** Messages of another node are answered with a heartbeat at most this often, which shows that node that they arrive. */
 export const HEARTBEAT_MS = 200
 
+const REFUSED = 'A connection to the Raft port was refused and closed'
+
 interface PeerPortOptions {
   readonly host: string
   readonly port: number
@@ -85,16 +87,18 @@ export class PeerPort {
     const { remoteAddress: address } = socket
     const isAllowed = this.options.isAllowed(address)
     if (!isAllowed || this.sockets.size >= CONNECTIONS_MAX) {
-      const hint =
-        'dLegerPeers and haAllowedPeers say who may connect; their names are resolved again now'
+      const reason = isAllowed
+        ? `the Raft port has ${CONNECTIONS_MAX} connections already`
+        : 'the address is in neither dLegerPeers nor haAllowedPeers; their host names are resolved again now'
       const code = isAllowed ? 'RAFT_TOO_MANY_CONNECTIONS' : 'RAFT_PEER_NOT_ALLOWED'
-      this.limited.warn('raft_peer_refused', { code, address, hint })
+      this.limited.warn('raft_peer_refused', { code, address, reason }, REFUSED)
       discardSocket(socket)
       return
     }
     this.sockets.add(socket)
     new PeerSession(socket, this.host, this.options, {
-      refused: (code, reason) => this.limited.warn('raft_peer_refused', { code, address, reason }),
+      refused: (code, reason) =>
+        this.limited.warn('raft_peer_refused', { code, address, reason }, REFUSED),
       known: (hello) => {
         const { id } = hello
         const before = this.current.get(id)
@@ -139,7 +143,7 @@ class PeerSession {
     this.events = events
     const read = (bytes: Buffer): void => this.read(bytes)
     const timer = host.env.clock.after(GREETING_TIMEOUT_MS, () => {
-      if (this.id === null) this.refuse('RAFT_GREETING_LATE', 'it has not shown who it is')
+      if (this.id === null) this.refuse('RAFT_GREETING_LATE', 'the handshake has timed out')
     })
     socket.events = {
       data: read,
@@ -196,7 +200,7 @@ class PeerSession {
     } else if (type === HaFrameType.NODE_HELLO && this.id !== null) this.announced(payload)
     else if (type === HaFrameType.NODE_HELLO && !this.isGreeted) this.helloRead(payload)
     else if (type === HaFrameType.NODE_PROOF && this.greetings !== null) this.proofRead(payload)
-    else this.refuse('RAFT_FRAME_UNEXPECTED', `frame ${type}`)
+    else this.refuse('RAFT_FRAME_UNEXPECTED', `a frame of type ${type} was not expected`)
   }
 
   /** See PeerLink.announce. */
@@ -215,7 +219,7 @@ class PeerSession {
     if (!this.options.isPeer(hello.id)) {
       if (hello.id !== own.id && hello.log !== undefined)
         this.host.admission.problems.unknownPeerGreeted(hello)
-      const message = `${hello.id} is no member of the group, as ${own.id} knows it`
+      const message = `${hello.id} is not among the members of the Raft group that ${own.id} knows`
       return this.refuse(PEER_UNKNOWN, message)
     }
     // A second broker with a member's id, as after a broker.conf was copied, must not replace that member's connection.
@@ -251,7 +255,7 @@ class PeerSession {
     const { id } = peer
     const expected = haProof(this.host.sharedSecret, 'connecting node', this.greetings!)
     if (!isSameProof(payload, expected)) {
-      return this.refuse('RAFT_PROOF_WRONG', `${id} has another haSharedSecret`)
+      return this.refuse('RAFT_PROOF_WRONG', `${id} has a different haSharedSecret`)
     }
     this.id = id
     this.events.known(peer)

@@ -38,6 +38,6 @@ test('a node whose id is the name of a property that all objects have is no memb
     closed() {},
   }
   world.clock.runFor(1000)
-  const message = 'constructor is no member of the group, as n0 knows it'
+  const message = 'constructor is not among the members of the Raft group that n0 knows'
   deepEqual(codes, [{ code: 'RAFT_PEER_UNKNOWN', message }])
 })

@@ -231,8 +231,9 @@ export class Peers {
    */
   leadershipObstacle(end: number, isApart: () => boolean): string | null {
     for (const { ahead, id, hasDivergedLog, isOutdated } of this.links.values()) {
-      if (ahead > end && !isOutdated) return `${id} has messages that this node lacks`
-      if (hasDivergedLog && isApart()) return `${id} has other messages than this node`
+      if (ahead > end && !isOutdated) return `${id} has messages that this member lacks`
+      if (hasDivergedLog && isApart())
+        return `the commit log of ${id} has diverged from that of this member`
     }
     return null
   }

@@ -29,10 +29,10 @@ import { RoleLog } from './role-log.ts'
 import { transfereeOf } from './transferee.ts'
 
 const DOUBTFUL =
-  'the log may lack what was synced: until it has that from the others, all must agree on a leader'
+  'The commit log may have lost synced records; until this member has caught up, its vote counts only in a unanimous election'
 
-const WAITS =
-  'messages would be lost if this node led the group: it waits for the other one. If that is lost for good, start this node again, without it in dLegerPeers if it is no member'
+const ELECTION_DEFERRED =
+  'This member does not stand for election, because messages that another member has would be lost; it waits for that member'
 
 /**
  * A running node of a Raft group: drives the core (RaftCore), which decides. The core's actions go to the log (FollowerLog,
@@ -285,7 +285,10 @@ export class RaftNode implements NodeHost {
     const { clientAddress } = greeting
     this.others.connected(id, greeting)
     this.admission.welcomed(greeting)
-    this.log.info({ event: 'raft_peer_reached', peer: id, clientAddress })
+    this.log.info(
+      { event: 'raft_peer_reached', peer: id, clientAddress },
+      'This member has connected to another member of the Raft group',
+    )
     this.run(() => this.checkFitness())
     this.deps.changed()
   }
@@ -317,7 +320,10 @@ export class RaftNode implements NodeHost {
   }
 
   readFailed(id: NodeId, offset: number, error: DiskError): void {
-    this.log.warn({ event: 'raft_log_not_read', peer: id, offset, err: error })
+    this.log.warn(
+      { event: 'raft_log_read_failed', peer: id, offset, err: error },
+      'The commit log could not be read for another member, which falls behind until the read succeeds',
+    )
     // With ENOENT, retention has deleted the file just now.
     if (error.code !== 'ENOENT' && isBadPlace(error)) this.fitness.readFailed(this.nowMs)
   }
@@ -372,7 +378,10 @@ export class RaftNode implements NodeHost {
     if (members === this.members) return
     this.members = members
     const { learners, voters } = members
-    this.log.info({ event: 'raft_members', voters, learners })
+    this.log.info(
+      { event: 'raft_members', voters, learners },
+      'The members of the Raft group have changed',
+    )
     // A node that copies an old part of the log finds old members there, among which its leader may not be.
     const { end, heardCommit, leader } = this.core
     this.others.applyMembers(members, heardCommit > end ? leader : null)
@@ -491,11 +500,14 @@ export class RaftNode implements NodeHost {
     const deferral = this.admission.check(this.nowMs)
     this.isDeferring = deferral !== null
     const hindrance = obstacle ?? deferral
-    const problem = isGone ? 'it stops' : (this.fitness.problem(this.nowMs, core) ?? hindrance)
+    const problem = isGone
+      ? 'this member is shutting down'
+      : (this.fitness.problem(this.nowMs, core) ?? hindrance)
     core.setFit(problem === null, this.nowMs, problem ?? '')
     if (obstacle === this.loggedObstacle) return
     this.loggedObstacle = obstacle
-    if (obstacle !== null) this.log.info({ event: 'raft_waits', reason: obstacle }, WAITS)
+    if (obstacle !== null)
+      this.log.info({ event: 'raft_election_deferred', reason: obstacle }, ELECTION_DEFERRED)
   }
 
   private lead(): void {

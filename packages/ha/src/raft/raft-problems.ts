@@ -81,13 +81,13 @@ export class RaftProblems {
     const { addresses = {}, voters } = core.members
     if (bootstrap.isWaiting && !bootstrap.hasSeenData) {
       const add = addMemberCommand(this.name, this.id, addresses[this.id] ?? '')
-      const message = `${this.id} has an empty store, and founds a group only when all members say that they are new. It waits for ${bootstrap.waitsFor}. Start them; if the group is new and must begin without them, set dLegerBootstrap=true; if the group exists without ${this.id}, run ${add}`
+      const message = `${this.id} has an empty store, and bootstraps a Raft group only when all members report an empty store. It waits for ${bootstrap.waitsFor}. Start them; if the Raft group is new and must start without them, set dLegerBootstrap=true; if it exists without ${this.id}, run ${add}`
       return { code: 'RAFT_BOOTSTRAP_WAITING', message }
     }
     const away = voters.filter((id) => id !== this.id && peers.clientAddress(id) === null)
     if (away.length === 0) return null
     const names = away.map((id) => `${id} at ${addresses[id]}`).join(', ')
-    const message = `${this.id} may lack messages that it had acknowledged, so the election needs more members: start ${names}. Start a member whose disk is lost with an empty store. When all members run, the best log that is left wins`
+    const message = `${this.id} may lack messages that it had acknowledged, so the election needs more members: start ${names}. Start a member whose disk is lost with an empty store. When all members run, the one with the most recent commit log is elected`
     return { code: 'RAFT_MEMBERS_AWAITED', message }
   }
 
@@ -97,14 +97,17 @@ export class RaftProblems {
     if (wait === null || wait.message === this.loggedWait) return
     if (nowMs < this.startedMs + QUIET_MS) return
     this.loggedWait = wait.message
-    this.deps.log.warn({ event: 'raft_waits_for_members', code: wait.code }, wait.message)
+    this.deps.log.warn(
+      { event: 'raft_waits_for_members', code: wait.code, reason: wait.message },
+      'The Raft group cannot elect a leader until more members are running',
+    )
   }
 
   /** A node that is no member has greeted this one. With an empty log, it is a new broker that nobody has added. */
   unknownPeerGreeted({ id, log, members = {} }: NodeGreeting): void {
     if (log === undefined || !isEmpty(log) || !Object.hasOwn(members, id)) return
     const add = addMemberCommand(this.name, id, members[id]!)
-    const message = `${id} runs with an empty store, but is no member of the group, and an edit of its own dLegerPeers does not make it one: run ${add}, or stop it`
+    const message = `${id} runs with an empty store, but is not a member of the Raft group, and editing its own dLegerPeers does not add it: run ${add}, or stop it`
     this.refuse(id, { code: 'RAFT_JOIN_REFUSED', message })
   }
 
@@ -117,7 +120,10 @@ export class RaftProblems {
     const { code, message } = refusal
     if (!refused.has(peer)) {
       if (refused.size >= REFUSED_MAX) return
-      log.error({ event: 'raft_peer_refused', code, peer }, message)
+      log.error(
+        { event: 'raft_member_rejected', code, peer, reason: message },
+        'A broker that does not belong to this Raft group tries to take part in it, and is rejected',
+      )
     }
     refused.set(peer, { code, message, untilMs: nowMs + REFUSED_MS })
   }

@@ -36,7 +36,7 @@ export class RaftRecords {
       this.deps.persistent.save(...state)
       return true
     } catch (cause) {
-      const message = `the vote of this node cannot be kept: ${(cause as Error).message}`
+      const message = `the Raft state (term, vote and members) could not be saved: ${(cause as Error).message}`
       this.deps.failed(new ApogeeError('RAFT_STATE_NOT_SAVED', message, { cause }))
       return false
     }
@@ -59,7 +59,7 @@ export class RaftRecords {
     if (!this.saveTermsAndMembers([...core.terms, { term, from: appended }])) return
     const about = JSON.stringify({ term, leader, voters: core.members.voters })
     if (raftLog.append(Buffer.from(`term\n${about}`))) return
-    core.setFit(false, nowMs, 'its log takes nothing')
+    core.setFit(false, nowMs, 'the commit log of this member accepts no writes')
   }
 
   /** Appends a change of the members. When the log takes nothing, the core asks for the change again later. */

@@ -20,6 +20,9 @@ export class RoleLog {
     const isNews = leader !== null || !this.leaderless.has(change)
     if (leader === null) this.leaderless.add(change)
     else this.leaderless.clear()
-    this.log[isNews ? 'info' : 'debug']({ event: 'raft_role', ...line })
+    this.log[isNews ? 'info' : 'debug'](
+      { event: 'raft_role', ...line },
+      'The role, term or leader of this member has changed',
+    )
   }
 }

@@ -112,11 +112,12 @@ export class Leadership {
 
   /** Does what is due. Returns why the term must end; null: it goes on. */
   tick(nowMs: number): string | null {
-    if (nowMs >= this.checkQuorumAtMs) return 'no majority was heard'
+    if (nowMs >= this.checkQuorumAtMs) return 'no quorum has answered within the election timeout'
     if (this.transfer !== null && nowMs >= this.transfer.untilMs) {
       // The node that was asked to take over may still win an election at any time: this
       // leader can never rely on a lease again.
-      if (this.transfer.isAsked) return `${this.transfer.to} did not take over in time`
+      if (this.transfer.isAsked)
+        return `${this.transfer.to} has not completed the leadership transfer in time`
       this.transfer = null
     }
     const successor = this.transferTarget(nowMs)
@@ -168,13 +169,19 @@ export class Leadership {
   transferTo(to: NodeId, nowMs: number): Refusal | null {
     const { current } = this.state.members
     if (!current.voters.includes(to)) {
-      return { code: 'RAFT_NOT_A_VOTER', message: `${to} is no voter of this group` }
+      return { code: 'RAFT_NOT_A_VOTER', message: `${to} is not a voter of this Raft group` }
     }
     if (to === this.state.options.id || this.transfer !== null) {
-      return { code: 'RAFT_TRANSFER_NEEDLESS', message: `${to} leads already, or will soon` }
+      return {
+        code: 'RAFT_TRANSFER_NEEDLESS',
+        message: `${to} is the leader already, or a leadership transfer is in progress`,
+      }
     }
     if (!this.isFit(to)) {
-      return { code: 'RAFT_NOT_FIT', message: `${to} cannot lead at the moment: see its log` }
+      return {
+        code: 'RAFT_NOT_FIT',
+        message: `${to} cannot lead at the moment: see its log output`,
+      }
     }
     this.transfer = { to, untilMs: nowMs + this.state.options.electionMs, isAsked: false }
     this.maybeSendTakeOver(nowMs)

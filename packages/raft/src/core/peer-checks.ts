@@ -13,14 +13,18 @@ export function refusalOf(state: RaftState, from: NodeId, message: RaftMessage):
   if (message.kind === 'append-answer') {
     const isOwn = message.term === term && leader === options.id
     if (!isOwn || !message.isAccepted || message.stored <= end) return null
-    return impossible(`${from} acknowledges offset ${message.stored}, but the log ends at ${end}`)
+    return impossible(
+      `${from} acknowledges offset ${message.stored}, but the commit log ends at ${end}`,
+    )
   }
   if (message.term === term && leader !== null && leader !== from) {
-    const text = `${from} claims to lead term ${term}, which ${leader} leads: stop it, and start it with the dLegerPeers of this group and an empty store`
+    const text = `${from} claims to lead term ${term}, which ${leader} leads: stop it, and start it with the dLegerPeers of this Raft group and an empty store`
     return { code: 'RAFT_TWO_LEADERS', message: text }
   }
   if (message.kind === 'take-over' || hasPossibleTerms(message)) return null
-  return impossible(`the terms in the log of ${from} do not rise at offset ${message.from}`)
+  return impossible(
+    `the terms in the commit log of ${from} are out of order at offset ${message.from}`,
+  )
 }
 
 /** Terms only rise along a log, up to the term of its leader. */

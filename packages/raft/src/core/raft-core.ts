@@ -266,10 +266,13 @@ export class RaftCore {
    */
   reconfigure(goal: Addresses, nowMs: number): Refusal | null {
     if (this.leadership?.hasCommitted !== true) {
-      return { code: 'RAFT_NOT_LEADER', message: 'only a leader that knows all changes members' }
+      return {
+        code: 'RAFT_NOT_LEADER',
+        message: 'only a leader that has committed a record in its term can change the members',
+      }
     }
     if (Object.keys(goal).length === 0) {
-      return { code: 'RAFT_NO_VOTERS', message: 'a group needs at least one member' }
+      return { code: 'RAFT_NO_VOTERS', message: 'a Raft group needs at least one member' }
     }
     this.leadership.reconfigure(goal, nowMs)
     return null
@@ -277,7 +280,7 @@ export class RaftCore {
 
   transferTo(to: NodeId, nowMs: number): Refusal | null {
     if (this.leadership !== null) return this.leadership.transferTo(to, nowMs)
-    return { code: 'RAFT_NOT_LEADER', message: 'only the leader can hand over' }
+    return { code: 'RAFT_NOT_LEADER', message: 'only the leader can transfer leadership' }
   }
 
   /** Names the preferred leaders: the first of them that is connected and has the whole log takes over. */
@@ -317,7 +320,12 @@ export class RaftCore {
     state.vote = state.options.id
     state.setDoubtful(true)
     if (this.role !== 'follower')
-      this.becomeFollower(state.term, null, nowMs, 'its store is an older one')
+      this.becomeFollower(
+        state.term,
+        null,
+        nowMs,
+        'the store of this member was restored to an older state',
+      )
   }
 
   /**
@@ -346,7 +354,7 @@ export class RaftCore {
     if (message.term > this.state.term) {
       // A granted pre-vote names the term in which the voter would vote. No node needs to be in that term yet.
       if (message.kind !== 'vote' || !message.isPre || !message.isGranted) {
-        this.becomeFollower(message.term, null, nowMs, `${from} is in a later term`)
+        this.becomeFollower(message.term, null, nowMs, `${from} has a higher term`)
       }
     } else if (message.term < this.state.term) {
       this.rejectStaleTerm(from, message)
@@ -407,7 +415,7 @@ export class RaftCore {
     const { state } = this
     if (this.refusedTerm === state.term) return
     this.refusedTerm = state.term
-    const reason = `the log of ${from} contradicts what is committed here`
+    const reason = `the log of ${from} conflicts with committed records of this member`
     if (state.leader === null) this.emitRole(reason)
     else this.becomeFollower(state.term, null, nowMs, reason)
   }
@@ -420,7 +428,7 @@ export class RaftCore {
     // unless the leader itself hands over.
     const isInLease = hasLeader && !isTransfer
     if (!isInLease && !isPre && term > state.term) {
-      this.becomeFollower(term, null, nowMs, `${from} wants to be elected`)
+      this.becomeFollower(term, null, nowMs, `${from} requests votes for a higher term`)
     }
     const isFree = isPre
       ? term > state.term
@@ -439,7 +447,8 @@ export class RaftCore {
     const { candidacy } = this
     if (candidacy === null) return
     candidacy.recordVote(from, vote)
-    if (candidacy.isLost) this.becomeFollower(this.state.term, null, nowMs, 'a majority refuses')
+    if (candidacy.isLost)
+      this.becomeFollower(this.state.term, null, nowMs, 'a quorum has rejected the vote request')
     else if (candidacy.isWon) this.handleElectionWon(candidacy, nowMs)
   }
 
@@ -447,7 +456,12 @@ export class RaftCore {
     const { state } = this
     if (!state.isVoter || !state.isFit) {
       // The driver must hear that the leader is gone: it may not take another node's messages until then.
-      this.becomeFollower(state.term, null, nowMs, 'no leader is heard')
+      this.becomeFollower(
+        state.term,
+        null,
+        nowMs,
+        'no leader was heard within the election timeout',
+      )
       return
     }
     this.resetElectionTimer(nowMs)
@@ -455,7 +469,11 @@ export class RaftCore {
     state.leader = null
     if (!isPre) state.save(state.term + 1, state.options.id)
     this.candidacy = new Candidacy(state, isPre, isTransfer)
-    this.emitRole(isTransfer ? 'the leader hands over' : 'no leader is heard')
+    this.emitRole(
+      isTransfer
+        ? 'the leader transfers leadership to this member'
+        : 'no leader was heard within the election timeout',
+    )
     if (this.candidacy.isWon) this.handleElectionWon(this.candidacy, nowMs)
   }
 
@@ -470,7 +488,7 @@ export class RaftCore {
     state.leader = state.options.id
     state.matched = state.end
     this.leadership = new Leadership(state, nowMs)
-    this.emitRole('a majority has voted for it')
+    this.emitRole('a quorum has voted for this member')
     state.actions.push({ kind: 'lead', term: state.term })
   }
 

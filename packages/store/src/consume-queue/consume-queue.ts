@@ -386,7 +386,10 @@ export class ConsumeQueue {
       this.minVersion = version
     } catch (error) {
       const { topic, queueId } = this
-      this.context.log.warn({ event: 'consume-queue-min-unread', topic, queueId, err: error })
+      this.context.log.warn(
+        { event: 'consume_queue_min_offset_failed', topic, queueId, err: error },
+        'The lowest offset of a consume queue could not be read; the last known one is used',
+      )
     }
   }
 

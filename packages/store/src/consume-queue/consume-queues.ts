@@ -326,7 +326,11 @@ export class ConsumeQueues {
         this.synced = through
         this.whole++
       }
-      if (error !== null) context.log.warn({ event: 'consume-queue-flush-failed', err: error })
+      if (error !== null)
+        context.log.warn(
+          { event: 'consume_queue_flush_failed', err: error },
+          'Consume queues could not be flushed to the disk; the store retries',
+        )
       done(error)
       if (this.closing !== null && this.run === null) this.finishClose()
     })
@@ -350,7 +354,10 @@ export class ConsumeQueues {
       try {
         this.removeFolder(topic)
       } catch (error) {
-        this.context.log.warn({ event: 'consume-queue-not-deleted', topic, err: error })
+        this.context.log.warn(
+          { event: 'consume_queue_delete_failed', topic, err: error },
+          'The consume queue files of a deleted topic could not be removed, and stay on the disk',
+        )
       }
     }
     this.deletedInRun.clear()
@@ -358,7 +365,10 @@ export class ConsumeQueues {
       try {
         advanceQueue(queue, offset)
       } catch (err) {
-        this.context.log.warn({ event: 'consume-queue-not-advanced', topic: queue.topic, err })
+        this.context.log.warn(
+          { event: 'consume_queue_advance_failed', topic: queue.topic, err },
+          'An empty consume queue could not be advanced to its new start offset',
+        )
       }
     }
     this.advancing.clear()

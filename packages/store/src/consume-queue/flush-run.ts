@@ -4,6 +4,9 @@ import type { ConsumeQueue } from './consume-queue.ts'
 import { UNIT_SIZE, writeFiller } from './layout.ts'
 import type { QueueContext } from './queue-context.ts'
 
+const SYNC_LOST =
+  'A consume queue may have lost entries in a failed sync; the checkpoint stops advancing, and the next start rebuilds them from the commit log'
+
 /** The units of one queue in the current batch. */
 interface Share {
   queue: ConsumeQueue
@@ -202,7 +205,10 @@ export class FlushRun {
     if (!hasAll && queue.synced < queue.written) {
       context.syncLost = true
       const { topic, queueId } = queue
-      context.log.error({ event: 'consume-queue-sync-lost', topic, queueId, from: queue.synced })
+      context.log.error(
+        { event: 'consume_queue_sync_failed', topic, queueId, from: queue.synced },
+        SYNC_LOST,
+      )
       return
     }
     const unwritten = queue.unwritten()
@@ -230,7 +236,10 @@ export class FlushRun {
     } catch (error) {
       context.syncLost = true
       const { topic, queueId } = queue
-      context.log.error({ event: 'consume-queue-sync-lost', topic, queueId, err: error })
+      context.log.error(
+        { event: 'consume_queue_sync_failed', topic, queueId, err: error },
+        SYNC_LOST,
+      )
     }
     queue.lastFile = Math.min(queue.lastFile, first - 1)
     queue.namedThrough = Math.min(queue.namedThrough, first - 1)

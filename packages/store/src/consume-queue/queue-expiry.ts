@@ -43,11 +43,18 @@ export class QueueExpiry {
       try {
         removed += this.expireTopic(topic)
       } catch (error) {
-        context.log.warn({ event: 'consume-queue-not-expired', topic, err: error })
+        context.log.warn(
+          { event: 'consume_queue_expiry_failed', topic, err: error },
+          'Expired consume queue files of a topic could not be deleted; they stay until the next retention pass',
+        )
       }
       if (context.clock.monotonicMs() >= until) break
     }
-    if (removed > 0) context.log.info({ event: 'consume-queue-files-expired', count: removed })
+    if (removed > 0)
+      context.log.info(
+        { event: 'consume_queue_files_expired', count: removed },
+        'Retention has deleted expired consume queue files',
+      )
     if (this.topics.length > 0) context.clock.soon(() => this.turn())
     else this.running = false
     return removed

@@ -58,7 +58,10 @@ export function clearTail(
   try {
     clearFiles(context, topic, queueId, range)
   } catch (error) {
-    context.log.warn({ event: 'consume-queue-tail-not-cleared', topic, queueId, err: error })
+    context.log.warn(
+      { event: 'consume_queue_truncate_failed', topic, queueId, err: error },
+      'Stale entries after the end of a consume queue could not be erased from its files; the queue ignores them',
+    )
   }
 }
 
@@ -93,7 +96,11 @@ function listFiles(context: QueueContext, topic: string, queueId: number): Queue
     if (file >= 0) files.push(file)
     else if (isFileName(name)) {
       throw otherSize('CONSUME_QUEUE_FILE_SIZE', folder, null, context.options.fileSize)
-    } else context.log.warn({ event: 'consume-queue-stray-file', folder, name })
+    } else
+      context.log.warn(
+        { event: 'consume_queue_stray_file', folder, name },
+        'A consume queue folder contains an unknown file, which is ignored',
+      )
   }
   if (files.length === 0) return range
   range.lastFile = files[files.length - 1]!
@@ -101,7 +108,10 @@ function listFiles(context: QueueContext, topic: string, queueId: number): Queue
   for (let i = files.length - 2; i >= 0; i--) {
     if (files[i] !== range.firstFile - 1) {
       const missing = context.pathOf(topic, queueId, range.firstFile - 1)
-      context.log.warn({ event: 'consume-queue-file-missing', path: missing })
+      context.log.warn(
+        { event: 'consume_queue_file_missing', path: missing },
+        'A consume queue file is missing; the queue starts after the gap',
+      )
       break
     }
     range.firstFile--
@@ -160,7 +170,10 @@ function verifiedEnd(
     else high = middle
   }
   const fields = { topic, queueId, maxOffset: low, dropped: range.end - low }
-  context.log.warn({ event: 'consume-queue-tail-dropped', ...fields })
+  context.log.warn(
+    { event: 'consume_queue_truncated', ...fields },
+    'A consume queue was truncated, because its last entries point to records that the commit log does not have',
+  )
   return low
 }
 

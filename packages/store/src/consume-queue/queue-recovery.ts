@@ -48,8 +48,11 @@ function resolveDoubt(
   const { context, queueId, topic } = queue
   context.doubts.delete(queue)
   if (isMisplaced) {
-    const fields = { event: 'consume-queue-misplaced', topic, queueId, queueOffset }
-    context.log.warn({ ...fields, physicalOffset, at: queue.end })
+    const fields = { topic, queueId, queueOffset, physicalOffset, at: queue.end }
+    context.log.warn(
+      { event: 'consume_queue_offset_damaged', ...fields },
+      'A record has a damaged queue offset; recovery puts it at the end of its consume queue',
+    )
   }
   queue.place(isMisplaced ? queue.end : queueOffset, physicalOffset, size, tagsCode)
 }
@@ -146,13 +149,16 @@ function startMidway(queue: ConsumeQueue, queueOffset: number): boolean {
   const before = queue.end
   const hadFiles = removeAllFiles(queue)
   queue.startAt(queueOffset)
-  queue.context.log.info({
-    event: 'consume-queue-started-midway',
-    topic,
-    queueId,
-    queueOffset,
-    before,
-  })
+  queue.context.log.info(
+    {
+      event: 'consume_queue_started_midway',
+      topic,
+      queueId,
+      queueOffset,
+      before,
+    },
+    'A consume queue starts at a later offset, because the commit log has none of its earlier messages',
+  )
   return hadFiles
 }
 
@@ -207,7 +213,10 @@ function beginsAtZero({ context, end }: ConsumeQueue): boolean {
  */
 export function bridge(queue: ConsumeQueue, queueOffset: number, physicalOffset: number): void {
   const { topic, queueId, end: from } = queue
-  queue.context.log.warn({ event: 'consume-queue-hole', topic, queueId, from, to: queueOffset })
+  queue.context.log.warn(
+    { event: 'consume_queue_hole', topic, queueId, from, to: queueOffset },
+    'Messages of a consume queue are missing from the commit log; consumers skip their offsets',
+  )
   while (queue.end < queueOffset) queue.append(physicalOffset, FILLER_SIZE, 0)
 }
 

@@ -71,7 +71,10 @@ export class DispatchLoop {
     const { code } = error as { code?: unknown }
     // Disk errors have a code. Errors without one, and those with a code of Node itself (ERR_…), are bugs.
     if (typeof code !== 'string' || code.startsWith('ERR_')) throw error
-    log.error({ event: 'dispatch_failed', err: error }, 'tried again in a moment')
+    log.error(
+      { event: 'dispatch_failed', err: error },
+      'A record could not be dispatched to its consume queue; later messages stay invisible until a retry succeeds',
+    )
     this.isScheduled = true
     clock.after(RETRY_MS, () => {
       if (this.isStopped) return

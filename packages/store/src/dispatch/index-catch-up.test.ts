@@ -15,7 +15,7 @@ test('a log that cannot be read while the index catches up is read again', async
   await again.runFor(2000)
   again.world.disk.faults.clear()
   await again.runFor(2000)
-  ok(again.events('index_not_caught_up').length > 0, 'the case was met')
+  ok(again.events('index_catch_up_failed').length > 0, 'the case was met')
   for (const key of ['k3', 'k59', 'k75', 'k89']) {
     const found = await again.resolve(again.store.queryByKey('T', key, 4, 0, 1e15))
     equal(found.records.length, 1, key)

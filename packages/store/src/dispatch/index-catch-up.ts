@@ -59,7 +59,10 @@ export class IndexCatchUp {
       // Disk errors have a code; anything else is a bug.
       if (typeof (error as { code?: unknown }).code !== 'string') throw error
       const { clock, log } = this.deps
-      log.error({ event: 'index_not_caught_up', err: error }, 'tried again in a moment')
+      log.error(
+        { event: 'index_catch_up_failed', err: error },
+        'The key index could not catch up with the commit log; the store retries',
+      )
       clock.after(RETRY_MS, () => {
         if (!this.isStopped) this.start()
       })

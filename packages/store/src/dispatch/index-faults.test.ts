@@ -30,7 +30,7 @@ test('pages of the key index that cannot be read hold up neither queues nor new 
     ok(again.acks.every(({ outcome }) => outcome === STORED))
     equal(again.store.maxOffset('T', 0), 140)
     equal(again.events('dispatch_failed').length, 0)
-    equal(again.events('index-file-unreadable').length, 1, 'told once')
+    equal(again.events('index_file_read_failed').length, 1, 'told once')
     for (const key of ['new0', 'new50', 'new99']) ok(await hasKey(again, key), key)
     again.world.disk.faults.clear()
     await again.close()

@@ -38,17 +38,23 @@ export function loadIndexFiles(
   let reason: string | null = null
   let complete = true
   const drop = (file: IndexFile, why: string): void => {
-    log.warn({ event: 'index-file-dropped', path: file.path, reason: why })
+    log.warn(
+      { event: 'index_file_dropped', path: file.path, reason: why },
+      'An index file is unusable and is deleted; its keys are indexed again from the commit log',
+    )
     dropped.push(file)
     if (why !== 'empty') complete = false
   }
   for (const name of disk.list(folder)) {
     if (!isIndexName(name)) {
-      log.warn({ event: 'index-stray-file', folder, name })
+      log.warn(
+        { event: 'index_stray_file', folder, name },
+        'The index folder contains an unknown file, which is ignored',
+      )
       continue
     }
     const file = new IndexFile(folder, name, sizes, disk, true)
-    reason = reason === null ? flawOf(file, options, disk) : 'after-a-dropped-one'
+    reason = reason === null ? flawOf(file, options, disk) : 'follows-a-dropped-file'
     if (reason === null) files.push(file)
     else drop(file, reason)
   }
@@ -102,13 +108,13 @@ function findFlaw(file: IndexFile, options: IndexLoadOptions, disk: Disk): strin
     const { header } = file
     if (!file.readHeader(handle)) return 'damaged'
     // A header is written to a whole file only. With other sizes configured than before, the entries stand elsewhere.
-    if (!file.isEmpty && size < expected) return 'of-another-size'
+    if (!file.isEmpty && size < expected) return 'size-mismatch'
     const { crashed, indexMsgTimestamp, sidecar } = options
     if (crashed && sidecar === null && header.endTimestamp > indexMsgTimestamp) {
       return 'newer-than-checkpoint'
     }
     const isBeyond = header.beginPhysicalOffset >= trustedEnd(options)
-    return isBeyond && !file.isEmpty ? 'beyond-what-is-sure' : null
+    return isBeyond && !file.isEmpty ? 'beyond-checkpoint' : null
   } finally {
     handle.close()
   }
@@ -145,7 +151,11 @@ function repairLast(
   file.unseal()
   const cut = repairIndexFile(file, before, end)
   if (cut === null) return false
-  if (cut > 0) log.warn({ event: 'index-file-cut', path: file.path, entries: cut })
+  if (cut > 0)
+    log.warn(
+      { event: 'index_file_truncated', path: file.path, entries: cut },
+      'Recovery has truncated the entries of an index file that the checkpoint does not cover',
+    )
   if (!file.isDirty) file.seal()
   return true
 }

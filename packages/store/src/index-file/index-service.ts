@@ -134,8 +134,10 @@ export class IndexService {
       if (!(error instanceof DiskFailure)) throw error
       this.isOff = true
       this.isStalled = true
-      const text = 'the key index is off until the next start: look-ups by key find nothing'
-      this.deps.log.error({ event: 'index-off', err: error }, text)
+      this.deps.log.error(
+        { event: 'index_load_failed', err: error },
+        'The key index could not be loaded and is off until the next start; queries by key find nothing',
+      )
     }
   }
 
@@ -253,7 +255,10 @@ export class IndexService {
       this.deps.disk.remove(oldest.path)
       this.files.shift()
       removed++
-      this.deps.log.info({ event: 'index-file-expired', path: oldest.path })
+      this.deps.log.info(
+        { event: 'index_file_expired', path: oldest.path },
+        'Retention has deleted an expired index file',
+      )
     }
     return removed
   }
@@ -303,7 +308,11 @@ export class IndexService {
   private endFlush(error: DiskError | null): void {
     const done = this.flushDone!
     this.flushDone = null
-    if (error !== null) this.deps.log.warn({ event: 'index-flush-failed', err: error })
+    if (error !== null)
+      this.deps.log.warn(
+        { event: 'index_flush_failed', err: error },
+        'The key index could not be flushed to the disk; the store retries',
+      )
     done(error)
     if (this.closing !== null && this.flushDone === null) this.finishClose()
   }
@@ -332,7 +341,10 @@ export class IndexService {
     file.unseal()
     this.files.push(file)
     this.current = file
-    this.deps.log.info({ event: 'index-file-started', path: file.path })
+    this.deps.log.info(
+      { event: 'index_file_started', path: file.path },
+      'The key index has started a new file',
+    )
     return file
   }
 
@@ -342,27 +354,38 @@ export class IndexService {
    */
   private leaveUnreadable(file: IndexFile, error: unknown): IndexFile {
     if (!(error instanceof DiskFailure)) throw error
-    const text = 'the newest index file cannot be read: new keys go to a new one'
-    this.deps.log.error({ event: 'index-file-unreadable', path: file.path, err: error }, text)
+    this.deps.log.error(
+      { event: 'index_file_read_failed', path: file.path, err: error },
+      'The newest index file could not be read; new keys go to a new file',
+    )
     if (!file.isDirty) file.seal()
     return this.nextFile()
   }
 
   private stall(): void {
     this.isStalled = true
-    const fields = { event: 'index-stalled', pendingBytes: this.pendingBytes, at: this.end }
-    this.deps.log.error(fields, 'the disk does not take the key index: new keys are not indexed')
+    this.deps.log.error(
+      { event: 'index_stalled', pendingBytes: this.pendingBytes, at: this.end },
+      'The key index has too many unwritten entries; new keys are not indexed until the disk accepts them',
+    )
   }
 
   private runQuery(options: IndexQueryOptions, done: QueryDone): void {
     this.queries++
     const query = new IndexQuery([...this.files], options, this.deps.disk, (error) => {
       this.queries--
-      if (error !== null) this.deps.log.warn({ event: 'index-query-failed', err: error })
+      if (error !== null)
+        this.deps.log.warn(
+          { event: 'index_query_failed', err: error },
+          'A query by key could not read the key index; its result may be incomplete',
+        )
       const isCut = query.steps >= options.stepsMax
       if (isCut) {
         const { keyHash, stepsMax } = options
-        this.deps.log.warn({ event: 'index-query-cut', keyHash, stepsMax })
+        this.deps.log.warn(
+          { event: 'index_query_truncated', keyHash, stepsMax },
+          'A query by key has reached the limit of index entries to examine; its result may be incomplete',
+        )
       }
       done(error, query.offsets, this.lastUpdate(), isCut || error !== null)
       this.waiting.shift()?.()

@@ -66,6 +66,10 @@ export class SlotLoader {
     this.handle?.close()
     this.handle = null
     if (error === null) this.file.closeReader()
-    else this.log.warn({ event: 'index-slots-unread', path: this.file.path, err: error })
+    else
+      this.log.warn(
+        { event: 'index_slots_read_failed', path: this.file.path, err: error },
+        'The hash slots of an index file could not be preloaded; they are read on demand',
+      )
   }
 }

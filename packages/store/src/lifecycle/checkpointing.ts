@@ -40,8 +40,10 @@ export class Checkpointing {
   run(done: () => void): void {
     this.running = this.runOnce()
       .catch((error: unknown) => {
-        const fields = { event: 'checkpoint_failed', err: error }
-        this.stored.deps.log.warn(fields, 'a crash will have more to redo')
+        this.stored.deps.log.warn(
+          { event: 'checkpoint_failed', err: error },
+          'The checkpoint could not be written; recovery after a crash takes longer until one succeeds',
+        )
       })
       .then(() => {
         this.running = null

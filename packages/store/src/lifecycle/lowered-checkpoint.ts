@@ -49,8 +49,10 @@ export class LoweredCheckpoint {
     try {
       save()
     } catch (error) {
-      const text = 'if the broker is killed within the next seconds, consumers may miss messages'
-      this.parts.deps.log.error({ event: 'checkpoint_not_lowered', err: error }, text)
+      this.parts.deps.log.error(
+        { event: 'checkpoint_rewind_failed', err: error },
+        'The checkpoint could not be moved back before a rebuild; if the broker crashes before the next checkpoint, consumers may miss messages',
+      )
     }
   }
 }

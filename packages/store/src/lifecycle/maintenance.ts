@@ -86,7 +86,7 @@ export class Maintenance {
     this.room.check()
     this.every(options.cleanIntervalMs, () => {
       this.room.check()
-      this.attempt('file_ages_unread', () => this.ages.measure())
+      this.withAges(() => this.ages.measure())
     })
     this.later(options.checkpointIntervalMs, () => this.runCheckpoint())
     this.later(FIRST_CLEAN_MS, () => {
@@ -110,15 +110,15 @@ export class Maintenance {
       if (this.deps.agesFile.load((text) => this.ages.start(text)) === null) this.ages.start(null)
     } catch (error) {
       this.deps.log.warn(
-        { event: 'file_ages_unreadable', err: error },
-        'the times of the files serve',
+        { event: 'file_ages_load_failed', err: error },
+        'config/fileAges.json could not be loaded; retention uses the modification times of the commit log files',
       )
       this.ages.start(null)
     }
   }
 
   private saveAges(): void {
-    this.attempt('file_ages_unread', () => this.deps.agesFile.save(this.ages.encode()))
+    this.withAges(() => this.deps.agesFile.save(this.ages.encode()))
   }
 
   /** See LogReplication.keepFrom. */
@@ -131,13 +131,18 @@ export class Maintenance {
    * requested it. Returns the number of log files removed. Never throws.
    */
   clean(asked: boolean): number {
-    const { commitLog, files, options, queues, reader } = this.deps
+    const { commitLog, files, log, options, queues, reader } = this.deps
     const before = files.minOffset
-    this.attempt('log_not_cleaned', () => {
+    try {
       this.isAsked ||= asked
       if (this.removeUnreferenced(this.decide(this.isAsked))) this.isAsked = false
       else this.retry(asked ? options.cleanIntervalMs : REFERENCED_MS)
-    })
+    } catch (err) {
+      log.error(
+        { event: 'log_cleanup_failed', err },
+        'Expired commit log files could not be deleted; they stay until the next retention pass',
+      )
+    }
     if (files.minOffset === before) return 0
     reader.forget(files.minOffset)
     queues.setLogRange(files.minOffset, commitLog.confirmed)
@@ -182,9 +187,17 @@ export class Maintenance {
     const start = files.minOffset
     files.removeFirst()
     const needed = start + files.fileSize > this.keptFrom
-    const fields = { event: 'log_file_deleted', start, forced }
-    if (needed) log.warn({ ...fields, needed }, 'a replica has not got it: the disk is full')
-    else log.info(fields)
+    if (needed) {
+      log.warn(
+        { event: 'log_file_deleted', start, forced, needed },
+        'Retention has deleted a commit log file that a replica has not copied yet, because the disk is nearly full',
+      )
+    } else {
+      log.info(
+        { event: 'log_file_deleted', start, forced },
+        'Retention has deleted a commit log file',
+      )
+    }
   }
 
   private retry(delayMs: number): void {
@@ -201,7 +214,7 @@ export class Maintenance {
     const { files, options } = this.deps
     const limitMs = options.retention.reservedMs * EXPIRING_SHARE
     let below = 0
-    this.attempt('file_ages_unread', () => {
+    this.withAges(() => {
       const kept = this.ages.measure().find(({ ageMs }) => ageMs < limitMs)
       below = kept?.start ?? files.fileStarts().at(-1) ?? 0
     })
@@ -213,14 +226,24 @@ export class Maintenance {
    * Never throws.
    */
   cleanDerived(): number {
-    const { files, index, queues } = this.deps
+    const { files, index, log, queues } = this.deps
     let removed = 0
-    this.attempt('queues_not_cleaned', () => {
+    try {
       removed += queues.deleteExpired(files.minOffset)
-    })
-    this.attempt('index_not_cleaned', () => {
+    } catch (err) {
+      log.error(
+        { event: 'consume_queue_cleanup_failed', err },
+        'Expired consume queue files could not be deleted; they stay until the next retention pass',
+      )
+    }
+    try {
       removed += index.deleteExpired(files.minOffset)
-    })
+    } catch (err) {
+      log.error(
+        { event: 'index_cleanup_failed', err },
+        'Expired index files could not be deleted; they stay until the next retention pass',
+      )
+    }
     return removed
   }
 
@@ -237,14 +260,17 @@ export class Maintenance {
   }
 
   /**
-   * Runs `task` and logs an error of the disk. Expired files then only take space a little longer: the next pass tries
-   * again.
+   * Runs a task that reads file ages, and logs an error of the disk. Expired files then only take space a little
+   * longer: the next pass tries again.
    */
-  private attempt(event: string, task: () => void): void {
+  private withAges(task: () => void): void {
     try {
       task()
     } catch (error) {
-      this.deps.log.error({ event, err: error }, 'expired files stay until the next pass')
+      this.deps.log.error(
+        { event: 'file_ages_read_failed', err: error },
+        'The ages of the commit log files could not be read; expired files stay until the next retention pass',
+      )
     }
   }
 

@@ -81,7 +81,7 @@ export function recoverStore(parts: StoredParts): Recovered {
   if (last.crashed && own === null && !files.empty && lock.seesOthers === false) {
     deps.log.warn(
       { event: 'store_maybe_in_use', root: options.root },
-      'an Apache broker used this store last and did not close it: if it still runs, in another container say, stop one of the two now',
+      'An Apache broker used this store last and did not close it; if it still runs, for example in another container, stop one of the two now',
     )
   }
   const plan = planOf(parts, own, crashed)

@@ -72,7 +72,10 @@ export async function discardClosedLog(
       // A power cut may bring removed files back, but must not leave a gap between files.
       disk.syncDirectory(files.folder)
     }
-    log.warn({ event: 'log_discarded', keep: kept?.keep ?? null }, 'the store begins a new log')
+    log.warn(
+      { event: 'log_discarded', keep: kept?.keep ?? null },
+      'The commit log was discarded with its consume queues and key index; the store starts empty',
+    )
   } finally {
     lock.release()
   }
@@ -100,13 +103,16 @@ async function truncateLog(parts: StoredParts, cut: LogTruncation): Promise<void
   try {
     const { minOffset, endOffset } = files
     if (files.empty || cut.at < minOffset || cut.at > Math.min(cut.end, endOffset)) {
-      const text = `cannot cut at ${cut.at}: the log holds ${minOffset} to ${endOffset}`
+      const text = `cannot truncate at ${cut.at}: the commit log holds ${minOffset} to ${endOffset}`
       throw new ApogeeError('LOG_CUT_OUTSIDE', text)
     }
     await backUpTail(deps.disk, files, cut)
     await lowerCheckpoints(parts, cut.at)
     files.truncateAt(cut.at, true)
-    deps.log.warn({ event: 'log_cut', ...cut }, 'the end of the log was cut off and kept aside')
+    deps.log.warn(
+      { event: 'log_truncated', ...cut },
+      'The commit log was truncated, and the removed tail was saved to a file',
+    )
   } finally {
     files.closeAll()
   }

@@ -104,13 +104,17 @@ function wireHoles(
 ): LogHoles {
   const { clock, log } = deps
   dispatcher.onHole = (from, to) => {
-    const text =
-      'the master lacks this part of the log: its messages are skipped until a broker with a good copy returns'
-    log.error({ event: 'log_hole_copied', code: 'LOG_HOLE', from, to }, text)
+    log.error(
+      { event: 'log_hole_copied', code: 'LOG_HOLE', from, to },
+      'The master lacks a damaged part of the commit log; its messages are skipped until a broker with an intact copy returns',
+    )
     parts.skippedRanges.add(from, to)
   }
   const onError = (err: Error): void =>
-    log.warn({ event: 'config_file_failed', table: 'logHoles', err })
+    log.warn(
+      { event: 'log_holes_file_failed', err },
+      'config/logHoles.json is damaged or could not be saved; the next start may not know all holes of the commit log',
+    )
   const file = new ConfigFile(`${options.root}/config/logHoles.json`, { ...deps, onError })
   return new LogHoles({ ...parts, clock, log, files, file, written: () => parts.log.written })
 }
@@ -138,7 +142,11 @@ function wireLog(
       progress,
       failed,
       failing: () => markFailed(abort, log),
-      queueFailed: (error) => log.error({ event: 'consume_queue_unreadable', err: error }),
+      queueFailed: (error) =>
+        log.error(
+          { event: 'consume_queue_load_failed', err: error },
+          'A consume queue could not be loaded; the message for it is refused',
+        ),
       consumedTo: deps.consumedTo,
       diskFull: (full) => logDiskFull(log, full),
     },
@@ -198,7 +206,11 @@ function wireMaintenance(
     commitLog,
     agesFile: new ConfigFile(`${options.root}/config/fileAges.json`, {
       ...deps,
-      onError: (error) => deps.log.warn({ event: 'file_ages_not_saved', err: error }),
+      onError: (error) =>
+        deps.log.warn(
+          { event: 'file_ages_save_failed', err: error },
+          'config/fileAges.json is damaged or could not be saved; after a restart, retention may keep commit log files longer',
+        ),
     }),
     checkpoint: (done) => checkpointing.run(done),
     progress,
@@ -260,7 +272,7 @@ function logRefusal(log: StoreLogger, offset: number, times: number): void {
   if (times < 2 || (times & (times - 1)) !== 0) return
   log.error(
     { event: 'replica_stuck', offset, times },
-    "the master's log is damaged here, and this slave gets nothing behind it",
+    "The master's commit log is damaged at this offset; this replica cannot copy anything after it",
   )
 }
 
@@ -269,14 +281,20 @@ function markFailed(abort: AbortFile, log: StoreLogger): void {
   try {
     abort.markFailed()
   } catch (error) {
-    log.error({ event: 'failure_not_marked', err: error }, 'the disk fails altogether')
+    log.error(
+      { event: 'abort_file_write_failed', err: error },
+      'The disk failure could not be recorded in the abort file; the next start will not know of it',
+    )
   }
 }
 
 function logDiskFull(log: StoreLogger, full: boolean): void {
-  const text = full ? 'messages are refused, reads go on' : 'messages are taken again'
-  if (full) log.error({ event: 'disk_full' }, text)
-  else log.info({ event: 'disk_space_back' }, text)
+  if (full)
+    log.error(
+      { event: 'disk_full' },
+      'The disk is full; new messages are refused, and reads continue',
+    )
+  else log.info({ event: 'disk_space_back' }, 'The disk has space again; messages are accepted')
 }
 
 function hostBytes(options: MessageStoreOptions): Uint8Array {

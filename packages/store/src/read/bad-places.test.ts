@@ -154,6 +154,6 @@ test('a queue whose last message is on a bad place can be read and written', asy
     await it.runFor(HALF_MINUTE_MS)
   }
   deepEqual(await scene.read(last), ['FOUND', COUNT + 1, [COUNT]])
-  deepEqual(it.events('consume-queue-tail-dropped'), [])
+  deepEqual(it.events('consume_queue_truncated'), [])
   await it.close()
 })

@@ -160,7 +160,7 @@ for (const [title, places] of [
     }
     it.store.repairFrom(null)
     deepEqual(it.bodies(), expected(-1))
-    deepEqual(it.events('consume-queue-tail-dropped'), [])
+    deepEqual(it.events('consume_queue_truncated'), [])
   })
 }
 

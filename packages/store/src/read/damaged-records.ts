@@ -76,7 +76,12 @@ export class DamagedRecords {
       if (this.known.size >= KNOWN_MAX) this.known.clear()
       this.known.set(offset, now)
       this.found++
-      this.logLimited(now, { event: 'record_damaged', ...this.place(offset), size, ...about })
+      if (this.mayLog()) {
+        this.deps.log.error(
+          { event: 'record_damaged', ...this.place(offset), size, ...about },
+          'A record of the commit log is damaged or unreadable; it is repaired if a replica has a copy, and skipped otherwise',
+        )
+      }
     }
     const running = this.repairing.get(offset)
     if (running !== undefined) return running
@@ -96,7 +101,12 @@ export class DamagedRecords {
     if (this.units.size >= KNOWN_MAX) this.units.clear()
     this.units.add(key)
     this.found++
-    this.logLimited(this.deps.clock.monotonicMs(), { event: 'queue_unit_damaged', ...about })
+    if (this.mayLog()) {
+      this.deps.log.error(
+        { event: 'queue_unit_damaged', ...about },
+        'An entry of a consume queue is damaged and points to no record; consumers skip it',
+      )
+    }
   }
 
   private async repair(fetch: FetchRecord, offset: number, size: number): Promise<void> {
@@ -107,12 +117,17 @@ export class DamagedRecords {
         await rewriteRecord(this.deps, offset, bytes)
         this.repaired++
         log.warn(
-          { event: 'record_mended', ...this.place(offset), size },
-          'written anew from a copy',
+          { event: 'record_repaired', ...this.place(offset), size },
+          'A damaged record was repaired with a copy from a replica',
         )
       }
     } catch (error) {
-      this.logLimited(clock.monotonicMs(), { event: 'record_not_mended', offset, err: error })
+      if (this.mayLog()) {
+        log.error(
+          { event: 'record_repair_failed', offset, err: error },
+          'A damaged record could not be repaired from a replica; it stays unavailable until a later attempt succeeds',
+        )
+      }
     }
     // Also wait after a successful repair: if the record is damaged again, another copy would not help.
     this.known.set(offset, clock.monotonicMs() + FETCH_AGAIN_MS)
@@ -123,7 +138,7 @@ export class DamagedRecords {
    * to ask.
    */
   private async ask(fetch: FetchRecord, offset: number, size: number): Promise<Uint8Array | null> {
-    const { clock } = this.deps
+    const { clock, log } = this.deps
     const isIntact = (record: Uint8Array): boolean =>
       record.length === size && isIntactRecord(record, offset)
     while (this.fetch !== null) {
@@ -131,7 +146,12 @@ export class DamagedRecords {
         const record = await fetch(offset, size, isIntact)
         return record !== null && isIntact(record) ? record : null
       } catch (error) {
-        this.logLimited(clock.monotonicMs(), { event: 'record_copy_awaited', offset, err: error })
+        if (this.mayLog()) {
+          log.error(
+            { event: 'record_copy_awaited', offset, err: error },
+            'A replica that may have a copy of a damaged record does not answer; readers of the record wait while the store retries',
+          )
+        }
         await sleep(clock, SILENT_AGAIN_MS)
       }
     }
@@ -142,13 +162,14 @@ export class DamagedRecords {
     return { offset, file: this.deps.files.pathOf(this.deps.files.startOf(offset)) }
   }
 
-  private logLimited(now: number, fields: object): void {
+  /** Counts a line against REPORTS_MAX, and returns whether it may be written. */
+  private mayLog(): boolean {
+    const now = this.deps.clock.monotonicMs()
     if (now >= this.periodEndMs) {
       this.periodEndMs = now + REPORT_PERIOD_MS
       this.reports = 0
     }
-    if (this.reports++ >= REPORTS_MAX) return
-    this.deps.log.error(fields, 'the disk does not give back what was written there')
+    return this.reports++ < REPORTS_MAX
   }
 }
 

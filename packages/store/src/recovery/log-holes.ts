@@ -20,7 +20,7 @@ const RECOVER_MS = 15_000
 const SEARCH_AGAIN_MS = 60_000
 
 const SKIPPED =
-  'no broker has a good copy of this part of the log: replicas step over it, and its messages are lost unless a copy returns'
+  'No broker has an intact copy of a damaged part of the commit log; replicas skip it, and its messages are lost unless a copy returns'
 
 interface LogHolesDeps {
   clock: Clock
@@ -87,7 +87,12 @@ export class LogHoles {
     this.isChecking = true
     void this.isSuspect(offset, hasFailed)
       .then((isSuspect) => (isSuspect ? this.search(start) : undefined))
-      .catch((err: unknown) => log.warn({ event: 'log_not_searched', offset: start, err }))
+      .catch((err: unknown) =>
+        log.warn(
+          { event: 'log_hole_search_failed', offset: start, err },
+          'A commit log file could not be searched for damaged ranges; a replica that needs it may stay behind',
+        ),
+      )
       .finally(() => {
         const { failedAt } = this
         this.isChecking = false
@@ -148,9 +153,8 @@ export class LogHoles {
       !found.some(({ from, to }) => from < hole.to && hole.from < to)
     const added = found.map(({ from, storeMs, to }) => ({ from, to, storeMs }))
     const holes = [...this.holes.filter(isApart), ...added].sort((a, b) => a.from - b.from)
-    const error = await new Promise((resolve) => file.save(JSON.stringify(holes), resolve))
-    // A failing disk may not take the list. The replica needs the log all the more then.
-    if (error !== null) log.warn({ event: 'log_holes_not_saved', err: error })
+    // A failing disk may not take the list, which `file` logs. The replica needs the log all the more then.
+    await new Promise((resolve) => file.save(JSON.stringify(holes), resolve))
     this.holes = holes
     for (const { from, to } of added)
       log.error({ event: 'log_hole', code: 'LOG_HOLE', from, to }, SKIPPED)

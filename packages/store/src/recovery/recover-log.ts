@@ -91,7 +91,7 @@ export function recoverLog(
     queues.allowGaps(to - walker.at)
     log.error(
       { event: 'log_damaged', ...damage },
-      'the commit log is damaged inside; kept as it is',
+      'The commit log has a damaged range; recovery skips it, and its messages are unavailable until a replica provides a copy',
     )
     walker.at = damage.to
   }
@@ -100,7 +100,7 @@ export function recoverLog(
   if (!queues.gapFound || options.whole) return result
   log.warn(
     { event: 'queues_rebuilt' },
-    'consume queues lack messages that the log has: building them anew',
+    'Consume queues lack messages that the commit log has; recovery rebuilds them from the whole commit log',
   )
   options.beforeWhole?.()
   return recoverLog(

@@ -129,7 +129,10 @@ export class SkippedRanges {
       try {
         while (range.from < range.to && (await this.repairRecord(fetch, range)));
       } catch (error) {
-        this.deps.log.warn({ event: 'record_not_mended', offset: range.from, err: error })
+        this.deps.log.warn(
+          { event: 'record_repair_failed', offset: range.from, err: error },
+          'A damaged record could not be repaired from a replica; it stays unavailable until a later attempt succeeds',
+        )
       }
     }
     this.ranges = this.ranges.filter(({ from, to }) => from < to)
@@ -153,8 +156,13 @@ export class SkippedRanges {
     // The store may have closed its queues meanwhile.
     if (this.isStopped) return false
     dispatcher.dispatchRepaired(record, view)
-    const text = bytes === own ? 'the disk gives it back again' : 'written anew from a copy'
-    log.warn({ event: 'record_mended', offset, size: record.length }, text)
+
+    log.warn(
+      { event: 'record_repaired', offset, size: record.length },
+      bytes === own
+        ? 'A record that recovery had skipped is readable again, and is back in its consume queue'
+        : 'A damaged record was repaired with a copy from a replica',
+    )
     range.from += record.length
     return true
   }

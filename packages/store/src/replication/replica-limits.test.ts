@@ -165,9 +165,9 @@ async function streamWithoutIndex(seed: number): Promise<boolean> {
   await slave.runFor(5000)
   settle(slave)
   equal(slave.events('dispatch_failed').length, 0)
-  equal(slave.events('consume-queue-started-midway').length, 0)
+  equal(slave.events('consume_queue_started_midway').length, 0)
   deepEqual(contentOf(slave), contentOf(master))
-  return slave.events('index-file-unreadable').length > 0
+  return slave.events('index_file_read_failed').length > 0
 }
 
 test('a key index that cannot be read holds no queue up, and none is taken for begun anew', async () => {

@@ -50,7 +50,10 @@ export class DiskRoom {
     try {
       this.space = disk.space(files.folder)
     } catch (err) {
-      log.error({ event: 'disk_space_unread', err }, 'the last known figures serve')
+      log.error(
+        { event: 'disk_space_read_failed', err },
+        'The free space of the disk could not be read; the last known value is used',
+      )
     }
     const { free, total } = this.space
     return total === 0 ? 0 : (total - free) / total

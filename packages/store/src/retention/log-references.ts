@@ -44,7 +44,10 @@ export class LogReferences {
     try {
       return this.holdup?.user.reference(this.holdup.end) ?? null
     } catch (err) {
-      this.deps.log.warn({ event: 'log_references_unread', err })
+      this.deps.log.warn(
+        { event: 'log_references_read_failed', err },
+        'The store could not determine what still references the oldest commit log file',
+      )
       return { kind: 'records whose queue cannot be read', count: 0, untilMs: null }
     }
   }
@@ -59,7 +62,7 @@ export class LogReferences {
     const reference = user.reference(end)
     this.deps.log.warn(
       { event: 'log_file_referenced', code: 'LOG_FILE_REFERENCED', end, ...reference },
-      `the disk needs space, but the oldest file of the log is still referenced by ${referenceText(reference)}: free other space if this lasts`,
+      `The disk needs space, but the oldest commit log file is still referenced by ${referenceText(reference)}`,
     )
   }
 

@@ -117,7 +117,7 @@ test('a disk that cannot remove costs space, not the broker', async () => {
   it.sendAndWait()
   it.world.disk.faults.failWhen((call) => call.kind === 'remove', { code: 'EIO' }, 3)
   equal(it.store.deleteExpiredNow(), 0)
-  equal(it.events('log_not_cleaned').length, 1)
+  equal(it.events('log_cleanup_failed').length, 1)
   equal(it.store.minPhysicalOffset, 0)
   equal(it.readAll().length, 101)
   it.world.disk.faults.clear()

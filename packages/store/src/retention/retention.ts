@@ -67,7 +67,15 @@ export function decideRetention(
 
 /** Logs when messages begin to be refused for lack of space, and when they are accepted again. */
 export function logRefusal(log: StoreLogger, refusing: boolean, usedRatio: number): void {
-  const fields = { event: refusing ? 'disk_full' : 'disk_space_back', usedRatio }
-  if (refusing) log.error(fields, 'the disk is nearly full: messages are refused')
-  else log.info(fields, 'the disk has space again')
+  if (refusing) {
+    log.error(
+      { event: 'disk_full', usedRatio },
+      'The disk is nearly full; messages of producers are refused',
+    )
+  } else {
+    log.info(
+      { event: 'disk_space_back', usedRatio },
+      'The disk has space again; messages are accepted',
+    )
+  }
 }

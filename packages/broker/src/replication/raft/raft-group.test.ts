@@ -186,7 +186,7 @@ test('a broker whose disk is full says once that it falls behind, and catches up
   const { cluster, nodes } = group
   const lines: object[] = []
   const warn = (fields: { event?: string }): void => {
-    if (fields.event === 'raft_bytes_not_taken') lines.push(fields)
+    if (fields.event === 'raft_append_failed') lines.push(fields)
   }
   cluster.log = { ...cluster.log, warn }
   await group.start()

@@ -22,7 +22,7 @@ export function checkIdentity(greeting: HaGreeting, expected: ExpectedPeer): HaR
   const sameNames =
     greeting.clusterName === identity.clusterName && greeting.brokerName === identity.brokerName
   if (!sameNames) {
-    const message = `brokerClusterName ${greeting.clusterName} or brokerName ${greeting.brokerName} differs from here`
+    const message = `brokerClusterName ${greeting.clusterName} or brokerName ${greeting.brokerName} differs from the setting of its peer`
     return { code: 'HA_IDENTITY_WRONG', message }
   }
   if (role === 'master' ? greeting.brokerId !== 0 : greeting.brokerId < 1) {
@@ -30,7 +30,7 @@ export function checkIdentity(greeting: HaGreeting, expected: ExpectedPeer): HaR
     return { code: 'HA_IDENTITY_WRONG', message }
   }
   if (greeting.fileSize !== expected.fileSize) {
-    const message = `mappedFileSizeCommitLog ${greeting.fileSize} differs from here`
+    const message = `mappedFileSizeCommitLog ${greeting.fileSize} differs from the setting of its peer`
     return { code: 'HA_FILE_SIZE_DIFFERS', message }
   }
   return null

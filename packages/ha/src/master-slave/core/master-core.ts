@@ -244,7 +244,7 @@ export class MasterCore {
       if (nowMs >= sinceMs + limitMs) {
         const message = peer.hasProved
           ? `silent for ${limitMs} ms`
-          : `has not said who it is in ${limitMs} ms`
+          : `the handshake has timed out after ${limitMs} ms`
         due.closing.push({ peer, refusal: { code: 'HA_PEER_SILENT', message } })
       } else if (peer.isFollowing && nowMs >= peer.lastWriteMs + heartbeatMs) {
         due.heartbeats.push(peer)

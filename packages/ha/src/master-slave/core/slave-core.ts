@@ -203,7 +203,8 @@ export class SlaveCore {
    * closes, the driver handles everything that arrives on it, and this core must not take that for silence.
    */
   tailRecoveryStarted(nowMs: number): void {
-    const message = 'the master is starting, and takes back what it lacks'
+    const message =
+      'the master is starting, and recovers the tail of its commit log from this slave'
     this.problem = { code: 'HA_MASTER_TAKES_BACK', message }
     this.pausedReading(true, nowMs)
   }
@@ -214,7 +215,8 @@ export class SlaveCore {
       const { minOffset, end } = this.log
       this.actions.push({ kind: 'hello', minOffset: Math.min(minOffset, end), endOffset: end })
     } else {
-      const message = "the master does not answer as ours do: is it one of Apache's?"
+      const message =
+        "the master does not speak Apogee's replication protocol: it may be an Apache broker"
       this.refuse({ code: 'HA_PROTOCOL_MISMATCH', message }, nowMs)
     }
   }
@@ -248,7 +250,7 @@ export class SlaveCore {
     const { search } = this
     assert(this.state === 'checking' && search !== null, 'compared out of turn', this.state)
     if (isSame === null) {
-      const message = 'the master deleted what was to be compared'
+      const message = 'the master has deleted the range of the commit log that was to be compared'
       this.fail({ code: 'HA_LOG_GONE', message }, nowMs)
       return
     }
@@ -273,7 +275,7 @@ export class SlaveCore {
     const ends = `the log, which ends at ${this.log.end},`
     const masters = `the master's, which ends at ${this.masterEnd}`
     if (verdict === 'ahead') {
-      const message = `${ends} continues ${masters}: the master is asked to take the rest`
+      const message = `${ends} continues ${masters}: the master is asked to recover the missing tail`
       this.refuse({ code: 'HA_MASTER_BEHIND', message }, nowMs)
     } else {
       const message = `${ends} has a part that is not in ${masters}: an operator must choose the side to keep`
