@@ -225,7 +225,7 @@ export class QueueReader<T> implements ReadQueue<T> {
       if (this.isReleased) return
       const { group } = this.context
       const { queue } = this
-      this.tell({ event: 'pull_failed', group, queue, address: to.address, err: error }, error)
+      this.tell('pull_failed', { group, queue, address: to.address, err: error }, error)
       this.failed(null, to.brokerId)
     }
   }
@@ -357,7 +357,7 @@ export class QueueReader<T> implements ReadQueue<T> {
     const fields = { group, queue: this.queue, address: to.address, responseCode: code, remark }
     const error = errorOfResponse(RequestCode.PULL_MESSAGE, response, to.address)
     const patience = UNKNOWN_MEMBER.has(code) ? UNKNOWN_PATIENCE : 0
-    this.tell({ event: 'pull_refused', ...fields }, error, patience)
+    this.tell('pull_refused', fields, error, patience)
     this.failed(code, to.brokerId)
   }
 
@@ -365,10 +365,15 @@ export class QueueReader<T> implements ReadQueue<T> {
    * Logs one failure of a series as a warning, the first or the one after `patience`, and then one in TOLD_EVERY: a
    * broker that is away for an hour should not fill the log.
    */
-  private tell(fields: object, error: unknown, patience = 0): void {
+  private tell(
+    event: 'pull_failed' | 'pull_refused',
+    fields: object,
+    error: unknown,
+    patience = 0,
+  ): void {
     const { client, troubles } = this.context
     const isTold = this.failures % TOLD_EVERY === patience
-    client.log[isTold ? 'warn' : 'debug'](fields)
+    client.log[isTold ? 'warn' : 'debug']({ event, ...fields })
     if (!isTold || !(error instanceof RocketMQError)) return
     troubles.failed(this.queue.topic, this.queue, error)
   }
