@@ -58,7 +58,7 @@ export async function startBroker(
   if (values.bindAddress === ANYWHERE && !settings.entries.has('bindAddress')) {
     const fields = { event: 'listens_everywhere', brokerIP1: values.brokerIP1 }
     const text =
-      'The broker listens on all addresses, because bindAddress is not set and brokerIP1 is not a loopback address'
+      'The broker listens on all addresses, because bindAddress is not set and it advertises an address other than loopback'
     deps.log.info(fields, text)
   }
   checkOpenFiles(values.connectionsMax, deps.log)

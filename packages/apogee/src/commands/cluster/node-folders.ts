@@ -3,7 +3,7 @@
 //
 //   DIR/namesrv-1/namesrv.conf            DIR/broker-a/broker.conf      yours to edit
 //                 namesrv.log, pid, …                  broker.log, pid, ports.json, store/
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readConfFile } from '../../config/conf-file.ts'
 import { ClusterError } from './cluster-error.ts'
@@ -45,17 +45,22 @@ const WILDCARDS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', ':
 
 /** Reads the nodes in the folder of a cluster: NameServers first, then brokers by name and id. Throws CLUSTER_FOLDER. */
 export function readNodes(dir: string): NodeFolder[] {
-  if (!existsSync(dir)) return []
+  if (!exists(dir)) return []
   const nodes = readdirSync(dir, { withFileTypes: true }).flatMap((entry) => {
     if (!entry.isDirectory()) return []
     const folder = join(dir, entry.name)
     for (const kind of ['namesrv', 'broker'] as const) {
       const conf = join(folder, CONFS[kind])
-      if (existsSync(conf)) return [readNode(kind, entry.name, folder, conf)]
+      if (exists(conf)) return [readNode(kind, entry.name, folder, conf)]
     }
     return []
   })
   return nodes.sort(byPlace)
+}
+
+/** Unlike `existsSync`, throws when this user may not look: a cluster of another user is not a missing one. */
+function exists(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false }) !== undefined
 }
 
 function readNode(
