@@ -49,6 +49,8 @@ function isProductionRoot(checkout: Checkout, path: string): boolean {
  */
 function isTool(path: string, commands: readonly string[]): boolean {
   if (isTest(path) || /^(?:scripts|bench|e2e|sim)\/[^/]+\.ts$/.test(path)) return true
+  // scripts/logs.ts imports all files of this folder.
+  if (path.startsWith('scripts/logs/advice/')) return true
   return packageOf(path) === null && commands.some((text) => text.includes(path))
 }
 

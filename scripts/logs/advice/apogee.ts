@@ -1,0 +1,48 @@
+export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
+  advertised_name_unknown:
+    'Make the name resolvable on the broker and on its clients, or set `brokerIP1` to an address. Then restart the broker.',
+  broker_restart:
+    'Nothing: clients reconnect by themselves. The lines before this one say why the commit logs differed.',
+  broker_restart_failed: 'Remove the cause that `err` names, and start the broker again.',
+  config_change_waits_for_restart:
+    'Restart the server when the new value of `key` should take effect. [CONFIGURATION.md](CONFIGURATION.md) marks the keys that can change at runtime.',
+  config_invalid:
+    'Correct what the `config_problem` lines before this one name. With `--strict`, warnings stop the start too.',
+  config_problem:
+    'Correct or remove `key` where `place` says. `apogee config check FILE` lists the problems of a file without starting a server.',
+  config_reload_failed:
+    'Correct the file, and send SIGHUP again. The same mistake would stop the next start.',
+  dns_lookup_failed:
+    'Check the name in `host` and the DNS server. The lookup is repeated, so a name that does not exist yet, as that of a starting pod, needs no action.',
+  dns_lookup_slow:
+    'Check the DNS servers and the search domains in /etc/resolv.conf, or use addresses instead of names.',
+  grpc_failed:
+    'Read `err`: the installation may be incomplete, or the limit of open files reached. The next gRPC connection tries again.',
+  grpc_port_taken:
+    'Set `grpcServerPort` to a free port, or to -1 when there are no gRPC clients. Clients of the remoting protocol are served as usual.',
+  http_port_taken: 'Set `--http-port` when probes or Prometheus need a fixed port.',
+  no_access_control:
+    'Let only trusted machines reach the address, with a firewall or with client certificates (`--tls-mode enforcing` and `--tls-ca`).',
+  open_files_few:
+    'Raise the limit to at least `connectionsMax` plus 1000, or lower `connectionsMax`.',
+  plain_connection_refused:
+    'Turn on TLS in the client at `remoteAddress`, or use `--tls-mode permissive` until all clients have it.',
+  proxy_header_refused:
+    'Read `reason`. `proxyProtocolAllowedPeers` must name the load balancers that send the PROXY header, and only those.',
+  reboot_failed:
+    'Only `startCluster()` logs this. Nothing when the test has killed the node during its restart; otherwise `err` names the cause.',
+  shutdown_forced:
+    'Nothing when a second signal was sent on purpose; otherwise `reason` names the failure. The next start recovers the store.',
+  shutdown_timeout:
+    'Look for a slow or hung disk, and raise `--shutdown-timeout` if the server needs more time. The next start recovers the store.',
+  slave_not_in_sync:
+    'Wait while the slave catches up; `apogee cluster status` shows its lag. If the lag does not shrink, read the log in the folder of the slave.',
+  start_failed:
+    'Follow `hint` when the line has one. `code` is stable, and `INTERNAL` means a bug: please report it with `err`.',
+  stop_failed:
+    'Remove the cause that `err` names, usually a full or failing disk. The next start recovers the store.',
+  tls_client_reload_failed:
+    'Correct the file that `err` names before the old certificate expires. The files are read again every 30 s and on SIGHUP.',
+  tls_self_signed:
+    'Nothing in a test. Otherwise give the server a certificate with `--tls-cert` and `--tls-key`.',
+}
