@@ -27,6 +27,8 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Raise the limit to at least `connectionsMax` plus 1000, or lower `connectionsMax`.',
   plain_connection_refused:
     'Turn on TLS in the client at `remoteAddress`, or use `--tls-mode permissive` until all clients have it.',
+  process_failed:
+    'Follow `hint` when the line has one; otherwise please report the line as a bug. The next start recovers the store.',
   proxy_header_refused:
     'Read `reason`. `proxyProtocolAllowedPeers` must name the load balancers that send the PROXY header, and only those.',
   reboot_failed:

@@ -1,6 +1,6 @@
 // Explains the errors of system calls that ordinary mistakes cause: a wrong owner, a wrong path, a full disk, a port
 // that needs privileges. They are no bugs, so they get a stable code and a hint instead of a stack.
-import { readFileSync, type Stats, statSync } from 'node:fs'
+import { accessSync, constants, readFileSync, type Stats, statfsSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 
 export interface SystemProblem {
@@ -94,6 +94,8 @@ const BIND_HINTS: Readonly<Record<string, string>> = {
   EINVAL: NOT_OWN_ADDRESS,
   ENOTFOUND: NOT_OWN_ADDRESS,
 }
+/** Errors that hide their cause: Node's recursive mkdir reports most as ENOENT, and the lock of a store as EIO. */
+const VAGUE: ReadonlySet<string> = new Set(['ENOENT mkdir', 'EIO lock'])
 const CAUSES_MAX = 8
 
 function fixed(code: string, reason: string, hint: string): Explain {
@@ -103,8 +105,11 @@ function fixed(code: string, reason: string, hint: string): Explain {
 /** Explains an error of a system call. Returns null for other errors, and for those that only a bug causes. */
 export function systemProblem(error: unknown): SystemProblem | null {
   const { call, code, path, syscall } = (error ?? {}) as SystemError
-  const explain = typeof code === 'string' ? BY_ERRNO[code] : undefined
-  if (explain === undefined || (call ?? syscall) === undefined) return null
+  const failed = call ?? syscall
+  if (typeof code !== 'string' || typeof failed !== 'string') return null
+  const isVague = VAGUE.has(`${code} ${failed}`)
+  const explain = BY_ERRNO[(isVague ? whyNotWritable(String(path)) : null) ?? code]
+  if (explain === undefined) return null
   // These two explanations are about a file, but sockets and signals fail with the same codes.
   if (typeof path !== 'string' && (explain === denied || explain === noFolder)) return null
   return explain(String(path))
@@ -121,6 +126,19 @@ export function systemHint(error: unknown, code: string): string | null {
     cause = cause.cause
   }
   return null
+}
+
+/** Returns the errno that keeps this process from writing at `path`; null when nothing seems to. */
+function whyNotWritable(path: string): string | null {
+  const found = nearestExisting(path)
+  if (found === null) return null
+  try {
+    accessSync(found.path, constants.W_OK)
+    const { bavail, ffree, files } = statfsSync(found.path)
+    return bavail === 0 || (files > 0 && ffree === 0) ? 'ENOSPC' : null
+  } catch (error) {
+    return String((error as SystemError).code)
+  }
 }
 
 function ownerAndUser(path: string): string {

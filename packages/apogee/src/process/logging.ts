@@ -1,8 +1,12 @@
+import { writeSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { type Logger, pino, stdTimeFunctions } from 'pino'
+import { ExitCode } from '../cli/exit-codes.ts'
 import { streamOutput } from '../cli/io.ts'
+import { printableLine } from '../cli/output/printable.ts'
 import { describeError } from '../cli/report-error.ts'
 import { startProblem } from '../cli/start-problem.ts'
+import { systemProblem } from '../cli/system-error.ts'
 import { type LogLine, textOf } from './log-text.ts'
 
 export type LogFormat = 'auto' | 'json' | 'pretty'
@@ -50,6 +54,19 @@ export class ProcessLog {
     const log = this.of()
     const fields = { event: 'start_failed', code, hint, err: isUnexpected ? error : undefined }
     log.error(fields, `The server could not start: ${message}`)
+  }
+
+  /**
+   * Logs an error that nothing has caught. For an ordinary error of the system, such as too many open files, it also ends
+   * the process with a line and a hint. For a bug it returns, and Node ends the process with the stack.
+   */
+  uncaught(error: unknown): void {
+    const { code, hint, message } = describeError(error).report
+    const fields = { event: 'process_failed', code, hint, err: error }
+    this.of().error(fields, 'The process exits because of an error that it cannot handle')
+    if (systemProblem(error) === null) return
+    writeSync(2, `apogee: ${printableLine(message)} [${code}]\n  hint: ${hint}\n`)
+    process.exit(ExitCode.FAILURE)
   }
 }
 

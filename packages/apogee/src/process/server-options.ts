@@ -68,7 +68,7 @@ export function addServerOptions(command: Command): Command {
 
 /**
  * Returns the action of a server command. It opens the log under the name `node`, calls `run`, and logs the error that
- * ends the start.
+ * ends the start or the process.
  */
 export function serverAction<
   Options extends ServerOptions & PrintFlags & { printLogEnd?: boolean },
@@ -81,6 +81,7 @@ export function serverAction<
     const { logFormat: format, logLevel: level } = options
     const output = new logging.ProcessLog({ format, level }, node)
     const isStart = printFormat(options) === null && options.printLogEnd !== true
+    if (isStart) process.on('uncaughtExceptionMonitor', (error) => output.uncaught(error))
     try {
       await run(options, output)
     } catch (error) {

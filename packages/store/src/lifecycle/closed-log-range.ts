@@ -18,7 +18,8 @@ export function closedLogRange(
 ): { min: number; end: number } {
   const { disk, log } = deps
   const folder = options.commitLogFolder ?? `${options.root}/commitlog`
-  if (!disk.exists(options.root) || !disk.exists(folder)) {
+  // Unlike `exists`, `stat` throws for a store that this user may not read.
+  if (disk.stat(options.root) === null || disk.stat(folder) === null) {
     throw new ApogeeError('STORE_NOT_FOUND', `${folder} does not exist: no broker has stored there`)
   }
   const lock = lockStore(disk, options.root)
