@@ -79,5 +79,5 @@ export interface LogFollowers {
   /** Called when `confirmed` has moved. */
   confirmed: () => void
   /** Called when the log was cut at `offset`: cached bytes from there on are wrong. */
-  cutFrom: (offset: number) => void
+  truncatedFrom: (offset: number) => void
 }

@@ -28,11 +28,11 @@ import { rollBackOffsets, type TailChunk } from './tail.ts'
 //   when there is space.
 
 /** Interval at which `truncate` checks whether the write or sync under way has ended. */
-const CUT_LOOK_MS = 1
+const TRUNCATE_POLL_MS = 1
 /** A batch of this many bytes is written at once, without waiting for more records. */
 const EAGER_BYTES = 32 * 1024
 /** The followers of a log that is not open yet, so that nothing in it can move. */
-const NO_FOLLOWERS: LogFollowers = { confirmed: () => {}, cutFrom: () => {} }
+const NO_FOLLOWERS: LogFollowers = { confirmed: () => {}, truncatedFrom: () => {} }
 
 /**
  * Writes the records in the tail to disk in batches and acknowledges them to their senders. CommitLog and ReplicaAppender
@@ -74,11 +74,11 @@ export class LogPipeline {
   private busy = false
   private flushing = false
   /** Set while `truncate` waits for the write under way: no new batch may begin. */
-  private isCutting = false
+  private isTruncating = false
   private closed = true
   private readonly device: FullDevice
   protected readonly groups: RecordGroups = new RecordGroups()
-  private takenBack: () => void = () => {}
+  private rolledBack: () => void = () => {}
   private followers: LogFollowers = NO_FOLLOWERS
 
   constructor(options: CommitLogOptions, deps: CommitLogDeps) {
@@ -147,15 +147,15 @@ export class LogPipeline {
 
   /** Calls `listener` after records were removed from the end of the log: refused by a full device, or cut. */
   onRolledBack(listener: () => void): void {
-    this.takenBack = listener
+    this.rolledBack = listener
   }
 
   /**
-   * Opens the log at the end that recovery found. `cut` tells that recovery erased bytes behind `end`. With ASYNC_FLUSH
+   * Opens the log at the end that recovery found. `wasTruncated`: recovery erased bytes behind `end`. With ASYNC_FLUSH
    * the first write waits until that erasure and everything above `flushed` is synced: otherwise a power cut could bring
    * old records back behind new ones.
    */
-  openAt(end: number, flushed: number, cut: boolean, followers: LogFollowers): void {
+  openAt(end: number, flushed: number, wasTruncated: boolean, followers: LogFollowers): void {
     const { files } = this.deps
     this.followers = followers
     this.appended = this.written = this.dispatched = end
@@ -163,7 +163,7 @@ export class LogPipeline {
     this.flushed = flushed
     this.fileEnd = files.startOf(end) + files.fileSize
     this.closed = false
-    if (this.sync || files.empty || (flushed === end && !cut)) return
+    if (this.sync || files.empty || (flushed === end && !wasTruncated)) return
     files.reopenFrom(flushed)
     this.busy = this.flushing = true
     this.deps.files.syncWritten((error) => {
@@ -218,19 +218,19 @@ export class LogPipeline {
    */
   truncate(to: number, done: () => void): void {
     assert(this.sync && this.options.isReplica(), 'only a log that is always synced is cut')
-    this.isCutting = true
+    this.isTruncating = true
     const wait = (): void => {
       if (this.ended) {
         // A log that is closing still has to write what it has. The next start cuts it off.
-        this.isCutting = false
+        this.isTruncating = false
         this.startOrGather()
         return
       }
       if (this.busy || this.flushing) {
-        this.deps.clock.after(CUT_LOOK_MS, wait)
+        this.deps.clock.after(TRUNCATE_POLL_MS, wait)
         return
       }
-      this.isCutting = false
+      this.isTruncating = false
       if (!this.truncateNow(Math.min(to, this.appended))) return
       // No batch could begin in the meantime.
       this.startOrGather()
@@ -362,7 +362,7 @@ export class LogPipeline {
 
   private readonly startBatch = (): void => {
     this.scheduled = false
-    const isWaiting = this.busy || this.isCutting || this.failure !== null
+    const isWaiting = this.busy || this.isTruncating || this.failure !== null
     if (isWaiting || this.written === this.appended) return
     if (this.unsynced) return this.refuseWaiting()
     const from = this.written
@@ -459,7 +459,7 @@ export class LogPipeline {
     this.appended = from
     this.fileEnd = files.startOf(from) + files.fileSize
     this.groups.clear()
-    this.takenBack()
+    this.rolledBack()
   }
 
   /** Returns false when the disk fails. */
@@ -474,7 +474,7 @@ export class LogPipeline {
       this.fail('write', error as DiskError)
       return false
     }
-    this.followers.cutFrom(to)
+    this.followers.truncatedFrom(to)
     return true
   }
 

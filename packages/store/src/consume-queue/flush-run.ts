@@ -40,7 +40,7 @@ export class FlushRun {
   private stagedBytes = 0
   private tripBytes = 0
   /** The context's number of cuts when the batch was copied. */
-  private cuts = 0
+  private truncations = 0
 
   constructor(
     context: QueueContext<ConsumeQueue>,
@@ -66,7 +66,7 @@ export class FlushRun {
       this.index++
       this.target = -1
     }
-    this.cuts = this.context.truncations
+    this.truncations = this.context.truncations
     if (this.pieces.length > 0) {
       this.context.disk.writeMany(this.pieces, { sync: this.sync }, (error) =>
         this.writeDone(error),
@@ -155,7 +155,7 @@ export class FlushRun {
   private writeDone(error: DiskError | null): void {
     // Units were removed or replaced during the write, so the files may differ from the queues. The next flush writes
     // them again.
-    const isStale = this.cuts !== this.context.truncations
+    const isStale = this.truncations !== this.context.truncations
     if (isStale) this.isComplete = false
     for (const share of this.shares) {
       if (share.queue.deleted) continue

@@ -33,7 +33,7 @@ export class UnitBuffers {
     this.bytes += size * UNIT_SIZE
     const free = this.free[pool]
     if (free === undefined) return new Uint8Array(size * UNIT_SIZE)
-    if (free.length === 0) this.cut(free, size * UNIT_SIZE)
+    if (free.length === 0) this.allocate(free, size * UNIT_SIZE)
     this.handedOut[pool]!++
     return free.pop()!
   }
@@ -48,7 +48,7 @@ export class UnitBuffers {
     if (--this.handedOut[pool]! === 0 && free.length * buffer.length > SLAB_BYTES) free.length = 0
   }
 
-  private cut(free: Uint8Array[], bufferBytes: number): void {
+  private allocate(free: Uint8Array[], bufferBytes: number): void {
     const slab = new Uint8Array(Math.floor(SLAB_BYTES / bufferBytes) * bufferBytes)
     for (let at = 0; at < slab.length; at += bufferBytes) {
       free.push(slab.subarray(at, at + bufferBytes))

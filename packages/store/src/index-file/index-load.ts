@@ -149,11 +149,11 @@ function repairLast(
   const isBeyond = file.header.endPhysicalOffset >= end
   if (!options.crashed && !isBeyond) return true
   file.unseal()
-  const cut = repairIndexFile(file, before, end)
-  if (cut === null) return false
-  if (cut > 0)
+  const truncated = repairIndexFile(file, before, end)
+  if (truncated === null) return false
+  if (truncated > 0)
     log.warn(
-      { event: 'index_file_truncated', path: file.path, entries: cut },
+      { event: 'index_file_truncated', path: file.path, entries: truncated },
       'Recovery has truncated the entries of an index file that the checkpoint does not cover',
     )
   if (!file.isDirty) file.seal()

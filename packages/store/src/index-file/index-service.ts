@@ -379,15 +379,15 @@ export class IndexService {
           { event: 'index_query_failed', err: error },
           'A query by key could not read the key index; its result may be incomplete',
         )
-      const isCut = query.steps >= options.stepsMax
-      if (isCut) {
+      const isTruncated = query.steps >= options.stepsMax
+      if (isTruncated) {
         const { keyHash, stepsMax } = options
         this.deps.log.warn(
           { event: 'index_query_truncated', keyHash, stepsMax },
           'A query by key has reached the limit of index entries to examine; its result may be incomplete',
         )
       }
-      done(error, query.offsets, this.lastUpdate(), isCut || error !== null)
+      done(error, query.offsets, this.lastUpdate(), isTruncated || error !== null)
       this.waiting.shift()?.()
     })
     query.next()

@@ -76,9 +76,9 @@ async function closeDerived(parts: OpenStore): Promise<void> {
 function start(parts: OpenStore, recovered: Recovered): void {
   const { abort, catchUp, dispatchLoop, log, maintenance, options, reader } = parts
   abort.write(options.processId, recovered.endMissing)
-  log.openAt(recovered.end, recovered.flushed, recovered.cut, {
+  log.openAt(recovered.end, recovered.flushed, recovered.wasTruncated, {
     confirmed: dispatchLoop.schedule,
-    cutFrom: (offset) => reader.forgetRange(offset, Number.POSITIVE_INFINITY),
+    truncatedFrom: (offset) => reader.forgetRange(offset, Number.POSITIVE_INFINITY),
   })
   if (options.indexEnabled) catchUp.start()
   maintenance.start()

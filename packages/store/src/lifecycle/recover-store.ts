@@ -14,7 +14,7 @@ export interface RecoveryReport {
   crashed: boolean
   /**
    * The machine went down, so the log may have lost records at its end that were acknowledged, and that replicas still
-   * have. Stays set over further crashes until `endSettled` is called.
+   * have. Stays set over further crashes until `clearEndMissing` is called.
    */
   endMissing: boolean
   /** Log offset at which recovery began to read, and the end of the log. */
@@ -35,7 +35,7 @@ export interface Recovered extends RecoveredLog {
   from: number
   flushed: number
   /** Whether recovery erased bytes behind the end of the log. */
-  cut: boolean
+  wasTruncated: boolean
 }
 
 /**
@@ -103,8 +103,8 @@ export function recoverStore(parts: StoredParts): Recovered {
     deps.log,
   )
   if (last.failed) rewriteIntactParts(files, plan.durableThrough, recovered)
-  const cut = crashed || own?.logEnd !== recovered.end
-  if (cut) files.truncateAt(recovered.end, sync)
+  const wasTruncated = crashed || own?.logEnd !== recovered.end
+  if (wasTruncated) files.truncateAt(recovered.end, sync)
   if (sync && plan.durableThrough < recovered.end) files.syncFrom(plan.durableThrough)
   queues.setLogRange(files.minOffset, recovered.end)
   // The deletions concern recovered records only. New records may use the same topic names.
@@ -119,7 +119,7 @@ export function recoverStore(parts: StoredParts): Recovered {
   const flushed = sync ? recovered.end : Math.min(plan.durableThrough, recovered.end)
   const missing = [...missingOf(recovered, own?.missing ?? []), ...holes]
   const { endMissing } = last
-  return { ...recovered, crashed, endMissing, from: plan.from, flushed, cut, missing }
+  return { ...recovered, crashed, endMissing, from: plan.from, flushed, wasTruncated, missing }
 }
 
 /**

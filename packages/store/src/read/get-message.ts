@@ -34,7 +34,7 @@ const UNITS_MAX = 800
 const STEP_COUNT = 32
 const STEP_BYTES = 256 * 1024
 /** Bytes that a filter examines in one read: a client waits 10 s for its answer. */
-const LOOKED_BYTES_MAX = 16 * 1024 * 1024
+const SCANNED_BYTES_MAX = 16 * 1024 * 1024
 
 /**
  * One read of a queue: chooses units, loads their records and hands them to `done`. The object is pooled, so it is valid
@@ -68,7 +68,7 @@ export class GetResult {
   /** Copies of the records that matched the filter, and their total size. */
   private readonly matched: Buffer[] = []
   private matchedBytes = 0
-  private lookedBytes = 0
+  private scannedBytes = 0
   private queue: ConsumeQueue | null = null
   private query: GetQuery = NO_QUERY
   private done: (result: GetResult) => void = ignore
@@ -89,7 +89,7 @@ export class GetResult {
     this.query = query
     this.done = done
     this.count = this.bytes = this.endPhysicalOffset = 0
-    this.stepEnd = this.matchedBytes = this.lookedBytes = 0
+    this.stepEnd = this.matchedBytes = this.scannedBytes = 0
     this.fromMemory = true
     const queue = this.deps.queues.find(query.topic, query.queueId)
     this.queue = queue
@@ -244,8 +244,8 @@ export class GetResult {
       return this.finish(this.count === 0 ? 'NO_MATCHED_MESSAGE' : 'FOUND')
     }
     const isFull = this.filterRecords()
-    this.lookedBytes += this.bytes
-    if (isFull || this.stepEnd >= this.units.count || this.lookedBytes >= LOOKED_BYTES_MAX) {
+    this.scannedBytes += this.bytes
+    if (isFull || this.stepEnd >= this.units.count || this.scannedBytes >= SCANNED_BYTES_MAX) {
       return this.finishMatched('NO_MATCHED_MESSAGE')
     }
     this.reader.unpin(this.pins)

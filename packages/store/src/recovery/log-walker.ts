@@ -48,7 +48,7 @@ export class LogWalker {
   at: number
   private readonly files: LogFiles
   private readonly ending: LogEnding
-  private readonly unread = new UnreadablePieces()
+  private readonly unreadable = new UnreadablePieces()
   private windowStart = 0
   private windowLength = 0
 
@@ -105,15 +105,15 @@ export class LogWalker {
    * −1 otherwise.
    */
   endOfCopyable(): number {
-    const { at, files, unread, view } = this
+    const { at, files, unreadable, view } = this
     const status = this.inspect(at)
     const end = at + view.totalSize
     if (status === RECORD_BLANK) {
-      const isRead = unread.errorIn(at, end) === null
+      const isRead = unreadable.errorIn(at, end) === null
       return isRead && end === files.startOf(at) + files.fileSize ? end : -1
     }
     if (status !== RECORD_OK || view.physicalOffset !== at) return -1
-    return unread.errorIn(at, end) === null && hasPlace(this.buffer, view) ? end : -1
+    return unreadable.errorIn(at, end) === null && hasPlace(this.buffer, view) ? end : -1
   }
 
   /**
@@ -124,7 +124,7 @@ export class LogWalker {
     this.inspect(this.at)
     const { totalSize } = this.view
     const size = totalSize > 0 && totalSize <= RECORD_SIZE_MAX ? totalSize : 0
-    return this.unread.errorIn(this.at, this.at + size + HEAD_SIZE)
+    return this.unreadable.errorIn(this.at, this.at + size + HEAD_SIZE)
   }
 
   /** Whether nothing was ever written at `at`. */
@@ -142,9 +142,9 @@ export class LogWalker {
 
   /** Whether the record has its right place, a matching body checksum, and a possible topic, queue and time. */
   private holds(offset: number): boolean {
-    const { buffer, unread, view } = this
+    const { buffer, unreadable, view } = this
     if (view.physicalOffset !== offset) return false
-    const isRead = unread.errorIn(offset, offset + view.totalSize) === null
+    const isRead = unreadable.errorIn(offset, offset + view.totalSize) === null
     return isRead && recordCrcHolds(view, buffer) && hasPlace(buffer, view)
   }
 
@@ -201,7 +201,7 @@ export class LogWalker {
     const fileStart = this.files.startOf(offset)
     const length = Math.min(this.buffer.length, fileStart + this.files.fileSize - offset)
     this.windowStart = offset
-    this.windowLength = this.unread.read(file, this.buffer, length, offset - fileStart, offset)
+    this.windowLength = this.unreadable.read(file, this.buffer, length, offset - fileStart, offset)
   }
 
   /**

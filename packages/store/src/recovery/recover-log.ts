@@ -132,11 +132,11 @@ function findDamageEnd(walker: LogWalker, files: LogFiles, options: RecoverLogOp
   if (walker.at >= files.endOffset) return -1
   const damaged = walker.endOfDamaged()
   if (damaged >= 0) return damaged
-  const unread = walker.errorHere()
-  if (unread !== null || (onlyKilled && !walker.isBlankSpace())) {
+  const readError = walker.errorHere()
+  if (readError !== null || (onlyKilled && !walker.isBlankSpace())) {
     const to = walker.search(walker.at + 1, Math.min(files.endOffset, walker.at + SEARCH_BYTES))
     // The end of the log is erased from here on, and the disk may still give back what was acknowledged.
-    if (to < 0 && unread !== null) throw unread
+    if (to < 0 && readError !== null) throw readError
     return to
   }
   if (durableTime === 0) return -1

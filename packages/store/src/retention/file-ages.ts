@@ -27,12 +27,12 @@ export class FileAges {
   private readonly files: AgedFiles
   /** Monotonic time at which each file was last written; negative when that was before this process started. */
   private readonly writtenMs = new Map<number, number>()
-  private lookedMs: number
+  private measuredMs: number
 
   constructor(clock: Clock, files: AgedFiles) {
     this.clock = clock
     this.files = files
-    this.lookedMs = clock.monotonicMs()
+    this.measuredMs = clock.monotonicMs()
   }
 
   /**
@@ -43,7 +43,7 @@ export class FileAges {
     const starts = this.files.fileStarts()
     const newest = starts.at(-1)
     if (newest === undefined) return
-    this.lookedMs = this.clock.monotonicMs()
+    this.measuredMs = this.clock.monotonicMs()
     const ages = saved === null ? null : (JSON.parse(saved) as Record<string, unknown>)
     const end = this.files.modifiedMs(newest)
     // A file was last written before the next one, even if a clock that was ahead has recorded a later time.
@@ -51,7 +51,7 @@ export class FileAges {
     for (const start of starts.slice(0, -1).reverse()) {
       latest = Math.min(latest, this.files.modifiedMs(start))
       const age = ages === null ? end - latest : Number(ages[start] ?? 0)
-      this.writtenMs.set(start, this.lookedMs - (Number.isFinite(age) ? age : 0))
+      this.writtenMs.set(start, this.measuredMs - (Number.isFinite(age) ? age : 0))
     }
   }
 
@@ -62,7 +62,7 @@ export class FileAges {
     for (const start of this.writtenMs.keys())
       if (start < (starts[0] ?? 0)) this.writtenMs.delete(start)
     const aged = starts.map((start) => ({ start, ageMs: now - this.lastWritten(start, now) }))
-    this.lookedMs = now
+    this.measuredMs = now
     return aged
   }
 
@@ -87,7 +87,7 @@ export class FileAges {
     const known = this.writtenMs.get(start)
     if (known !== undefined) return known
     const claimed = this.clock.wallMs() - this.files.modifiedMs(start)
-    const written = now - Math.max(0, Math.min(claimed, now - this.lookedMs))
+    const written = now - Math.max(0, Math.min(claimed, now - this.measuredMs))
     this.writtenMs.set(start, written)
     return written
   }

@@ -16,7 +16,7 @@ interface RoomHandoverDeps {
 
 /**
  * Hands the leadership over while the leader's disk refuses producers. A follower whose own disk is short of room says that
- * it cannot lead (see Fitness), so the leader stays when all disks are nearly full.
+ * it cannot lead (see LeaderFitness), so the leader stays when all disks are nearly full.
  */
 export class RoomHandover implements MasterService {
   private readonly deps: RoomHandoverDeps
