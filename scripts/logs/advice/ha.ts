@@ -1,6 +1,6 @@
 const CODES = '[the codes of replication](../packages/ha/README.md#codes)'
 
-/** What an operator should do about each warning and error of `packages/ha`. */
+/** The advice to an operator for each warning and error of `packages/ha`. */
 export const HA_ADVICE: Readonly<Record<string, string>> = {
   ha_diverged:
     'Nothing, unless you need the truncated messages: their bytes are saved in `diverged/` in the store folder. `haDivergedTailMax` limits how much a slave truncates by itself.',

@@ -6,7 +6,7 @@ const AFTER_CRASH = 'Nothing after a crash or a truncation of the commit log.'
 const NEEDS_COPY =
   'Start every replica that may have an intact copy, and plan to replace the disk. See [recovery and damage](adr/0002-recovery-and-damage.md).'
 
-/** What an operator should do about each warning and error of `packages/store`. */
+/** The advice to an operator for each warning and error of `packages/store`. */
 export const STORE_ADVICE: Readonly<Record<string, string>> = {
   abort_file_write_failed:
     'Replace or repair the disk. Restart the machine before the broker, so that recovery reads the disk and not the page cache.',

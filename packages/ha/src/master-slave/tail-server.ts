@@ -11,7 +11,7 @@ import {
 const FRAME_BYTES = 1 << 18
 
 /**
- * The slave's side of TailFetcher: sends the master the lost end of its log. For that it runs an HaMaster on this slave's log,
+ * Serves a TailFetcher: sends the master the lost end of its log. For that it runs an HaMaster on this slave's log,
  * over the connection that the slave has opened to its master.
  */
 export class TailServer {

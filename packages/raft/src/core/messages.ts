@@ -74,7 +74,9 @@ export interface AppendAnswer {
   readonly hintEnd: number
 }
 
-/** The `sentMs` in answers of a node that does not count for majorities (RaftState.countsForQuorum): it extends no lease. */
+/**
+ * The `sentMs` in answers of a node that does not count for majorities (RaftState.countsForQuorum): it extends no lease.
+ */
 export const NEVER_MS: number = Number.MIN_SAFE_INTEGER
 
 /** Leaders of earlier versions ignore the hints of accepted answers. */

@@ -13,7 +13,8 @@ import { rollBackOffsets, type TailChunk } from './tail.ts'
 //
 //   append ──► appended ──(one pwrite per batch, off the loop)──► written ──(fdatasync)──► flushed
 //
-// `written` and `flushed` move back only in `truncate`, which a Raft group uses to remove records that were never confirmed.
+// `written` and `flushed` move back only in `truncate`, which a Raft group uses to remove records that were never
+// confirmed.
 // `appended` also moves back when a full device refuses records that were not written yet.
 //
 // `stored` is the watermark that the flush mode asks for: `written` with ASYNC_FLUSH, `flushed` with SYNC_FLUSH.
