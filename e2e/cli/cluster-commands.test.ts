@@ -257,7 +257,7 @@ test('modes, nodes and folders that there are not are told with what there is', 
   const cases: [words: string[], code: number, text: RegExp][] = [
     [['start'], 2, /there is no cluster in .* yet \[CLUSTER_OPTION_INVALID\]\n {2}hint: --mode/],
     [['start', '--mode', 'single', '--masters', '2'], 2, /single has one master/],
-    [['start', '--mode', 'raft'], 2, /Allowed choices are single/],
+    [['start', '--mode', 'paxos'], 2, /Allowed choices are single/],
     [['start', '--mode', 'single', '--base-port', '65535'], 2, /the last port would be/],
     [['status'], 3, /there is no cluster in .* \[CLUSTER_FOLDER\]/],
     [['stop', 'broker-a'], 3, /there is no cluster/],
@@ -272,7 +272,7 @@ test('modes, nodes and folders that there are not are told with what there is', 
 
 test('a Raft group elects another leader when its own is killed, and takes the node back', async (t) => {
   const { run, status } = clusterFolder(t)
-  const started = await run('--mode', 'dledger', '--base-port', await basePort(), '--detach')
+  const started = await run('--mode', 'raft', '--base-port', await basePort(), '--detach')
   equal(started.code, 0, started.text)
   const leaderOf = async (): Promise<NodeStatus | undefined> =>
     (await status()).find(({ role, serves }) => role === 'LEADER' && serves.includes('write'))
@@ -295,4 +295,18 @@ test('a Raft group elects another leader when its own is killed, and takes the n
     ],
   )
   equal((await run('stop')).code, 0)
+})
+
+test('the start names roles and gRPC ports, and a member is killed or stopped by its role', async (t) => {
+  const { run, status } = clusterFolder(t)
+  const started = await run('--mode', 'raft', '--base-port', await basePort(), '--detach')
+  const banner = started.log.find((line) => line['event'] === 'boot_success')
+  match(String(banner?.['broker-a/n1']), /^127\.0\.0\.1:\d+ (?:leader|follower)$/)
+  match(String(banner?.['grpc']), /^127\.0\.0\.1:\d+22;127\.0\.0\.1:\d+32;127\.0\.0\.1:\d+42$/)
+  match(String(banner?.['commit']), /^(?:[0-9a-f]{8}|unknown)$/)
+  const leader = (await status()).find(({ raftRole }) => raftRole === 'leader')
+  equal((await run('kill', 'leader')).text.trim(), `${leader?.name} is killed`)
+  match((await run('status')).text, new RegExp(`${leader?.name} +- +killed`))
+  equal((await run('start', leader!.name)).code, 0)
+  match((await run('stop', 'follower')).text, /^stopped: broker-a\/n\d/)
 })

@@ -174,7 +174,7 @@ test('the doctor names a broker that advertises an address nobody here can reach
     equal(code, 1)
     match(
       stdout,
-      /^problem +broker-a\/0 172\.17\.255\.254:\d+: advertises .*, which this machine cannot reach/m,
+      /^problem +broker-a 172\.17\.255\.254:\d+: advertises .*, which this machine cannot reach/m,
     )
     match(
       stdout,

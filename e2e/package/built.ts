@@ -23,6 +23,7 @@ const INSTALL_LIMIT_MS = 600_000
 const installs = new Map<string, Promise<string>>()
 let built: Promise<readonly Built[]> | null = null
 let projects: Promise<string> | null = null
+let cloneFolder = ''
 
 export function builtPackages(): Promise<readonly Built[]> {
   built ??= build()
@@ -46,12 +47,19 @@ export async function builtPackage(name: PublishedName): Promise<Built> {
  * and compilers.
  */
 export async function project(source: Source): Promise<string> {
-  if (source === 'git URL') return projectWith('git', [await gitUrl()])
+  if (source === 'git URL') return installs.get('git') ?? projectWith('git', [await gitUrl()])
   const packages = [await builtPackage('apogee'), await builtPackage('@apogee/client')]
   return projectWith(
     'tarball',
     packages.map(({ packed }) => packed.file),
   )
+}
+
+/** Returns the commit from which the package of `project(source)` was built, as git itself reports it. */
+export async function builtCommit(source: Source): Promise<string> {
+  await project(source)
+  const args = ['-C', source === 'git URL' ? cloneFolder : rootFolder, 'rev-parse', 'HEAD']
+  return (await mustRun({ command: 'git', args, timeoutMs: INSTALL_LIMIT_MS })).slice(0, 8)
 }
 
 /** Returns the folder of a project that has installed only `specs`. */
@@ -83,6 +91,7 @@ async function projectsFolder(): Promise<string> {
 /** Returns the git URL of a clone without node_modules. It contains the changes that are not committed yet. */
 async function gitUrl(): Promise<string> {
   const clone = join(temporaryFolder('clone'), 'apogee')
+  cloneFolder = clone
   const git = (folder: string, ...args: string[]): Promise<string> =>
     mustRun({ command: 'git', args: ['-C', folder, ...args], timeoutMs: INSTALL_LIMIT_MS })
   await git(rootFolder, 'clone', '--quiet', '--depth=1', `file://${rootFolder}`, clone)

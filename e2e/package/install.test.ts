@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { type CommandResult, mustRun, runCommand, temporaryFolder } from '../harness/processes.ts'
-import { builtPackage, project, projectWith, type Source, sources } from './built.ts'
+import { builtCommit, builtPackage, project, projectWith, type Source, sources } from './built.ts'
 import { startInstalled } from './server.ts'
 import { type NodeVersion, nodeEnvironment, nodeVersions, toolProgram } from './tools.ts'
 
@@ -97,7 +97,10 @@ function lowestNodeTests(source: Source): void {
   test('the program says its version and helps, under all its names', async () => {
     const manifest = join(await project(source), 'node_modules', 'apogee', 'package.json')
     const { version } = JSON.parse(readFileSync(manifest, 'utf8')) as { version: string }
-    equal((await user.says('npx', 'apogee', '--version')).trim(), version)
+    equal(
+      (await user.says('npx', 'apogee', '--version')).trim(),
+      `${version} (${await builtCommit(source)})`,
+    )
     match(await user.says('npx', 'apogee', 'start', '--help'), /--ports-file/)
     match(await user.says('npx', 'apogee', 'complete', '--', 'top'), /topic/)
     match(await user.says('npx', 'mqbroker', '--help'), /Usage/)

@@ -4,8 +4,10 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type RolldownOutput, rolldown } from 'rolldown'
+import { gitCommit } from '../../packages/apogee/src/git-commit.ts'
 import { LIBRARY } from './entries.ts'
 import type { PublishedPackage } from './published.ts'
+import { readWorkspaceManifest } from './workspace-exports.ts'
 
 const NOT_FOR_USERS = /(?:^|\/)(?:simulator|testing|testdata)\/|\.test\.|(?:^|\/)test-[^/]*$/
 
@@ -31,7 +33,10 @@ export async function bundle(
     ([name, file]) => [name, join(root, 'packages', file)] as const,
   )
   const input = { [LIBRARY]: library, ...Object.fromEntries(programs) }
-  const { output } = await write(folder, input)
+  const { version } = readWorkspaceManifest(root, published.source)
+  // See packages/apogee/src/own-package.ts.
+  const define = { APOGEE_BUILD: JSON.stringify({ version, commit: gitCommit(root) }) }
+  const { output } = await write(folder, input, define)
   writeFileSync(join(folder, 'package.json'), '{ "type": "commonjs" }\n')
   const chunks = output.filter((file) => file.type === 'chunk')
   const forTests = chunks.flatMap(({ moduleIds }) =>
@@ -46,12 +51,16 @@ export async function bundle(
   }
 }
 
-async function write(folder: string, input: Record<string, string>): Promise<RolldownOutput> {
+async function write(
+  folder: string,
+  input: Record<string, string>,
+  define: Record<string, string>,
+): Promise<RolldownOutput> {
   const build = await rolldown({
     input,
     platform: 'node',
     external: isForeign,
-    transform: { target: 'node22.15' },
+    transform: { target: 'node22.15', define },
     onLog: refuse,
   })
   return build.write({

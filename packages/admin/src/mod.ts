@@ -16,9 +16,17 @@ export {
 } from './commands/command.ts'
 export { formatCell, outputToJson } from './commands/format-output.ts'
 export { readOptions } from './commands/read-options.ts'
+export { resolveBrokerNames } from './commands/shared/named-brokers.ts'
 export { type UnsupportedCommand, unsupportedCommands } from './commands/unsupported.ts'
 export { connectAdmin } from './connect-admin.ts'
 export type { Problem } from './operations/answers.ts'
+export {
+  brokerIdentity,
+  mixedSoftwareText,
+  type RaftRole,
+  raftRoleOf,
+  softwareOf,
+} from './operations/broker-identity.ts'
 export type { QueueAt } from './operations/offset-operations.ts'
 export { raftMembers, raftProblems, runningMembers } from './operations/raft-operations.ts'
 export { type ReplicaStatus, replicaStatuses } from './operations/replica-status.ts'

@@ -2,11 +2,35 @@
 // below dist/, so that the same relative paths work in both.
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { gitCommit } from './git-commit.ts'
 
-/** Returns the version of this program, from its package.json. */
-export function programVersion(): string {
+export interface Build {
+  readonly version: string
+  /** The first digits of the git commit, or `unknown`. */
+  readonly commit: string
+}
+
+/** scripts/build/bundle.ts puts this value into published code, which therefore never asks git. */
+declare const APOGEE_BUILD: Build | undefined
+
+let build = typeof APOGEE_BUILD === 'undefined' ? null : APOGEE_BUILD
+
+/** Returns the version and the commit of this program. */
+export function programBuild(): Build {
+  build ??= checkoutBuild()
+  return build
+}
+
+function checkoutBuild(): Build {
   const manifest = readFileSync(new URL('../package.json', import.meta.url), 'utf8')
-  return (JSON.parse(manifest) as { version: string }).version
+  const { version } = JSON.parse(manifest) as { version: string }
+  return { version, commit: gitCommit(fileURLToPath(new URL('../../..', import.meta.url))) }
+}
+
+/** Returns version and commit for people: `0.2.0 (1a2b3c4d)`. Scripts rely on the version being the first word. */
+export function programVersion(): string {
+  const { commit, version } = programBuild()
+  return `${version} (${commit})`
 }
 
 /** Returns the path of the file that starts this program. */

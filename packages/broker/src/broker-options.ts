@@ -30,6 +30,8 @@ export interface BrokerMachine {
   memoryBytes?: number
   /** The IPv4 address in message ids when brokerIP1 is a host name. Default 127.0.0.1. */
   hostAddress?: string
+  /** The version and commit of the program, which the broker reports in its runtime info. */
+  build?: { readonly version: string; readonly commit: string }
 }
 
 const HOUR_MS = 3_600_000

@@ -59,6 +59,8 @@ export interface CommandContext {
   /** Ends watching commands and long scans. */
   readonly signal: AbortSignal
   readonly files?: CommandFiles
+  /** The command was called by mqadmin's name, so its table keeps mqadmin's names of brokers, roles and versions. */
+  readonly isMqadmin?: boolean
   /** Gets a text about what a long command is doing, for a line on a terminal. */
   readonly progress?: (text: string) => void
 }
@@ -74,6 +76,8 @@ export interface Column {
   readonly wide?: boolean
   /** The column has whole sentences. A terminal wraps them, where it cuts off other columns. */
   readonly wraps?: boolean
+  /** Returns the value that tables show in place of the member `key`. JSON and `-o name` keep the member. */
+  readonly shown?: (row: Row) => unknown
   /** Formats the value for tables; JSON has the raw value. Without this, `formatCell` decides. */
   readonly format?: (value: unknown) => string
 }

@@ -230,7 +230,7 @@ test('commands for a Raft group say so when nothing is to be done, an option is 
   await world.pass(3_000)
   await rejects(world.rows('broker members', { brokerName: 'raft' }), {
     code: 'ADMIN_BROKER_NOT_FOUND',
-    message: `raft has no master: it elects one when most of its brokers run (${dLegerPeers})`,
+    message: `raft has no leader: it elects one when a quorum of its members runs (${dLegerPeers})`,
   })
 })
 

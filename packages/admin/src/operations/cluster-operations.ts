@@ -129,7 +129,11 @@ export class ClusterOperations {
 
   /** Returns brokers with their GET_BROKER_RUNTIME_INFO (28), or without it if they do not answer. */
   async status(clusterName?: string): Promise<Answers<BrokerStatus>> {
-    const brokers = await this.brokers(clusterName)
+    return await this.withRuntimes(await this.brokers(clusterName))
+  }
+
+  /** Adds its runtime info to each of these brokers. A broker that does not answer becomes a problem. */
+  async withRuntimes(brokers: readonly BrokerTarget[]): Promise<Answers<BrokerStatus>> {
     const runtimes = await this.runtimes(brokers)
     const byAddress = new Map(runtimes.results.map((one) => [one.address, one.runtime]))
     const results = brokers.map((one) => ({ ...one, runtime: byAddress.get(one.address) ?? null }))

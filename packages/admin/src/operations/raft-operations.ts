@@ -1,4 +1,4 @@
-import { shellWord } from '@apogee/base'
+import { brokerLabel, shellWord } from '@apogee/base'
 import { parseAddress } from '@apogee/remoting'
 import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
@@ -14,7 +14,12 @@ type RaftMemberRole = 'leader' | 'follower' | 'joining' | 'leaving'
 export interface RaftMember {
   /** The broker's dLegerSelfId, for example `n0`. */
   readonly id: string
+  /** The name under which commands show the member, for example `broker-a/n0`. */
+  readonly name: string
   readonly role: RaftMemberRole
+  /** Null while the leader does not hear from the member. */
+  readonly raftRole: 'leader' | 'follower' | 'learner' | null
+  readonly state: 'up' | 'unreachable' | 'joining' | 'leaving'
   /** The "host:port" at which the other members reach the broker. */
   readonly peerAddress: string
   /** Bytes of the log that the broker has not stored yet; null while the leader does not hear from it. */
@@ -59,8 +64,33 @@ export class RaftOperations {
     return [...new Map([...goal, ...now])].map(([id, peerAddress]) => {
       const has = id === said.get('raftLeader') ? String(end) : stored.get(id)
       const behindBytes = has === undefined ? null : Math.max(0, end - Number(has))
-      return { id, role: roleOf(id), peerAddress, behindBytes }
+      const role = roleOf(id)
+      const member = { id, name: brokerLabel(brokerName, 0, id), role, peerAddress, behindBytes }
+      if (has === undefined) return { ...member, raftRole: null, state: 'unreachable' }
+      if (role === 'leader' || role === 'follower')
+        return { ...member, raftRole: role, state: 'up' }
+      const isVoter = now.has(id) && !learners.has(id)
+      return { ...member, raftRole: isVoter ? 'follower' : 'learner', state: role }
     })
+  }
+
+  /** Returns the brokerName of the only Raft group. Rejects with ADMIN_USAGE when there is none, or several. */
+  async onlyRaftGroup(): Promise<string> {
+    const { results } = await this.cluster.status()
+    const members = results.filter(({ runtime }) => runtime?.has('raftMembers'))
+    const names = [...new Set(members.map(({ brokerName }) => brokerName))]
+    if (names.length > 1)
+      throw usageError(`there are several Raft groups: -b names one of ${names.join(', ')}`)
+    if (names.length === 0) throw usageError('no broker of a Raft group is registered and answers')
+    // A change must not go to the wrong Raft group only because the right one is silent.
+    const silent = results.find(
+      ({ brokerName }) =>
+        !results.some((one) => one.brokerName === brokerName && one.runtime !== null),
+    )
+    if (silent === undefined) return names[0]!
+    throw usageError(
+      `${silent.brokerName} does not answer, and may be a Raft group too: -b names the one that is meant`,
+    )
   }
 
   /**
@@ -115,8 +145,9 @@ export class RaftOperations {
       const { results } = await this.brokers.status({ brokerAddr: address })
       if (results[0]?.value.get('raftLeader') === id) return
       if (clock.monotonicMs() > endMs) {
-        const message = `${id} has not become the leader of ${brokerName} within ${LEAD_MS / 1000} s`
-        const hint = 'a broker leads once it runs and has the whole log: see broker members'
+        const message = `the leadership transfer to ${brokerLabel(brokerName, 0, id)} timed out after ${LEAD_MS / 1000} s`
+        const hint =
+          'a member can become the leader once it runs and has caught up: see broker members'
         throw new AdminError(AdminErrorCode.BUSY, message, { hint, retriable: true })
       }
       await wait(clock, LOOK_MS)
@@ -171,7 +202,7 @@ export class RaftOperations {
       const message = `no master named ${brokerName} is registered`
       return new AdminError(AdminErrorCode.BROKER_NOT_FOUND, message, { retriable: true })
     }
-    const message = `${brokerName} has no master: it elects one when most of its brokers run (${peersText(members)})`
+    const message = `${brokerName} has no leader: it elects one when a quorum of its members runs (${peersText(members)})`
     const hint = `\`apogee broker epochs -b ${shellWord(brokerName)}\` shows which of them answer`
     const text = [message, ...results.flatMap(({ value }) => raftProblems(value))].join('. ')
     return new AdminError(AdminErrorCode.BROKER_NOT_FOUND, text, { hint, retriable: true })
@@ -218,7 +249,7 @@ function takesOverAgain(
   preferred: string,
 ): AdminError {
   const message = `${first} would take over from ${id} again, because ${brokerName} has preferredLeaderId=${preferred}`
-  const hint = `change preferredLeaderId on all brokers of the group; or stop ${first}, which hands over before it leaves`
+  const hint = `change preferredLeaderId on all members of the Raft group; or stop ${brokerLabel(brokerName, 0, first)}, which transfers the leadership before it stops`
   return new AdminError(AdminErrorCode.REFUSED, message, { hint })
 }
 

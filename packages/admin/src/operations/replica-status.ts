@@ -1,10 +1,11 @@
+import { type BrokerIdentity, brokerIdentity } from './broker-identity.ts'
 import type { BrokerStatus } from './where.ts'
 
 /** The kinds of requests that a broker serves to clients. */
 export type Served = 'write' | 'read'
 
 /** The replication state of one broker. Members that nobody reports are null: Apache's brokers report less than ours. */
-export interface ReplicaStatus {
+export interface ReplicaStatus extends BrokerIdentity {
   readonly clusterName: string
   readonly brokerName: string
   readonly brokerId: number
@@ -48,6 +49,7 @@ export function replicaStatuses(brokers: readonly BrokerStatus[]): ReplicaStatus
       brokerName: broker.brokerName,
       brokerId: broker.brokerId,
       address: broker.address,
+      ...brokerIdentity(broker, brokers),
       role: textOf(broker, 'brokerRole') ?? (broker.brokerId === 0 ? 'MASTER' : 'SLAVE'),
       isUp,
       offset: numberOf(broker, 'commitLogMaxOffset'),

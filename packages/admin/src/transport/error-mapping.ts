@@ -3,8 +3,9 @@ import { ResponseCode, responseCodeName } from '@apogee/protocol'
 import { RemotingError, type Response } from '@apogee/remoting'
 import { AdminError, AdminErrorCode, type AdminErrorDetails } from '../admin-error.ts'
 
-/** A server with tls.server.mode=enforcing closes plain connections without a word. */
-const TLS_HINT = 'if it takes only TLS, `apogee context add` needs --tls-ca; else try again'
+/** A gRPC port, and a server with tls.server.mode=enforcing, close plain remoting connections without an answer. */
+const CLOSED_HINT =
+  'is this a port of the remoting protocol (9876, 10911), and not one for gRPC (8081)? If the server takes only TLS, `apogee context add` needs --tls-ca; else try again'
 
 /** Converts an error of remoting to an AdminError. Other errors are returned as they are. */
 export function transportError(error: unknown, address: string, code: AdminErrorCode): unknown {
@@ -23,7 +24,7 @@ export function transportError(error: unknown, address: string, code: AdminError
     case RemotingError.CLOSED:
       return new AdminError(code, `${address} closed the connection: ${reasonOf(error, address)}`, {
         ...details,
-        hint: TLS_HINT,
+        hint: CLOSED_HINT,
       })
     case RemotingError.TOO_MANY:
       return new AdminError(AdminErrorCode.BUSY, `too many requests to ${address}`, details)

@@ -198,7 +198,14 @@ test('every command of mqadmin that there is not says why', async () => {
 test('the version is that of the package', async () => {
   const { code, out } = await runCli(['--version'])
   equal(code, 0)
-  match(out, /^\d+\.\d+\.\d+\n$/)
+  match(out, /^\d+\.\d+\.\d+ \((?:[0-9a-f]{8}|unknown)\)\n$/)
+  equal((await runCli(['version'])).out, out)
+})
+
+test('`apogee status` suggests doctor, and not start', async () => {
+  const { code, err } = await runCli(['status'])
+  equal(code, 2)
+  match(err, /unknown command 'status' \[CLI_USAGE\]\n {2}hint: `apogee doctor`/)
 })
 
 const PAGE = readFileSync(new URL('../../../../docs/cli.md', import.meta.url), 'utf8')

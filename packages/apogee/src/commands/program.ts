@@ -26,6 +26,8 @@ import { addStartCommand } from './start/start-command.ts'
 
 /** Width of help texts when the output is not a terminal. */
 const HELP_COLUMNS = 80
+const STATUS_HINT =
+  '`apogee doctor` checks a cluster, and `apogee cluster status` shows the nodes of one on this machine'
 
 /**
  * Runs the command in `words`, the arguments of the program. Returns the exit code, or null when a server was started,
@@ -62,7 +64,7 @@ function askedWords(program: Command, words: readonly string[]): readonly string
 export async function createProgram(words: readonly string[], session: Session): Promise<Command> {
   const program = new Command('apogee')
     .description("A message broker for Apache RocketMQ's clients, which use it unchanged.")
-    .version(programVersion())
+    .version(programVersion(), '-V, --version', 'print the version and the commit')
     .addHelpText(
       'after',
       examples(
@@ -92,6 +94,7 @@ export async function createProgram(words: readonly string[], session: Session):
   program.commandsGroup('This program:')
   addContextCommand(program, session)
   addCompletionCommand(program, session, createProgram)
+  addVersionCommand(program, session)
   program.helpCommand('help [command]', 'the same as COMMAND --help')
   const asked = words[0] === 'help' ? [...words.slice(1), '--help'] : words
   if (needsAdmin(asked)) {
@@ -100,6 +103,19 @@ export async function createProgram(words: readonly string[], session: Session):
   }
   configure(program, session)
   return program
+}
+
+function addVersionCommand(program: Command, session: Session): void {
+  program
+    .command('version')
+    .description('print the version and the commit')
+    .addHelpText('after', examples('apogee version'))
+    .action(() =>
+      session.perform(async () => {
+        await session.io.out.write(`${programVersion()}\n`)
+        return ExitCode.OK
+      }),
+    )
 }
 
 /** Adds the nouns of the administration without their verbs, which `mountAdmin` adds. */
@@ -127,6 +143,10 @@ function configure(command: Command, session: Session): void {
     .description(command.description().replace(/(\S)\n(?=\S)/g, '$1 '))
     .exitOverride((error) => {
       if (error.exitCode === 0 || error.code === 'commander.help') throw error
+      // Commander would suggest `start`, which is the nearest word but not what was meant.
+      if (command.parent === null && error.message.includes("unknown command 'status'")) {
+        throw usageError("unknown command 'status'", STATUS_HINT)
+      }
       const isTooEarly = error.code === 'commander.unknownOption' && command.parent === null
       const place = isTooEarly
         ? '; the options of a command stand behind it, as in "topic list -n HOST:9876"'

@@ -62,9 +62,9 @@ export interface Cluster {
   readonly grpc: string | null
   /** All brokers: each master, followed by its slaves. For example broker-a, broker-a-1, broker-b, broker-b-1. */
   readonly brokers: readonly ClusterBroker[]
-  /** The brokers that are masters. In mode `'dledger'` elections change them, and a group without a majority has none. */
+  /** The brokers that are masters. In mode `'raft'` elections change them, and a group without a majority has none. */
   readonly masters: readonly ClusterBroker[]
-  /** The brokers that are slaves. In mode `'dledger'` elections change them. */
+  /** The brokers that are slaves. In mode `'raft'` elections change them. */
   readonly slaves: readonly ClusterBroker[]
   /** The NameServers as nodes, which a test can kill, stop, pause and restart. */
   readonly nameserverNodes: readonly ClusterNode[]
@@ -134,7 +134,7 @@ export class EmbeddedCluster implements Cluster {
   private readonly grpcNode: GrpcNode | null
   private readonly declaredTopics: Map<string, ClusterTopicOptions>
   private closing: Promise<void> | null = null
-  /** Raft ports by the index of the group, then by brokerId. Empty unless the mode is `'dledger'`. */
+  /** Raft ports by the index of the group, then by brokerId. Empty unless the mode is `'raft'`. */
   private readonly peerPorts: number[][] = []
 
   /** Creates the nodes; `start` starts them. Throws CLUSTER_OPTION_INVALID when the configuration of a broker is wrong. */
@@ -180,7 +180,7 @@ export class EmbeddedCluster implements Cluster {
   async start(): Promise<void> {
     try {
       await Promise.all(this.nameserverNodes.map((node) => node.start()))
-      if (this.settings.mode === 'dledger') await this.startGroups()
+      if (this.settings.mode === 'raft') await this.startGroups()
       else await this.startPairs()
       await this.ready()
       await this.grpcNode?.start()
@@ -399,9 +399,7 @@ export class EmbeddedCluster implements Cluster {
       brokerName,
       place,
       peerPort: () =>
-        this.settings.mode === 'dledger'
-          ? (this.peerPorts[place.index]?.[place.brokerId] ?? 0)
-          : null,
+        this.settings.mode === 'raft' ? (this.peerPorts[place.index]?.[place.brokerId] ?? 0) : null,
       topics: this.declaredTopics,
       config: () => {
         const namesrvAddr = this.nameservers.join(';')

@@ -8,7 +8,7 @@ import { startCluster } from './start-cluster.ts'
 const SOON_MS = 10_000
 
 test('a Raft group has another master when a test kills its own, and the producer goes on', async () => {
-  await using cluster = await startCluster({ mode: 'dledger', topics: { orders: 2 } })
+  await using cluster = await startCluster({ mode: 'raft', topics: { orders: 2 } })
   const [first] = cluster.masters
   deepEqual([cluster.masters.length, cluster.slaves.length], [1, 2])
   await using mq = new RocketMQ({ nameservers: cluster.nameservers })

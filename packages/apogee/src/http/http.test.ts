@@ -1,6 +1,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { programBuild } from '../own-package.ts'
 import { ApogeeProcess, testFolder } from '../testing/apogee-process.ts'
 import { parsePrometheus } from '../testing/parse-prometheus.ts'
 import { RawClient } from '../testing/raw-client.ts'
@@ -37,6 +38,8 @@ test('probes answer, a scrape is well formed and has the names of RocketMQ 5', a
     ?.samples.find(({ labels }) => labels['topic'] === 'orders')
   equal(sample?.value, 1)
   equal(sample?.labels['node_id'], 'broker-a')
+  const build = families.get('apogee_build_info')?.samples[0]?.labels
+  deepEqual(build, { ...programBuild(), node: process.version })
   const lag = families.get('apogee_consumer_queue_lag_messages')?.samples[0]
   deepEqual([lag?.labels['queue_id'], lag?.value], ['0', 1])
   const types = {

@@ -1,10 +1,10 @@
 import { styleText } from 'node:util'
 import type { Logger } from 'pino'
+import { programBuild, programVersion } from '../own-package.ts'
 
 export interface Started {
   /** The kind and the name of the server that has started, for example `broker broker-a` or `namesrv`. */
   name: string
-  version: string
   /** Addresses for clients and browsers. */
   addresses: readonly { what: string; address: string }[]
   store: string | null
@@ -16,14 +16,14 @@ export interface Started {
  * which RocketMQ's own start prints and for which scripts wait.
  */
 export function announce(started: Started, log: Logger, terminal: boolean): void {
-  const { name, version, addresses, store, readyMs } = started
+  const { name, addresses, store, readyMs } = started
   const ready = `${name} boot success, ready in ${Math.round(readyMs)} ms`
   if (!terminal) {
     const places = Object.fromEntries(addresses.map(({ what, address }) => [what, address]))
     log.info(
       {
         event: 'boot_success',
-        version,
+        ...programBuild(),
         ...places,
         ...(store === null ? {} : { store }),
         readyMs: Math.round(readyMs),
@@ -35,7 +35,7 @@ export function announce(started: Started, log: Logger, terminal: boolean): void
   const width = Math.max(...addresses.map(({ what }) => what.length), 'store'.length)
   const lines = [
     '',
-    `  ${styleText(['bold', 'cyan'], 'Apogee')} ${styleText('dim', version)}  ${styleText('green', ready)}`,
+    `  ${styleText(['bold', 'cyan'], 'Apogee')} ${styleText('dim', programVersion())}  ${styleText('green', ready)}`,
     '',
   ]
   for (const { what, address } of addresses)

@@ -16,6 +16,7 @@ import {
 } from '../config/broker-settings.ts'
 import { ConfFileWriter } from '../config/conf-file-writer.ts'
 import { ConfigReload } from '../config/reload.ts'
+import { programBuild } from '../own-package.ts'
 import { advertisedHost } from './advertised-host.ts'
 import { brokerNotReady } from './broker-readiness.ts'
 import { checkOpenFiles } from './open-files.ts'
@@ -164,6 +165,7 @@ class RunningBroker {
         processId: process.pid,
         zoneOffsetMs,
         memoryBytes: totalmem(),
+        build: programBuild(),
         ...(hostAddress === undefined ? {} : { hostAddress }),
       },
       ...(tls === undefined ? {} : { tls }),

@@ -11,7 +11,7 @@ import type { Logger } from 'pino'
 import { ExitCode } from '../cli/exit-codes.ts'
 import { formatProblem, isFatal, type PlacedProblem } from '../config/placed-problem.ts'
 import type { AdminHttp } from '../http/admin-http.ts'
-import { programVersion } from '../own-package.ts'
+import { programBuild } from '../own-package.ts'
 import type { TlsPorts } from '../tls/process-tls.ts'
 import { announce } from './banner.ts'
 import { lookupLog } from './lookup-log.ts'
@@ -61,7 +61,6 @@ export type PartDeps = TlsPorts & {
 
 type CollectGarbage = (options: { type: string; execution: string; flavor: string }) => void
 
-const version = programVersion()
 /**
  * How long after the start the process cleans up. Clients that have waited for the start send their first requests
  * before this.
@@ -182,7 +181,7 @@ export class ServerProcess {
     }
     if (this.options.portsFile !== undefined) writePortsFile(this.options.portsFile, ports)
     const terminal = process.stdout.isTTY && this.options.logFormat !== 'json'
-    announce({ name, version, addresses, store, readyMs: performance.now() }, this.log, terminal)
+    announce({ name, addresses, store, readyMs: performance.now() }, this.log, terminal)
     this.shutdown.serving()
     setTimeout(() => void this.settle(), SETTLE_MS).unref()
   }
@@ -236,7 +235,7 @@ export class ServerProcess {
   }
 
   private *samples(): Iterable<MetricSample> {
-    yield* processSamples(version)
+    yield* processSamples()
     for (const part of this.parts) yield* part.metrics()
   }
 }
@@ -281,12 +280,12 @@ function attempt(path: string, task: () => void): void {
 }
 
 /** Returns metrics of the process itself, under the names that Prometheus libraries use. */
-function processSamples(version: string): MetricSample[] {
+function processSamples(): MetricSample[] {
   const memory = process.memoryUsage()
   const { system, user } = process.cpuUsage()
   const startedSeconds = (Date.now() - performance.now()) / 1000
   return [
-    { ...gauge('apogee_build_info', 1), labels: { version, node: process.version } },
+    { ...gauge('apogee_build_info', 1), labels: { ...programBuild(), node: process.version } },
     gauge('process_start_time_seconds', startedSeconds),
     gauge('process_resident_memory_bytes', memory.rss),
     gauge('nodejs_heap_size_used_bytes', memory.heapUsed),

@@ -1,5 +1,6 @@
 import type { Clock, Disk } from '@apogee/env'
 import { CURRENT_VERSION, Version } from '@apogee/protocol'
+import type { BrokerMachine } from '../broker-options.ts'
 import { type ReplicationInfoDeps, replicationInfo } from '../replication/replication-info.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -10,6 +11,7 @@ import type { TimerMessageService } from '../timer/timer-message-service.ts'
 export interface RuntimeInfoDeps extends ReplicationInfoDeps {
   clock: Clock
   disk: Disk
+  machine: BrokerMachine
   stats: BrokerStats
   schedule: ScheduleMessageService
   timers: TimerMessageService
@@ -37,6 +39,7 @@ export async function runtimeInfo(deps: RuntimeInfoDeps): Promise<Map<string, st
     // Apache's brokers have not sent this key since 5.4, but RocketMQ's Prometheus exporter fails without it.
     ['brokerVersion', String(CURRENT_VERSION)],
     ['brokerVersionDesc', versionDesc(CURRENT_VERSION)],
+    ...buildInfo(deps.machine),
     ['pageCacheLockTimeMills', '0'],
     ['earliestMessageTimeStamp', String(await store.earliestStoreTime())],
     ['startAcceptSendRequestTimeStamp', String(config.values.startAcceptSendRequestTimeStamp)],
@@ -45,6 +48,15 @@ export async function runtimeInfo(deps: RuntimeInfoDeps): Promise<Map<string, st
     ...pools(),
     ...replicationInfo(deps),
   ])
+}
+
+/** Apogee's own version. `brokerVersion` is that of the remoting protocol, by which clients choose their requests. */
+function buildInfo({ build }: BrokerMachine): [string, string][] {
+  if (build === undefined) return []
+  return [
+    ['apogeeVersion', build.version],
+    ['apogeeCommit', build.commit],
+  ]
 }
 
 function storeStats({ clock, requests, stats }: RuntimeInfoDeps): [string, string][] {

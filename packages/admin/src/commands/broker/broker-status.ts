@@ -1,5 +1,6 @@
 import { compareText } from '@apogee/base'
 import { type AdminCommand, command } from '../command.ts'
+import { withNames } from '../shared/named-brokers.ts'
 import { BROKER_ADDR, CLUSTER_NAME, perhapsOne, type WhereOptions } from '../shared/options.ts'
 import { column, table, wide } from '../shared/output.ts'
 
@@ -17,8 +18,8 @@ export const brokerStatus: AdminCommand = command<WhereOptions>({
   summary: 'Show what brokers report about themselves',
   options: perhapsOne('where', BROKER_ADDR, CLUSTER_NAME),
   examples: ['broker status -b 10.0.0.1:10911', 'brokerStatus -n 10.0.0.1:9876 -c DefaultCluster'],
-  async run({ admin }, options) {
-    const { results, problems } = await admin.brokers.status(options)
+  async run(context, options) {
+    const { results, problems } = await context.admin.brokers.status(options)
     const rows = results.flatMap(({ broker, value }) =>
       [...value]
         .toSorted(([a], [b]) => compareText(a, b))
@@ -29,6 +30,6 @@ export const brokerStatus: AdminCommand = command<WhereOptions>({
           value: text,
         })),
     )
-    return table(COLUMNS, rows, { problems })
+    return withNames(context, results, table(COLUMNS, rows, { problems }))
   },
 })

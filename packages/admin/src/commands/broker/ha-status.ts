@@ -8,6 +8,7 @@ import {
   command,
   type Row,
 } from '../command.ts'
+import { withNames } from '../shared/named-brokers.ts'
 import {
   BROKER_ADDR,
   CLUSTER_NAME,
@@ -45,7 +46,7 @@ const COLUMNS = [
 export const haStatus: AdminCommand = command<Options>({
   name: 'haStatus',
   path: ['broker', 'replication'],
-  summary: 'Show what a master knows of its slaves, and a slave of its master',
+  summary: 'Show the replication connections of each broker',
   options: [...perhapsOne('where', BROKER_ADDR, CLUSTER_NAME), INTERVAL],
   examples: [
     'broker replication -c DefaultCluster',
@@ -56,12 +57,9 @@ export const haStatus: AdminCommand = command<Options>({
     onceOrRepeated(context, options.intervalSeconds, () => readHaStatus(context, options)),
 })
 
-async function readHaStatus(
-  { admin }: CommandContext,
-  where: WhereOptions,
-): Promise<CommandOutput> {
-  const { results, problems } = await admin.brokers.replication(where)
-  return table(COLUMNS, results.flatMap(rowsOf), { problems })
+async function readHaStatus(context: CommandContext, where: WhereOptions): Promise<CommandOutput> {
+  const { results, problems } = await context.admin.brokers.replication(where)
+  return withNames(context, results, table(COLUMNS, results.flatMap(rowsOf), { problems }))
 }
 
 function rowsOf({ broker, value }: OfBroker<HARuntimeInfo>): Row[] {

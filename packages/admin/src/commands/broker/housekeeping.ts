@@ -1,32 +1,43 @@
-import { type AdminCommand, command } from '../command.ts'
+import type { Answers } from '../../operations/answers.ts'
+import type { OfBroker } from '../../operations/broker-operations.ts'
+import { type AdminCommand, type CommandContext, type CommandOutput, command } from '../command.ts'
+import { withNames } from '../shared/named-brokers.ts'
 import { BROKER_ADDR, CLUSTER, placeText, type WhereOptions } from '../shared/options.ts'
 import { brokerResults } from '../shared/output.ts'
 
 const OPTIONS = [BROKER_ADDR, CLUSTER]
 
+function doneAt(
+  context: CommandContext,
+  answers: Answers<OfBroker<null>>,
+  notes: readonly string[] = [],
+): Promise<CommandOutput> {
+  return withNames(context, answers.results, brokerResults(answers, 'done', notes))
+}
+
 /** Java: CleanExpiredCQSubCommand. Codes 306, 106. */
 export const cleanExpiredCq: AdminCommand = command<WhereOptions>({
   name: 'cleanExpiredCQ',
   path: ['broker', 'clean-expired-queues'],
-  summary: 'Remove queue entries whose messages are gone from the log',
+  summary: 'Remove queue entries whose messages are gone from the commit log',
   options: OPTIONS,
   examples: ['cleanExpiredCQ -b 10.0.0.1:10911'],
   damage: (options) => `Queue entries of expired messages are removed ${placeText(options)}.`,
-  run: async ({ admin }, options) =>
-    brokerResults(await admin.brokers.cleanExpiredConsumeQueues(options), 'done'),
+  run: async (context, options) =>
+    doneAt(context, await context.admin.brokers.cleanExpiredConsumeQueues(options)),
 })
 
 /** Java: DeleteExpiredCommitLogSubCommand. Codes 329, 106. */
 export const deleteExpiredCommitLog: AdminCommand = command<WhereOptions>({
   name: 'deleteExpiredCommitLog',
   path: ['broker', 'delete-expired-log'],
-  summary: 'Delete expired log files now, without waiting for the hour of deletion',
+  summary: 'Delete expired commit log files now, without waiting for the hour of deletion',
   options: OPTIONS,
   examples: ['deleteExpiredCommitLog -c DefaultCluster'],
   damage: (options) =>
     `Messages older than fileReservedTime are deleted ${placeText(options)}, consumed or not.`,
-  run: async ({ admin }, options) =>
-    brokerResults(await admin.brokers.deleteExpiredCommitLog(options), 'done', [
+  run: async (context, options) =>
+    doneAt(context, await context.admin.brokers.deleteExpiredCommitLog(options), [
       'files with younger messages stay: a lower fileReservedTime (`apogee broker set-config`) frees more, and `apogee doctor` shows how full the disks are',
     ]),
 })
@@ -40,6 +51,6 @@ export const cleanUnusedTopic: AdminCommand = command<WhereOptions>({
   examples: ['cleanUnusedTopic -b 10.0.0.1:10911'],
   damage: (options) =>
     `Messages of topics without a configuration are deleted ${placeText(options)}.`,
-  run: async ({ admin }, options) =>
-    brokerResults(await admin.brokers.cleanUnusedTopics(options), 'done'),
+  run: async (context, options) =>
+    doneAt(context, await context.admin.brokers.cleanUnusedTopics(options)),
 })

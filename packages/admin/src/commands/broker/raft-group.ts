@@ -1,23 +1,33 @@
+import { brokerLabel } from '@apogee/base'
+import { usageError } from '../../admin-error.ts'
 import {
+  type AdminArgument,
   type AdminCommand,
   type AdminOption,
   type CommandContext,
   type CommandOutput,
   command,
 } from '../command.ts'
+import { splitLabel, withNames } from '../shared/named-brokers.ts'
 import { BROKER_NAME, CLUSTER_NAME, INTERVAL, optional, perhapsOne } from '../shared/options.ts'
 import { column, done, numbers, table, wide } from '../shared/output.ts'
 import { onceOrRepeated } from '../shared/repeated.ts'
 
 const MEMBER_COLUMNS = [
-  column('id', 'ID'),
-  column('role', 'ROLE'),
+  column('id', 'BROKER', { shown: (row) => row['name'] }),
+  column('raftRole', 'ROLE'),
+  column('state', 'STATE'),
   column('peerAddress', 'PEER ADDRESS'),
   numbers('behindBytes', 'BEHIND'),
 ]
 
+const RAFT_GROUP: AdminOption = {
+  ...optional(BROKER_NAME),
+  help: 'the Raft group; needed only when there are several',
+}
+
 interface MembersOptions {
-  readonly brokerName: string
+  readonly brokerName?: string
   readonly intervalSeconds?: number
 }
 
@@ -25,15 +35,15 @@ interface MembersOptions {
 export const brokerMembers: AdminCommand = command<MembersOptions>({
   name: null,
   path: ['broker', 'members'],
-  summary: 'Show the brokers of a Raft group: who leads, and who joins or leaves',
-  options: [BROKER_NAME, INTERVAL],
-  examples: ['broker members -b RaftNode00'],
+  summary: 'Show the members of a Raft group with their roles and states',
+  options: [RAFT_GROUP, INTERVAL],
+  examples: ['broker members', 'broker members -b RaftNode00'],
   run: (context, { brokerName, intervalSeconds }) =>
     onceOrRepeated(context, intervalSeconds, () => readMembers(context, brokerName)),
 })
 
-async function readMembers({ admin }: CommandContext, brokerName: string): Promise<CommandOutput> {
-  const members = await admin.raft.members(brokerName)
+async function readMembers({ admin }: CommandContext, brokerName?: string): Promise<CommandOutput> {
+  const members = await admin.raft.members(brokerName ?? (await admin.raft.onlyRaftGroup()))
   return table(
     MEMBER_COLUMNS,
     members.map((member) => ({ ...member })),
@@ -43,13 +53,33 @@ async function readMembers({ admin }: CommandContext, brokerName: string): Promi
 const MEMBER: AdminOption = {
   flags: '-m, --member <id>',
   key: 'id',
-  help: 'its dLegerSelfId: n0, n1 and so on',
+  help: 'its name, such as broker-a/n1, or only its dLegerSelfId',
+  required: true,
+}
+const MEMBER_ARGUMENT: AdminArgument = {
+  key: 'id',
+  name: '<member>',
+  help: MEMBER.help,
   required: true,
 }
 
 interface MemberOptions {
-  readonly brokerName: string
+  readonly brokerName?: string
   readonly id: string
+}
+
+/** Finds the Raft group, the dLegerSelfId and the name of the member that the options mean. */
+async function memberOf(
+  { admin }: CommandContext,
+  options: MemberOptions,
+): Promise<{ brokerName: string; id: string; name: string }> {
+  const label = splitLabel(options.id)
+  const brokerName = options.brokerName ?? label?.brokerName ?? (await admin.raft.onlyRaftGroup())
+  if (label !== null && label.brokerName !== brokerName) {
+    throw usageError(`${options.id} is no member of ${brokerName}, which -b names`)
+  }
+  const id = label?.id ?? options.id
+  return { brokerName, id, name: brokerLabel(brokerName, 0, id) }
 }
 
 /** Codes 25, 28, 106. */
@@ -58,7 +88,7 @@ export const brokerAddMember: AdminCommand = command<MemberOptions & { peerAddre
   path: ['broker', 'add-member'],
   summary: 'Let a broker join a Raft group while it runs',
   options: [
-    BROKER_NAME,
+    RAFT_GROUP,
     MEMBER,
     {
       flags: '-p, --peerAddress <host:port>',
@@ -67,13 +97,18 @@ export const brokerAddMember: AdminCommand = command<MemberOptions & { peerAddre
       required: true,
     },
   ],
-  examples: ['broker add-member -b RaftNode00 -m n3 -p 10.0.0.4:40911'],
-  async run({ admin }, { brokerName, id, peerAddress }) {
-    if (!(await admin.raft.add(brokerName, id, peerAddress))) {
-      return done(`${id} belongs to ${brokerName} already; see broker members`)
+  arguments: [MEMBER_ARGUMENT],
+  examples: [
+    'broker add-member broker-a/n3 -p 10.0.0.4:40911',
+    'broker add-member -b RaftNode00 -m n3 -p 10.0.0.4:40911',
+  ],
+  async run(context, options) {
+    const { brokerName, id, name } = await memberOf(context, options)
+    if (!(await context.admin.raft.add(brokerName, id, options.peerAddress))) {
+      return done(`${name} belongs to ${brokerName} already; see broker members`)
     }
     return done(
-      `${id} joins ${brokerName}: it copies the log, and votes once it has everything; see broker members`,
+      `${name} joins as a learner, and becomes a follower once it has caught up; see broker members`,
     )
   },
 })
@@ -83,14 +118,16 @@ export const brokerRemoveMember: AdminCommand = command<MemberOptions>({
   name: null,
   path: ['broker', 'remove-member'],
   summary: 'Let a broker leave its Raft group',
-  options: [BROKER_NAME, MEMBER],
-  examples: ['broker remove-member -b RaftNode00 -m n1'],
+  options: [RAFT_GROUP, MEMBER],
+  arguments: [MEMBER_ARGUMENT],
+  examples: ['broker remove-member broker-a/n1', 'broker remove-member -b RaftNode00 -m n1'],
   damage: ({ brokerName, id }) =>
-    `${id} leaves ${brokerName}: it serves nobody any more, and the group has a copy less.`,
-  async run({ admin }, { brokerName, id }) {
-    await admin.raft.remove(brokerName, id)
+    `${brokerName === undefined || id.includes('/') ? id : brokerLabel(brokerName, 0, id)} leaves its Raft group: it serves no clients any more, and the messages have one copy less.`,
+  async run(context, options) {
+    const { brokerName, id, name } = await memberOf(context, options)
+    await context.admin.raft.remove(brokerName, id)
     return done(
-      `${id} leaves ${brokerName}; it can be stopped when broker members does not name it`,
+      `${name} leaves its Raft group; it can be stopped when broker members no longer lists it`,
     )
   },
 })
@@ -99,12 +136,14 @@ export const brokerRemoveMember: AdminCommand = command<MemberOptions>({
 export const brokerLead: AdminCommand = command<MemberOptions>({
   name: null,
   path: ['broker', 'lead'],
-  summary: 'Make a broker the master of its Raft group, without a failed send',
-  options: [BROKER_NAME, MEMBER],
-  examples: ['broker lead -b RaftNode00 -m n1'],
-  async run({ admin }, { brokerName, id }) {
-    await admin.raft.lead(brokerName, id)
-    return done(`${id} is the master of ${brokerName}`)
+  summary: 'Transfer the leadership of a Raft group to a member, without a failed send',
+  options: [RAFT_GROUP, MEMBER],
+  arguments: [MEMBER_ARGUMENT],
+  examples: ['broker lead broker-a/n1', 'broker lead -b RaftNode00 -m n1'],
+  async run(context, options) {
+    const { brokerName, id, name } = await memberOf(context, options)
+    await context.admin.raft.lead(brokerName, id)
+    return done(`${name} is the leader`)
   },
 })
 
@@ -128,18 +167,15 @@ const EPOCH_COLUMNS = [
 export const getBrokerEpoch: AdminCommand = command<EpochOptions>({
   name: 'getBrokerEpoch',
   path: ['broker', 'epochs'],
-  summary: "Show which part of a Raft group's log was written in which term",
+  summary: "Show which part of a Raft group's commit log was written in which term",
   options: [...perhapsOne('where', optional(BROKER_NAME), CLUSTER_NAME), INTERVAL],
   examples: ['broker epochs -b RaftNode00', 'getBrokerEpoch -n 10.0.0.1:9876 -c RaftCluster'],
   run: (context, options) =>
     onceOrRepeated(context, options.intervalSeconds, () => readEpochs(context, options)),
 })
 
-async function readEpochs(
-  { admin }: CommandContext,
-  options: EpochOptions,
-): Promise<CommandOutput> {
-  const { results, problems } = await admin.brokers.epochs(options)
+async function readEpochs(context: CommandContext, options: EpochOptions): Promise<CommandOutput> {
+  const { results, problems } = await context.admin.brokers.epochs(options)
   const rows = results.flatMap(({ broker, value }) =>
     value.epochList.map((entry) => ({
       broker: broker.brokerName,
@@ -149,5 +185,5 @@ async function readEpochs(
       ...entry,
     })),
   )
-  return table(EPOCH_COLUMNS, rows, { problems })
+  return withNames(context, results, table(EPOCH_COLUMNS, rows, { problems }))
 }

@@ -1,11 +1,23 @@
+import { brokerLabel } from '@apogee/base'
 import { divergenceText } from '@apogee/protocol'
 import type { ResolveOptions } from '../../operations/divergence-operations.ts'
 import { type AdminCommand, command } from '../command.ts'
+import { splitLabel } from '../shared/named-brokers.ts'
 import { BROKER_NAME } from '../shared/options.ts'
 import { done } from '../shared/output.ts'
 
 const isSide = (keep: string): keep is ResolveOptions['keep'] =>
   keep === 'master' || keep === 'slave'
+
+/** Reads `--keep`, in which a member has its name or only its dLegerSelfId. */
+function keepOf({ brokerName, keep }: { brokerName: string; keep: string }): string {
+  const label = splitLabel(keep)
+  return label?.brokerName === brokerName ? label.id : keep
+}
+
+function namesOf(brokerName: string, ids: Iterable<string>): string {
+  return [...ids].map((id) => brokerLabel(brokerName, 0, id)).join(', ')
+}
 
 /** Codes 28, 106, and GIVE_UP_DIVERGED_LOG. */
 export const brokerResolveDivergence: AdminCommand = command<
@@ -13,13 +25,13 @@ export const brokerResolveDivergence: AdminCommand = command<
 >({
   name: null,
   path: ['broker', 'resolve-divergence'],
-  summary: 'Choose the side to keep when the logs of replicas have diverged',
+  summary: 'Choose the side to keep when the commit logs of replicas have diverged',
   options: [
     BROKER_NAME,
     {
       flags: '--keep <side>',
       key: 'keep',
-      help: 'master, slave, or a member of a Raft group such as n0: its messages stay; the other side moves its own to diverged/ in its store',
+      help: 'master, slave, or a member of a Raft group such as broker-a/n0 or n0: its messages stay; the other side moves its own to diverged/ in its store',
       required: true,
     },
     {
@@ -35,11 +47,15 @@ export const brokerResolveDivergence: AdminCommand = command<
     'broker resolve-divergence -b RaftNode00 --keep n0',
   ],
   async loss({ admin }, options) {
-    const { brokerName, keep } = options
+    const { brokerName } = options
+    const keep = keepOf(options)
     if (!isSide(keep)) {
-      const losers = [...(await admin.groupDivergences.plan(brokerName, keep)).keys()].join(', ')
+      const losers = namesOf(
+        brokerName,
+        (await admin.groupDivergences.plan(brokerName, keep)).keys(),
+      )
       if (losers === '') return null
-      return `In ${brokerName}, the whole log of ${losers} moves to diverged/ in its store, where no consumer gets it.`
+      return `The entire commit log of ${losers} moves to diverged/ in its store, where no consumer gets it.`
     }
     const divergences = await admin.divergences.plan(brokerName, { ...options, keep })
     if (divergences.length === 0) return null
@@ -47,11 +63,12 @@ export const brokerResolveDivergence: AdminCommand = command<
     return `In ${options.brokerName}, ${divergences.map(divergenceText).join('; ')}. The ${loser} moves its part to diverged/ in its store, where no consumer gets it.`
   },
   async run({ admin }, options) {
-    const { brokerName, keep } = options
+    const { brokerName } = options
+    const keep = keepOf(options)
     if (!isSide(keep)) {
       const discarded = await admin.groupDivergences.resolve(brokerName, keep)
-      const text = `${brokerName} keeps the log of ${keep}, which ${discarded.join(', ')} will copy; see broker members`
-      const nothing = `no member of ${brokerName} has diverged from ${keep}`
+      const text = `${brokerName} keeps the commit log of ${namesOf(brokerName, [keep])}, which ${namesOf(brokerName, discarded)} will copy; see broker members`
+      const nothing = `no member of ${brokerName} has diverged from ${namesOf(brokerName, [keep])}`
       return done(discarded.length === 0 ? nothing : text, { brokerName, keep, discarded })
     }
     const chosen = { ...options, keep }

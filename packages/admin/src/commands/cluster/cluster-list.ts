@@ -1,3 +1,4 @@
+import { brokerIdentity, mixedSoftwareText, softwareOf } from '../../operations/broker-identity.ts'
 import type { BrokerStatus } from '../../operations/where.ts'
 import {
   type AdminCommand,
@@ -6,6 +7,7 @@ import {
   command,
   type Row,
 } from '../command.ts'
+import { showNames } from '../shared/named-brokers.ts'
 import { CLUSTER_NAME, INTERVAL } from '../shared/options.ts'
 import { column, numbers, table, wide } from '../shared/output.ts'
 import { onceOrRepeated } from '../shared/repeated.ts'
@@ -50,6 +52,12 @@ const NOW = [
     column('earliestMessageAtMs', 'OLDEST MESSAGE'),
   ),
 ]
+/** mqadmin's VERSION is that of the remoting protocol, which says nothing about the build of an Apogee broker. */
+const NOW_WITH_SOFTWARE = NOW.flatMap((one) =>
+  one.key === 'version'
+    ? [column('software', 'VERSION'), ...wide(column('version', 'PROTOCOL'))]
+    : [one],
+)
 const TOTALS = [
   ...PLACE,
   numbers('inYesterday', 'IN YESTERDAY'),
@@ -62,7 +70,7 @@ const TOTALS = [
 export const clusterList: AdminCommand = command<Options>({
   name: 'clusterList',
   path: ['cluster', 'list'],
-  summary: 'List the brokers of every cluster with their load',
+  summary: 'List the brokers of every cluster with their role, version and load',
   options: [
     { flags: '-m, --moreStats', key: 'moreStats', help: 'messages of today and yesterday instead' },
     INTERVAL,
@@ -73,9 +81,20 @@ export const clusterList: AdminCommand = command<Options>({
     onceOrRepeated(context, options.intervalSeconds, () => list(context, options)),
 })
 
-async function list({ admin }: CommandContext, options: Options): Promise<CommandOutput> {
-  const { results, problems } = await admin.cluster.status(options.clusterName)
-  return table(options.moreStats === true ? TOTALS : NOW, results.map(rowOf), { problems })
+async function list(context: CommandContext, options: Options): Promise<CommandOutput> {
+  const { results, problems } = await context.admin.cluster.status(options.clusterName)
+  const rows = results.map((broker) => ({
+    ...rowOf(broker),
+    ...brokerIdentity(broker, results),
+    software: softwareOf(broker.runtime),
+  }))
+  if (options.moreStats === true) return showNames(context, table(TOTALS, rows, { problems }))
+  if (context.isMqadmin === true) return table(NOW, rows, { problems })
+  const mixed = mixedSoftwareText(
+    rows.flatMap(({ name, software }) => (software === null ? [] : [[name, software] as const])),
+  )
+  const notes = mixed === null ? [] : [mixed]
+  return showNames(context, table(NOW_WITH_SOFTWARE, rows, { notes, problems }))
 }
 
 function rowOf({ clusterName, brokerName, brokerId, address, runtime }: BrokerStatus): Row {

@@ -1,4 +1,7 @@
-import type { ReplicaStatus } from '../../operations/replica-status.ts'
+import { brokerLabel } from '@apogee/base'
+import { raftMembers } from '../../operations/raft-operations.ts'
+import { type ReplicaStatus, replicaStatuses } from '../../operations/replica-status.ts'
+import type { BrokerStatus } from '../../operations/where.ts'
 import {
   type AdminCommand,
   type CommandContext,
@@ -6,6 +9,7 @@ import {
   command,
   type Row,
 } from '../command.ts'
+import { showNames } from '../shared/named-brokers.ts'
 import { CLUSTER_NAME } from '../shared/options.ts'
 import { column, numbers, table, wide } from '../shared/output.ts'
 
@@ -37,18 +41,36 @@ const COLUMNS = [
 export const clusterReplicas: AdminCommand = command<Options>({
   name: null,
   path: ['cluster', 'replicas'],
-  summary: 'Show masters and slaves: how far each is, who is in sync, who serves',
+  summary:
+    'Show the replicas of each broker: their roles and lags, which are in sync, and which serve',
   options: [CLUSTER_NAME],
   examples: ['cluster replicas', 'cluster replicas --watch 2', 'cluster replicas -o json'],
   run: readReplicas,
 })
 
-async function readReplicas({ admin }: CommandContext, options: Options): Promise<CommandOutput> {
-  const { results, problems } = await admin.cluster.replicas(options.clusterName)
-  const notes = results.flatMap(({ brokerId, brokerName, problem }) =>
-    problem === null ? [] : [`${brokerName}/${brokerId}: ${problem}`],
+async function readReplicas(context: CommandContext, options: Options): Promise<CommandOutput> {
+  const { results, problems } = await context.admin.cluster.status(options.clusterName)
+  const replicas = replicaStatuses(results)
+  const notes = [
+    ...replicas.flatMap(({ name, problem }) => (problem === null ? [] : [`${name}: ${problem}`])),
+    ...unregisteredMembers(results, replicas).map(
+      (name) => `${name} is a member, but is not registered; see \`apogee broker members\``,
+    ),
+  ]
+  return showNames(context, table(COLUMNS, replicas.map(rowOf), { problems, notes }))
+}
+
+/** Returns the names of the members of Raft groups that have no row, because the NameServers do not know them. */
+function unregisteredMembers(
+  brokers: readonly BrokerStatus[],
+  replicas: readonly ReplicaStatus[],
+): string[] {
+  const members = brokers.flatMap(({ brokerName, runtime }) =>
+    [...raftMembers(runtime?.get('raftMembers')).keys()].map((id) =>
+      brokerLabel(brokerName, 0, id),
+    ),
   )
-  return table(COLUMNS, results.map(rowOf), { problems, notes })
+  return [...new Set(members)].filter((member) => !replicas.some(({ name }) => name === member))
 }
 
 function rowOf({ clusterName, brokerName, ...rest }: ReplicaStatus): Row {

@@ -4,7 +4,7 @@ import type { AdminArgument, AdminOption } from '../command.ts'
 export const BROKER_ADDR: AdminOption = {
   flags: '-b, --brokerAddr <host:port>',
   key: 'brokerAddr',
-  help: 'only this broker',
+  help: 'only this broker: its address, or its name, such as broker-a/n2',
 }
 export const CLUSTER_NAME: AdminOption = {
   flags: '-c, --clusterName <name>',

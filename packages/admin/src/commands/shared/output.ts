@@ -1,14 +1,7 @@
 import { formatPerm } from '@apogee/protocol'
 import type { Answers, Problem } from '../../operations/answers.ts'
 import type { OfBroker } from '../../operations/broker-operations.ts'
-import type {
-  Column,
-  CommandOutput,
-  DoneOutput,
-  RecordOutput,
-  Row,
-  TableOutput,
-} from '../command.ts'
+import type { Column, DoneOutput, RecordOutput, Row, TableOutput } from '../command.ts'
 
 /** A column of texts. */
 export function column(key: string, title: string, more: Partial<Column> = {}): Column {
@@ -61,7 +54,7 @@ export function brokerResults(
   { results, problems }: Answers<OfBroker<unknown>>,
   result: string,
   notes: readonly string[] = [],
-): CommandOutput {
+): TableOutput {
   const columns = [
     column('address', 'ADDRESS'),
     column('broker', 'BROKER'),

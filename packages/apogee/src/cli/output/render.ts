@@ -50,7 +50,9 @@ function readableText(output: CommandOutput, { form, layout }: RenderOptions): s
 
 function renderTable(output: TableOutput, isWide: boolean, layout: TableLayout): string {
   const columns = output.columns.filter((column) => isWide || column.wide !== true)
-  const rows = output.rows.map((row) => columns.map((column) => cellText(row[column.key], column)))
+  const rows = output.rows.map((row) =>
+    columns.map((column) => cellText(column.shown ? column.shown(row) : row[column.key], column)),
+  )
   return tableText(
     columns.map((column) => ({
       title: column.title,

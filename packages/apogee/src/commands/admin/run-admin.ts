@@ -10,6 +10,7 @@ import {
   isStream,
   type OptionValues,
   readOptions,
+  resolveBrokerNames,
 } from '@apogee/admin'
 import { CliError, CliErrorCode, usageError } from '../../cli/cli-error.ts'
 import { openAdmin } from '../../cli/context/open-admin.ts'
@@ -71,6 +72,7 @@ export async function runAdminCommand(
       transport: admin.transport,
       clock: admin.transport.clock,
       signal,
+      isMqadmin: words === null,
       files: { read: (path) => readFile(path), write: writeWithFolder },
       progress: (text) => progress.show(text),
     }
@@ -78,10 +80,11 @@ export async function runAdminCommand(
       progress.clear()
       return await writeOutput(io, output, flags, place)
     }
+    const resolved = await resolveBrokerNames(admin, command, values)
     // Ask the servers what would be lost only when somebody has to confirm it.
-    const loss = isYes ? null : ((await command.loss?.(context, values)) ?? null)
+    const loss = isYes ? null : ((await command.loss?.(context, resolved)) ?? null)
     if (loss !== null) await confirmDamage(io, loss)
-    return await runOrRepeat(io, command, context, values, { flags, watchMs }, show)
+    return await runOrRepeat(io, command, context, resolved, { flags, watchMs }, show)
   } catch (error) {
     if (signal.aborted) throw signal.reason
     throw await withMeantName(error, admin, values)

@@ -36,7 +36,7 @@ export function addBrokerCommand(program: Command): void {
     .option('--store <folder>', 'folder for the messages (storePathRootDir; ~/store)')
   addPrintOptions(command).option(
     '--print-log-end',
-    'print the last term and the end of the log of a stopped broker, and do not start',
+    'print the last term and the end of the commit log of a stopped broker, and do not start',
   )
   addServerOptions(command).addHelpText(
     'after',
@@ -82,8 +82,8 @@ export async function runBroker(
   output.node = labelOf(settings)
   const server = new ServerProcess(options, output.of())
   server.report([...(proxy?.problems ?? []), ...settings.problems])
-  const { brokerName, useTLS } = settings.config.values
-  await server.run(`broker ${brokerName}`, async () => {
+  const { useTLS } = settings.config.values
+  await server.run(`broker ${labelOf(settings)}`, async () => {
     const { shutdown } = server
     const failed = (): void => shutdown.begin('store failed', ExitCode.FAILURE)
     const deps = { ...(await server.partDeps(useTLS)), shutdown, failed }

@@ -1,6 +1,7 @@
 import { readConfFile } from '../../config/conf-file.ts'
 import { ClusterError } from './cluster-error.ts'
 import type { ClusterStartFlags } from './cluster-flags.ts'
+import { modeNamed } from './cluster-plan.ts'
 import { modeOf, type NodeFolder } from './node-folders.ts'
 
 /**
@@ -19,7 +20,7 @@ export function checkFits(
   const check = (name: string, asked: string | number | undefined, is: string | number): void => {
     if (asked !== undefined && asked !== is) wrong.push(`--${name} ${asked}, but it is ${is}`)
   }
-  check('mode', mode, modeOf(nodes))
+  check('mode', mode && modeNamed(mode), modeOf(nodes))
   check('masters', flags.masters, masters)
   check('slaves', flags.slaves, (brokers.length - masters) / Math.max(1, masters))
   check('nameservers', flags.nameservers, nodes.length - brokers.length)

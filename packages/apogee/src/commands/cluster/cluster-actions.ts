@@ -1,14 +1,12 @@
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { shellWord } from '@apogee/base'
-import { didYouMean } from '../../cli/did-you-mean.ts'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import type { CliIo } from '../../cli/io.ts'
 import type { OutputFlags } from '../../cli/output/output-options.ts'
 import { ProgressLine } from '../../cli/output/progress-line.ts'
 import { writeOutput } from '../../cli/output/write-output.ts'
 import { runnable } from '../../cli/runnable.ts'
-import { programVersion } from '../../own-package.ts'
 import { announce } from '../../process/banner.ts'
 import { ProcessLog } from '../../process/logging.ts'
 import { checkFits } from './check-fits.ts'
@@ -16,17 +14,13 @@ import { ClusterError } from './cluster-error.ts'
 import type { ClusterFlags, ClusterStartFlags } from './cluster-flags.ts'
 import { CLUSTER_MODES, clusterShape, planNodes, portsOf, usualPortBases } from './cluster-plan.ts'
 import { type ClusterStatus, clusterStatus, statusTable } from './cluster-status.ts'
+import { findNode, findRunningNode } from './find-node.ts'
 import { modeOf, type NodeFolder, readNodes, writeNodes } from './node-folders.ts'
 import { NodeProcess, type NodeState } from './node-process.ts'
 import { freeBase } from './port-search.ts'
 import { stopNodes } from './stages.ts'
 import { slavesInSync, startNodes } from './start-nodes.ts'
 
-/**
- * Verbs of `apogee cluster`. A misspelled verb is parsed as the name of a node, so the error for an unknown node
- * suggests them.
- */
-const VERBS = ['status', 'start', 'stop', 'kill', 'pause', 'resume', 'list', 'replicas']
 /** How often the command checks its nodes while it runs in the foreground. */
 const WATCH_MS = 500
 
@@ -61,9 +55,9 @@ export async function startCluster(
     const behind = await slavesInSync(processes, signal, progress).finally(() => line.clear())
     const output = new ProcessLog({ level: 'info', format: 'auto' }, 'cluster')
     const log = output.of()
-    const addresses = addressesOf(dir, processes)
+    const addresses = await addressesOf(dir, processes)
     const name = `cluster ${modeOf(nodes)}`
-    const facts = { name, version: programVersion(), addresses, store: null }
+    const facts = { name, addresses, store: null }
     announce({ ...facts, readyMs: performance.now() }, log, io.out.isTerminal)
     for (const node of behind) {
       output
@@ -120,7 +114,7 @@ async function tellRunning(
   dir: string,
   processes: readonly NodeProcess[],
 ): Promise<void> {
-  const addresses = addressesOf(dir, processes)
+  const addresses = await addressesOf(dir, processes)
   const width = Math.max(...addresses.map(({ what }) => what.length))
   const lines = addresses.map(({ address, what }) => `  ${what.padEnd(width)}  ${address}\n`)
   const where = dir === resolve('cluster') ? '' : ` --dir ${shellWord(dir)}`
@@ -128,14 +122,24 @@ async function tellRunning(
   await io.out.write(`The cluster runs already.\n\n${lines.join('')}\n${runnable(next, io)}\n`)
 }
 
-function addressesOf(
+async function addressesOf(
   dir: string,
   processes: readonly NodeProcess[],
-): { what: string; address: string }[] {
+): Promise<{ what: string; address: string }[]> {
   const brokers = processes.filter(({ node }) => node.kind === 'broker')
+  const { nodes: members } = await clusterStatus(brokers.filter(({ node }) => isMember(node)))
+  const roleOf = ({ name, node }: NodeProcess): string => {
+    if (node.kind === 'broker' && !isMember(node)) return node.brokerRole
+    return members.find((one) => one.node === name)?.raftRole ?? ''
+  }
+  const grpc = brokers.flatMap(({ grpcAddress }) => grpcAddress ?? [])
   return [
     { what: 'namesrv', address: namesrvAddr(processes) },
-    ...brokers.map((one) => ({ what: one.name, address: `${one.address}${roleOf(one.node)}` })),
+    ...brokers.map((one) => ({
+      what: one.label,
+      address: `${one.address} ${roleOf(one)}`.trimEnd(),
+    })),
+    ...(grpc.length === 0 ? [] : [{ what: 'grpc', address: grpc.join(';') }]),
     { what: 'folder', address: dir },
   ]
 }
@@ -147,8 +151,8 @@ function namesrvAddr(processes: readonly NodeProcess[]): string {
     .join(';')
 }
 
-function roleOf(node: NodeFolder): string {
-  return node.kind === 'broker' ? ` ${node.brokerRole}` : ''
+function isMember(node: NodeFolder): boolean {
+  return node.kind === 'broker' && node.memberId !== null
 }
 
 /**
@@ -164,8 +168,8 @@ async function watch(
   while (!signal.aborted) {
     await sleep(WATCH_MS, undefined, { signal }).catch(() => undefined)
     if (signal.aborted) return
-    for (const { name, state } of processes) {
-      if (before.get(name) !== state) tell(name, state)
+    for (const { label, name, state } of processes) {
+      if (before.get(name) !== state) tell(label, state)
       before.set(name, state)
     }
     if ([...before.values()].every((state) => state === 'stopped')) return
@@ -184,9 +188,10 @@ export async function startNode(
   if (shaped || set.length > 0) {
     throw new ClusterError('CLUSTER_OPTION_INVALID', `${name} starts as it is configured`)
   }
-  const { node, processes } = find(flags, name)
+  const processes = allNodes(flags)
+  const node = findNode(processes, name)
   if (node.state === 'paused' || node.state === 'running') {
-    throw new ClusterError('CLUSTER_NODE_STATE', `${name} is ${node.state}`)
+    throw new ClusterError('CLUSTER_NODE_STATE', `${node.label} is ${node.state}`)
   }
   await startNodes([node], { attached: false, signal })
   // Wait for the slaves: a message that is sent right after this command should reach them.
@@ -208,13 +213,13 @@ function startedText(
   kin: readonly NodeProcess[],
   status: ClusterStatus,
 ): string {
-  const { address, name, node } = started
+  const { address, label, node } = started
   const canWrite = (one: NodeProcess): boolean =>
     status.nodes.some(({ node: named, serves }) => named === one.name && serves.includes('write'))
   const isMaster = node.kind === 'broker' && node.brokerRole.endsWith('_MASTER')
   const rival = isMaster && !canWrite(started) ? kin.find(canWrite) : undefined
-  if (rival === undefined) return `${name} serves at ${address}`
-  return `${name} runs at ${address}, but takes no messages: ${rival.name} is the master now`
+  if (rival === undefined) return `${label} serves at ${address}`
+  return `${label} runs at ${address}, but takes no messages: ${rival.label} is the master now`
 }
 
 /** Whether two nodes belong to the same master. */
@@ -232,17 +237,19 @@ export async function stopCluster(
   name: string | null,
   flags: ClusterFlags,
 ): Promise<number> {
-  const processes = name === null ? allNodes(flags) : [find(flags, name).node]
+  const all = allNodes(flags)
+  const processes = name === null ? all : [await findRunningNode(all, name)]
   const running = processes.filter(({ pid }) => pid !== null)
   await stopNodes(processes)
-  const what = running.map((one) => one.name).join(', ')
+  const what = running.map((one) => one.label).join(', ')
   await io.out.write(what === '' ? 'nothing runs\n' : `stopped: ${what}\n`)
   return ExitCode.OK
 }
 
 export async function killNode(io: CliIo, name: string, flags: ClusterFlags): Promise<number> {
-  await find(flags, name).node.kill()
-  await io.out.write(`${name} is killed\n`)
+  const node = await findRunningNode(allNodes(flags), name)
+  await node.kill()
+  await io.out.write(`${node.label} is killed\n`)
   return ExitCode.OK
 }
 
@@ -252,8 +259,10 @@ export async function pauseNode(
   isPaused: boolean,
   flags: ClusterFlags,
 ): Promise<number> {
-  find(flags, name).node.pause(isPaused)
-  await io.out.write(`${name} ${isPaused ? 'hangs' : 'goes on'}\n`)
+  const all = allNodes(flags)
+  const node = isPaused ? await findRunningNode(all, name) : findNode(all, name)
+  node.pause(isPaused)
+  await io.out.write(`${node.label} is ${isPaused ? 'paused' : 'resumed'}\n`)
   return ExitCode.OK
 }
 
@@ -266,19 +275,4 @@ function allNodes({ dir }: ClusterFlags): NodeProcess[] {
     })
   }
   return nodes.map((node) => new NodeProcess(node))
-}
-
-/** Finds a node by its name. Throws CLUSTER_FOLDER, CLUSTER_NODE_NOT_FOUND. */
-function find(
-  flags: ClusterFlags,
-  name: string,
-): { node: NodeProcess; processes: readonly NodeProcess[] } {
-  const processes = allNodes(flags)
-  const node = processes.find((one) => one.name === name)
-  if (node !== undefined) return { node, processes }
-  const names = processes.map((one) => one.name)
-  const meant = didYouMean(name, [...names, ...VERBS])
-  throw new ClusterError('CLUSTER_NODE_NOT_FOUND', `there is no node ${name}`, {
-    hint: meant === null ? `nodes are ${names.join(', ')}` : `did you mean ${meant}?`,
-  })
 }

@@ -3,7 +3,16 @@ import { examples, keyValue, port } from '../../cli/options.ts'
 import { addOutputOptions, type OutputFlags } from '../../cli/output/output-options.ts'
 import type { Session } from '../../cli/session.ts'
 import type { ClusterFlags, ClusterStartFlags } from './cluster-flags.ts'
-import { CLUSTER_MODES, MASTERS_MAX, NAME_SERVERS_MAX, SLAVES_MAX } from './cluster-plan.ts'
+import {
+  CLUSTER_MODES,
+  MASTERS_MAX,
+  NAME_SERVERS_MAX,
+  RAFT_ALIAS,
+  SLAVES_MAX,
+} from './cluster-plan.ts'
+
+const RUNNING_NODE =
+  'its name, such as broker-a or broker-a/n1; or leader or follower, and broker-b/leader when there are several Raft groups'
 
 /**
  * Adds `apogee cluster start|status|stop|kill|pause|resume`, for a cluster on this machine. The other verbs of
@@ -12,19 +21,19 @@ import { CLUSTER_MODES, MASTERS_MAX, NAME_SERVERS_MAX, SLAVES_MAX } from './clus
 export function addClusterCommand(program: Command, session: Session): void {
   const cluster = program
     .command('cluster')
-    .description('run a cluster on this machine; look at any cluster and its brokers')
+    .description('run a cluster on this machine; inspect any cluster and its brokers')
     .addHelpText(
       'after',
       `${examples(
         'apogee cluster start --mode sync-replica',
-        'apogee cluster start --mode dledger',
+        'apogee cluster start --mode raft',
         'apogee cluster --mode multi-master --masters 3 --detach',
-        'apogee cluster kill broker-a',
+        'apogee cluster kill leader',
         'apogee cluster status',
         'apogee cluster list',
       )}
 Each node is a process of its own with a folder in DIR: its configuration, which
-is yours to edit, its log and its messages.
+you may edit, its log output and its messages.
 `,
     )
   cluster.commandsGroup('A cluster on this machine:')
@@ -41,7 +50,7 @@ function addStart(cluster: Command, session: Session): void {
     .command('start', { isDefault: true })
     .argument('[node]', 'start only this node of an existing cluster')
     .description(
-      `Start a cluster on this machine: NameServers, masters and their slaves, each as a
+      `Start a cluster on this machine: NameServers and brokers, each as a
 process of its own. It runs until Ctrl-C, or with --detach until \`apogee cluster stop\`.
 A cluster that is in the folder already starts as it is.`,
     )
@@ -51,11 +60,13 @@ A cluster that is in the folder already starts as it is.`,
     .addHelpText(
       'after',
       `${examples(
+        'apogee cluster start --mode raft',
         'apogee cluster start --mode sync-replica --masters 2 --slaves 1',
         'apogee cluster start --mode async-replica --set flushDiskType=SYNC_FLUSH --detach',
         'apogee cluster start broker-a',
       )}
-Nodes are namesrv-1, broker-a (a master), broker-a-1 (its first slave), …
+Nodes are named namesrv-1, broker-a (a master), broker-a/1 (its first slave) and
+broker-a/n0 (a member of a Raft group). The names of their folders work too.
 `,
     )
     .action((node: string | undefined, flags: ClusterStartFlags) =>
@@ -70,7 +81,12 @@ Nodes are namesrv-1, broker-a (a master), broker-a-1 (its first slave), …
 /** Adds the options that describe a new cluster. */
 function addShape(start: Command): void {
   start
-    .addOption(new Option('--mode <mode>', 'shape of a new cluster').choices([...CLUSTER_MODES]))
+    .addOption(
+      new Option(
+        '--mode <mode>',
+        `shape of a new cluster; ${RAFT_ALIAS} is the same as raft`,
+      ).choices([...CLUSTER_MODES, RAFT_ALIAS]),
+    )
     .option(
       '--masters <number>',
       'how many masters, or Raft groups, a new cluster has (default: 1 or 2, by the mode)',
@@ -78,7 +94,7 @@ function addShape(start: Command): void {
     )
     .option(
       '--slaves <number>',
-      'how many slaves each master has (default: 0 to 2, by the mode)',
+      'how many slaves each master has, or followers each Raft group (default: 0 to 2, by the mode)',
       count(0, SLAVES_MAX),
     )
     .option(
@@ -104,8 +120,8 @@ function addStatus(cluster: Command, session: Session): void {
   const status = cluster
     .command('status')
     .description(
-      `Show each node of a cluster on this machine: whether it runs, how far its log
-goes, how far a slave is behind its master, whether the master counts it as in sync, and
+      `Show each node of a cluster on this machine: its role, whether it runs, the end of its
+commit log, how far a slave or follower is behind, whether it is in sync, and
 whether clients can write and read there.`,
     )
     .summary('show the nodes of a cluster on this machine')
@@ -123,7 +139,7 @@ whether clients can write and read there.`,
 function addStop(cluster: Command, session: Session): void {
   const stop = cluster
     .command('stop')
-    .argument('[node]', 'stop only this node')
+    .argument('[node]', `stop only this node: ${RUNNING_NODE}`)
     .description(
       `Stop a cluster so that nothing is lost: first the masters finish what is in flight,
 then the slaves and the NameServers end.`,
@@ -142,11 +158,11 @@ then the slaves and the NameServers end.`,
 function addKill(cluster: Command, session: Session): void {
   const kill = cluster
     .command('kill')
-    .argument('<node>', 'name of its folder: broker-a')
+    .argument('<node>', RUNNING_NODE)
     .description('Kill a node with SIGKILL, as a crash would; `start NODE` brings it back.')
     .summary('kill a node, as a crash would')
   addDir(kill)
-    .addHelpText('after', examples('apogee cluster kill broker-a'))
+    .addHelpText('after', examples('apogee cluster kill broker-a', 'apogee cluster kill leader'))
     .action((node: string, flags: ClusterFlags) =>
       session.perform(async () => {
         const { killNode } = await import('./cluster-actions.ts')
@@ -158,11 +174,14 @@ function addKill(cluster: Command, session: Session): void {
 function addPause(cluster: Command, session: Session): void {
   const pause = cluster
     .command('pause')
-    .argument('<node>', 'name of its folder: broker-a-1')
+    .argument('<node>', RUNNING_NODE)
     .description('Stop a node with SIGSTOP: it hangs, and its connections stay.')
-    .summary('let a node hang')
+    .summary('pause a node, as if it hung')
   addDir(pause)
-    .addHelpText('after', examples('apogee cluster pause broker-a-1'))
+    .addHelpText(
+      'after',
+      examples('apogee cluster pause broker-a/1', 'apogee cluster pause follower'),
+    )
     .action((node: string, flags: ClusterFlags) =>
       session.perform(async () => {
         const { pauseNode } = await import('./cluster-actions.ts')
@@ -174,11 +193,11 @@ function addPause(cluster: Command, session: Session): void {
 function addResume(cluster: Command, session: Session): void {
   const resume = cluster
     .command('resume')
-    .argument('<node>', 'name of its folder: broker-a-1')
-    .description('Let a node that was paused go on (SIGCONT).')
-    .summary('let a paused node go on')
+    .argument('<node>', 'its name, such as broker-a/n1')
+    .description('Resume a paused node with SIGCONT.')
+    .summary('resume a paused node')
   addDir(resume)
-    .addHelpText('after', examples('apogee cluster resume broker-a-1'))
+    .addHelpText('after', examples('apogee cluster resume broker-a/1'))
     .action((node: string, flags: ClusterFlags) =>
       session.perform(async () => {
         const { pauseNode } = await import('./cluster-actions.ts')

@@ -55,7 +55,7 @@ test('counts that do not fit the mode are refused, and a mode that is not there 
   throws(() => clusterShape('single', { masters: 2 }), invalid)
   throws(() => clusterShape('multi-master', { slaves: 1 }), invalid)
   throws(() => clusterShape('sync-replica', { slaves: 0 }), invalid)
-  throws(() => clusterShape('raft', {}), invalid)
+  throws(() => clusterShape('paxos', {}), invalid)
   throws(() => clusterShape('dledger', { slaves: 0 }), { code: 'CLUSTER_OPTION_INVALID' })
   for (const mode of CLUSTER_MODES) equal(clusterShape(mode, {}).nameservers, 1)
 })

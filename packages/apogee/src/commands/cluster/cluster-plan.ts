@@ -7,9 +7,17 @@ export const CLUSTER_MODES = [
   'multi-master',
   'async-replica',
   'sync-replica',
-  'dledger',
+  'raft',
 ] as const
 export type ClusterMode = (typeof CLUSTER_MODES)[number]
+
+/** RocketMQ's name for the mode `raft`. */
+export const RAFT_ALIAS = 'dledger'
+
+/** Returns the mode that a value of `--mode` means. */
+export function modeNamed(word: string): string {
+  return word === RAFT_ALIAS ? 'raft' : word
+}
 
 /** Letters of broker-a … broker-z. */
 export const MASTERS_MAX = 26
@@ -46,7 +54,7 @@ const USUAL: Readonly<Record<ClusterMode, { masters: number; slaves: number }>> 
   'multi-master': { masters: 2, slaves: 0 },
   'async-replica': { masters: 2, slaves: 1 },
   'sync-replica': { masters: 2, slaves: 1 },
-  dledger: { masters: 1, slaves: 2 },
+  raft: { masters: 1, slaves: 2 },
 }
 
 /** Checks the options for a new cluster and fills in the defaults of the mode. Throws CLUSTER_OPTION_INVALID. */
@@ -54,7 +62,7 @@ export function clusterShape(
   mode: string,
   counts: { readonly masters?: number; readonly slaves?: number; readonly nameservers?: number },
 ): ClusterShape {
-  const known = CLUSTER_MODES.find((one) => one === mode)
+  const known = CLUSTER_MODES.find((one) => one === modeNamed(mode))
   if (known === undefined) throw wrong(`--mode ${mode}: one of ${CLUSTER_MODES.join(', ')}`)
   const { masters = USUAL[known].masters, nameservers = 1, slaves = USUAL[known].slaves } = counts
   if (known === 'single' && masters !== 1) throw wrong('--mode single has one master')
@@ -130,7 +138,7 @@ export function planNodes(shape: ClusterShape, base: PortBase): PlannedNode[] {
 }
 
 function roleOf(mode: ClusterMode, brokerId: number): BrokerRoleName {
-  if (mode === 'dledger') return 'DLEDGER'
+  if (mode === 'raft') return 'DLEDGER'
   if (brokerId > 0) return 'SLAVE'
   return mode === 'sync-replica' ? 'SYNC_MASTER' : 'ASYNC_MASTER'
 }

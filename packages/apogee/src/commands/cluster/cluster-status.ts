@@ -1,5 +1,13 @@
 // Collects the status of a cluster's nodes from their processes, from the NameServers and from the brokers.
-import { Admin, type Column, type Problem, type TableOutput } from '@apogee/admin'
+import {
+  Admin,
+  type Column,
+  type Problem,
+  type RaftRole,
+  type Row,
+  raftRoleOf,
+  type TableOutput,
+} from '@apogee/admin'
 import { nodeEnv } from '@apogee/env/node'
 import { HARuntimeInfo, KVTable, RequestCode } from '@apogee/protocol'
 import type { BrokerFolder } from './node-folders.ts'
@@ -10,9 +18,14 @@ const TIMEOUT_MS = 2000
 
 /** Status of one node, which is one item of the JSON output (docs/cli/cluster.schema.json). */
 export interface NodeStatus {
+  /** Name of the node's folder. */
   readonly node: string
+  /** Name under which commands show the node. */
+  readonly name: string
   /** `NAMESRV`, or the brokerRole; `LEADER` or `FOLLOWER` in a Raft group. */
   readonly role: string
+  /** Null outside Raft groups, and for a member that did not answer. */
+  readonly raftRole: RaftRole | null
   readonly state: NodeState
   readonly address: string
   /** End of the broker's log; null when the broker did not answer. */
@@ -38,6 +51,7 @@ export interface ClusterStatus {
 
 /** Answers of one broker. */
 interface Said {
+  readonly runtime: ReadonlyMap<string, string>
   readonly offset: number | null
   readonly term: number | null
   readonly commit: number | null
@@ -92,7 +106,7 @@ async function ask({ transport }: Admin, address: string): Promise<Said> {
     return Number.isFinite(value) ? value : null
   }
   const [term, commit] = [number('raftTerm'), number('raftCommitOffset')]
-  return { offset: number('commitLogMaxOffset'), term, commit, ha }
+  return { offset: number('commitLogMaxOffset'), term, commit, ha, runtime: table }
 }
 
 function problemOf(target: string, error: unknown): Problem {
@@ -101,10 +115,10 @@ function problemOf(target: string, error: unknown): Problem {
 }
 
 function statusOf(one: NodeProcess, known: Known): NodeStatus {
-  const { address, name, node, pid, state } = one
-  const common = { node: name, state, address, pid, log: node.log }
+  const { address, label, name, node, pid, state } = one
+  const common = { node: name, name: label, state, address, pid, log: node.log }
   if (node.kind === 'namesrv') {
-    return { ...common, ...NOTHING_SAID, role: 'NAMESRV', serves: [] }
+    return { ...common, ...NOTHING_SAID, role: 'NAMESRV', raftRole: null, serves: [] }
   }
   const said = known.said.get(name) ?? null
   const isLeading = isLeader(node, said)
@@ -112,6 +126,7 @@ function statusOf(one: NodeProcess, known: Known): NodeStatus {
   return {
     ...common,
     role: node.brokerRole === 'DLEDGER' ? (isLeading ? 'LEADER' : 'FOLLOWER') : node.brokerRole,
+    raftRole: raftRoleOf(said?.runtime ?? null, node.memberId),
     offset: said?.offset ?? null,
     term: said?.term ?? null,
     commit: said?.commit ?? null,
@@ -174,9 +189,14 @@ function serves(one: NodeProcess, node: BrokerFolder, known: Known): NodeStatus[
   return master !== undefined && known.registered.has(master.address) ? [] : ['read']
 }
 
+/** JSON calls every member but the leader a FOLLOWER. The table shows no role for a member that did not answer. */
+function shownRole({ raftRole, role }: Row): unknown {
+  return role === 'LEADER' || role === 'FOLLOWER' ? raftRole : role
+}
+
 const COLUMNS: readonly Column[] = [
-  { key: 'node', title: 'NODE' },
-  { key: 'role', title: 'ROLE' },
+  { key: 'node', title: 'NODE', shown: (row) => row['name'] },
+  { key: 'role', title: 'ROLE', shown: shownRole },
   { key: 'state', title: 'STATE' },
   { key: 'address', title: 'ADDRESS' },
   { key: 'offset', title: 'OFFSET', align: 'right' },

@@ -5,7 +5,9 @@
 //                 namesrv.log, pid, …                  broker.log, pid, ports.json, store/
 import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { brokerLabel } from '@apogee/base'
 import { readConfFile } from '../../config/conf-file.ts'
+import { nodeNameOf } from '../../node-names.ts'
 import { ClusterError } from './cluster-error.ts'
 import {
   type BrokerRoleName,
@@ -36,9 +38,20 @@ export interface BrokerFolder extends AnyNode {
   readonly brokerName: string
   readonly brokerId: number
   readonly brokerRole: BrokerRoleName
+  /** The dLegerSelfId; null outside Raft groups. */
+  readonly memberId: string | null
 }
 
 export type NodeFolder = NamesrvFolder | BrokerFolder
+
+/** Returns the name under which commands show a node. */
+export function nodeLabel(node: NodeFolder): string {
+  if (node.kind === 'namesrv') return node.name
+  const { brokerId, brokerName, memberId, name } = node
+  // A slave that was promoted by hand keeps the name of its folder, because the old master has the same label.
+  if (memberId === null && name !== nodeNameOf(brokerName, brokerId)) return name
+  return brokerLabel(brokerName, brokerId, memberId)
+}
 
 const CONFS = { namesrv: 'namesrv.conf', broker: 'broker.conf' } as const
 const WILDCARDS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '[::1]' }
@@ -77,11 +90,19 @@ function readNode(
   if (kind === 'namesrv') return { kind, ...common }
   const brokerName = values.get('brokerName') || 'broker-a'
   if (values.get('enableDLegerCommitLog') === 'true') {
-    const brokerId = Number(values.get('dLegerSelfId')?.slice(1) ?? 0)
-    return { kind, ...common, brokerName, brokerId, brokerRole: 'DLEDGER' }
+    const memberId = values.get('dLegerSelfId') ?? 'n0'
+    const brokerId = Number(memberId.slice(1))
+    return { kind, ...common, brokerName, brokerId, brokerRole: 'DLEDGER', memberId }
   }
   const brokerRole = (values.get('brokerRole') || 'ASYNC_MASTER') as BrokerRoleName
-  return { kind, ...common, brokerName, brokerId: Number(values.get('brokerId') || 0), brokerRole }
+  return {
+    kind,
+    ...common,
+    brokerName,
+    brokerId: Number(values.get('brokerId') || 0),
+    brokerRole,
+    memberId: null,
+  }
 }
 
 function byPlace(a: NodeFolder, b: NodeFolder): number {
@@ -94,7 +115,7 @@ function byPlace(a: NodeFolder, b: NodeFolder): number {
 /** Tells which mode the nodes of a folder form. */
 export function modeOf(nodes: readonly NodeFolder[]): ClusterMode {
   const brokers = nodes.filter((node) => node.kind === 'broker')
-  if (brokers.some(({ brokerRole }) => brokerRole === 'DLEDGER')) return 'dledger'
+  if (brokers.some(({ brokerRole }) => brokerRole === 'DLEDGER')) return 'raft'
   if (brokers.some(({ brokerRole }) => brokerRole === 'SLAVE')) {
     const isSync = brokers.some(({ brokerRole }) => brokerRole === 'SYNC_MASTER')
     return isSync ? 'sync-replica' : 'async-replica'

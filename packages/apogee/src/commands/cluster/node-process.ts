@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { launcherPath } from '../../own-package.ts'
 import { ClusterError } from './cluster-error.ts'
-import type { NodeFolder } from './node-folders.ts'
+import { type NodeFolder, nodeLabel } from './node-folders.ts'
 import { isSameProcess, runningProcess } from './process-identity.ts'
 
 /**
@@ -51,6 +51,11 @@ export class NodeProcess {
     return this.node.name
   }
 
+  /** The name for people: `broker-a/n2` for the folder `broker-a-2` of a Raft group. */
+  get label(): string {
+    return nodeLabel(this.node)
+  }
+
   get state(): NodeState {
     const file = this.pidFile()
     return file === null ? 'stopped' : stateOf(file)
@@ -71,6 +76,12 @@ export class NodeProcess {
     return port === undefined ? address : address.replace(/:\d+$/, `:${port}`)
   }
 
+  /** Address for gRPC clients; null when the node has not reported one. */
+  get grpcAddress(): string | null {
+    const port = this.ports()?.['grpc']
+    return port === undefined ? null : this.node.address.replace(/:\d+$/, `:${port}`)
+  }
+
   /** Whether the node has reported, since its last start, that it serves. */
   get isServing(): boolean {
     return this.ports() !== null
@@ -82,7 +93,7 @@ export class NodeProcess {
    */
   spawn(attached: boolean): ChildProcess {
     if (this.pid !== null) {
-      throw new ClusterError('CLUSTER_NODE_STATE', `${this.name} runs already`)
+      throw new ClusterError('CLUSTER_NODE_STATE', `${this.label} runs already`)
     }
     const { conf, folder, kind, log } = this.node
     rmSync(this.portsPath, { force: true })
@@ -137,7 +148,7 @@ export class NodeProcess {
     const pid = this.needPid()
     signal(pid, 'SIGKILL')
     if (await this.gone(pid, KILL_LIMIT_MS)) return
-    throw new ClusterError('CLUSTER_NODE_STATE', `${this.name} (process ${pid}) does not end`)
+    throw new ClusterError('CLUSTER_NODE_STATE', `${this.label} (process ${pid}) does not end`)
   }
 
   /** Pauses the node with SIGSTOP, or continues it with SIGCONT. Throws CLUSTER_NODE_STATE when it does not run. */
@@ -160,7 +171,7 @@ export class NodeProcess {
   private needPid(): number {
     const { pid } = this
     if (pid !== null) return pid
-    throw new ClusterError('CLUSTER_NODE_STATE', `${this.name} does not run`)
+    throw new ClusterError('CLUSTER_NODE_STATE', `${this.label} does not run`)
   }
 
   private keepPid({ pid }: ChildProcess): void {

@@ -39,7 +39,7 @@ export async function startNodes(
     for (const isMeant of START_STAGES) {
       const stage = idle.filter(isMeant)
       if (stage.length > 0)
-        options.progress?.(`starting ${stage.map(({ name }) => name).join(', ')}`)
+        options.progress?.(`starting ${stage.map(({ label }) => label).join(', ')}`)
       const children = stage.map((one) => {
         const child = one.spawn(options.attached)
         started.push(one)
@@ -74,7 +74,7 @@ async function serving(one: NodeProcess, child: ChildProcess, signal: AbortSigna
 
 function failed(one: NodeProcess, cause: Error, exitCode: number | null): ClusterError {
   const details = { cause, hint: `its log: ${one.node.log}` }
-  const message = `${one.name}: ${cause.message}`
+  const message = `${one.label}: ${cause.message}`
   // When a node ends because of its configuration, this command exits with the same code.
   if (exitCode !== ExitCode.CONFIG) return new ClusterError('CLUSTER_NODE_FAILED', message, details)
   return new ClusterError('CLUSTER_NODE_FAILED', message, { ...details, exitCode: ExitCode.CONFIG })
@@ -93,7 +93,7 @@ export async function slavesInSync(
       node.kind === 'broker' && (node.brokerRole === 'SLAVE' || node.brokerRole === 'DLEDGER'),
   )
   const endMs = performance.now() + IN_SYNC_LIMIT_MS
-  let behind = slaves.map(({ name }) => name)
+  let behind = slaves.map(({ label }) => label)
   while (behind.length > 0) {
     throwIfInterrupted(signal)
     const { nodes } = await clusterStatus(processes)
@@ -103,7 +103,7 @@ export async function slavesInSync(
           state === 'running' &&
           ((role === 'SLAVE' && inSync === false) || (role === 'FOLLOWER' && inSync !== true)),
       )
-      .map(({ node }) => node)
+      .map(({ name }) => name)
     if (behind.length === 0 || performance.now() > endMs) break
     progress?.(`waiting until ${behind.join(', ')} ${behind.length === 1 ? 'is' : 'are'} in sync`)
     await sleep(IN_SYNC_LOOK_MS)

@@ -8,6 +8,8 @@ export interface Check {
   readonly status: CheckStatus
   /** The address, broker or topic that was checked. */
   readonly target: string
+  /** When the target is one broker: its name, which the text output shows in place of `brokerName/brokerId`. */
+  readonly name?: string
   readonly message: string
   /** Advice on what to do about the problem, or what the check matters for. */
   readonly hint?: string
@@ -29,6 +31,15 @@ export const CHECK_IDS = [
   'replication',
 ] as const
 export type CheckId = (typeof CHECK_IDS)[number]
+
+/** Returns the target of a check of one broker. Scripts read it in the JSON output. */
+export function brokerTarget(broker: {
+  brokerName: string
+  brokerId: number
+  address: string
+}): string {
+  return `${broker.brokerName}/${broker.brokerId} ${broker.address}`
+}
 
 type Make = (id: CheckId, target: string, message: string, hint?: string) => Check
 

@@ -81,10 +81,11 @@ function resultOf(nameservers: readonly string[], checks: readonly Check[]): Doc
 
 function doctorText({ checks, counts }: DoctorJson, io: CliIo, isVerbose: boolean): string {
   const hidesWell = !isVerbose && counts.ok > OK_LINES_MAX
-  const shown = hidesWell ? checks.filter(({ status }) => status !== 'ok') : checks
-  const lines = shown.flatMap(({ hint, message, status, target }) => {
+  const listed = hidesWell ? checks.filter(({ status }) => status !== 'ok') : checks
+  const lines = listed.flatMap(({ hint, message, name, status, target }) => {
+    const shown = name === undefined ? target : target.replace(/^\S+/, () => name)
     const [mark, color] = MARKS[status]
-    const head = `${io.out.style(color, mark.padEnd(MARK_WIDTH))} ${printableLine(target)}: ${printableLine(message)}`
+    const head = `${io.out.style(color, mark.padEnd(MARK_WIDTH))} ${printableLine(shown)}: ${printableLine(message)}`
     return hint === undefined || (status === 'ok' && !isVerbose)
       ? [head]
       : [head, `${' '.repeat(MARK_WIDTH + 1)}${printableLine(hint)}`]

@@ -1,5 +1,12 @@
 // The checks of `apogee doctor`. A server that fails becomes a result of its check, and rejects none.
-import { type Admin, AdminError, type BrokerTarget, replicaStatuses } from '@apogee/admin'
+import {
+  type Admin,
+  AdminError,
+  type BrokerTarget,
+  type ReplicaStatus,
+  replicaStatuses,
+  softwareOf,
+} from '@apogee/admin'
 import { shellWord } from '@apogee/base'
 import {
   ClusterInfo,
@@ -12,7 +19,7 @@ import {
   type TopicRouteData,
 } from '@apogee/protocol'
 import { fastAddress, isLoopbackOfElsewhere, unreachableHint } from './advertised-address.ts'
-import { type Check, ok, problem, skipped, warning } from './check.ts'
+import { brokerTarget, type Check, ok, problem, skipped, warning } from './check.ts'
 import { checkReplicaSets, conflictCheck, conflictsOf } from './identity-checks.ts'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 import { checkClock, checkDisk, checkVersions, type RuntimeInfo } from './runtime-checks.ts'
@@ -45,16 +52,29 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
       'a broker registers with the NameServers that its namesrvAddr names, within seconds'
     return [...checks, problem('cluster', 'cluster', 'no broker is registered', hint)]
   }
-  checks.push(...checkMasters(brokers), ...(await checkRivals(deps, brokers)))
+  const rivals = await checkRivals(deps, brokers)
   const seen = await Promise.all(brokers.map((broker) => examineBroker(deps, broker)))
-  checks.push(...seen.flatMap((one) => one.checks))
-  const versions = new Map(seen.flatMap(({ version }) => (version === null ? [] : [version])))
-  const alike = checkVersions(versions)
-  if (alike !== null) checks.push(alike)
   const statuses = brokers.map((broker, i) => ({ ...broker, runtime: seen[i]!.runtime }))
-  checks.push(...checkReplication(replicaStatuses(statuses)), ...checkGroups(statuses))
-  checks.push(...checkReplicaSets(statuses))
-  return [...checks, ...(await examineTopics(deps, brokers))]
+  const replicas = replicaStatuses(statuses)
+  checks.push(...checkMasters(replicas), ...rivals, ...seen.flatMap((one) => one.checks))
+  const versions = replicas.flatMap(({ name }, i) => {
+    const software = softwareOf(seen[i]!.runtime)
+    return software === null ? [] : [[name, software] as const]
+  })
+  const alike = checkVersions(new Map(versions))
+  if (alike !== null) checks.push(alike)
+  checks.push(...checkReplication(replicas), ...checkGroups(statuses))
+  checks.push(...checkReplicaSets(statuses), ...(await examineTopics(deps, brokers)))
+  return withNames(checks, replicas)
+}
+
+/** Adds the name of the broker to each check of one broker. */
+function withNames(checks: readonly Check[], replicas: readonly ReplicaStatus[]): Check[] {
+  const names = new Map(replicas.map((replica) => [brokerTarget(replica), replica.name]))
+  return checks.map((check) => {
+    const name = names.get(check.target)
+    return name === undefined ? check : { ...check, name }
+  })
 }
 
 interface NameserverAnswer {
@@ -118,14 +138,18 @@ function addressesOf(info: ClusterInfo): string[] {
  * Checks that every brokerName has a master, without which it accepts no messages. Also finds addresses that stand
  * under two names, because a broker was renamed.
  */
-export function checkMasters(brokers: readonly BrokerTarget[]): Check[] {
+export function checkMasters(
+  brokers: readonly (BrokerTarget & Partial<Pick<ReplicaStatus, 'raftRole'>>)[],
+): Check[] {
   const checks: Check[] = []
   const names = [...new Set(brokers.map(({ brokerName }) => brokerName))]
   for (const name of names) {
     if (brokers.some(({ brokerId, brokerName }) => brokerName === name && brokerId === 0)) continue
-    const hint =
-      'its messages can be read from a slave, but nothing can be sent to it: start its master, or most brokers of its Raft group'
-    checks.push(problem('master', name, 'has no master', hint))
+    const isRaft = brokers.some(({ brokerName, raftRole }) => brokerName === name && raftRole)
+    const [text, remedy] = isRaft
+      ? ['has no leader', 'start a quorum of its members']
+      : ['has no master', 'start its master, or a quorum of its Raft group']
+    checks.push(problem('master', name, text, `it serves reads, but takes no messages: ${remedy}`))
   }
   for (const [address, owners] of Map.groupBy(brokers, (broker) => broker.address)) {
     if (owners.length < 2) continue
@@ -180,14 +204,13 @@ async function checkRivals(
 
 interface BrokerSeen {
   readonly checks: readonly Check[]
-  readonly version: readonly [broker: string, version: string] | null
   /** The broker's information about itself; null when it did not answer. */
   readonly runtime: RuntimeInfo | null
 }
 
 async function examineBroker(deps: ExamineDeps, broker: BrokerTarget): Promise<BrokerSeen> {
-  const { address, brokerId, brokerName } = broker
-  const target = `${brokerName}/${brokerId} ${address}`
+  const { address, brokerName } = broker
+  const target = brokerTarget(broker)
   const beganMs = deps.now()
   let runtime: RuntimeInfo
   try {
@@ -197,7 +220,6 @@ async function examineBroker(deps: ExamineDeps, broker: BrokerTarget): Promise<B
     const hint = unreachableHint(address, brokerName, deps.nameservers)
     return {
       checks: [problem('broker-address', target, text, hint)],
-      version: null,
       runtime: null,
     }
   }
@@ -207,12 +229,9 @@ async function examineBroker(deps: ExamineDeps, broker: BrokerTarget): Promise<B
   const config = await configOf(deps, address)
   checks.push(checkClock(target, runtime, (beganMs + endedMs) / 2))
   checks.push(checkDisk(target, runtime, config))
-  const version = runtime.get('brokerVersionDesc')
-  return {
-    checks,
-    version: version === undefined ? null : [`${brokerName}/${brokerId}`, version],
-    runtime,
-  }
+  const software = softwareOf(runtime)
+  if (software !== null) checks.push(ok('versions', target, `runs ${software}`))
+  return { checks, runtime }
 }
 
 /** Returns the configuration of a broker. It is empty when the broker does not show it, for example without permission. */
@@ -246,7 +265,7 @@ async function runtimeOf({ admin, timeoutMs }: ExamineDeps, address: string): Pr
   return (await admin.transport.callBody(address, request, KVTable)).table
 }
 
-const FAST_PORT_USERS = 'only clients with the VIP channel on use it'
+const FAST_PORT_USERS = 'only clients with vipChannelEnabled use it'
 
 /** Checks the fast port. Clients use it only with vipChannelEnabled, so a closed one is only a warning. */
 async function examineFastPort(
@@ -254,13 +273,14 @@ async function examineFastPort(
   address: string | null,
   target: string,
 ): Promise<Check> {
-  if (address === null) return skipped('fast-port', target, 'does not report its fast port')
+  if (address === null)
+    return skipped('fast-port', target, 'does not report the port of its VIP channel')
   try {
     await runtimeOf(deps, address)
-    return ok('fast-port', target, `fast port ${address} answers`, FAST_PORT_USERS)
+    return ok('fast-port', target, `VIP channel ${address} answers`, FAST_PORT_USERS)
   } catch (error) {
     const hint = `${FAST_PORT_USERS}; is it open in the firewall?`
-    return warning('fast-port', target, `fast port ${address}: ${reasonOf(error)}`, hint)
+    return warning('fast-port', target, `VIP channel ${address}: ${reasonOf(error)}`, hint)
   }
 }
 

@@ -10,6 +10,8 @@ function replica(more: Partial<ReplicaStatus>): ReplicaStatus {
     brokerName: 'a',
     brokerId: 1,
     address: '10.0.0.2:10911',
+    name: 'a/1',
+    raftRole: null,
     role: 'SLAVE',
     isUp: true,
     offset: 0,
@@ -103,7 +105,7 @@ test('a broker of a Raft group that its master does not hear is named, though it
     { brokerName: 'raft', runtime: new Map([...runtime, ['raftStored', 'n0=7']]) },
   ])
   equal(check!.status, 'warning')
-  equal(check!.message, 'its master does not hear from n2 host-c:40911: 2 of 3 brokers run')
+  equal(check!.message, 'its leader does not hear from raft/n2 host-c:40911: 2 of 3 members run')
   match(check!.hint!, /`apogee broker add-member`.* when fewer than 2 run/)
   const follower = new Map([...runtime, ['raftRole', 'follower']])
   deepEqual(

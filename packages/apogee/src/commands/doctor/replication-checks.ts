@@ -1,9 +1,10 @@
 // Checks masters and slaves by what they report about each other.
 import { type ReplicaStatus, raftMembers, raftProblems, runningMembers } from '@apogee/admin'
+import { brokerLabel } from '@apogee/base'
 import { divergenceHint } from '@apogee/protocol'
 import { parseAddress } from '@apogee/remoting'
 import { addressKind } from './advertised-address.ts'
-import { type Check, ok, problem, skipped, warning } from './check.ts'
+import { brokerTarget, type Check, ok, problem, skipped, warning } from './check.ts'
 
 /**
  * A slave that lacks more than this gets a warning, because it serves old messages when its master dies (Java:
@@ -17,6 +18,7 @@ export function checkReplication(replicas: readonly ReplicaStatus[]): Check[] {
     if (!replica.isUp) return []
     if (replica.problem?.includes(divergenceHint(replica.brokerName))) return [diverged(replica)]
     if (replica.brokerId !== 0) return [checkSlave(replica)]
+    if (replica.raftRole !== null) return [checkLeader(replica)]
     return replica.role === 'SYNC_MASTER' ? [checkSyncMaster(replica)] : []
   })
 }
@@ -24,7 +26,7 @@ export function checkReplication(replicas: readonly ReplicaStatus[]): Check[] {
 /** Reports what the brokers of Raft groups say keeps their group from being whole, and the members that are missing. */
 export function checkGroups(brokers: readonly GroupMaster[]): Check[] {
   const problems = brokers.flatMap(({ brokerName, runtime }) => {
-    const hint = `do what the broker says; \`apogee broker members -b ${brokerName}\` shows the group`
+    const hint = `do what the broker says; \`apogee broker members -b ${brokerName}\` shows the members`
     const texts = runtime === null ? [] : raftProblems(runtime)
     return texts.map((text) => problem('replication', `${brokerName}, a Raft group`, text, hint))
   })
@@ -48,11 +50,13 @@ function checkMembers(masters: readonly GroupMaster[]): Check[] {
     const lost = members.filter(([id]) => !heard.includes(id))
     const running = members.length - lost.length
     const target = `${brokerName}, a Raft group`
-    if (lost.length === 0) return [ok('replication', target, `all ${members.length} brokers run`)]
-    const names = lost.map((member) => member.join(' ')).join(', ')
-    const text = `its master does not hear from ${names}: ${running} of ${members.length} brokers run`
-    const majority = Math.floor(members.length / 2) + 1
-    const hint = `start what is missing, or tell the group its new address with \`apogee broker add-member\`: the group takes no messages when fewer than ${majority} run`
+    if (lost.length === 0) return [ok('replication', target, `all ${members.length} members run`)]
+    const names = lost
+      .map(([id, address]) => `${brokerLabel(brokerName, 0, id)} ${address}`)
+      .join(', ')
+    const text = `its leader does not hear from ${names}: ${running} of ${members.length} members run`
+    const quorum = Math.floor(members.length / 2) + 1
+    const hint = `start the missing members, or give a member its new address with \`apogee broker add-member\`: the Raft group loses its quorum when fewer than ${quorum} run`
     return [warning('replication', target, text, hint)]
   })
 }
@@ -66,45 +70,66 @@ export interface GroupMaster {
 /** Master and slave both report a divergence, and end their text with the commands that resolve it. */
 function diverged(replica: ReplicaStatus): Check {
   const hint = divergenceHint(replica.brokerName)
-  return problem('replication', targetOf(replica), replica.problem!.replace(`: ${hint}`, ''), hint)
+  return problem(
+    'replication',
+    brokerTarget(replica),
+    replica.problem!.replace(`: ${hint}`, ''),
+    hint,
+  )
 }
 
 function checkSlave(replica: ReplicaStatus): Check {
-  const { inSync, lagBytes, state } = replica
-  const target = targetOf(replica)
+  const { inSync, lagBytes, raftRole, state } = replica
+  const source = sourceOf(replica)
+  const follows = raftRole === null ? 'follows its master' : `is a ${raftRole}`
+  const target = brokerTarget(replica)
   // The check of masters reports that the master is down.
   if (replica.serves.includes('read')) {
-    return skipped('replication', target, "serves reads in its master's place")
+    return skipped('replication', target, `serves reads while it has no ${source}`)
   }
   if (state !== null && state !== 'following') return notFollowing(replica, target, state)
   const behind =
     lagBytes === null ? 'how far it is behind is not known' : `${bytesText(lagBytes)} behind`
-  const hint =
-    'what it lacks is not there when its master dies: look at its disk, and at the network between the two'
+  const hint = `it lacks messages that its ${source} has: check its disk, and the network between the two`
   if (inSync === false) {
     return warning(
       'replication',
       target,
-      `follows, ${behind}, and its master does not count it`,
+      `${follows}, ${behind}, and its ${source} does not count it as in sync`,
       hint,
     )
   }
   if (lagBytes !== null && lagBytes >= LAG_WARNING_BYTES) {
-    return warning('replication', target, `follows, ${behind}`, hint)
+    return warning('replication', target, `${follows}, ${behind}`, hint)
   }
-  return ok('replication', target, `follows its master, ${behind}`)
+  return ok('replication', target, `${follows}, ${behind}`)
+}
+
+/** Returns the word for the broker from which a replica copies. */
+function sourceOf({ raftRole }: ReplicaStatus): string {
+  return raftRole === null ? 'master' : 'leader'
+}
+
+function checkLeader(replica: ReplicaStatus): Check {
+  const { inSyncReplicas } = replica
+  const target = brokerTarget(replica)
+  if (inSyncReplicas === null) return ok('replication', target, 'is the leader')
+  if (inSyncReplicas > 1)
+    return ok('replication', target, `is the leader, with ${inSyncReplicas} members in sync`)
+  const hint = 'no second broker stores its new messages: start the other members, or add some'
+  return problem('replication', target, 'is the leader, without a follower in sync', hint)
 }
 
 function notFollowing(replica: ReplicaStatus, target: string, state: string): Check {
   const { masterHaAddress, problem: reason } = replica
   const from = masterHaAddress === null ? '' : ` ${masterHaAddress}`
-  const text = `does not copy from its master${from} (${state})${reason === null ? '' : `: ${reason}`}`
+  const text = `does not copy from its ${sourceOf(replica)}${from} (${state})${reason === null ? '' : `: ${reason}`}`
   return problem('replication', target, text, hintOf(replica))
 }
 
 function hintOf({ address, brokerName, masterHaAddress, problem: reason }: ReplicaStatus): string {
   if (reason?.startsWith('RAFT_')) {
-    return `\`apogee broker members -b ${brokerName}\` shows where the others look for it: this must be its own address in dLegerPeers`
+    return `\`apogee broker members -b ${brokerName}\` shows the address at which the other members expect it: this must be its own address in dLegerPeers`
   }
   const master = `in the configuration of ${brokerName}'s master`
   if (masterHaAddress === null) {
@@ -114,10 +139,10 @@ function hintOf({ address, brokerName, masterHaAddress, problem: reason }: Repli
     return `the master advertises a loopback address to its slaves: set brokerIP2 (or brokerIP1) ${master}`
   }
   if (reason?.startsWith('HA_MASTER_')) {
-    return 'the master copies what only this slave has, and the slave follows it after that: look again in a moment'
+    return 'tail recovery: the master copies what only this slave has, and the slave follows it after that; check again in a moment'
   }
   if (reason !== null && /DIVERGED|LOG_GONE/.test(reason)) {
-    return "its log and the master's cannot be brought together: keep its store aside and start it with an empty one"
+    return "its commit log has diverged from the master's and cannot be repaired: keep its store aside and start it with an empty one"
   }
   if (reason !== null && /FILE_SIZE/.test(reason)) {
     return 'both need the same mappedFileSizeCommitLog'
@@ -131,7 +156,7 @@ function hintOf({ address, brokerName, masterHaAddress, problem: reason }: Repli
 /** Checks that a synchronous master has a slave in sync. Without one it acknowledges with SLAVE_NOT_AVAILABLE. */
 function checkSyncMaster(replica: ReplicaStatus): Check {
   const { inSyncReplicas, slaves } = replica
-  const target = targetOf(replica)
+  const target = brokerTarget(replica)
   if (inSyncReplicas === null) return ok('replication', target, 'is a synchronous master')
   if (inSyncReplicas > 1) {
     return ok(
@@ -141,13 +166,8 @@ function checkSyncMaster(replica: ReplicaStatus): Check {
     )
   }
   const text = `is a synchronous master without a slave in sync (${slaves ?? 0} connected)`
-  const hint =
-    'messages are stored here only, and senders are told SLAVE_NOT_AVAILABLE: start its slave'
+  const hint = 'messages are stored here only, and senders get SLAVE_NOT_AVAILABLE: start its slave'
   return problem('replication', target, text, hint)
-}
-
-function targetOf({ address, brokerId, brokerName }: ReplicaStatus): string {
-  return `${brokerName}/${brokerId} ${address}`
 }
 
 function isLoopback(address: string): boolean {

@@ -1,4 +1,5 @@
 // Checks what a broker reports about itself (GET_BROKER_RUNTIME_INFO).
+import { mixedSoftwareText } from '@apogee/admin'
 import { type Check, ok, problem, skipped, warning } from './check.ts'
 
 export type RuntimeInfo = ReadonlyMap<string, string>
@@ -38,7 +39,7 @@ export function clockDifferenceMs(runtime: RuntimeInfo, nowMs: number): number |
 
 export function checkClock(target: string, runtime: RuntimeInfo, nowMs: number): Check {
   const difference = clockDifferenceMs(runtime, nowMs)
-  if (difference === null) return skipped('clock', target, 'does not tell since when it runs')
+  if (difference === null) return skipped('clock', target, 'does not report when it started')
   const size = Math.abs(difference)
   if (size <= CLOCK_GRAIN_MS)
     return ok('clock', target, 'clock agrees with this machine, to about a second')
@@ -58,7 +59,7 @@ export function checkDisk(
   config: ReadonlyMap<string, string> = new Map(),
 ): Check {
   const used = diskUsed(runtime)
-  if (used === null) return skipped('disk', target, 'does not tell how full its disk is')
+  if (used === null) return skipped('disk', target, 'does not report how full its disk is')
   const capacity = runtime.get('commitLogDirCapacity')
   const referencedBy = runtime.get('commitLogReferencedBy')
   const holdup = referencedBy ? `; the oldest file is still referenced by ${referencedBy}` : ''
@@ -94,12 +95,13 @@ function diskUsed(runtime: RuntimeInfo): number | null {
   return ratios.length === 0 ? null : Math.max(...ratios)
 }
 
-/** Checks that all brokers of a cluster have the same version. */
+/** Checks that all brokers run the same build. `versions` has the software of each broker by its name. */
 export function checkVersions(versions: ReadonlyMap<string, string>): Check | null {
-  const distinct = new Set(versions.values())
   if (versions.size < 2) return null
-  const [first] = distinct
-  if (distinct.size === 1) return ok('versions', 'cluster', `all brokers are ${first}`)
-  const list = [...versions].map(([broker, version]) => `${broker} ${version}`).join(', ')
-  return warning('versions', 'cluster', `brokers differ: ${list}`)
+  const [first] = versions.values()
+  const mixed = mixedSoftwareText(versions)
+  if (mixed === null) return ok('versions', 'cluster', `all brokers run ${first}`)
+  const hint =
+    'this is expected during an upgrade or a migration; otherwise upgrade the older brokers'
+  return warning('versions', 'cluster', mixed, hint)
 }

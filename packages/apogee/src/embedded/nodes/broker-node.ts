@@ -5,6 +5,7 @@ import type { Env } from '@apogee/env'
 import { PermName, validateTopic } from '@apogee/protocol'
 import { hostAndPort } from '@apogee/remoting'
 import { nodeNameOf } from '../../node-names.ts'
+import { programBuild } from '../../own-package.ts'
 import type { BrokerPlace, ClusterTopicOptions } from '../options/cluster-options.ts'
 import { type ClusterNode, EmbeddedNode, type NodeDeps, type Server } from './node.ts'
 
@@ -20,10 +21,10 @@ export interface ClusterBroker extends ClusterNode {
   readonly brokerName: string
   /**
    * Number of the broker among those with the same brokerName: 0 is the master, its slaves have 1, 2 and so on. In mode
-   * `'dledger'` it only numbers the members: each of them can be the master.
+   * `'raft'` it only numbers the members: each of them can be the master.
    */
   readonly brokerId: number
-  /** Whether the broker is a master or a slave. In mode `'dledger'` elections change it. */
+  /** Whether the broker is a master or a slave. In mode `'raft'` elections change it. */
   readonly role: 'master' | 'slave'
 }
 
@@ -112,7 +113,12 @@ export class BrokerNode extends EmbeddedNode<BrokerServer> implements ClusterBro
     const broker = new Broker(config, {
       env,
       log,
-      machine: { processId: process.pid, zoneOffsetMs, memoryBytes: totalmem() },
+      machine: {
+        processId: process.pid,
+        zoneOffsetMs,
+        memoryBytes: totalmem(),
+        build: programBuild(),
+      },
     })
     // The `apogee` program does the same: a broker whose store has failed ends, and a slave whose log was cut starts
     // again.

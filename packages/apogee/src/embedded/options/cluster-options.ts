@@ -41,10 +41,17 @@ export type ClusterStore = 'memory' | 'temporary' | { readonly folder: string }
  *   (ASYNC_MASTER).
  * - `'sync-replica'`: masters with slaves. A master acknowledges a message when a slave has it, too (SYNC_MASTER with
  *   `inSyncReplicas` 2).
- * - `'dledger'`: Raft groups. The brokers of a group elect their master, which acknowledges a message when a majority
- *   of the group has it (DLedger).
+ * - `'raft'`: Raft groups. The members of a Raft group elect a leader, which acknowledges a message when a quorum has it,
+ *   and which clients see as the master.
+ * - `'dledger'`: RocketMQ's name for `'raft'`, with the same effect.
  */
-export type ClusterMode = 'single' | 'multi-master' | 'async-replica' | 'sync-replica' | 'dledger'
+export type ClusterMode =
+  | 'single'
+  | 'multi-master'
+  | 'async-replica'
+  | 'sync-replica'
+  | 'raft'
+  | 'dledger'
 
 /**
  * Options of `startCluster`. Without options, a cluster has one NameServer and one broker, and keeps its messages in
@@ -58,14 +65,14 @@ export interface ClusterOptions {
   mode?: ClusterMode
   /**
    * Number of masters, from 1 to 26. They are named broker-a, broker-b and so on, and every topic has queues on each of
-   * them. In mode `'dledger'` it is the number of Raft groups. Default 1, in mode `'multi-master'` 2.
+   * them. In mode `'raft'` it is the number of Raft groups. Default 1, in mode `'multi-master'` 2.
    */
   brokers?: number
   /** Another name for `brokers`, the one that `apogee cluster` uses. Give one of the two. */
   masters?: number
   /**
    * Number of slaves of each master, from 0 to 8. Those of broker-a are named broker-a-1, broker-a-2 and so on. Default
-   * 1 in the modes `'async-replica'` and `'sync-replica'`, 2 in mode `'dledger'`, else 0.
+   * 1 in the modes `'async-replica'` and `'sync-replica'`, 2 in mode `'raft'`, else 0.
    */
   slaves?: number
   /** Number of NameServers, from 1 to 16. Default 1. */
@@ -90,7 +97,7 @@ export interface ClusterOptions {
   /**
    * Clock of the NameServers and brokers. With `'virtual'` their time passes as it does outside, and
    * `cluster.clock.advance` makes hours pass at once: for delayed messages, transaction checks, retention and expiry.
-   * The mode `'dledger'` needs `'real'`.
+   * The mode `'raft'` needs `'real'`.
    *
    * Clients live in real time, unless they are made with `cluster.env`, and are silent during an advance. So that
    * brokers do not take them for dead, `channelExpiredTimeout`, `subscriptionExpiredTimeout` and
@@ -112,7 +119,7 @@ export interface ClusterOptions {
 
 /** Options of `startCluster` after they were checked, with all defaults filled in. */
 export interface ClusterSettings {
-  readonly mode: ClusterMode
+  readonly mode: Exclude<ClusterMode, 'dledger'>
   readonly masters: number
   /** Slaves of each master. */
   readonly slaves: number

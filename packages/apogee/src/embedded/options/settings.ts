@@ -21,6 +21,7 @@ const MODES: readonly ClusterMode[] = [
   'multi-master',
   'async-replica',
   'sync-replica',
+  'raft',
   'dledger',
 ]
 
@@ -88,8 +89,8 @@ export function clusterSettings(options: ClusterOptions): ClusterSettings {
   if (time !== 'real' && time !== 'virtual') throw invalid(`time: ${String(time)}`)
   const shape = shapeOf(options)
   // While hours pass at once, the members of a Raft group would run into their time-outs before the others can answer.
-  if (time === 'virtual' && shape.mode === 'dledger') {
-    throw invalid('time: virtual is not for mode dledger')
+  if (time === 'virtual' && shape.mode === 'raft') {
+    throw invalid('time: virtual is not for mode raft')
   }
   return {
     ...shape,
@@ -109,10 +110,11 @@ function shapeOf(options: ClusterOptions): Pick<ClusterSettings, 'mode' | 'maste
     throw invalid(`masters: ${given}, but brokers: ${options.brokers}; they are the same`)
   }
   const fitting = (given ?? 1) > 1 ? 'multi-master' : 'single'
-  const mode = options.mode ?? ((options.slaves ?? 0) > 0 ? 'async-replica' : fitting)
+  const asked = options.mode ?? ((options.slaves ?? 0) > 0 ? 'async-replica' : fitting)
+  const mode = asked === 'dledger' ? 'raft' : asked
   if (!MODES.includes(mode)) throw invalid(`mode: ${String(mode)} is none of ${MODES.join(', ')}`)
   const hasSlaves = mode !== 'single' && mode !== 'multi-master'
-  const usualSlaves = mode === 'dledger' ? 2 : 1
+  const usualSlaves = mode === 'raft' ? 2 : 1
   const masters = given ?? (mode === 'multi-master' ? 2 : 1)
   const slaves = options.slaves ?? (hasSlaves ? usualSlaves : 0)
   checkCount(options.masters === undefined ? 'brokers' : 'masters', masters, 1, BROKERS_MAX)
@@ -159,12 +161,12 @@ export function brokerConfig(
 export interface BrokerFacts {
   readonly namesrvAddr: string
   readonly storePathRootDir: string
-  /** Ports on which the members of a Raft group reach each other, by brokerId. Used only in mode `'dledger'`. */
+  /** Ports on which the members of a Raft group reach each other, by brokerId. Used only in mode `'raft'`. */
   readonly peerPorts: readonly number[]
 }
 
 function roleKeys(mode: ClusterMode, brokerId: number, peerPorts: readonly number[]): BrokerKeys {
-  if (mode === 'dledger') {
+  if (mode === 'raft') {
     const dLegerPeers = peerPorts.map((port, id) => `n${id}-127.0.0.1:${port}`).join(';')
     return { enableDLegerCommitLog: true, dLegerPeers, dLegerSelfId: `n${brokerId}` }
   }
