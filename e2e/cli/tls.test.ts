@@ -64,7 +64,7 @@ test('permissive: one port serves both kinds; a renewed certificate is taken, a 
   equal(await shown(run.ports.broker!), second)
   writeFileSync(files.key, 'no key')
   run.kill('SIGHUP')
-  await run.event('tls_identity_bad')
+  await run.event('tls_identity_reload_failed')
   equal(await shown(run.ports.broker!), second)
   // A connection made with the first certificate is still good.
   equal((await encrypted.send(address, 'orders', 'still')).code, ResponseCode.SUCCESS)

@@ -182,7 +182,10 @@ export class NameServer {
   /** Sends a notice to its brokers. A failure is only logged, because brokers also ask for the members themselves. */
   private async notify(notice: MinBrokerIdNotice): Promise<void> {
     if (this.noticesUnderWay >= NOTICES_MAX) {
-      this.deps.log.warn({ event: 'min_broker_id_notice_dropped', noticesMax: NOTICES_MAX })
+      this.deps.log.warn(
+        { event: 'min_broker_id_notice_dropped', noticesMax: NOTICES_MAX },
+        'Brokers were not notified of a new lowest broker id, because too many notifications are in flight',
+      )
       return
     }
     this.noticesUnderWay++
@@ -199,7 +202,10 @@ export class NameServer {
       await this.client.oneway(brokerAddr, { code, fields })
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error)
-      this.deps.log.warn({ event: 'min_broker_id_notice_lost', brokerAddr, reason })
+      this.deps.log.warn(
+        { event: 'min_broker_id_notice_failed', brokerAddr, reason },
+        'A broker could not be notified of a new lowest broker id',
+      )
     }
   }
 }

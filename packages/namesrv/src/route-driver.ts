@@ -8,6 +8,7 @@ import type { RouteDecision, RouteTableOptions } from './core/route-types.ts'
 import type { Routes } from './handlers/services.ts'
 
 export type MinBrokerIdNotice = Extract<RouteDecision, { kind: 'notify-min-broker-id' }>
+type RouteReport = Extract<RouteDecision, { kind: 'report' }>
 
 interface RouteDriverDeps {
   clock: Clock
@@ -64,17 +65,46 @@ export class RouteDriver implements Routes {
       case 'close-connection':
         this.watched.get(decision.connectionId)?.close('broker_expired')
         break
-      case 'report': {
-        const { kind: _, ...fields } = decision
-        const isExpected = isExpectedEvent(decision.event)
-        if (isExpected) this.deps.log.info(fields)
-        else this.deps.log.warn(fields)
+      case 'report':
+        this.report(decision)
         break
-      }
     }
   }
-}
 
-function isExpectedEvent(event: string): boolean {
-  return event === 'broker_registered' || event === 'broker_unregistered'
+  private report({ event, brokerName, brokerId, brokerAddr }: RouteReport): void {
+    const { log } = this.deps
+    const broker = { brokerName, brokerId, brokerAddr }
+    switch (event) {
+      case 'broker_registered':
+        return log.info(
+          { event: 'broker_registered', ...broker },
+          'A broker registered with the NameServer',
+        )
+      case 'broker_unregistered':
+        return log.info(
+          { event: 'broker_unregistered', ...broker },
+          'A broker unregistered and was removed from the routes',
+        )
+      case 'broker_connection_lost':
+        return log.warn(
+          { event: 'broker_connection_lost', ...broker },
+          'The connection of a broker closed; the broker was removed from the routes',
+        )
+      case 'broker_expired':
+        return log.warn(
+          { event: 'broker_expired', ...broker },
+          'The heartbeats of a broker timed out; the broker was removed from the routes',
+        )
+      case 'broker_address_replaced':
+        return log.warn(
+          { event: 'broker_address_replaced', ...broker },
+          'A broker was removed from the routes, because a new registration has taken its id or its address',
+        )
+      case 'broker_register_conflict':
+        return log.warn(
+          { event: 'broker_register_conflict', ...broker },
+          'A broker registration was ignored, because it conflicts with a registered broker of the same name',
+        )
+    }
+  }
 }

@@ -162,7 +162,10 @@ export class ConnectionLoop implements ConnectionHost {
   }
 
   callbackFailed(connection: Connection, error: unknown): void {
-    this.errorLog.error({ event: 'callback_failed', peer: connection.remoteAddress, err: error })
+    this.errorLog.error(
+      { event: 'callback_failed', peer: connection.remoteAddress, err: error },
+      'A callback of a connection threw an unexpected error',
+    )
   }
 
   /** Gives all committed output to the sockets. */
@@ -200,7 +203,11 @@ export class ConnectionLoop implements ConnectionHost {
       this.liveness?.check(connection, nowMs)
       const reason = connection.open ? this.overdue(connection, nowMs) : null
       if (reason !== null) {
-        this.log.warn('connection_closed', { reason, peer: connection.remoteAddress })
+        this.log.warn(
+          'connection_closed',
+          { reason, peer: connection.remoteAddress },
+          'A connection timed out and was closed',
+        )
         connection.abort(reason)
       }
       this.account(connection)

@@ -48,7 +48,10 @@ export class Liveness {
       connection.request(code, fields, body, timeoutMs, () => {})
     } else if (nowMs - pingedMs >= timeoutMs) {
       const quietMs = Math.round(nowMs - receivedMs)
-      this.log.warn({ event: 'connection_half_open', address: name, quietMs })
+      this.log.warn(
+        { event: 'connection_half_open', address: name, quietMs },
+        'A server did not answer a ping in time; its connection is closed',
+      )
       connection.abort('no_sign_of_life')
     }
   }

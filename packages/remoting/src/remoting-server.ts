@@ -135,7 +135,11 @@ export class RemotingServer {
       this.stopping === null ? this.counts.add(address, this.options) : { reason: 'stopping' }
     if (refusal !== null) {
       this.refusedCount++
-      this.loop.log.warn('connection_refused', { ...refusal, address })
+      this.loop.log.warn(
+        'connection_refused',
+        { ...refusal, address },
+        'A connection was refused, because a connection limit is reached or the server is stopping',
+      )
       discardSocket(socket)
       return
     }

@@ -43,7 +43,7 @@ test('a bad new identity is logged, and the old one stays', () => {
     files.set(path, text)
     equal(identity.reload(), false)
     equal(identity.current(), first)
-    equal(log.events.pop()!['event'], 'tls_identity_bad')
+    equal(log.events.pop()!['event'], 'tls_identity_reload_failed')
   }
   files.delete(paths.cert)
   equal(identity.reload(), false)

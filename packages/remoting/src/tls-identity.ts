@@ -40,10 +40,16 @@ export class ReloadableTlsIdentity {
       const fresh = readIdentity(this.files, this.disk)
       if (sameIdentity(fresh, this.identity)) return false
       this.identity = fresh
-      this.log.info({ event: 'tls_identity_reloaded', cert: this.files.cert })
+      this.log.info(
+        { event: 'tls_identity_reloaded', cert: this.files.cert },
+        'The TLS certificate was reloaded; new connections use it',
+      )
       return true
     } catch (error) {
-      this.log.error({ event: 'tls_identity_bad', cert: this.files.cert, err: error })
+      this.log.error(
+        { event: 'tls_identity_reload_failed', cert: this.files.cert, err: error },
+        'The TLS certificate or key could not be reloaded; the previous ones stay in use',
+      )
       return false
     }
   }

@@ -85,20 +85,32 @@ async function updateConfig(
   if (peers !== undefined && raft !== null) {
     if (entries.size > 1) return refuse(ResponseCode.INVALID_PARAMETER, `${PEERS} changes alone`)
     const reason = await raft.peers.change(peers)
-    deps.log.info({ event: 'group_change_asked', remoteAddress, peers, reason })
+    deps.log.info(
+      { event: 'raft_membership_change_requested', remoteAddress, peers, reason },
+      'A client requested a change of the members of the Raft group',
+    )
     if (reason === null) return success()
     return refuse(ResponseCode.INVALID_PARAMETER, `${PEERS}: ${reason}`)
   }
   const problems = deps.config.update(entries)
   if (problems.length > 0) {
-    deps.log.warn({ event: 'config_change_refused', remoteAddress, problems })
+    deps.log.warn(
+      { event: 'config_change_refused', remoteAddress, problems },
+      'A request to change the configuration of the broker was refused; nothing has changed',
+    )
     const isForbidden = problems.some(({ code }) => code === 'CONFIG_NOT_RELOADABLE')
     const code = isForbidden ? ResponseCode.NO_PERMISSION : ResponseCode.INVALID_PARAMETER
     return refuse(code, problems.map(({ key, message }) => `${key}: ${message}`).join('; '))
   }
-  deps.log.info({ event: 'config_changed', remoteAddress, entries: Object.fromEntries(entries) })
+  deps.log.info(
+    { event: 'config_changed', remoteAddress, entries: Object.fromEntries(entries) },
+    'The configuration of the broker was changed by a request',
+  )
   const failure = deps.keep === undefined ? null : await deps.keep(entries)
   if (failure === null) return success()
-  deps.log.warn({ event: 'config_not_saved', keys: [...entries.keys()], reason: failure })
+  deps.log.warn(
+    { event: 'config_save_failed', keys: [...entries.keys()], reason: failure },
+    'A configuration change took effect but could not be saved; a restart undoes it',
+  )
   return refuse(ResponseCode.SYSTEM_ERROR, `in effect, but not kept for a restart: ${failure}`)
 }

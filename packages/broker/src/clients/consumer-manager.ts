@@ -101,7 +101,11 @@ export class ConsumerManager {
     }
     info.fingerprint = registration.fingerprint ?? info.fingerprint
     let changed = info.updateChannel(client, mode, heardNow(this.clock))
-    if (changed) this.logChange('consumer_joined', group, client)
+    if (changed)
+      this.log.info(
+        { event: 'consumer_joined', group, ...logFields(client) },
+        'A consumer joined its group',
+      )
     if (subscriptions !== null) {
       const update = info.updateSubscriptions(client, subscriptions, (data) =>
         this.subscribe(group, data),
@@ -143,7 +147,10 @@ export class ConsumerManager {
     for (const [group, info] of this.groups) {
       for (const [connection, channel] of info.channels) {
         if (channel.heardMs >= deadline) continue
-        this.logChange('consumer_expired', group, channel)
+        this.log.info(
+          { event: 'consumer_expired', group, ...logFields(channel) },
+          'A consumer sent no heartbeat within channelExpiredTimeout and is removed from its group',
+        )
         this.unregister(group, connection, true)
         connection.close('no heartbeat')
       }
@@ -154,7 +161,10 @@ export class ConsumerManager {
     const info = this.groups.get(group)
     const channel = info?.removeChannel(connection)
     if (info === undefined || channel === undefined) return
-    this.logChange('consumer_left', group, channel)
+    this.log.info(
+      { event: 'consumer_left', group, ...logFields(channel) },
+      'A consumer left its group',
+    )
     if (info.channels.size > 0) {
       if (notify && !isProxied(channel)) this.notifyLater(group)
       return
@@ -195,10 +205,8 @@ export class ConsumerManager {
     const groups = this.groupsOfTopic.get(topic)
     if (groups?.delete(group) && groups.size === 0) this.groupsOfTopic.delete(topic)
   }
+}
 
-  private logChange(event: string, group: string, client: ClientIdentity): void {
-    const { clientId, connection, version } = client
-    const remoteAddress = connection.remoteAddress
-    this.log.info({ event, group, clientId, remoteAddress, version })
-  }
+function logFields({ clientId, connection, version }: ClientIdentity): object {
+  return { clientId, remoteAddress: connection.remoteAddress, version }
 }

@@ -105,7 +105,10 @@ export class ProducerManager {
     this.connections.join(client.connection, group)
     const { clientId, connection } = client
     const remoteAddress = connection.remoteAddress
-    this.log.debug({ event: 'producer_joined', group, clientId, remoteAddress })
+    this.log.debug(
+      { event: 'producer_joined', group, clientId, remoteAddress },
+      'A producer registered with the broker',
+    )
     return true
   }
 
@@ -126,7 +129,10 @@ export class ProducerManager {
       for (const [connection, channel] of channels) {
         if (channel.heardMs >= deadline) continue
         const { clientId } = channel
-        this.log.warn({ event: 'producer_expired', group, clientId })
+        this.log.warn(
+          { event: 'producer_expired', group, clientId },
+          'A producer sent no heartbeat within channelExpiredTimeout; its connection is closed',
+        )
         this.unregister(group, connection)
         connection.close('no heartbeat')
       }

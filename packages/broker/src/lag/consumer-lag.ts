@@ -109,7 +109,12 @@ export class ConsumerLag {
       new Promise((resolve) => pop.whenReady(resolve)),
       schedule
         .readRetries()
-        .catch((err) => log.warn({ event: 'delayed_retries_read_failed', err })),
+        .catch((err) =>
+          log.warn(
+            { event: 'delayed_retries_read_failed', err },
+            'The retries that wait in the delay levels could not be read; the reported lag may lack them',
+          ),
+        ),
     ])
     await within<unknown>(clock, LOADING_WAIT_MS, loaded, null)
   }

@@ -130,7 +130,10 @@ export class ConsumerOffsetManager {
   commitOffset(group: string, topic: string, queueId: number, asked: number): boolean {
     const known = this.queryOffsets(group, topic)
     if (this.count >= this.config.values.offsetsMax && (known?.get(queueId) ?? -1) === -1) {
-      this.log.warn({ event: 'offsets_full', topic, group, queueId })
+      this.log.warn(
+        { event: 'offsets_full', topic, group, queueId },
+        'A consumer offset was not stored, because the broker has reached offsetsMax',
+      )
       return false
     }
     const offsets = known ?? findOrCreate(this.committed, topic, group)
@@ -138,7 +141,10 @@ export class ConsumerOffsetManager {
     if (this.isForwardOnly && asked <= before) return true
     const offset = this.bounded(topic, queueId, asked, before)
     if (offset < before) {
-      this.log.warn({ event: 'offset_goes_back', topic, group, queueId, from: before, to: offset })
+      this.log.warn(
+        { event: 'offset_goes_back', topic, group, queueId, from: before, to: offset },
+        'A consumer group committed a lower offset than before, and may receive messages again',
+      )
     }
     if (offsets.set(queueId, offset)) this.count++
     this.changed()
@@ -360,14 +366,19 @@ export class ConsumerOffsetManager {
         if (to !== from) beyond.push({ queueId, from, to })
       } catch (err) {
         // The offset stays as it is; the group's next commit is compared with the queue again.
-        this.log.warn({ event: 'offset_not_checked', group, topic, queueId, err })
+        this.log.warn(
+          { event: 'offset_check_failed', group, topic, queueId, err },
+          'A saved consumer offset could not be compared with the end of its queue, and stays as it is',
+        )
       }
     }
     if (beyond.length === 0) return
     for (const { queueId, to } of beyond) offsets.set(queueId, to)
     this.changed()
-    const text = 'the log ends before these offsets: the group goes on at the ends of the queues'
-    this.log.warn({ event: 'offsets_taken_back', group, topic, queues: beyond }, text)
+    this.log.warn(
+      { event: 'offsets_truncated', group, topic, queues: beyond },
+      'Saved consumer offsets were beyond the ends of their queues; the group continues at the ends',
+    )
   }
 
   private bounded(topic: string, queueId: number, offset: number, before: number): number {

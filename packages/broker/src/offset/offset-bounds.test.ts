@@ -56,7 +56,7 @@ test('a start takes back offsets beyond the end of their queue, told once', () =
     { queueId: 0, from: 349, to: 280 },
     { queueId: 3, from: 3, to: 0 },
   ]
-  deepEqual(warnings, [{ event: 'offsets_taken_back', group: 'g', topic: 'orders', queues }])
+  deepEqual(warnings, [{ event: 'offsets_truncated', group: 'g', topic: 'orders', queues }])
 })
 
 test('offsets at the end or before it are left as they are, and nothing is told', () => {

@@ -108,7 +108,12 @@ export class PopReferences implements LogUser {
       state
         .follow()
         .then(() => (view.readMs = clock.monotonicMs()))
-        .catch((err: unknown) => log.warn({ event: 'revive_queue_unread', err }))
+        .catch((err: unknown) =>
+          log.warn(
+            { event: 'pop_revive_queue_read_failed', err },
+            'A revive queue could not be read; the broker retries',
+          ),
+        )
         .finally(() => (this.isReading = false))
     })
     return isFresh ? inFlight : null
@@ -153,7 +158,11 @@ export class PopReferences implements LogUser {
       const nowMs = clock.monotonicMs()
       const isNew = nowMs > this.unread.lastMs + UNREADABLE_MAX_MS
       this.unread = { sinceMs: isNew ? nowMs : this.unread.sinceMs, lastMs: nowMs }
-      if (isNew) log.error({ event: 'pop_queue_not_loaded', topic, queueId, err })
+      if (isNew)
+        log.error(
+          { event: 'pop_queue_load_failed', topic, queueId, err },
+          'A consume queue with POP messages in flight could not be loaded; the deletion of old commit log files is postponed',
+        )
       return nowMs < this.unread.sinceMs + UNREADABLE_MAX_MS ? 0 : null
     }
   }
@@ -170,7 +179,7 @@ export class PopReferences implements LogUser {
     if (nowMs < ordered.sinceMs + ORDERED_MS) return true
     if (!ordered.isGivenUp) {
       const text =
-        'the disk needs the file of messages that a group has received in order and has not acknowledged: they are deleted with it'
+        'A commit log file must be deleted although it holds ordered messages that a group has received and not acknowledged; these messages are lost'
       log.warn({ event: 'pop_ordered_messages_expire', end }, text)
     }
     ordered.isGivenUp = true

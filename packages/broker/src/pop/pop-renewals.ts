@@ -59,7 +59,12 @@ export class PopRenewals {
     if (points.length === 0) return !isReading
     this.isRunning = true
     this.run(points, end)
-      .catch((err: unknown) => log.error({ event: 'pop_messages_not_renewed', end, err }))
+      .catch((err: unknown) =>
+        log.error(
+          { event: 'pop_renewal_failed', end, err },
+          'POP messages in flight could not be copied out of an expiring commit log file; the broker retries',
+        ),
+      )
       .finally(() => (this.isRunning = false))
     return false
   }
@@ -90,7 +95,11 @@ export class PopRenewals {
       }
       count += (await Promise.all(stored)).filter(Boolean).length
     }
-    if (count > 0) log.info({ event: 'pop_messages_renewed', checkPoints: count })
+    if (count > 0)
+      log.info(
+        { event: 'pop_messages_renewed', checkPoints: count },
+        'POP messages in flight were copied out of an expiring commit log file',
+      )
   }
 
   /** Returns the records of the messages that need a copy, by queue offset. Gives up those that are lost. */
@@ -109,7 +118,10 @@ export class PopRenewals {
       if (record !== null) records.set(queueOffset, record)
       else if (!reviveLog.isOver && inFlight.done(point, point.bitOf(queueOffset)) !== 0) {
         const { queueId, topic } = point.queue
-        log.warn({ event: 'pop_message_gone', topic, queueId, queueOffset })
+        log.warn(
+          { event: 'pop_message_gone', topic, queueId, queueOffset },
+          'An unacknowledged POP message is no longer in the commit log and cannot be redelivered',
+        )
         doneWriter.add(point)
       }
     }

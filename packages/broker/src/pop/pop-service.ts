@@ -134,7 +134,10 @@ export class PopService {
     parts.state.load().then(
       () => this.loaded(parts),
       (err: unknown) => {
-        this.deps.log.error({ event: 'pop_not_loaded', err })
+        this.deps.log.error(
+          { event: 'pop_load_failed', err },
+          'The POP checkpoints could not be loaded; POP requests wait while the broker retries',
+        )
         if (this.current !== parts || parts.state.isOver) return
         this.timer = this.deps.clock.after(CATCH_UP_INTERVAL_MS, () => this.start())
       },
@@ -198,7 +201,10 @@ export class PopService {
         done(null, parts)
       } catch (err) {
         // One request that fails must not take the answers from the others.
-        this.deps.log.error({ event: 'pop_request_failed', err })
+        this.deps.log.error(
+          { event: 'pop_request_failed', err },
+          'A POP request that had waited for the checkpoints to load failed with an unexpected error',
+        )
       }
     }
     parts.reviver.scheduleNext()
@@ -210,7 +216,11 @@ export class PopService {
     this.timer = this.deps.clock.after(CATCH_UP_INTERVAL_MS, () => {
       parts.state.catchUp().then(
         () => parts.reviver.scheduleNext(),
-        (err: unknown) => this.deps.log.warn({ event: 'revive_queue_unread', err }),
+        (err: unknown) =>
+          this.deps.log.warn(
+            { event: 'pop_revive_queue_read_failed', err },
+            'A revive queue could not be read; the broker retries',
+          ),
       )
       if (++this.catchUps % CATCH_UPS_TO_FORGET === 0) parts.inFlight.forgetIdle()
       this.scheduleCatchUp(parts)

@@ -87,7 +87,10 @@ export class RetryMover {
       }
       this.isRecovered = true
     } catch (err) {
-      log.warn({ event: 'retry_topics_not_recovered', err })
+      log.warn(
+        { event: 'pop_retry_topic_recovery_failed', err },
+        'The POP retry topics in the store could not be added to the topic table; the broker retries',
+      )
     }
   }
 

@@ -110,7 +110,10 @@ export class ReviveState {
       if (offset !== known) offsets.commitOffset(group, topic, queueId, offset)
     }
     const tookMs = Math.round(clock.monotonicMs() - startMs)
-    log.info({ event: 'pop_loaded', checkPoints: inFlight.size, tookMs })
+    log.info(
+      { event: 'pop_loaded', checkPoints: inFlight.size, tookMs },
+      'The POP checkpoints are loaded, and the broker serves POP requests',
+    )
   }
 
   /**
@@ -288,7 +291,10 @@ export class ReviveState {
       if (verdict.kind === 'done') return { ack, record: appendedTo(store) }
       // POP requests wait until the store takes the record, for example because the disk is full.
       if (status !== APPEND_BUSY && status !== logged) {
-        log.warn({ event: 'pop_check_point_refused', status })
+        log.warn(
+          { event: 'pop_checkpoint_refused', status },
+          'The store refused a POP checkpoint; POP requests wait while the broker retries',
+        )
       }
       logged = status
       await this.pause(verdict.afterMs)
@@ -310,10 +316,16 @@ export class ReviveState {
       { topic, queueId },
       {
         awaited: (queueOffset, err) =>
-          log.warn({ event: 'pop_record_unread', topic, queueId, queueOffset, err }),
+          log.warn(
+            { event: 'pop_record_read_failed', topic, queueId, queueOffset, err },
+            'A POP checkpoint or acknowledgement could not be read; the broker retries',
+          ),
         // The messages of a lost check point are not given out again. Those of a lost acknowledgement come once more.
         lost: (queueOffset, err) =>
-          log.error({ event: 'pop_record_lost', topic, queueId, queueOffset, err }),
+          log.error(
+            { event: 'pop_record_lost', topic, queueId, queueOffset, err },
+            'An unreadable POP checkpoint or acknowledgement was skipped; its messages may miss a redelivery or be delivered twice',
+          ),
         visit: (body, { physicalOffset, queueOffset }, storeTimestamp) => {
           // This service has written the record in the meantime.
           if (!isOld && queueOffset < inFlight.knownEnd(queueId)) return

@@ -169,7 +169,10 @@ export class Reviver {
       againMs = await this.copyAll(point)
     } catch (err) {
       const { queueId, topic } = point.queue
-      log.error({ event: 'pop_revive_failed', topic, queueId, err })
+      log.error(
+        { event: 'pop_revive_failed', topic, queueId, err },
+        'POP messages whose invisible time is over could not be redelivered; the broker retries',
+      )
       againMs = RetryPause.APPEND_FAILED_MS
     }
     this.working--
@@ -229,7 +232,10 @@ export class Reviver {
     // Only the first message of each pause is logged. When the whole disk fails, one line for each message would fill
     // the log.
     if (nowMs >= this.quietUntilMs) {
-      this.deps.log.error({ event: 'pop_message_unread', topic, queueId, queueOffset, err })
+      this.deps.log.error(
+        { event: 'pop_message_read_failed', topic, queueId, queueOffset, err },
+        'A POP message that is due for redelivery could not be read; the broker retries',
+      )
       this.quietUntilMs = nowMs + RetryPause.READ_FAILED_MS
     }
     // The attempts to read a bad place end when PopRenewals gives its message up.
@@ -248,7 +254,10 @@ export class Reviver {
     if ((point.done & bit) !== 0) return -1
     if (message === null) {
       const { queueId, topic } = point.queue
-      log.warn({ event: 'pop_message_gone', topic, queueId, queueOffset })
+      log.warn(
+        { event: 'pop_message_gone', topic, queueId, queueOffset },
+        'An unacknowledged POP message is no longer in the commit log and cannot be redelivered',
+      )
       inFlight.done(point, bit)
       return -1
     }
@@ -287,7 +296,10 @@ export class Reviver {
     // Only one message of each pause is logged, because thousands of warnings would use up the rest of a full disk.
     if (status !== APPEND_BUSY && nowMs >= this.pausedUntilMs) {
       const { queueId, topic } = point.queue
-      log.warn({ event: 'pop_copy_refused', topic, queueId, queueOffset, status })
+      log.warn(
+        { event: 'pop_copy_refused', topic, queueId, queueOffset, status },
+        'The store refused to append a POP message to its retry or dead-letter topic; the broker retries',
+      )
     }
     const { afterMs, kind } = verdictOf(status)
     if (kind === 'retry') this.pausedUntilMs = nowMs + afterMs

@@ -184,7 +184,10 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
   private redeliverFrom(queueOffset: number, outcome: number): void {
     if (queueOffset >= this.copies.next) return
     this.copies.truncateFrom(queueOffset)
-    this.deps.log.warn({ event: 'delayed_copy_refused', level: this.level, outcome })
+    this.deps.log.warn(
+      { event: 'delayed_delivery_failed', delayLevel: this.level, outcome },
+      'A due delayed message was not stored in its topic; the broker delivers it and the later ones of its level again',
+    )
     this.sleep(RetryPause.APPEND_FAILED_MS)
   }
 
@@ -226,8 +229,11 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     const { maxOffset } = this.queue
     const target = this.offset < minOffset ? minOffset : Math.min(this.offset, maxOffset)
     if (target === this.offset) return
-    const { level, offset: from } = this
-    this.deps.log.error({ event: 'delay_offset_corrected', level, from, to: target })
+    const { level: delayLevel, offset: from } = this
+    this.deps.log.error(
+      { event: 'delay_offset_corrected', delayLevel, from, to: target },
+      'The saved offset of a delay level was outside its queue, and was moved to the nearest end',
+    )
     this.copies.moveTo(target)
     this.deps.moved()
   }
@@ -302,7 +308,10 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     const verdict = verdictOf(status)
     if (verdict.kind === 'refused') {
       // The message would be lost if it were skipped, so the level waits.
-      log.error({ event: 'delayed_copy_refused', level: this.level, queueOffset, status })
+      log.error(
+        { event: 'delayed_copy_refused', delayLevel: this.level, queueOffset, status },
+        'The store refused a due delayed message; its delay level waits while the broker retries',
+      )
     }
     if (verdict.kind !== 'done') return verdict.afterMs
     this.copies.appended(store.draft)
@@ -323,15 +332,20 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
     else if (record === null) {
       reason = physicalOffset < store.minPhysicalOffset ? 'record_gone' : 'record_damaged'
     }
-    const fields = { event: 'delayed_message_dropped', level, queueOffset, physicalOffset, reason }
-    if (isDroppedOnPurpose(reason)) log.debug(fields)
-    else log.error(fields)
+    const severity = isDroppedOnPurpose(reason) ? 'debug' : 'error'
+    log[severity](
+      { event: 'delayed_message_dropped', delayLevel: level, queueOffset, physicalOffset, reason },
+      'A delayed message was dropped and will not be delivered',
+    )
     if (this.copies.skipNext()) this.moved()
   }
 
   private failed(error: unknown): void {
     this.busy = false
-    this.deps.log.error({ event: 'delayed_messages_unread', level: this.level, err: error })
+    this.deps.log.error(
+      { event: 'delayed_message_read_failed', delayLevel: this.level, err: error },
+      'The messages of a delay level could not be read; the level waits while the broker retries',
+    )
     this.sleep(RetryPause.READ_FAILED_MS)
   }
 }

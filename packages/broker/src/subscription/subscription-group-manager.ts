@@ -79,7 +79,7 @@ export class SubscriptionGroupManager {
     if (validateGroup(group) !== null || this.isFull(1)) return undefined
     const created = subscriptionGroup(group)
     this.groups.set(group, created)
-    this.log.info({ event: 'group_created', group })
+    this.log.info({ event: 'group_created', group }, 'A consumer group was created automatically')
     this.notifyListeners({ changed: [created] })
     return created
   }

@@ -90,7 +90,7 @@ test('a due message on a bad place is tried for ten minutes, and holds up no oth
 test('a recall on a bad place does not hold up the messages after a change of masters', async () => {
   const world = new World(SEED + 2)
   await world.start()
-  const unread = watchDrops(world, 'timer_record_unread')
+  const unread = watchDrops(world, 'timer_record_read_failed')
   await world.recalled('recalled', 3 * MINUTE_MS)
   await world.timed('good', 3 * MINUTE_MS)
   await world.restartWithout()
@@ -112,7 +112,7 @@ test('a recall on a bad place does not hold up the messages after a change of ma
 test('two recalls that cannot be read for less than a minute each are not lost', async () => {
   const world = new World(SEED + 3)
   await world.start()
-  const unread = watchDrops(world, 'timer_record_unread')
+  const unread = watchDrops(world, 'timer_record_read_failed')
   for (const body of ['a', 'b']) await world.recalled(body, 5 * MINUTE_MS)
   await world.timed('good', 5 * MINUTE_MS)
   await world.restartWithout()

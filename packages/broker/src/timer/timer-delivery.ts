@@ -221,7 +221,10 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   private onCopyOutcome(batch: DueBatch, i: number, isIn: boolean, outcome: number): void {
     if (isIn) this.done(batch, i)
     else {
-      this.deps.log.warn({ event: 'timer_copy_refused', outcome })
+      this.deps.log.warn(
+        { event: 'timer_delivery_failed', outcome },
+        'A due timer message was not stored in its topic; the broker retries',
+      )
       // The message waits again, so it counts again.
       this.topics.add(this.deps.message.topicOf(batch.records[i]!), 1)
       this.putBack(batch, i, RetryPause.APPEND_FAILED_MS)
@@ -270,7 +273,10 @@ export class TimerDelivery implements AckSink, QueueWaiter {
     // Only the first message that is set aside is logged. When the whole disk fails, one line for each message would
     // fill the log.
     if (this.stuck.size === 0) {
-      this.deps.log.error({ event: 'timer_message_stuck', physicalOffset, ...reason })
+      this.deps.log.error(
+        { event: 'timer_message_stuck', physicalOffset, ...reason },
+        'A due timer message could not be delivered; the broker retries it later and delivers the others',
+      )
     }
     this.stuck.add(batch.dueMs[i]!, physicalOffset, batch.info[i]!)
     batch.open--
@@ -300,7 +306,10 @@ export class TimerDelivery implements AckSink, QueueWaiter {
     for (const batch of [...this.batches, this.rolls.batch]) batch.clockSet(setMs)
     this.progress.clockSet(setMs, this.source.end)
     this.deps.moved()
-    this.deps.log.info({ event: 'timer_clock_set', setMs })
+    this.deps.log.info(
+      { event: 'timer_clock_jumped', setMs },
+      'The system clock jumped; timer messages with a relative delay keep their remaining time',
+    )
     this.wake()
   }
 
@@ -377,13 +386,16 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   /** The record of a message whose time has come cannot be read. It is tried again, but not for ever. */
   private notRead(batch: DueBatch, i: number): void {
     if (this.unreadRecords.isLost(batch.position[i]!)) this.drop(batch, i, 'record_unreadable')
-    else this.setAside(batch, i, { reason: 'unread' })
+    else this.setAside(batch, i, { reason: 'read_failed' })
   }
 
   private drop(batch: DueBatch, i: number, reason: string): void {
     const physicalOffset = batch.position[i]!
     const level = isDroppedOnPurpose(reason) ? 'debug' : 'error'
-    this.deps.log[level]({ event: 'timer_message_dropped', physicalOffset, reason })
+    this.deps.log[level](
+      { event: 'timer_message_dropped', physicalOffset, reason },
+      'A timer message was dropped and will not be delivered',
+    )
     this.unreadRecords.forget(physicalOffset)
     this.done(batch, i)
   }

@@ -159,10 +159,12 @@ export class TimerMessageService {
     const { clock, log, stats, store } = this.deps
     const queue = store.consumeQueue(SystemTopic.TIMER, 0)
     if (!this.config.values.timerWheelEnable) {
-      const text =
-        'with timerWheelEnable=false nothing of it is delivered, and it is deleted with its files'
-      const event = 'timer_messages_waiting'
-      if (queue.maxOffset > this.progress.from) log.warn({ event, from: this.progress.from }, text)
+      if (queue.maxOffset > this.progress.from) {
+        log.warn(
+          { event: 'timer_messages_waiting', from: this.progress.from },
+          'The store has timer messages, but timerWheelEnable=false; they are not delivered and expire with their commit log files',
+        )
+      }
       return
     }
     if (this.delivery !== null) return
@@ -245,7 +247,10 @@ export class TimerMessageService {
       this.moved()
     } catch (err) {
       // Messages that Apache's broker has delivered come once more. None is lost.
-      this.deps.log.warn({ event: 'timer_checkpoint_unread', err })
+      this.deps.log.warn(
+        { event: 'timer_checkpoint_read_failed', err },
+        "The timer checkpoint of Apache's broker could not be read; timer messages that it has delivered may be delivered again",
+      )
     }
   }
 
@@ -289,7 +294,10 @@ export class TimerMessageService {
       // new records.
       return store.positionOf(SystemTopic.TIMER, 0, this.progress.from) >= end
     } catch (err) {
-      log.error({ event: 'timer_queue_unread', err })
+      log.error(
+        { event: 'timer_queue_read_failed', err },
+        'The queue of timer messages could not be read; the deletion of old commit log files is postponed',
+      )
       return false
     }
   }

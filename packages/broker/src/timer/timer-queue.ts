@@ -134,7 +134,10 @@ export class TimerQueue {
     const { message, progress, clockJumps, topics, waiting } = this.deps
     const position = readInt64(buffer, at + RECORD_PHYSICAL_OFFSET)
     if (!isTimerCode(code)) {
-      this.deps.log.error({ event: 'timer_message_dropped', queueOffset, reason: 'no_time' })
+      this.deps.log.error(
+        { event: 'timer_message_dropped', queueOffset, reason: 'no_time' },
+        'A timer message has no delivery time and was dropped',
+      )
       return false
     }
     const flags = timerFlags(code)
@@ -214,7 +217,10 @@ export class TimerQueue {
         return record
       } catch (err) {
         const isLost = await this.unread.isLost(position, err)
-        log.error({ event: 'timer_record_unread', physicalOffset: position, isLost, err })
+        log.error(
+          { event: 'timer_record_read_failed', physicalOffset: position, isLost, err },
+          'A timer message could not be read to check whether a newer copy replaces it; it may be delivered twice',
+        )
         if (isLost) return null
       }
       await new Promise<void>((resolve) => {
@@ -226,7 +232,10 @@ export class TimerQueue {
 
   private readonly failed = (error: unknown): void => {
     if (this.isStopped) return
-    this.deps.log.error({ event: 'timer_queue_unread', err: error })
+    this.deps.log.error(
+      { event: 'timer_queue_read_failed', err: error },
+      'The queue of timer messages could not be read; the broker retries',
+    )
     this.timer = this.deps.clock.after(RetryPause.READ_FAILED_MS, this.read)
   }
 
@@ -269,8 +278,17 @@ export class TimerQueue {
     } catch (err) {
       if (!(await this.unread.isLost(position, err))) throw err
       const isKnown = isTimerCode(known)
-      const event = isKnown ? 'timer_record_unread' : 'timer_message_dropped'
-      this.deps.log.error({ event, physicalOffset: position, reason: 'record_unreadable', err })
+      this.deps.log.error(
+        {
+          event: isKnown ? 'timer_record_read_failed' : 'timer_message_dropped',
+          physicalOffset: position,
+          reason: 'record_unreadable',
+          err,
+        },
+        isKnown
+          ? 'A timer record could not be read; a message that it recalls or replaces may still be delivered'
+          : 'A timer message was dropped and will not be delivered',
+      )
       return isKnown ? known : 0
     }
     if (record === null) return 0

@@ -167,12 +167,19 @@ export class TimerRolls implements AckSink {
         if (!isDone && !isHastened) break
       }
     } catch (error) {
-      log.error({ event: 'timer_messages_not_rolled', end, err: error })
+      log.error(
+        { event: 'timer_roll_failed', end, err: error },
+        'Waiting timer messages could not be copied out of an expiring commit log file; the broker retries',
+      )
     }
     batch.reset()
     this.putAllBack()
     this.deps.ended()
-    if (this.rolled > 0) log.info({ event: 'timer_messages_rolled', end, count: this.rolled })
+    if (this.rolled > 0)
+      log.info(
+        { event: 'timer_messages_rolled', end, count: this.rolled },
+        'Waiting timer messages were copied out of an expiring commit log file',
+      )
   }
 
   /** Takes out what lies in the log below `end`, except for what is about to be delivered. */
@@ -227,7 +234,10 @@ export class TimerRolls implements AckSink {
       const isRecall = (flagsOfInfo(batch.info[i]!) & TIMER_RECALLS) !== 0
       if (record && !isRecall) topics.add(message.topicOf(record), -1)
       const level = isDroppedOnPurpose(reason) ? 'debug' : 'error'
-      log[level]({ event: 'timer_message_dropped', physicalOffset: position, reason })
+      log[level](
+        { event: 'timer_message_dropped', physicalOffset: position, reason },
+        'A timer message was dropped and will not be delivered',
+      )
       unread.forget(position)
       waiting.done(position)
       batch.open--

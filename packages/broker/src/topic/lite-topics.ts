@@ -133,7 +133,10 @@ export class LiteTopics {
     try {
       store.deleteTopic(queueName)
     } catch (err) {
-      this.deps.log.warn({ event: 'lite_topic_not_deleted', queueName, err })
+      this.deps.log.warn(
+        { event: 'lite_topic_deletion_failed', queueName, err },
+        'The queue files of a lite topic could not be deleted',
+      )
     }
   }
 }

@@ -202,7 +202,10 @@ export class RetryOwners {
         if (config === undefined || others.length === owners.length) continue
         const attributes = withRelease(recordOf(others, config.attributes), owner, logEnd)
         topics.take([config.with({ attributes })])
-        log.info({ event: 'retry_topic_not_deleted', topic: name, otherOwners: textOf(others) })
+        log.info(
+          { event: 'retry_topic_retained', topic: name, otherOwners: textOf(others) },
+          'A retry topic was not deleted, because another group or topic shares its name',
+        )
       }
     }
     return [...doomed]

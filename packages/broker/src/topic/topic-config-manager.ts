@@ -92,7 +92,10 @@ export class TopicConfigManager {
     const from = this.defaultTopic(defaultTopic)
     if (from === undefined || !isInherited(from.perm)) {
       const reason = from === undefined ? 'no_default_topic' : 'not_inherited'
-      this.log.warn({ event: 'topic_not_created', topic, defaultTopic, reason, remoteAddress })
+      this.log.warn(
+        { event: 'topic_creation_refused', topic, defaultTopic, reason, remoteAddress },
+        'A producer sent to an unknown topic, and the broker may not create it automatically',
+      )
       return null
     }
     const queueNums = Math.max(1, Math.min(clientQueueNums, from.writeQueueNums))
@@ -150,7 +153,10 @@ export class TopicConfigManager {
     const writeQueueNums = Math.max(made.writeQueueNums, queueNums)
     const grown = made.with({ readQueueNums, writeQueueNums })
     if (made.sameSettings(grown) || this.limitOf([grown]) !== null) return made
-    this.log.info({ event: 'retry_topic_grown', topic, queues: writeQueueNums })
+    this.log.info(
+      { event: 'retry_topic_grown', topic, queues: writeQueueNums },
+      'The number of queues of a retry topic was increased',
+    )
     return this.replace(grown)
   }
 
@@ -275,16 +281,22 @@ export class TopicConfigManager {
     const limit = this.limitOf([topic])
     if (limit !== null) {
       const { code, detail } = limit
-      this.log.warn({ event: 'topic_not_created', topic: topic.topicName, reason: code, detail })
+      this.log.warn(
+        { event: 'topic_creation_refused', topic: topic.topicName, reason: code, detail },
+        'A topic was not created automatically, because the broker has reached topicsMax or queuesMax',
+      )
       return null
     }
-    this.log.info({
-      event: 'topic_created',
-      topic: topic.topicName,
-      queues: topic.writeQueueNums,
-      perm: topic.perm,
-      by: reason,
-    })
+    this.log.info(
+      {
+        event: 'topic_created',
+        topic: topic.topicName,
+        queues: topic.writeQueueNums,
+        perm: topic.perm,
+        by: reason,
+      },
+      'A topic was created automatically',
+    )
     return this.replace(topic)
   }
 

@@ -33,9 +33,15 @@ export async function recoverTopics(deps: TopicRecoveryDeps): Promise<void> {
     // Remove them even if the name is in use again: messages of the deleted topic must not appear in the new one.
     try {
       store.deleteTopic(topic)
-      log.info({ event: 'deleted_topic_cleaned', topic })
+      log.info(
+        { event: 'deleted_topic_cleaned', topic },
+        'The remaining queues of a deleted topic were removed',
+      )
     } catch (error) {
-      log.warn({ event: 'deleted_topic_not_cleaned', topic, err: error })
+      log.warn(
+        { event: 'deleted_topic_cleanup_failed', topic, err: error },
+        'The remaining queues of a deleted topic could not be removed',
+      )
     }
   }
 }
@@ -47,10 +53,17 @@ function recover({ log, store, topics }: TopicRecoveryDeps, topicName: string): 
   const perm = PermName.READ | PermName.WRITE
   const settings = { ...defaultTopicSettings, readQueueNums: queues, writeQueueNums: queues, perm }
   const problem = topics.update([{ topicName, ...settings, attributes: new Map() }])
-  if (problem === null) log.warn({ event: 'topic_recovered', topic: topicName, queues, perm })
+  if (problem === null)
+    log.warn(
+      { event: 'topic_recovered', topic: topicName, queues, perm },
+      'A topic had messages in the store but no configuration, and was recreated with default settings',
+    )
   else {
     const { code, detail } = problem
-    log.error({ event: 'topic_not_recovered', topic: topicName, queues, code, detail })
+    log.error(
+      { event: 'topic_recreation_failed', topic: topicName, queues, code, detail },
+      'A topic has messages in the store but no configuration, and could not be recreated; its messages are not served',
+    )
   }
 }
 
@@ -98,10 +111,16 @@ export async function emptyOldQueues(
     if (queueOf(store, topic, queueId)?.maxOffset !== end) continue
     try {
       store.emptyQueue(topic, queueId)
-      log.info({ event: 'deleted_queue_cleaned', topic, queueId })
+      log.info(
+        { event: 'deleted_queue_cleaned', topic, queueId },
+        'A queue held only messages of a deleted topic of the same name, and was emptied',
+      )
     } catch (error) {
       isDone = false
-      log.warn({ event: 'deleted_queue_not_cleaned', topic, queueId, err: error })
+      log.warn(
+        { event: 'deleted_queue_cleanup_failed', topic, queueId, err: error },
+        'A queue holds only messages of a deleted topic of the same name, and could not be emptied',
+      )
     }
   }
   return isDone

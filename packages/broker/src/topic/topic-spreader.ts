@@ -78,7 +78,10 @@ export class TopicSpreader {
     if (!autoCreateTopicOnAllMasters || namesrvAddr === '' || this.isStopped) return
     if (/^%(?:RETRY|DLQ)%/.test(topicName)) return
     if (this.waiting.size >= WAITING_MAX) {
-      this.deps.log.warn({ event: 'topic_not_spread', topic: topicName, reason: 'too many wait' })
+      this.deps.log.warn(
+        { event: 'topic_spread_failed', topic: topicName, reason: 'queue_full' },
+        'An automatically created topic is not created on the other masters, because too many topics are waiting for that',
+      )
       return
     }
     this.waiting.set(topicName, { topicName, attempts: 0 })
@@ -114,7 +117,10 @@ export class TopicSpreader {
       this.waiting.set(one.topicName, one)
       return false
     }
-    this.deps.log.warn({ event: 'topic_not_spread', topic: one.topicName, reason: 'unreachable' })
+    this.deps.log.warn(
+      { event: 'topic_spread_failed', topic: one.topicName, reason: 'unreachable' },
+      'An automatically created topic could not be created on all other masters; the broker stops retrying',
+    )
     return true
   }
 
@@ -163,8 +169,16 @@ export class TopicSpreader {
     if (made === null || made.code === ResponseCode.SYSTEM_BUSY) return false
     const isMade = made.code === ResponseCode.SUCCESS
     const { code, remark } = made
-    if (isMade) this.deps.log.info({ event: 'topic_spread', topic: topicName, address })
-    else this.deps.log.warn({ event: 'topic_refused', topic: topicName, address, code, remark })
+    if (isMade)
+      this.deps.log.info(
+        { event: 'topic_spread', topic: topicName, address },
+        'An automatically created topic was also created on another master',
+      )
+    else
+      this.deps.log.warn(
+        { event: 'topic_spread_refused', topic: topicName, address, code, remark },
+        'Another master refused to create an automatically created topic',
+      )
     return true
   }
 
@@ -178,7 +192,10 @@ export class TopicSpreader {
       return await client.invoke(address, { code, fields }, TIMEOUT_MS)
     } catch (error) {
       const reason = (error as Error).message
-      this.deps.log.debug({ event: 'topic_spread_failed', address, code, reason })
+      this.deps.log.debug(
+        { event: 'topic_spread_request_failed', address, code, reason },
+        'A request to create a topic on the other masters got no response',
+      )
       return null
     }
   }

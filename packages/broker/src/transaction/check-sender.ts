@@ -42,7 +42,10 @@ export class CheckSender {
     const { config, counters, log, producers, storeHost } = this.deps
     const channel = producers.availableChannel(copy.group)
     if (channel === undefined) {
-      log.warn({ event: 'transaction_producer_gone', group: copy.group, topic: copy.topic })
+      log.warn(
+        { event: 'transaction_producer_gone', group: copy.group, topic: copy.topic },
+        'A transaction could not be checked, because no producer of its group is connected',
+      )
       return
     }
     const uniqKey = message.properties.get(MessageConst.UNIQ_KEY)

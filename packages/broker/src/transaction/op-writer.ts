@@ -99,7 +99,11 @@ export class OpWriter {
       return
     }
     // All op messages of a flush are refused together: one line tells it.
-    if (!this.isRefused) log.warn({ event: 'transaction_ops_refused', status })
+    if (!this.isRefused)
+      log.warn(
+        { event: 'transaction_ops_refused', status },
+        'The store refused the op messages that mark transactions as ended; the broker retries',
+      )
     this.isRefused = true
     this.waiting = offsets.concat(this.waiting)
     this.bytes += body.length

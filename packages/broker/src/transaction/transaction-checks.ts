@@ -171,7 +171,10 @@ export class TransactionChecks implements QueueWaiter {
     try {
       if (!this.isStopped) await work()
     } catch (error) {
-      this.deps.log.error({ event: 'transaction_check_failed', err: error })
+      this.deps.log.error(
+        { event: 'transaction_check_failed', err: error },
+        'A round of transaction checks failed; the next round retries',
+      )
     }
   }
 
@@ -217,7 +220,10 @@ export class TransactionChecks implements QueueWaiter {
     const lost = this.ledger.fit(range(this.halves), range(this.decisions))
     if (lost === 0 && this.ledger.progress === before) return
     const to = this.ledger.progress
-    this.deps.log.error({ event: 'transaction_offset_corrected', from: before, to, lost })
+    this.deps.log.error(
+      { event: 'transaction_offset_corrected', from: before, to, lost },
+      'The progress of transaction checks was outside the queues of half and op messages, and was corrected',
+    )
   }
 
   private async readOps(end: number): Promise<void> {
@@ -227,7 +233,11 @@ export class TransactionChecks implements QueueWaiter {
       end,
       async (offset, message) => {
         const op = await message()
-        if (op === null) this.deps.log.error({ event: 'transaction_op_unreadable', offset })
+        if (op === null)
+          this.deps.log.error(
+            { event: 'transaction_op_read_failed', offset },
+            'An op message is damaged or deleted and was skipped; the transactions that it ended may be checked again',
+          )
         const isOp = op?.properties.get(MessageConst.TAGS) === OP_TAG
         return ledger.opFound(isOp ? parseOpBody(Buffer.from(op.body).toString('latin1')) : [])
       },
@@ -263,7 +273,10 @@ export class TransactionChecks implements QueueWaiter {
       this.ledger.halfFound(half)
       return true
     }
-    this.deps.log.error({ event: 'half_message_unreadable', offset })
+    this.deps.log.error(
+      { event: 'half_message_read_failed', offset },
+      'A half message is damaged or deleted and was skipped; its transaction is not checked',
+    )
     this.ledger.skipOffset()
     return true
   }
@@ -315,7 +328,10 @@ export class TransactionChecks implements QueueWaiter {
       return await this.deps.turns.run(due.half.identity, () => this.act(due))
     } catch (error) {
       const { offset } = due.half
-      this.deps.log.error({ event: 'half_message_not_handled', offset, err: error })
+      this.deps.log.error(
+        { event: 'half_message_check_failed', offset, err: error },
+        'A half message could not be checked; the next round retries',
+      )
       return false
     }
   }
@@ -325,7 +341,10 @@ export class TransactionChecks implements QueueWaiter {
     if (this.ledger.find(half.identity) !== half) return true
     const message = readMessage(await this.readRecord(half.physicalOffset))
     if (message === null) {
-      this.deps.log.error({ event: 'half_message_unreadable', offset: half.offset })
+      this.deps.log.error(
+        { event: 'half_message_read_failed', offset: half.offset },
+        'A half message is damaged or deleted and was skipped; its transaction is not checked',
+      )
       this.ledger.forget(half)
       return true
     }
@@ -347,7 +366,10 @@ export class TransactionChecks implements QueueWaiter {
     // If this copy comes into the log all the same, the ledger takes it for the same transaction.
     const outcome = await (action === 'move' ? appendDraftAgain(store) : appendDraftCopy(store))
     if (!outcome.isStored) {
-      log.warn({ event: 'half_message_not_renewed', offset: half.offset, status: outcome.status })
+      log.warn(
+        { event: 'half_message_renewal_failed', offset: half.offset, status: outcome.status },
+        'The store did not confirm the new copy of a half message; the next round retries',
+      )
       return false
     }
     this.countPut(HALF, outcome.size)
@@ -367,13 +389,19 @@ export class TransactionChecks implements QueueWaiter {
     // A second copy would be another transaction, if an operator resumes both.
     const outcome = await appendUntilKnown(this.deps, () => this.isStopped)
     if (!outcome.isStored) {
-      log.warn({ event: 'half_message_not_given_up', offset: half.offset, status: outcome.status })
+      log.warn(
+        { event: 'half_message_discard_failed', offset: half.offset, status: outcome.status },
+        'An undecided half message could not be moved to TRANS_CHECK_MAX_TIME_TOPIC; the next round retries',
+      )
       return false
     }
     this.countPut(topic.topicName, outcome.size)
     counters.discarded++
     const { checkTimes, group, identity, topic: realTopic } = half
-    log.warn({ event: 'transaction_given_up', topic: realTopic, group, identity, checkTimes })
+    log.warn(
+      { event: 'transaction_discarded', topic: realTopic, group, identity, checkTimes },
+      'A transaction stayed undecided for too long; its message was moved to TRANS_CHECK_MAX_TIME_TOPIC and is not delivered',
+    )
     this.ledger.forget(half)
     return true
   }

@@ -217,7 +217,10 @@ export class TransactionalMessageService {
     }
     this.countPut(SystemTopic.TRANS_HALF, size)
     const topic = message.properties.get(MessageConst.REAL_TOPIC)
-    log.info({ event: 'transaction_resumed', topic, physicalOffset, queueOffset })
+    log.info(
+      { event: 'transaction_resumed', topic, physicalOffset, queueOffset },
+      'A discarded transaction was resumed and will be checked again',
+    )
     return success()
   }
 
@@ -269,14 +272,17 @@ export class TransactionalMessageService {
     if (first === decision) return success()
     const { group, identity, topic } = half
     // Clients of the remoting protocol do not wait for the answer.
-    this.deps.log.warn({
-      event: 'transaction_decided_twice',
-      topic,
-      group,
-      identity,
-      first,
-      decision,
-    })
+    this.deps.log.warn(
+      {
+        event: 'transaction_decided_twice',
+        topic,
+        group,
+        identity,
+        first,
+        decision,
+      },
+      'A producer committed or rolled back a transaction that had already ended; the request has no effect',
+    )
     const how = first === null ? 'has ended before' : ENDED_BY[first]
     const remark = `TRANSACTION_ENDED: the transaction ${how}, so this ${decision} has no effect`
     return refuse(ResponseCode.ILLEGAL_OPERATION, remark)

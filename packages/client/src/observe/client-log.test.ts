@@ -124,7 +124,7 @@ test('every event that this client and its connections log has a sentence', () =
   const ofServers = [
     'connection_refused',
     'connections_closed',
-    'tls_identity_bad',
+    'tls_identity_reload_failed',
     'tls_identity_reloaded',
   ]
   for (const event of ofServers) ok(events.delete(event))

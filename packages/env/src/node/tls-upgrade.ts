@@ -75,7 +75,11 @@ export class TlsUpgrade {
         this.start(transport, socket, identity)
       },
       refuse: () => {
-        log.warn('tls_handshake_refused', { reason: 'queue_full', address })
+        log.warn(
+          'tls_handshake_refused',
+          { reason: 'queue_full', address },
+          'A TLS connection was refused, because too many handshakes are waiting',
+        )
         socket.destroy(new NetFailure('EBUSY', 'too many TLS handshakes wait'))
       },
     }
@@ -143,7 +147,11 @@ export class TlsUpgrade {
   }
 
   private warnTimedOut({ remoteAddress: address }: NodeSocket): void {
-    this.deps.log.warn('tls_handshake_timeout', { address, timeoutMs: this.handshakeTimeoutMs })
+    this.deps.log.warn(
+      'tls_handshake_timeout',
+      { address, timeoutMs: this.handshakeTimeoutMs },
+      'A TLS handshake timed out; the connection is closed',
+    )
   }
 
   private take(stream: TLSSocket): NodeSocket | undefined {

@@ -107,7 +107,10 @@ function answerRegistration(
 ): Answer {
   const { header, body, connection } = request
   if (header.bodyCrc32 !== 0 && registerBodyCrc32(body) !== header.bodyCrc32) {
-    services.log.warn({ event: 'broker_register_crc', remoteAddress: connection.remoteAddress })
+    services.log.warn(
+      { event: 'broker_registration_corrupt', remoteAddress: connection.remoteAddress },
+      'A broker registration was refused, because its checksum does not match its body',
+    )
     return refuse(ResponseCode.SYSTEM_ERROR, 'crc32 not match')
   }
   const content = decodeRegistration(body, header.compressed, request.version)

@@ -38,11 +38,17 @@ async function updateConfig(services: NamesrvServices, request: Request<unknown>
   if (isMalformed(changes)) {
     const isForbidden = changes.code === 'CONFIG_NOT_RELOADABLE'
     const code = isForbidden ? ResponseCode.NO_PERMISSION : ResponseCode.INVALID_PARAMETER
-    log.warn({ event: 'config_change_refused', reason: changes.detail, remoteAddress })
+    log.warn(
+      { event: 'config_change_refused', reason: changes.detail, remoteAddress },
+      'A request to change the configuration of the NameServer was refused; nothing has changed',
+    )
     return refuse(code, `${changes.code}: ${changes.detail}`)
   }
   settings.apply(changes)
-  log.info({ event: 'config_changed', changes: Object.fromEntries(changes), remoteAddress })
+  log.info(
+    { event: 'config_changed', changes: Object.fromEntries(changes), remoteAddress },
+    'The configuration of the NameServer was changed by a request',
+  )
   const kept = new Map([...changes].map(([key, value]) => [key, String(value)]))
   const failure = await services.keepSettings(kept)
   if (failure === null) return success()

@@ -110,6 +110,10 @@ function registerTopic(
     return refuse(ResponseCode.SYSTEM_ERROR, `too many topics: topicsMax=${topicsMax}`)
   }
   // Apache answers with success for unknown brokers, too: a broker that registers only later must not see a failure.
-  if (outcome === 'unknown-broker') services.log.warn({ event: 'topic_of_unknown_broker', topic })
+  if (outcome === 'unknown-broker')
+    services.log.warn(
+      { event: 'topic_of_unknown_broker', topic },
+      'A topic registration names a broker that is not registered, and was ignored',
+    )
   return success()
 }

@@ -21,7 +21,10 @@ export function writePermHandlers({ routes, log }: NamesrvServices): Handler[] {
       header: WipeWritePermOfBrokerRequestHeader,
       handle({ header: { brokerName }, connection: { remoteAddress } }) {
         const topics = routes.change((table) => table.wipeWritePerm(brokerName))
-        log.info({ event: 'write_perm_wiped', brokerName, topics, remoteAddress })
+        log.info(
+          { event: 'write_perm_wiped', brokerName, topics, remoteAddress },
+          'The write permission of a broker was removed from the routes of its topics',
+        )
         return succeedWith(WipeWritePermOfBrokerResponseHeader, { wipeTopicCount: topics })
       },
     }),
@@ -32,7 +35,10 @@ export function writePermHandlers({ routes, log }: NamesrvServices): Handler[] {
       header: AddWritePermOfBrokerRequestHeader,
       handle({ header: { brokerName }, connection: { remoteAddress } }) {
         const topics = routes.change((table) => table.addWritePerm(brokerName))
-        log.info({ event: 'write_perm_added', brokerName, topics, remoteAddress })
+        log.info(
+          { event: 'write_perm_added', brokerName, topics, remoteAddress },
+          'The write permission of a broker was added to the routes of its topics',
+        )
         return succeedWith(AddWritePermOfBrokerResponseHeader, { addTopicCount: topics })
       },
     }),

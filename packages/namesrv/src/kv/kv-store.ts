@@ -38,7 +38,10 @@ export class KvStore {
     if (found === null) return
     this.current = found.value
     if (found.isDamaged) {
-      this.log.warn({ event: 'kv_config_from_backup', path: this.options.path })
+      this.log.warn(
+        { event: 'kv_config_from_backup', path: this.options.path },
+        'The KV configuration file is damaged; the NameServer loaded its backup',
+      )
     }
   }
 
@@ -76,7 +79,10 @@ export class KvStore {
       await this.file?.save(text)
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause)
-      this.log.error({ event: 'kv_config_not_saved', path: this.options.path, reason })
+      this.log.error(
+        { event: 'kv_config_save_failed', path: this.options.path, reason },
+        'The KV configuration could not be saved; the change is refused',
+      )
       return new ApogeeError('KV_CONFIG_NOT_SAVED', reason, { cause })
     }
     this.current = next

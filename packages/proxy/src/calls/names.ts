@@ -15,8 +15,6 @@ import { CallError } from './status.ts'
 const NAMESPACE_HEADER = 'x-mq-namespace'
 const NAMESPACE = /^[A-Za-z0-9_|-]+$/
 const WARNING_MS = 60_000
-const IGNORED =
-  'the namespace of this client has no effect, so it shares topics and groups with all other namespaces; enableGrpcNamespace=true separates them'
 
 /** Turns the names that clients use into those of the brokers. */
 export class Names {
@@ -52,8 +50,12 @@ export class Names {
       const message = `namespace ${JSON.stringify(shown)}: only letters, digits and _ - | are allowed`
       throw new CallError(Code.BAD_REQUEST, message)
     }
-    const fields = { namespace: shown, address: call.remoteAddress, hint: IGNORED }
-    this.log.warn('proxy_namespace_ignored', fields)
+    const fields = { namespace: shown, address: call.remoteAddress }
+    this.log.warn(
+      'proxy_namespace_ignored',
+      fields,
+      'The namespace of a gRPC client is ignored, so it shares topics and groups with all other namespaces; enableGrpcNamespace=true separates them',
+    )
     return ''
   }
 }

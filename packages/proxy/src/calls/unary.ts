@@ -94,5 +94,8 @@ export function refuseBusy(
 /** Logs errors that no client can cause: an ApogeeError has a text for the client, anything else is a bug. */
 export function logUnexpected(log: Logger, error: unknown): void {
   if (error instanceof Error && error.name === 'ApogeeError') return
-  log.error({ event: 'grpc_call_failed', err: error })
+  log.error(
+    { event: 'grpc_call_failed', err: error },
+    'A gRPC call failed with an unexpected error',
+  )
 }

@@ -213,7 +213,10 @@ export class BrokerHeartbeats {
         },
         (err) => {
           this.routeFetches.delete(topic)
-          this.deps.log.debug({ event: 'proxy_topic_unknown', topic, err })
+          this.deps.log.debug(
+            { event: 'proxy_topic_unknown', topic, err },
+            'The route of a topic could not be fetched for a heartbeat; the next heartbeat retries',
+          )
         },
       )
   }

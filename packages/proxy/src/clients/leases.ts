@@ -133,7 +133,10 @@ export class Leases {
   private async report(clients: readonly LeaseClient[]): Promise<void> {
     if (clients.length === 0) return
     const failed = (err: unknown): readonly string[] => {
-      this.deps.log.debug({ event: 'proxy_lease_report_failed', err })
+      this.deps.log.debug(
+        { event: 'proxy_lease_report_failed', err },
+        'The proxy could not report its live consumers to a broker, which may redeliver their messages',
+      )
       if (!this.isClosed) this.masters.refresh(MASTERS)
       return []
     }

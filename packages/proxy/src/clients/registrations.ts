@@ -110,7 +110,11 @@ export class Registrations {
     // The next heartbeat asks again which clients the broker takes.
     this.linkOf(connection).isAsked = false
     if (this.isClosed) return
-    this.log.warn('proxy_heartbeat_failed', { address: connection.name, reason })
+    this.log.warn(
+      'proxy_heartbeat_failed',
+      { address: connection.name, reason },
+      'The proxy could not register its clients with a broker; the next heartbeat retries',
+    )
   }
 
   /** Sends a request in the name of a client: brokers read language and version from its frame. */
@@ -121,7 +125,11 @@ export class Registrations {
   ): void {
     const reason = oversize(content.code, content.fields ?? null, content.body ?? null)
     if (reason !== null) {
-      this.log.warn('proxy_heartbeat_failed', { address: connection.name, client: id, reason })
+      this.log.warn(
+        'proxy_heartbeat_failed',
+        { address: connection.name, client: id, reason },
+        'The proxy could not register a client with a broker, because the request is too large',
+      )
       return
     }
     const { language, version } = origin

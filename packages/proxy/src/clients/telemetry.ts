@@ -147,7 +147,10 @@ class TelemetryStream implements GrpcReceiver {
       try {
         return await this.deps.groups.get(group, topic)
       } catch (err) {
-        this.deps.log.debug({ event: 'proxy_group_unknown', group, topic, err })
+        this.deps.log.debug(
+          { event: 'proxy_group_unknown', group, topic, err },
+          'The settings of a consumer group could not be fetched from the brokers of a topic',
+        )
       }
     }
     return defaultGroupConfig

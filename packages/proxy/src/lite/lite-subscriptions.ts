@@ -70,7 +70,10 @@ async function endSubscriptions(deps: LiteDeps, last: LiteSubscription): Promise
     await sendToBrokers(deps, { ...last, action: 'COMPLETE_REMOVE', liteTopicSet: [] })
   } catch (err) {
     // A broker ends subscriptions by itself when it has not heard of them for some minutes.
-    deps.log.debug({ event: 'proxy_lite_subscriptions_left', clientId: last.clientId, err })
+    deps.log.debug(
+      { event: 'proxy_lite_unsubscribe_failed', clientId: last.clientId, err },
+      'The lite subscriptions of a client could not be removed; they expire on the brokers',
+    )
   }
 }
 

@@ -74,7 +74,11 @@ export class Arrivals {
   /** Logs the failure of one broker, of which clients hear nothing while other brokers answer. */
   failed({ poll: { group, topic } }: RoutedPoll, brokerName: string, err: unknown): void {
     if (this.deps.gate.closed) return
-    this.limited.warn('proxy_receive_failed', { brokerName, group, topic, err })
+    this.limited.warn(
+      'proxy_receive_failed',
+      { brokerName, group, topic, err },
+      'The proxy could not receive messages from a broker; it keeps polling the others',
+    )
   }
 
   private async run(

@@ -92,7 +92,11 @@ export class Pops {
     const { group, topic } = poll
     const messageId = message.properties.get(MessageConst.UNIQ_KEY)
     const reason = `${code}: ${detail}`
-    this.limited.warn('proxy_message_undeliverable', { group, topic, messageId, reason })
+    this.limited.warn(
+      'proxy_message_undeliverable',
+      { group, topic, messageId, reason },
+      'A message cannot be delivered to a gRPC client; it is dead-lettered unless it is a dead letter already',
+    )
     // A group that reads its own dead letters would get the copy at once. The message comes again after its invisible time.
     if (topic !== dlqTopicOf(group)) this.toDeadLetters(message, poll)
   }
@@ -127,7 +131,12 @@ export class Pops {
 
   /** Without the request, the message becomes visible again when its time is over. */
   private inBackground(request: Promise<unknown>): void {
-    request.catch((err) => this.deps.log.debug({ event: 'proxy_receipt_failed', err }))
+    request.catch((err) =>
+      this.deps.log.debug(
+        { event: 'proxy_receipt_failed', err },
+        'A message could not be released or dead-lettered; it is redelivered after its invisible time',
+      ),
+    )
   }
 }
 

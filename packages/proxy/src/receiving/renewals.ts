@@ -275,7 +275,10 @@ export class Renewals {
   /** The message becomes visible when its time is over. So a failure costs at most a second delivery. */
   private logFailure({ group, topic }: Held, err: unknown): void {
     const level = err instanceof ApogeeError ? 'debug' : 'warn'
-    this.deps.log[level]({ event: 'proxy_renewal_failed', group, topic, err })
+    this.deps.log[level](
+      { event: 'proxy_renewal_failed', group, topic, err },
+      'The invisible time of a message could not be changed; the message may be delivered twice',
+    )
   }
 }
 

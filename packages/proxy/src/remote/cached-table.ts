@@ -81,7 +81,10 @@ export class CachedTable<T> {
     if (entry.loading !== null) return
     if (this.deps.clock.monotonicMs() - entry.askedMs < ageMs) return
     this.load(entry, key).catch((err) => {
-      this.deps.log.debug({ event: 'proxy_refresh_failed', key, err })
+      this.deps.log.debug(
+        { event: 'proxy_refresh_failed', key, err },
+        'A cached route or setting could not be refreshed',
+      )
     })
   }
 

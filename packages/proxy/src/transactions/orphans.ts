@@ -71,6 +71,9 @@ function passOn(
     },
   })
   if (deps.clients.sendToProducer(topic, commandFor)) return null
-  deps.log.debug({ event: 'proxy_orphan_without_producer', topic, brokerName })
+  deps.log.debug(
+    { event: 'proxy_orphan_without_producer', topic, brokerName },
+    'A transaction check was not forwarded, because no producer of its topic is connected',
+  )
   return `no producer of topic ${topic} is connected`
 }

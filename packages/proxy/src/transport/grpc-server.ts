@@ -120,7 +120,11 @@ export class GrpcServer implements Http2Host, CallHost {
     const refusal =
       this.stopping === null ? this.counts.add(address, this.limits) : { reason: 'stopping' }
     if (refusal !== null) {
-      this.log.warn('grpc_connection_refused', { ...refusal, address })
+      this.log.warn(
+        'grpc_connection_refused',
+        { ...refusal, address },
+        'A gRPC connection was refused, because a connection limit is reached or the server is stopping',
+      )
       socket.destroy()
       return NO_EVENTS
     }
@@ -179,7 +183,11 @@ export class GrpcServer implements Http2Host, CallHost {
     // The largest message is always allowed: the total alone decides about it.
     if (peerBytes <= limit * REQUESTS_PART || peerBytes <= this.messageBytesMax) return true
     const fields = { reason: 'memory', peer, peerBytes, key: 'connectionMemoryMax', limit }
-    this.log.warn('grpc_call_refused', fields)
+    this.log.warn(
+      'grpc_call_refused',
+      fields,
+      'A gRPC call was refused, because the requests of its connection hold too much memory',
+    )
     return false
   }
 
@@ -189,7 +197,10 @@ export class GrpcServer implements Http2Host, CallHost {
   }
 
   failed(call: ServerCall, error: unknown): void {
-    this.deps.log.error({ event: 'grpc_method_failed', path: call.path, err: error })
+    this.deps.log.error(
+      { event: 'grpc_method_failed', path: call.path, err: error },
+      'The handler of a gRPC method threw an unexpected error',
+    )
   }
 
   outputWaits(connection: Http2Connection): void {
@@ -203,8 +214,14 @@ export class GrpcServer implements Http2Host, CallHost {
     this.counts.delete(connection.socket.remoteAddress)
     this.account(counted)
     const fields = { peer: connection.remoteAddress, reason }
-    if (ORDINARY_ENDS.includes(reason)) this.deps.log.debug?.({ event: 'grpc_closed', ...fields })
-    else this.log.warn('grpc_connection_closed', fields)
+    if (ORDINARY_ENDS.includes(reason))
+      this.deps.log.debug({ event: 'grpc_closed', ...fields }, 'A gRPC connection ended')
+    else
+      this.log.warn(
+        'grpc_connection_closed',
+        fields,
+        'A gRPC connection was closed because of a protocol error, a timeout or a limit',
+      )
     this.checkStopped()
   }
 
@@ -287,7 +304,11 @@ export class GrpcServer implements Http2Host, CallHost {
       for (const call of connection.streams.values() as Iterable<ServerCall>) {
         if (!call.expire(nowMs, messageMs)) continue
         const fields = { reason: 'message_incomplete', peer: call.remoteAddress, messageMs }
-        this.log.warn('grpc_call_expired', fields)
+        this.log.warn(
+          'grpc_call_expired',
+          fields,
+          'A gRPC call timed out before its request had arrived completely',
+        )
       }
       connection.sweep(nowMs)
       this.account(connection)

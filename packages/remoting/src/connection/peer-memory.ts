@@ -123,7 +123,12 @@ export class PeerMemory {
       connection.pause(Pause.TOTAL)
       paused++
     }
-    if (paused > 0) user.log.warn('connections_paused', { reason: 'total', paused, total })
+    if (paused > 0)
+      user.log.warn(
+        'connections_paused',
+        { reason: 'total', paused, total },
+        'Reading from the busiest connections is paused, because their buffers hold too much memory',
+      )
   }
 
   private resumePaused(inFlightBytesMax: number): void {
@@ -156,7 +161,11 @@ export class PeerMemory {
       const { length: count } = closed
       const peer = worst.connection.remoteAddress
       const fields = { reason: 'memory', closed: count, total, peer, key: 'connectionMemoryMax' }
-      log.warn('connections_closed', { ...fields, limit, peerBytes: worst.bytes })
+      log.warn(
+        'connections_closed',
+        { ...fields, limit, peerBytes: worst.bytes },
+        'The connections that held the most memory were closed, because connectionMemoryMax is exceeded',
+      )
     }
   }
 

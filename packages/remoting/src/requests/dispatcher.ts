@@ -76,7 +76,11 @@ export class Dispatcher implements TypedRequestOwner {
     this.observe?.shed(lane, 'age')
     const age = Math.round(ageMs)
     const remark = `[TIMEOUT_CLEAN_QUEUE]broker busy, request waited ${age} ms in the ${lane} lane, at most ${ageLimitMs} ms`
-    this.limitedLog.warn('request_shed', { reason: 'age', lane, ageMs: age, limitMs: ageLimitMs })
+    this.limitedLog.warn(
+      'request_shed',
+      { reason: 'age', lane, ageMs: age, limitMs: ageLimitMs },
+      'A request waited too long and was refused with SYSTEM_BUSY',
+    )
     this.answerFrame(frame, connection, refuse(ResponseCode.SYSTEM_BUSY, remark))
   }
 
@@ -98,7 +102,11 @@ export class Dispatcher implements TypedRequestOwner {
 
   answeredTwice(request: TypedRequest): void {
     const peer = request.connection.remoteAddress
-    this.limitedLog.warn('request_answered_twice', { code: request.code, peer })
+    this.limitedLog.warn(
+      'request_answered_twice',
+      { code: request.code, peer },
+      'A request handler answered twice; the second response is dropped',
+    )
   }
 
   private dispatchHot(hot: FrameHandler, frame: Frame, connection: Connection): void {
@@ -156,7 +164,10 @@ export class Dispatcher implements TypedRequestOwner {
   private complete(frame: Frame, connection: Connection): void {
     if (connection.requests.complete(frame)) return
     const peer = connection.remoteAddress
-    this.log.debug({ event: 'response_unexpected', peer, code: frame.code, opaque: frame.opaque })
+    this.log.debug(
+      { event: 'response_unexpected', peer, code: frame.code, opaque: frame.opaque },
+      'A response arrived for a request that is unknown or has timed out, and is ignored',
+    )
   }
 
   private isOverloaded(connection: Connection): boolean {
@@ -174,7 +185,11 @@ export class Dispatcher implements TypedRequestOwner {
     if (lane === 'heartbeat' || lane === 'ack') return false
     const unanswered = this.host.unanswered
     this.observe?.shed(lane, 'overload')
-    this.limitedLog.warn('request_shed', { reason: 'overload', lane, unanswered })
+    this.limitedLog.warn(
+      'request_shed',
+      { reason: 'overload', lane, unanswered },
+      'A request was refused with SYSTEM_BUSY, because too many requests are in flight',
+    )
     const remark = `[OVERLOAD]system busy, ${unanswered} requests are not answered yet`
     this.answerFrame(frame, connection, refuse(ResponseCode.SYSTEM_BUSY, remark))
     return true
@@ -185,7 +200,10 @@ export class Dispatcher implements TypedRequestOwner {
   }
 
   private failed(code: number, connection: Connection, error: unknown): void {
-    this.log.error({ event: 'handler_failed', code, peer: connection.remoteAddress, err: error })
+    this.log.error(
+      { event: 'handler_failed', code, peer: connection.remoteAddress, err: error },
+      'A request handler threw an unexpected error',
+    )
   }
 }
 

@@ -200,7 +200,11 @@ export class Inbound {
       }
       if (isMalformed(found)) {
         const { code, detail } = found
-        this.log.warn('frame_malformed', { peer: connection.remoteAddress, code, detail })
+        this.log.warn(
+          'frame_malformed',
+          { peer: connection.remoteAddress, code, detail },
+          'A peer sent bytes that are not a frame of the remoting protocol; its connection is closed',
+        )
         connection.flush()
         connection.abort('frame_malformed')
         return false

@@ -85,7 +85,12 @@ export class FenceLog implements QueueWatcher {
     while (this.reading !== null) await this.reading
     if (this.isClosed) return
     this.reading = this.read()
-      .catch((err: unknown) => this.deps.log.error({ event: 'fence_queue_read_failed', err }))
+      .catch((err: unknown) =>
+        this.deps.log.error(
+          { event: 'fence_queue_read_failed', err },
+          'The queue that records offset resets and deletions could not be read; the broker retries',
+        ),
+      )
       .finally(() => (this.reading = null))
     await this.reading
   }
@@ -192,9 +197,16 @@ export class FenceLog implements QueueWatcher {
       { topic: TOPIC, queueId: 0 },
       {
         awaited: (queueOffset, err) =>
-          log.warn({ event: 'fence_record_read_failed', queueOffset, err }),
+          log.warn(
+            { event: 'fence_record_read_failed', queueOffset, err },
+            'The record of an offset reset or a deletion could not be read; the broker retries',
+          ),
         // Retries from before a lost fence are delivered after all.
-        lost: (queueOffset, err) => log.error({ event: 'fence_lost', queueOffset, err }),
+        lost: (queueOffset, err) =>
+          log.error(
+            { event: 'fence_lost', queueOffset, err },
+            'The unreadable record of an offset reset or a deletion was skipped; retries from before it may be delivered',
+          ),
         visit: (text, { physicalOffset: position, queueOffset }) => {
           const fence = readFence(text)
           if (fence === null) return

@@ -46,7 +46,10 @@ export class GroupChanges implements MasterService {
       if (fence.kind !== 'delete-topics') continue
       const topics = fence.topics.filter((topic) => deleted.voidsBelow(topic) < position)
       if (topics.length === 0) continue
-      log.info({ event: 'topic_deletion_repeated', topics, position })
+      log.info(
+        { event: 'topic_deletion_repeated', topics, position },
+        'A topic deletion was in the commit log but not in the saved tables, and is applied again',
+      )
       // The queues may have messages of later topics of these names. The recovery of topics tells them apart.
       removeTopics({ ...this.deps, store: { deleteTopic: () => position } }, topics, position)
       for (const topic of topics) deleted.add(topic, position)
@@ -61,7 +64,10 @@ export class GroupChanges implements MasterService {
     for (const { fence, position } of fenceLog.takeUnapplied()) {
       if (fence.kind === 'picked-up' || fence.kind === 'delete-topics') continue
       if (fence.kind === 'reset' && (deleted.endOf(fence.topic) ?? -1) > position) continue
-      log.info({ event: 'group_change_repeated', kind: fence.kind, group: fence.group, position })
+      log.info(
+        { event: 'group_change_repeated', kind: fence.kind, group: fence.group, position },
+        'A change of a consumer group was in the commit log but not in the saved tables, and is applied again',
+      )
       this.apply(fence, position)
     }
     // A Raft group replicates the resets that wait for their consumers with its offsets: see RaftOffsets.

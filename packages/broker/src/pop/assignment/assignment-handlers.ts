@@ -83,7 +83,10 @@ async function assigned(
   if (clientIds.length === 0) return null
   const strategy = STRATEGIES.get(strategyName)
   if (strategy === undefined) {
-    log.warn({ event: 'assignment_strategy_unknown', group: consumerGroup, strategyName })
+    log.warn(
+      { event: 'assignment_strategy_unknown', group: consumerGroup, strategyName },
+      'A consumer asked for an allocation strategy that the broker does not have, and gets no queue assignment',
+    )
     return null
   }
   const queues = found.toSorted(compareQueues)

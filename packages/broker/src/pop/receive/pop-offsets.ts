@@ -58,7 +58,10 @@ export class PopOffsets {
       const { queueId, topic } = queue
       const nowMs = clock.monotonicMs()
       if (nowMs >= this.quietUntilMs) {
-        log.error({ event: 'pop_queue_not_loaded', topic, queueId, err })
+        log.error(
+          { event: 'pop_queue_load_failed', topic, queueId, err },
+          'A consume queue could not be loaded; POP requests skip it until it can be',
+        )
         this.quietUntilMs = nowMs + QUIET_MS
       }
       return -1

@@ -244,7 +244,10 @@ export class PopPolling {
           waiters.queues.push(queue)
           longPolling.watch(queue, waiters)
         } catch (err) {
-          log.error({ event: 'pop_queue_not_loaded', topic: topicName, queueId, err })
+          log.error(
+            { event: 'pop_queue_load_failed', topic: topicName, queueId, err },
+            'A consume queue could not be loaded for long polling; the next POP request retries',
+          )
           // The next request that waits tries again.
           waiters.topic = undefined
         }

@@ -39,8 +39,6 @@ export interface PopSourceDeps extends PopCheckDeps {
 }
 
 const FULL_WARNING_MS = 10_000
-const FULL =
-  'the group gets no further messages until it acknowledges some: see popCkMaxBufferSize and popInflightMessageThreshold'
 
 type ReadBy = Pick<
   PopWaiter,
@@ -130,7 +128,11 @@ export class PopSource {
       (enablePopMessageThreshold && queue.messages >= popInflightMessageThreshold)
     if (!isFull) return true
     polling.blocked.add(queue.group)
-    this.limited.warn('pop_in_flight_limit', { group: queue.group, topic: queue.topic, hint: FULL })
+    this.limited.warn(
+      'pop_in_flight_limit',
+      { group: queue.group, topic: queue.topic },
+      'A consumer group has too many POP messages in flight, and gets no more until it acknowledges some',
+    )
     return false
   }
 

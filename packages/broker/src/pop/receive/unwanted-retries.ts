@@ -26,8 +26,6 @@ const HIDDEN_MAX_MS = 600_000
 /** Different filters that may ask for one held message. Further ones wait until the hold is over. */
 const FILTERS_MAX = 256
 const WARNING_MS = 10_000
-const UNWANTED =
-  'no member that asks wants a message that has failed before; it ends in the dead letters unless a member with its filter comes'
 
 /** The records that a request takes from a queue. */
 export interface Selected extends Pick<GetResult, 'body' | 'bytes' | 'count' | 'nextBeginOffset'> {
@@ -230,7 +228,11 @@ export class UnwantedRetries {
 
   private warn({ group }: PopQueue, { expression, topic }: PopRequester): void {
     const filter = expression.slice(0, 200)
-    this.limited.warn('pop_retry_unwanted', { group, topic, filter, hint: UNWANTED })
+    this.limited.warn(
+      'pop_retry_unwanted',
+      { group, topic, filter },
+      'A retried message matches the filter of no polling consumer; it is dead-lettered unless a consumer with a matching filter polls',
+    )
   }
 }
 
