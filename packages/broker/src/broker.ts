@@ -6,6 +6,7 @@ import {
   hostAndPort,
   PeerMemory,
   RemotingServer,
+  UnsupportedCodes,
 } from '@apogee/remoting'
 import type { BrokerDeps } from './broker-deps.ts'
 import { allHandlers } from './broker-handlers.ts'
@@ -67,6 +68,7 @@ export class Broker {
   private readonly servers: RemotingServer[] = []
   /** Shared by both ports, so that the connections of both count towards one memory limit. */
   private readonly peerMemory = new PeerMemory()
+  private readonly unsupported: UnsupportedCodes
   private timer: Timer | null = null
   /** Null unless the broker belongs to a Raft group. */
   private roles: RoleChanges | null = null
@@ -86,6 +88,7 @@ export class Broker {
     checkRole(config)
     this.config = config
     this.deps = deps
+    this.unsupported = new UnsupportedCodes(deps.log)
     this.memory = memoryServices(config, deps)
     this.registry.screen = (fields) => refuseMisdirected(fields, this.memory)
   }
@@ -213,7 +216,7 @@ export class Broker {
     return services
   }
 
-  private async listen(port: number, registry: HandlerRegistry): Promise<number> {
+  private async listen(port: number, registry: HandlerRegistry, isEarly = false): Promise<number> {
     const { env, log, tls } = this.deps
     const observe = this.memory.requests
     const options = { ...serverOptions(this.config.values, port), ...(tls ? { tls } : {}) }
@@ -223,6 +226,8 @@ export class Broker {
       log,
       observe,
       memory: this.peerMemory,
+      // An early server refuses codes that the broker will serve.
+      unsupported: isEarly ? undefined : this.unsupported,
     })
     const realPort = await server.start()
     this.servers.push(server)
@@ -238,7 +243,7 @@ export class Broker {
       this.registry.add(...registry.list())
       return () => Promise.resolve(this.registry.clear())
     }
-    await this.listen(port, registry)
+    await this.listen(port, registry, true)
     const server = this.servers.pop()!
     return () => server.stop(0)
   }

@@ -1,4 +1,4 @@
-import { equal, ok, rejects } from 'node:assert/strict'
+import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import type { Env } from '@apogee/env'
@@ -16,6 +16,8 @@ const CONFIG = { bindAddress: NAMESRV, kvConfigPath: '/var/namesrv/kvConfig.json
 /** A NameServer, a broker and a client, each on a machine of its own. */
 class Cluster {
   readonly world: SimWorld
+  /** The infos and warnings of the NameServer. */
+  private readonly lines: Record<string, unknown>[] = []
   private readonly client: RemotingClient
 
   constructor(seed: number) {
@@ -33,7 +35,9 @@ class Cluster {
   }
 
   async startNameServer(): Promise<void> {
-    const server = new NameServer(CONFIG, { env: this.world.host(NAMESRV).boot(), log })
+    const record = (fields: object): void => void this.lines.push({ ...fields })
+    const env = this.world.host(NAMESRV).boot()
+    const server = new NameServer(CONFIG, { env, log: { ...log, info: record, warn: record } })
     await this.finish(server.start())
   }
 
@@ -52,6 +56,20 @@ class Cluster {
   ask(code: number, fields: Record<string, string>): Promise<Response> {
     const request = { code, fields: new Map(Object.entries(fields)) }
     return this.finish(this.client.invoke(ADDRESS, request, 3_000))
+  }
+
+  logged(event: string): Record<string, unknown>[] {
+    return this.lines.filter((line) => line['event'] === event)
+  }
+
+  /** Registers a broker of the name `a` over the connection of the client. */
+  async register(brokerAddr: string, brokerId: number): Promise<void> {
+    const fields = new Map(
+      Object.entries(registerFields('a', brokerAddr, { brokerId: `${brokerId}` })),
+    )
+    const body = encodeRegisterBrokerBody(brokerBody(['T1', 'T2']), false)
+    const request = { code: RequestCode.REGISTER_BROKER, fields, body }
+    equal((await this.finish(this.client.invoke(ADDRESS, request, 3_000))).code, 0)
   }
 
   async hasRoute(): Promise<boolean> {
@@ -118,4 +136,44 @@ test('a NameServer that has stood still for minutes reads what brokers have sent
   // The broker does not register again: its time is over two minutes after the registration that was read last.
   await cluster.pass(130_000)
   equal(await cluster.hasRoute(), false)
+})
+
+test('each change of the master is logged once, also after the name had no broker', async () => {
+  const cluster = new Cluster(1)
+  await cluster.startNameServer()
+  const [one, two, three] = ['10.0.0.2:10911', '10.0.0.3:10911', '10.0.0.4:10911']
+  await cluster.register(one, 0)
+  await cluster.register(two, 1)
+  await cluster.register(one, 0)
+  await cluster.register(two, 0)
+  await cluster.register(two, 0)
+  await cluster.ask(RequestCode.UNREGISTER_BROKER, registerFields('a', two))
+  equal(await cluster.hasRoute(), false)
+  await cluster.register(three, 0)
+  const event = 'broker_master_changed'
+  deepEqual(cluster.logged(event), [
+    { event, brokerName: 'a', brokerAddr: two, previousAddr: one },
+    { event, brokerName: 'a', brokerAddr: three, previousAddr: two },
+  ])
+})
+
+test('a slave that becomes the first master of its name is logged', async () => {
+  const cluster = new Cluster(1)
+  await cluster.startNameServer()
+  await cluster.register('10.0.0.2:10911', 1)
+  await cluster.register('10.0.0.2:10911', 0)
+  deepEqual(
+    cluster.logged('broker_master_changed').map((line) => line['previousAddr']),
+    [null],
+  )
+})
+
+test('a request code that is not served is refused each time and logged once', async () => {
+  const cluster = new Cluster(1)
+  await cluster.startNameServer()
+  for (let i = 0; i < 2; i++) equal((await cluster.ask(RequestCode.HEART_BEAT, {})).code, 3)
+  deepEqual(
+    cluster.logged('request_code_unsupported').map((line) => line['request']),
+    ['HEART_BEAT'],
+  )
 })

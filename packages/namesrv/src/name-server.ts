@@ -8,6 +8,7 @@ import {
   type RemotingServerOptions,
   type RequestObserver,
   serverLimits,
+  UnsupportedCodes,
 } from '@apogee/remoting'
 import type { NamesrvConfig } from './config/namesrv-keys.ts'
 import { NamesrvSettings } from './config/namesrv-settings.ts'
@@ -107,7 +108,13 @@ export class NameServer {
         host: bindAddress,
         port: listenPort,
       },
-      { env, registry: this.registry, log, ...(observe === undefined ? {} : { observe }) },
+      {
+        env,
+        registry: this.registry,
+        log,
+        unsupported: new UnsupportedCodes(log),
+        ...(observe === undefined ? {} : { observe }),
+      },
     )
   }
 

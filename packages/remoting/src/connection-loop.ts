@@ -10,6 +10,7 @@ import type { ConnectionLimits } from './options.ts'
 import { Dispatcher, type RequestObserver } from './requests/dispatcher.ts'
 import type { HandlerRegistry } from './requests/handler.ts'
 import { Inbound } from './requests/inbound.ts'
+import type { UnsupportedCodes } from './requests/unsupported-codes.ts'
 
 /** Part of inFlightBytesMax that the waiting input of all connections together may take. */
 const INPUT_PART = 0.5
@@ -26,6 +27,7 @@ interface ConnectionLoopDeps {
   observe?: RequestObserver | undefined
   /** Servers with the same `PeerMemory` share one bound. By default each has its own. */
   memory?: PeerMemory | undefined
+  unsupported?: UnsupportedCodes | undefined
   liveness?: Liveness | undefined
 }
 

@@ -41,4 +41,5 @@ export {
   type Request,
   type RequestFacts,
 } from './requests/handler.ts'
+export { UnsupportedCodes } from './requests/unsupported-codes.ts'
 export { ReloadableTlsIdentity, type TlsFiles, tlsIdentityFromFiles } from './tls-identity.ts'

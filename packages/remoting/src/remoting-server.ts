@@ -16,6 +16,7 @@ import { hostAndPort } from './host-address.ts'
 import { type RemotingServerOptions, remotingServerDefaults } from './options.ts'
 import type { RequestObserver } from './requests/dispatcher.ts'
 import type { HandlerRegistry } from './requests/handler.ts'
+import type { UnsupportedCodes } from './requests/unsupported-codes.ts'
 
 /** Interval at which a stopping server looks for connections that can be closed. */
 const STOP_POLL_MS = 5
@@ -27,6 +28,8 @@ interface RemotingServerDeps {
   observe?: RequestObserver
   /** Servers with the same `PeerMemory` share one bound on the memory that peers hold. By default each has its own. */
   memory?: PeerMemory
+  /** Logs the codes that `registry` has no handler for. Without it, they are only refused. */
+  unsupported?: UnsupportedCodes | undefined
 }
 
 /** Accepts connections on one port and serves the handlers of a registry on them (Java: NettyRemotingServer). */

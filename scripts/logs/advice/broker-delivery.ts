@@ -9,7 +9,7 @@ const DROPPED =
 /** What an operator should do about the warnings and errors of the broker's delivery services, topics and groups. */
 export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
   assignment_strategy_unknown:
-    'Configure the consumers of `group` with one of the standard allocation strategies, such as `AVG`.',
+    'Configure the consumers of `group` with the allocation strategy `AVG` or `AVG_BY_CIRCLE`.',
   config_change_refused:
     'Correct the keys or values that the line names, and send the request again. [CONFIGURATION.md](CONFIGURATION.md) says which keys can change at runtime.',
   config_save_failed:

@@ -116,7 +116,7 @@ test('every event that this client and its connections log has a sentence', () =
   const events = new Set<string>()
   for (const path of sources) {
     const text = readFileSync(join(packages, path), 'utf8')
-    for (const [, event] of text.matchAll(/(?:\bevent: |[lL]og\.warn\()'([a-z_]+)'/g)) {
+    for (const [, event] of text.matchAll(/(?:\bevent: |[lL]og\.warn\(\s*)'([a-z_]+)'/g)) {
       events.add(event!)
     }
   }
@@ -124,6 +124,7 @@ test('every event that this client and its connections log has a sentence', () =
   const ofServers = [
     'connection_refused',
     'connections_closed',
+    'request_code_unsupported',
     'tls_identity_reload_failed',
     'tls_identity_reloaded',
   ]

@@ -28,6 +28,8 @@ const NAMES_MAX = 1000
  */
 export class MasterClaims {
   private readonly names = new Map<string, Claims>()
+  /** The last master of each name. It outlives the registration, because a master usually leaves before the next comes. */
+  private readonly lastMasters = new Map<string, string>()
 
   /** Returns whether the registration may go to the route table. `owner` is the current master of this name. */
   mayTake(registration: BrokerRegistration, owner: BrokerMember | null): boolean {
@@ -58,6 +60,16 @@ export class MasterClaims {
   /** Returns the addresses that were refused as the master of this name. They help to find the wrong configuration. */
   refused(brokerName: string): string[] {
     return [...(this.names.get(brokerName)?.refused ?? [])]
+  }
+
+  /** Records the master of a name, and returns the address that was recorded before, or null. */
+  recordMaster(brokerName: string, brokerAddr: string): string | null {
+    const { lastMasters } = this
+    const previous = lastMasters.get(brokerName) ?? null
+    lastMasters.delete(brokerName)
+    lastMasters.set(brokerName, brokerAddr)
+    if (lastMasters.size > NAMES_MAX) lastMasters.delete(lastMasters.keys().next().value!)
+    return previous
   }
 
   private claimsOf(brokerName: string): Claims {

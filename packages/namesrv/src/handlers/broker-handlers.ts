@@ -149,20 +149,24 @@ type Outcome =
   | Exclude<RegisterOutcome, { kind: 'ignored' }>
   | { readonly kind: 'ignored'; readonly holder: BrokerMember }
 
-function register({ routes }: NamesrvServices, registration: BrokerRegistration): Outcome {
+function register(services: NamesrvServices, registration: BrokerRegistration): Outcome {
+  const { routes } = services
   return routes.change((table, nowMs) => {
     const { brokerAddr, brokerId, brokerName, connectionId } = registration
     const claimant = { ...registration, claim: claimIn(registration) }
     const replicaSet = table.brokers.replicaSet(brokerName)
     const owner = replicaSet?.members.get(brokerId) ?? null
+    const previous = table.brokers.member(brokerName, brokerAddr)
     const blocker = blockerOf(claimant, replicaSet, nowMs)
     const twin = owner?.claim.storeId === claimant.claim.storeId ? owner : null
     if (blocker === null && routes.claims.mayTake(registration, twin)) {
       const outcome = registerBroker(table, registration, nowMs)
-      if (outcome.kind === 'registered') routes.conflicts.removeClaimant(claimant)
+      if (outcome.kind === 'registered') {
+        routes.conflicts.removeClaimant(claimant)
+        if (brokerId === MASTER_ID) logMasterChange(services, registration, previous)
+      }
       if (outcome.kind !== 'ignored') return outcome
     } else {
-      const previous = table.brokers.member(brokerName, brokerAddr)
       if (previous?.connectionId === connectionId) table.leave([previous], 'broker_unregistered')
       // A refused broker asks again every second.
       if (!routes.conflicts.has(claimant)) table.report('broker_register_conflict', registration)
@@ -170,6 +174,21 @@ function register({ routes }: NamesrvServices, registration: BrokerRegistration)
     routes.conflicts.note(claimant)
     return { kind: 'ignored', holder: blocker ?? owner! }
   })
+}
+
+/** Logs a master that follows another one, or that was a slave. `previous` is the earlier registration of its address. */
+function logMasterChange(
+  { log, routes }: NamesrvServices,
+  { brokerAddr, brokerName }: BrokerRegistration,
+  previous: BrokerMember | null,
+): void {
+  const previousAddr = routes.claims.recordMaster(brokerName, brokerAddr)
+  const wasSlave = previous !== null && previous.brokerId !== MASTER_ID
+  if (previousAddr === null ? !wasSlave : previousAddr === brokerAddr) return
+  log.info(
+    { event: 'broker_master_changed', brokerName, brokerAddr, previousAddr },
+    'Another broker has become the master of a broker name',
+  )
 }
 
 /**

@@ -6,6 +6,7 @@ import type { Connection, ConnectionHost } from '../connection/connection.ts'
 import type { ConnectionLimits, Lane } from '../options.ts'
 import type { AnyTypedHandler, FrameHandler, HandlerRegistry } from './handler.ts'
 import { TypedRequest, type TypedRequestOwner } from './typed-request.ts'
+import type { UnsupportedCodes } from './unsupported-codes.ts'
 
 /** Counts the requests that are served and refused. Its methods take plain values, so that counting allocates nothing. */
 export interface RequestObserver {
@@ -30,10 +31,16 @@ export class Dispatcher implements TypedRequestOwner {
   private readonly limits: ConnectionLimits
   private readonly host: ConnectionHost
   private readonly observe: RequestObserver | null
+  private readonly unsupported: UnsupportedCodes | undefined
 
   constructor(
     host: ConnectionHost,
-    deps: { registry: HandlerRegistry; log: Logger; observe?: RequestObserver | undefined },
+    deps: {
+      registry: HandlerRegistry
+      log: Logger
+      observe?: RequestObserver | undefined
+      unsupported?: UnsupportedCodes | undefined
+    },
   ) {
     this.host = host
     this.limits = host.limits
@@ -42,6 +49,7 @@ export class Dispatcher implements TypedRequestOwner {
     this.log = deps.log
     this.limitedLog = new LimitedLog(deps.log, () => host.clock.monotonicMs())
     this.observe = deps.observe ?? null
+    this.unsupported = deps.unsupported
   }
 
   /** Handles a frame; never throws. Returns its estimated cost in units of a hot frame, for the time slices. */
@@ -57,8 +65,10 @@ export class Dispatcher implements TypedRequestOwner {
       return 1
     }
     const typed = this.registry.get(frame.code)
-    if (typed === undefined) this.answerFrame(frame, connection, notSupported(frame.code))
-    else this.dispatchTyped(typed as AnyTypedHandler, frame, connection)
+    if (typed === undefined) {
+      this.unsupported?.report(frame.code, connection.remoteAddress)
+      this.answerFrame(frame, connection, notSupported(frame.code))
+    } else this.dispatchTyped(typed as AnyTypedHandler, frame, connection)
     return TYPED_COST
   }
 
