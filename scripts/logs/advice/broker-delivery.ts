@@ -6,7 +6,7 @@ const DAMAGE = 'Check the disk, and the errors of the store before this line.'
 const DROPPED =
   'Send the message again if it is needed. If `reason` says that the record is damaged or unreadable, check the disk.'
 
-/** What an operator should do about the warnings and errors of the broker's delivery services, topics and groups. */
+/** The advice for the warnings and errors of the broker's delivery services, topics and groups. */
 export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
   assignment_strategy_unknown:
     'Configure the consumers of `group` with the allocation strategy `AVG` or `AVG_BY_CIRCLE`.',

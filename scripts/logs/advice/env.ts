@@ -1,4 +1,4 @@
-/** What an operator should do about the warnings of the network layer. */
+/** The advice for the warnings of the network layer. */
 export const ENV_ADVICE: Readonly<Record<string, string>> = {
   tls_handshake_refused:
     'Nothing while many clients reconnect at once, because they retry. If it lasts, look for a client that reconnects in a loop at `address`.',

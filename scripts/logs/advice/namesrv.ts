@@ -1,4 +1,4 @@
-/** What an operator should do about the warnings and errors of a NameServer. */
+/** The advice for the warnings and errors of a NameServer. */
 export const NAMESRV_ADVICE: Readonly<Record<string, string>> = {
   broker_address_replaced:
     'Nothing after a failover or a move of the broker. If it repeats, two brokers share a name and id, or an address: run `apogee doctor`.',

@@ -1,6 +1,6 @@
 const BUG = 'Report this as a bug, with the whole line.'
 
-/** What an operator should do about the warnings and errors of the proxy and its gRPC port. */
+/** The advice for the warnings and errors of the proxy and its gRPC port. */
 export const PROXY_ADVICE: Readonly<Record<string, string>> = {
   grpc_call_expired:
     'Check the network of the client at `peer`, which began a request and did not finish it.',

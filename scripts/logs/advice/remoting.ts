@@ -1,4 +1,4 @@
-/** What an operator should do about the warnings and errors of connections of the remoting protocol. */
+/** The advice for the warnings and errors of connections of the remoting protocol. */
 export const REMOTING_ADVICE: Readonly<Record<string, string>> = {
   callback_failed:
     'If the stack in `err` points to your own code, correct it. Otherwise report this as a bug, with the whole line.',

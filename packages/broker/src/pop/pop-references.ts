@@ -147,7 +147,7 @@ export class PopReferences implements LogUser {
     return order?.point === point && this.deps.clock.monotonicMs() < order.freeMs + ORDERED_MS
   }
 
-  /** Returns null for a message that is gone. A queue that cannot be read keeps all files, but only for UNREADABLE_MAX_MS. */
+  /** Returns null for a message that is gone. An unreadable queue keeps all files, but only for UNREADABLE_MAX_MS. */
   private positionOf({ queueId, topic }: PopQueue, offset: number): number | null {
     const { clock, log, store } = this.deps
     try {

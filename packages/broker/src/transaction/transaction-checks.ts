@@ -148,7 +148,7 @@ export class TransactionChecks implements QueueWaiter {
     this.isReleasing = false
   }
 
-  /** A record that the disk has not given back for UNREADABLE_MAX_MS is given up when it holds up the deletion of a file. */
+  /** A record that has been unreadable for UNREADABLE_MAX_MS is skipped when it holds up the deletion of a file. */
   private readonly readRecord = async (position: number, size = 0): Promise<Buffer | null> => {
     const { unread } = this
     const record = await this.deps.store.readRecord(position, size).catch((error: unknown) => {

@@ -165,7 +165,7 @@ export class RouteTable {
     for (const [brokerName, brokerAddr] of offline) this.notifyLoss(brokerName, brokerAddr)
   }
 
-  /** Notifies the remaining members of a replica set that has lost its lowest id, if the replica set uses acting masters. */
+  /** Notifies the remaining members of a replica set that has lost its lowest id, if the set uses acting masters. */
   private notifyLoss(brokerName: string, offlineBrokerAddr: string): void {
     const replicaSet = this.brokers.replicaSet(brokerName)
     if (replicaSet?.enableActingMaster === true)

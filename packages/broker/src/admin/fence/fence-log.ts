@@ -88,7 +88,7 @@ export class FenceLog implements QueueWatcher {
       .catch((err: unknown) =>
         this.deps.log.error(
           { event: 'fence_queue_read_failed', err },
-          'The queue that records offset resets and deletions could not be read; the broker retries',
+          'The queue that records offset resets and deletions could not be read; it is read again at its next change',
         ),
       )
       .finally(() => (this.reading = null))

@@ -47,8 +47,8 @@ export class PopOffsets {
   }
 
   /**
-   * Like `remainingCount`, but returns −1 when the queue cannot be loaded from disk, as happens at its first use. Other queues can be
-   * read all the same.
+   * Like `remainingCount`, but returns −1 when the queue cannot be loaded from disk, as happens at its first use. Other
+   * queues can be read all the same.
    */
   restIfLoaded(queue: PopQueue): number {
     try {
