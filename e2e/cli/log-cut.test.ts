@@ -55,7 +55,7 @@ test('a slave whose side an operator gives up starts anew in its process: same p
   master.kill('SIGTERM')
   await master.ended
   master = await startMaster()
-  await slave.event('logs_diverged')
+  await slave.event('ha_logs_diverged')
   const where = ['-n', `127.0.0.1:${namesrv.ports.namesrv}`]
   const doctor = await runToEnd(['doctor', ...where])
   equal(doctor.code, 1)

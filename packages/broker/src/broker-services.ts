@@ -68,7 +68,12 @@ export async function storeServices(
     // The caller reports why the start failed. An error of `close` would hide that reason, so it is only logged.
     await opened.store
       .close()
-      .catch((err: unknown) => deps.log.error({ event: 'stop_failed', err }))
+      .catch((err: unknown) =>
+        deps.log.error(
+          { event: 'broker_stop_failed', err },
+          'The store could not be closed after a failed start; the next start recovers it',
+        ),
+      )
     throw error
   }
 }

@@ -70,7 +70,7 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
   const deletedFile = loadTable('deleted', memory.deleted, tableDeps)
   const report = store.open(memory.deleted.entries())
   store.releaseBy(() => STARTING)
-  log.info({ event: 'store_open', ...report })
+  log.info({ event: 'store_open', ...report }, 'The store is open and recovered')
   return { store, report, levels, deletedFile, tableDeps, raftTables, snapshot, committed }
 }
 

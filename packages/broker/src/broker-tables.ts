@@ -125,7 +125,10 @@ export function loadTable<Name extends keyof AllOwners>(
   const { after, delayKey, format, watch } = TABLES[name]
   const table = format(owner)
   const file = store.configFile(table.name, (error) => {
-    log.error({ event: 'config_file_failed', table: table.name, err: error })
+    log.error(
+      { event: 'table_file_failed', table: table.name, err: error },
+      'A table file in config/ could not be written, or was corrupt and its .bak copy was loaded',
+    )
   })
   const durable: Ready = (done) => store.whenDurable(done)
   const ready = after && { ready: { committed, durable }[after] }

@@ -159,7 +159,7 @@ export class Broker {
       else await this.joinRaftGroup({ services, member: ha, handlers, registries, addresses, log })
       return { port, fastPort: this.openFastPort, haPort }
     } catch (error) {
-      await this.stop(0).catch((err: unknown) => this.deps.log.error({ event: 'stop_failed', err }))
+      await this.stopAndLog(0)
       throw error
     }
   }
@@ -203,7 +203,13 @@ export class Broker {
       ...this.deps,
       port,
       diverged: this.diverged,
-      failed: (error) => this.failed('raft_failed', error),
+      failed: (err) => {
+        this.deps.log.error(
+          { event: 'raft_failed', code: err.code, err },
+          'The Raft node of this broker has failed; the broker acknowledges nothing more and must be restarted',
+        )
+        this.failed(err)
+      },
       answer: (registry) => this.answerEarly(asked, registry),
     })
     this.open = services
@@ -292,8 +298,12 @@ export class Broker {
 
   private run(services: BrokerServices): void {
     services.client.otherHost = (address) => replicationHost(services, address)
-    services.store.onFailure((error) => {
-      this.failed('store_failed', error)
+    services.store.onFailure((err) => {
+      this.deps.log.error(
+        { event: 'store_failed', code: err.code, err },
+        'The store could not write or sync the commit log; the broker acknowledges nothing more and must be restarted',
+      )
+      this.failed(err)
     })
     this.config.onChange((keys) => {
       Object.assign(services.store.options, runtimeStoreOptions(this.config.values))
@@ -306,8 +316,7 @@ export class Broker {
     this.housekeep(services)
   }
 
-  private failed(event: string, error: ApogeeError): void {
-    this.deps.log.error({ event, code: error.code, err: error })
+  private failed(error: ApogeeError): void {
     for (const listener of this.failureListeners) listener(error)
   }
 
@@ -331,13 +340,16 @@ export class Broker {
     if (!isRepaired) logTruncation(this.deps.log, truncation, tailPath)
     // A master must not take another send, which would make its log differ from the slave's.
     const isMaster = !isRaft && this.config.values.brokerRole !== 'SLAVE'
-    await this.stop(isMaster ? 0 : TRUNCATE_GRACE_MS).catch((err: unknown) => {
-      this.deps.log.error({ event: 'stop_failed', err })
-    })
+    await this.stopAndLog(isMaster ? 0 : TRUNCATE_GRACE_MS)
     try {
       if (!isRepaired) await truncateDivergedLog(store, this.deps, truncation, tailPath)
     } catch (error) {
-      this.failed('log_not_cut', error as ApogeeError)
+      const err = error as ApogeeError
+      this.deps.log.error(
+        { event: 'log_truncation_failed', code: err.code, err },
+        'The diverged part of the commit log could not be truncated; the broker has stopped',
+      )
+      this.failed(err)
       return
     }
     if (this.restartListeners.length > 0) {
@@ -345,8 +357,22 @@ export class Broker {
       return
     }
     const message =
-      'the log must be brought together with that of a replica: start the broker again'
-    this.failed('restart_needed', new ApogeeError('HA_RESTART_NEEDED', message))
+      'the commit log must be reconciled with that of a replica: start the broker again'
+    const err = new ApogeeError('HA_RESTART_NEEDED', message)
+    this.deps.log.error(
+      { event: 'restart_needed', code: err.code, err },
+      'The broker has stopped to reconcile its commit log with a replica, and must be started again',
+    )
+    this.failed(err)
+  }
+
+  private stopAndLog(graceMs: number): Promise<void> {
+    return this.stop(graceMs).catch((err: unknown) => {
+      this.deps.log.error(
+        { event: 'broker_stop_failed', err },
+        'The broker could not write everything while it stopped; the next start recovers the store',
+      )
+    })
   }
 
   private housekeep(services: BrokerServices): void {

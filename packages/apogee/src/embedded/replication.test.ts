@@ -236,7 +236,7 @@ test('a master that has lost its tail takes it back from its slave before it ser
     cpSync(join(folder, 'aside'), join(folder, 'broker-a'), { recursive: true })
     const { address } = slave!
     await master!.restart()
-    ok(events.includes('tail_settled'))
+    ok(events.includes('ha_tail_recovery_finished'))
     ok(slave!.isRunning)
     await cluster.inSync()
     equal(slave!.address, address)

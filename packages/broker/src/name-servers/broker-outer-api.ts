@@ -129,7 +129,10 @@ export class BrokerOuterApi {
 
   private drop(link: NameServerLink): void {
     const { address } = link
-    this.deps.log.info({ event: 'name_server_dropped', nameServer: address })
+    this.deps.log.info(
+      { event: 'name_server_dropped', nameServer: address },
+      'namesrvAddr no longer leads to this NameServer; the broker unregisters from it',
+    )
     link.unregister(this.unregisterFields(), () => {
       if (!this.list.servers.has(address)) link.disconnect()
     })

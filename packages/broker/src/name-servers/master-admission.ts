@@ -20,9 +20,9 @@ const ANSWER_MS = 1000
 const START_MAX_MS = 5000
 
 const WAITS =
-  'another broker is the master of this name: this one takes no messages while the other lives; stop it, make it a slave, or give it a name of its own'
+  'Another broker is the master of this brokerName, so this broker refuses sends while the other runs; stop this broker, make it a slave, or give it its own brokerName'
 const SUPERSEDED =
-  'another broker is the master of this name: this one takes no messages until it is restarted; stop it, make it a slave, or give it a name of its own'
+  'Another broker is the master of this brokerName, so this broker refuses sends until it is restarted; stop this broker, make it a slave, or give it its own brokerName'
 
 export interface MasterAdmissionDeps extends Pick<RivalSearchDeps, 'client'> {
   env: Pick<Env, 'clock' | 'random'>
@@ -110,7 +110,11 @@ export class MasterAdmission {
       if (!this.fenceIfOutranked(holders)) this.fenceMaster(holders[0].address, 'waiting')
       return
     }
-    if (outer.replacedBy !== null) log.info({ event: 'master_admitted', after: outer.replacedBy })
+    if (outer.replacedBy !== null)
+      log.info(
+        { event: 'master_admitted', after: outer.replacedBy },
+        'No other master holds this brokerName any more; this broker now serves as the master',
+      )
     outer.replacedBy = null
     this.state = 'serving'
     claim.setServing(true)
@@ -163,8 +167,10 @@ export class MasterAdmission {
     void outer.stop()
     if (!isNews) return
     const { brokerName } = this.config.values
-    const fields = { event: 'master_replaced', code: 'BROKER_REPLACED', brokerName, by }
-    log.error(fields, state === 'waiting' ? WAITS : SUPERSEDED)
+    log.error(
+      { event: 'master_replaced', code: 'BROKER_REPLACED', brokerName, by },
+      state === 'waiting' ? WAITS : SUPERSEDED,
+    )
     fenceMaster(by)
   }
 }

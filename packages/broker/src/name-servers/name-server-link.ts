@@ -127,7 +127,7 @@ export class NameServerLink {
     }
     const fields = new Map(registration)
     this.request(RequestCode.UNREGISTER_BROKER, fields, null, UNREGISTER_TIMEOUT_MS, (error) => {
-      if (error !== null) this.logFailure('unregister', error)
+      if (error !== null) this.logUnregisterFailure(error)
       done()
     })
   }
@@ -183,7 +183,10 @@ export class NameServerLink {
     }
     this.holder = null
     if (!this.isRegistered) {
-      this.deps.log.info({ event: 'registered', nameServer: this.address })
+      this.deps.log.info(
+        { event: 'registered', nameServer: this.address },
+        'The broker has registered with a NameServer',
+      )
       this.warnOfLoopback()
     }
     this.isRegistered = true
@@ -199,7 +202,10 @@ export class NameServerLink {
       const table = decodeBody(KVTable, response.body)
       if (isMalformed(table)) {
         const { code, detail } = table
-        this.deps.log.warn({ event: 'order_topics_malformed', code, detail })
+        this.deps.log.warn(
+          { event: 'order_topics_malformed', code, detail },
+          'The list of ordered topics from a NameServer is malformed and is ignored',
+        )
       } else this.deps.ordered(table.table.keys())
     }
     this.run()
@@ -208,14 +214,15 @@ export class NameServerLink {
   /** Asks again soon, because the holder may be dead without the NameServer knowing it yet. */
   private refused(holder: Holder, fields: ExtFields): void {
     if (holder.address !== this.holder?.address) {
-      const text =
-        'another broker has this brokerName and brokerId: `apogee doctor` says what to do'
-      const event = {
-        event: 'not_registered',
-        nameServer: this.address,
-        code: 'BROKER_PLACE_TAKEN',
-      }
-      this.deps.log.warn({ ...event, holder: holder.address }, text)
+      this.deps.log.warn(
+        {
+          event: 'name_server_registration_refused',
+          nameServer: this.address,
+          code: 'BROKER_PLACE_TAKEN',
+          holder: holder.address,
+        },
+        'A NameServer has refused the registration because another broker has this brokerName and brokerId; the broker retries',
+      )
     }
     this.holder = holder
     this.isRegistered = false
@@ -256,16 +263,20 @@ export class NameServerLink {
     const { brokerAddr, log } = this.deps
     const isLoopback = isLoopbackHost(parseAddress(brokerAddr)?.host ?? '')
     if (!isLoopback || this.watched === null || isSameMachine(this.watched)) return
-    const fields = { event: 'loopback_registered', brokerAddr, nameServer: this.address }
-    const text = `clients on other machines are told to connect to ${brokerAddr}, which means their own machine: set brokerIP1 to an address of this machine that they reach`
-    log.warn(fields, text)
+    log.warn(
+      { event: 'loopback_registered', brokerAddr, nameServer: this.address },
+      'The broker has registered a loopback address, which clients on other machines cannot reach; set brokerIP1 to an address that they reach',
+    )
   }
 
   private failed(reason: string, code: string): void {
     const nowMs = this.deps.clock.monotonicMs()
     if (code !== this.logged.code || nowMs - this.logged.atMs >= LOG_AGAIN_MS) {
       this.logged = { code, atMs: nowMs }
-      this.deps.log.warn({ event: 'not_registered', nameServer: this.address, code, reason })
+      this.deps.log.warn(
+        { event: 'name_server_registration_failed', nameServer: this.address, code, reason },
+        'The broker could not register with a NameServer; it retries',
+      )
     }
     this.isRegistered = false
     this.holder = null
@@ -332,15 +343,16 @@ export class NameServerLink {
     })
   }
 
-  private logFailure(what: string, error: ApogeeError): void {
-    const { code, message } = error
-    this.deps.log.warn({
-      event: 'name_server_failed',
-      what,
-      nameServer: this.address,
-      code,
-      message,
-    })
+  private logUnregisterFailure({ code, message }: ApogeeError): void {
+    this.deps.log.warn(
+      {
+        event: 'name_server_unregistration_failed',
+        nameServer: this.address,
+        code,
+        reason: message,
+      },
+      'The broker could not unregister from a NameServer, which drops its routes when the connection closes or times out',
+    )
   }
 }
 

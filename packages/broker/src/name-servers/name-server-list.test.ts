@@ -52,7 +52,7 @@ test('a name that does not resolve at the start is logged once, and used when it
   network.setName('late', ['fd00::1', ONE])
   await cluster.until(() => node.services.outer.registeredCount === 1, 3_000)
   equal(node.services.outer.nameServerCount, 1)
-  deepEqual(warnings, ['name_server_not_resolved'])
+  deepEqual(warnings, ['name_server_lookup_failed'])
 })
 
 test('namesrvAddr changes at runtime, and a NameServer that is dropped forgets the broker', async () => {
@@ -79,7 +79,7 @@ test('a NameServer that returns has the broker within a second, and its absence 
   await cluster.pass(40_000)
   await cluster.startNameServers(ONE)
   await cluster.until(() => node.services.outer.registeredCount === 2, 1_000)
-  deepEqual(warnings, ['not_registered'])
+  deepEqual(warnings, ['name_server_registration_failed'])
 })
 
 test('a broker notices within seconds that the machine of a NameServer has vanished', async () => {

@@ -99,12 +99,15 @@ export class NameServerList {
   }
 
   private report(nameServer: string, entry: Entry, error: Error | null, count: number): void {
-    const tooMany = `the name has more than ${SERVERS_PER_NAME_MAX} addresses, and the others are left out`
+    const tooMany = `the name has more than ${SERVERS_PER_NAME_MAX} addresses, and the others are skipped`
     const reason = error?.message ?? (count > SERVERS_PER_NAME_MAX ? tooMany : '')
     if (reason === entry.problem) return
     entry.problem = reason
     if (reason === '') return
     const code = 'NAMESRV_LOOKUP_FAILED'
-    this.deps.log.warn({ event: 'name_server_not_resolved', nameServer, code, reason })
+    this.deps.log.warn(
+      { event: 'name_server_lookup_failed', nameServer, code, reason },
+      'A host name in namesrvAddr could not be resolved completely; the broker uses the addresses that it knows, and retries',
+    )
   }
 }

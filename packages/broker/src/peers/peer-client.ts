@@ -129,7 +129,10 @@ export class PeerClient {
   }
 
   private unknown(address: string, { message: reason }: Error): void {
-    this.deps.log.debug({ event: 'peer_not_identified', address, reason })
+    this.deps.log.debug(
+      { event: 'peer_identification_failed', address, reason },
+      'Another broker could not be asked for its identity; the next request retries',
+    )
   }
 
   private wrongPeer(connection: Connection, difference: string): ApogeeError {
@@ -138,7 +141,11 @@ export class PeerClient {
   }
 
   private wrong(address: string, difference: string): ApogeeError {
-    this.log.warn('peer_identity_wrong', { code: IDENTITY_WRONG, address, difference })
+    this.log.warn(
+      'peer_identity_wrong',
+      { code: IDENTITY_WRONG, address, difference },
+      'Another broker than the expected one answers at this address; it gets no requests',
+    )
     const message = `another broker than the expected one answers at ${address}: ${difference}`
     return new ApogeeError(IDENTITY_WRONG, message)
   }

@@ -125,7 +125,8 @@ export class TableFile {
     this.ready((isReady) => {
       if (isReady) this.file.save(text, (error) => this.written(text, error))
       else {
-        const reason = 'the log that the table speaks of failed'
+        const reason =
+          'the commit log could not be synced or committed up to the state of this table'
         this.written(text, new ApogeeError('LOG_NOT_DURABLE', reason))
       }
     })
@@ -140,7 +141,10 @@ export class TableFile {
     this.saving = false
     if (error !== null) {
       this.dirty = true
-      this.log.error({ event: 'table_not_saved', table: this.table.name, err: error })
+      this.log.error(
+        { event: 'table_save_failed', table: this.table.name, err: error },
+        'A table could not be saved to config/; the broker retries in 5 s',
+      )
       // Report the error also to those who wait for the next save. It would start at once, and fail as well.
       this.current.push(...this.waiting)
       this.waiting = []

@@ -31,7 +31,7 @@ class Told {
   }
 
   get diverged(): Record<string, unknown> | undefined {
-    return this.errors.find(({ event }) => event === 'log_diverged')
+    return this.errors.find(({ event }) => event === 'diverged_log_truncated')
   }
 }
 

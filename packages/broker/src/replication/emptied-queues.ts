@@ -26,7 +26,10 @@ export function advanceToProgress(owners: ProgressOwners, log: Logger): void {
     try {
       if (offset > 0) owners.store.advanceQueue(topic, queueId, offset)
     } catch (err) {
-      log.error({ event: 'queue_not_advanced', topic, queueId, offset, err })
+      log.error(
+        { event: 'queue_advance_failed', topic, queueId, offset, err },
+        'An empty consume queue could not be advanced to the saved progress; new messages in it may be skipped',
+      )
     }
   }
 }

@@ -70,7 +70,7 @@ test('diverged brokers change nothing, and both say once what each side has and 
       /^HA_DIVERGED_TOO_FAR: .* 2 messages .* 1 message .*resolve-divergence -b broker-a --keep/,
     )
   }
-  deepEqual(errors, ['logs_diverged', 'logs_diverged'])
+  deepEqual(errors, ['ha_logs_diverged', 'ha_logs_diverged'])
   equal(slave.services.store.maxOffset('orders', 0), 2)
   equal(slave.services.topics.select('of-master'), undefined)
   equal(await cluster.offset(slave, 'g', 'orders'), 1)

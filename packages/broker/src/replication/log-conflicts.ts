@@ -86,7 +86,11 @@ export class LogConflicts {
 
   /** The slave with this brokerId follows. */
   agreed(slaveId: number): void {
-    if (this.found.delete(slaveId)) this.deps.log.info({ event: 'divergence_resolved', slaveId })
+    if (this.found.delete(slaveId))
+      this.deps.log.info(
+        { event: 'ha_divergence_resolved', slaveId },
+        'The commit logs of master and slave agree again; replication resumes',
+      )
   }
 
   readonly ofMaster: MasterConflicts = {
@@ -139,8 +143,10 @@ export class LogConflicts {
       return `this broker knows of no divergence with slave ${slaveId} at offset ${from}: run the command again`
     }
     const { clock, log } = this.deps
-    const text = `an operator gives up this broker's side: ${divergenceText(divergence)}`
-    log.warn({ event: 'divergence_side_given_up', ...divergence }, text)
+    log.warn(
+      { event: 'ha_diverged_side_discarded', ...divergence },
+      'An operator has chosen the other side of a divergence; this broker moves its own part of the commit log to diverged/ and restarts in place',
+    )
     clock.after(ANSWER_MS, () => this.truncate(divergence, from, isSlave))
     return null
   }
@@ -197,8 +203,10 @@ export class LogConflicts {
   private restartFor(slaveId: number): boolean {
     const { log, replicaState, store } = this.deps
     if (!this.recoversTail || this.isRestarting) return this.isRestarting
-    const text = "a slave's log continues this one: the master restarts in place to take the rest"
-    log.warn({ event: 'slave_ahead', code: 'HA_MASTER_BEHIND', slaveId }, text)
+    log.warn(
+      { event: 'ha_slave_ahead', code: 'HA_MASTER_BEHIND', slaveId },
+      'A slave has a longer commit log than this master; the master restarts in place for a tail recovery',
+    )
     replicaState.beginTailRecovery({ brokerId: slaveId, isChosen: false })
     this.truncateAndRestart(restartOf(store.replication))
     return true
@@ -217,7 +225,11 @@ export class LogConflicts {
     const before = this.divergences.find((one) => one.slaveId === slaveId)
     this.found.set(slaveId, { divergence, atMs: clock.monotonicMs() })
     if (before?.slave.from === slave.from) return
-    log.error({ event: 'logs_diverged', code: DIVERGED, ...divergence }, this.textOf([divergence]))
+    const reason = this.textOf([divergence])
+    log.error(
+      { event: 'ha_logs_diverged', code: DIVERGED, ...divergence, reason },
+      'The commit logs of master and slave have diverged; replication stops until an operator chooses a side with `apogee broker resolve-divergence`',
+    )
   }
 
   private textOf(divergences: readonly HaDivergence[]): string {

@@ -56,9 +56,10 @@ export class LogUsers {
     void this.askMaster(end)
     // A full device cannot take the records that say so. In a Raft group, this node cannot be elected without them.
     if (user === raft || !store.commitLog.deviceFull || end > this.releasedBelow) return user
-    const text =
-      'the device is full, and the master has renewed or finished the records of the oldest file: it is deleted before this broker has the new records'
-    log.warn({ event: 'log_file_released_by_master', end }, text)
+    log.warn(
+      { event: 'log_file_released_by_master', end },
+      'The disk is full and the master no longer needs the oldest commit log file; this replica deletes it before it has copied the renewed records',
+    )
     return null
   }
 
@@ -87,7 +88,10 @@ export class LogUsers {
     } catch (err) {
       this.releasedBelow = 0
       // The warning `log_file_referenced` tells the operator when the file stays because of this.
-      log.debug({ event: 'log_release_not_asked', master: address, err })
+      log.debug(
+        { event: 'log_release_request_failed', master: address, err },
+        'The master could not be asked to renew the records of the oldest commit log file; this replica retries',
+      )
     }
   }
 }

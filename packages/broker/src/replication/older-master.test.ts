@@ -122,13 +122,13 @@ test('a slave that comes later makes the master restart and take its log', async
   await checkWhole(pair)
 })
 
-test('a master that is killed between the log and the tables completes the take-back at its next start', async () => {
+test('a master that is killed between the log and the tables completes the tail recovery at its next start', async () => {
   const pair = await begin(new ReplicaPair(SEED + 3))
   const { cluster, master } = pair
   await work(pair)
   master.simHost.replaceDisk()
   const info = ({ event }: { event?: string }): void => {
-    if (event === 'tail_settled') master.kill()
+    if (event === 'ha_tail_recovery_finished') master.kill()
   }
   void master
     .boot({ ...cluster.log, info })

@@ -159,10 +159,11 @@ export class TailRecovery {
   private warnOfApache({ slaves }: Survey): void {
     for (const { address, facts } of slaves) {
       if (facts === null || facts.isApogee || facts.end <= this.startEnd) continue
-      const text =
-        "a slave of Apache's has a longer log, which its protocol cannot send: to keep those messages, stop this master and make that slave the master"
       const fields = { slave: address, slaveEnd: facts.end, end: this.startEnd }
-      this.deps.log.error({ event: 'slave_ahead', code: 'HA_MASTER_BEHIND', ...fields }, text)
+      this.deps.log.error(
+        { event: 'ha_apache_slave_ahead', code: 'HA_MASTER_BEHIND', ...fields },
+        'An Apache RocketMQ slave has a longer commit log, which it cannot send to this master; to keep those messages, stop this master and make that slave the master',
+      )
     }
   }
 
@@ -171,9 +172,11 @@ export class TailRecovery {
     const { answer, endMissing, log, outer, store } = this.deps
     const { ahead, known, waitMs } = plan
     const isExpected = endMissing || ahead.size > 0
-    const text = 'slaves may have messages that this master lacks: these are taken back first'
     const slaves = known && [...new Set([...known, ...ahead.keys()])]
-    log[isExpected ? 'warn' : 'info']({ event: 'tail_wanted', slaves, waitMs }, text)
+    log[isExpected ? 'warn' : 'info'](
+      { event: 'ha_tail_recovery_started', slaves, waitMs },
+      'Slaves may have messages that this master lacks; the master waits for them and copies those messages before it serves',
+    )
     const done = await answer(recoveryHandlers(this.config))
     await store.setReplica(true)
     const search = this.lostTail(plan)
@@ -186,11 +189,16 @@ export class TailRecovery {
     if (report instanceof Error) throw haPortFailure(this.config.values, report)
     const { taken, missing } = report
     await store.setReplica(false)
-    if (missing.length === 0) log.info({ event: 'tail_settled', taken })
+    if (missing.length === 0)
+      log.info(
+        { event: 'ha_tail_recovery_finished', taken },
+        'Tail recovery has compared the commit log with the slaves, and copied what this master lacked',
+      )
     else {
-      const risk =
-        'not all slaves answered: if one has more messages and this master takes sends first, an operator must choose a side'
-      log[isExpected ? 'error' : 'warn']({ event: 'tail_settled', taken, missing }, risk)
+      log[isExpected ? 'error' : 'warn'](
+        { event: 'ha_tail_recovery_incomplete', taken, missing },
+        'Tail recovery has ended without an answer from some slaves; if one of them has more messages and this master takes sends first, the commit logs diverge',
+      )
     }
     return missing
   }
@@ -268,16 +276,18 @@ export class TailRecovery {
           standing,
           this.loaded,
         )
-        if (isMerged) log.info({ event: 'tables_taken_back', brokerId, standing })
+        if (isMerged)
+          log.info(
+            { event: 'ha_tables_recovered', brokerId, standing },
+            'The master has merged the topics, groups and offsets of a slave into its own',
+          )
         break
       } catch (err) {
         if (clock.monotonicMs() >= endMs || source.addresses.length === 0) {
-          const text =
-            "the slave's tables could not be copied: topics and offsets may be older than the log"
           const level = standing === 'equal' ? 'warn' : 'error'
           log[level](
-            { event: 'tables_not_taken_back', code: 'HA_TABLES_NOT_TAKEN', brokerId, err },
-            text,
+            { event: 'ha_table_recovery_failed', code: 'HA_TABLES_NOT_TAKEN', brokerId, err },
+            'The master could not copy the tables of its slave; its topics, groups and offsets may be older than its commit log',
           )
           break
         }
@@ -347,7 +357,7 @@ function recoveryHandlers({ values }: BrokerConfig): HandlerRegistry {
     ['brokerId', String(values.brokerId)],
   ])
   const body = encodeBody(KVTable, { table })
-  const text = `broker ${values.brokerName} takes back messages from its slaves: try again in a moment`
+  const text = `broker ${values.brokerName} recovers messages from its slaves: try again in a moment`
   const answers = Object.values(RequestCode).map((code): Handler => {
     const isRuntimeInfo = code === RequestCode.GET_BROKER_RUNTIME_INFO
     const answer = isRuntimeInfo ? success(body) : refuse(ResponseCode.SERVICE_NOT_AVAILABLE, text)

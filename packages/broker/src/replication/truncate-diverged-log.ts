@@ -52,12 +52,16 @@ export function logTruncation(log: Logger, truncation: LogTruncation, keep: stri
   const fields = { at, end, bytes: end - at }
   if (keeps === 'nothing') {
     if (!truncation.isReseed) return
-    const text = 'the next part of the log has expired at the master: this broker reseeds from it'
-    log.warn({ event: 'log_reseed', ...fields }, text)
+    log.warn(
+      { event: 'log_reseed', ...fields },
+      'The next part of the commit log has expired at the master; this broker discards its commit log and copies that of the master',
+    )
     return
   }
-  const text = 'the log is not as the other broker has it: it is cut there, what was behind is kept'
-  log.error({ event: 'log_diverged', ...fields, keep }, text)
+  log.error(
+    { event: 'diverged_log_truncated', ...fields, keep },
+    'The commit log has diverged from that of another replica; this broker truncates it, and saves the removed part in diverged/',
+  )
 }
 
 const folderOf = (root: string): string => `${root}/diverged`
@@ -83,7 +87,10 @@ function pruneDivergedTails(
     file.close()
     if (path === keep || (place < DIVERGED_FILES_MAX && bytes <= DIVERGED_BYTES_MAX)) continue
     disk.remove(path)
-    log.warn({ event: 'diverged_tail_removed', path }, 'older than what else was cut off this log')
+    log.warn(
+      { event: 'diverged_tail_removed', path },
+      'The folder diverged/ is over its limit; an old truncated part of the commit log was deleted',
+    )
   }
 }
 
@@ -108,7 +115,7 @@ export async function truncateDivergedLog(
     if (truncation.keeps === undefined) pruneDivergedTails(store.options.root, deps, keep)
   } catch (cause) {
     const reason = (cause as Error).message
-    const message = `the log could not be cut to what the other broker has: ${reason}`
+    const message = `the commit log could not be truncated to the part that the other broker has: ${reason}`
     throw new ApogeeError('HA_LOG_NOT_CUT', message, { cause })
   }
 }

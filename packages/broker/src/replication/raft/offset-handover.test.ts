@@ -112,7 +112,7 @@ test('the log names each master once that takes offsets, however often consumers
   deepEqual(
     bench.logged,
     ['n1', 'n2'].map((master) =>
-      JSON.stringify({ event: 'offsets_flowed_back', master: `${master}:10911`, count: 1 }),
+      JSON.stringify({ event: 'raft_offsets_handed_over', master: `${master}:10911`, count: 1 }),
     ),
   )
 })

@@ -85,7 +85,10 @@ export class OffsetHandover {
         if (count > 0) this.log(address, count)
       } catch (error) {
         // The master is gone or does not answer. It, or the next one, is asked again.
-        this.deps.log.debug({ event: 'offsets_not_handed_over', master: address, err: error })
+        this.deps.log.debug(
+          { event: 'raft_offset_handover_failed', master: address, err: error },
+          'Consumer offsets that were committed to this follower could not be sent to the leader; the follower retries',
+        )
       }
       this.isReporting = false
     }
@@ -93,11 +96,10 @@ export class OffsetHandover {
   }
 
   private log(master: string, count: number): void {
-    this.deps.log[this.hasLogged ? 'debug' : 'info']({
-      event: 'offsets_flowed_back',
-      master,
-      count,
-    })
+    this.deps.log[this.hasLogged ? 'debug' : 'info'](
+      { event: 'raft_offsets_handed_over', master, count },
+      'The leader has accepted consumer offsets that were committed to this follower',
+    )
     this.hasLogged = true
   }
 

@@ -179,7 +179,10 @@ export class OffsetQuorum implements OffsetReplicas {
       )
       return TRANSIENT.has(response.code) ? null : response
     } catch (err) {
-      log.debug({ event: 'offset_not_forwarded', master: address, err })
+      log.debug(
+        { event: 'raft_offset_forward_failed', master: address, err },
+        'A request for a consumer offset could not be forwarded to the leader; the follower retries until the request times out',
+      )
       return null
     }
   }

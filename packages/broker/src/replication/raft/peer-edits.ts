@@ -41,7 +41,7 @@ export class PeerEdits {
     const commands = commandsOf(brokerName, node.edits.open(), this.isFollower)
     if (commands.length === 0) return null
     const members = Object.keys(node.membership.addresses ?? {}).join(', ')
-    const message = `dLegerPeers of ${dLegerSelfId} was edited, but the members of the group are still ${members}. Undo the edit, or run ${commands.join(' and ')} while most of these members run`
+    const message = `dLegerPeers of ${dLegerSelfId} was edited, but the members of the Raft group are still ${members}. Undo the edit, or run ${commands.join(' and ')} while most of these members run`
     return { code: 'RAFT_PEERS_EDITED', message }
   }
 
@@ -52,13 +52,20 @@ export class PeerEdits {
     if (node.isLeading && node.term !== this.grownInTerm && Object.keys(added).length > 0) {
       this.grownInTerm = node.term
       const { addresses, goal = addresses } = node.membership
-      log.info({ event: 'raft_members_added', added }, 'dLegerPeers names new brokers: they join')
+      log.info(
+        { event: 'raft_members_added', added },
+        'dLegerPeers names new members; the leader adds them to the Raft group as learners',
+      )
       node.reconfigure({ ...goal, ...added })
     }
     const { code, message = '' } = this.problem ?? {}
     if (message === this.logged) return
     this.logged = message
-    if (message !== '') log.error({ event: 'raft_peers_edited', code }, message)
+    if (message !== '')
+      log.error(
+        { event: 'raft_peers_edited', code, reason: message },
+        'dLegerPeers was edited, but the members of the Raft group stay as they are until an operator runs add-member or remove-member',
+      )
   }
 
   private get isFollower(): boolean {

@@ -109,7 +109,11 @@ export class RaftMember {
     config.onChange((keys) => {
       if (!keys.includes('preferredLeaderId')) return
       const problem = raftConfigProblem(values)
-      if (problem !== null) log.warn({ event: 'raft_preference_unclear', ...problem })
+      if (problem !== null)
+        log.warn(
+          { event: 'raft_preferred_leader_unknown', ...problem },
+          'preferredLeaderId names a broker that is not in dLegerPeers; that id is ignored',
+        )
       this.node.prefer(preferredLeaders(values.preferredLeaderId))
     })
   }
@@ -264,11 +268,13 @@ export class RaftMember {
     const { keepConfig, log } = this.deps
     this.bootstraps = false
     const changes = new Map([['dLegerBootstrap', 'false']])
-    const reason = keepConfig === undefined ? 'there is no file' : await keepConfig(changes)
+    const reason =
+      keepConfig === undefined ? 'the broker has no configuration file' : await keepConfig(changes)
     if (reason === null) return
-    const text =
-      'the group exists: remove dLegerBootstrap from the configuration, or brokers that lose their disks can found an empty group while the others are away'
-    log.warn({ event: 'raft_bootstrap_left_on', reason }, text)
+    log.warn(
+      { event: 'raft_bootstrap_left_on', reason },
+      'dLegerBootstrap could not be turned off in the configuration file; remove it, or members that lose their disks can found an empty Raft group',
+    )
   }
 
   /** Discards the log. The consumer offsets go with it, because no snapshot names those that were deleted meanwhile. */
@@ -328,11 +334,11 @@ function nodeOptions(
 
 const NO_LEADER = {
   code: 'RAFT_NO_LEADER',
-  message: 'the group has no leader, or this node does not hear it',
+  message: 'the Raft group has no leader, or this member cannot reach it',
 }
 
 const NOT_MEMBER = {
   code: 'RAFT_NOT_MEMBER',
   message:
-    'the group does not have this broker as a member: add it with `apogee broker add-member`, or stop it',
+    'this broker is not a member of the Raft group: add it with `apogee broker add-member`, or stop it',
 }

@@ -156,5 +156,5 @@ test('members that the configuration file does not take are named in the log', a
   await new Promise((resolve) => setImmediate(resolve))
   equal(config.values.dLegerPeers, after)
   const reason = 'read-only file system'
-  deepEqual(warnings, [{ event: 'raft_members_not_saved', dLegerPeers: after, reason }])
+  deepEqual(warnings, [{ event: 'raft_members_save_failed', dLegerPeers: after, reason }])
 })

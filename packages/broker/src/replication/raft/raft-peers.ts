@@ -75,9 +75,11 @@ export class RaftPeers {
     if (saveConfig === undefined) return
     const reason = await saveConfig(changes)
     if (reason === null) return edits?.written(peers)
-    const text = 'the configuration file names other members than the group has: change it by hand'
     const dLegerPeers = changes.get('dLegerPeers')
-    this.deps.log.warn({ event: 'raft_members_not_saved', dLegerPeers, reason }, text)
+    this.deps.log.warn(
+      { event: 'raft_members_save_failed', dLegerPeers, reason },
+      'The new members of the Raft group could not be saved to the configuration file; update dLegerPeers by hand',
+    )
   }
 
   /**

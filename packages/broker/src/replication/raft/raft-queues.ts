@@ -77,7 +77,10 @@ export class RaftQueues implements ReplicatedTable {
       try {
         for (const queueId of store.queuesOf(topic)) yield [topic, queueId]
       } catch (err) {
-        this.logger.error({ event: 'consume_queue_unreadable', topic, err })
+        this.logger.error(
+          { event: 'raft_snapshot_queues_failed', topic, err },
+          'The consume queues of a topic could not be listed; the snapshot lacks their offsets',
+        )
       }
     }
   }
@@ -93,7 +96,10 @@ export class RaftQueues implements ReplicatedTable {
       try {
         store.advanceQueue(topic, queueId, offset, end)
       } catch (err) {
-        this.logger.error({ event: 'queue_not_advanced', topic, queueId, offset, err })
+        this.logger.error(
+          { event: 'queue_advance_failed', topic, queueId, offset, err },
+          'A consume queue could not be advanced to the offset in the snapshot; its offsets may differ from those of the leader',
+        )
       }
     }
   }

@@ -34,9 +34,6 @@ const RECORD_FILE_SHARE = 1 / 4
 const RECORD_OVERHEAD = 256
 const BODY_BYTES_MAX = 16 << 20
 
-const TOO_LARGE =
-  'this table is too large for the members that run an earlier version: upgrade them before one of them becomes the master'
-
 /** The tables in memory that the group replicates. */
 interface Memory extends Omit<TopicRemoval, 'store'> {
   config: BrokerConfig
@@ -186,7 +183,11 @@ export class RaftTables {
       hasLegacyMember: () => this.deps!.hasLegacyMember(),
       writeLegacy: (kind, json) => {
         if (this.fits(Buffer.byteLength(json))) this.writeChange(kind, json)
-        else this.log.error({ event: 'group_table_too_large', kind }, TOO_LARGE)
+        else
+          this.log.error(
+            { event: 'raft_table_too_large', kind },
+            'A table is too large to replicate to members that run an earlier version; upgrade them before one of them becomes the leader',
+          )
       },
       bytesMax: () => Math.min(RECORD_BYTES_MAX, replication.fileSize * RECORD_FILE_SHARE),
       end: () => replication.appended,
@@ -229,7 +230,10 @@ export class RaftTables {
     this.isInSnapshot = false
     for (const table of this.tables) table.lead?.()
     this.snapshots!.run()
-    this.log.debug({ event: 'group_tables_led', topics: topics.size, groups: groups.size })
+    this.log.debug(
+      { event: 'raft_tables_term_started', topics: topics.size, groups: groups.size },
+      'This member is the leader, and writes a snapshot of its tables to begin the term',
+    )
     this.scheduleProgress()
   }
 
@@ -311,7 +315,10 @@ export class RaftTables {
         await this.deps.save()
       } catch (error) {
         this.unsavedFrom = this.savingFrom
-        this.log.warn({ event: 'group_tables_not_saved', err: error })
+        this.log.warn(
+          { event: 'raft_tables_save_failed', err: error },
+          'The replicated tables could not be saved to config/; their changes stay in the commit log, and the member retries',
+        )
       }
       this.savingFrom = Number.POSITIVE_INFINITY
     }
@@ -339,7 +346,10 @@ export class RaftTables {
     if (isWritten) this.snapshots!.appended(body.length)
     else {
       this.snapshots!.failed()
-      this.log.error({ event: 'group_change_not_written', kind })
+      this.log.error(
+        { event: 'raft_table_append_failed', kind },
+        'A change of a replicated table could not be appended to the commit log; the other members do not have it yet',
+      )
     }
     return isWritten
   }
@@ -354,7 +364,10 @@ export class RaftTables {
       const { waiting } = this
       while (waiting.length > 0 && waiting[0]!.end <= end) waiting.shift()!.done(true)
     } catch (error) {
-      this.log.error({ event: 'group_change_not_applied', kind: name, err: error })
+      this.log.error(
+        { event: 'raft_table_apply_failed', kind: name, err: error },
+        'A committed change of a replicated table could not be applied and is skipped; the table may differ from that of the leader until the next snapshot',
+      )
     } finally {
       this.isApplying = false
     }

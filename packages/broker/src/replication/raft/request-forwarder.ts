@@ -66,8 +66,6 @@ export const forwarderDefaults: ForwarderLimits = {
 /** Interval at which waiting requests are tried again. */
 const RETRY_MS = 10
 
-const FORWARDING = 'clients that do not know the master yet send to this broker, which passes it on'
-
 const NOT_KNOWN = refuse(
   ResponseCode.SERVICE_NOT_AVAILABLE,
   'the master has not answered: whether it has done what was asked is not known',
@@ -302,7 +300,10 @@ export class RequestForwarder {
     const { log, member } = this.deps
     if (master !== this.loggedMaster) {
       this.loggedMaster = master
-      log.info({ event: 'raft_requests_forwarded', master }, FORWARDING)
+      log.info(
+        { event: 'raft_requests_forwarded', master },
+        'Clients with an outdated route send to this follower; it forwards their requests to the leader',
+      )
     }
     this.sent.add(one)
     member.forwardedRequests++

@@ -119,7 +119,10 @@ export class RoleChanges {
     try {
       await recoverTopics({ ...services, log })
     } catch (error) {
-      log.error({ event: 'topics_not_recovered', err: error })
+      log.error(
+        { event: 'topic_recovery_failed', err: error },
+        'Topics that have messages but no configuration could not be recreated; the new leader does not serve them',
+      )
     }
     const isOver = (): boolean =>
       this.isStopped || this.role !== 'leader' || member.node.term !== term
@@ -172,9 +175,10 @@ export class RoleChanges {
   private leave(): void {
     if (!this.isRegistered) return
     this.isRegistered = false
-    const text =
-      'the group does not have this broker as a member: stop it, or add it with `apogee broker add-member`'
-    this.deps.log.warn({ event: 'raft_left', code: 'RAFT_LEFT' }, text)
+    this.deps.log.warn(
+      { event: 'raft_left', code: 'RAFT_LEFT' },
+      'This broker is no longer a member of its Raft group and unregisters; stop it, or add it with `apogee broker add-member`',
+    )
     void this.deps.services.outer.stop()
   }
 }

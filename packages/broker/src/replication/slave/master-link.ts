@@ -199,7 +199,10 @@ export class MasterLink {
 
   private onIdentifyFailed(masterAddr: string, reason: string): void {
     if (this.asking !== masterAddr || this.isStopped) return
-    this.deps.log.debug({ event: 'master_not_identified', masterAddr, reason })
+    this.deps.log.debug(
+      { event: 'ha_master_identification_failed', masterAddr, reason },
+      'The master could not be asked for its replication protocol; the slave retries',
+    )
     this.timer = this.deps.clock.after(ASK_AGAIN_MS, () => {
       this.asking = ''
       this.reconcileTarget()
@@ -213,7 +216,10 @@ export class MasterLink {
     if (problem === this.current) return
     this.current = problem
     if (problem === null) return
-    const text = targetProblems[problem]
-    this.deps.log.error({ event: 'replication_not_possible', code: problem }, text)
+    const reason = targetProblems[problem]
+    this.deps.log.error(
+      { event: 'ha_master_unusable', code: problem, reason },
+      'This slave cannot replicate from its master, and waits until the cause is removed',
+    )
   }
 }

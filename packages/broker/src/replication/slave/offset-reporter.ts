@@ -85,7 +85,10 @@ export class OffsetReporter {
     const isLate = clock.monotonicMs() - sinceMs >= GROUP_WAIT_MS
     if (response.code === ResponseCode.TOPIC_NOT_EXIST || isLate) {
       const { code: answer, remark } = response
-      log.warn({ event: 'offset_not_taken', group, topic, queueId, commitOffset, answer, remark })
+      log.warn(
+        { event: 'replica_offset_dropped', group, topic, queueId, commitOffset, answer, remark },
+        'The master has refused a consumer offset that was committed to this replica; the offset is dropped, so the group may get messages again',
+      )
       committed.remove(one)
     }
     return false
@@ -117,6 +120,9 @@ export class OffsetReporter {
       TIMEOUT_MS,
     )
     if (response.code === ResponseCode.SUCCESS) return
-    this.deps.log.warn({ event: 'group_not_made', group, remark: response.remark })
+    this.deps.log.warn(
+      { event: 'group_creation_at_master_failed', group, remark: response.remark },
+      'A consumer group that only this replica knows could not be created on the master; its offsets wait here for two minutes',
+    )
   }
 }

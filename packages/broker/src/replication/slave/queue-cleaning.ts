@@ -88,9 +88,15 @@ export class QueueCleaning {
     const { log, store } = this.deps
     try {
       store.deleteTopic(topic, logEnd)
-      log.info({ event: 'deleted_topic_cleaned', topic })
+      log.info(
+        { event: 'deleted_topic_cleaned', topic },
+        'The remaining queues of a deleted topic were removed',
+      )
     } catch (error) {
-      log.warn({ event: 'deleted_topic_not_cleaned', topic, err: error })
+      log.warn(
+        { event: 'deleted_topic_cleanup_failed', topic, err: error },
+        'The remaining queues of a deleted topic could not be removed',
+      )
     }
   }
 

@@ -99,7 +99,10 @@ export class SlaveService {
       await this.deps.recoverTopics()
     } catch (error) {
       // The messages of these topics stay unreadable until the master is back, or until the next start.
-      this.deps.log.error({ event: 'topics_not_recovered', err: error })
+      this.deps.log.error(
+        { event: 'topic_recovery_failed', err: error },
+        'Topics that have messages but no configuration could not be recreated; the slave serves them when its master is back',
+      )
     }
   }
 

@@ -230,7 +230,10 @@ export class SlaveSynchronize {
     for (const one of settled) committed.remove(one)
     const reported = await sync.reporter.report(tables.address, higher)
     if (reported.length > 0)
-      this.deps.log.info({ event: 'offsets_flowed_back', count: reported.length })
+      this.deps.log.info(
+        { event: 'ha_offsets_handed_over', count: reported.length },
+        'The master has accepted consumer offsets that were committed to this slave',
+      )
     if (session.isOver) return
     tables.busy(() => {
       // Include what clients committed during the requests.
@@ -250,8 +253,16 @@ export class SlaveSynchronize {
   /** Logs each new reason only once, because a master that is away is asked every second. */
   private report({ address: master }: MasterSession, failure: string): void {
     if (failure === this.failure) return
-    if (failure === '') this.deps.log.info({ event: 'metadata_followed', master })
-    else this.deps.log.warn({ event: 'metadata_not_followed', master, reason: failure })
+    if (failure === '')
+      this.deps.log.info(
+        { event: 'ha_table_sync_resumed', master },
+        'The slave copies topics, groups and offsets from its master again',
+      )
+    else
+      this.deps.log.warn(
+        { event: 'ha_table_sync_failed', master, reason: failure },
+        'The slave could not copy topics, groups or offsets from its master; it retries',
+      )
     this.failure = failure
   }
 }

@@ -91,8 +91,12 @@ test('a slave keeps what its master has lost, says so, and has it as the next ma
   await cluster.until(() => offsetAt(slave, 'h') === 1)
   await cluster.pass(2500)
   deepEqual(
-    events.filter((event) => event.startsWith('slave_keeps')),
-    ['slave_keeps topics', 'slave_keeps groups', 'slave_keeps offsets'],
+    events.filter((event) => event.startsWith('ha_slave_only_entries')),
+    [
+      'ha_slave_only_entries topics',
+      'ha_slave_only_entries groups',
+      'ha_slave_only_entries offsets',
+    ],
   )
   master.kill()
   await slave.stop()

@@ -169,8 +169,8 @@ export class TableCopy {
     if (!isNews) return
     const { address: master } = this.session
     this.deps.log.warn(
-      { event: 'slave_keeps', table, count: names.length, names: named, master },
-      `the master lacks these ${table} but has not recorded their deletion, so this slave keeps them: create them on the master, or delete them there`,
+      { event: 'ha_slave_only_entries', table, count: names.length, names: named, master },
+      'The slave has topics, groups or offsets that its master lacks and has not recorded as deleted; the slave keeps them',
     )
   }
 
@@ -210,7 +210,11 @@ export class TableCopy {
     modes.forget(names)
     this.tables.forgetModes()
     for (const topic of removed) stats.topicDeleted(topic)
-    if (removed.length > 0) log.info({ event: 'topics_deleted', topics: removed, end })
+    if (removed.length > 0)
+      log.info(
+        { event: 'ha_topics_deleted', topics: removed, end },
+        'The slave has deleted topics that were deleted on its master',
+      )
   }
 
   private offsetsRemoved(): void {

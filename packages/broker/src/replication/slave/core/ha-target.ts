@@ -36,7 +36,7 @@ export type TargetProblem =
 /** Explains each problem to an operator. */
 export const targetProblems: Readonly<Record<TargetProblem, string>> = {
   HA_PROTOCOL_UNKNOWN:
-    'no NameServer names the master, so it cannot be asked what it speaks: set haPeerProtocol',
+    'no NameServer names the master, so it cannot be asked for its replication protocol: set haPeerProtocol',
   HA_SECRET_NEEDS_APOGEE:
     "the master is Apache's, which cannot prove that it knows haSharedSecret; haPeerProtocol=apache follows it without",
   HA_FILE_SIZE_DIFFERS:
