@@ -3,7 +3,7 @@ export const raftKeys = {
   enableDLegerCommitLog: {
     type: 'bool',
     default: false,
-    help: 'The broker is one of a Raft group, which elects its master by itself. brokerRole and brokerId follow from that, and every message is synced on a majority before it is acknowledged, whatever flushDiskType says.',
+    help: 'The broker is a member of a Raft group, which elects its leader by itself. brokerRole and brokerId follow from that, and every message is synced on a quorum before it is acknowledged, whatever flushDiskType says.',
   },
   dLegerGroup: {
     type: 'string',
@@ -18,7 +18,7 @@ export const raftKeys = {
   dLegerBootstrap: {
     type: 'bool',
     default: false,
-    help: 'The Raft group is new, and may begin when only a majority of dLegerPeers runs. Without this key it begins when all of them run. The key has no effect while another member can be reached that has data or does not agree, and the broker turns it off in its file once the group exists.',
+    help: 'The Raft group is new, and may begin when only a quorum of dLegerPeers runs. Without this key it begins when all of them run. The key has no effect while another member can be reached that has data or does not agree, and the broker turns it off in its file once the Raft group exists.',
   },
   dLegerSelfId: {
     type: 'string',

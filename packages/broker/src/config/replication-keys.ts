@@ -147,7 +147,7 @@ export const replicationKeys = {
     default: 30_000,
     unit: 'ms',
     own: true,
-    help: 'A starting master takes back messages that only its slaves have. Before it serves, it waits this long for a slave that is known to have more, and after a power cut for all its slaves. With 0 it does not ask them.',
+    help: 'A starting master copies the messages that only its slaves have (tail recovery). Before it serves, it waits this long for a slave that is known to have more, and after a power cut for all its slaves. With 0 it does not ask them.',
   },
   haMetadataIntervalMs: {
     type: 'int',
