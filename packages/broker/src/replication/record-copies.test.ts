@@ -1,5 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { testSeed } from '@apogee/base/testing'
 import { ResponseCode } from '@apogee/protocol'
 import type { Response } from '@apogee/remoting'
 import { BrokerConfig } from '../config/broker-config.ts'
@@ -14,7 +15,7 @@ import { ReplicaPair } from './testing/replica-pair.ts'
 /** From the magic number of a record to its body. */
 const MAGIC_BEFORE = 84
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 71_000)
+const SEED = testSeed(71_000)
 
 /** Changes a byte of the record with the body `text`, `before` its body, in the log of a broker that is down. */
 function damage({ world }: ClusterWorld, node: BrokerNode, text: string, before = 0): void {

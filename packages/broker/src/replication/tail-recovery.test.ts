@@ -1,13 +1,14 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Logger } from '@apogee/base'
+import { testSeed } from '@apogee/base/testing'
 import { ResponseCode } from '@apogee/protocol'
 import { textsOf } from '../testing/requests.ts'
 import { MASTER_HOST, ReplicaPair, SLAVE_HOST } from './testing/replica-pair.ts'
 
 // The master's machine loses power, and its log comes back without its end. The slave holds it.
 
-const SEED = Number(process.env['APOGEE_SEED'] ?? 70_001)
+const SEED = testSeed(70_001)
 
 interface Happened {
   events: Map<string, Record<string, unknown>>

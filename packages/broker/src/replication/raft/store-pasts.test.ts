@@ -1,13 +1,13 @@
-// Brokers run as a Raft group, in part or alone, in any order. APOGEE_SEED: the first seed; APOGEE_PAST_SEEDS: how many.
+// Brokers run as a Raft group, in part or alone, in any order.
 import { ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { seeds } from '@apogee/base/testing'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
 import { isLeader } from './testing/raft-brokers.ts'
 import { MASTER, Stores } from './testing/stores.ts'
 
-const FIRST_SEED = Number(process.env['APOGEE_SEED'] ?? 1)
-const SEEDS = Number(process.env['APOGEE_PAST_SEEDS'] ?? 4)
+const SEEDS = seeds({ quick: 4, long: 40 })
 const LEADER_MS = 4000
 const SETTLE_MS = 10_000
 
@@ -118,11 +118,7 @@ class Pasts {
 }
 
 test('brokers of a group neither mix nor lose messages, whatever past their stores have', async () => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-    try {
-      await new Pasts(seed).run()
-    } catch (error) {
-      throw new Error(`APOGEE_SEED=${seed}: ${(error as Error).message}`, { cause: error })
-    }
-  }
+  await SEEDS.each(async (seed) => {
+    await new Pasts(seed).run()
+  })
 })
