@@ -263,7 +263,12 @@ export const consumeScenarios: readonly Scenario[] = [
   { name: 'broadcast reaches every consumer', run: broadcast },
   { name: 'two consumers of a group share the queues', run: shared },
   { name: 'a group continues where it stopped', run: continues },
-  { name: 'the lite pull consumer seeks, polls and commits', run: litePull },
+  {
+    name: 'the lite pull consumer seeks, polls and commits',
+    run: litePull,
+    apacheFault:
+      "a seek of Apache's lite pull consumer can close the connection that its other queues use",
+  },
   { name: 'the pull consumer sees every status', run: defaultPull },
   { name: 'messages are found by key, unique id and offset id', run: lookup },
   { name: 'offsets are found by time', run: timeSearch },

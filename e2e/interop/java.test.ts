@@ -4,6 +4,7 @@ import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startJavaClient } from '../harness/java-client.ts'
 import { temporaryFolder } from '../harness/processes.ts'
+import { withSecondTry } from '../harness/second-try.ts'
 import { endTarget, startTarget } from '../harness/start-target.ts'
 import { chosenTarget, type Target } from '../harness/target.ts'
 import { consumeScenarios } from './consume-scenarios.ts'
@@ -39,9 +40,11 @@ describe(`Java clients with ${chosenTarget()}`, () => {
         await client.stop()
       })
       for (const scenario of [...sendScenarios, ...consumeScenarios, ...transactionScenarios]) {
-        test(scenario.name, { timeout: 90_000 }, async () => {
-          const topic = `Java${number}Topic${++counter}`
-          await scenario.run({ client, target, topic, unique: () => ++counter })
+        test(scenario.name, { timeout: 90_000 }, async (t) => {
+          await withSecondTry(t, scenario.apacheFault, async () => {
+            const topic = `Java${number}Topic${++counter}`
+            await scenario.run({ client, target, topic, unique: () => ++counter })
+          })
         })
       }
     })

@@ -11,5 +11,7 @@ export interface ScenarioContext {
 
 export interface Scenario {
   name: string
+  /** Why the scenario can fail with Apache's servers too. Only a scenario with such a reason gets a second try. */
+  apacheFault?: string
   run(context: ScenarioContext): Promise<void>
 }

@@ -1,10 +1,7 @@
 // Tests Apogee's client with the servers that INTEROP_TARGET names. Both products pass the same scenarios.
-//
-// With Apache's servers, a scenario that fails is run once more, and the first error is printed: these servers have races
-// and delays of their own, which Apogee cannot mend. With Apogee, the first failure counts.
 import { after, before, describe, test } from 'node:test'
-import { inspect } from 'node:util'
 import { temporaryFolder } from '../../harness/processes.ts'
+import { withSecondTry } from '../../harness/second-try.ts'
 import { endTarget, startTarget } from '../../harness/start-target.ts'
 import { chosenTarget, type Target } from '../../harness/target.ts'
 import { broadcasting } from './broadcasting.ts'
@@ -62,14 +59,8 @@ describe(`behaviour of the client with ${chosenTarget()}`, { concurrency: 4 }, (
   for (const [index, behaviour] of behaviours.entries()) {
     const name = `Behaviour${index}`
     test(behaviour.name, { timeout: 180_000 }, async (t) => {
-      if (chosenTarget() === 'apache') {
-        try {
-          return await play(behaviour, `${name}First`)
-        } catch (error) {
-          t.diagnostic(`Apache's servers, first try: ${inspect(error)}`)
-        }
-      }
-      await play(behaviour, name)
+      const fault = chosenTarget() === 'apache' ? behaviour.apacheFault : undefined
+      await withSecondTry(t, fault, (isSecond) => play(behaviour, isSecond ? `${name}Again` : name))
     })
   }
 

@@ -216,5 +216,10 @@ export const popped: readonly Behaviour[] = [
   { name: 'POP: messages() hands out messages one by one', run: iterated },
   { name: 'POP: runOrdered keeps the order of a queue, also when a handler fails', run: ordered },
   { name: 'POP: a member that closes gives back what it has not handled', run: givenBack },
-  { name: 'a simple consumer receives, extends and acknowledges messages', run: received },
+  {
+    name: 'a simple consumer receives, extends and acknowledges messages',
+    run: received,
+    apacheFault:
+      "Apache's broker needs up to 15 s to bring a message back when its revive queues are idle",
+  },
 ]

@@ -7,6 +7,8 @@ import type { Target } from '../../harness/target.ts'
 /** One behaviour of the client that users rely on, with either product. */
 export interface Behaviour {
   readonly name: string
+  /** Why Apache's servers can fail the scenario. It then gets a second try with them, but never with Apogee's. */
+  readonly apacheFault?: string
   run(context: BehaviourContext): Promise<void>
 }
 
