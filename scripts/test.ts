@@ -1,6 +1,7 @@
 // `npm test` runs every test that needs only npm and does not take long. `npm run test:seeds` (here `--seeds`) runs the
 // long form of those that have one, and the tests in e2e/seeds; `-- --simulated` runs only those of simulated clusters,
-// and `-- --others` only the rest.
+// and `-- --others` only the rest. `npm run coverage` (here `--coverage`) is `npm test` with a report of the lines that
+// ran, which it also writes to coverage/lcov.info.
 //
 // Starting Node and loading the product takes longer than most test files. So the files of a package share a process, in
 // which each file is a suite. The compiled code is cached for the next run.
@@ -53,9 +54,24 @@ function longTests(): string[] {
   return [...globSync(QUICK_PATTERNS).filter(hasLongForm), ...globSync(LONG_PATTERN)].sort()
 }
 
+/** Returns the flags that make Node report the coverage of the product's source. There is no threshold. */
+function coverageFlags(): string[] {
+  mkdirSync('coverage', { recursive: true })
+  return [
+    '--experimental-test-coverage',
+    '--test-coverage-include=packages/*/src/**/*.ts',
+    '--test-coverage-exclude=**/{*.test,*.fixture,test-*}.ts',
+    '--test-coverage-exclude=**/{simulator,testing}/**',
+    '--test-reporter-destination=stdout',
+    '--test-reporter=lcov',
+    '--test-reporter-destination=coverage/lcov.info',
+  ]
+}
+
 const args = process.argv.slice(2)
 const isLong = args[0] === '--seeds'
-const patterns = (isLong ? args.slice(1) : args).filter((one) => !one.startsWith('--'))
+const hasCoverage = args.includes('--coverage')
+const patterns = args.filter((one) => !one.startsWith('--'))
 const isMeant = (file: string): boolean =>
   !args.includes(SIMULATED.has(file) ? '--others' : '--simulated')
 const all = isLong ? longTests().filter(isMeant) : globSync(QUICK_PATTERNS)
@@ -63,11 +79,16 @@ const files = patterns.length > 0 ? globSync(patterns) : all
 if (files.length === 0) throw new Error(`no test file is ${patterns.join(' or ')}`)
 
 const form = isLong ? { APOGEE_LONG: '1' } : {}
-const env = { NODE_COMPILE_CACHE: join(CACHE, 'apogee'), ...form, ...process.env }
+// V8 counts less precisely in code that comes from the cache.
+const cache = hasCoverage
+  ? { NODE_DISABLE_COMPILE_CACHE: '1' }
+  : { NODE_COMPILE_CACHE: join(CACHE, 'apogee') }
+const env = { ...cache, ...form, ...process.env }
 // By default Node runs one test process less than there are cores. On a machine with two cores that is a single one,
 // although most tests only wait.
 const concurrency = Math.max(2, availableParallelism() - 1)
 const flags = ['--test', `--test-concurrency=${concurrency}`, '--test-reporter=spec']
+if (hasCoverage) flags.push(...coverageFlags())
 const entries = isLong ? files : writeGroups(files.sort())
 const { status } = spawnSync(process.execPath, [...flags, ...entries], { stdio: 'inherit', env })
 process.exitCode = status ?? 1
