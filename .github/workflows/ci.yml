@@ -1,0 +1,94 @@
+# Runs each section of .ci/run as a job of its own. What a section does, and its time limit, stand in that script.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  list:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      sections: ${{ steps.list.outputs.sections }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      # `packages` and `install` prepare the machine, so every job runs them.
+      - id: list
+        run: |
+          sections=$(.ci/run --list | jq --raw-input --null-input --compact-output '[inputs] - ["packages", "install"]')
+          echo "sections=$sections" >>"$GITHUB_OUTPUT"
+
+  section:
+    name: ${{ matrix.section }}
+    needs: list
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ matrix.section == 'simulator' && 65 || 25 }}
+    strategy:
+      fail-fast: false
+      matrix:
+        section: ${{ fromJSON(needs.list.outputs.sections) }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      # This Node only runs npm. The tests run on the version that package.json pins.
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.24'
+          cache: false
+      # The suites keep Apache's servers and the built clients here, and build again what is out of date.
+      - uses: actions/cache@v4
+        with:
+          path: .cache
+          key: e2e-${{ matrix.section }}-${{ hashFiles('e2e/**') }}
+          restore-keys: e2e-${{ matrix.section }}-
+      # The suite installs these load balancers by itself only when it runs as root.
+      - if: ${{ matrix.section == 'grpc' }}
+        run: sudo sh e2e/install-tools.sh haproxy nginx /usr/lib/nginx/modules/ngx_stream_module.so=libnginx-mod-stream
+      - run: .ci/run packages install "$SECTION"
+        env:
+          SECTION: ${{ matrix.section }}
+
+  coverage:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
+      - run: .ci/run install
+      - run: npm run coverage
+      - uses: actions/upload-artifact@v4
+        if: ${{ !cancelled() }}
+        with:
+          name: coverage
+          path: coverage/lcov.info
+          if-no-files-found: error
