@@ -41,7 +41,7 @@ export function seeds(options: Counts & { readonly first?: number }): Seeds {
   return { first, count, isReplay, each, [Symbol.iterator]: () => all.values() }
 }
 
-/** Returns the one seed of a test file. Call it at the top of the file: each test that fails then tells how to replay it. */
+/** Returns the one seed of a test file. Call it at the top of the file: each failure then tells how to replay it. */
 export function testSeed(usual: number): number {
   const seed = chosenSeed() ?? usual
   afterEach((context) => {
