@@ -4,6 +4,7 @@ import { deepEqual, ok } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Prng } from '@apogee/base'
 import { randomSeed, runCount } from '@apogee/base/testing'
+import { until } from '../harness/broker-facts.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -50,6 +51,19 @@ async function change(members: GroupMembers, prng: Prng, mayKill: boolean): Prom
   return 'one leaves'
 }
 
+/**
+ * Waits for the end of a rebalance. Each queue also has one owner before the members have noticed a change, and the next
+ * change would then race with this one.
+ */
+async function evenShares(members: GroupMembers): Promise<void> {
+  await until('the members share the queues evenly', LOCKED_SETTLE_LIMIT_MS, async () => {
+    const owners = [...(await members.owners()).values()].flat()
+    const shares = [...Map.groupBy(owners, (name) => name).values()].map(({ length }) => length)
+    const isEven = shares.length === members.size && Math.max(...shares) - Math.min(...shares) <= 1
+    return isEven && owners.length === QUEUES
+  })
+}
+
 describe(`mixed groups on ${chosenTarget()}, seed ${SEED}`, () => {
   const dir = temporaryFolder('mixed')
   let target: Target
@@ -90,6 +104,7 @@ describe(`mixed groups on ${chosenTarget()}, seed ${SEED}`, () => {
           const owners = settledMs === null ? [...(await members.owners())] : []
           ok(settledMs !== null, `${index}: ${what}: ${JSON.stringify(owners)}`)
           slowestMs = Math.max(slowestMs, settledMs)
+          await evenShares(members)
         }
         const { sent, failed } = await sender.run('stop-sender', { name })
         const { deliveries } = members

@@ -16,7 +16,7 @@ import {
 /** APOGEE_BIN selects another copy of the program, for example an installed one. */
 const BIN = process.env['APOGEE_BIN'] ?? join(rootFolder, 'packages/apogee/bin/apogee.js')
 const BOOT_LINE = /boot success/
-const BOOT_TIMEOUT_MS = 20_000
+const BOOT_TIMEOUT_MS = 60_000
 const COMMAND_TIMEOUT_MS = 60_000
 
 /** Content of the file of `--ports-file` after the start. */

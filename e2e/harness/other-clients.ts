@@ -6,7 +6,7 @@ import { ClientProgram, type CommandArguments } from './client-program.ts'
 import { RunningProcess } from './processes.ts'
 
 const OUR_PROGRAM = fileURLToPath(new URL('../client/program.ts', import.meta.url))
-const READY_TIMEOUT_MS = 30_000
+const READY_TIMEOUT_MS = 60_000
 
 async function startProgram(
   name: string,

@@ -8,7 +8,7 @@ import type { Ports } from '../process/server-process.ts'
 
 const bins = fileURLToPath(new URL('../../bin', import.meta.url))
 /** Time limit for a start. It is long because tests also run on busy machines. */
-const START_LIMIT_MS = 20_000
+const START_LIMIT_MS = 60_000
 
 export type LogLine = Record<string, unknown>
 
