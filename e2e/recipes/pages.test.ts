@@ -1,7 +1,7 @@
 // Runs everything that the README, the guide and docs/testing.md tell their readers to run, and all examples.
 import { deepEqual, equal } from 'node:assert/strict'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { type Cluster, startCluster } from 'apogee'
 import { type Program, readPage } from '../../scripts/snippets/extract.ts'
@@ -149,19 +149,6 @@ async function fails({ step, code }: Mutant): Promise<boolean> {
     await cluster.close()
   }
 }
-
-test('links of the pages lead to files that are there', () => {
-  const lost = [...PAGES, 'examples/README.md'].flatMap((page) => {
-    const text = readFileSync(join(root, page), 'utf8')
-    const links = [...text.matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)].map(([, link]) => link!)
-    // The build checks the links of published pages, at the place where they are published.
-    if (page.startsWith('scripts/')) return []
-    return links
-      .filter((link) => !existsSync(join(root, dirname(page), link)))
-      .map((link) => `${page}: ${link}`)
-  })
-  deepEqual(lost, [])
-})
 
 describe('examples', () => {
   let cluster: Cluster

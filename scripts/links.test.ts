@@ -1,0 +1,52 @@
+// Checks the links between the Markdown pages of the project.
+import { deepEqual } from 'node:assert/strict'
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { test } from 'node:test'
+
+const root = join(import.meta.dirname, '..')
+// The build checks the links of published pages, at the place where they are published.
+const PATTERNS = ['*.md', 'docs/**/*.md', '{bench,e2e,examples,sim}/**/*.md', 'packages/**/*.md']
+const pages = globSync(PATTERNS, { cwd: root, exclude: ['**/node_modules'] })
+
+/** Returns the text of a page without its code blocks. */
+function prose(page: string): string {
+  return readFileSync(join(root, page), 'utf8').replaceAll(/^```.*?^```/gms, '')
+}
+
+/** Returns the targets of the links within the project, with their paths from the root. */
+function linksOf(page: string): { path: string; anchor: string }[] {
+  const links = prose(page).matchAll(/\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)/g)
+  return [...links].map(([, path = '', anchor = '']) => ({
+    path: path === '' ? page : join(dirname(page), path),
+    anchor,
+  }))
+}
+
+/** Returns the anchors that GitHub gives to the headings of a page. */
+function anchorsOf(page: string): string[] {
+  return [...prose(page).matchAll(/^#+ (.*)$/gm)].map(([, title = '']) =>
+    title
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
+      .replaceAll(' ', '-'),
+  )
+}
+
+test('links of the pages lead to files and headings that are there', () => {
+  const lost = pages.flatMap((page) =>
+    linksOf(page)
+      .filter(({ path, anchor }) => {
+        if (!existsSync(join(root, path))) return true
+        return anchor !== '' && path.endsWith('.md') && !anchorsOf(path).includes(anchor)
+      })
+      .map(({ path, anchor }) => `${page}: ${path}#${anchor}`),
+  )
+  deepEqual(lost, [])
+})
+
+test('the index of the docs links to every page beside it', () => {
+  const linked = new Set(['docs/README.md', ...linksOf('docs/README.md').map(({ path }) => path)])
+  const unlisted = pages.filter((page) => dirname(page) === 'docs' && !linked.has(page))
+  deepEqual(unlisted, [])
+})
