@@ -141,7 +141,7 @@ export class Faults {
       return () => this.cluster.startConsumer(place)
     },
     'hand-over': (node) => {
-      void node.broker?.services?.ha.raft?.handOver()
+      void node.broker?.services?.ha.raft?.transferLeadership()
       return NOTHING
     },
   }

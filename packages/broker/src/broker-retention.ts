@@ -8,9 +8,9 @@ import type { BrokerConfig } from './config/broker-config.ts'
 import type { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
 import { LogUsers } from './replication/log-users.ts'
 import { type MasterService, MasterServices } from './replication/master-services.ts'
+import { FullDiskTransfer } from './replication/raft/full-disk-transfer.ts'
 import type { RaftMember } from './replication/raft/raft-member.ts'
 import { RaftReferences, type SnapshotPlace } from './replication/raft/raft-references.ts'
-import { RoomHandover } from './replication/raft/room-handover.ts'
 
 /** References the whole log from the opening of the store until the services can tell what they need. */
 export const STARTING: LogUser = {
@@ -35,8 +35,8 @@ export function withRetention(
   deps: RetentionDeps,
 ): { masterServices: MasterServices; logUsers: LogUsers } {
   const { raft, outer, store } = deps
-  const handover = raft === null ? [] : [new RoomHandover({ ...deps, member: raft })]
-  const masterServices = new MasterServices([...services, ...handover])
+  const transfer = raft === null ? [] : [new FullDiskTransfer({ ...deps, member: raft })]
+  const masterServices = new MasterServices([...services, ...transfer])
   const logUsers = new LogUsers(config, {
     ...deps,
     masterServices,

@@ -56,7 +56,7 @@ export interface TopicAdminDeps {
   fenceLog: FenceLog
   ha: HaServices
   files: Record<'topics' | 'offsets' | 'deleted', TableFile>
-  outer: Pick<BrokerOuterApi, 'waitUntilTold'>
+  outer: Pick<BrokerOuterApi, 'waitUntilRegistered'>
 }
 
 const NO_VERSION: DataVersion = { stateVersion: 0, timestamp: 0, counter: 0 }
@@ -177,7 +177,10 @@ async function whenKnown(
   deps: TopicAdminDeps,
   tables: Parameters<typeof whenSaved>[0],
 ): Promise<Answer> {
-  const [answer] = await Promise.all([whenSaved(tables, success()), deps.outer.waitUntilTold()])
+  const [answer] = await Promise.all([
+    whenSaved(tables, success()),
+    deps.outer.waitUntilRegistered(),
+  ])
   return answer
 }
 

@@ -26,12 +26,12 @@ export function* replicationNumbers(deps: ReplicationNumbersDeps): Generator<Rep
   const { appended, confirmed } = store.watermarks
   yield { name: 'apogee_replication_log_end_offset', labels: {}, value: appended }
   yield { name: 'apogee_replication_confirmed_offset', labels: {}, value: confirmed }
-  if (ha.raft !== null) yield* ofGroup(ha.raft)
+  if (ha.raft !== null) yield* ofRaftGroup(ha.raft)
   if (ha.master !== null) yield* ofMaster(ha.master)
   if (ha.slave !== null) yield* ofSlave(ha.slave)
 }
 
-function* ofGroup({ node }: RaftMember): Generator<ReplicationNumber> {
+function* ofRaftGroup({ node }: RaftMember): Generator<ReplicationNumber> {
   yield { name: 'apogee_raft_role', labels: { role: node.role }, value: 1 }
   yield { name: 'apogee_raft_has_leader', labels: {}, value: node.leader === null ? 0 : 1 }
   yield { name: 'apogee_raft_term', labels: {}, value: node.term }

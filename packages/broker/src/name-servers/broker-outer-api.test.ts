@@ -229,10 +229,10 @@ test('a stop says good-bye to those who know the broker and registers no more', 
   deepEqual(servers.get('a:1')?.codes, [RequestCode.REGISTER_BROKER, RequestCode.UNREGISTER_BROKER])
 })
 
-/** Whether what `waitUntilTold` promised was kept, after each of some times. */
+/** Whether what `waitUntilRegistered` promised was kept, after each of some times. */
 async function toldAfter({ clock, outer }: Setup, ...timesMs: number[]): Promise<boolean[]> {
   let isTold = false
-  void outer.waitUntilTold().then(() => {
+  void outer.waitUntilRegistered().then(() => {
     isTold = true
   })
   const seen: boolean[] = []

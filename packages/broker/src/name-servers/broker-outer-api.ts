@@ -26,7 +26,7 @@ const PERIOD_MAX_MS = 60_000
  */
 const SEARCH_MS = 2000
 const SEARCH_BYTES_PER_MS = 1024
-/** How long `waitUntilTold` waits at most for the NameServers' responses. */
+/** How long `waitUntilRegistered` waits at most for the NameServers' responses. */
 const REGISTERED_WAIT_MS = 3000
 
 /**
@@ -50,7 +50,7 @@ export class BrokerOuterApi {
   private links: NameServerLink[] = []
   /** Whether the broker is to be registered: from `announce` or `start` until `stop`. */
   private isOpen = false
-  /** Callers of `waitUntilTold` that wait for the first lookups of names. */
+  /** Callers of `waitUntilRegistered` that wait for the first lookups of names. */
   private readonly awaitingLookups = new Set<() => void>()
   private readonly answerListeners = new Set<() => void>()
   private addresses: BrokerAddresses | null = null
@@ -195,7 +195,7 @@ export class BrokerOuterApi {
   }
 
   /** Resolves when every NameServer that can be reached has taken all changes made so far, after `limitMs` in any case. */
-  waitUntilTold(limitMs: number = REGISTERED_WAIT_MS): Promise<void> {
+  waitUntilRegistered(limitMs: number = REGISTERED_WAIT_MS): Promise<void> {
     if (this.nameServerCount === 0) return Promise.resolve()
     return new Promise((resolve) => {
       const timer = this.deps.clock.after(limitMs, () => {
@@ -218,14 +218,14 @@ export class BrokerOuterApi {
 
   /**
    * Tells all NameServers that this broker's topics are not writable any more. Producers then turn to other brokers, while
-   * consumers read on. Resolves as `waitUntilTold` does. Does nothing on a slave, whose topics are never writable.
+   * consumers read on. Resolves as `waitUntilRegistered` does. Does nothing on a slave, whose topics are never writable.
    */
   retire(): Promise<void> {
     if (this.isSlave || this.builder === null || !this.isOpen) return Promise.resolve()
     this.builder.isRetired = true
     // A new version makes the NameServers replace all topics of this broker.
     this.deps.topics.touch()
-    return this.waitUntilTold()
+    return this.waitUntilRegistered()
   }
 
   /** Unregisters this broker at all NameServers. Resolves when each of them has answered, after 3 s in any case. */

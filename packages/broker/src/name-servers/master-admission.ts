@@ -135,7 +135,7 @@ export class MasterAdmission {
       const unlisten = outer.onAnswer(() => {
         timer ??= env.clock.after(OBJECTION_MS, done)
       })
-      void outer.waitUntilTold(limitMs).then(done)
+      void outer.waitUntilRegistered(limitMs).then(done)
     })
   }
 

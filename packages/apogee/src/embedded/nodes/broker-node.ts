@@ -131,7 +131,7 @@ export class BrokerNode extends EmbeddedNode<BrokerServer> implements ClusterBro
     const services = broker.services!
     // A slave copies the topics of its master.
     if (config.values.brokerRole !== 'SLAVE') await createTopics(services, topics)
-    await services.outer.waitUntilTold()
+    await services.outer.waitUntilRegistered()
     const address = hostAndPort(config.values.brokerIP1, port)
     return { address, services, stop: (graceMs) => broker.stop(graceMs) }
   }
@@ -167,7 +167,7 @@ async function createTopics(
   const problem = topics.update(updates)
   if (isMalformed(problem))
     throw refused(updates.map((one) => one.topicName).join(), problem.detail)
-  await Promise.all([files.topics.saveSoon(), outer.waitUntilTold()])
+  await Promise.all([files.topics.saveSoon(), outer.waitUntilRegistered()])
 }
 
 /** Returns the change that gives a topic its `message.type`; an empty one when the topic has this type already. */

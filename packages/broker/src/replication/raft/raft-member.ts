@@ -28,8 +28,8 @@ import { RaftPeers } from './raft-peers.ts'
 import type { RaftTables } from './raft-tables.ts'
 
 /** How long a stopping leader waits for another node to take over. */
-const HAND_OVER_MS = 1000
-const HAND_OVER_POLL_MS = 5
+const TRANSFER_MS = 1000
+const TRANSFER_POLL_MS = 5
 const COMMIT_POLL_MS = 1
 const COMMIT_BOUNDS_MS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 5000]
 
@@ -58,7 +58,7 @@ export class RaftMember {
   /** Called when the role, the leader, or the commit offset has changed. */
   changed: () => void = () => {}
   /** Called before another node takes over, to write to the log what only this broker knows. */
-  leaves: () => void = () => {}
+  beforeTransfer: () => void = () => {}
   readonly tables: RaftTables
   readonly peers: RaftPeers
   /** Times from a write on the leader to its commit, ms. */
@@ -216,18 +216,18 @@ export class RaftMember {
   }
 
   /** Lets another node take over from a leader, if one is connected. */
-  async handOver(): Promise<void> {
+  async transferLeadership(): Promise<void> {
     const { clock } = this.deps.env
-    const endMs = clock.monotonicMs() + HAND_OVER_MS
+    const endMs = clock.monotonicMs() + TRANSFER_MS
     this.flushBeforeTransfer()
     while (this.node.transferLeadership() && clock.monotonicMs() < endMs)
-      await sleep(clock, HAND_OVER_POLL_MS)
+      await sleep(clock, TRANSFER_POLL_MS)
   }
 
   /** Called when the broker is about to stop. */
   async retire(): Promise<void> {
     this.node.retire()
-    await this.handOver()
+    await this.transferLeadership()
   }
 
   /**
@@ -287,7 +287,7 @@ export class RaftMember {
   }
 
   private flushBeforeTransfer(): void {
-    this.leaves()
+    this.beforeTransfer()
     this.tables.appendProgress()
   }
 

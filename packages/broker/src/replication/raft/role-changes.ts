@@ -57,7 +57,7 @@ export class RoleChanges {
     this.deps = deps
     deps.forwarder.onDrained = () => this.reconcileRole()
     deps.services.outer.onAnswer(() => this.reconcileRole())
-    deps.member.leaves = () => deps.services.masterServices.handOver()
+    deps.member.beforeTransfer = () => deps.services.masterServices.handOver()
     this.serve()
   }
 

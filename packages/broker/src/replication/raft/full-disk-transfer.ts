@@ -8,21 +8,21 @@ const CHECK_MS = 1000
 /** Pause after a handover that has failed, because the leader appends nothing during an attempt. */
 const FAILED_MS = 10_000
 
-interface RoomHandoverDeps {
+interface FullDiskTransferDeps {
   clock: Clock
   store: Pick<MessageStore, 'commitLog'>
-  member: Pick<RaftMember, 'handOver'>
+  member: Pick<RaftMember, 'transferLeadership'>
 }
 
 /**
  * Hands the leadership over while the leader's disk refuses producers. A follower whose own disk is short of room says that
  * it cannot lead (see LeaderFitness), so the leader stays when all disks are nearly full.
  */
-export class RoomHandover implements MasterService {
-  private readonly deps: RoomHandoverDeps
+export class FullDiskTransfer implements MasterService {
+  private readonly deps: FullDiskTransferDeps
   private timer: Timer | null = null
 
-  constructor(deps: RoomHandoverDeps) {
+  constructor(deps: FullDiskTransferDeps) {
     this.deps = deps
   }
 
@@ -48,7 +48,7 @@ export class RoomHandover implements MasterService {
     const { clock, member, store } = this.deps
     const { timer } = this
     const beganMs = clock.monotonicMs()
-    if (store.commitLog.refusing) await member.handOver()
+    if (store.commitLog.refusing) await member.transferLeadership()
     const hasTried = clock.monotonicMs() - beganMs >= CHECK_MS / 2
     if (this.timer === timer) this.checkIn(hasTried ? FAILED_MS : CHECK_MS)
   }
