@@ -21,8 +21,8 @@ export interface MachineFacts {
 
 /**
  * The broker's configuration: Apache's keys and Apogee's own. Services read `values` at each use, so that a change at
- * runtime (request code 25) takes effect at once. `values` is changed only by `update`, `setDerived` and `setRaftRole`. Java:
- * BrokerConfig, MessageStoreConfig, NettyServerConfig, NettyClientConfig, Configuration.
+ * runtime (request code 25) takes effect at once. `values` is changed only by `update`, `setDerived` and `setRaftRole`.
+ * Java: BrokerConfig, MessageStoreConfig, NettyServerConfig, NettyClientConfig, Configuration.
  */
 export class BrokerConfig {
   readonly values: BrokerConfigValues

@@ -68,7 +68,7 @@ class OffsetLines {
     this.start = start
   }
 
-  /** Yields the offsets of each group on each topic. Ends early when a line has another form; `isComplete` is then false. */
+  /** Yields the offsets of each group on each topic. Ends early at a line of another form; `isComplete` is then false. */
   *read(): Generator<LoadedOffsets> {
     const { text } = this
     this.at = this.start

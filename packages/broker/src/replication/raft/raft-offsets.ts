@@ -91,7 +91,7 @@ export class RaftOffsets implements ReplicatedTable {
   private sentEnd = 0
   /** The end of the last record of offsets. */
   private writtenEnd = 0
-  /** The callers of `whenCommitted` whose records are not written yet, and whether those of earlier callers are in flight. */
+  /** The callers of `whenCommitted` whose records are unwritten, and whether those of earlier callers are in flight. */
   private batch: {
     committed: Promise<boolean>
     resolveBatch: (isCommitted: boolean) => void

@@ -287,8 +287,8 @@ export class RaftTables {
   stop(): void {
     this.leave()
     this.saveTimer?.cancel()
-    // Records from the start that were never applied are in no file. `savedBelow` must go on naming their offset, so that the
-    // next start reads them from the log again.
+    // Records from the start that were never applied are in no file. `savedBelow` must go on naming their offset, so that
+    // the next start reads them from the log again.
     if (this.held === null) this.savingFrom = this.unsavedFrom = Number.POSITIVE_INFINITY
   }
 
