@@ -79,7 +79,7 @@ test('a master serves without slaves that do not answer in time, and says what t
   const startMs = pair.nowMs
   await pair.masterReturns()
   ok(pair.nowMs - startMs >= 30_000)
-  deepEqual(events.get('tail_settled'), { taken: 0, missing: [1] })
+  deepEqual(events.get('ha_tail_recovery_incomplete'), { taken: 0, missing: [1] })
   deepEqual(textsOf(await pair.pull(master, 0)), ['kept'])
   // The messages that the master gave up do not come back, even when the master loses power once more.
   losePower(pair, MASTER_HOST)
