@@ -44,7 +44,7 @@ export interface ClusterFaults {
    */
   cutConnections(match?: { broker?: string }): number
   /**
-   * Partitions the network between two sides. A side is a node (`'broker-a'`, `'namesrv-1'`), several nodes, or `'clients'`,
+   * Splits the network between two sides. A side is a node (`'broker-a'`, `'namesrv-1'`), several nodes, or `'clients'`,
    * which means everything outside of the cluster. With `oneWay`, only what `from` sends does not arrive.
    *
    * As with TCP, nothing is lost: what is sent waits until the partition is healed. Until then connections stay, unless
