@@ -19,7 +19,11 @@ export class Intruder {
     const log = cluster.trace.logger(this.isTwin ? 'twin' : 'stranger')
     const config = BrokerConfig.of({ ...values, bindAddress: address })
     this.broker = new Broker(config, { env: this.host.boot(), log })
-    this.broker.start().catch((error: Error) => log.info({ event: 'not_started', error }))
+    this.broker
+      .start()
+      .catch((error: Error) =>
+        log.info({ event: 'not_started', error }, 'The broker did not start'),
+      )
   }
 
   /** Starts a broker with a copy of the configuration of one that runs. */

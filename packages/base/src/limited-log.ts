@@ -18,7 +18,7 @@ export class LimitedLog {
   }
 
   /** Logs a warning. `event` must come from a fixed set and never from a peer, because each event stays in memory. */
-  warn(event: string, fields: object, sentence?: string): void {
+  warn(event: string, fields: object, sentence: string): void {
     const nowMs = this.nowMs()
     const last = this.events.get(event)
     if (last !== undefined && nowMs - last.loggedAtMs < this.everyMs) {

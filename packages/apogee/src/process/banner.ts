@@ -1,5 +1,5 @@
 import { styleText } from 'node:util'
-import type { Logger } from 'pino'
+import type { Logger } from '@apogee/base'
 import { programBuild, programVersion } from '../own-package.ts'
 
 export interface Started {

@@ -1,6 +1,7 @@
 import { writeSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { type Logger, pino, stdTimeFunctions } from 'pino'
+import type { Logger } from '@apogee/base'
+import { pino, stdTimeFunctions } from 'pino'
 import { ExitCode } from '../cli/exit-codes.ts'
 import { streamOutput } from '../cli/io.ts'
 import { printableLine } from '../cli/output/printable.ts'
@@ -20,7 +21,7 @@ export interface LogOptions {
 export class ProcessLog {
   /** Name under which the process writes its own lines. A broker sets it as soon as it has read its configuration. */
   node: string
-  private readonly root: Logger
+  private readonly root: pino.Logger
   private readonly isText: boolean
 
   constructor({ format, level }: LogOptions, node: string) {

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import type { Logger } from 'pino'
+import type { Logger } from '@apogee/base'
 import { ExitCode } from '../cli/exit-codes.ts'
 import { Shutdown } from './shutdown.ts'
 

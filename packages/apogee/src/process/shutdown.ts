@@ -1,6 +1,6 @@
 import { closeSync, openSync } from 'node:fs'
 import { isatty } from 'node:tty'
-import type { Logger } from 'pino'
+import type { Logger } from '@apogee/base'
 import { ExitCode } from '../cli/exit-codes.ts'
 
 /** A part of the process that can be stopped. */

@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/base'
+import type { Logger, UserLogger } from '@apogee/base'
 
 /**
  * Settings of a broker: keys of Apache's broker.conf with their values, for example
@@ -114,7 +114,7 @@ export interface ClusterOptions {
    * Receives the log lines of all nodes, each with the name of its node in the field `node`. Has the methods `debug`,
    * `info`, `warn` and `error` of a pino logger. Default: nothing is logged.
    */
-  logger?: Logger
+  logger?: UserLogger
 }
 
 /** Options of `startCluster` after they were checked, with all defaults filled in. */

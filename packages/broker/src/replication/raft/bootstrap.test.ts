@@ -39,7 +39,7 @@ test('a group begins whenever a member crashes in its bootstrap, and has one rep
     const stores = new Stores(SEED + 10 + place)
     const { cluster, nodes } = stores
     let victim: BrokerNode | undefined
-    const info = (fields: { role?: string }): void => {
+    const info = (fields: { event: string; role?: string }): void => {
       if (fields.role !== role || victim !== undefined) return
       victim = nodes.find(({ services }) => services.ha.raft!.node.role !== 'follower')!
       cluster.world.network.partition(

@@ -56,9 +56,9 @@ test('a snapshot of a running broker is noticed by the leader to which it had ac
   await stores.send(leader, 'two')
   restored.simHost.restore(backup)
   const { log } = stores.cluster
-  const warn = (fields: { code?: string }): void => {
+  const warn = (fields: { event: string; code?: string }, sentence: string): void => {
     if (fields.code === 'RAFT_STORE_OLDER') leader.kill()
-    log.warn(fields)
+    log.warn(fields, sentence)
   }
   stores.cluster.log = { ...log, warn }
   await stores.join(restored, lagging)

@@ -125,7 +125,7 @@ test('two brokers with the same dLegerSelfId are named by the others', async () 
   const group = new RaftBrokers(SEED + 3)
   const { cluster, nodes } = group
   const reasons = new Set<string>()
-  const warn = (fields: { code?: string; reason?: string }): void => {
+  const warn = (fields: { event: string; code?: string; reason?: string }): void => {
     if (fields.code === 'RAFT_ID_TWICE') reasons.add(fields.reason!)
   }
   cluster.log = { ...cluster.log, warn }

@@ -31,7 +31,7 @@ class Bench {
   private target = 'nobody'
 
   constructor(values: Partial<BrokerConfigValues> = {}) {
-    const error = (fields: { code?: string }): void => {
+    const error = (fields: { event: string; code?: string }): void => {
       this.errors.push(fields.code)
     }
     this.link = new MasterLink(BrokerConfig.of({ brokerRole: 'SLAVE', brokerId: 1, ...values }), {
