@@ -3,7 +3,7 @@
 import { existsSync, globSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { sentenceOf } from '../packages/client/src/observe/log-sentences.ts'
+import { sentenceOf } from '@apogee/client/testing'
 import { type LogCall, logCalls } from './logs/calls.ts'
 import { joinEvents } from './logs/events.ts'
 import { logsPage } from './logs/page.ts'

@@ -5,7 +5,7 @@ import { dirname, resolve } from 'node:path'
 
 export interface SystemProblem {
   readonly code: string
-  /** What is wrong, for example `/data belongs to root (mode 755), and this process runs as apogee`. */
+  /** The cause, for example `/data belongs to root (mode 755), and this process runs as apogee`. */
   readonly reason: string
   readonly hint: string
 }

@@ -6,7 +6,7 @@ import { printableLine } from '../cli/output/printable.ts'
 export type LogLine = Readonly<Record<string, unknown>>
 
 interface LoggedError {
-  readonly code?: unknown
+  readonly code?: string | number
   readonly message: string
   readonly stack?: string
 }
@@ -56,7 +56,7 @@ function hasCode({ code }: LoggedError): boolean {
 
 function reasonOf({ code, message }: LoggedError): string {
   const isShown = code === undefined || message.includes(String(code))
-  return isShown ? `: ${message}` : `: ${message} [${String(code)}]`
+  return isShown ? `: ${message}` : `: ${message} [${code}]`
 }
 
 /** Writes a value as `name=value`. The members of an object become `name.member=value`, and a list `name=a,b`. */
