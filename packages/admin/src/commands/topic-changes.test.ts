@@ -154,5 +154,5 @@ test('a file is read however it was saved, and what is wrong in it is told with 
   }
   world.files.set('/t.json', '[{"topicName": "a", "readQueue": 3}]')
   const output = await world.run('topic create-list', { filename: '/t.json' })
-  match(output.warnings![0]!, /passed over: readQueue$/)
+  match(output.warnings![0]!, /skipped: readQueue$/)
 })

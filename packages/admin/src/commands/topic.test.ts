@@ -70,7 +70,7 @@ test('topic create takes a type, and says what it means', async () => {
   const made = await world.run('topic create', { topic: 'steps', type: 'fifo' })
   match(
     made.notes!.join('\n'),
-    /gRPC clients can send to steps only ordered messages.* classic protocol can send any/,
+    /gRPC clients can send to steps only ordered messages.* remoting protocol can send any/,
   )
   const changed = await world.run('topic create', { topic: 'steps', type: 'delay' })
   match(changed.notes![0]!, /changed: attributes message\.type=FIFO → message\.type=DELAY/)

@@ -6,9 +6,9 @@ export interface UnsupportedCommand {
 
 const STATIC_TOPICS = 'static topics (logical queues) are not served: request code 513'
 const POP =
-  'what POP consumers have received is in the log, and never in RocksDB: nothing to export'
+  'what POP consumers have received is in the commit log, and never in RocksDB: nothing to export'
 const CONTROLLER =
-  'there is no controller: request codes 1001 to 1013; masters do not change over by it'
+  'there is no controller: request codes 1001 to 1013; automatic failover needs a Raft group'
 const CONTAINER =
   'there is no broker container: request codes 902 and 903; start one process a broker'
 const FLUSH_OFFSET =

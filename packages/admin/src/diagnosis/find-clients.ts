@@ -101,7 +101,7 @@ function silentClients({ clients, running, problems }: GroupSnapshot): Finding[]
       return {
         code: FindingCode.CLIENT_SILENT,
         severity: 'warning',
-        message: `Client ${clientId} at ${clientAddr} is connected but does not tell what it does: ${reason}.`,
+        message: `Client ${clientId} at ${clientAddr} is connected but does not report its state: ${reason}.`,
         hint: 'Its process may hang, or its client library may not serve request 307.',
         clientId,
       }

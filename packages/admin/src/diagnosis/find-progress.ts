@@ -71,7 +71,7 @@ function aheadOf({ inflightAgeMs = null, lag, ready = lag, waiting = 0 }: QueueL
 
 function resetHint(group: string, topic: string): string {
   const words = `${shellWord(group)} -t ${shellWord(topic)}`
-  return `The queue was made anew or restored. \`apogee group reset-offset ${words} --to latest\` moves the group to its end, and \`--to earliest\` to its beginning.`
+  return `The queue was recreated or restored. \`apogee group reset-offset ${words} --to latest\` moves the group to its end, and \`--to earliest\` to its beginning.`
 }
 
 function stuckQueues(

@@ -92,7 +92,7 @@ export class DivergenceOperations {
     const [masterAddress, slaveAddress] = [addressOf(0), addressOf(slaveId)]
     const part = loserId === 0 ? master : slave
     if (part === null) {
-      const message = `the master of ${brokerName} is of a version that cannot give up its side`
+      const message = `the master of ${brokerName} is of a version that cannot truncate its commit log`
       throw new AdminError(AdminErrorCode.NOT_SUPPORTED, message, { hint: 'upgrade it first' })
     }
     await this.transport.call(loserId === 0 ? masterAddress : slaveAddress, {

@@ -28,7 +28,7 @@ export class GroupDivergenceOperations {
     const brokerAddr = new Map(known).get(keep)
     if (brokerAddr === undefined) {
       const message = `no broker of ${brokerName} knows a running member ${keep}`
-      const hint = 'the member to keep must run, so that the others can copy its log'
+      const hint = 'the member to keep must run, so that the others can copy its commit log'
       throw new AdminError(AdminErrorCode.BROKER_NOT_FOUND, message, { hint })
     }
     const [kept] = (await this.brokers.status({ brokerAddr })).results

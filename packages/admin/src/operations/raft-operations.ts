@@ -176,7 +176,7 @@ export class RaftOperations {
     const { results } = await this.brokers.status({ brokerAddr: target.address })
     const said = results[0]!.value
     if (said.has('raftMembers')) return { target, said }
-    const message = `${brokerName} is no Raft group: its master does not change by itself`
+    const message = `${brokerName} is no Raft group: it has a fixed master`
     throw new AdminError(AdminErrorCode.NOT_SUPPORTED, message, { address: target.address })
   }
 

@@ -20,7 +20,7 @@ export function transportError(error: unknown, address: string, code: AdminError
         details,
       )
     case RemotingError.TIMEOUT:
-      return new AdminError(code, `${address} gave no answer in time`, details)
+      return new AdminError(code, `${address} timed out: it gave no answer in time`, details)
     case RemotingError.CLOSED:
       return new AdminError(code, `${address} closed the connection: ${reasonOf(error, address)}`, {
         ...details,
@@ -44,7 +44,7 @@ const SOCKET_REASONS: Readonly<Record<string, string>> = {
   EHOSTUNREACH: 'there is no way to that host',
   ENETUNREACH: 'there is no way to that network',
   ENOTFOUND: 'its name is not known here',
-  ETIMEDOUT: 'it gave no answer in time',
+  ETIMEDOUT: 'connecting timed out',
 }
 
 /** Returns the reason of an error, without the address that the message already has. */

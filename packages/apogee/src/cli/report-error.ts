@@ -62,8 +62,8 @@ const ABORTED_CODES: ReadonlySet<string> = new Set(['ADMIN_ABORTED', 'RMQ_ABORTE
 const HINTS: Readonly<Record<string, string>> = {
   RMQ_NAMESERVER_UNREACHABLE: '`apogee start` starts one on this machine, and -n names another',
   ADMIN_BROKER_UNREACHABLE:
-    '`apogee doctor` tells which advertised addresses this machine can reach',
-  RMQ_BROKER_UNREACHABLE: '`apogee doctor` tells which advertised addresses this machine can reach',
+    '`apogee doctor` shows which advertised addresses this machine can reach',
+  RMQ_BROKER_UNREACHABLE: '`apogee doctor` shows which advertised addresses this machine can reach',
   ADMIN_TOPIC_NOT_FOUND: '`apogee topic list` shows the topics that there are',
   ADMIN_GROUP_NOT_FOUND: '`apogee group list` shows the groups that there are',
   RMQ_TOPIC_NOT_FOUND: '`apogee topic list` shows the topics that there are',
@@ -182,7 +182,7 @@ function describeUsage(error: CommanderError): DescribedError {
   const isHelp = error.exitCode === 0 || error.code === 'commander.help'
   const message = oneLine(error.message.replace(/^error: /, ''))
   return {
-    report: { code: 'CLI_USAGE', message, hint: '--help tells more' },
+    report: { code: 'CLI_USAGE', message, hint: '--help shows the options' },
     exitCode: isHelp && error.exitCode === 0 ? ExitCode.OK : ExitCode.USAGE,
     stack: error.stack ?? message,
     isUnexpected: false,

@@ -24,7 +24,7 @@ export function startProblem(error: unknown, io: Pick<CliIo, 'words'>): StartPro
   if (code === 'STORE_LOCKED') {
     const message = (error as Error).message
     if (rest.includes('--print-log-end')) {
-      return { message, hint: 'stop it first: the log of a running broker still changes' }
+      return { message, hint: 'stop it first: the commit log of a running broker still changes' }
     }
     const store = { '--store': 'store-2' }
     return {

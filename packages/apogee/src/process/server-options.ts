@@ -53,14 +53,14 @@ export function addServerOptions(command: Command): Command {
     .addOption(
       new Option(
         '--log-format <format>',
-        'json: one object a line; pretty: for people; auto: by where the log goes',
+        'json: one object a line; pretty: for people; auto: pretty on a terminal, else json',
       )
         .choices(['auto', 'json', 'pretty'])
         .default('auto'),
     )
     .option(
       '--shutdown-timeout <seconds>',
-      'time that a stop may take to finish what is in flight',
+      'timeout for finishing the requests in flight at a stop',
       seconds,
       30,
     )

@@ -135,7 +135,7 @@ export const brokerInertKeys: readonly ConfigKey[] = [
   ]),
   ...inertKeys(
     'ignored',
-    'Messages that are received by POP become visible again exactly in time: there is no interval to choose.',
+    'Messages that are received by POP become visible again exactly when their invisible time ends: there is no interval to choose.',
     [
       ['reviveInterval', 'long', 1000],
       ['reviveMaxSlow', 'long', 3],
@@ -150,7 +150,7 @@ export const brokerInertKeys: readonly ConfigKey[] = [
   ),
   ...inertKeys(
     'ignored',
-    'There is one way to keep what was received by POP: in memory and in the log.',
+    'There is one way to keep what was received by POP: in memory and in the commit log.',
     [
       ['enablePopBufferMerge', 'bool', false],
       ['popCkStayBufferTimeOut', 'int', 3000],

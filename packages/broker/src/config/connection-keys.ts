@@ -18,7 +18,7 @@ export const clientKeys = {
     type: 'bool',
     default: true,
     reloadable: true,
-    help: 'The consumers of a group are told at once when one of them comes or goes, so that they share the queues anew.',
+    help: 'The consumers of a group are notified at once when one of them joins or leaves, so that they rebalance.',
   },
   enableRegisterProducer: {
     type: 'bool',

@@ -54,7 +54,7 @@ export const identityKeys = {
     type: 'int',
     default: 10911,
     max: 65_535,
-    help: 'Clients connect to this port. The broker listens on the port two below it, too, for clients that avoid the main one. With 0 it takes any free ports.',
+    help: 'Clients connect to this port. The broker also listens on the port two below it, for the VIP channel. With 0 it takes any free ports.',
   },
   grpcServerPort: {
     type: 'int',
@@ -94,24 +94,24 @@ export const identityKeys = {
     form: 'host',
     default: '',
     apache: 'the first address of the machine',
-    why: 'Clients are told an address where the broker really listens.',
-    help: 'Clients are told to connect to this address or name, and message ids carry its IPv4 address. When it is empty, they are told bindAddress, or the first address of the machine if the broker listens on all interfaces.',
+    why: 'The broker advertises an address on which it really listens.',
+    help: 'The broker advertises this address or name to clients, and message ids carry its IPv4 address. When it is empty, it advertises bindAddress, or the first address of the machine if the broker listens on all interfaces.',
   },
   brokerIP2: {
     type: 'string',
     form: 'host',
     default: '',
-    help: 'Slaves are told to connect to this address. When it is empty, they are told brokerIP1.',
+    help: 'The broker advertises this address to its slaves. When it is empty, it advertises brokerIP1.',
   },
   regionId: {
     type: 'string',
     default: 'DefaultRegion',
-    help: 'Producers are told this name of a region, and message traces carry it.',
+    help: 'The broker reports this name of a region to producers, and message traces carry it.',
   },
   traceOn: {
     type: 'bool',
     default: true,
     reloadable: true,
-    help: 'Clients are told that they may write message traces.',
+    help: 'The broker lets clients write message traces.',
   },
 } as const

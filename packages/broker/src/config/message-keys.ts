@@ -262,7 +262,7 @@ export const transactionKeys = {
     default: 15,
     min: 1,
     reloadable: true,
-    help: 'A producer is asked this many times about one message. Without an answer the message is then given up and kept in the topic TRANS_CHECK_MAX_TIME_TOPIC.',
+    help: 'A producer is asked this many times about one message. Without an answer the message is then dead-lettered to the topic TRANS_CHECK_MAX_TIME_TOPIC.',
   },
   transactionOpMsgMaxSize: {
     type: 'int',

@@ -19,7 +19,7 @@ export const popKeys = {
     default: 200_000,
     min: 1,
     reloadable: true,
-    help: 'A limit on the deliveries by POP whose messages are not all acknowledged yet. Each has up to 32 messages of one queue. Above it, groups with more than an equal share get no more until some are acknowledged or come again. The other groups go on.',
+    help: 'A limit on the deliveries by POP whose messages are not all acknowledged yet. Each has up to 32 messages of one queue. Above it, groups with more than an equal share get no more until some are acknowledged or redelivered. The other groups are not affected.',
   },
   popCkStayBufferTime: {
     type: 'int',
@@ -79,7 +79,7 @@ export const popKeys = {
     max: 100,
     unit: 'percent',
     reloadable: true,
-    help: 'This share of the POP requests looks for messages that come again before it looks for new ones.',
+    help: 'This share of the POP requests reads retried messages before new ones.',
   },
   popReviveConcurrency: {
     type: 'int',

@@ -8,12 +8,12 @@ export const raftKeys = {
   dLegerGroup: {
     type: 'string',
     default: '',
-    help: 'The brokers of a Raft group have this name in common. When it is empty, brokerName is the name.',
+    help: 'The members of a Raft group have this name in common. When it is empty, brokerName is the name.',
   },
   dLegerPeers: {
     type: 'string',
     default: '',
-    help: 'The brokers of a Raft group reach each other here: n0-host:port;n1-host:port;n2-host:port. All of them start with the same value, which follows the group from then on: brokers join and leave by `apogee broker add-member` and `remove-member`. A master also adds the brokers that are new in its own value when it starts.',
+    help: 'The members of a Raft group reach each other here: n0-host:port;n1-host:port;n2-host:port. All of them start with the same value, which follows the Raft group from then on: members join and leave by `apogee broker add-member` and `remove-member`. A leader also adds the members that are new in its own value when it starts.',
   },
   dLegerBootstrap: {
     type: 'bool',
@@ -29,6 +29,6 @@ export const raftKeys = {
     type: 'string',
     default: '',
     reloadable: true,
-    help: 'This broker of dLegerPeers becomes the master whenever it runs and has all messages. Of several, as in n0;n1, the first one that can becomes the master. When the key is empty, any of them is the master.',
+    help: 'This member of dLegerPeers becomes the leader whenever it runs and has caught up. Of several, as in n0;n1, the first one that can becomes the leader. When the key is empty, any member may lead.',
   },
 } as const

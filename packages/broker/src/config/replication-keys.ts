@@ -126,21 +126,21 @@ export const replicationKeys = {
   syncFromLastFile: {
     type: 'bool',
     default: false,
-    help: 'An empty slave begins with the last log file of its master. With false it copies everything that the master has.',
+    help: 'An empty slave begins with the last commit log file of its master. With false it copies everything that the master has.',
   },
   haTransferFromLastFile: {
     type: 'bool',
     default: false,
     own: true,
-    why: "An empty slave of Apache's gets everything from a master of ours; with true it gets the last log file only, as from Apache's master.",
-    help: "An empty slave of Apache's gets the last log file only. With false it gets everything that the master has.",
+    why: "An empty slave of Apache's gets everything from a master of ours; with true it gets the last commit log file only, as from Apache's master.",
+    help: "An empty slave of Apache's gets the last commit log file only. With false it gets everything that the master has.",
   },
   haDivergedTailMax: {
     type: 'long',
     default: 0,
     unit: 'bytes',
     own: true,
-    help: 'A slave truncates at most this much of its log by itself where its master has other messages, and keeps the part in diverged/. Beyond that it stops copying until an operator runs `apogee broker resolve-divergence`.',
+    help: 'A slave truncates at most this much of its commit log by itself where its master has other messages, and keeps the part in diverged/. Beyond that it stops copying until an operator runs `apogee broker resolve-divergence`.',
   },
   haTakeBackTimeout: {
     type: 'int',

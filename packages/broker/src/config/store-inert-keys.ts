@@ -41,19 +41,23 @@ export const storeInertKeys: readonly ConfigKey[] = [
       ['sharedByteBufferNum', 'int', 16],
     ],
   ),
-  ...inertKeys('ignored', 'Queues and key index follow the log in its order on one event loop.', [
-    ['putMsgIndexHightWater', 'int', 600000],
-    ['enableMultiDispatch', 'bool', false],
-    ['dispatchCqThreads', 'int', 10],
-    ['dispatchCqCacheNum', 'int', 4096],
-    ['enableAsyncReput', 'bool', true],
-    ['recheckReputOffsetFromCq', 'bool', false],
-    ['dispatchFromSenderThread', 'bool', false],
-    ['enableBuildConsumeQueueConcurrently', 'bool', false],
-    ['batchDispatchRequestThreadPoolNums', 'int', 16],
-    ['enableAcceleratedRecovery', 'bool', false],
-    ['enableLogConsumeQueueRepeatedlyBuildWhenRecover', 'bool', false],
-  ]),
+  ...inertKeys(
+    'ignored',
+    'Queues and key index follow the commit log in its order on one event loop.',
+    [
+      ['putMsgIndexHightWater', 'int', 600000],
+      ['enableMultiDispatch', 'bool', false],
+      ['dispatchCqThreads', 'int', 10],
+      ['dispatchCqCacheNum', 'int', 4096],
+      ['enableAsyncReput', 'bool', true],
+      ['recheckReputOffsetFromCq', 'bool', false],
+      ['dispatchFromSenderThread', 'bool', false],
+      ['enableBuildConsumeQueueConcurrently', 'bool', false],
+      ['batchDispatchRequestThreadPoolNums', 'int', 16],
+      ['enableAcceleratedRecovery', 'bool', false],
+      ['enableLogConsumeQueueRepeatedlyBuildWhenRecover', 'bool', false],
+    ],
+  ),
   ...inertKeys(
     'ignored',
     'A send never blocks another one: what waits for the disk has a limit instead.',
@@ -203,14 +207,16 @@ export const storeInertKeys: readonly ConfigKey[] = [
     ['readUnCommitted', 'bool', false],
     ['haSlaveFallbehindMax', 'int', 268435456],
   ]),
-  ...inertKeys('ignored', 'A Raft group keeps its messages in the same log as any other broker.', [
-    ['storePathDLedgerCommitLog', 'string', ''],
-  ]),
-  ...inertKeys('ignored', 'Brokers of a Raft group always send each other many messages at once.', [
+  ...inertKeys(
+    'ignored',
+    'A Raft group keeps its messages in the same commit log as any other broker.',
+    [['storePathDLedgerCommitLog', 'string', '']],
+  ),
+  ...inertKeys('ignored', 'Members of a Raft group always send each other many messages at once.', [
     ['enableBatchPush', 'bool', false],
     ['isEnableBatchPush', 'bool', false],
   ]),
-  ...inertKeys('later', 'A log on several disks is not there yet.', [
+  ...inertKeys('later', 'A commit log on several disks is not there yet.', [
     ['readOnlyCommitLogStorePaths', 'string', ''],
   ]),
   ...inertKeys('later', 'Checksums inside the properties of a message are not there yet.', [

@@ -12,7 +12,7 @@ export const storeKeys = {
     type: 'string',
     form: 'folder',
     default: '',
-    help: 'The message log is in this folder. When it is empty, this is the folder commitlog in the store.',
+    help: 'The commit log is in this folder. When it is empty, this is the folder commitlog in the store.',
   },
   flushDiskType: {
     type: 'enum',
@@ -49,14 +49,14 @@ export const storeKeys = {
     min: 1,
     unit: 'ms',
     reloadable: true,
-    help: 'The queues, which point into the log, are written and forced to disk this often.',
+    help: 'The queues, which point into the commit log, are written and forced to disk this often.',
   },
   mappedFileSizeCommitLog: {
     type: 'int',
     default: 1_073_741_824,
     min: 65_536,
     unit: 'bytes',
-    help: 'A file of the message log has this size. It cannot be changed once the store has messages.',
+    help: 'A file of the commit log has this size. It cannot be changed once the store has messages.',
   },
   mappedFileSizeConsumeQueue: {
     type: 'int',
@@ -92,7 +92,7 @@ export const retentionKeys = {
     min: 1,
     unit: 'hours',
     reloadable: true,
-    help: 'A file of the log is kept this long after its last message, and until the delayed messages, undecided transactions and messages in flight by POP in it are done or copied.',
+    help: 'A file of the commit log is kept this long after its last message, and until the delayed messages, undecided transactions and messages in flight by POP in it are done or copied.',
   },
   deleteWhen: {
     type: 'string',
@@ -141,6 +141,6 @@ export const retentionKeys = {
     default: 10_000,
     min: 100,
     unit: 'ms',
-    help: 'The broker looks this often whether files have to be deleted.',
+    help: 'The broker checks this often whether files have to be deleted.',
   },
 } as const

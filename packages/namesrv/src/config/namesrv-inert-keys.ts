@@ -27,7 +27,7 @@ export const namesrvInertKeys: readonly ConfigKey[] = [
   ),
   ...inertKeys(
     'ignored',
-    'The NameServer connects to brokers only to tell them something, and sets these connections up by itself.',
+    'The NameServer connects to brokers only to notify them, and sets these connections up by itself.',
     [
       ['channelNotActiveInterval', 'long', 60000],
       ['clientAsyncSemaphoreValue', 'int', 65535],
@@ -114,7 +114,7 @@ export const namesrvInertKeys: readonly ConfigKey[] = [
   ]),
   ...inertKeys(
     'ignored',
-    'What the NameServer tells brokers is encrypted when tls.properties says tls.enable=true.',
+    'Notifications from the NameServer to brokers are encrypted when tls.properties says tls.enable=true.',
     [['useTLS', 'bool', false]],
   ),
 ]

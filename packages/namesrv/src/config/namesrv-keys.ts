@@ -62,7 +62,7 @@ const routeKeys = {
     max: 600_000,
     unit: 'ms',
     reloadable: true,
-    help: 'The NameServer looks this often for brokers that have gone silent.',
+    help: 'The NameServer checks this often for brokers whose heartbeats have timed out.',
   },
   orderMessageEnable: {
     type: 'bool',
@@ -86,7 +86,7 @@ const routeKeys = {
     type: 'bool',
     default: false,
     reloadable: true,
-    help: 'The brokers of a name are told when the lowest id among them changes.',
+    help: 'The brokers of a name are notified when the lowest id among them changes.',
   },
   deleteTopicWithBrokerRegistration: {
     type: 'bool',

@@ -27,7 +27,7 @@ const COLUMNS = [
 export const brokerConsumeStats: AdminCommand = command<Options>({
   name: 'brokerConsumeStats',
   path: ['broker', 'consume-stats'],
-  summary: 'Show how far every group is in the queues of one broker',
+  summary: 'Show the offsets and lag of every consumer group at one broker',
   options: [
     { ...BROKER_ADDR, help: 'the broker', required: true },
     {

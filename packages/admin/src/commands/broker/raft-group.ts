@@ -86,7 +86,7 @@ async function memberOf(
 export const brokerAddMember: AdminCommand = command<MemberOptions & { peerAddress: string }>({
   name: null,
   path: ['broker', 'add-member'],
-  summary: 'Let a broker join a Raft group while it runs',
+  summary: 'Add a member to a running Raft group',
   options: [
     RAFT_GROUP,
     MEMBER,
@@ -117,7 +117,7 @@ export const brokerAddMember: AdminCommand = command<MemberOptions & { peerAddre
 export const brokerRemoveMember: AdminCommand = command<MemberOptions>({
   name: null,
   path: ['broker', 'remove-member'],
-  summary: 'Let a broker leave its Raft group',
+  summary: 'Remove a member from its Raft group',
   options: [RAFT_GROUP, MEMBER],
   arguments: [MEMBER_ARGUMENT],
   examples: ['broker remove-member broker-a/n1', 'broker remove-member -b RaftNode00 -m n1'],

@@ -32,7 +32,7 @@ const COLUMNS = [
 export const clusterRt: AdminCommand = command<Options>({
   name: 'clusterRT',
   path: ['cluster', 'rt'],
-  summary: 'Send messages to every broker again and again and show how long they take',
+  summary: 'Send messages to every broker repeatedly, and show how long they take',
   options: [
     {
       flags: '-a, --amount <count>',

@@ -51,7 +51,7 @@ const GROUP_COLUMNS = [
 export const consumerProgress: AdminCommand = command<Options>({
   name: 'consumerProgress',
   path: null,
-  summary: 'Show how far a consumer group is in its queues, or all groups',
+  summary: 'Show the offsets and lag of a consumer group, or of all groups',
   options: [
     { ...optional(GROUP_NAME), help: 'consumer group; without it all groups' },
     { flags: '-t, --topicName <topic>', key: 'topic', help: 'only this topic' },
@@ -79,7 +79,7 @@ interface LagOptions {
 export const groupLag: AdminCommand = command<LagOptions>({
   name: null,
   path: ['group', 'lag'],
-  summary: 'Show how far a consumer group is in its queues',
+  summary: 'Show the offsets and lag of a consumer group',
   options: [
     GROUP_NAME,
     { flags: '-t, --topicName <topic>', key: 'topic', help: 'only this topic' },

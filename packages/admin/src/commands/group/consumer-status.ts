@@ -33,7 +33,7 @@ const COLUMNS = [
 export const consumerStatus: AdminCommand = command<Options>({
   name: 'consumerStatus',
   path: ['group', 'status'],
-  summary: 'Ask the members of a consumer group what they do',
+  summary: 'Show the running state of the members of a consumer group',
   options: [
     CONSUMER_GROUP,
     { flags: '-i, --clientId <id>', key: 'clientId', help: 'all about this member' },

@@ -27,7 +27,7 @@ export const deleteSubGroup: AdminCommand = command<Options>({
     {
       flags: '-r, --removeOffset <boolean>',
       key: 'removeOffset',
-      help: 'its offsets too: a group of this name then starts anew',
+      help: 'its offsets too: a group of this name then starts without offsets',
       type: 'boolean',
     },
   ],

@@ -37,7 +37,7 @@ export const groupWhy: AdminCommand = command<Options>({
     {
       flags: '--interval <seconds>',
       key: 'intervalSeconds',
-      help: 'between the two looks; Java consumers commit every 5 s',
+      help: 'between the two samples; Java consumers commit every 5 s',
       type: 'int',
       default: 6,
     },
@@ -56,7 +56,7 @@ export const groupWhy: AdminCommand = command<Options>({
 
 async function why(context: CommandContext, options: Options): Promise<CommandOutput> {
   const { group, clusterName, intervalSeconds, slowHandlerMs } = options
-  context.progress?.(`looking at ${group} for ${intervalSeconds} s`)
+  context.progress?.(`observing ${group} for ${intervalSeconds} s`)
   const diagnosis = await context.admin.groups.why(group, {
     clusterName,
     intervalMs: intervalSeconds * 1_000,

@@ -29,12 +29,12 @@ const COLUMNS = [
 export const startMonitoring: AdminCommand = command<Options>({
   name: 'startMonitoring',
   path: ['group', 'monitor'],
-  summary: 'Look at every consumer group again and again and report what is wrong',
+  summary: 'Check every consumer group repeatedly, and report its problems',
   options: [
     {
       flags: '--interval <seconds>',
       key: 'intervalSeconds',
-      help: 'between two looks',
+      help: 'between two checks',
       type: 'int',
       default: 60,
     },
@@ -53,7 +53,7 @@ async function sampleGroups(
 ): Promise<CommandOutput> {
   const groups = await admin.groups.list()
   const names = groups.results.filter(({ isSystem }) => !isSystem).map(({ group }) => group)
-  progress?.(`looking at ${names.length} groups`)
+  progress?.(`checking ${names.length} groups`)
   const collector = new Collector(transport)
   const sampled = await tryEach(
     names,

@@ -59,7 +59,7 @@ export const dlqResend: AdminCommand = command<Options>({
 export const dlqResolve: AdminCommand = command<Omit<Options, 'to'>>({
   name: null,
   path: ['dlq', 'resolve'],
-  summary: 'Take dead letters of a group off the list without sending them',
+  summary: 'Mark dead letters of a group as resolved, without sending them',
   options: [GROUP_NAME, ...FILTER, MAX, DRY_RUN],
   arguments: [GROUP_ARGUMENT],
   examples: [

@@ -71,7 +71,7 @@ const ID = { key: 'id', name: '<id>', help: "the producer's id or the offset id"
 export const messageShow: AdminCommand = command<ShowOptions>({
   name: null,
   path: ['message', 'show'],
-  summary: 'Show one message whole, and what each consumer group made of it',
+  summary: 'Show all of one message, and its state in each consumer group',
   options: [
     { ...optional(TOPIC), help: "its topic; needed with the producer's id" },
     { flags: '-f, --bodyFormat <charset>', key: 'charset', help: 'character set of the body' },
@@ -95,7 +95,7 @@ interface ResendOptions {
 export const messageResend: AdminCommand = command<ResendOptions>({
   name: null,
   path: ['message', 'resend'],
-  summary: 'Hand a message to a consumer again, now, and show what its handler made of it',
+  summary: 'Deliver a message to a consumer again at once, and show the result of its handler',
   options: [
     { ...optional(TOPIC), help: "its topic; needed with the producer's id" },
     CONSUMER_GROUP,

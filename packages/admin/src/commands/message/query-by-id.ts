@@ -29,7 +29,7 @@ interface ByIdOptions {
 const GROUP = {
   flags: '-g, --consumerGroup <group>',
   key: 'group',
-  help: 'hand the message to a consumer of this group',
+  help: 'deliver the message to a consumer of this group',
 }
 const CLIENT = {
   flags: '-d, --clientId <id>',
@@ -44,7 +44,7 @@ const CLIENT = {
 export const queryMsgById: AdminCommand = command<ByIdOptions>({
   name: 'queryMsgById',
   path: null,
-  summary: 'Show messages by their offset id, hand them to a consumer or send them again',
+  summary: 'Show messages by their offset id, deliver them to a consumer or send them again',
   options: [
     TOPIC,
     {

@@ -14,7 +14,7 @@ interface Options {
 export const cloneGroupOffset: AdminCommand = command<Options>({
   name: 'cloneGroupOffset',
   path: ['group', 'clone-offset'],
-  summary: 'Let one consumer group start where another one is',
+  summary: 'Copy the offsets of one consumer group to another',
   options: [
     { flags: '-s, --srcGroup <group>', key: 'srcGroup', help: 'the group to copy', required: true },
     {

@@ -19,7 +19,7 @@ const COLUMNS = [
 export const getConsumerStatus: AdminCommand = command<Options>({
   name: 'getConsumerStatus',
   path: null,
-  summary: 'Ask the consumers of a group themselves how far they are in a topic',
+  summary: 'Ask the consumers of a group for their offsets in a topic',
   options: [
     { flags: '-g, --group <group>', key: 'group', help: 'consumer group', required: true },
     TOPIC,

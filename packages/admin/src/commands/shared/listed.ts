@@ -122,5 +122,5 @@ export function unknownWarnings(path: string, unknown: readonly string[]): strin
   const names = [...new Set(unknown)]
   return names.length === 0
     ? []
-    : [`${path}: these members mean nothing here and are passed over: ${names.join(', ')}`]
+    : [`${path}: these members mean nothing here and are skipped: ${names.join(', ')}`]
 }

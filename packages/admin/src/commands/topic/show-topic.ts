@@ -105,7 +105,7 @@ const QUEUE_COLUMNS = [
 export const topicStatus: AdminCommand = command<TopicOptions>({
   name: 'topicStatus',
   path: ['topic', 'stats'],
-  summary: 'Show how far each queue of a topic reaches',
+  summary: 'Show the first and last offset of each queue of a topic',
   options: [TOPIC, LMQ_CLUSTER],
   arguments: [TOPIC_ARGUMENT],
   examples: ['topic stats orders', 'topicStatus -n 10.0.0.1:9876 -t orders'],

@@ -49,7 +49,7 @@ export function typeNotes(
   if (topic === undefined || taken === undefined) return []
   const { topicName } = topic
   return [
-    `gRPC clients can send to ${topicName} only ${taken}; clients of the classic protocol can send any`,
+    `gRPC clients can send to ${topicName} only ${taken}; clients of the remoting protocol can send any`,
   ]
 }
 

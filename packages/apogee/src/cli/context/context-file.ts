@@ -120,7 +120,7 @@ export function isOpenToOthers(path: string): boolean {
 
 function fileError(path: string, cause: unknown): CliError {
   const reason = cause instanceof Error ? cause.message : String(cause)
-  const hint = 'mend the file, or remove it and add the contexts again'
+  const hint = 'repair the file, or remove it and add the contexts again'
   return new CliError(CliErrorCode.CONTEXT_FILE, `${path}: ${reason}`, { cause, hint })
 }
 

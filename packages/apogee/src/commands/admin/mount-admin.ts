@@ -97,10 +97,11 @@ function mount(
     target.option('--yes', 'do not ask before something is lost (APOGEE_YES=1)')
   }
   addConnectionOptions(target)
-  if (!taken.has('--timeout')) target.option('--timeout <span>', 'for one request (default: 5s)')
+  if (!taken.has('--timeout'))
+    target.option('--timeout <span>', 'timeout of one request (default: 5s)')
   addOutputOptions(target, taken.has('-o'))
   if (!taken.has('--watch') && canWatch(command)) {
-    target.option('--watch <seconds>', 'again every so often, until Ctrl-C')
+    target.option('--watch <seconds>', 'repeat at this interval, until Ctrl-C')
   }
   target.option('--verbose', 'show the stack of an error')
   target.addHelpText('after', examples(...examplesOf(command, hasArguments)))

@@ -38,7 +38,7 @@ function addProduce(bench: Command, session: Session): void {
     )
     .option(
       '--in-flight <number>',
-      'how many sends each producer has under way at once',
+      'how many sends each producer has in flight at once',
       wholeNumber(1, 10_000),
       64,
     )
@@ -52,7 +52,7 @@ function addProduce(bench: Command, session: Session): void {
     .option('--tag <tag>', 'the tag of the messages; several tags take turns', repeated, [])
     .option('--keys', 'give each message a key')
     .option('--compress', 'compress bodies of 4 KiB and more')
-    .option('--timeout <span>', 'how long one send may take', '10s')
+    .option('--timeout <span>', 'timeout of one send', '10s')
     .option('--warmup <span>', 'how long to send before the measurement begins', '0s')
   addLimits(produce, '10s', 'delete the topic afterwards, unless it was there before')
   produce

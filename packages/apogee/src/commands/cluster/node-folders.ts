@@ -184,7 +184,7 @@ function brokerConf(
     'brokerClusterName = DefaultCluster',
     `brokerName = ${brokerName}`,
     ...about,
-    `# Beside it: ${port - 2} for clients that avoid the port of the pulls, and ports for replication and gRPC clients.`,
+    `# Beside it: ${port - 2} for the VIP channel, and ports for replication and gRPC clients.`,
     `listenPort = ${port}`,
     `haListenPort = ${port + 1}`,
     `grpcServerPort = ${port + GRPC_OFFSET}`,
@@ -199,7 +199,7 @@ function brokerConf(
 }
 
 function whoIs({ brokerId, brokerName, brokerRole }: PlannedBroker): string {
-  if (brokerRole === 'DLEDGER') return `One of the Raft group ${brokerName}.`
+  if (brokerRole === 'DLEDGER') return `A member of the Raft group ${brokerName}.`
   return brokerId === 0 ? 'A master.' : `Slave ${brokerId} of ${brokerName}.`
 }
 

@@ -33,7 +33,7 @@ export function addConfigCommand(program: Command): void {
     .addOption(
       new Option(
         '--role <role>',
-        'the server that the file is for; without it the keys in the file tell',
+        'the server that the file is for; without it the keys in the file decide',
       ).choices(['broker', 'namesrv', 'proxy']),
     )
     .option(

@@ -48,7 +48,7 @@ export function unreachableHint(
   switch (addressKind(parsed.host)) {
     case 'loopback':
       if (nameservers.length > 0 && !isLoopbackOfElsewhere(address, nameservers)) {
-        return 'does its process run, and does its log go on? A process that hangs has to be ended and started again'
+        return 'does its process run, and does it still write log output? A process that hangs must be restarted'
       }
       return `${parsed.host} means each client's own machine: set brokerIP1 ${where} to an address that clients reach`
     case 'unspecified':

@@ -16,7 +16,7 @@ permission, slaves that do not follow or lag, topics without queues. Changes
 nothing.`,
     )
     .summary('look for what keeps a cluster from working')
-    .option('--timeout <span>', 'for one request, connecting included', '3s')
+    .option('--timeout <span>', 'timeout of one request, connecting included', '3s')
   addConnectionOptions(doctor)
     .optionsGroup('Output:')
     .addOption(
@@ -24,7 +24,7 @@ nothing.`,
         .choices(['text', 'json'])
         .default('text'),
     )
-    .option('--verbose', 'show what is well too, even when it is much')
+    .option('--verbose', 'also list the checks that are ok, however many there are')
     .addHelpText(
       'after',
       `${examples('apogee doctor', 'apogee doctor -n ns1:9876;ns2:9876 -o json')}

@@ -38,7 +38,7 @@ export function conflictCheck(brokerName: string, { holder, refused }: BrokerCon
   const rival =
     holder.brokerId === brokerId
       ? `which is ${holder.brokerAddr}`
-      : `but ${brokerName}/${holder.brokerId} is ${holder.brokerAddr}, which has another log`
+      : `but ${brokerName}/${holder.brokerId} is ${holder.brokerAddr}, which has another commit log`
   const clusters =
     holder.clusterName === refused.clusterName
       ? ''
@@ -91,7 +91,7 @@ export function checkReplicaSets(
     return others
       .filter(({ replicaSetId }) => replicaSetId !== first!.replicaSetId)
       .map((other) => {
-        const text = `belongs to another replica set than ${name}/${first!.brokerId} ${first!.brokerAddr}, so their logs are not copies of each other; ${dataOf([first!, other])}`
+        const text = `belongs to another replica set than ${name}/${first!.brokerId} ${first!.brokerAddr}, so their commit logs are not copies of each other; ${dataOf([first!, other])}`
         const empty = [other, first!].find(({ hasMessages }) => !hasMessages)
         const hint =
           empty === undefined
@@ -104,7 +104,7 @@ export function checkReplicaSets(
 
 function dataOf(sides: readonly Side[]): string {
   const stateOf = ({ hasMessages }: Side): string => {
-    if (hasMessages === null) return 'does not tell whether it has messages'
+    if (hasMessages === null) return 'does not report whether it has messages'
     return hasMessages ? 'has messages' : 'is empty'
   }
   return sides.map((side) => `${side.brokerAddr} ${stateOf(side)}`).join(', and ')

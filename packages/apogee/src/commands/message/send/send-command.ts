@@ -21,7 +21,7 @@ export function addSendCommand(program: Command, session: Session): void {
     .command('send')
     .argument('<topic>', 'the topic')
     .argument('[body]', 'the body; without it, --file or standard input is read')
-    .description('Send messages, and tell where each was stored.')
+    .description('Send messages, and show where each was stored.')
     .summary('send messages')
   addInputOptions(send)
   addCsvOptions(send)
@@ -123,6 +123,6 @@ function addMessageOptions(send: Command): void {
     .option('--trace', 'send trace messages too')
     .optionsGroup('Sending:')
     .option('--group <name>', 'the producer group')
-    .option('--in-flight <number>', 'messages under way at once', wholeNumber(1, 10_000), 32)
-    .option('--timeout <span>', 'the time for one message, with all its attempts', '3s')
+    .option('--in-flight <number>', 'messages in flight at once', wholeNumber(1, 10_000), 32)
+    .option('--timeout <span>', 'timeout of one message, with all its attempts', '3s')
 }

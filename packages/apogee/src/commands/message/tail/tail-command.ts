@@ -35,7 +35,7 @@ export function addTailCommand(program: Command, session: Session): void {
     .option('--no-follow', 'end after the messages that are stored now')
   addMessageOutputOptions(tail)
   addConnectionOptions(tail)
-    .option('--timeout <span>', 'how long one request may take (default: 5s)')
+    .option('--timeout <span>', 'timeout of one request (default: 5s)')
     .option('--verbose', 'show the stack trace of an error')
     .addHelpText(
       'after',
