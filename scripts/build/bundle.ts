@@ -4,10 +4,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type RolldownOutput, rolldown } from 'rolldown'
-import { gitCommit } from '../../packages/apogee/src/git-commit.ts'
 import { LIBRARY } from './entries.ts'
 import type { PublishedPackage } from './published.ts'
-import { readWorkspaceManifest } from './workspace-exports.ts'
 
 const NOT_FOR_USERS = /(?:^|\/)(?:simulator|testing|testdata)\/|\.test\.|(?:^|\/)test-[^/]*$/
 
@@ -21,21 +19,20 @@ export interface Bundled {
 /**
  * Writes the code of `published` into `folder`: the library (LIBRARY), the programs, and the parts that they load on
  * demand. Marks the folder as CommonJS, so that the files can end in `.js`, which every tool recognises as code. Throws
- * when an import cannot be resolved, or when code for tests would be published.
+ * when an import cannot be resolved, or when code for tests would be published. `define` has global names, and the code
+ * that replaces each.
  */
 export async function bundle(
   root: string,
   folder: string,
   published: PublishedPackage,
+  define: Record<string, string> = {},
 ): Promise<Bundled> {
   const library = join(root, 'packages', published.source, 'src', 'mod.ts')
   const programs = Object.entries(published.programs).map(
     ([name, file]) => [name, join(root, 'packages', file)] as const,
   )
   const input = { [LIBRARY]: library, ...Object.fromEntries(programs) }
-  const { version } = readWorkspaceManifest(root, published.source)
-  // See packages/apogee/src/own-package.ts.
-  const define = { APOGEE_BUILD: JSON.stringify({ version, commit: gitCommit(root) }) }
   const { output } = await write(folder, input, define)
   writeFileSync(join(folder, 'package.json'), '{ "type": "commonjs" }\n')
   const chunks = output.filter((file) => file.type === 'chunk')

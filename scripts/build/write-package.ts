@@ -1,6 +1,7 @@
 // Builds one published package from the sources.
 import { chmodSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
+import { gitCommit } from 'apogee/git-commit'
 import { bundle } from './bundle.ts'
 import { writeDeclarations } from './declarations.ts'
 import { IMPORT_TYPES, importEntry, requireEntry, requireTypes } from './entries.ts'
@@ -19,7 +20,10 @@ export async function writePackage(
 ): Promise<void> {
   rmSync(target, { recursive: true, force: true })
   const code = join(target, 'dist')
-  const { names, externals } = await bundle(root, code, published)
+  const { version, bin = {}, dependencies = {} } = readWorkspaceManifest(root, published.source)
+  // packages/apogee/src/own-package.ts reads this value.
+  const define = { APOGEE_BUILD: JSON.stringify({ version, commit: gitCommit(root) }) }
+  const { names, externals } = await bundle(root, code, published, define)
   writeFileSync(join(code, 'mod.js'), requireEntry(published.name))
   writeFileSync(join(code, 'mod.mjs'), importEntry(names))
   const types = join(code, 'types')
@@ -31,7 +35,6 @@ export async function writePackage(
   for (const path of published.copied) {
     cpSync(join(source, path), join(target, path), { recursive: true })
   }
-  const { version, bin = {}, dependencies = {} } = readWorkspaceManifest(root, published.source)
   const bins = Object.fromEntries(
     // npm reports a leading ./ as a mistake.
     Object.entries(bin).map(([name, file]) => [name, posix.normalize(file)]),

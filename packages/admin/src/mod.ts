@@ -28,7 +28,8 @@ export {
   softwareOf,
 } from './operations/broker-identity.ts'
 export type { QueueAt } from './operations/offset-operations.ts'
-export { raftMembers, raftProblems, runningMembers } from './operations/raft-operations.ts'
+export { raftProblems, runningMembers } from './operations/raft-operations.ts'
+export { raftMembers } from './operations/raft-peers.ts'
 export { type ReplicaStatus, replicaStatuses } from './operations/replica-status.ts'
 export type { BrokerTarget } from './operations/where.ts'
 export { AdminTransport, type AdminTransportOptions } from './transport/admin-transport.ts'

@@ -10,7 +10,7 @@ export interface Build {
   readonly commit: string
 }
 
-/** scripts/build/bundle.ts puts this value into published code, which therefore never asks git. */
+/** scripts/build/write-package.ts puts this value into published code, which therefore never asks git. */
 declare const APOGEE_BUILD: Build | undefined
 
 let build = typeof APOGEE_BUILD === 'undefined' ? null : APOGEE_BUILD

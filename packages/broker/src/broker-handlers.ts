@@ -94,7 +94,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...brokerStatsHandlers({
       ...services,
       runtimeInfo: async (header) => {
-        const info = await runtimeInfo({ ...services, clock, disk, machine: deps.machine })
+        const info = await runtimeInfo({ ...services, clock, disk, build: deps.machine.build })
         for (const [key, value] of services.logUsers.answer(header)) info.set(key, value)
         const port = deps.fastPort()
         return port === null ? info : info.set('fastListenPort', String(port))

@@ -1,6 +1,6 @@
 // Derives the name, the role and the software of a broker from runtime infos, for all commands that show brokers.
 import { brokerLabel } from '@apogee/base'
-import { raftMembers } from './raft-operations.ts'
+import { raftMembers } from './raft-peers.ts'
 import type { BrokerStatus } from './where.ts'
 
 type Runtime = BrokerStatus['runtime']

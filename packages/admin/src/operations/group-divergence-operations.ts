@@ -2,7 +2,7 @@ import { GIVE_UP_DIVERGED_LOG, GiveUpDivergedLogRequestHeader } from '@apogee/pr
 import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import type { BrokerOperations } from './broker-operations.ts'
-import { raftMembers } from './raft-operations.ts'
+import { raftMembers } from './raft-peers.ts'
 
 /** Resolves divergences between the members of a Raft group (RAFT_LOG_DIFFERS). */
 export class GroupDivergenceOperations {

@@ -4,6 +4,7 @@ import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import type { BrokerOperations } from './broker-operations.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
+import { peersText, raftMembers } from './raft-peers.ts'
 import { wait } from './wait.ts'
 import type { BrokerTarget } from './where.ts'
 
@@ -207,24 +208,6 @@ export class RaftOperations {
     const text = [message, ...results.flatMap(({ value }) => raftProblems(value))].join('. ')
     return new AdminError(AdminErrorCode.BROKER_NOT_FOUND, text, { hint, retriable: true })
   }
-}
-
-/** Formats members as dLegerPeers does. */
-function peersText(members: ReadonlyMap<string, string>): string {
-  return [...members].map(([id, address]) => `${id}-${address}`).join(';')
-}
-
-/** Parses members as dLegerPeers names them: their addresses by id. */
-export function raftMembers(peers: string = ''): Map<string, string> {
-  return new Map(
-    peers
-      .split(';')
-      .filter((peer) => peer !== '')
-      .map((peer) => {
-        const dash = peer.indexOf('-')
-        return [peer.slice(0, dash), peer.slice(dash + 1)]
-      }),
-  )
 }
 
 /** Returns why a group is not whole, each reason with its code. `said` is what one of its brokers tells about itself. */

@@ -1,6 +1,5 @@
 import type { Clock, Disk } from '@apogee/env'
 import { CURRENT_VERSION, Version } from '@apogee/protocol'
-import type { BrokerMachine } from '../broker-options.ts'
 import { type ReplicationInfoDeps, replicationInfo } from '../replication/replication-info.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -11,7 +10,8 @@ import type { TimerMessageService } from '../timer/timer-message-service.ts'
 export interface RuntimeInfoDeps extends ReplicationInfoDeps {
   clock: Clock
   disk: Disk
-  machine: BrokerMachine
+  /** The version and commit of the program, if it has given them. */
+  build: { readonly version: string; readonly commit: string } | undefined
   stats: BrokerStats
   schedule: ScheduleMessageService
   timers: TimerMessageService
@@ -39,7 +39,7 @@ export async function runtimeInfo(deps: RuntimeInfoDeps): Promise<Map<string, st
     // Apache's brokers have not sent this key since 5.4, but RocketMQ's Prometheus exporter fails without it.
     ['brokerVersion', String(CURRENT_VERSION)],
     ['brokerVersionDesc', versionDesc(CURRENT_VERSION)],
-    ...buildInfo(deps.machine),
+    ...buildInfo(deps),
     ['pageCacheLockTimeMills', '0'],
     ['earliestMessageTimeStamp', String(await store.earliestStoreTime())],
     ['startAcceptSendRequestTimeStamp', String(config.values.startAcceptSendRequestTimeStamp)],
@@ -51,7 +51,7 @@ export async function runtimeInfo(deps: RuntimeInfoDeps): Promise<Map<string, st
 }
 
 /** Apogee's own version. `brokerVersion` is that of the remoting protocol, by which clients choose their requests. */
-function buildInfo({ build }: BrokerMachine): [string, string][] {
+function buildInfo({ build }: RuntimeInfoDeps): [string, string][] {
   if (build === undefined) return []
   return [
     ['apogeeVersion', build.version],

@@ -1,5 +1,5 @@
 import { brokerLabel } from '@apogee/base'
-import { raftMembers } from '../../operations/raft-operations.ts'
+import { raftMembers } from '../../operations/raft-peers.ts'
 import { type ReplicaStatus, replicaStatuses } from '../../operations/replica-status.ts'
 import type { BrokerStatus } from '../../operations/where.ts'
 import {

@@ -31,7 +31,7 @@ test('programs get the same as data', () => {
     key: 'fileReservedTime',
     file: 'broker.conf',
     meaning:
-      'A file of the log is kept this long after its last message, and until the delayed messages, undecided transactions and messages in flight by POP in it are done or copied.',
+      'A file of the commit log is kept this long after its last message, and until the delayed messages, undecided transactions and messages in flight by POP in it are done or copied.',
     hasEffect: true,
     type: 'int',
     default: 72,
