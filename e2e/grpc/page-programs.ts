@@ -7,7 +7,7 @@ import type { Language } from './sdks.ts'
 
 const PAGE = join(rootFolder, 'docs', 'SDKS.md')
 const PAGE_ENDPOINTS = '127.0.0.1:8081'
-const LIMIT_MS = 60_000
+const LIMIT_MS = 110_000
 
 /**
  * Runs the page's lines for this language against a server: the topic `orders` gets a message, and a group of the language

@@ -21,7 +21,11 @@ async function startSdks(
   dir: string,
   endpoints: (language: Language) => string,
 ): Promise<void> {
-  sdks = await Promise.all(wanted.map((name) => Sdk.start(name, endpoints(name), dir)))
+  // A send to a dead broker shall fail as soon as it does for users.
+  const usualTimeoutMs = 3000
+  sdks = await Promise.all(
+    wanted.map((name) => Sdk.start(name, endpoints(name), dir, usualTimeoutMs)),
+  )
 }
 
 interface Trouble {

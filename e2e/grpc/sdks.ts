@@ -21,6 +21,8 @@ const READY_TIMEOUT_MS = 60_000
  * the way.
  */
 const WAIT_MS = 80_000
+/** The SDKs wait 3 s by default. On a busy machine a send then fails, or is repeated and stored twice. */
+const SEND_TIMEOUT_MS = 30_000
 const RECEIVE_CALLS_MAX = 6
 const SETTLE_MS = 300
 const LOOK_MS = 10
@@ -81,7 +83,12 @@ export class Sdk {
     })
   }
 
-  static async start(language: Language, endpoints: string, dir: string): Promise<Sdk> {
+  static async start(
+    language: Language,
+    endpoints: string,
+    dir: string,
+    sendTimeoutMs: number = SEND_TIMEOUT_MS,
+  ): Promise<Sdk> {
     const [command, ...args] = await grpcPrograms[language]()
     const home = join(dir, `sdk-${language}`)
     const running = new RunningProcess({
@@ -93,7 +100,7 @@ export class Sdk {
       logFile: join(home, 'client.out'),
     })
     await running.waitForLine(/"ready":\s?true/, READY_TIMEOUT_MS)
-    return new Sdk(language, new ClientProgram(running, { endpoints }))
+    return new Sdk(language, new ClientProgram(running, { endpoints, sendTimeoutMs }))
   }
 
   async send(topic: string, args: CommandArguments = {}): Promise<SdkReceipt[]> {

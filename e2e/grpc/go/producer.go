@@ -50,6 +50,7 @@ func producerOf(given options) (client.Producer, error) {
 	if err != nil {
 		return nil, err
 	}
+	producer.(interface{ SetRequestTimeout(time.Duration) }).SetRequestTimeout(given.duration("sendTimeoutMs"))
 	if err := producer.Start(); err != nil {
 		return nil, err
 	}

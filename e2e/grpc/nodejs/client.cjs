@@ -41,7 +41,8 @@ function producerOf(options) {
   const key = `${options.namespace ?? ''}%${topic}`
   let starting = producers.get(key)
   if (starting === undefined) {
-    const producer = new Producer({ ...clientOptions(options), topics: [topic], checker })
+    const requestTimeout = Number(options.sendTimeoutMs)
+    const producer = new Producer({ ...clientOptions(options), requestTimeout, topics: [topic], checker })
     starting = producer.startup().then(() => producer)
     starting.catch(() => producers.delete(key))
     producers.set(key, starting)

@@ -30,8 +30,8 @@ def show(value):
         sys.stdout.flush()
 
 
-def configuration(options):
-    return ClientConfiguration(options["endpoints"], Credentials())
+def configuration(options, **more):
+    return ClientConfiguration(options["endpoints"], Credentials(), **more)
 
 
 def body_of(message):
@@ -53,7 +53,8 @@ def producer_of(options):
     topic = options["topic"]
     with starting:
         if topic not in producers:
-            producer = Producer(configuration(options), (topic,), checker=Checker())
+            timeout = int(options["sendTimeoutMs"]) // 1000
+            producer = Producer(configuration(options, request_timeout=timeout), (topic,), checker=Checker())
             producer.startup()
             producers[topic] = producer
         return producers[topic]

@@ -1,6 +1,7 @@
 package client;
 
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -39,7 +40,9 @@ final class Producers {
         String topic = options.text("topic");
         Producer known = STARTED.get(topic);
         if (known == null) {
-            known = PROVIDER.newProducerBuilder().setClientConfiguration(configuration(options)).setTopics(topic)
+            ClientConfiguration configuration = ClientConfiguration.newBuilder().setEndpoints(options.text("endpoints"))
+                .setRequestTimeout(Duration.ofMillis(Long.parseLong(options.text("sendTimeoutMs")))).build();
+            known = PROVIDER.newProducerBuilder().setClientConfiguration(configuration).setTopics(topic)
                 .setTransactionChecker(Producers::check).build();
             STARTED.put(topic, known);
         }
