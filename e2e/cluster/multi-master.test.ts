@@ -212,20 +212,17 @@ async function plannedStop(t: TestContext): Promise<void> {
   await start(2)
   await cluster.createTopic('Planned', 4)
   const { server } = cluster.master
-  await assertSteady(t, async () => {
-    if (!server.isRunning) await server.start()
-    await untilWritable('Planned', { 'broker-a': 4, 'broker-b': 4 })
-    const sender = new Sender('Planned')
-    t.after(() => sender.stop())
-    await sender.goesOn()
-    const stopped = server.stop()
-    await untilWritable('Planned', { 'broker-b': 4 })
-    await stopped
-    await sender.goesOn()
-    await sender.stop()
-    deepEqual(sender.failed, [])
-    return sender.longestGapMs
-  })
+  await untilWritable('Planned', { 'broker-a': 4, 'broker-b': 4 })
+  const sender = new Sender('Planned')
+  t.after(() => sender.stop())
+  await sender.goesOn()
+  const stopped = server.stop()
+  await untilWritable('Planned', { 'broker-b': 4 })
+  await stopped
+  await sender.goesOn()
+  await sender.stop()
+  deepEqual(sender.failed, [])
+  assertSteady(t, sender.longestGapMs)
 }
 
 describe('several masters', () => {

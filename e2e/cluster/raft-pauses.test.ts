@@ -75,30 +75,26 @@ async function followerFails(t: TestContext): Promise<void> {
   await group.createTopic(topic, queues)
   const random = new Prng(SEED)
   const history = new History()
-  let nextId = 0
-  await assertSteady(t, async () => {
-    const leader = await group.leader()
-    const { server } = group.nodes.filter((node) => node !== leader)[random.below(2)]!
-    const load = new Load(history, random, nextId, new Map(), LIGHT)
-    await load.start(leader.server.address)
-    const pauseMs = await longestPauseMs(group, leader, load, async () => {
-      await sleep(random.below(500))
-      await server.kill()
-      await sleep(ABSENT_MS)
-      await server.start()
-      await sleep(random.below(500))
-      server.suspend()
-      await sleep(ABSENT_MS)
-      server.resume()
-      await sleep(random.below(500))
-    })
-    await load.stop()
-    nextId = load.nextId
-    await group.waitForCopies()
-    const problems = history.judge(await readAll(server.address))
-    deepEqual(problems.slice(0, 5), [], `on the follower, seed ${SEED}`)
-    return pauseMs
+  const leader = await group.leader()
+  const { server } = group.nodes.filter((node) => node !== leader)[random.below(2)]!
+  const load = new Load(history, random, 0, new Map(), LIGHT)
+  await load.start(leader.server.address)
+  const pauseMs = await longestPauseMs(group, leader, load, async () => {
+    await sleep(random.below(500))
+    await server.kill()
+    await sleep(ABSENT_MS)
+    await server.start()
+    await sleep(random.below(500))
+    server.suspend()
+    await sleep(ABSENT_MS)
+    server.resume()
+    await sleep(random.below(500))
   })
+  await load.stop()
+  await group.waitForCopies()
+  const problems = history.judge(await readAll(server.address))
+  deepEqual(problems.slice(0, 5), [], `on the follower, seed ${SEED}`)
+  assertSteady(t, pauseMs)
 }
 
 async function minority(): Promise<void> {

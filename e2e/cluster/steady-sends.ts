@@ -6,8 +6,6 @@ import type { Load } from '../kill/load.ts'
 import type { RaftGroup, RaftMember } from './raft-group.ts'
 
 const PAUSE_MS_MAX = 1000
-/** A busy machine can cause a pause or an election by itself, but hardly so often in a row. */
-const TRIES = 3
 const LOOK_MS = 10
 
 /**
@@ -24,7 +22,10 @@ export async function longestPauseMs(
   let { acknowledged } = load.counts
   const watch = async (): Promise<void> => {
     while (!isOver) {
+      const asleepMs = performance.now()
       await sleep(LOOK_MS)
+      // While this process got no core, it could neither send nor read answers. That is no pause of the brokers.
+      sinceMs += Math.max(0, performance.now() - asleepMs - LOOK_MS)
       longestMs = Math.max(longestMs, performance.now() - sinceMs)
       if (load.counts.acknowledged === acknowledged) continue
       acknowledged = load.counts.acknowledged
@@ -41,12 +42,8 @@ export async function longestPauseMs(
   return (await group.leader()) === leader ? longestMs : Number.POSITIVE_INFINITY
 }
 
-/** Calls `run`, which returns the longest pause, until this pause is short, or until it was long too often. */
-export async function assertSteady(t: TestContext, run: () => Promise<number>): Promise<void> {
-  const pausesMs: number[] = []
-  do {
-    pausesMs.push(Math.round(await run()))
-    t.diagnostic(`at most ${pausesMs.at(-1)} ms without SEND_OK`)
-  } while (pausesMs.at(-1)! > PAUSE_MS_MAX && pausesMs.length < TRIES)
-  ok(pausesMs.at(-1)! <= PAUSE_MS_MAX, `no SEND_OK for ${pausesMs.join(', ')} ms`)
+/** Checks that the longest pause was short. */
+export function assertSteady(t: TestContext, pauseMs: number): void {
+  t.diagnostic(`at most ${Math.round(pauseMs)} ms without SEND_OK`)
+  ok(pauseMs <= PAUSE_MS_MAX, `no SEND_OK for ${Math.round(pauseMs)} ms`)
 }

@@ -150,6 +150,6 @@ describe(`a Raft group with cut cables, seed ${SEED}`, () => {
       equal((await group.waitForLeader(SINGLES)).leader, leader, 'its majority still hears it')
     }))
 
-  test('a follower that others do not hear, or that does not hear them, stops no send', (t) =>
-    assertSteady(t, () => underLoad(t, cutFollower)))
+  test('a follower that others do not hear, or that does not hear them, stops no send', async (t) =>
+    assertSteady(t, await underLoad(t, cutFollower)))
 })
