@@ -16,7 +16,7 @@ export {
 } from './commands/command.ts'
 export { formatCell, outputToJson } from './commands/format-output.ts'
 export { readOptions } from './commands/read-options.ts'
-export { resolveBrokerNames } from './commands/shared/named-brokers.ts'
+export { resolveBrokerNames, splitLabel } from './commands/shared/named-brokers.ts'
 export { type UnsupportedCommand, unsupportedCommands } from './commands/unsupported.ts'
 export { connectAdmin } from './connect-admin.ts'
 export type { Problem } from './operations/answers.ts'

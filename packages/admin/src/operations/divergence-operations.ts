@@ -1,3 +1,4 @@
+import { brokerLabel } from '@apogee/base'
 import {
   divergencesOf,
   divergenceText,
@@ -85,7 +86,7 @@ export class DivergenceOperations {
     const addressOf = (id: number): string => {
       const found = runtimes.find(({ broker }) => broker.brokerId === id)
       if (found !== undefined) return found.broker.address
-      const message = `broker ${id} of ${brokerName} does not answer`
+      const message = `${brokerLabel(brokerName, id)} does not answer`
       const hint = 'both sides must run, so that one can copy from the other'
       throw new AdminError(AdminErrorCode.BROKER_NOT_FOUND, message, { hint })
     }

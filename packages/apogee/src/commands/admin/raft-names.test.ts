@@ -7,7 +7,7 @@ import { type CliResult, runCli } from '../../testing/run-cli.ts'
 
 let cluster: Cluster
 before(async () => {
-  cluster = await startCluster({ mode: 'raft' })
+  cluster = await startCluster({ mode: 'raft', topics: { orders: 1 } })
   await cluster.inSync()
 })
 after(() => cluster.close())
@@ -45,6 +45,7 @@ test('all commands show a member under one name and role, and take that name', a
   deepEqual([one?.['name'], one?.['raftRole'], others], ['broker-a/n1', 'follower', []])
   equal((await items('broker members -b broker-a/n1')).length, 3)
   equal((await items(`broker members -b ${String(one?.['address'])}`)).length, 3)
+  equal((await run('tail orders --no-follow --broker broker-a/n1')).code, 0)
   equal((await items('broker status -b broker-a'))[0]?.['name'], 'broker-a/n2')
 })
 

@@ -1,4 +1,5 @@
 import type { Admin, QueueAt } from '@apogee/admin'
+import { splitLabel } from '@apogee/admin'
 import { CliError, CliErrorCode, usageError } from '../../../cli/cli-error.ts'
 import { type ConnectionFlags, resolveConnection } from '../../../cli/context/connection.ts'
 import { openAdmin } from '../../../cli/context/open-admin.ts'
@@ -95,7 +96,9 @@ function filterOf({ tag, sql }: TailFlags): TailFilter {
 type Choice = Pick<TailFlags, 'broker' | 'queue'>
 
 function isChosen(one: QueueAt, { broker, queue }: Choice): boolean {
-  if (broker !== undefined && one.brokerName !== broker) return false
+  // A member or slave such as broker-a/n2 has the queues of its brokerName.
+  const names = broker === undefined ? null : [broker, splitLabel(broker)?.brokerName]
+  if (names !== null && !names.includes(one.brokerName)) return false
   return queue === undefined || one.queueId === queue
 }
 
