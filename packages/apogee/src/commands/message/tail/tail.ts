@@ -1,5 +1,4 @@
-import type { Admin, QueueAt } from '@apogee/admin'
-import { splitLabel } from '@apogee/admin'
+import { type Admin, type QueueAt, splitLabel } from '@apogee/admin'
 import { CliError, CliErrorCode, usageError } from '../../../cli/cli-error.ts'
 import { type ConnectionFlags, resolveConnection } from '../../../cli/context/connection.ts'
 import { openAdmin } from '../../../cli/context/open-admin.ts'
