@@ -3,7 +3,7 @@ import type { RaftNode } from '@apogee/ha'
 import { Breach } from './breach.ts'
 import { COMMITTER, GROUPS, QUEUES, TOPIC } from './names.ts'
 
-const LOOK_MS = 100
+const POLL_MS = 100
 /**
  * An offset that a client has committed is in the leader's log after this time, even when the leader was paused for the
  * duration of its lease.
@@ -49,13 +49,13 @@ export class KeptOffsets {
     this.samples = []
   }
 
-  look({ offsets, store }: BrokerServices, { commit, term }: RaftNode, atMs: number): void {
+  observe({ offsets, store }: BrokerServices, { commit, term }: RaftNode, atMs: number): void {
     const committed = offsets.queryOffset(COMMITTER, TOPIC, 0)
     if (committed < this.answered) {
       throw new Breach(`the answered commit of offset ${this.answered} went back to ${committed}`)
     }
     const last = this.samples.at(-1)
-    if (last?.term === term && atMs < last.atMs + LOOK_MS) return
+    if (last?.term === term && atMs < last.atMs + POLL_MS) return
     const now = Object.values(GROUPS).flatMap((group) =>
       Array.from({ length: QUEUES }, (_, queueId) => offsets.queryOffset(group, TOPIC, queueId)),
     )

@@ -1,7 +1,7 @@
 import type { BrokerServices } from '@apogee/broker'
 import type { BrokerProcess } from './broker-process.ts'
 
-const LOOK_MS = 100
+const POLL_MS = 100
 /** A running broker with a sound disk has written an acknowledgement to its log after this time. */
 const WRITTEN_MS = 1000
 const RECORD_BYTES = 1024
@@ -20,7 +20,7 @@ export class Mastership {
   private nextMs = 0
   private end = 0
 
-  look({ ha, store }: BrokerServices): void {
+  observe({ ha, store }: BrokerServices): void {
     const { appended: end, flushed } = store.watermarks
     if (end < this.end) {
       // The disk was full, and the end of the log was removed. The broker writes the acknowledgements there again.
@@ -29,7 +29,7 @@ export class Mastership {
     }
     this.end = end
     if (this.ranMs < this.nextMs) return
-    this.nextMs = this.ranMs + LOOK_MS
+    this.nextMs = this.ranMs + POLL_MS
     this.samples.push({ ranMs: this.ranMs, end })
     const stable = ha.raft?.node.commit ?? flushed
     const place = this.samples.findLastIndex((one) => one.end <= stable)
@@ -46,7 +46,7 @@ export class Masterships {
   private readonly current = new Map<string, { service: object; mastership: Mastership }>()
   private lookedMs = 0
 
-  look(masters: readonly BrokerProcess[], nowMs: number): void {
+  observe(masters: readonly BrokerProcess[], nowMs: number): void {
     const names = new Set<string>()
     for (const { broker, isPaused } of masters) {
       const services = broker!.services!
@@ -62,7 +62,7 @@ export class Masterships {
       const { store } = services
       const isWriting = !isPaused && !store.isBusy(RECORD_BYTES) && !store.commitLog.full
       if (isWriting) mastership.ranMs += nowMs - this.lookedMs
-      mastership.look(services)
+      mastership.observe(services)
     }
     for (const name of this.current.keys()) if (!names.has(name)) this.end(name, nowMs)
     this.lookedMs = nowMs

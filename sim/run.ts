@@ -15,7 +15,7 @@ import { COMMITTER, GROUPS, nameOf, QUEUES, TOPIC } from './names.ts'
 import type { Fault, FaultKind, Plan, ReceiveMode } from './plan.ts'
 import { Truth } from './truth.ts'
 
-const LOOK_MS = 20
+const POLL_MS = 20
 const STEP_MS = 50
 const START_MS = 30_000
 /** Time after the last fault in which all brokers must start, hold the same log, and deliver all messages. */
@@ -127,7 +127,7 @@ class Run {
         const isEarly =
           error instanceof AdminError && error.code === AdminErrorCode.BROKER_NOT_FOUND
         if (!isEarly || world.clock.monotonicMs() > endMs) throw error
-        await this.cluster.pass(LOOK_MS)
+        await this.cluster.pass(POLL_MS)
       }
     }
   }
@@ -325,14 +325,14 @@ class Run {
     const { clock } = this.cluster.world
     const endMs = clock.monotonicMs() + ms
     while (clock.monotonicMs() < endMs) {
-      await this.cluster.pass(Math.min(LOOK_MS, endMs - clock.monotonicMs()))
-      this.look()
+      await this.cluster.pass(Math.min(POLL_MS, endMs - clock.monotonicMs()))
+      this.observe()
     }
   }
 
-  private look(): void {
+  private observe(): void {
     if (this.breach !== null) throw this.breach
-    this.truth.look(this.cluster.masters, this.cluster.world.clock.monotonicMs())
+    this.truth.observe(this.cluster.masters, this.cluster.world.clock.monotonicMs())
   }
 
   private async expect(
@@ -341,7 +341,7 @@ class Run {
     what: string | (() => string),
   ): Promise<void> {
     const looked = (): boolean => {
-      this.look()
+      this.observe()
       return check()
     }
     const isSo = await this.cluster.comesTrue(looked, limitMs, STEP_MS)

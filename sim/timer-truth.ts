@@ -49,7 +49,7 @@ export class TimerTruth {
   }
 
   /** To be called after `masterships` has looked. */
-  look(): void {
+  observe(): void {
     const { claims } = this
     this.claims = []
     for (const { body, group, isDue, timed } of claims) {

@@ -180,12 +180,12 @@ export class Truth {
   }
 
   /** Checks the running brokers: at most one leader at a time and in each term, and no lost offsets. */
-  look(masters: readonly BrokerProcess[], nowMs: number): void {
+  observe(masters: readonly BrokerProcess[], nowMs: number): void {
     this.divergence.check(masters)
     if (this.divergence.isPossible) return
     if (this.breach !== null) throw this.breach
-    this.masterships.look(masters, nowMs)
-    this.timers.look()
+    this.masterships.observe(masters, nowMs)
+    this.timers.observe()
     for (const { broker, name } of masters) {
       const services = broker!.services!
       const node = services.ha.raft?.node
@@ -197,7 +197,7 @@ export class Truth {
         throw new Breach(`${other} and ${name} lead in term ${node.term}`)
       }
       this.leaders.set(node.term, name)
-      this.offsets.look(services, node, nowMs)
+      this.offsets.observe(services, node, nowMs)
     }
   }
 

@@ -101,13 +101,13 @@ function launch(words: readonly string[], options: RunOptions): Started {
   })
   const lines = (count: number): Promise<void> =>
     new Promise((resolve, reject) => {
-      const look = (): void => {
+      const check = (): void => {
         const isOver = child.exitCode !== null || child.signalCode !== null
         if (stdout.split('\n').length > count) resolve()
         else if (isOver) reject(new Error(`ended with ${child.exitCode}: ${stdout}${stderr}`))
       }
-      watchers.add(look)
-      look()
+      watchers.add(check)
+      check()
     })
   return { child, ended, lines }
 }

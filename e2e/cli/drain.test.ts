@@ -50,8 +50,8 @@ class RouteFollower {
   }
 
   async start(): Promise<void> {
-    await this.look()
-    this.tasks.push(this.lookAgain())
+    await this.fetchRoute()
+    this.tasks.push(this.pollRoute())
     for (let i = 0; i < 16; i++) this.tasks.push(this.sendOn())
   }
 
@@ -65,14 +65,14 @@ class RouteFollower {
     return this.sent
   }
 
-  private async look(): Promise<void> {
+  private async fetchRoute(): Promise<void> {
     this.addresses = await this.client.masters(this.namesrv, TOPIC)
   }
 
-  private async lookAgain(): Promise<void> {
+  private async pollRoute(): Promise<void> {
     while (!this.isOver) {
       await sleep(20)
-      await this.look()
+      await this.fetchRoute()
     }
   }
 

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { bin } from './cli-target.ts'
 
 const run = promisify(execFile)
-const LOOK_MS = 50
+const POLL_MS = 50
 const WAIT_LIMIT_MS = 30_000
 /** The terminal shows `^C` where Ctrl-C was pressed. */
 const EXIT_CODE = /^(?:\^C)*code=(\d+)$/m
@@ -68,7 +68,7 @@ export class Terminal {
       const screen = await this.screen()
       if (pattern.test(screen)) return screen
       if (performance.now() > endMs) throw new Error(`no ${pattern} on the screen:\n${screen}`)
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS))
     }
   }
 

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { SentMessage } from '../harness/client-program.ts'
 import type { Delivery } from './group-members.ts'
 
-const LOOK_MS = 200
+const POLL_MS = 200
 
 export interface Verdict {
   /** Messages that were acknowledged but never delivered. */
@@ -39,7 +39,7 @@ export async function judgeWhenDelivered(
   for (;;) {
     const verdict = judgeDeliveries(sent, unsure, deliveries)
     if (verdict.lost.length === 0 || Date.now() >= untilMs) return verdict
-    await sleep(LOOK_MS)
+    await sleep(POLL_MS)
   }
 }
 

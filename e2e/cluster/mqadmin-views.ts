@@ -7,7 +7,7 @@ import { CLUSTER_NAME } from '../harness/target.ts'
 import { GROUP, type RaftGroup, type RaftMember } from './raft-group.ts'
 
 const SHOWN_MS = 60_000
-const LOOK_MS = 200
+const POLL_MS = 200
 
 type Role = 'leader' | 'follower'
 type Roles = Readonly<Record<string, Role>>
@@ -37,7 +37,7 @@ export async function untilShown(
     // Ask for the leader in each round, because a busy machine can cost a leader its majority.
     const leader = await group.leader()
     const running = group.nodes.filter(({ server }) => server.isRunning)
-    const view = await look(admin, running, topic)
+    const view = await readView(admin, running, topic)
     const [term = 0] = view.terms
     const roles = rolesOf(running.map(({ server }) => [server.address, server === leader.server]))
     const wanted: View = {
@@ -52,12 +52,12 @@ export async function untilShown(
       return term
     } catch (error) {
       if (Date.now() > deadline) throw error
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   }
 }
 
-async function look(
+async function readView(
   admin: ClientProgram,
   running: readonly RaftMember[],
   topic: string,

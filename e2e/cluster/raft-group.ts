@@ -11,7 +11,7 @@ import { haStatus } from './replica-cluster.ts'
 
 export const GROUP = 'RaftNode00'
 const OK = 0
-const LOOK_MS = 10
+const POLL_MS = 10
 const LEADER_MS = 30_000
 
 export interface RaftMember {
@@ -106,7 +106,7 @@ export class RaftGroup {
         const status = await haStatus(node.server.address).catch(() => null)
         if (status?.master === true) return node
       }
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
     throw new Error(`no leader within ${LEADER_MS} ms`)
   }
@@ -119,7 +119,7 @@ export class RaftGroup {
       const code = await sendOnce(leader.server.address, topic).catch(() => -1)
       if (code === OK) return { leader, tookMs: performance.now() - startedMs }
       if (performance.now() - startedMs > LEADER_MS) throw new Error(`not writable: ${code}`)
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   }
 
@@ -137,7 +137,7 @@ export class RaftGroup {
       const isLevel = status?.haConnectionInfo.every(({ diff, inSync }) => inSync && diff === 0)
       if (isLevel === true) return
       if (Date.now() > until) throw new Error(`not level: ${JSON.stringify(status)}`)
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   }
 

@@ -9,7 +9,7 @@ import { USERS_TOPIC, Users } from './users.ts'
 
 const SIZE = 3
 const CHANGED_MS = 30_000
-const LOOK_MS = 100
+const POLL_MS = 100
 
 interface MemberLine {
   id: string
@@ -33,7 +33,7 @@ async function untilMembers(ids: readonly string[]): Promise<void> {
     const found = settled.map(({ id }) => id).sort()
     if (members.length === ids.length && found.join() === [...ids].sort().join()) return
     if (Date.now() > until) throw new Error(`not ${ids.join()}: ${JSON.stringify(members)}`)
-    await sleep(LOOK_MS)
+    await sleep(POLL_MS)
   }
 }
 

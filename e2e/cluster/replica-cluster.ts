@@ -8,7 +8,7 @@ import { Server } from '../harness/server.ts'
 import { type BrokerConf, commonBrokerConf } from '../harness/target.ts'
 
 const HA_STATUS = 907
-const LOOK_MS = 50
+const POLL_MS = 50
 const IN_SYNC_MS = 30_000
 
 /** A broker process, which is a master or a slave. */
@@ -124,7 +124,7 @@ export class ReplicaCluster {
           const said = JSON.stringify(status)
           throw new Error(`${master.brokerName} has not ${wanted} slaves in sync: ${said}`)
         }
-        await sleep(LOOK_MS)
+        await sleep(POLL_MS)
       }
     }
   }

@@ -6,7 +6,7 @@ import type { Load } from '../kill/load.ts'
 import type { RaftGroup, RaftMember } from './raft-group.ts'
 
 const PAUSE_MS_MAX = 1000
-const LOOK_MS = 10
+const POLL_MS = 10
 
 /**
  * Runs `trouble` and returns the longest time without a SEND_OK meanwhile. Returns infinity when the group has another
@@ -23,9 +23,9 @@ export async function longestPauseMs(
   const watch = async (): Promise<void> => {
     while (!isOver) {
       const asleepMs = performance.now()
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
       // While this process got no core, it could neither send nor read answers. That is no pause of the brokers.
-      sinceMs += Math.max(0, performance.now() - asleepMs - LOOK_MS)
+      sinceMs += Math.max(0, performance.now() - asleepMs - POLL_MS)
       longestMs = Math.max(longestMs, performance.now() - sinceMs)
       if (load.counts.acknowledged === acknowledged) continue
       acknowledged = load.counts.acknowledged

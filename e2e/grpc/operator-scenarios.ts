@@ -22,7 +22,7 @@ const CONSUME_MESSAGE_DIRECTLY = 309
 const HAS_SUBSCRIPTION = 4
 
 const SEEN_MS = 30_000
-const LOOK_MS = 200
+const POLL_MS = 200
 
 /** Asks until the answer is as wanted. It is null while the broker knows no client. */
 async function awaitAnswer<T>(
@@ -39,7 +39,7 @@ async function awaitAnswer<T>(
     if (isMalformed(answer)) throw new Error(answer.detail)
     if (isWanted(answer)) return answer
     if (Date.now() > deadline) throw new Error(`the broker answers ${JSON.stringify(answer)}`)
-    await sleep(LOOK_MS)
+    await sleep(POLL_MS)
   }
 }
 

@@ -13,7 +13,7 @@ const GROUP = 'grpc-raft'
 const SIZE = 3
 const SYSTEM_TOPIC = 'SELF_TEST_TOPIC'
 const LEADER_MS = 60_000
-const LOOK_MS = 50
+const POLL_MS = 50
 
 /** A broker with its proxy: one process, or Apache's two. */
 export interface RaftNode {
@@ -73,7 +73,7 @@ export class GrpcRaftGroup {
         // Apache writes this key without quotes.
         const master = /[{,]"?0"?:"([^"]+)"/.exec(body.toString())?.[1]
         if (master === address && (await takesTopics(address))) return
-        await sleep(LOOK_MS)
+        await sleep(POLL_MS)
       }
     } finally {
       client.close()

@@ -10,7 +10,7 @@ import type { Sdk } from './sdks.ts'
 import type { GrpcServers } from './servers.ts'
 
 const STORED_MS = 30_000
-const LOOK_MS = 50
+const POLL_MS = 50
 const WARM_UP_MS = 45_000
 
 export interface Scenario {
@@ -69,7 +69,7 @@ export async function warmUp(sdk: Sdk, place: Place): Promise<void> {
       return
     } catch (error) {
       if (Date.now() > deadline) throw error
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   }
 }
@@ -83,7 +83,7 @@ export async function awaitStored(brokerAddr: string, topic: string, count: numb
       const found = await client.maxOffset(topic, 0)
       if (found === count) return
       if (Date.now() > deadline) throw new Error(`${found} of ${count} messages are in ${topic}`)
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   } finally {
     client.close()

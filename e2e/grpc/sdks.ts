@@ -25,7 +25,7 @@ const WAIT_MS = 80_000
 const SEND_TIMEOUT_MS = 30_000
 const RECEIVE_CALLS_MAX = 6
 const SETTLE_MS = 300
-const LOOK_MS = 10
+const POLL_MS = 10
 
 export interface SdkReceipt {
   body: string
@@ -175,7 +175,7 @@ export class Sdk {
     const deadline = Date.now() + WAIT_MS
     while (!isDone()) {
       if (Date.now() > deadline) throw new Error(`${this.language} waits for ${state()}`)
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   }
 

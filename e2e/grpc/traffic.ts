@@ -12,7 +12,7 @@ const PAUSE_MS = 50
 const SENDS_AGAIN_MS = 60_000
 /** A lost message for a push consumer comes again after a minute, and somewhat later on a busy machine. */
 const DRAIN_MS = 120_000
-const LOOK_MS = 20
+const POLL_MS = 20
 /** Time after which the simple consumer gets a message again whose delivery or acknowledgement was lost. */
 const INVISIBLE_MS = 10_000
 const RECALLED_MS = 4000
@@ -72,7 +72,7 @@ export class Traffic {
       if (deliveries.some(({ body }) => later.has(body))) return tookMs
       const state = `${later.size} sent since, ${deliveries.length} deliveries in all`
       ok(tookMs < SENDS_AGAIN_MS, `${this.sdk.language}: no message flows (${state})`)
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   }
 

@@ -22,7 +22,7 @@ export const rocketmqVersions = { current: '5.5.0', last4: '4.9.8' } as const
 export type ClientVersion = (typeof rocketmqVersions)[keyof typeof rocketmqVersions]
 
 const BUILD_TIMEOUT_MS = 600_000
-const LOCK_LOOK_MS = 50
+const LOCK_POLL_MS = 50
 
 /** Files of the given folders by name and content, so that an edit rebuilds. */
 function fingerprint(paths: readonly string[]): string {
@@ -98,7 +98,7 @@ async function lock(path: string): Promise<() => void> {
     }
     if (isAbandoned(path)) rmSync(path, { force: true })
     else if (Date.now() > deadline) throw new Error(`another process holds ${path}`)
-    else await sleep(LOCK_LOOK_MS)
+    else await sleep(LOCK_POLL_MS)
   }
 }
 

@@ -19,7 +19,7 @@ export const codes = {
 } as const
 
 const REQUEST_TIMEOUT_MS = 30_000
-const LOOK_MS = 10
+const POLL_MS = 10
 /** Number of topics that `createTopics` asks for at the same time. */
 const TOPICS_AT_ONCE = 50
 
@@ -110,7 +110,7 @@ export class RawClient {
   async finish(timeoutMs: number): Promise<void> {
     const untilMs = performance.now() + timeoutMs
     while (!this.closed && this.waiting.size > 0 && performance.now() < untilMs)
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     if (this.closed) return
     const closed = new Promise((resolve) => this.socket.once('close', resolve))
     this.socket.destroy()

@@ -11,7 +11,7 @@ export const topic = 'KillTopic'
 export const queues = 8
 
 const STOP_TIMEOUT_MS = 2000
-const LOOK_MS = 20
+const POLL_MS = 20
 const PULL_SUSPEND_MS = 1000
 const GROUP = 'kill_group'
 
@@ -81,7 +81,7 @@ export class Load {
   /** Waits until `count` messages have got SEND_OK, but not longer than `limitMs`. `counts` then has the real number. */
   async waitForAcknowledged(count: number, limitMs: number): Promise<void> {
     const untilMs = performance.now() + limitMs
-    while (this.counts.acknowledged < count && performance.now() < untilMs) await sleep(LOOK_MS)
+    while (this.counts.acknowledged < count && performance.now() < untilMs) await sleep(POLL_MS)
   }
 
   /**

@@ -30,7 +30,7 @@ export interface RaftMember {
 const LEAD_MS = 15_000
 /** Time for a group that has lost its leader to elect another one. */
 const ELECTION_MS = 3000
-const LOOK_MS = 200
+const POLL_MS = 200
 const KEY = 'dLegerPeers'
 const PREFERRED = 'preferredLeaderId'
 
@@ -151,7 +151,7 @@ export class RaftOperations {
           'a member can become the leader once it runs and has caught up: see broker members'
         throw new AdminError(AdminErrorCode.BUSY, message, { hint, retriable: true })
       }
-      await wait(clock, LOOK_MS)
+      await wait(clock, POLL_MS)
     }
   }
 
@@ -189,7 +189,7 @@ export class RaftOperations {
       const all = await this.cluster.targets({ brokerName }, true)
       const master = all.find(({ brokerId }) => brokerId === 0)
       if (master !== undefined) return master
-      await wait(clock, LOOK_MS)
+      await wait(clock, POLL_MS)
     }
     throw await this.noMaster(brokerName)
   }

@@ -11,7 +11,7 @@ export interface WaitOptions {
 }
 
 const TIMEOUT_MS = 5000
-const LOOK_MS = 2
+const POLL_MS = 2
 
 /**
  * Calls `predicate` every few ms until its answer is neither false, null nor undefined, and resolves to this answer. A
@@ -37,6 +37,6 @@ export async function waitFor<T>(
       const text = `${what} was not reached in ${timeoutMs} ms`
       throw new ApogeeError('CLUSTER_WAIT_TIMEOUT', text, cause === undefined ? {} : { cause })
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS))
   }
 }

@@ -26,7 +26,7 @@ import type { Shutdown } from './shutdown.ts'
 
 /** How long a start waits for the first answer of a NameServer before it says that it serves. */
 const REGISTERED_MS = 500
-const LOOK_MS = 3
+const POLL_MS = 3
 const ALIVE_MS = 3_600_000
 const LARGE_LOG_BYTES = 32 * 1024 * 1024
 const ANYWHERE = '0.0.0.0'
@@ -250,6 +250,6 @@ async function waitForRegistration(running: RunningBroker, shutdown: Shutdown): 
     return running.notReady() !== null
   }
   while (isAwaited() && performance.now() < endMs && !shutdown.stopping) {
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS))
   }
 }

@@ -93,7 +93,7 @@ export class ReviveState {
     await this.untilDispatched()
     this.oldQueues = this.findOldQueues()
     await this.readOld(next)
-    this.keepNewer(next)
+    this.preferNewer(next)
     for (const queueId of this.queueIds()) {
       await this.read({ topic, queueId }, this.firstUnfinished({ topic, queueId }), next)
     }
@@ -223,7 +223,7 @@ export class ReviveState {
    * Earlier versions did not read old revive topics. If a group has received messages since the cluster was renamed, an old
    * record must not send it back.
    */
-  private keepNewer(next: Map<PopQueue, number>): void {
+  private preferNewer(next: Map<PopQueue, number>): void {
     const { offsets, reviveLog, store } = this.deps
     for (const [queue, offset] of next) {
       const { group, queueId, topic } = queue

@@ -109,7 +109,7 @@ class Puller implements PullResumer {
     const { fields } = checks
     // The first use of a queue loads it from disk, and throws when that fails. Keep nothing for the pull before that.
     deps.store.maxOffset(checks.topic!.topicName, fields.queueId)
-    const pull = this.take()
+    const pull = this.acquirePending()
     pull.connection = connection
     pull.requestCode = frame.code
     pull.opaque = frame.opaque
@@ -291,7 +291,7 @@ class Puller implements PullResumer {
     connection.commit(writePullReplyHead(buffer, at, frame.serializeType, reply, 0) - at)
   }
 
-  private take(): PendingPull {
+  private acquirePending(): PendingPull {
     const pull = this.free.pop() ?? new PendingPull()
     if (this.pulls[pull.token] !== pull) {
       pull.token = this.pulls.length

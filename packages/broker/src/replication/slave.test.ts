@@ -330,7 +330,7 @@ test('a slave that must not follow its master says why', async () => {
   await cluster.until(() => slave.services.masterWatch.isAlive)
   // The slave has the topic only from the time when it followed.
   equal(slave.services.topics.select('orders'), undefined)
-  slave.services.topics.take([pair.master.services.topics.select('orders')!])
+  slave.services.topics.applyTopics([pair.master.services.topics.select('orders')!])
   const startedMs = pair.nowMs
   const sentAway = await pair.pull(slave, 0, 20_000)
   equal(sentAway.code, ResponseCode.PULL_RETRY_IMMEDIATELY)

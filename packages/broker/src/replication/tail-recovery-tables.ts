@@ -107,7 +107,7 @@ function mergeTopics(
   }
   const isLacking = ({ topicName }: TopicConfig): boolean =>
     topics.select(topicName) === undefined && deleted.endOf(topicName) === undefined
-  topics.take([...rows.values()].filter((row) => slaveWins || isLacking(row)))
+  topics.applyTopics([...rows.values()].filter((row) => slaveWins || isLacking(row)))
   // NameServers refuse a master whose state version is below that of another one, such as a master that was replaced.
   const { dataVersion } = topics
   dataVersion.stateVersion = Math.max(dataVersion.stateVersion, version.stateVersion)

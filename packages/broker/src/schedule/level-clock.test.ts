@@ -9,7 +9,7 @@ const SEED = testSeed(71_300)
 const MINUTE = 60_000
 const YEAR = 365 * 24 * 60 * MINUTE
 /** How often the delivery looks at least. */
-const LOOK_MS = 1000
+const POLL_MS = 1000
 
 /** A level whose entries are stored at some times, and whose clock is set at others, both in passed time. */
 function waits(
@@ -22,13 +22,13 @@ function waits(
   const entries: { deliver: number; at: number }[] = []
   const waited: number[] = []
   const end = Math.max(...stored) + 3 * delayMs
-  for (let at = 0; at <= end && waited.length < stored.length; at += LOOK_MS / 4) {
+  for (let at = 0; at <= end && waited.length < stored.length; at += POLL_MS / 4) {
     clock.advance(at - clock.monotonicMs())
     clock.jump(set.get(at) ?? 0)
     for (const time of stored) {
       if (time === at) entries.push({ deliver: clock.wallMs() + delayMs, at })
     }
-    if (at % LOOK_MS !== 0) continue
+    if (at % POLL_MS !== 0) continue
     level.detectClockJump(waited.length, entries.length)
     while (waited.length < entries.length) {
       const { at: storedAt, deliver } = entries[waited.length]!
@@ -50,7 +50,7 @@ for (const [what, ms] of [
       const delayMs = 5 * MINUTE
       const stored = [0, 30_000, 59_000, 61_000, 90_000, 200_000, 400_000]
       const waited = waits(delayMs, stored, new Map([[60_000, sign * ms]]))
-      const isRight = waited.every((wait) => wait >= delayMs && wait <= delayMs + LOOK_MS)
+      const isRight = waited.every((wait) => wait >= delayMs && wait <= delayMs + POLL_MS)
       ok(isRight && waited.length === stored.length, JSON.stringify(waited))
     })
   }
@@ -69,7 +69,7 @@ test('whenever the clock is set, messages wait for their delay', () => {
       }),
     )
     const waited = waits(delayMs, stored, set)
-    const isRight = waited.every((wait) => wait >= delayMs && wait <= delayMs + LOOK_MS)
+    const isRight = waited.every((wait) => wait >= delayMs && wait <= delayMs + POLL_MS)
     const told = JSON.stringify({ SEED, run, delayMs, stored, set: [...set], waited })
     ok(isRight && waited.length === stored.length, told)
   }
@@ -81,12 +81,12 @@ test('messages of before a start with a clock that is a year behind keep their d
   const now = clock.wallMs() + YEAR
   const deliver = [now + 20_000, now + 30_000, now + 50_000]
   const waited: number[] = []
-  for (let at = 0; waited.length < 3 && at < 5 * MINUTE; at += LOOK_MS) {
+  for (let at = 0; waited.length < 3 && at < 5 * MINUTE; at += POLL_MS) {
     level.detectClockJump(waited.length, 3)
     while (waited.length < 3 && level.waitMs(waited.length, deliver[waited.length]!) <= 0) {
       waited.push(at)
     }
-    clock.advance(LOOK_MS)
+    clock.advance(POLL_MS)
   }
   // How long they had waited before is not known: the first waits for the whole delay.
   ok(waited.join() === '60000,70000,90000', waited.join())

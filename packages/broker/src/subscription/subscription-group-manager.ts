@@ -155,7 +155,7 @@ export class SubscriptionGroupManager {
   }
 
   /** Takes over forbidden bits from the master of this broker's Raft group. */
-  takeForbidden(rows: readonly ForbiddenRow[]): void {
+  applyForbidden(rows: readonly ForbiddenRow[]): void {
     for (const row of rows) this.putForbidden(row)
     this.notifyListeners({})
   }

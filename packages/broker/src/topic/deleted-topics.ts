@@ -52,7 +52,7 @@ export class DeletedTopics {
   }
 
   /** Forgets the pending deletions up to `logEnd`: they are committed, or this broker is not the master any more. */
-  settlePending(logEnd: number): void {
+  clearPending(logEnd: number): void {
     for (const [topic, end] of this.pending) if (end <= logEnd) this.pending.delete(topic)
   }
 

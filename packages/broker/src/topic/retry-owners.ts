@@ -158,7 +158,7 @@ export class RetryOwners {
       if (textOf(owners) === config.attributes.get(RETRY_OWNERS_ATTRIBUTE)) continue
       changed.push(config.with({ attributes: recordOf(owners, config.attributes) }))
     }
-    this.deps.topics.take(changed)
+    this.deps.topics.applyTopics(changed)
   }
 
   /**
@@ -201,7 +201,7 @@ export class RetryOwners {
         offsets.removeTable(name, owner.group)
         if (config === undefined || others.length === owners.length) continue
         const attributes = withRelease(recordOf(others, config.attributes), owner, logEnd)
-        topics.take([config.with({ attributes })])
+        topics.applyTopics([config.with({ attributes })])
         log.info(
           { event: 'retry_topic_retained', topic: name, otherOwners: textOf(others) },
           'A retry topic was not deleted, because another group or topic shares its name',

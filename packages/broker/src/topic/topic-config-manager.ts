@@ -248,7 +248,7 @@ export class TopicConfigManager {
   }
 
   /** Takes over topics as they are, for example from the master of a Raft group. This broker's limits do not apply. */
-  take(topics: Iterable<TopicSettings & { readonly topicName: string }>): void {
+  applyTopics(topics: Iterable<TopicSettings & { readonly topicName: string }>): void {
     const changed: TopicConfig[] = []
     for (const topic of topics) {
       const existing = this.topics.get(topic.topicName)

@@ -1,6 +1,6 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { CLOSE_KEEP_MS, CloseWatch, LOOK_FOR_UNTIL_MS, MissingMasters } from './urgent-routes.ts'
+import { CLOSE_KEEP_MS, CloseWatch, MissingMasters, SEARCH_UNTIL_MS } from './urgent-routes.ts'
 
 const BROKERS: Record<string, readonly string[]> = {
   T: ['a', 'b'],
@@ -64,7 +64,7 @@ test('a master that stays away for long is left to the regular poll', () => {
   const missing = new MissingMasters()
   missing.routeChanged('T', masters('a'), masters(), 100)
   missing.routeChanged('U', masters('a'), masters(), 50_000)
-  deepEqual(missing.due(LOOK_FOR_UNTIL_MS + 99, all), ['T'])
-  deepEqual(missing.due(LOOK_FOR_UNTIL_MS + 100, all), [])
+  deepEqual(missing.due(SEARCH_UNTIL_MS + 99, all), ['T'])
+  deepEqual(missing.due(SEARCH_UNTIL_MS + 100, all), [])
   ok(missing.isEmpty)
 })

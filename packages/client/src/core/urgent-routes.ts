@@ -1,7 +1,7 @@
 // Decides which routes are asked for before the next regular poll, because a producer or consumer needs them up to date.
 
 /** Interval at which the routes that sharding keys depend on are asked for. */
-export const CLOSE_LOOK_MS = 500
+export const CLOSE_POLL_MS = 500
 /** Time after the last use of such a route for which it is asked for at that interval. */
 export const CLOSE_KEEP_MS = 5_000
 
@@ -47,9 +47,9 @@ export class CloseWatch {
 }
 
 /** Interval at which a master that is missing from the routes is looked for. */
-export const LOOK_FOR_MS = 1_000
+export const SEARCH_POLL_MS = 1_000
 /** Time for which a missing master is looked for at that interval. After that the regular poll of routes is enough. */
-export const LOOK_FOR_UNTIL_MS = 600_000
+export const SEARCH_UNTIL_MS = 600_000
 
 interface Missing {
   readonly untilMs: number
@@ -84,7 +84,7 @@ export class MissingMasters {
       if (after.has(brokerName)) continue
       let missing = this.byBroker.get(brokerName)
       if (missing === undefined) {
-        missing = { untilMs: nowMs + LOOK_FOR_UNTIL_MS, topics: new Set() }
+        missing = { untilMs: nowMs + SEARCH_UNTIL_MS, topics: new Set() }
         this.byBroker.set(brokerName, missing)
       }
       missing.topics.add(topic)

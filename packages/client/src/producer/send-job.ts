@@ -15,7 +15,7 @@ import { SendAnswer } from './send-answer.ts'
 import type { QueueTarget, TopicTarget } from './topic-target.ts'
 
 /** Longest pause between two looks for a master while the topic has none. */
-const MASTER_LOOK_MS = 50
+const MASTER_POLL_MS = 50
 /** Reused for all answers: each one is read and used within one synchronous call. */
 const ANSWER = new SendAnswer()
 
@@ -184,9 +184,9 @@ export class SendJob implements RequestSink {
    */
   private waitsForMaster(): boolean {
     const { masters, work } = this
-    if (!work.topic.lacksMaster || this.remainingMs <= MASTER_LOOK_MS) return false
+    if (!work.topic.lacksMaster || this.remainingMs <= MASTER_POLL_MS) return false
     if (masters.client.isClosing) return false
-    this.withNextRoute(MASTER_LOOK_MS, () => this.attempt())
+    this.withNextRoute(MASTER_POLL_MS, () => this.attempt())
     return true
   }
 

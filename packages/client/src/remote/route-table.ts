@@ -11,7 +11,7 @@ import {
 import { ErrorCode, RocketMQError } from '../api/errors.ts'
 import type { ClientLogger } from '../api/options.ts'
 import { sameRoute, type TopicRoute, topicRouteOf, writersLost } from '../core/topic-route.ts'
-import { CLOSE_LOOK_MS, CloseWatch, LOOK_FOR_MS, MissingMasters } from '../core/urgent-routes.ts'
+import { CLOSE_POLL_MS, CloseWatch, MissingMasters, SEARCH_POLL_MS } from '../core/urgent-routes.ts'
 import type { StatusSink } from '../observe/status-hub.ts'
 import { BrokerTable } from './broker-table.ts'
 import type { Routes } from './contract.ts'
@@ -269,7 +269,7 @@ export class RouteTable implements Routes {
   }
 
   private armClose(): void {
-    this.closeTimer = this.deps.env.clock.after(CLOSE_LOOK_MS, () => {
+    this.closeTimer = this.deps.env.clock.after(CLOSE_POLL_MS, () => {
       this.closeTimer = null
       const brokersOf = (topic: string): string[] => {
         const route = this.entries.get(topic)?.route
@@ -308,7 +308,7 @@ export class RouteTable implements Routes {
       if (entry !== undefined) void this.ask(entry)
     }
     if (this.missing.isEmpty || this.missingTimer !== null || this.isClosed) return
-    this.missingTimer = this.deps.env.clock.after(LOOK_FOR_MS, () => this.pollMissingMasters())
+    this.missingTimer = this.deps.env.clock.after(SEARCH_POLL_MS, () => this.pollMissingMasters())
   }
 
   private pollMissingMasters(): void {
@@ -318,7 +318,7 @@ export class RouteTable implements Routes {
       void this.ask(this.entries.get(topic)!)
     }
     if (this.missing.isEmpty) return
-    this.missingTimer = this.deps.env.clock.after(LOOK_FOR_MS, () => this.pollMissingMasters())
+    this.missingTimer = this.deps.env.clock.after(SEARCH_POLL_MS, () => this.pollMissingMasters())
   }
 
   private unknown(entry: Entry): void {

@@ -46,8 +46,8 @@ export class HaMaster {
   private publishedAvailable = false
   /** `inSyncReplicas` as last logged. */
   private loggedInSync = 1
-  /** Number of the log file with the last `keepFrom` offset. */
-  private publishedKeepFile = Number.POSITIVE_INFINITY
+  /** Number of the log file with the last `retainFrom` offset. */
+  private publishedRetainedFile = Number.POSITIVE_INFINITY
 
   /** Throws HA_ALLOWED_PEERS_INVALID. */
   constructor(options: HaMasterOptions, deps: HaMasterDeps) {
@@ -237,7 +237,7 @@ export class HaMaster {
    */
   private publish(): void {
     const { replication } = this.deps
-    const { sync, keepFrom } = this.core
+    const { sync, retainFrom } = this.core
     const { replicated, available } = sync
     this.logInSync(available)
     if (this.waitsForSlaves) {
@@ -248,10 +248,10 @@ export class HaMaster {
       }
     }
     // Retention deletes whole files, so that the store need not hear of moves within a file.
-    const keepFile = Math.floor(keepFrom / replication.fileSize)
-    if (keepFile === this.publishedKeepFile) return
-    this.publishedKeepFile = keepFile
-    replication.keepFrom(keepFrom)
+    const retainedFile = Math.floor(retainFrom / replication.fileSize)
+    if (retainedFile === this.publishedRetainedFile) return
+    this.publishedRetainedFile = retainedFile
+    replication.retainFrom(retainFrom)
   }
 
   /** Logs each change of the number of replicas in sync; as a warning when acknowledgements need more than there are. */

@@ -97,7 +97,7 @@ export class MasterConnection {
   read(bytes: Buffer): void {
     if (this.isOver) return
     const { core, env } = this.host
-    core.heard(this.peer, env.clock.monotonicMs())
+    core.onBytesReceived(this.peer, env.clock.monotonicMs())
     const rest = this.peer.phase === 'opening' ? this.readOpening(bytes) : bytes
     if (this.isOver || rest.length === 0) return
     if (this.reader !== null) this.readFrames(this.reader, rest)

@@ -68,7 +68,7 @@ export class NextRecord implements LogReplication {
 
   setReplicated(): void {}
 
-  keepFrom(): void {}
+  retainFrom(): void {}
 
   private collect(bytes: Buffer): ReplicaStatus {
     const before = this.bytes.length

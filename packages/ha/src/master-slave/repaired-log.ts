@@ -97,8 +97,8 @@ export class RepairedLog implements LogReplication {
     this.log.setReplicated(offset, available)
   }
 
-  keepFrom(offset: number): void {
-    this.log.keepFrom(offset)
+  retainFrom(offset: number): void {
+    this.log.retainFrom(offset)
   }
 
   /** Returns the size of the record at `offset`; 0 when none begins there. */

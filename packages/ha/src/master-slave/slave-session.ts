@@ -71,7 +71,7 @@ export abstract class SlaveSession {
   /** Handles bytes from the socket, or holds them back while reading is paused. */
   read(bytes: Buffer): void {
     if (this.isOver) return
-    this.host.core.heard(this.nowMs)
+    this.host.core.onBytesReceived(this.nowMs)
     if (this.isPaused) this.held.push(bytes)
     else this.parse(bytes)
   }

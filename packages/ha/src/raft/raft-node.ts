@@ -522,7 +522,7 @@ export class RaftNode implements NodeHost {
     const stored = isLeader
       ? this.peers.filter((one) => one.isConnected).map((one) => one.stored)
       : []
-    this.replication.keepFrom(Math.min(...stored))
+    this.replication.retainFrom(Math.min(...stored))
   }
 
   private armTimer(): void {

@@ -5,7 +5,7 @@ import { type Connection, type ConnectionHost, Pause } from '../connection/conne
 import type { Dispatcher } from './dispatcher.ts'
 
 /** Number of hot frames that are handled between two looks at the clock. */
-const FRAMES_PER_LOOK = 32
+const FRAMES_PER_CLOCK_READ = 32
 
 /**
  * The more connections wait, the shorter a slice, so that a round stays short. With this many waiting connections a slice
@@ -141,7 +141,7 @@ export class Inbound {
     const { input } = connection
     const sliceMs = this.host.limits.sliceMs / (1 + this.waiting.size / WAITING_PER_SLICE)
     let nowMs = startMs
-    let credit = FRAMES_PER_LOOK
+    let credit = FRAMES_PER_CLOCK_READ
     this.running = true
     try {
       while (connection.handles) {
@@ -153,7 +153,7 @@ export class Inbound {
         } else if (!this.next(connection, frame)) break
         credit -= this.handle(frame, connection, nowMs)
         if (credit > 0) continue
-        credit = FRAMES_PER_LOOK
+        credit = FRAMES_PER_CLOCK_READ
         nowMs = this.clock.monotonicMs()
         if (nowMs - startMs < sliceMs) continue
         this.enqueue(connection)

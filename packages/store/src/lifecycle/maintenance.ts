@@ -60,7 +60,7 @@ export class Maintenance {
   private lastFlushMs = 0
   private checkpointMs = 0
   /** Replicas need the log from this offset on. */
-  private keptFrom: number = Number.POSITIVE_INFINITY
+  private retainedFrom: number = Number.POSITIVE_INFINITY
   /** An operator has requested a deletion that had to wait for a referenced file. */
   private isAsked = false
   private isRetrying = false
@@ -121,9 +121,9 @@ export class Maintenance {
     this.withAges(() => this.deps.agesFile.save(this.ages.encode()))
   }
 
-  /** See LogReplication.keepFrom. */
-  keepFrom(offset: number): void {
-    this.keptFrom = offset
+  /** See LogReplication.retainFrom. */
+  retainFrom(offset: number): void {
+    this.retainedFrom = offset
   }
 
   /**
@@ -186,7 +186,7 @@ export class Maintenance {
     const { files, log } = this.deps
     const start = files.minOffset
     files.removeFirst()
-    const needed = start + files.fileSize > this.keptFrom
+    const needed = start + files.fileSize > this.retainedFrom
     if (needed) {
       log.warn(
         { event: 'log_file_deleted', start, forced, needed },
@@ -254,7 +254,7 @@ export class Maintenance {
       usedRatio: this.room.check(),
       files: asked ? this.ages.claimed() : this.ages.measure(),
       asked,
-      keepFrom: this.keptFrom,
+      retainFrom: this.retainedFrom,
       fileSize: files.fileSize,
     })
   }

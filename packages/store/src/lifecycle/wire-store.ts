@@ -248,7 +248,7 @@ function wireReplication(
     // An empty log that begins at a later offset has no file yet.
     minOffset: () => (files.empty ? log.written : files.minOffset),
     written: () => log.written,
-    keepFrom: (offset) => maintenance.keepFrom(offset),
+    retainFrom: (offset) => maintenance.retainFrom(offset),
   })
 }
 

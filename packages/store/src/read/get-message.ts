@@ -305,7 +305,7 @@ export class GetResult {
         this.nextBeginOffset = queueOffset
         return this.finishMatched('OFFSET_FOUND_NULL')
       }
-      const isFull = record !== null && this.take(record, unit)
+      const isFull = record !== null && this.addIfMatching(record, unit)
       if (isFull) break
     }
     this.finishMatched('NO_MATCHED_MESSAGE')
@@ -374,7 +374,7 @@ export class GetResult {
       const size = units.size[unit]!
       const record = Buffer.allocUnsafe(size)
       if (!reader.copy(units.physicalOffset[unit]!, size, record, 0, this.pins)) continue
-      if (this.take(record, unit)) return true
+      if (this.addIfMatching(record, unit)) return true
     }
     return false
   }
@@ -383,7 +383,7 @@ export class GetResult {
    * Adds a record to the answer if it matches the filter. Returns true when the answer is full; the next read then begins
    * behind its last record.
    */
-  private take(record: Buffer, unit: number): boolean {
+  private addIfMatching(record: Buffer, unit: number): boolean {
     const { matched, query, units } = this
     const size = record.length
     if (query.filter?.needsRecord === true && !query.filter.matchesRecord(record, 0, size)) {

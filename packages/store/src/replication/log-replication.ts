@@ -57,7 +57,7 @@ export interface LogReplication {
    * Keeps retention from deleting the log from `offset` on, unless the disk is nearly full. Infinity: no replica needs
    * it.
    */
-  keepFrom(offset: number): void
+  retainFrom(offset: number): void
   /**
    * Tells that a replica begins to copy at `offset`, or asks for it again. When the log is damaged there and no other copy
    * can repair it, `read` gives hole records for the damaged part a few seconds later.

@@ -162,7 +162,7 @@ test('retention keeps what a replica has not got, unless the disk is nearly full
   for (let i = 0; i < 200; i++) it.sendAndWait({ body: 'x'.repeat(300) })
   await it.runFor(200)
   const { replication } = it.store
-  replication.keepFrom(2 * FILE + 5)
+  replication.retainFrom(2 * FILE + 5)
   it.store.deleteExpiredNow()
   equal(replication.minOffset, 2 * FILE)
   equal(it.store.deleteExpiredNow(), 0)
@@ -173,7 +173,7 @@ test('retention keeps what a replica has not got, unless the disk is nearly full
   it.world.disk.setCapacity(2 ** 40)
   const { minOffset } = replication
   equal(it.store.deleteExpiredNow(), 0)
-  replication.keepFrom(Number.POSITIVE_INFINITY)
+  replication.retainFrom(Number.POSITIVE_INFINITY)
   for (let i = 0; i < 60; i++) it.sendAndWait({ body: 'x'.repeat(300) })
   await it.runFor(200)
   ok(it.store.deleteExpiredNow() > 0)

@@ -25,7 +25,7 @@ interface StoreReplicationDeps extends RawLog {
   replica: ReplicaWriter
   listeners: ProgressListeners
   /** Keeps retention from deleting the log from `offset` on. */
-  keepFrom: (offset: number) => void
+  retainFrom: (offset: number) => void
 }
 
 /** Implements LogReplication on the store's log. */
@@ -86,7 +86,7 @@ export class StoreReplication implements LogReplication {
     this.log.setReplicated(offset, available)
   }
 
-  keepFrom(offset: number): void {
-    this.deps.keepFrom(offset)
+  retainFrom(offset: number): void {
+    this.deps.retainFrom(offset)
   }
 }

@@ -12,7 +12,7 @@ const defaults: RetentionOptions = { ...messageStoreDefaults.retention, forcibly
 /** Ages of the files in hours, oldest first. */
 function decide(
   ages: readonly number[],
-  state: { hour?: number; usedRatio?: number; asked?: boolean; keepFrom?: number },
+  state: { hour?: number; usedRatio?: number; asked?: boolean; retainFrom?: number },
   options: Partial<RetentionOptions> = {},
 ): [remove: number, forced: boolean, refuseWrites: boolean] {
   const { remove, forced, refuseWrites } = decideRetention(
@@ -21,7 +21,7 @@ function decide(
       hour: state.hour ?? 12,
       usedRatio: state.usedRatio ?? 0.1,
       asked: state.asked ?? false,
-      keepFrom: state.keepFrom ?? Number.POSITIVE_INFINITY,
+      retainFrom: state.retainFrom ?? Number.POSITIVE_INFINITY,
       fileSize: 1,
       files: ages.map((age, i) => ({ start: i, ageMs: age * HOUR_MS })),
     },
@@ -46,14 +46,18 @@ test('retention removes the expected files, case by case', () => {
     ['at 85 % not yet', decide(ages, { usedRatio: 0.85 }, { forcibly: true }), [3, false, false]],
     ['above 90 % writes are refused', decide(ages, { usedRatio: 0.91 }), [3, false, true]],
     ['at 90 % not yet', decide(ages, { usedRatio: 0.9 }), [3, false, false]],
-    ['files that a replica needs stay', decide(ages, { hour: 4, keepFrom: 2 }), [2, false, false]],
-    ['… the file it is in too', decide(ages, { hour: 4, keepFrom: 1.5 }), [1, false, false]],
-    ['… when asked', decide(ages, { asked: true, keepFrom: 0 }), [0, false, false]],
-    ['… at 89 %', decide(ages, { usedRatio: 0.89, keepFrom: 0 }), [0, false, false]],
-    ['… not above 90 %', decide(ages, { usedRatio: 0.91, keepFrom: 0 }), [3, false, true]],
+    [
+      'files that a replica needs stay',
+      decide(ages, { hour: 4, retainFrom: 2 }),
+      [2, false, false],
+    ],
+    ['… the file it is in too', decide(ages, { hour: 4, retainFrom: 1.5 }), [1, false, false]],
+    ['… when asked', decide(ages, { asked: true, retainFrom: 0 }), [0, false, false]],
+    ['… at 89 %', decide(ages, { usedRatio: 0.89, retainFrom: 0 }), [0, false, false]],
+    ['… not above 90 %', decide(ages, { usedRatio: 0.91, retainFrom: 0 }), [3, false, true]],
     [
       '… not when deletion is forced',
-      decide(ages, { usedRatio: 0.86, keepFrom: 0 }, { forcibly: true }),
+      decide(ages, { usedRatio: 0.86, retainFrom: 0 }, { forcibly: true }),
       [5, true, false],
     ],
     ['no files', decide([], { asked: true }), [0, false, false]],

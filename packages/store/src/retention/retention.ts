@@ -28,7 +28,7 @@ interface RetentionState {
   /** Whether an operator requested the deletion (request code 329). */
   asked: boolean
   /** Replicas need the log from this offset on; Infinity when none does. */
-  keepFrom: number
+  retainFrom: number
   /** Bytes of one file. */
   fileSize: number
 }
@@ -57,7 +57,7 @@ export function decideRetention(
   if (due) {
     for (const file of state.files) {
       const expired = file.ageMs >= options.reservedMs
-      const kept = file.start + state.fileSize > state.keepFrom && !forced && !refuseWrites
+      const kept = file.start + state.fileSize > state.retainFrom && !forced && !refuseWrites
       if (kept || (!expired && !forced) || remove >= options.filesPerPassMax) break
       remove++
     }

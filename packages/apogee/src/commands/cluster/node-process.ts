@@ -28,7 +28,7 @@ interface PidFile {
   readonly identity: string
 }
 
-const LOOK_MS = 20
+const POLL_MS = 20
 /** How long a stop may take. A node finishes what is in flight for up to 30 s, and may need more time for its writes. */
 const STOP_LIMIT_MS = 40_000
 const KILL_LIMIT_MS = 10_000
@@ -197,7 +197,7 @@ export class NodeProcess {
     const endMs = performance.now() + limitMs
     while (this.pid === pid) {
       if (performance.now() > endMs) return false
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
     return true
   }

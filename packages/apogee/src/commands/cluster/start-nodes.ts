@@ -8,14 +8,14 @@ import { clusterStatus } from './cluster-status.ts'
 import type { NodeProcess } from './node-process.ts'
 import { START_STAGES, stopNodes } from './stages.ts'
 
-const LOOK_MS = 10
+const POLL_MS = 10
 const SERVING_LIMIT_MS = 60_000
 /**
  * How long a start waits for slaves to be in sync. A slave that has much to copy follows its master, but is not in sync
  * for a long time.
  */
 const IN_SYNC_LIMIT_MS = 10_000
-const IN_SYNC_LOOK_MS = 50
+const IN_SYNC_POLL_MS = 50
 
 export interface StartOptions {
   /** Whether the nodes end when this process ends. */
@@ -68,7 +68,7 @@ async function serving(one: NodeProcess, child: ChildProcess, signal: AbortSigna
     if (performance.now() > endMs) {
       throw failed(one, new Error(`does not serve after ${SERVING_LIMIT_MS / 1000} s`), null)
     }
-    await sleep(LOOK_MS)
+    await sleep(POLL_MS)
   }
 }
 
@@ -106,7 +106,7 @@ export async function slavesInSync(
       .map(({ name }) => name)
     if (behind.length === 0 || performance.now() > endMs) break
     progress?.(`waiting until ${behind.join(', ')} ${behind.length === 1 ? 'is' : 'are'} in sync`)
-    await sleep(IN_SYNC_LOOK_MS)
+    await sleep(IN_SYNC_POLL_MS)
   }
   return behind
 }

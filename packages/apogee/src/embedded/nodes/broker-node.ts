@@ -9,7 +9,7 @@ import { programBuild } from '../../own-package.ts'
 import type { BrokerPlace, ClusterTopicOptions } from '../options/cluster-options.ts'
 import { type ClusterNode, EmbeddedNode, type NodeDeps, type Server } from './node.ts'
 
-const REGISTERED_LOOK_MS = 2
+const REGISTERED_POLL_MS = 2
 
 export interface BrokerServer extends Server {
   readonly services: BrokerServices
@@ -101,7 +101,7 @@ export class BrokerNode extends EmbeddedNode<BrokerServer> implements ClusterBro
     while (this.services !== null && !this.isPaused) {
       if (this.services.outer.registeredCount >= count) return true
       if (performance.now() > endMs) return false
-      await new Promise((resolve) => setTimeout(resolve, REGISTERED_LOOK_MS))
+      await new Promise((resolve) => setTimeout(resolve, REGISTERED_POLL_MS))
     }
     return true
   }

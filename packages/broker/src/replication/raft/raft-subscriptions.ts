@@ -81,7 +81,7 @@ export class RaftSubscriptions implements ReplicatedTable {
     const extra = [...groups.forbiddenRows()].filter(
       (row) => namedForbidden?.has(keyOf(row)) === false,
     )
-    if (extra.length > 0) groups.takeForbidden(extra.map(([group, topic]) => [group, topic, 0]))
+    if (extra.length > 0) groups.applyForbidden(extra.map(([group, topic]) => [group, topic, 0]))
   }
 
   private writeGroups(changed: readonly SubscriptionGroupConfig[]): void {
@@ -111,7 +111,7 @@ export class RaftSubscriptions implements ReplicatedTable {
 
   private applyForbidden(rows: readonly ForbiddenRow[]): void {
     for (const row of rows) this.namedForbidden?.add(keyOf(row))
-    this.groups.takeForbidden(rows)
+    this.groups.applyForbidden(rows)
   }
 }
 

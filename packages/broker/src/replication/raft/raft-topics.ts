@@ -45,7 +45,7 @@ export class RaftTopics implements ReplicatedTable {
 
   follow(): void {
     this.deletionsEnd = 0
-    this.owners.deleted.settlePending(Number.POSITIVE_INFINITY)
+    this.owners.deleted.clearPending(Number.POSITIVE_INFINITY)
   }
 
   snapshotBegan(): void {
@@ -85,11 +85,11 @@ export class RaftTopics implements ReplicatedTable {
   private applyTopics(json: Buffer): void {
     const rows = decode(TopicConfigSerializeWrapper, json).topicConfigTable
     for (const name of rows.keys()) this.named?.add(name)
-    this.owners.topics.take(rows.values())
+    this.owners.topics.applyTopics(rows.values())
   }
 
   private remove({ end, isLive, json }: ControlRecord): void {
-    this.owners.deleted.settlePending(end)
+    this.owners.deleted.clearPending(end)
     // At the start the queues may already contain messages of a later topic of the same name. Keep the queues then:
     // recoverTopics finds out whether they are still in use.
     const store = isLive ? this.owners.store : { deleteTopic: () => end }

@@ -19,8 +19,8 @@ class MasterScript implements Script {
 
   run(command: Command): string[] {
     const answers = this.answer(command)
-    const { sync, keepFrom, followers } = this.core
-    const state = `= in-sync=${sync.count}${sync.available ? '' : ' not-available'} replicated=${sync.replicated} followers=${followers} keep=${keepFrom}`
+    const { sync, retainFrom, followers } = this.core
+    const state = `= in-sync=${sync.count}${sync.available ? '' : ' not-available'} replicated=${sync.replicated} followers=${followers} keep=${retainFrom}`
     if (state !== this.told) answers.push(state)
     this.told = state
     return answers
@@ -60,7 +60,7 @@ class MasterScript implements Script {
 
   private peerCommand(command: Command, peer: Peer): string[] {
     const { core, nowMs } = this
-    core.heard(peer, nowMs)
+    core.onBytesReceived(peer, nowMs)
     const argument = Number(command.words[1])
     switch (command.name) {
       case 'magic':

@@ -26,7 +26,7 @@ interface MasterDue {
 /**
  * A master's side of replication, without I/O. The core knows which slaves are connected and how far each of them is, which
  * are in sync, what may be acknowledged, and what to send next. Each input may change `sync` (watermark, availability) and
- * `keepFrom`; the driver checks both after each input.
+ * `retainFrom`; the driver checks both after each input.
  *
  *   opening ─ magic → greeting ─ HELLO → proving ─ PROOF → known ─ FOLLOW → following
  *      └───── Apache's first report ───────────────────────────────────────────┘
@@ -46,10 +46,10 @@ export class MasterCore {
   }
 
   /** Offset from which retention must keep the log for connected slaves; Infinity: no slave needs it. */
-  get keepFrom(): number {
-    let keepFrom = Number.POSITIVE_INFINITY
-    for (const peer of this.peers) if (peer.isKnown) keepFrom = Math.min(keepFrom, peer.acked)
-    return keepFrom
+  get retainFrom(): number {
+    let retainFrom = Number.POSITIVE_INFINITY
+    for (const peer of this.peers) if (peer.isKnown) retainFrom = Math.min(retainFrom, peer.acked)
+    return retainFrom
   }
 
   /** Number of slaves that follow. */
@@ -86,7 +86,7 @@ export class MasterCore {
   }
 
   /** Bytes have arrived from the peer. */
-  heard(peer: Peer, nowMs: number): void {
+  onBytesReceived(peer: Peer, nowMs: number): void {
     peer.lastReadMs = nowMs
   }
 
@@ -109,7 +109,7 @@ export class MasterCore {
     if (refusal !== null) return refusal
     const { clusterName, brokerName, brokerId } = hello
     peer.identity = { clusterName, brokerName, brokerId }
-    // Until the slave follows, retention keeps the log from the slave's end on: see keepFrom.
+    // Until the slave follows, retention keeps the log from the slave's end on: see retainFrom.
     peer.acked = Math.min(hello.endOffset, this.log.written)
     peer.holdsFrom = hello.minOffset
     peer.phase = 'proving'

@@ -85,7 +85,7 @@ class SlaveScript implements Script {
         core.refuse({ code: word, message: 'by the master' }, nowMs)
         break
       case 'followed':
-        core.heard(nowMs)
+        core.onBytesReceived(nowMs)
         core.followed(Number(word))
         break
       case 'start-at':
@@ -116,7 +116,7 @@ class SlaveScript implements Script {
       endOffset: command.number('end', 0),
       nonce: new Uint8Array(32),
     }
-    this.core.heard(this.nowMs)
+    this.core.onBytesReceived(this.nowMs)
     this.core.welcomeRead(welcome, isRight, this.nowMs)
   }
 

@@ -181,7 +181,7 @@ export class SlaveCore {
   }
 
   /** Bytes have arrived from the master. */
-  heard(nowMs: number): void {
+  onBytesReceived(nowMs: number): void {
     this.lastReadMs = nowMs
   }
 

@@ -61,8 +61,8 @@ export class ForwardingReplication implements LogReplication {
     this.inner.setReplicated(offset, available)
   }
 
-  keepFrom(offset: number): void {
-    this.inner.keepFrom(offset)
+  retainFrom(offset: number): void {
+    this.inner.retainFrom(offset)
   }
 }
 

@@ -35,8 +35,8 @@ export class MemoryLog implements LogReplication {
   readonly replica: ReplicaWriter
   readonly acks: MemoryAcks
   appended: number
-  /** Argument of the last `keepFrom`: retention keeps the log from here on. */
-  keptFrom: number = Number.POSITIVE_INFINITY
+  /** Argument of the last `retainFrom`: retention keeps the log from here on. */
+  retainedFrom: number = Number.POSITIVE_INFINITY
   /** The device is full: nothing is accepted. */
   refusing = false
   readonly options: MemoryLogOptions
@@ -149,8 +149,8 @@ export class MemoryLog implements LogReplication {
     this.acks.setReplicated(offset, available)
   }
 
-  keepFrom(offset: number): void {
-    this.keptFrom = offset
+  retainFrom(offset: number): void {
+    this.retainedFrom = offset
   }
 
   /** Appends a master's record. Returns where it begins and ends, or null when the log refuses it. */
@@ -180,7 +180,7 @@ export class MemoryLog implements LogReplication {
   /** Deletes the first file if retention may. Returns whether it did. */
   retain(): boolean {
     const end = this.platter.fileEnd(this.platter.start)
-    if (end > Math.min(this.keptFrom, this.flushed) || end >= this.appended) return false
+    if (end > Math.min(this.retainedFrom, this.flushed) || end >= this.appended) return false
     this.platter.start = end
     this.progress()
     return true
