@@ -1,4 +1,4 @@
-// Receives and acknowledges messages by POP with the classic protocol, one by one as Java's client does, and in batches.
+// Receives and acknowledges messages by POP with the remoting protocol, one by one as Java's client does, and in batches.
 import { createTopics } from '../../e2e/harness/raw-client.ts'
 import type { PopReport } from '../load/pop-load.ts'
 import { type Row, rowOf, type Samples } from '../report/result.ts'

@@ -1,6 +1,7 @@
 const CHECK_DISK =
   'Read `err`, and check the free space, the permissions and the health of the disk that holds the store.'
-const RETRIED = `Nothing if it happens once, because the store tries again. Otherwise: ${CHECK_DISK}`
+const RETRIED =
+  'Nothing if it happens once, because the store retries. If it repeats, read `err`, and check the disk that holds the store.'
 const STRAY_FILE = 'Move the file `name` out of `folder`, which belongs to the store alone.'
 const AFTER_CRASH = 'Nothing after a crash or a truncation of the commit log.'
 const NEEDS_COPY =
@@ -71,7 +72,7 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
   queues_rebuilt:
     'Wait: this start takes longer. Unless you removed files below `consumequeue/` yourself, find out what did.',
   record_copy_awaited: 'Start the replicas that are down, or restore the connection to them.',
-  record_damaged: `Nothing is lost if \`record_repaired\` follows, but check the health of the disk. Otherwise: ${NEEDS_COPY}`,
+  record_damaged: `Nothing is lost if \`record_repaired\` follows, but check the health of the disk. ${NEEDS_COPY}`,
   record_repair_failed: `${CHECK_DISK} Make sure that the replicas are running.`,
   record_repaired: 'Check the health of the disk, and replace it if more records need repair.',
   replica_stuck:

@@ -32,7 +32,7 @@ const DOUBTFUL =
   'The commit log may have lost synced records; until this member has caught up, its vote counts only in a unanimous election'
 
 const ELECTION_DEFERRED =
-  'This member does not stand for election, because messages that another member has would be lost; it waits for that member'
+  'This member does not stand for election, because messages that another member has would be lost; it waits for that member. If that one is lost for good, restart this broker, and first remove the lost one from dLegerPeers unless it has joined the Raft group'
 
 /**
  * A running node of a Raft group: drives the core (RaftCore), which decides. The core's actions go to the log (FollowerLog,
