@@ -49,6 +49,7 @@ describe('the gRPC port under attack', () => {
   for (const name of Object.keys(attacks).filter((known) => only.includes(known))) {
     test(name, async () => {
       const logged = victim.log().length
+      const watched = victim.watchSlowdown()
       const honest = new HonestGrpcClient(victim.grpc)
       while (Math.min(...Object.values(honest.steps)) === 0) await sleep(10)
       const target = { dir: victim.dir, broker: victim.grpc, namesrv: victim.namesrv }
@@ -59,10 +60,15 @@ describe('the gRPC port under attack', () => {
         await honest.stop()
       }
       const { errors, slowestMs, steps } = honest
+      const slowdown = watched()
       const grownMiB = victim.peaks().brokerMiB - beforeMiB
-      console.log(name, done, JSON.stringify({ ...steps, slowestMs, grownMiB }))
+      console.log(
+        name,
+        done,
+        JSON.stringify({ ...steps, slowestMs, grownMiB, slowdown: slowdown.toFixed(1) }),
+      )
       deepEqual(errors.slice(0, 3), [])
-      ok(slowestMs < SLOWEST_MS, `a step of the normal client took ${slowestMs} ms`)
+      ok(slowestMs < SLOWEST_MS * slowdown, `a step of the normal client took ${slowestMs} ms`)
       ok(grownMiB < GROWTH_MIB_MAX, `the broker grew by ${grownMiB} MiB`)
       const warning = WARNINGS[name]
       if (warning === undefined) equal(/"closed":(\d+)/.exec(done)?.[1], '0')

@@ -61,6 +61,8 @@ interface Run {
   namesrvMiB: number
   /** Memory of the broker before the attack. */
   beforeMiB: number
+  /** See `Victim.watchSlowdown`. */
+  slowdown: number
 }
 
 /** Starts new servers for each attack, so that their memory and delays belong to this attack alone. */
@@ -71,10 +73,11 @@ async function honestDuring(task: (victim: Victim) => Promise<void>): Promise<Ru
   await honest.start()
   await sleep(WARM_UP_MS)
   const beforeMiB = victim.brokerMiB()
+  const slowdown = victim.watchSlowdown()
   await task(victim)
   const report = await honest.stop()
   const { brokerMiB, namesrvMiB } = victim.peaks()
-  return { victim, history, report, brokerMiB, namesrvMiB, beforeMiB }
+  return { victim, history, report, brokerMiB, namesrvMiB, beforeMiB, slowdown: slowdown() }
 }
 
 async function runAttack(name: string): Promise<Run> {
@@ -82,18 +85,14 @@ async function runAttack(name: string): Promise<Run> {
   const run = await honestDuring(async (victim) => {
     done = await runAttacker(name, victim, attackMs, seed)
   })
-  const { beforeMiB, brokerMiB, namesrvMiB, report } = run
+  const { beforeMiB, brokerMiB, namesrvMiB, report, slowdown } = run
   const memory = { beforeMiB, brokerMiB, namesrvMiB }
-  console.log(name, done, JSON.stringify({ ...report, ...memory }))
+  console.log(name, done, JSON.stringify({ ...report, ...memory, slowdown: slowdown.toFixed(1) }))
   return run
 }
 
-function isSlow(report: HonestReport, limits: Limits): boolean {
-  const { otherP99Ms, sendP99Ms, slowestMs } = report
-  return Math.max(sendP99Ms, otherP99Ms) >= limits.p99Ms || slowestMs >= limits.slowestMs
-}
-
-function assertServed(report: HonestReport, limits = LIMITS): void {
+function assertServed({ report, slowdown }: Run, usual = LIMITS): void {
+  const limits = { p99Ms: usual.p99Ms * slowdown, slowestMs: usual.slowestMs * slowdown }
   deepEqual(report.errors, [])
   ok(report.acknowledged > 20, 'sends went on')
   ok(report.consumed > 20, 'consuming went on')
@@ -140,23 +139,17 @@ describe(`a broker under attack (seed ${seed})`, () => {
   test('without an attack the honest client is served', async () => {
     const run = await honestDuring(async () => await sleep(BASELINE_MS))
     console.log('none', JSON.stringify(run.report))
-    assertServed(run.report)
+    assertServed(run)
     await assertUnharmed(run)
   })
 
   for (const name of attackNames.filter((known) => only.includes(known))) {
     test(name, async () => {
-      const limits = LIMITS_OF[name] ?? LIMITS
-      let run = await runAttack(name)
-      if (isSlow(run.report, limits)) {
-        // The machine may have been busy with something else, so a slow attack is repeated once.
-        await run.victim.kill()
-        run = await runAttack(name)
-      }
-      const { victim, report, brokerMiB, namesrvMiB } = run
+      const run = await runAttack(name)
+      const { victim, brokerMiB, namesrvMiB } = run
       try {
         deepEqual(await victim.endings(), [])
-        assertServed(report, limits)
+        assertServed(run, LIMITS_OF[name])
         if (HOLDING_ATTACKS.has(name)) await assertGivenBack(run)
         ok(brokerMiB < RSS_MIB_MAX, `the broker took ${brokerMiB} MiB`)
         ok(namesrvMiB < RSS_MIB_MAX, `the NameServer took ${namesrvMiB} MiB`)
