@@ -17,6 +17,7 @@ import { type BrokerConf, commonBrokerConf, type Ports, type Target } from '../h
 import { History, type Problem } from './history.ts'
 import { Load, type LoadCounts, queues, readAll, topic } from './load.ts'
 
+const FIRST_ACKNOWLEDGEMENT_MS_MAX = 30_000
 const LOAD_MS_MIN = 150
 const LOAD_MS_SPREAD = 700
 /** The whole log is read and judged once in this many cycles. The history of the messages is kept until then. */
@@ -101,6 +102,7 @@ class KillRun {
     if (cycle === 0) await createTopic(target.brokerAddr, topic, queues)
     const load = new Load(this.history, this.random, this.nextId, this.positions)
     await load.start(target.brokerAddr)
+    await load.waitForAcknowledged(1, FIRST_ACKNOWLEDGEMENT_MS_MAX)
     const loadMs = LOAD_MS_MIN + this.random.below(LOAD_MS_SPREAD)
     await new Promise((resolve) => setTimeout(resolve, loadMs))
     await target.kill()
