@@ -125,7 +125,7 @@ test('a cluster that cannot be started is refused with the reason, and nothing i
   await rejects(startCluster({ config: { enableControllerMode: true } }), {
     code: 'BROKER_ROLE_UNSUPPORTED',
   })
-  await rejects(startCluster({ mode: 'raft' as 'single' }), invalid(/mode: raft is none/))
+  await rejects(startCluster({ mode: 'paxos' as 'single' }), invalid(/mode: paxos is none/))
   await rejects(startCluster({ mode: 'dledger', time: 'virtual' }), invalid(/virtual is not for/))
   await rejects(startCluster({ mode: 'single', brokers: 2 }), invalid(/one master/))
   await rejects(startCluster({ mode: 'multi-master', slaves: 1 }), invalid(/no slaves/))

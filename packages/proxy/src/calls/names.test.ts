@@ -119,7 +119,7 @@ test('delayed messages are recalled, and lite topics are read, within the namesp
 test('without the key a namespace has no effect, and the log says so once a minute', async () => {
   const world = new ProxyWorld(4)
   const warnings: string[] = []
-  world.log = { ...silentLogger, warn: (fields) => void warnings.push(JSON.stringify(fields)) }
+  world.log = { ...silentLogger, warn: (...line) => void warnings.push(JSON.stringify(line)) }
   await world.start()
   await world.createTopic('orders')
   const ignored = (): string[] => warnings.filter((line) => line.includes('namespace_ignored'))
