@@ -53,6 +53,11 @@ class Transactions {
     while (this.finished < batches && Date.now() < until) await sleep(50)
   }
 
+  async waitForHalves(count: number, limitMs: number): Promise<void> {
+    const until = Date.now() + limitMs
+    while (this.halves.size < count && Date.now() < until) await sleep(2)
+  }
+
   get batchesFinished(): number {
     return this.finished
   }
@@ -99,12 +104,14 @@ describe(`transactions under kills, seed ${SEED}`, () => {
     const size = Math.ceil(COUNT / BATCHES)
     for (let batch = 0; batch < BATCHES; batch++) {
       const before = transactions.batchesFinished
+      // A kill comes when between a fifth and a half of the batch is stored.
+      const killAt = transactions.halves.size + size * (0.2 + prng.below(300) / 1000)
       await transactions.start(batch * size, size)
       if (batch % 3 === 1) {
-        await sleep(50 + prng.below(300))
+        await transactions.waitForHalves(killAt, 60_000)
         await transactions.kill()
       } else if (batch % 3 === 2) {
-        await sleep(50 + prng.below(300))
+        await transactions.waitForHalves(killAt, 60_000)
         await broker?.kill()
         await broker?.start()
         await transactions.waitUntilFinished(before + 1, 60_000)

@@ -43,6 +43,7 @@ async function failUnderLoad(
   const load = new Load(history, new Prng(1), 0, new Map())
   await createTopic(broker.brokerAddr, topic, queues)
   await load.start(broker.brokerAddr)
+  await load.waitForAcknowledged(1, 30_000)
   await new Promise((resolve) => setTimeout(resolve, LOAD_MS))
   const trace = await attachTrace(running.pid, failed.inject)
   const end = await endOf(running, FAILURE_MS_MAX)

@@ -75,6 +75,7 @@ class PowerCutRun {
       this.fresh = false
       const load = new Load(this.history, this.random, this.nextId, this.positions)
       await load.start(this.broker.brokerAddr)
+      await load.waitForAcknowledged(1, 30_000)
       const loadMs = LOAD_MS_MIN + this.random.below(LOAD_MS_SPREAD)
       await new Promise((resolve) => setTimeout(resolve, loadMs))
       const power = await this.volume.armPowerCut()

@@ -27,6 +27,7 @@ async function tracedRun(flushDiskType: string): Promise<SyncOrderVerdict> {
     const trace = await attachTrace(running.pid)
     const load = new Load(new History(), new Prng(1), 0, new Map())
     await load.start(broker.brokerAddr)
+    await load.waitForAcknowledged(201, 30_000)
     await new Promise((resolve) => setTimeout(resolve, LOAD_MS))
     await killAndWait(running)
     await load.stop()
