@@ -39,7 +39,8 @@ test('probes answer, a scrape is well formed and has the names of RocketMQ 5', a
   equal(sample?.value, 1)
   equal(sample?.labels['node_id'], 'broker-a')
   const build = families.get('apogee_build_info')?.samples[0]?.labels
-  deepEqual(build, { ...programBuild(), node: process.version })
+  const { commit, version } = programBuild()
+  deepEqual(build, { version: `${version}+${commit}`, node: process.version })
   const lag = families.get('apogee_consumer_queue_lag_messages')?.samples[0]
   deepEqual([lag?.labels['queue_id'], lag?.value], ['0', 1])
   const types = {

@@ -283,8 +283,11 @@ function processSamples(): MetricSample[] {
   const memory = process.memoryUsage()
   const { system, user } = process.cpuUsage()
   const startedSeconds = (Date.now() - performance.now()) / 1000
+  const { commit, version } = programBuild()
+  // The commit is SemVer's build metadata. So queries by `version` tell builds apart, and the set of labels stays.
+  const labels = { version: `${version}+${commit}`, node: process.version }
   return [
-    { ...gauge('apogee_build_info', 1), labels: { ...programBuild(), node: process.version } },
+    { ...gauge('apogee_build_info', 1), labels },
     gauge('process_start_time_seconds', startedSeconds),
     gauge('process_resident_memory_bytes', memory.rss),
     gauge('nodejs_heap_size_used_bytes', memory.heapUsed),
