@@ -1,7 +1,8 @@
-// Measures `npm start` in an installed checkout: the time until the ready line, and until the first message is consumed.
+// Measures a start: the time until the ready line, and until the first message is consumed.
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { RunningProcess } from '../../e2e/harness/processes.ts'
+import { publishedEntry } from '../clients/run-client.ts'
 import { pause } from '../load/measured-window.ts'
 import { PullConnection } from '../load/pull-connection.ts'
 import { SendConnection } from '../load/send-connection.ts'
@@ -15,28 +16,28 @@ const TOPIC = 'FirstMessage'
 const BOOT_TIMEOUT_MS = 30_000
 const MESSAGE_TIMEOUT_MS = 10_000
 
-/** Measured with npm, as the README describes it, and without, because npm itself takes a considerable part of the time. */
-const COMMANDS: readonly { shape: string; command: string; args: readonly string[] }[] = [
-  { shape: 'npm start', command: 'npm', args: ['start', '--silent', '--'] },
-  {
-    shape: 'node apogee.ts start',
-    command: process.execPath,
-    args: [join('packages', 'apogee', 'src', 'bin', 'apogee.ts'), 'start'],
-  },
-]
+/** The two ways that the README describes: from the sources of a checkout, and from the installed package. */
+async function commands(): Promise<{ shape: string; command: string; args: string[] }[]> {
+  const launcher = join(await publishedEntry('apogee'), '../../bin/apogee.js')
+  return [
+    { shape: 'npm start', command: 'npm', args: ['start', '--silent', '--'] },
+    { shape: 'apogee start', command: process.execPath, args: [launcher, 'start'] },
+  ]
+}
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   if (!options.candidates.includes('apogee')) {
     return ONLY_APOGEE
   }
+  const ways = await commands()
   for (let round = 0; round < options.rounds; round++) {
-    for (const { shape, command, args } of COMMANDS) {
+    for (const { shape, command, args } of ways) {
       const folder = join(options.folder, `start-${Date.now()}`)
       samples.add('apogee', shape, round, await startOnce(command, args, folder))
       await pause(0.2)
     }
   }
-  const rows = COMMANDS.flatMap(({ shape }) => {
+  const rows = ways.flatMap(({ shape }) => {
     const goal = { unit: 's', better: 'lower' } as const
     const ready: Goal = { ...goal, measure: `${shape} to ready`, atLeast: 0.5, aim: 0.25 }
     const first: Goal = { ...goal, measure: `${shape} to first message`, atLeast: 1, aim: 0.4 }
@@ -132,6 +133,6 @@ async function firstMessage(port: number): Promise<void> {
 
 export const start: Scenario = {
   name: 'start',
-  summary: 'npm start to ready and first message',
+  summary: 'a start from a checkout and of the package: to ready and first message',
   run,
 }
