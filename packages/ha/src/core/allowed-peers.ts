@@ -1,30 +1,31 @@
-import { type Decoded, Malformed } from '@apogee/base'
+import {
+  type Decoded,
+  type IpNetwork,
+  Malformed,
+  networkContains,
+  parseIpAddress,
+  parseIpNetwork,
+} from '@apogee/base'
 
 /** The last label of a name is no number, so that a mistyped address is not taken for a name. */
 const HOST_NAME = /^(?:[\w-]+\.)*(?!\d+\.?$)[\w-]+\.?$/
-
-/** One network of haAllowedPeers. It contains the addresses whose first `bits` bits are the same. */
-interface AllowedNetwork {
-  readonly address: Uint8Array
-  readonly bits: number
-}
 
 /** haAllowedPeers: the addresses and networks that may connect to the replication port. */
 export class AllowedPeers {
   /** The entries that are host names. `allows` ignores them: PeerFilter resolves them. */
   readonly names: readonly string[]
-  private readonly networks: readonly AllowedNetwork[]
+  private readonly networks: readonly IpNetwork[]
 
-  constructor(networks: readonly AllowedNetwork[], names: readonly string[]) {
+  constructor(networks: readonly IpNetwork[], names: readonly string[]) {
     this.names = names
     this.networks = networks
   }
 
   /** Whether an address, IPv4 or IPv6, may connect. A text that is no address may not. */
   allows(address: string): boolean {
-    const bytes = parseAddress(address)
+    const bytes = parseIpAddress(address)
     if (bytes === null) return false
-    return this.networks.some((network) => contains(network, bytes))
+    return this.networks.some((network) => networkContains(network, bytes))
   }
 }
 
@@ -33,80 +34,17 @@ export class AllowedPeers {
  * HA_ALLOWED_PEERS_INVALID.
  */
 export function parseAllowedPeers(entries: readonly string[]): Decoded<AllowedPeers> {
-  const networks: AllowedNetwork[] = []
+  const networks: IpNetwork[] = []
   const texts = [...new Set(entries.map((entry) => entry.trim()))]
   const names = texts.filter((text) => HOST_NAME.test(text))
   for (const text of texts) {
     if (text === '' || names.includes(text)) continue
-    const [host = '', prefix, rest] = text.split('/')
-    const address = parseAddress(host)
-    const bitsMax = (address?.length ?? 0) * 8
-    const bits = prefix === undefined ? bitsMax : wholeNumber(prefix, bitsMax)
-    if (address === null || bits < 0 || rest !== undefined) {
+    const network = parseIpNetwork(text)
+    if (network === null) {
       const detail = `${text} is no address, no network (a.b.c.d/n) and no host name`
       return new Malformed('HA_ALLOWED_PEERS_INVALID', detail)
     }
-    networks.push({ address, bits })
+    networks.push(network)
   }
   return new AllowedPeers(networks, names)
-}
-
-function contains({ address, bits }: AllowedNetwork, other: Uint8Array): boolean {
-  if (address.length !== other.length) return false
-  const whole = bits >> 3
-  for (let i = 0; i < whole; i++) if (address[i] !== other[i]) return false
-  const rest = bits & 7
-  return rest === 0 || (address[whole]! ^ other[whole]!) >> (8 - rest) === 0
-}
-
-/**
- * Returns the four or sixteen bytes of an address, or null when the text is none. An IPv4 address
- * in IPv6 form (`::ffff:10.0.0.1`) gives four.
- */
-function parseAddress(text: string): Uint8Array | null {
-  const bare = text.split('%', 1)[0]!
-  if (!bare.includes(':')) return parseIpv4(bare)
-  const bytes = parseIpv6(bare)
-  const isMapped = bytes?.every((byte, i) => i >= 12 || byte === (i < 10 ? 0 : 0xff)) ?? false
-  return isMapped ? bytes!.subarray(12) : bytes
-}
-
-function parseIpv4(text: string): Uint8Array | null {
-  const parts = text.split('.')
-  const bytes = parts.map((part) => wholeNumber(part, 255))
-  return parts.length === 4 && !bytes.includes(-1) ? Uint8Array.from(bytes) : null
-}
-
-function parseIpv6(text: string): Uint8Array | null {
-  const halves = text.split('::')
-  if (halves.length > 2) return null
-  const head = groupBytes(halves[0]!)
-  const tail = halves.length === 2 ? groupBytes(halves[1]!) : []
-  if (head === null || tail === null) return null
-  const missing = 16 - head.length - tail.length
-  if (halves.length === 2 ? missing < 2 : missing !== 0) return null
-  return Uint8Array.from([...head, ...new Array<number>(missing).fill(0), ...tail])
-}
-
-function groupBytes(text: string): number[] | null {
-  if (text === '') return []
-  const bytes: number[] = []
-  const groups = text.split(':')
-  for (const [i, group] of groups.entries()) {
-    if (group.includes('.')) {
-      const last = i === groups.length - 1 ? parseIpv4(group) : null
-      if (last === null) return null
-      bytes.push(...last)
-    } else {
-      if (!/^[0-9a-fA-F]{1,4}$/.test(group)) return null
-      const value = Number.parseInt(group, 16)
-      bytes.push(value >> 8, value & 0xff)
-    }
-  }
-  return bytes
-}
-
-function wholeNumber(text: string, max: number): number {
-  const value = /^\d{1,3}$/.test(text) ? Number(text) : -1
-  return value <= max ? value : -1
 }
