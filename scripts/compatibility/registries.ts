@@ -43,7 +43,7 @@ const OWN_CODES = [
 function served(server: ServerName, handlers: readonly Handler[]): ServedCode[] {
   // The page compares with RocketMQ, so Apogee's own requests are left out.
   const shared = handlers.filter(({ code }) => !OWN_CODES.includes(code))
-  return shared.map(({ code, lane, permission, mainPortOnly = false }) => {
+  return shared.map(({ code, lane, permission = 'admin', mainPortOnly = false }) => {
     const name = nameOfCode.get(code)
     if (name === undefined) throw new Error(`${server} serves ${code}, which RequestCode lacks`)
     return { server, name, code, lane, permission, mainPortOnly }

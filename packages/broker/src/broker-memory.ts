@@ -1,3 +1,5 @@
+import type { AccessControl } from '@apogee/access'
+import { accessControl } from './broker-access.ts'
 import type { BrokerDeps } from './broker-deps.ts'
 import { dayOf } from './broker-options.ts'
 import type { TableOwners } from './broker-tables.ts'
@@ -28,6 +30,8 @@ import { StoreIdentity } from './versions/store-identity.ts'
 /** The parts of a broker that need neither port nor store. */
 export interface MemoryServices extends TableOwners {
   config: BrokerConfig
+  /** Null while access control is off. */
+  access: AccessControl | null
   retryOwners: RetryOwners
   fences: Fences
   consumers: ConsumerManager
@@ -61,10 +65,19 @@ export function memoryServices(
   )
   const deleted = new DeletedTopics(() => config.values.topicsMax)
   const fences = new Fences(deleted)
+  const retryOwners = new RetryOwners(config, {
+    fences,
+    log,
+    topics,
+    groups,
+    deletedGroups,
+    offsets,
+  })
   return {
     config,
+    access: accessControl(config, retryOwners, { env, log }),
     topics,
-    retryOwners: new RetryOwners(config, { fences, log, topics, groups, deletedGroups, offsets }),
+    retryOwners,
     deleted,
     fences,
     groups,

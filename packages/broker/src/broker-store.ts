@@ -86,7 +86,8 @@ export function baseServices(
   const timers = new TimerMessageService(config, { ...common, disk: env.disk })
   const schedule = new ScheduleMessageService(config, { ...common, levels, timers })
   const files = loadTables({ ...memory, schedule, timers }, { deleted: deletedFile }, tableDeps)
-  const client = new RemotingClient(clientOptions(config.values, clientTls), { env, log })
+  const signer = memory.access?.signer ?? null
+  const client = new RemotingClient(clientOptions(config.values, clientTls), { env, log, signer })
   const peers = new PeerClient({ client, clock, log })
   const claim = new OwnClaim({ ...memory, clock, store })
   const outer = new BrokerOuterApi(config, { claim, client, clock, log, topics })

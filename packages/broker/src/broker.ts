@@ -1,3 +1,4 @@
+import { RequestGuard } from '@apogee/access'
 import { ApogeeError } from '@apogee/base'
 import type { Timer } from '@apogee/env'
 import {
@@ -91,6 +92,7 @@ export class Broker {
     this.unsupported = new UnsupportedCodes(deps.log)
     this.memory = memoryServices(config, deps)
     this.registry.screen = (fields) => refuseMisdirected(fields, this.memory)
+    this.registry.guard = this.memory.access && new RequestGuard(this.memory.access)
   }
 
   /** All parts of the broker; null until `start` has opened the store. For embedding, metrics and tests. */
@@ -249,6 +251,7 @@ export class Broker {
       this.registry.add(...registry.list())
       return () => Promise.resolve(this.registry.clear())
     }
+    registry.guard = this.registry.guard
     await this.listen(port, registry, true)
     const server = this.servers.pop()!
     return () => server.stop(0)

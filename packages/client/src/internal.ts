@@ -1,3 +1,2 @@
 // For other packages of Apogee that use the client's connections. These names are not part of the public API.
 export { type ClientInstance, createClient } from './remote/client.ts'
-export { Signer } from './remote/signer.ts'

@@ -1,3 +1,4 @@
+import { AccessControl, RequestGuard } from '@apogee/access'
 import { isMalformed, type Logger, type Malformed } from '@apogee/base'
 import type { ConnectOptions, Env, Timer, TlsIdentity } from '@apogee/env'
 import { encodeHeader, NotifyMinBrokerIdChangeRequestHeader, RequestCode } from '@apogee/protocol'
@@ -58,6 +59,8 @@ interface NameServerDeps {
 export class NameServer {
   /** The handlers of all request codes. */
   readonly registry: HandlerRegistry
+  /** Null while access control is off. */
+  readonly access: AccessControl | null
   private readonly settings: NamesrvSettings
   private readonly deps: NameServerDeps
   private readonly routes: RouteDriver
@@ -84,7 +87,12 @@ export class NameServer {
     const kvOptions = { path: values.kvConfigPath, bytesMax: values.kvConfigBytesMax }
     this.kv = new KvStore(kvOptions, { env, log })
     this.settingsFile = new SettingsFile(values.configStorePath, env)
+    const clusterNames = (): string[] => this.clusterNames()
+    this.access = values.authenticationEnabled
+      ? new AccessControl(values, { clock: env.clock, log, clusterNames })
+      : null
     this.registry = namesrvRegistry(this.services())
+    this.registry.guard = this.access && new RequestGuard(this.access)
     this.server = this.createServer()
     this.settings.onChange = () =>
       this.server.update({ ...runtimeServerOptions(values), ...deps.remoting })
@@ -93,7 +101,17 @@ export class NameServer {
       connectTimeoutMs: NOTICE_CONNECT_TIMEOUT_MS,
       ...(clientTls === undefined ? {} : { tls: clientTls }),
     }
-    this.client = new RemotingClient(clientOptions, { env, log })
+    this.client = new RemotingClient(clientOptions, {
+      env,
+      log,
+      signer: this.access?.signer ?? null,
+    })
+  }
+
+  /** Returns the clusters that are registered. Without any, only the right to all clusters is enough. */
+  private clusterNames(): string[] {
+    const names = [...this.routes.table.brokers.allClusters().keys()]
+    return names.length > 0 ? names : ['']
   }
 
   private createServer(): RemotingServer {

@@ -36,7 +36,8 @@ export {
 } from './filter/subscription.ts'
 export { AckFields, decodeAck } from './frame/ack-request.ts'
 export { encodeFrame, type FrameContent, frameSize, writeFrameInto } from './frame/encode.ts'
-export { Frame, FrameFlag, SerializeType } from './frame/frame.ts'
+export { FieldKeys } from './frame/field-keys.ts'
+export { FIELDS_MAX, Frame, FrameFlag, SerializeType } from './frame/frame.ts'
 export { PullReply, pullReplySizeMax, writePullReplyHead } from './frame/pull-reply.ts'
 export { decodePull, PullFields } from './frame/pull-request.ts'
 export { emptyReplySizeMax, writeEmptyReply } from './frame/reply-writer.ts'
@@ -245,3 +246,4 @@ export {
   validateTopic,
 } from './message/topic.ts'
 export * from './message/waiting.ts'
+export { unescapeJson } from './text/json-text.ts'

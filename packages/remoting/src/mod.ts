@@ -29,6 +29,17 @@ export {
 } from './options.ts'
 export { type ClientRequest, RemotingClient } from './remoting-client.ts'
 export { RemotingServer } from './remoting-server.ts'
+export {
+  type Access,
+  Action,
+  type Caller,
+  type Guard,
+  type Need,
+  needs,
+  type ResourceType,
+  type Right,
+  UNCHECKED_CALLER,
+} from './requests/access.ts'
 export type { RequestObserver } from './requests/dispatcher.ts'
 export {
   type AnyTypedHandler,
@@ -41,5 +52,6 @@ export {
   type Request,
   type RequestFacts,
 } from './requests/handler.ts'
+export { Signer, type SigningCredentials } from './requests/signer.ts'
 export { UnsupportedCodes } from './requests/unsupported-codes.ts'
 export { ReloadableTlsIdentity, type TlsFiles, tlsIdentityFromFiles } from './tls-identity.ts'

@@ -193,6 +193,10 @@ function derive(
   if (!given.get('haListenPort')) {
     values.haListenPort = values.listenPort === 0 ? 0 : values.listenPort + 1
   }
+  if (values.aclEnable || values.startWithoutAccessControl) {
+    values.aclEnable &&= !values.startWithoutAccessControl
+    values.authenticationEnabled = values.authorizationEnabled = values.aclEnable
+  }
   const heartbeatMs = values.haSendHeartbeatInterval
   if (!given.get('haHousekeepingInterval') && heartbeatMs > HEARTBEAT_DEFAULT_MS) {
     values.haHousekeepingInterval = 4 * heartbeatMs

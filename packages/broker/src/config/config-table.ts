@@ -1,4 +1,6 @@
+import { accessKeys } from '@apogee/access'
 import { ConfigTable, type ConfigValuesOf, serverLimitKeys, usedKeys } from '@apogee/remoting'
+import { aclKeys } from './acl-keys.ts'
 import { brokerInertKeys } from './broker-inert-keys.ts'
 import { clientKeys, connectionKeys, registrationKeys } from './connection-keys.ts'
 import { consentKeys, identityKeys } from './identity-keys.ts'
@@ -15,6 +17,8 @@ import { topicKeys } from './topic-keys.ts'
 export type BrokerConfigValues = ConfigValuesOf<
   typeof identityKeys &
     typeof consentKeys &
+    typeof accessKeys &
+    typeof aclKeys &
     typeof topicKeys &
     typeof sendKeys &
     typeof pullKeys &
@@ -42,6 +46,7 @@ export type FlushDiskType = BrokerConfigValues['flushDiskType']
  */
 export const brokerConfigTable: ConfigTable = new ConfigTable([
   ...usedKeys('Name, role and addresses', identityKeys),
+  ...usedKeys('Access control', { ...accessKeys, ...aclKeys }),
   ...usedKeys('Features that are not there yet', consentKeys),
   ...usedKeys('Topics and groups', topicKeys),
   ...usedKeys('Sending', sendKeys),

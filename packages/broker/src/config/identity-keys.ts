@@ -1,12 +1,5 @@
 /** Keys that let a broker start although its configuration asks for a feature that this version does not have. */
 export const consentKeys = {
-  startWithoutAccessControl: {
-    type: 'bool',
-    default: false,
-    own: true,
-    why: 'A configuration that asks for access control must not start a broker that is open to everybody.',
-    help: 'The broker starts although aclEnable, authenticationEnabled or authorizationEnabled is true, and checks nobody: everybody who reaches it can read, write and administer it.',
-  },
   startWithoutActingMaster: {
     type: 'bool',
     default: false,

@@ -1,4 +1,4 @@
-import { type ConfigKey, inertKeys, refusedKeys } from '@apogee/remoting'
+import { type ConfigKey, inertKeys } from '@apogee/remoting'
 
 /** Keys of NettyServerConfig, NettyClientConfig and AuthConfig that have no effect here, grouped by the reason. */
 export const networkInertKeys: readonly ConfigKey[] = [
@@ -47,14 +47,9 @@ export const networkInertKeys: readonly ConfigKey[] = [
   ...inertKeys('later', 'Reaching NameServers through a SOCKS proxy is not there yet.', [
     ['socksProxyConfig', 'string', '{}', 'secret'],
   ]),
-  ...refusedKeys(
-    'Access control is not there yet: everybody who reaches the broker can read, write and administer it. With true the broker does not start, unless startWithoutAccessControl=true says that it may.',
-    'startWithoutAccessControl',
-    ['aclEnable', 'authenticationEnabled', 'authorizationEnabled'],
-  ),
   ...inertKeys(
-    'later',
-    'Access control is not there yet: everybody who reaches the broker can read, write and administer it.',
+    'ignored',
+    'Access control has one implementation, which holds all users in memory and checks every request.',
     [
       ['configName', 'string', ''],
       ['clusterName', 'string', ''],
@@ -62,13 +57,9 @@ export const networkInertKeys: readonly ConfigKey[] = [
       ['authenticationProvider', 'string', ''],
       ['authenticationMetadataProvider', 'string', ''],
       ['authenticationStrategy', 'string', ''],
-      ['authenticationWhitelist', 'string', ''],
-      ['initAuthenticationUser', 'string', '', 'secret'],
-      ['innerClientAuthenticationCredentials', 'string', '', 'secret'],
       ['authorizationProvider', 'string', ''],
       ['authorizationMetadataProvider', 'string', ''],
       ['authorizationStrategy', 'string', ''],
-      ['authorizationWhitelist', 'string', ''],
       ['migrateAuthFromV1Enabled', 'bool', false],
       ['userCacheMaxNum', 'int', 1000],
       ['userCacheExpiredSecond', 'int', 600],

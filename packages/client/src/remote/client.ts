@@ -11,6 +11,7 @@ import {
   type RemotingClientOptions,
   remotingClientDefaults,
   routePing,
+  Signer,
 } from '@apogee/remoting'
 import { checkObject, checkOptions } from '../api/check-options.ts'
 import type { ClientLogger, RocketMQOptions } from '../api/options.ts'
@@ -24,7 +25,6 @@ import { Reconnector } from './reconnector.ts'
 import { RemoteCalls } from './remote-calls.ts'
 import { RouteTable } from './route-table.ts'
 import { serverRequests } from './server-requests.ts'
-import { Signer } from './signer.ts'
 import { startTimeout } from './start-wait.ts'
 
 /** Range of the random number in the default of `instanceName`. */

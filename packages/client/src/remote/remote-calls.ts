@@ -1,6 +1,7 @@
 import type { ApogeeError, Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { type ExtFields, LanguageCode, ResponseCode } from '@apogee/protocol'
+import type { Signer } from '@apogee/remoting'
 import {
   type ClientRequest,
   type Connection,
@@ -15,7 +16,6 @@ import type { StatusSink } from '../observe/status-hub.ts'
 import { ConnectBackOff } from './connect-back-off.ts'
 import type { OnewayOutcome, Remote } from './contract.ts'
 import { closedError, errorOfRemoting, errorOfResponse, RETRIABLE_ERROR_MS } from './errors.ts'
-import type { Signer } from './signer.ts'
 
 /** Number of bytes waiting for the socket of one broker above which a one-way request returns 'full'. */
 export const ONEWAY_HIGH_WATER_BYTES: number = 1024 * 1024

@@ -1,8 +1,8 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import { test } from 'node:test'
+import { Signer } from '@apogee/remoting'
 import { type GoldenSignature, goldenOf } from '../testing/java-golden.ts'
-import { Signer } from './signer.ts'
 
 test('the values of all fields in the order of their names, then the body, are signed', () => {
   const fields = new Map([

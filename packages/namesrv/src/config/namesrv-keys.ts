@@ -1,3 +1,4 @@
+import { accessKeys } from '@apogee/access'
 import { ConfigTable, type ConfigValuesOf, serverLimitKeys, usedKeys } from '@apogee/remoting'
 import { namesrvInertKeys } from './namesrv-inert-keys.ts'
 
@@ -138,12 +139,13 @@ const routeKeys = {
 
 /** The values of all used keys, by name. */
 export type NamesrvConfig = ConfigValuesOf<
-  typeof serverKeys & typeof serverLimitKeys & typeof routeKeys
+  typeof serverKeys & typeof serverLimitKeys & typeof routeKeys & typeof accessKeys
 >
 
 /** Every key of Apache's namesrv.conf (NamesrvConfig, NettyServerConfig, ControllerConfig), and ours. */
 export const namesrvConfigTable: ConfigTable = new ConfigTable([
   ...usedKeys('Address and files', serverKeys),
+  ...usedKeys('Access control', accessKeys),
   ...usedKeys('Connections', serverLimitKeys),
   ...usedKeys('Routes', routeKeys),
   ...namesrvInertKeys,

@@ -1,12 +1,13 @@
 import { assert, isMalformed, silentLogger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { CURRENT_VERSION, decodeHeader } from '@apogee/protocol'
-import type {
-  Answer,
-  AnyTypedHandler,
-  Connection,
-  HandlerRegistry,
-  Request,
+import {
+  type Answer,
+  type AnyTypedHandler,
+  type Connection,
+  type HandlerRegistry,
+  type Request,
+  UNCHECKED_CALLER,
 } from '@apogee/remoting'
 import type { NamesrvConfig } from '../config/namesrv-keys.ts'
 import { NamesrvSettings } from '../config/namesrv-settings.ts'
@@ -95,6 +96,7 @@ export class HandlerBench {
       body: input.body ?? Buffer.alloc(0),
       // Handlers and driver use only those members of a connection that FakeConnection has.
       connection: (input.connection ?? this.home) as unknown as Connection,
+      caller: UNCHECKED_CALLER,
       opaque: 1,
       oneway: false,
       version: input.version ?? CURRENT_VERSION,

@@ -4,6 +4,7 @@ import { decodeHeader, type Frame, ResponseCode } from '@apogee/protocol'
 import { type Answer, refuse } from '../connection/answer.ts'
 import type { Connection, ConnectionHost } from '../connection/connection.ts'
 import type { ConnectionLimits, Lane } from '../options.ts'
+import type { Guard } from './access.ts'
 import type { AnyTypedHandler, FrameHandler, HandlerRegistry } from './handler.ts'
 import { TypedRequest, type TypedRequestOwner } from './typed-request.ts'
 import type { UnsupportedCodes } from './unsupported-codes.ts'
@@ -59,6 +60,8 @@ export class Dispatcher implements TypedRequestOwner {
       return 1
     }
     if (this.isOverloaded(connection) && this.refuseOverload(frame, connection)) return 1
+    const { guard } = this.registry
+    if (guard !== null && !this.admit(guard, frame, connection)) return TYPED_COST
     const hot = this.registry.frameHandler(frame.code)
     if (hot !== undefined) {
       this.dispatchHot(hot, frame, connection)
@@ -119,6 +122,23 @@ export class Dispatcher implements TypedRequestOwner {
     )
   }
 
+  /** Returns false when the guard has refused the request, or has failed. A code without a handler is refused later. */
+  private admit(guard: Guard, frame: Frame, connection: Connection): boolean {
+    const facts = this.registry.get(frame.code)
+    if (facts === undefined) return true
+    let refusal: Answer | null
+    try {
+      refusal = guard.check(frame, connection, facts)
+    } catch (error) {
+      this.failed(frame.code, connection, error)
+      refusal = failure(error)
+    }
+    if (refusal === null) return true
+    this.observe?.requestDone(frame.code, refusal.code, 0)
+    this.answerFrame(frame, connection, refusal)
+    return false
+  }
+
   private dispatchHot(hot: FrameHandler, frame: Frame, connection: Connection): void {
     const written = connection.writtenBytes + connection.outputEnd
     try {
@@ -148,6 +168,7 @@ export class Dispatcher implements TypedRequestOwner {
     }
     const startedMs = this.observe === null ? 0 : this.clock.monotonicMs()
     const request = new TypedRequest(frame, header, fields, connection, startedMs, this)
+    if (this.registry.guard !== null) request.caller = this.registry.guard.lastCaller()
     try {
       const result = handler.handle(request)
       if (result === null) {

@@ -3,6 +3,7 @@ import type { ExtFields, Frame, HeaderOf, HeaderTable } from '@apogee/protocol'
 import type { Answer } from '../connection/answer.ts'
 import type { Connection } from '../connection/connection.ts'
 import type { Lane } from '../options.ts'
+import type { Access, Caller, Guard } from './access.ts'
 
 /**
  * The callers that should be allowed: 'client' = any connected client, 'admin' = only administrators, because the request
@@ -15,7 +16,11 @@ export interface RequestFacts {
   /** RequestCode. */
   readonly code: number
   readonly lane: Lane
-  readonly permission: Permission
+  readonly permission?: Permission
+  /** The rights that the request needs. With access control on, a handler without this declaration is refused. */
+  readonly access?: Access
+  /** Whether neither a dry run nor a whitelist of request codes lets a request pass that lacks its rights. */
+  readonly alwaysEnforced?: boolean
   /** Set when only a master serves the request: the response code and the explanation that other brokers give. */
   readonly masterOnly?: { readonly code: number; readonly explanation: string }
   /** Whether a follower of a Raft group passes the request on to its leader. It needs `masterOnly`. */
@@ -34,6 +39,7 @@ export interface Request<H> {
   /** A copy, which the handler may keep. */
   readonly body: Buffer
   readonly connection: Connection
+  readonly caller: Caller
   readonly opaque: number
   readonly oneway: boolean
   /** Ordinal of MQVersion. */
@@ -98,6 +104,8 @@ export class HandlerRegistry {
    * screened, so that the hot path decodes no fields for this.
    */
   screen: ((fields: ExtFields) => Answer | null) | null = null
+  /** Checks each request before its handler sees it; null while access control is off. */
+  guard: Guard | null = null
   private readonly dense: (Handler | undefined)[] = emptyTable()
   private readonly denseHot: (FrameHandler | undefined)[] = emptyTable()
   private readonly sparse = new Map<number, Handler>()
@@ -152,6 +160,7 @@ export class HandlerRegistry {
     const left = new Set(codes)
     const copy = new HandlerRegistry()
     copy.screen = this.screen
+    copy.guard = this.guard
     return copy.add(...this.list().filter((one) => !left.has(one.code)))
   }
 }

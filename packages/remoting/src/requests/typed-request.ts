@@ -1,6 +1,7 @@
 import type { ExtFields, Frame } from '@apogee/protocol'
 import type { Answer } from '../connection/answer.ts'
 import type { Connection } from '../connection/connection.ts'
+import { type Caller, UNCHECKED_CALLER } from './access.ts'
 import type { Request } from './handler.ts'
 
 /** Sends the answers of typed requests, and reports handlers that answer twice. */
@@ -16,6 +17,7 @@ export class TypedRequest implements Request<unknown> {
   readonly fields: ExtFields
   readonly body: Buffer
   readonly connection: Connection
+  caller: Caller = UNCHECKED_CALLER
   readonly opaque: number
   readonly oneway: boolean
   readonly version: number

@@ -1,7 +1,6 @@
 import { Admin, type AdminTransportOptions } from '@apogee/admin'
-import type { Credentials } from '@apogee/client'
-import type { Signer } from '@apogee/client/internal'
 import { nodeEnv } from '@apogee/env/node'
+import { Signer } from '@apogee/remoting'
 import type { CliIo } from '../io.ts'
 import { readSpan } from '../time-expression.ts'
 import { type Connection, type ConnectionFlags, resolveConnection } from './connection.ts'
@@ -20,7 +19,7 @@ async function transportOptions(
   { nameservers, credentials, tls }: Connection,
   timeoutMs: number | undefined,
 ): Promise<AdminTransportOptions> {
-  const signer = credentials === null ? null : await signerOf(credentials)
+  const signer = credentials === null ? null : new Signer(credentials)
   return {
     namesrvAddrs: nameservers,
     ...(timeoutMs === undefined ? {} : { timeoutMs }),
@@ -29,10 +28,4 @@ async function transportOptions(
       ? {}
       : { sign: ({ fields, body }) => signer.sign(fields ?? null, body ?? null) }),
   }
-}
-
-/** Makes the signer of requests. Only it needs the client, which is not loaded otherwise. */
-async function signerOf(credentials: Credentials): Promise<Signer> {
-  const client = await import('@apogee/client/internal')
-  return new client.Signer(credentials)
 }

@@ -1,6 +1,12 @@
 import { createHmac } from 'node:crypto'
 import type { ExtFields } from '@apogee/protocol'
-import type { Credentials } from '../api/options.ts'
+
+/** The name and the password of a user. */
+export interface SigningCredentials {
+  readonly accessKey: string
+  readonly secretKey: string
+  readonly securityToken?: string | undefined
+}
 
 const ACCESS_KEY = 'AccessKey'
 const SECURITY_TOKEN = 'SecurityToken'
@@ -11,9 +17,9 @@ const SIGNATURE = 'Signature'
  * key, of the values of all fields in the order of their names and then the body, in base64.
  */
 export class Signer {
-  private readonly credentials: Credentials
+  private readonly credentials: SigningCredentials
 
-  constructor(credentials: Credentials) {
+  constructor(credentials: SigningCredentials) {
     this.credentials = credentials
   }
 

@@ -1,0 +1,187 @@
+import { ApogeeError, isMalformed, type Logger, parseIpAddress } from '@apogee/base'
+import type { Clock } from '@apogee/env'
+import { ResponseCode, type RetryOwner } from '@apogee/protocol'
+import {
+  type Answer,
+  type Caller,
+  type ResourceType,
+  refuse,
+  Signer,
+  type SigningCredentials,
+} from '@apogee/remoting'
+import { type AccessValues, credentialsOf } from './access-keys.ts'
+import type { Rule, User } from './model.ts'
+import { isAlias, isInternalTopic, rightsOfAlias } from './real-rights.ts'
+import { type Denial, Refusals, type Refused, refusalText } from './refusals.ts'
+import { RuleIndex } from './rule-index.ts'
+import { SigningKey } from './signed-frame.ts'
+import { UserTable } from './user-table.ts'
+
+export interface AccessDeps {
+  clock: Clock
+  log: Logger
+  /** The clusters that this server belongs to. A request that needs a right to the cluster needs it to each. */
+  clusterNames(): readonly string[]
+  /** Returns the owners of a retry topic, as far as this server knows them. */
+  retryOwners?: (retryTopic: string) => readonly RetryOwner[]
+}
+
+/** A user, prepared for checks. */
+export class Account {
+  readonly user: User
+  readonly keys: readonly SigningKey[]
+  private rules: RuleIndex | null = null
+
+  constructor(user: User) {
+    this.user = user
+    this.keys = user.passwords.map((password) => new SigningKey(password))
+  }
+
+  /** Returns the rule that decides about a resource that is no alias; null when none matches. */
+  ruleFor(type: ResourceType, name: string, actions: number, host: Uint8Array): Rule | null {
+    this.rules ??= new RuleIndex(this.user.rules)
+    return this.rules.find(type, name, actions, host, type === 'Topic' && isInternalTopic(name))
+  }
+}
+
+const NO_HOST = new Uint8Array(0)
+const NO_OWNERS = (): RetryOwner[] => []
+
+/** The access control of one server: its users, its verdicts and its refusals. A server without access control has none. */
+export class AccessControl {
+  readonly table: UserTable
+  readonly refusals: Refusals
+  /** The user as which this server signs; null when none is configured. */
+  readonly inner: SigningCredentials | null
+  readonly signer: Signer | null
+  /** Users from the files of ACL 1.0. They hide users of the table with the same name. */
+  fileUsers: ReadonlyMap<string, User> = new Map()
+  /** Requests that need no signature, and those that need no right: codes, or names of gRPC request messages. */
+  readonly unauthenticated: ReadonlySet<string>
+  readonly unauthorized: ReadonlySet<string>
+  readonly deps: AccessDeps
+  private readonly values: Readonly<AccessValues>
+  private readonly accounts = new WeakMap<User, Account>()
+  private innerAccount: { of: User | undefined; account: Account } | null = null
+
+  /** `values` are read at each use. Throws ACCESS_CREDENTIALS_INVALID. */
+  constructor(values: Readonly<AccessValues>, deps: AccessDeps) {
+    this.values = values
+    this.deps = deps
+    this.table = new UserTable(() => deps.clock.wallMs())
+    this.refusals = new Refusals(deps)
+    this.unauthenticated = wordsOf(values.authenticationWhitelist)
+    this.unauthorized = wordsOf(values.authorizationWhitelist)
+    this.inner = configured(values, 'innerClientAuthenticationCredentials')
+    this.signer = this.inner && new Signer(this.inner)
+    for (const one of [configured(values, 'initAuthenticationUser'), this.inner]) {
+      if (one !== null) this.table.seed(one.accessKey, one.secretKey)
+    }
+  }
+
+  get isDryRun(): boolean {
+    return this.values.accessControlDryRun
+  }
+
+  /** Whether rules count. Otherwise every user may do everything. */
+  get authorizes(): boolean {
+    return this.values.authorizationEnabled
+  }
+
+  account(name: string): Account | undefined {
+    if (name === this.inner?.accessKey) return this.accountOfInner(this.inner)
+    const user = this.fileUsers.get(name) ?? this.table.get(name)
+    if (user === undefined) return undefined
+    let account = this.accounts.get(user)
+    if (account === undefined) {
+      account = new Account(user)
+      this.accounts.set(user, account)
+    }
+    return account
+  }
+
+  /** Returns why a user lacks a right; null when it has the right. */
+  denial(
+    account: Account,
+    type: ResourceType,
+    name: string,
+    actions: number,
+    host: Uint8Array,
+  ): Denial | null {
+    if (!account.user.isEnabled) return { reason: 'user_disabled' }
+    if (account.user.isSuper || !this.authorizes) return null
+    if (type !== 'Topic' || !isAlias(name)) return denialOf(account, type, name, actions, host)
+    for (const right of rightsOfAlias(name, actions, this.deps.retryOwners ?? NO_OWNERS)) {
+      const denial = denialOf(account, right.type, right.name, right.actions, host)
+      if (denial !== null) return denial
+    }
+    return null
+  }
+
+  /** Counts a refusal, and returns its answer; null when a dry run lets the request pass. */
+  refuse(who: Refused, denial: Denial, alwaysEnforced = false): Answer | null {
+    const isEnforced = alwaysEnforced || !this.isDryRun
+    this.refusals.add(who, denial, isEnforced)
+    return isEnforced ? refuse(ResponseCode.NO_PERMISSION, refusalText(who, denial)) : null
+  }
+
+  /** Returns the caller of a request whose signature was verified. */
+  caller(who: Refused, alwaysEnforced = false): Caller {
+    const denial = (type: ResourceType, name: string, actions: number): Denial | null => {
+      const account = this.account(who.user)
+      if (account === undefined) return { reason: 'bad_signature' }
+      return this.denial(account, type, name, actions, parseIpAddress(who.host) ?? NO_HOST)
+    }
+    return {
+      user: who.user,
+      host: who.host,
+      isSuper: this.account(who.user)?.user.isSuper ?? false,
+      may: (type, name, actions) =>
+        (this.isDryRun && !alwaysEnforced) || denial(type, name, actions) === null,
+      refusal: (type, name, actions) => {
+        const found = denial(type, name, actions)
+        return found && this.refuse(who, found, alwaysEnforced)
+      },
+    }
+  }
+
+  /**
+   * The configured credentials are valid whatever the table says, so that no change can lock the servers out of each other.
+   * The passwords in the table are valid too, which lets the servers change to a new one in turn.
+   */
+  private accountOfInner({ accessKey, secretKey }: SigningCredentials): Account {
+    const of = this.table.get(accessKey)
+    if (this.innerAccount === null || this.innerAccount.of !== of) {
+      const passwords = [...new Set([secretKey, ...(of?.passwords ?? [])])]
+      const user = { name: accessKey, passwords, isSuper: true, isEnabled: true, rules: [] }
+      this.innerAccount = { of, account: new Account(user) }
+    }
+    return this.innerAccount.account
+  }
+}
+
+function denialOf(
+  account: Account,
+  type: ResourceType,
+  name: string,
+  actions: number,
+  host: Uint8Array,
+): Denial | null {
+  const rule = account.ruleFor(type, name, actions, host)
+  if (rule?.decision === 'Allow') return null
+  const right = { type, name, actions }
+  return rule === null ? { reason: 'no_rule', right } : { reason: 'denied', right, rule }
+}
+
+function configured(
+  values: AccessValues,
+  key: Parameters<typeof credentialsOf>[1],
+): SigningCredentials | null {
+  const credentials = credentialsOf(values, key)
+  if (isMalformed(credentials)) throw new ApogeeError(credentials.code, credentials.detail)
+  return credentials
+}
+
+function wordsOf(text: string): ReadonlySet<string> {
+  return new Set(text.split(/[\s,]+/).filter((word) => word !== ''))
+}

@@ -1,0 +1,80 @@
+import { type Decoded, Malformed } from '@apogee/base'
+import type { ConfigValuesOf, SigningCredentials } from '@apogee/remoting'
+
+/** The keys of access control that brokers, NameServers and proxies have in common. */
+export const accessKeys = {
+  authenticationEnabled: {
+    type: 'bool',
+    default: false,
+    help: 'Every request must be signed by a known user. Without authorizationEnabled, every user may do everything.',
+  },
+  authorizationEnabled: {
+    type: 'bool',
+    default: false,
+    help: 'A user may do only what its rules allow. It needs authenticationEnabled.',
+  },
+  initAuthenticationUser: {
+    type: 'string',
+    default: '',
+    secret: true,
+    help: 'The first administrator, as {"username":"…","password":"…"}. It is created as a Super user if the cluster has never had a user of this name; changing the key later changes nothing.',
+  },
+  innerClientAuthenticationCredentials: {
+    type: 'string',
+    default: '',
+    secret: true,
+    help: 'The Super user as which the servers sign their requests to each other, as {"accessKey":"…","secretKey":"…"}. All servers of a cluster need it, in order to share their users.',
+  },
+  accessControlDryRun: {
+    type: 'bool',
+    default: false,
+    reloadable: true,
+    own: true,
+    why: 'A running cluster can learn which applications lack a password or a right before it refuses them.',
+    help: 'Requests that would be refused are counted and logged, and then served. Only the administration of users and rules is enforced.',
+  },
+  authenticationWhitelist: {
+    type: 'string',
+    default: '',
+    help: 'Request codes and full names of gRPC request messages, separated by commas, that are served without a signature.',
+  },
+  authorizationWhitelist: {
+    type: 'string',
+    default: '',
+    help: 'Request codes and full names of gRPC request messages, separated by commas, that every user may send.',
+  },
+} as const
+
+export type AccessValues = ConfigValuesOf<typeof accessKeys>
+
+/** Reads the value of a key with a user and its password; null when it is empty. Malformed: ACCESS_CREDENTIALS_INVALID. */
+export function credentialsOf(
+  values: AccessValues,
+  key: 'initAuthenticationUser' | 'innerClientAuthenticationCredentials',
+): Decoded<SigningCredentials | null> {
+  if (values[key] === '') return null
+  const [user, password] =
+    key === 'initAuthenticationUser' ? ['username', 'password'] : ['accessKey', 'secretKey']
+  const { [user]: accessKey, [password]: secretKey } = membersOf(values[key])
+  if (
+    typeof accessKey === 'string' &&
+    typeof secretKey === 'string' &&
+    accessKey !== '' &&
+    secretKey !== ''
+  ) {
+    return { accessKey, secretKey }
+  }
+  return new Malformed(
+    'ACCESS_CREDENTIALS_INVALID',
+    `${key} must be {"${user}":"…","${password}":"…"}`,
+  )
+}
+
+function membersOf(json: string): Record<string, unknown> {
+  try {
+    return { ...(JSON.parse(json) as object) }
+  } catch {
+    // The message of the error would quote the password.
+    return {}
+  }
+}

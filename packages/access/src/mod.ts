@@ -1,0 +1,17 @@
+export { AccessControl, type AccessDeps, type Account } from './access-control.ts'
+export { type AccessValues, accessKeys, credentialsOf } from './access-keys.ts'
+export {
+  ALL_ACTIONS,
+  actionNames,
+  describeRule,
+  type PolicyType,
+  parseActions,
+  parseResource,
+  parseSourceIps,
+  type Rule,
+  type User,
+} from './model.ts'
+export type { Denial, RefusalCount, Refused } from './refusals.ts'
+export { RequestGuard } from './request-guard.ts'
+export { CALLER_FIELDS } from './signed-frame.ts'
+export { type Register, UserTable } from './user-table.ts'

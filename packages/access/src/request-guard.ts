@@ -1,0 +1,188 @@
+import { isMalformed, parseIpAddress } from '@apogee/base'
+import { type ExtFields, FieldKeys, type Frame, requestCodeName } from '@apogee/protocol'
+import {
+  type Access,
+  type Answer,
+  type Caller,
+  type Connection,
+  type Guard,
+  type Need,
+  parseAddress,
+  UNCHECKED_CALLER,
+} from '@apogee/remoting'
+import type { AccessControl, Account } from './access-control.ts'
+import type { Denial, Refused } from './refusals.ts'
+import { Field, SignedFrame, SigningKey } from './signed-frame.ts'
+
+type FieldNeed = Extract<Need, { from: 'field' }>
+
+const UNSIGNED: Denial = { reason: 'unsigned' }
+const BAD_SIGNATURE: Denial = { reason: 'bad_signature' }
+const DISABLED: Denial = { reason: 'user_disabled' }
+const SUPER_ONLY: Denial = { reason: 'super_only' }
+const UNDECLARED: Denial = { reason: 'undeclared' }
+const BAD_ESCAPE: Denial = { reason: 'malformed', detail: 'a field has an invalid JSON escape' }
+
+/** The signature of an unknown user is checked against this key, so that its refusal takes as long as that of a known one. */
+const NO_KEY = new SigningKey('')
+const NO_HOST = new Uint8Array(0)
+
+/** Checks each request of the remoting protocol: its signature, and then the rights that its handler declares. */
+export class RequestGuard implements Guard {
+  private readonly control: AccessControl
+  private readonly signed = new SignedFrame()
+  private readonly fieldKeys = new WeakMap<FieldNeed, FieldKeys>()
+
+  // The members below describe the request that was checked last.
+  private code = 0
+  private alwaysEnforced = false
+  /** The user that the request names, whether or not its signature is right. */
+  private account: Account | undefined
+  private isVerified = false
+  private isExempt = false
+  private host: Uint8Array = NO_HOST
+  private address = ''
+  /** The IP address of the client for which a server has sent the request; null for a client's own request. */
+  private namedHost: string | null = null
+
+  constructor(control: AccessControl) {
+    this.control = control
+  }
+
+  check(
+    frame: Frame,
+    connection: Connection,
+    declared: Parameters<Guard['check']>[2],
+  ): Answer | null {
+    const { access, alwaysEnforced = false } = declared
+    this.code = frame.code
+    this.alwaysEnforced = alwaysEnforced
+    this.account = undefined
+    this.isVerified = false
+    this.isExempt = false
+    this.host = connection.remoteHost
+    this.address = connection.remoteAddress
+    this.namedHost = null
+    if (access === 'anybody') return null
+    const denial = access === undefined ? UNDECLARED : this.denialOf(frame, access)
+    return denial && this.control.refuse(this.who(), denial, alwaysEnforced)
+  }
+
+  lastCaller(): Caller {
+    const who = this.who()
+    // A request without a valid signature has passed only because of a dry run, a whitelist or its declaration.
+    if (!this.isVerified) return { ...UNCHECKED_CALLER, host: who.host }
+    const caller = this.control.caller(who, this.alwaysEnforced)
+    return this.isExempt ? { ...caller, may: () => true, refusal: () => null } : caller
+  }
+
+  private who(): Refused {
+    const host = this.namedHost ?? parseAddress(this.address)?.host ?? ''
+    return { user: this.account?.user.name ?? '', host, request: requestCodeName(this.code) }
+  }
+
+  private denialOf(frame: Frame, access: Exclude<Access, 'anybody'>): Denial | null {
+    if (this.isListed(this.control.unauthenticated)) return null
+    const unverified = this.authenticate(frame)
+    if (unverified !== null) return unverified
+    const account = this.account!
+    if (account.user.isSuper || access === 'user') return null
+    if (access === 'super') return SUPER_ONLY
+    this.isExempt = this.isListed(this.control.unauthorized)
+    if (this.isExempt || !this.control.authorizes) return null
+    for (const need of access) {
+      const denial = this.authorize(account, need, frame)
+      if (denial !== null) return denial
+    }
+    return null
+  }
+
+  private isListed(whitelist: ReadonlySet<string>): boolean {
+    return whitelist.size > 0 && !this.alwaysEnforced && whitelist.has(String(this.code))
+  }
+
+  private authenticate(frame: Frame): Denial | null {
+    const { control, signed } = this
+    if (!signed.read(frame)) return BAD_ESCAPE
+    const name = signed.text(Field.ACCESS_KEY)
+    if (name === null || name === '') return UNSIGNED
+    this.account = control.account(name)
+    if (!this.isSignedBy(this.account, frame)) return BAD_SIGNATURE
+    if (!this.account!.user.isEnabled) return DISABLED
+    // A Super user can read every password, so it gains nothing by naming another user.
+    if (this.account!.user.isSuper && signed.indexOf(Field.USER) >= 0) {
+      this.account = control.account(signed.text(Field.USER)!)
+      this.namedHost = signed.text(Field.HOST) ?? ''
+      this.host = parseIpAddress(this.namedHost) ?? NO_HOST
+      if (this.account === undefined) return BAD_SIGNATURE
+      if (!this.account.user.isEnabled) return DISABLED
+    }
+    this.isVerified = true
+    return null
+  }
+
+  private isSignedBy(account: Account | undefined, frame: Frame): boolean {
+    if (account === undefined) {
+      this.signed.isSignedWith(NO_KEY, frame)
+      return false
+    }
+    for (const key of account.keys) if (this.signed.isSignedWith(key, frame)) return true
+    return false
+  }
+
+  private authorize(account: Account, need: Need, frame: Frame): Denial | null {
+    if (need.from === 'field') return this.authorizeFields(account, need, frame)
+    if (need.from === 'handler') return null
+    const rights =
+      need.from === 'cluster'
+        ? this.control.deps
+            .clusterNames()
+            .map((name) => ({ type: 'Cluster' as const, name, actions: need.actions }))
+        : need.rights(frame.body(), this.fieldsOf(frame))
+    if (isMalformed(rights))
+      return { reason: 'malformed', detail: `[${rights.code}] ${rights.detail}` }
+    for (const { actions, name, type } of rights) {
+      const denial = this.control.denial(account, type, name, actions, this.host)
+      if (denial !== null) return denial
+    }
+    return null
+  }
+
+  /** Checks every field with one of the names, so that it does not matter which of them the handler reads. */
+  private authorizeFields(account: Account, need: FieldNeed, frame: Frame): Denial | null {
+    const { actions, optional, type } = need
+    const { buffer, fieldCount, fieldSpans } = frame
+    const keys = this.keysOf(need)
+    let isNamed = false
+    for (let i = 0; i < fieldCount; i++) {
+      if (keys.slotOf(buffer, fieldSpans[i * 4]!, fieldSpans[i * 4 + 1]!) < 0) continue
+      const name = this.signed.nameAt(i)
+      if (name === '' && optional) continue
+      isNamed = true
+      const denial = this.control.denial(account, type, name, actions, this.host)
+      if (denial !== null) return denial
+    }
+    return isNamed || optional ? null : this.control.denial(account, type, '', actions, this.host)
+  }
+
+  private keysOf(need: FieldNeed): FieldKeys {
+    let keys = this.fieldKeys.get(need)
+    if (keys === undefined) {
+      keys = new FieldKeys(Object.fromEntries(need.fields.map((name) => [name, 0])))
+      this.fieldKeys.set(need, keys)
+    }
+    return keys
+  }
+
+  /** Returns the same as `frame.fields()`, which would remove the escapes from the frame's own bytes. */
+  private fieldsOf(frame: Frame): ExtFields {
+    const fields: ExtFields = new Map()
+    for (let i = 0; i < frame.fieldCount; i++) {
+      fields.set(
+        frame.text(frame.fieldSpans[i * 4]!, frame.fieldSpans[i * 4 + 1]!),
+        this.signed.valueAt(i),
+      )
+    }
+    return fields
+  }
+}

@@ -1,0 +1,212 @@
+import { createHmac, hash } from 'node:crypto'
+import { InternedText } from '@apogee/base'
+import { FIELDS_MAX, FieldKeys, type Frame, unescapeJson } from '@apogee/protocol'
+
+/** Fields with which a server names the client for which it sends a request: its user, and its IP address. */
+export const CALLER_FIELDS = { user: 'ApogeeUser', host: 'ApogeeHost' } as const
+
+/** The fields that `SignedFrame.text` returns. */
+export const Field = { ACCESS_KEY: 0, SIGNATURE: 1, USER: 2, HOST: 3, UNIQUE_KEY_QUERY: 4 } as const
+
+const KEYS = new FieldKeys({
+  AccessKey: Field.ACCESS_KEY,
+  Signature: Field.SIGNATURE,
+  [CALLER_FIELDS.user]: Field.USER,
+  [CALLER_FIELDS.host]: Field.HOST,
+  _UNIQUE_KEY_QUERY: Field.UNIQUE_KEY_QUERY,
+})
+
+/** Java's clients up to this version (4.9.3) send `_UNIQUE_KEY_QUERY` without signing it. */
+const UNSIGNED_QUERY_VERSION_MAX = 399
+
+/** Sizes of a block and a digest of SHA-1. */
+const BLOCK = 64
+const DIGEST = 20
+/** A request up to this size is copied and hashed in one call, which costs less than an Hmac object. */
+const ONE_CALL_MAX = 8 * 1024
+/** Longer values are not interned. */
+const NAME_MAX = 255
+
+/** A password, with the two padded blocks of HMAC (RFC 2104). */
+export class SigningKey {
+  readonly password: string
+  readonly inner: Buffer = Buffer.alloc(BLOCK, 0x36)
+  /** The outer block, with room for the inner digest behind it. */
+  readonly outer: Buffer = Buffer.alloc(BLOCK + DIGEST, 0x5c)
+
+  constructor(password: string) {
+    this.password = password
+    const bytes = Buffer.from(password)
+    for (const [i, byte] of (bytes.length > BLOCK
+      ? hash('sha1', bytes, 'buffer')
+      : bytes
+    ).entries()) {
+      this.inner[i]! ^= byte
+      this.outer[i]! ^= byte
+    }
+  }
+}
+
+/**
+ * The signed content of a request: the values of its fields in the order of their names, and then its body (see Signer).
+ * One object is reused for all frames. It copies the values, and leaves the frame as it is.
+ *
+ *   bytes:  | inner block of the key | signed values | value of Signature, or the body while it is hashed |
+ */
+export class SignedFrame {
+  bytes: Buffer = Buffer.alloc(ONE_CALL_MAX)
+  /** Start and end in `bytes` of the value of each field of the frame, without JSON escapes. */
+  readonly spans: Int32Array = new Int32Array(FIELDS_MAX * 2)
+  private valuesEnd = BLOCK
+  private readonly order = new Uint8Array(FIELDS_MAX)
+  /** The index in the frame of each `Field`; −1 when it is absent. */
+  private readonly indexes = new Int16Array(Object.keys(Field).length)
+  private readonly signature = Buffer.alloc(256)
+  private signatureSize = 0
+  /** Views of the start of `bytes`, by their length. */
+  private views: (Buffer | undefined)[] = new Array<Buffer | undefined>(ONE_CALL_MAX + 1)
+  private readonly names = new InternedText()
+  private keyInBytes: SigningKey | null = null
+
+  /** Reads the fields of a frame. Returns false when a value has an invalid escape. */
+  read(frame: Frame): boolean {
+    this.reserve(BLOCK + frame.headerEnd - frame.headerStart)
+    const { bytes, indexes, order, spans } = this
+    const { buffer, fieldCount, fieldSpans } = frame
+    for (let slot = 0; slot < indexes.length; slot++) indexes[slot] = -1
+    this.signatureSize = 0
+    sortFields(frame, order)
+    let at = BLOCK
+    for (let place = 0; place < fieldCount; place++) {
+      const i = order[place]!
+      const keyStart = fieldSpans[i * 4]!
+      // All names of `Field` begin with a capital or `_`, and few others do.
+      const slot =
+        buffer[keyStart]! < 0x61 ? KEYS.slotOf(buffer, keyStart, fieldSpans[i * 4 + 1]!) : -1
+      if (slot >= 0) indexes[slot] = i
+      const size = copyValue(frame, i, bytes, at)
+      if (size < 0) return false
+      spans[i * 2] = at
+      if (slot === Field.SIGNATURE) {
+        this.signatureSize = Math.min(size, this.signature.length)
+        for (let k = 0; k < this.signatureSize; k++) this.signature[k] = bytes[at + k]!
+      } else at += size
+      spans[i * 2 + 1] = at
+    }
+    this.valuesEnd = at
+    return true
+  }
+
+  /** Returns the index in the frame of a `Field`; −1 when it is absent. */
+  indexOf(field: number): number {
+    return this.indexes[field]!
+  }
+
+  /** Returns the value of a `Field`; null when it is absent. */
+  text(field: number): string | null {
+    const i = this.indexes[field]!
+    return i < 0 ? null : this.nameAt(i)
+  }
+
+  /** Like `valueAt`, for a name: a name that comes again needs no new string. */
+  nameAt(i: number): string {
+    const start = this.spans[i * 2]!
+    const end = this.spans[i * 2 + 1]!
+    return end - start > NAME_MAX ? this.valueAt(i) : this.names.at(this.bytes, start, end)
+  }
+
+  /** Returns the value of the field with this index in the frame. */
+  valueAt(i: number): string {
+    return this.bytes.toString('utf8', this.spans[i * 2], this.spans[i * 2 + 1])
+  }
+
+  /** Whether the frame that was read last is signed with this key. */
+  isSignedWith(key: SigningKey, frame: Frame): boolean {
+    const isSmall = this.valuesEnd + frame.bodySize <= ONE_CALL_MAX
+    if (this.isSignature(isSmall ? this.signSmall(key, frame) : this.sign(key, frame, -1)))
+      return true
+    const unsigned = this.indexes[Field.UNIQUE_KEY_QUERY]!
+    if (unsigned < 0 || frame.version > UNSIGNED_QUERY_VERSION_MAX) return false
+    return this.isSignature(this.sign(key, frame, unsigned))
+  }
+
+  private signSmall(key: SigningKey, frame: Frame): string {
+    const { bytes, valuesEnd } = this
+    if (key !== this.keyInBytes) bytes.set(key.inner)
+    this.keyInBytes = key
+    const end = valuesEnd + frame.buffer.copy(bytes, valuesEnd, frame.bodyStart, frame.end)
+    this.views[end] ??= bytes.subarray(0, end)
+    const inner = hash('sha1', this.views[end], 'latin1')
+    const { outer } = key
+    for (let i = 0; i < DIGEST; i++) outer[BLOCK + i] = inner.charCodeAt(i)
+    return hash('sha1', outer, 'base64')
+  }
+
+  /** `without` is the index of a field that is left out, or −1. */
+  private sign(key: SigningKey, frame: Frame, without: number): string {
+    const { bytes, spans, valuesEnd } = this
+    return createHmac('sha1', key.password)
+      .update(bytes.subarray(BLOCK, without < 0 ? valuesEnd : spans[without * 2]))
+      .update(bytes.subarray(without < 0 ? valuesEnd : spans[without * 2 + 1], valuesEnd))
+      .update(frame.body())
+      .digest('base64')
+  }
+
+  /** Compares in constant time, so that the duration does not reveal how much of a wrong signature is right. */
+  private isSignature(expected: string): boolean {
+    let difference = this.signatureSize ^ expected.length
+    for (let i = 0; i < expected.length; i++)
+      difference |= this.signature[i]! ^ expected.charCodeAt(i)
+    return difference === 0
+  }
+
+  private reserve(size: number): void {
+    if (size <= this.bytes.length) return
+    this.bytes = Buffer.alloc(Math.max(size, this.bytes.length * 2))
+    this.views.fill(undefined)
+    this.keyInBytes = null
+  }
+}
+
+/** Copies the value of field `i` without its escapes. Returns its size; −1 for an invalid escape. */
+function copyValue(
+  { buffer, fieldEscaped, fieldSpans }: Frame,
+  i: number,
+  to: Buffer,
+  at: number,
+): number {
+  const start = fieldSpans[i * 4 + 2]!
+  const end = fieldSpans[i * 4 + 3]!
+  if (fieldEscaped[i] !== 0) return unescapeJson(buffer, start, end, to, at)
+  if (end - start > 48) return buffer.copy(to, at, start, end)
+  for (let k = start; k < end; k++) to[at + k - start] = buffer[k]!
+  return end - start
+}
+
+/** Writes the indexes of the fields in the order of their names. Fields with one name keep their order. */
+function sortFields(frame: Frame, order: Uint8Array): void {
+  for (let i = 0; i < frame.fieldCount; i++) {
+    let low = 0
+    let high = i
+    // Most clients send most fields in order.
+    if (i > 0 && !isBefore(frame, i, order[i - 1]!)) low = i
+    while (low < high) {
+      const middle = (low + high) >> 1
+      if (isBefore(frame, i, order[middle]!)) high = middle
+      else low = middle + 1
+    }
+    for (let k = i; k > low; k--) order[k] = order[k - 1]!
+    order[low] = i
+  }
+}
+
+function isBefore({ buffer, fieldSpans }: Frame, a: number, b: number): boolean {
+  let atA = fieldSpans[a * 4]!
+  let atB = fieldSpans[b * 4]!
+  const endA = fieldSpans[a * 4 + 1]!
+  const endB = fieldSpans[b * 4 + 1]!
+  for (; atA < endA && atB < endB; atA++, atB++) {
+    if (buffer[atA] !== buffer[atB]) return buffer[atA]! < buffer[atB]!
+  }
+  return atB < endB
+}

@@ -1,0 +1,111 @@
+// The terms in which a handler declares the rights that it needs. The package `access` decides who has them.
+
+import type { Decoded } from '@apogee/base'
+import type { ExtFields, Frame } from '@apogee/protocol'
+import type { Answer } from '../connection/answer.ts'
+import type { Connection } from '../connection/connection.ts'
+
+/** The actions of ACL 2.0. They are bits, so that a number is a set of them. */
+export const Action = {
+  Pub: 1,
+  Sub: 2,
+  Create: 4,
+  Update: 8,
+  Delete: 16,
+  Get: 32,
+  List: 64,
+} as const
+
+export type ResourceType = 'Topic' | 'Group' | 'Cluster'
+
+/** The right to one resource. Any one of `actions` is enough. */
+export interface Right {
+  readonly type: ResourceType
+  readonly name: string
+  readonly actions: number
+}
+
+type UnnamedRight = Omit<Right, 'name'>
+
+/** A right that a request needs, with the place where the name of the resource is found. */
+export type Need =
+  | { readonly from: 'cluster'; readonly actions: number }
+  | (UnnamedRight & {
+      readonly from: 'field'
+      readonly fields: readonly string[]
+      readonly optional: boolean
+    })
+  | (UnnamedRight & { readonly from: 'handler' })
+  | {
+      readonly from: 'decoded'
+      /** The kinds of rights that `rights` can return, for the compatibility page. */
+      readonly kinds: readonly UnnamedRight[]
+      rights(body: Buffer, fields: ExtFields): Decoded<Iterable<Right>>
+    }
+
+/** `anybody` needs no signature, `user` a valid one, and `super` that of a Super user. Of a list, every need must be met. */
+export type Access = 'anybody' | 'user' | 'super' | readonly Need[]
+
+function inField(type: ResourceType, optional: boolean) {
+  return (actions: number, ...fields: [string, ...string[]]): Need => ({
+    from: 'field',
+    type,
+    actions,
+    fields,
+    optional,
+  })
+}
+
+/**
+ * Makes the needs of a handler. `fields` are the names on the wire: every field of the request with one of these names is
+ * checked. A required field that is absent needs the right to all resources of its type.
+ */
+export const needs = {
+  topic: inField('Topic', false),
+  group: inField('Group', false),
+  optionalTopic: inField('Topic', true),
+  optionalGroup: inField('Group', true),
+  cluster: (actions: number): Need => ({ from: 'cluster', actions }),
+  /** For names in the body. `rights` must decode the body with the codec that the handler uses. */
+  decoded: (
+    kinds: readonly UnnamedRight[],
+    rights: (body: Buffer, fields: ExtFields) => Decoded<Iterable<Right>>,
+  ): Need => ({ from: 'decoded', kinds, rights }),
+  /** For a name that only the handler learns, such as the topic of a stored message. The handler asks `request.caller`. */
+  inHandler: (type: ResourceType, actions: number): Need => ({ from: 'handler', type, actions }),
+} as const
+
+/** The sender of a request. Each question is answered by the rules of that moment, so a caller may be kept. */
+export interface Caller {
+  /** The user whose signature was verified; null when there is none, or while access control is off. */
+  readonly user: string | null
+  /** The IP address of the client. */
+  readonly host: string
+  /** Whether `user` is a Super user. */
+  readonly isSuper: boolean
+  /** Whether a request that needs this right would be served. Nothing is counted or logged. */
+  may(type: ResourceType, name: string, actions: number): boolean
+  /** Returns the answer to a request that lacks this right, and counts the refusal. Returns null when it may be served. */
+  refusal(type: ResourceType, name: string, actions: number): Answer | null
+}
+
+/** The caller of every request while access control is off. */
+export const UNCHECKED_CALLER: Caller = {
+  user: null,
+  host: '',
+  isSuper: false,
+  may: () => true,
+  refusal: () => null,
+}
+
+/** Stands between the connections and the handlers of a registry. */
+export interface Guard {
+  /** Returns the refusal of a request, or null. The bytes of the frame stay as they are, so that it can be forwarded. */
+  check(
+    frame: Frame,
+    connection: Connection,
+    declared: { readonly access?: Access; readonly alwaysEnforced?: boolean },
+  ): Answer | null
+  /** Returns the caller of the request that `check` has let pass last. */
+  lastCaller(): Caller
+}
