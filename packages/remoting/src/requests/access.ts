@@ -46,8 +46,10 @@ export type Need =
 /** `anybody` needs no signature, `user` a valid one, and `super` that of a Super user. Of a list, every need must be met. */
 export type Access = 'anybody' | 'user' | 'super' | readonly Need[]
 
-function inField(type: ResourceType, optional: boolean) {
-  return (actions: number, ...fields: [string, ...string[]]): Need => ({
+type FieldNeedMaker = (actions: number, ...fields: [string, ...string[]]) => Need
+
+function inField(type: ResourceType, optional: boolean): FieldNeedMaker {
+  return (actions, ...fields) => ({
     from: 'field',
     type,
     actions,
@@ -61,10 +63,10 @@ function inField(type: ResourceType, optional: boolean) {
  * checked. A required field that is absent needs the right to all resources of its type.
  */
 export const needs = {
-  topic: inField('Topic', false),
-  group: inField('Group', false),
-  optionalTopic: inField('Topic', true),
-  optionalGroup: inField('Group', true),
+  topic: inField('Topic', false) as FieldNeedMaker,
+  group: inField('Group', false) as FieldNeedMaker,
+  optionalTopic: inField('Topic', true) as FieldNeedMaker,
+  optionalGroup: inField('Group', true) as FieldNeedMaker,
   cluster: (actions: number): Need => ({ from: 'cluster', actions }),
   /** For names in the body. `rights` must decode the body with the codec that the handler uses. */
   decoded: (
