@@ -13,5 +13,14 @@ export {
 } from './model.ts'
 export type { Denial, RefusalCount, Refused } from './refusals.ts'
 export { RequestGuard } from './request-guard.ts'
+export {
+  type Reading,
+  type Roles,
+  type RuleChange,
+  ruleChange,
+  rulesOfRoles,
+  withGranted,
+  withRevoked,
+} from './roles.ts'
 export { CALLER_FIELDS } from './signed-frame.ts'
 export { type Register, UserTable } from './user-table.ts'
