@@ -24,3 +24,12 @@ export {
 } from './roles.ts'
 export { CALLER_FIELDS } from './signed-frame.ts'
 export { type Register, UserTable } from './user-table.ts'
+export {
+  aclInfoOf,
+  flagsOfUserInfo,
+  parsePolicyType,
+  ruleOfEntry,
+  rulesOfAclInfo,
+  userInfoOf,
+  userOfSubject,
+} from './wire-forms.ts'

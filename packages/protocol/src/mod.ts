@@ -1,3 +1,5 @@
+export * from './access/requests.ts'
+export * from './access/users.ts'
 export { type BodyCodec, type BodyEntry, decodeBody, encodeBody } from './body/codec.ts'
 export * from './body/connection.ts'
 export * from './body/ha-runtime-info.ts'
