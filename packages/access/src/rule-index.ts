@@ -7,6 +7,10 @@ interface Entry {
   readonly networks: readonly IpNetwork[]
 }
 
+/** For this many names, each of at most NAME_MAX characters, the matching prefixes are cached. */
+const CACHED_NAMES_MAX = 1024
+const NAME_MAX = 255
+
 /** The rules of one policy for one type of resource. */
 class TypeRules {
   readonly names = new Map<string, Entry[]>()
@@ -14,6 +18,23 @@ class TypeRules {
   readonly prefixes = new Map<string, Entry[]>()
   /** The lengths of the prefixes, longest first. */
   lengths: number[] = []
+  private readonly cache = new Map<string, Entry[][]>()
+
+  /** Returns the rules of each prefix of a name, those of the longest prefix first. */
+  ofPrefixes(name: string): readonly Entry[][] {
+    return this.cache.get(name) ?? this.search(name)
+  }
+
+  private search(name: string): Entry[][] {
+    const found: Entry[][] = []
+    for (const length of this.lengths) {
+      const entries = length > name.length ? undefined : this.prefixes.get(name.slice(0, length))
+      if (entries !== undefined) found.push(entries)
+    }
+    if (this.cache.size === CACHED_NAMES_MAX) this.cache.clear()
+    if (name.length <= NAME_MAX) this.cache.set(name, found)
+    return found
+  }
 }
 
 class Policy {
@@ -51,8 +72,8 @@ class Policy {
 }
 
 /**
- * Finds the rule of a user that decides a request. A search takes one lookup for the name and one for each length of a
- * prefix, however many rules there are.
+ * Finds the rule of a user that decides a request. A search takes one lookup for the name and one for its prefixes,
+ * however many rules there are.
  */
 export class RuleIndex {
   private readonly policies: readonly Policy[]
@@ -76,11 +97,11 @@ export class RuleIndex {
     byNameOnly: boolean,
   ): Rule | null {
     for (const policy of this.policies) {
-      const { lengths, names, prefixes } = policy.types[type]
-      let rule = match(names.get(name), actions, host, true)
-      for (let i = 0; rule === null && i < lengths.length; i++) {
-        if (lengths[i]! > name.length) continue
-        rule = match(prefixes.get(name.slice(0, lengths[i])), actions, host, !byNameOnly)
+      const ofType = policy.types[type]
+      let rule = match(ofType.names.get(name), actions, host, true)
+      if (rule === null && ofType.lengths.length > 0) {
+        for (const entries of ofType.ofPrefixes(name))
+          rule ??= match(entries, actions, host, !byNameOnly)
       }
       rule ??= match(policy.any, actions, host, !byNameOnly)
       if (rule !== null) return rule
