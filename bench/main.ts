@@ -7,6 +7,7 @@ import { hotFunctions, printHotFunctions, readProfiles } from './measure/cpu-pro
 import { machineFacts } from './measure/machine.ts'
 import { printResult, writeResult } from './report/print.ts'
 import { Samples, type ScenarioResult } from './report/result.ts'
+import { access } from './scenarios/access.ts'
 import { catchUp } from './scenarios/catch-up.ts'
 import { clients } from './scenarios/clients.ts'
 import { clusterStart } from './scenarios/cluster-start.ts'
@@ -35,6 +36,7 @@ const scenarios: readonly Scenario[] = [
   sendAsync,
   sendSync,
   header,
+  access,
   grpc,
   grpcIdle,
   grpcTransport,

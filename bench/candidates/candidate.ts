@@ -15,6 +15,8 @@ export interface CandidateOptions {
   pin: boolean
   /** Folder into which Node writes a CPU profile when Apogee ends; null for no profile. */
   profileFolder: string | null
+  /** Further keys of broker.conf. */
+  conf?: Readonly<Record<string, string | boolean>>
 }
 
 /** Name of the broker of each candidate. */

@@ -64,7 +64,13 @@ export function brokerConf(
 
 async function writeBrokerConf(options: CandidateOptions): Promise<{ file: string; port: number }> {
   const port = (await freePorts(4)) + 2
-  return { file: writeConf(options.folder, 'broker.conf', brokerConf(options, port)), port }
+  return {
+    file: writeConf(options.folder, 'broker.conf', {
+      ...brokerConf(options, port),
+      ...options.conf,
+    }),
+    port,
+  }
 }
 
 /** Starts Apogee with `start`. Its processes write their CPU profiles into the folder, if there is one. */

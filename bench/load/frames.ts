@@ -5,6 +5,8 @@
 //   binary header: code:i16 language:u8 version:i16 opaque:i32 flag:i32 remarkLength:i32 remark extLength:i32 ext
 //   ext: (keyLength:i16 key valueLength:i32 value)*
 
+import { createHmac } from 'node:crypto'
+
 export const RequestCode = {
   PULL_MESSAGE: 11,
   SEND_MESSAGE_V2: 310,
@@ -52,6 +54,21 @@ export function encodeFrame(request: RequestFrame): EncodedFrame {
   bytes.set(body, 8 + header.length)
   const opaqueAt = json ? bytes.indexOf(String(JSON_OPAQUE_BASE)) : BINARY_OPAQUE_AT
   return { bytes, opaqueAt, bodyAt: 8 + header.length }
+}
+
+/** The password of every user of the benchmarks. */
+export const BENCH_PASSWORD = 'only-for-benchmarks'
+
+/** Returns the fields of a request together with its signature. */
+export function signFields(
+  fields: Readonly<Record<string, string>>,
+  body: Uint8Array,
+  user: string,
+): Record<string, string> {
+  const signed: Record<string, string> = { ...fields, AccessKey: user }
+  const mac = createHmac('sha1', BENCH_PASSWORD)
+  for (const name of Object.keys(signed).sort()) mac.update(signed[name]!)
+  return { ...signed, Signature: mac.update(body).digest('base64') }
 }
 
 function jsonHeader({ code, fields }: RequestFrame): Buffer {

@@ -25,6 +25,7 @@ const DEFAULTS = {
   'due-at': '0',
   'due-over': '0',
   batch: '0',
+  user: '',
 } as const
 
 export type LoadOptionName = keyof typeof DEFAULTS
@@ -63,6 +64,8 @@ export interface LoadOptions {
   dueOverMs: number
   /** Whether one request acknowledges several messages. */
   batch: boolean
+  /** The user as which sends are signed, with BENCH_PASSWORD; empty for unsigned sends. */
+  user: string
 }
 
 export function loadOptions(): LoadOptions {
@@ -102,5 +105,6 @@ export function loadOptions(): LoadOptions {
     dueAtMs: number('due-at'),
     dueOverMs: number('due-over'),
     batch: number('batch') > 0,
+    user: values.user,
   }
 }

@@ -2,7 +2,7 @@
 import { connect, type Socket } from 'node:net'
 import { type HeaderForm, patchOpaque, type Reply, ReplyReader, ResponseCode } from './frames.ts'
 import type { LoadOptions } from './options.ts'
-import { patchKey, type SendTemplate, sendTemplates } from './send-templates.ts'
+import { patchKey, type SendTemplate, sendBody, sendTemplates } from './send-templates.ts'
 
 interface SendConnectionOptions {
   host: string
@@ -94,7 +94,7 @@ export class SendConnection {
       const opaque = this.next & OPAQUE_MASK
       template.head.copy(this.ring, at)
       patchOpaque(this.ring, at + template.opaqueAt, opaque, form)
-      patchKey(this.ring, at + template.keyAt, this.next)
+      if (template.keyAt >= 0) patchKey(this.ring, at + template.keyAt, this.next)
       body.copy(this.ring, at + template.head.length)
       if (stampBodies) this.ring.writeDoubleBE(stampMs, at + template.head.length)
       this.stamps[opaque] = stampMs
@@ -144,7 +144,7 @@ export function sendConnections(
 ): SendConnection[] {
   const { host, port, form, topic, bodySize, inFlight } = options
   const templates = sendTemplates({ ...options, topicPrefix: topic })
-  const body = Buffer.alloc(bodySize, 'x')
+  const body = sendBody(bodySize)
   const templateStep = options.connections
   const common = { host, port, form, templates, body, inFlightMax: inFlight, templateStep, ...more }
   return Array.from(

@@ -1,6 +1,6 @@
 // Prepares a SEND_MESSAGE_V2 frame for each topic and queue. Only the parts that differ from message to message are
 // written for each send.
-import { encodeFrame, type HeaderForm, RequestCode } from './frames.ts'
+import { encodeFrame, type HeaderForm, RequestCode, signFields } from './frames.ts'
 
 interface TemplateOptions {
   topicPrefix: string
@@ -11,6 +11,7 @@ interface TemplateOptions {
   /** See LoadOptions. */
   dueAtMs?: number
   dueOverMs?: number
+  user?: string
 }
 
 export interface SendTemplate {
@@ -19,7 +20,7 @@ export interface SendTemplate {
   opaqueAt: number
   /**
    * Position of eight hexadecimal digits in the UNIQ_KEY. They are changed for each message, because real clients use
-   * unique keys.
+   * unique keys. −1 in a signed template, which cannot be changed.
    */
   keyAt: number
   /** Size of the head and the body together. */
@@ -31,6 +32,8 @@ const KEY_MARK = 'KKKKKKKK'
 const DUE_TIMES = 1000
 /** Adjacent messages get times that lie far apart: this number and DUE_TIMES have no common factor. */
 const DUE_STEP = 387
+/** Signed templates differ in their UNIQ_KEY. They are signed in advance, so that the load does not limit the rate. */
+const SIGNED_KEYS = 8192
 const HEX = Buffer.from('0123456789ABCDEF')
 
 /** Returns the name of a topic. A single topic has the name `prefix`; several topics get a number after it. */
@@ -38,8 +41,16 @@ export function topicName(prefix: string, topics: number, index: number): string
   return topics === 1 ? prefix : `${prefix}_${index}`
 }
 
+export function sendBody(size: number): Buffer {
+  return Buffer.alloc(size, 'x')
+}
+
 export function sendTemplates(options: TemplateOptions): SendTemplate[] {
-  const { dueAtMs = 0, dueOverMs = 0 } = options
+  const { dueAtMs = 0, dueOverMs = 0, user = '' } = options
+  if (user !== '')
+    return Array.from({ length: SIGNED_KEYS }, (_, key) =>
+      templatesWith(options, '', { user, key }),
+    ).flat()
   if (dueAtMs === 0) return templatesWith(options, '')
   return Array.from({ length: DUE_TIMES }, (_, index) => {
     const share = ((index * DUE_STEP) % DUE_TIMES) / DUE_TIMES
@@ -48,12 +59,22 @@ export function sendTemplates(options: TemplateOptions): SendTemplate[] {
   }).flat()
 }
 
-function templatesWith(options: TemplateOptions, properties: string): SendTemplate[] {
+function templatesWith(
+  options: TemplateOptions,
+  properties: string,
+  signed?: { user: string; key: number },
+): SendTemplate[] {
   const templates: SendTemplate[] = []
   for (let topic = 0; topic < options.topics; topic++) {
     const name = topicName(options.topicPrefix, options.topics, topic)
     for (let queue = 0; queue < options.queues; queue++) {
-      const fields = sendFields(name, queue, options.queues, properties)
+      const key =
+        signed === undefined
+          ? KEY_MARK
+          : String(signed.key * options.queues + queue).padStart(KEY_MARK.length, '0')
+      const plain = sendFields(name, queue, options.queues, key, properties)
+      const fields =
+        signed === undefined ? plain : signFields(plain, sendBody(options.bodySize), signed.user)
       const { bytes, opaqueAt } = encodeFrame({
         code: RequestCode.SEND_MESSAGE_V2,
         fields,
@@ -71,10 +92,11 @@ function sendFields(
   topic: string,
   queueId: number,
   queues: number,
+  key: string,
   properties: string,
 ): Record<string, string> {
   const bornTimestamp = String(Date.now())
-  const uniqKey = `7F0000010B0C0D0E0F0A0B0C${KEY_MARK}`
+  const uniqKey = `7F0000010B0C0D0E0F0A0B0C${key}`
   return {
     a: 'bench_producer',
     b: topic,
