@@ -28,7 +28,7 @@ const served = (name: 'PULL_MESSAGE' | 'SEND_MESSAGE', code: number): ServedCode
   name,
   code,
   lane: 'pull',
-  permission: 'client',
+  access: 'user',
   mainPortOnly: name === 'PULL_MESSAGE',
 })
 

@@ -1,6 +1,8 @@
 // Creates the text of docs/COMPATIBILITY.md.
 import { readFileSync } from 'node:fs'
+import { actionNames } from '@apogee/access'
 import { RequestCode } from '@apogee/protocol'
+import type { Access, Need } from '@apogee/remoting'
 import type { ServedCode, ServerName } from './registries.ts'
 import { type Sources, sendingFiles, servingFiles, testingFiles } from './sources.ts'
 
@@ -36,8 +38,9 @@ export function compatibilityPage(input: PageInput): string {
     'The SDKs of RocketMQ 5 speak gRPC instead: [SDKS.md](SDKS.md) says what works with them.',
     'Apogee also [differs on purpose](#where-apogee-differs-on-purpose) in some situations.',
     '',
-    'In the tables, the lane decides how a request is admitted and shed under load. The permission `admin` marks requests that',
-    'change or reveal the server. The ports are the main port and the VIP channel. "Tests" lists the files that name the code, and',
+    'In the tables, the lane decides how a request is admitted and shed under load. "Rights" are those that a normal user needs',
+    'while [access control](ACCESS.md) is on, all of them. A "stored" resource is that of the message or offset that the request',
+    'points to. The ports are the main port and the VIP channel. "Tests" lists the files that name the code, and',
     '"Recorded" the programs whose real frames the protocol tests read back byte for byte.',
   ]
   return `${[head.join('\n'), ...sections, sentSection(input), missingSection(input), DIFFERENCES].join('\n\n')}\n`
@@ -56,18 +59,43 @@ function servedSection({ served, sources, recorded }: PageInput, server: ServerN
   const rows = served
     .filter((one) => one.server === server)
     .toSorted((a, b) => a.code - b.code)
-    .map(({ code, name, lane, permission, mainPortOnly }) => {
+    .map(({ code, name, lane, access, mainPortOnly }) => {
       const files = servingFiles(sources, server, name)
       if (files.length === 0) throw new Error(`no handler file of ${server} names ${name}`)
       const tests = links(testingFiles(sources, server, name))
       const from = recorded.get(code)?.join(', ') ?? '-'
       const ports = mainPortOnly ? 'main' : 'main, VIP'
       const place = server === 'broker' ? [ports] : []
-      return row([String(code), name, links(files), ...place, lane, permission, tests, from])
+      return row([
+        String(code),
+        name,
+        links(files),
+        ...place,
+        lane,
+        rightsText(access),
+        tests,
+        from,
+      ])
     })
   const ports = server === 'broker' ? ['Ports'] : []
-  const titles = ['Code', 'Name', 'Served by', ...ports, 'Lane', 'Permission', 'Tests', 'Recorded']
+  const titles = ['Code', 'Name', 'Served by', ...ports, 'Lane', 'Rights', 'Tests', 'Recorded']
   return [`## ${TITLES[server]}`, '', row(titles), row(titles.map(() => '---')), ...rows].join('\n')
+}
+
+const WITHOUT_RULES = { anybody: 'none', user: 'any user', super: 'Super user' } as const
+
+function rightsText(access: Access): string {
+  return typeof access === 'string' ? WITHOUT_RULES[access] : access.map(needText).join('; ')
+}
+
+function needText(need: Need): string {
+  const text = (type: string, actions: number): string =>
+    `${type} ${actionNames(actions).join(' or ')}`
+  if (need.from === 'cluster') return text('Cluster', need.actions)
+  if (need.from === 'handler') return text(`stored ${need.type}`, need.actions)
+  if (need.from === 'field')
+    return text(need.type, need.actions) + (need.optional ? ', if named' : '')
+  return need.kinds.map(({ type, actions }) => text(`each ${type}`, actions)).join('; ')
 }
 
 /** Returns the table of request codes that our servers send to clients and to other servers. */

@@ -15,7 +15,7 @@ import {
   RequestCode,
   type RequestCodeName,
 } from '@apogee/protocol'
-import type { Handler, Lane, Permission } from '@apogee/remoting'
+import type { Access, Handler, Lane } from '@apogee/remoting'
 
 export type ServerName = 'namesrv' | 'broker'
 
@@ -24,7 +24,7 @@ export interface ServedCode {
   name: RequestCodeName
   code: number
   lane: Lane
-  permission: Permission
+  access: Access
   mainPortOnly: boolean
 }
 
@@ -43,10 +43,12 @@ const OWN_CODES = [
 function served(server: ServerName, handlers: readonly Handler[]): ServedCode[] {
   // The page compares with RocketMQ, so Apogee's own requests are left out.
   const shared = handlers.filter(({ code }) => !OWN_CODES.includes(code))
-  return shared.map(({ code, lane, permission = 'admin', mainPortOnly = false }) => {
+  return shared.map(({ code, lane, access, mainPortOnly = false }) => {
     const name = nameOfCode.get(code)
     if (name === undefined) throw new Error(`${server} serves ${code}, which RequestCode lacks`)
-    return { server, name, code, lane, permission, mainPortOnly }
+    if (access === undefined)
+      throw new Error(`${server} serves ${name} without declaring its access`)
+    return { server, name, code, lane, access, mainPortOnly }
   })
 }
 

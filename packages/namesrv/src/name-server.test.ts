@@ -186,7 +186,6 @@ test('the brokers of a group are told when its lowest id goes', () =>
       handler({
         code: RequestCode.NOTIFY_MIN_BROKER_ID_CHANGE,
         lane: 'admin',
-        permission: 'admin',
         header: {},
         handle(request) {
           told.resolve(request.fields)

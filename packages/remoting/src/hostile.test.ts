@@ -19,7 +19,6 @@ const Header = { topic: 'string', queueId: 'int', offset: 'long?', on: 'boolean=
 const typed = handler({
   code: RequestCode.GET_MAX_OFFSET,
   lane: 'admin',
-  permission: 'client',
   header: Header,
   handle: (request) => succeedWith(Header, request.header, request.body),
 })
@@ -111,7 +110,6 @@ test('field names that JavaScript objects trip over are just fields', () => {
     handler({
       code: typed.code,
       lane: 'admin',
-      permission: 'client',
       header: {},
       handle: (request) => success(Buffer.from(JSON.stringify([...request.fields]))),
     }),

@@ -33,6 +33,8 @@ export {
   type Access,
   Action,
   type Caller,
+  CLUSTER_GET,
+  CLUSTER_UPDATE,
   type Guard,
   type Need,
   needs,
@@ -48,7 +50,6 @@ export {
   type Handler,
   HandlerRegistry,
   handler,
-  type Permission,
   type Request,
   type RequestFacts,
 } from './requests/handler.ts'

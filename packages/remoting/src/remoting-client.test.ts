@@ -148,7 +148,6 @@ test('a server that asks is answered from the registry, and hears "not supported
     handler({
       code: RequestCode.GET_CONSUMER_RUNNING_INFO,
       lane: 'admin',
-      permission: 'client',
       header: { consumerGroup: 'string' },
       handle: (request) => success(Buffer.from(request.header.consumerGroup)),
     }),

@@ -23,7 +23,6 @@ const EchoHeader = { name: 'string', count: 'int?' } as const
 const echo = handler({
   code: RequestCode.GET_KV_CONFIG,
   lane: 'route',
-  permission: 'client',
   header: EchoHeader,
   handle: (request) => succeedWith(EchoHeader, request.header, Buffer.from(request.body)),
 })

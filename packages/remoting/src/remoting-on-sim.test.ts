@@ -22,14 +22,12 @@ function handlers(clock: SimClock): Handler[] {
     handler({
       code: ECHO,
       lane: 'route',
-      permission: 'client',
       header: {},
       handle: (request) => success(Buffer.from(request.body)),
     }),
     handler({
       code: LATER,
       lane: 'admin',
-      permission: 'client',
       header: {},
       handle(request) {
         clock.after(20, () => request.reply(success(Buffer.from(request.body))))

@@ -24,7 +24,6 @@ const ADMIN = RequestCode.GET_BROKER_CONFIG
 const echo = handler({
   code: ECHO,
   lane: 'route',
-  permission: 'client',
   header: EchoHeader,
   handle: (request) => succeedWith(EchoHeader, request.header, request.body),
 })
@@ -33,7 +32,6 @@ const echo = handler({
 const hot: FrameHandler = {
   code: HOT,
   lane: 'send',
-  permission: 'client',
   handleFrame(frame, connection) {
     if (frame.isOneway) return
     const buffer = connection.reserve(200)
@@ -44,7 +42,7 @@ const hot: FrameHandler = {
 }
 
 function admin(handle: (request: Request<unknown>) => Answer | Promise<Answer> | null): Handler {
-  return handler({ code: ADMIN, lane: 'admin', permission: 'admin', header: {}, handle })
+  return handler({ code: ADMIN, lane: 'admin', header: {}, handle })
 }
 
 function ask(socket: FakeSocket, code: number, extra: object = {}): void {
@@ -171,7 +169,6 @@ test('a handler that throws or rejects is answered with its message, never its s
     handler({
       code: ECHO,
       lane: 'route',
-      permission: 'client',
       header: {},
       handle: () => Promise.reject(new Error('later')),
     }),
@@ -227,7 +224,6 @@ test('a one-way request is never answered, whatever becomes of it', async () => 
     handler({
       code: LATER,
       lane: 'pull',
-      permission: 'client',
       header: {},
       handle: () => Promise.resolve(success()),
     }),

@@ -56,7 +56,7 @@ export class TestConsumer {
     this.owns = options.owns ?? []
     this.startedMs = env.clock.wallMs()
     const registry = new HandlerRegistry()
-    const common = { lane: 'admin', permission: 'client' } as const
+    const common = { lane: 'admin' } as const
     if (options.isSilent !== true) {
       registry.add(
         handler({

@@ -10,9 +10,6 @@ import { type Answer, refuse } from '@apogee/remoting'
 import type { TableFile } from '../persist/table-file.ts'
 import type { DataVersion as OwnDataVersion } from '../versions/data-version.ts'
 
-/** The lane and the permission of all admin handlers. */
-export const ADMIN = { lane: 'admin', permission: 'admin' } as const
-
 /** Decodes a body. Returns its value, or the answer that refuses it. */
 export function bodyOf<T>(codec: BodyCodec<T>, body: Buffer): { value: T } | { refusal: Answer } {
   const value: Decoded<T> = decodeBody(codec, body)

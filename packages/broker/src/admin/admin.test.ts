@@ -70,7 +70,6 @@ function consumerClient(): RemotingClient {
     handler({
       code: RequestCode.GET_CONSUMER_RUNNING_INFO,
       lane: 'admin',
-      permission: 'client',
       header: GetConsumerRunningInfoRequestHeader,
       handle: ({ header }) => success(Buffer.from(`{"of":"${header.clientId}"}`)),
     }),

@@ -13,6 +13,8 @@ import {
 } from '@apogee/protocol'
 import {
   type Answer,
+  CLUSTER_GET,
+  CLUSTER_UPDATE,
   type Handler,
   handler,
   type Request,
@@ -22,7 +24,6 @@ import {
 } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { HaServices } from '../replication/ha-services.ts'
-import { ADMIN } from './admin-common.ts'
 
 /** The key with the members of a Raft group. In such a group, changing the key changes the members. */
 const PEERS = 'dLegerPeers'
@@ -45,14 +46,16 @@ export interface BrokerConfigAdminDeps {
 export function brokerConfigHandlers(deps: BrokerConfigAdminDeps): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.UPDATE_BROKER_CONFIG,
+      lane: 'admin',
+      access: CLUSTER_UPDATE,
       header: HeartbeatRequestHeader,
       handle: (request) => updateConfig(deps, request),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_BROKER_CONFIG,
+      lane: 'admin',
+      access: CLUSTER_GET,
       header: HeartbeatRequestHeader,
       handle: () => {
         const { config } = deps

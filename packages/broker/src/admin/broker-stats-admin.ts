@@ -8,12 +8,11 @@ import {
   ResponseCode,
   ViewBrokerStatsDataRequestHeader,
 } from '@apogee/protocol'
-import { type Handler, handler, refuse, success } from '@apogee/remoting'
+import { CLUSTER_GET, type Handler, handler, refuse, success } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { WindowCounter } from '../stats/window-counter.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
-import { ADMIN } from './admin-common.ts'
 
 export interface BrokerStatsAdminDeps {
   config: BrokerConfig
@@ -27,16 +26,18 @@ export interface BrokerStatsAdminDeps {
 export function brokerStatsHandlers(deps: BrokerStatsAdminDeps): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.GET_BROKER_RUNTIME_INFO,
+      lane: 'admin',
+      access: CLUSTER_GET,
       polledBySlaves: true,
       header: GetBrokerRuntimeInfoRequestHeader,
       handle: async ({ header }) =>
         success(encodeBody(KVTable, { table: await deps.runtimeInfo(header) })),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.VIEW_BROKER_STATS_DATA,
+      lane: 'admin',
+      access: CLUSTER_GET,
       header: ViewBrokerStatsDataRequestHeader,
       handle: ({ header: { statsName, statsKey } }) => {
         const counter = counterOf(deps, statsName, statsKey)

@@ -17,7 +17,17 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  CLUSTER_GET,
+  type Handler,
+  handler,
+  needs,
+  type Request,
+  refuse,
+  success,
+} from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { ClientChannel } from '../clients/client-channel.ts'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
@@ -25,7 +35,6 @@ import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
-import { ADMIN } from './admin-common.ts'
 import { subscriptionBody } from './consume-stats.ts'
 
 export interface ClientAdminDeps {
@@ -48,14 +57,16 @@ const CALL_TIMEOUT_MS = 10_000
 export function clientAdminHandlers(deps: ClientAdminDeps): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.GET_CONSUMER_CONNECTION_LIST,
+      lane: 'admin',
+      access: [needs.group(Action.Get, 'consumerGroup')],
       header: GetConsumerConnectionListRequestHeader,
       handle: ({ header }) => consumerConnections(deps, header.consumerGroup),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_PRODUCER_CONNECTION_LIST,
+      lane: 'admin',
+      access: CLUSTER_GET,
       header: GetProducerConnectionListRequestHeader,
       handle: ({ header: { producerGroup } }) => {
         const channels = deps.producers.channels(producerGroup)
@@ -68,8 +79,9 @@ export function clientAdminHandlers(deps: ClientAdminDeps): Handler[] {
       },
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_ALL_PRODUCER_INFO,
+      lane: 'admin',
+      access: CLUSTER_GET,
       header: GetAllProducerInfoRequestHeader,
       handle: () => {
         const data = new Map<string, ProducerInfo[]>()
@@ -80,15 +92,21 @@ export function clientAdminHandlers(deps: ClientAdminDeps): Handler[] {
       },
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_CONSUMER_RUNNING_INFO,
+      lane: 'admin',
+      access: [needs.group(Action.Get, 'consumerGroup')],
       header: GetConsumerRunningInfoRequestHeader,
       handle: ({ code, header, fields }) =>
         callConsumer(deps, header.consumerGroup, header.clientId, code, fields, null),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.CONSUME_MESSAGE_DIRECTLY,
+      lane: 'admin',
+      access: [
+        needs.group(Action.Sub, 'consumerGroup'),
+        needs.optionalTopic(Action.Sub, 'topic'),
+        needs.inHandler('Topic', Action.Sub),
+      ],
       header: ConsumeMessageDirectlyResultRequestHeader,
       handle: (request) => consumeDirectly(deps, request),
     }),

@@ -24,7 +24,17 @@ import {
   TopicStatsTable,
   topicOfLiteQueue,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  CLUSTER_GET,
+  type Handler,
+  handler,
+  needs,
+  refuse,
+  success,
+} from '@apogee/remoting'
+import { listedIn } from '../access/request-needs.ts'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { QueueLag } from '../lag/consumer-lag.ts'
@@ -32,7 +42,7 @@ import { consumeStatsOf, lagOfTopics, type StatsOfDeps, type TopicLag } from '..
 import { fateOf, type MessageFateDeps } from '../lag/message-fate.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
-import { ADMIN, messageQueue } from './admin-common.ts'
+import { messageQueue } from './admin-common.ts'
 
 export interface ConsumeStatsDeps extends StatsOfDeps, MessageFateDeps {
   groups: SubscriptionGroupManager
@@ -51,38 +61,48 @@ export interface ConsumeStatsDeps extends StatsOfDeps, MessageFateDeps {
 export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.GET_TOPIC_STATS_INFO,
+      lane: 'admin',
+      access: [needs.topic(Action.Get, 'topic')],
       header: GetTopicStatsInfoRequestHeader,
       handle: ({ header }) => topicStats(deps, header.topic),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_CONSUME_STATS,
+      lane: 'admin',
+      access: [
+        needs.group(Action.Get, 'consumerGroup'),
+        needs.optionalTopic(Action.Get, 'topic'),
+        listedIn('Topic', Action.Get, 'topicList', ';'),
+      ],
       header: GetConsumeStatsRequestHeader,
       handle: ({ header }) => groupStats(deps, header),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.QUERY_TOPIC_CONSUME_BY_WHO,
+      lane: 'admin',
+      access: [needs.topic(Action.Get, 'topic')],
       header: QueryTopicConsumeByWhoRequestHeader,
       handle: ({ header }) => groupsOf(deps, header.topic),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.QUERY_CONSUME_TIME_SPAN,
+      lane: 'admin',
+      access: [needs.topic(Action.Get, 'topic'), needs.group(Action.Get, 'group')],
       header: QueryConsumeTimeSpanRequestHeader,
       handle: ({ header: { topic, group } }) => timeSpan(deps, topic, group),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_BROKER_CONSUME_STATS,
+      lane: 'admin',
+      access: CLUSTER_GET,
       header: GetConsumeStatsInBrokerHeader,
       handle: ({ header }) => allGroupStats(deps, header),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.QUERY_TOPICS_BY_CONSUMER,
+      lane: 'admin',
+      access: [needs.group(Action.Get, 'group')],
       header: QueryTopicsByConsumerRequestHeader,
       handle: ({ header: { group } }) => {
         const topicList = deps.offsets.whichTopicByConsumer(group)
@@ -90,8 +110,9 @@ export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
       },
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.QUERY_SUBSCRIPTION_BY_CONSUMER,
+      lane: 'admin',
+      access: [needs.group(Action.Get, 'group'), needs.optionalTopic(Action.Get, 'topic')],
       header: QuerySubscriptionByConsumerRequestHeader,
       handle: ({ header }) => subscriptionOf(deps, header.group, header.topic ?? ''),
     }),

@@ -15,7 +15,18 @@ import {
   UpdateGroupForbiddenRequestHeader,
   validateGroup,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  CLUSTER_GET,
+  type Handler,
+  handler,
+  needs,
+  type Request,
+  refuse,
+  success,
+} from '@apogee/remoting'
+import { TO_CREATE_GROUP, TO_CREATE_GROUPS } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import { groupWrapper } from '../persist/tables.ts'
 import type { Fences } from '../subscription/fences.ts'
@@ -25,7 +36,7 @@ import {
   type SubscriptionGroupManager,
 } from '../subscription/subscription-group-manager.ts'
 import { answerTable, versionText } from '../versions/table-version.ts'
-import { ADMIN, bodyOf, pageOf, whenSaved } from './admin-common.ts'
+import { bodyOf, pageOf, whenSaved } from './admin-common.ts'
 import { type DeleteGroupDeps, deleteGroup } from './fence/delete-group.ts'
 import { parseVersion } from './topic-admin.ts'
 
@@ -42,8 +53,9 @@ export interface GroupAdminDeps extends DeleteGroupDeps {
 export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
+      lane: 'admin',
+      access: TO_CREATE_GROUP,
       masterOnly: AT_MASTER.tables,
       header: HeartbeatRequestHeader,
       handle: ({ body }) => {
@@ -52,8 +64,9 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
       },
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST,
+      lane: 'admin',
+      access: TO_CREATE_GROUPS,
       masterOnly: AT_MASTER.tables,
       header: HeartbeatRequestHeader,
       handle: ({ body }) => {
@@ -62,22 +75,25 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
       },
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG,
+      lane: 'admin',
+      access: CLUSTER_GET,
       polledBySlaves: true,
       header: GetAllSubscriptionGroupRequestHeader,
       handle: (request) => versionedGroups(deps, request),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.DELETE_SUBSCRIPTIONGROUP,
+      lane: 'admin',
+      access: [needs.group(Action.Delete, 'groupName')],
       masterOnly: AT_MASTER.tables,
       header: DeleteSubscriptionGroupRequestHeader,
       handle: ({ header }) => deleteGroup(deps, header.groupName, header.cleanOffset),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_SUBSCRIPTIONGROUP_CONFIG,
+      lane: 'admin',
+      access: [needs.group(Action.Get, 'group')],
       header: GetSubscriptionGroupConfigRequestHeader,
       handle: ({ header }) => {
         const group = configOf(deps, header.group)
@@ -86,8 +102,9 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
       },
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN,
+      lane: 'admin',
+      access: [needs.topic(Action.Update, 'topic'), needs.group(Action.Update, 'group')],
       masterOnly: AT_MASTER.tables,
       header: UpdateGroupForbiddenRequestHeader,
       handle: ({ header }) => forbid(deps, header),

@@ -9,11 +9,10 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
+import { type Answer, CLUSTER_GET, type Handler, handler, refuse, success } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { HaServices } from '../replication/ha-services.ts'
-import { ADMIN } from './admin-common.ts'
 
 export interface HaStatusDeps {
   config: BrokerConfig
@@ -38,14 +37,16 @@ const NO_CLIENT: HAClientRuntimeInfo = {
 export function haStatusHandlers(deps: HaStatusDeps): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.GET_BROKER_HA_STATUS,
+      lane: 'admin',
+      access: CLUSTER_GET,
       header: HeartbeatRequestHeader,
       handle: () => success(encodeBody(HARuntimeInfo, haRuntimeInfo(deps))),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_BROKER_EPOCH_CACHE,
+      lane: 'admin',
+      access: CLUSTER_GET,
       header: HeartbeatRequestHeader,
       handle: () => epochs(deps),
     }),

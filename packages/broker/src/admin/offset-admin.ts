@@ -12,14 +12,22 @@ import {
   RequestCode,
   ResetOffsetRequestHeader,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, success } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  CLUSTER_GET,
+  type Handler,
+  handler,
+  needs,
+  success,
+} from '@apogee/remoting'
+import { listedIn } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import { inSlices } from '../persist/in-slices.ts'
 import { offsetParts } from '../persist/offset-text.ts'
 import { delayWrapper } from '../persist/tables.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import { answerTable, isKnown } from '../versions/table-version.ts'
-import { ADMIN } from './admin-common.ts'
 import { consumerStatus } from './consumer-status.ts'
 import { type CloneDeps, cloneOffsets } from './fence/clone-offsets.ts'
 import { countUnfinished, resetAtClients, resetHere } from './fence/reset-offsets.ts'
@@ -36,22 +44,25 @@ export interface OffsetAdminDeps extends CloneDeps {
 export function offsetAdminHandlers(deps: OffsetAdminDeps): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.GET_ALL_CONSUMER_OFFSET,
+      lane: 'admin',
+      access: CLUSTER_GET,
       polledBySlaves: true,
       header: HeartbeatRequestHeader,
       handle: ({ fields }) => allOffsets(deps, fields),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_ALL_DELAY_OFFSET,
+      lane: 'admin',
+      access: CLUSTER_GET,
       polledBySlaves: true,
       header: HeartbeatRequestHeader,
       handle: ({ fields }) => allDelays(deps, fields),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.INVOKE_BROKER_TO_RESET_OFFSET,
+      lane: 'admin',
+      access: [needs.topic(Action.Update, 'topic'), needs.group(Action.Update, 'group')],
       masterOnly: AT_MASTER.offsets,
       header: ResetOffsetRequestHeader,
       handle: (request) =>
@@ -60,27 +71,43 @@ export function offsetAdminHandlers(deps: OffsetAdminDeps): Handler[] {
           : resetAtClients(deps, request),
     }),
     handler({
-      ...ADMIN,
       code: COUNT_UNFINISHED,
+      lane: 'admin',
+      access: [
+        needs.topic(Action.Get | Action.Update, 'topic'),
+        needs.group(Action.Get | Action.Update, 'group'),
+      ],
       masterOnly: AT_MASTER.offsets,
       header: CountUnfinishedRequestHeader,
       handle: ({ header }) => countUnfinished(deps, header),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.INVOKE_BROKER_TO_GET_CONSUMER_STATUS,
+      lane: 'admin',
+      access: [needs.topic(Action.Get, 'topic'), needs.group(Action.Get, 'group')],
       header: GetConsumerStatusRequestHeader,
       handle: ({ header }) => consumerStatus(deps.consumers, header),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.QUERY_CORRECTION_OFFSET,
+      lane: 'admin',
+      access: [
+        needs.topic(Action.Get, 'topic'),
+        needs.group(Action.Get, 'compareGroup'),
+        listedIn('Group', Action.Get, 'filterGroups', ','),
+      ],
       header: QueryCorrectionOffsetHeader,
       handle: ({ header }) => correctionOffsets(deps, header),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.CLONE_GROUP_OFFSET,
+      lane: 'admin',
+      access: [
+        needs.group(Action.Update, 'destGroup'),
+        needs.group(Action.Sub | Action.Get | Action.Update, 'srcGroup'),
+        needs.optionalTopic(Action.Update, 'topic'),
+        needs.inHandler('Topic', Action.Update),
+      ],
       masterOnly: AT_MASTER.offsets,
       header: CloneGroupOffsetRequestHeader,
       handle: ({ header }) => cloneOffsets(deps, header),

@@ -6,7 +6,16 @@ import {
   ResponseCode,
   ViewMessageRequestHeader,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  type Handler,
+  handler,
+  needs,
+  type Request,
+  refuse,
+  success,
+} from '@apogee/remoting'
 import type { KeyQueryResult } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import {
@@ -31,17 +40,18 @@ const BY_TAG = 'T'
 
 /** QUERY_MESSAGE (12), VIEW_MESSAGE_BY_ID (33); Java: QueryMessageProcessor. */
 export function queryMessageHandlers(deps: QueryMessageDeps): Handler[] {
-  const common = { lane: 'admin', permission: 'client' } as const
   return [
     handler({
-      ...common,
       code: RequestCode.QUERY_MESSAGE,
+      lane: 'admin',
+      access: [needs.topic(Action.Sub | Action.Get, 'topic')],
       header: QueryMessageRequestHeader,
       handle: (request) => queryMessage(deps, request),
     }),
     handler({
-      ...common,
       code: RequestCode.VIEW_MESSAGE_BY_ID,
+      lane: 'admin',
+      access: [needs.optionalTopic(Action.Get, 'topic'), needs.inHandler('Topic', Action.Get)],
       header: ViewMessageRequestHeader,
       handle: async ({ header: { asWaiting, differentSize, isForCopy, offset } }) => {
         const { store } = deps

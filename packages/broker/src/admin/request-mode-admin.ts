@@ -6,14 +6,22 @@ import {
   ResponseCode,
   SetMessageRequestModeRequestBody,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
+import {
+  type Answer,
+  CLUSTER_GET,
+  CLUSTER_UPDATE,
+  type Handler,
+  handler,
+  refuse,
+  success,
+} from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { TableFile } from '../persist/table-file.ts'
 import type { MessageRequestModes } from '../subscription/message-request-modes.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { answerTable, versionText } from '../versions/table-version.ts'
-import { ADMIN, bodyOf, whenSaved } from './admin-common.ts'
+import { bodyOf, whenSaved } from './admin-common.ts'
 
 export interface RequestModeAdminDeps {
   topics: TopicConfigManager
@@ -31,8 +39,9 @@ export function requestModeAdminHandlers(deps: RequestModeAdminDeps): Handler[] 
   const { modes, store } = deps
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.SET_MESSAGE_REQUEST_MODE,
+      lane: 'admin',
+      access: CLUSTER_UPDATE,
       header: {},
       handle: ({ body }) => {
         const mode = bodyOf(SetMessageRequestModeRequestBody, body)
@@ -40,8 +49,9 @@ export function requestModeAdminHandlers(deps: RequestModeAdminDeps): Handler[] 
       },
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_ALL_MESSAGE_REQUEST_MODE,
+      lane: 'admin',
+      access: CLUSTER_GET,
       polledBySlaves: true,
       header: {},
       handle: ({ fields }) =>
@@ -52,8 +62,9 @@ export function requestModeAdminHandlers(deps: RequestModeAdminDeps): Handler[] 
         }),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.POP_ROLLBACK,
+      lane: 'admin',
+      access: CLUSTER_UPDATE,
       header: {},
       // Apache's broker moves what is in flight from RocksDB to the revive topic. Here it is always there.
       handle: () => success(),

@@ -3,16 +3,16 @@ import {
   GiveUpDivergedLogRequestHeader,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Handler, handler, refuse, success } from '@apogee/remoting'
+import { CLUSTER_UPDATE, type Handler, handler, refuse, success } from '@apogee/remoting'
 import type { HaServices } from '../replication/ha-services.ts'
-import { ADMIN } from './admin-common.ts'
 
 /** GIVE_UP_DIVERGED_LOG, which Apache's broker does not have. In a Raft group, `slaveId` names the member that is kept. */
 export function divergenceHandlers({ ha }: { ha: HaServices }): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: GIVE_UP_DIVERGED_LOG,
+      lane: 'admin',
+      access: CLUSTER_UPDATE,
       header: GiveUpDivergedLogRequestHeader,
       handle: ({ header }) => {
         const { from, slaveId } = header

@@ -7,11 +7,19 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  CLUSTER_UPDATE,
+  type Handler,
+  handler,
+  needs,
+  refuse,
+  success,
+} from '@apogee/remoting'
 import { type MessageStore, QueueUnits } from '@apogee/store'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import { illegalTopic } from '../topic/illegal-topic.ts'
-import { ADMIN } from './admin-common.ts'
 import { subscriptionBody } from './consume-stats.ts'
 
 export interface StoreAdminDeps {
@@ -26,8 +34,9 @@ const UNITS_MAX = 10_000
 export function storeAdminHandlers(deps: StoreAdminDeps): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.CLEAN_EXPIRED_CONSUMEQUEUE,
+      lane: 'admin',
+      access: CLUSTER_UPDATE,
       header: HeartbeatRequestHeader,
       handle: () => {
         deps.store.cleanExpiredQueues()
@@ -35,8 +44,9 @@ export function storeAdminHandlers(deps: StoreAdminDeps): Handler[] {
       },
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.DELETE_EXPIRED_COMMITLOG,
+      lane: 'admin',
+      access: CLUSTER_UPDATE,
       header: HeartbeatRequestHeader,
       handle: () => {
         deps.store.deleteExpiredNow()
@@ -44,8 +54,9 @@ export function storeAdminHandlers(deps: StoreAdminDeps): Handler[] {
       },
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.QUERY_CONSUME_QUEUE,
+      lane: 'admin',
+      access: [needs.topic(Action.Get, 'topic'), needs.optionalGroup(Action.Get, 'consumerGroup')],
       header: QueryConsumeQueueRequestHeader,
       handle: ({ header }) => queryQueue(deps, header),
     }),

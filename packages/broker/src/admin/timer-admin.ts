@@ -1,11 +1,18 @@
 import { type ExtFields, RequestCode, ResponseCode } from '@apogee/protocol'
-import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
+import {
+  type Answer,
+  CLUSTER_GET,
+  CLUSTER_UPDATE,
+  type Handler,
+  handler,
+  refuse,
+  success,
+} from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import { TIMER_DISABLED } from '../timer/timer-time.ts'
 import { answerTable, TIMER_PROGRESS_FIELD } from '../versions/table-version.ts'
-import { ADMIN } from './admin-common.ts'
 
 export interface TimerAdminDeps {
   config: BrokerConfig
@@ -17,20 +24,23 @@ export interface TimerAdminDeps {
 export function timerAdminHandlers(deps: TimerAdminDeps): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.GET_TIMER_CHECK_POINT,
+      lane: 'admin',
+      access: CLUSTER_GET,
       header: {},
       handle: ({ fields }) => checkpoint(deps, fields),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_TIMER_METRICS,
+      lane: 'admin',
+      access: CLUSTER_GET,
       header: {},
       handle: () => metrics(deps),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.SWITCH_TIMER_ENGINE,
+      lane: 'admin',
+      access: CLUSTER_UPDATE,
       header: {},
       handle: ({ fields }) => switchEngine(fields),
     }),

@@ -21,8 +21,20 @@ import {
   topicOfLiteQueue,
   validateTopic,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  CLUSTER_GET,
+  CLUSTER_UPDATE,
+  type Handler,
+  handler,
+  needs,
+  type Request,
+  refuse,
+  success,
+} from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
+import { TO_CREATE_TOPICS } from '../access/request-needs.ts'
 import type { RebalanceLockManager } from '../clients/rebalance-lock-manager.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -40,7 +52,7 @@ import type { RetryOwners } from '../topic/retry-owners.ts'
 import type { TopicConfigManager, TopicUpdate } from '../topic/topic-config-manager.ts'
 import { withDeletions } from '../topic/topic-deletions.ts'
 import { answerTable, versionText } from '../versions/table-version.ts'
-import { ADMIN, bodyOf, pageOf, whenSaved } from './admin-common.ts'
+import { bodyOf, pageOf, whenSaved } from './admin-common.ts'
 import type { FenceLog } from './fence/fence-log.ts'
 
 export interface TopicAdminDeps {
@@ -70,37 +82,42 @@ const NO_VERSION: DataVersion = { stateVersion: 0, timestamp: 0, counter: 0 }
 export function topicAdminHandlers(deps: TopicAdminDeps): Handler[] {
   return [
     handler({
-      ...ADMIN,
       code: RequestCode.UPDATE_AND_CREATE_TOPIC,
+      lane: 'admin',
+      access: [needs.topic(Action.Create, 'topic')],
       masterOnly: AT_MASTER.tables,
       header: CreateTopicRequestHeader,
       handle: ({ header }) => updateTopic(deps, header),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.UPDATE_AND_CREATE_TOPIC_LIST,
+      lane: 'admin',
+      access: TO_CREATE_TOPICS,
       masterOnly: AT_MASTER.tables,
       header: CreateTopicListRequestHeader,
       handle: ({ body }) => updateTopics(deps, body),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_ALL_TOPIC_CONFIG,
+      lane: 'admin',
+      access: CLUSTER_GET,
       polledBySlaves: true,
       header: GetAllTopicConfigRequestHeader,
       handle: (request) =>
         answerDeletionRecords(request.fields, deps) ?? versionedTopics(deps, request),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.DELETE_TOPIC_IN_BROKER,
+      lane: 'admin',
+      access: [needs.topic(Action.Delete, 'topic')],
       masterOnly: AT_MASTER.tables,
       header: DeleteTopicRequestHeader,
       handle: ({ header }) => deleteTopic(deps, header.topic),
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER,
+      lane: 'admin',
+      access: CLUSTER_GET,
       header: HeartbeatRequestHeader,
       handle: () => {
         const topicList = deps.topics.systemTopics()
@@ -108,17 +125,17 @@ export function topicAdminHandlers(deps: TopicAdminDeps): Handler[] {
       },
     }),
     handler({
-      ...ADMIN,
       code: RequestCode.CLEAN_UNUSED_TOPIC,
+      lane: 'admin',
+      access: CLUSTER_UPDATE,
       masterOnly: AT_MASTER.tables,
       header: HeartbeatRequestHeader,
       handle: () => cleanUnused(deps),
     }),
     handler({
-      ...ADMIN,
-      // Clients use this request, too, to look up a topic.
-      permission: 'client',
       code: RequestCode.GET_TOPIC_CONFIG,
+      lane: 'admin',
+      access: [needs.topic(Action.Get, 'topic')],
       header: GetTopicConfigRequestHeader,
       handle: ({ header }) => topicConfig(deps, header.topic),
     }),

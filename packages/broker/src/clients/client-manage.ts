@@ -15,14 +15,17 @@ import {
   UnregisterClientRequestHeader,
 } from '@apogee/protocol'
 import {
+  Action,
   type Answer,
   type Handler,
   handler,
+  needs,
   parseAddress,
   type Request,
   refuse,
   success,
 } from '@apogee/remoting'
+import { TO_REGISTER } from '../access/request-needs.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
@@ -55,29 +58,32 @@ export interface ClientManageDeps {
  * ClientManageProcessor, ConsumerManageProcessor.
  */
 export function clientManageHandlers(deps: ClientManageDeps): Handler[] {
-  const common = { lane: 'heartbeat', permission: 'client' } as const
   return [
     handler({
-      ...common,
       code: RequestCode.HEART_BEAT,
+      lane: 'heartbeat',
+      access: TO_REGISTER,
       header: ProxiedHeartbeatRequestHeader,
       handle: (request) => heartbeat(deps, request),
     }),
     handler({
-      ...common,
       code: RequestCode.UNREGISTER_CLIENT,
+      lane: 'heartbeat',
+      access: [needs.optionalGroup(Action.Sub, 'consumerGroup')],
       header: UnregisterClientRequestHeader,
       handle: (request) => unregister(deps, request),
     }),
     handler({
-      ...common,
       code: RequestCode.CHECK_CLIENT_CONFIG,
+      lane: 'heartbeat',
+      access: 'user',
       header: HeartbeatRequestHeader,
       handle: (request) => checkClient(deps, request),
     }),
     handler({
-      ...common,
       code: RequestCode.GET_CONSUMER_LIST_BY_GROUP,
+      lane: 'heartbeat',
+      access: [needs.group(Action.Sub | Action.Get, 'consumerGroup')],
       header: GetConsumerListByGroupRequestHeader,
       handle: ({ header }) => consumerList(deps, header.consumerGroup),
     }),

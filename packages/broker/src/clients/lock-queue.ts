@@ -11,6 +11,7 @@ import {
   UnlockBatchRequestBody,
 } from '@apogee/protocol'
 import { type Handler, handler, refuse, success } from '@apogee/remoting'
+import { toLock } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { RebalanceLockManager } from './rebalance-lock-manager.ts'
 
@@ -21,11 +22,11 @@ const LOST_ROLE = refuse(
 
 /** LOCK_BATCH_MQ (41), UNLOCK_BATCH_MQ (42); Java: AdminBrokerProcessor. */
 export function lockQueueHandlers({ locks }: { locks: RebalanceLockManager }): Handler[] {
-  const common = { lane: 'heartbeat', permission: 'client' } as const
   return [
     handler({
-      ...common,
       code: RequestCode.LOCK_BATCH_MQ,
+      lane: 'heartbeat',
+      access: toLock(LockBatchRequestBody),
       masterOnly: AT_MASTER.lock,
       forwarded: true,
       header: LockBatchMqRequestHeader,
@@ -46,8 +47,9 @@ export function lockQueueHandlers({ locks }: { locks: RebalanceLockManager }): H
       },
     }),
     handler({
-      ...common,
       code: RequestCode.UNLOCK_BATCH_MQ,
+      lane: 'heartbeat',
+      access: toLock(UnlockBatchRequestBody),
       masterOnly: AT_MASTER.lock,
       forwarded: true,
       header: UnlockBatchMqRequestHeader,

@@ -10,8 +10,16 @@ import {
   ResolvedDeadLetters,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
-import { ADMIN, bodyOf } from '../admin/admin-common.ts'
+import {
+  Action,
+  type Answer,
+  type Handler,
+  handler,
+  needs,
+  refuse,
+  success,
+} from '@apogee/remoting'
+import { bodyOf } from '../admin/admin-common.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { HaServices } from '../replication/ha-services.ts'
@@ -28,8 +36,9 @@ export function deadLetterHandlers(deps: DeadLetterDeps): Handler[] {
   const resolver = new Resolver({ ...deps, resolutions })
   return [
     handler({
-      ...ADMIN,
       code: GET_RESOLVED_DEAD_LETTERS,
+      lane: 'admin',
+      access: [needs.group(Action.Get, 'group')],
       header: DeadLetterQueueHeader,
       handle: async ({ header: { group, queueId } }) => {
         const refusal = unknownQueue(deps, group, queueId)
@@ -44,8 +53,9 @@ export function deadLetterHandlers(deps: DeadLetterDeps): Handler[] {
       },
     }),
     handler({
-      ...ADMIN,
       code: RESOLVE_DEAD_LETTERS,
+      lane: 'admin',
+      access: [needs.group(Action.Update, 'group'), needs.inHandler('Topic', Action.Pub)],
       masterOnly: AT_MASTER.send,
       forwarded: true,
       header: DeadLetterQueueHeader,

@@ -6,9 +6,11 @@ import {
   UpdateConsumerOffsetRequestHeader,
 } from '@apogee/protocol'
 import {
+  Action,
   type Answer,
   type Handler,
   handler,
+  needs,
   type Request,
   refuse,
   succeedWith,
@@ -38,14 +40,20 @@ export function consumerOffsetHandlers(deps: ConsumerOffsetDeps): Handler[] {
     handler({
       code: RequestCode.UPDATE_CONSUMER_OFFSET,
       lane: 'ack',
-      permission: 'client',
+      access: [
+        needs.topic(Action.Sub | Action.Update, 'topic'),
+        needs.group(Action.Sub | Action.Update, 'consumerGroup'),
+      ],
       header: UpdateConsumerOffsetRequestHeader,
       handle: (request) => commit(deps, request),
     }),
     handler({
       code: RequestCode.QUERY_CONSUMER_OFFSET,
       lane: 'ack',
-      permission: 'client',
+      access: [
+        needs.topic(Action.Sub | Action.Get, 'topic'),
+        needs.group(Action.Sub | Action.Get, 'consumerGroup'),
+      ],
       header: QueryConsumerOffsetRequestHeader,
       handle: (request) => query(deps, request),
     }),

@@ -9,7 +9,7 @@ import {
   SearchOffsetRequestHeader,
   SearchOffsetResponseHeader,
 } from '@apogee/protocol'
-import { type Handler, handler, succeedWith } from '@apogee/remoting'
+import { Action, type Handler, handler, needs, succeedWith } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import { illegalTopic } from '../topic/illegal-topic.ts'
 
@@ -18,11 +18,11 @@ import { illegalTopic } from '../topic/illegal-topic.ts'
  * does not exist has the offsets 0 and 0. Java: AdminBrokerProcessor.
  */
 export function queueOffsetHandlers({ store }: { store: MessageStore }): Handler[] {
-  const common = { lane: 'ack', permission: 'client' } as const
   return [
     handler({
-      ...common,
       code: RequestCode.SEARCH_OFFSET_BY_TIMESTAMP,
+      lane: 'ack',
+      access: [needs.topic(Action.Sub | Action.Get, 'topic')],
       header: SearchOffsetRequestHeader,
       handle: async ({ header }) => {
         const { topic, queueId, timestamp, boundaryType } = header
@@ -34,8 +34,9 @@ export function queueOffsetHandlers({ store }: { store: MessageStore }): Handler
       },
     }),
     handler({
-      ...common,
       code: RequestCode.GET_MAX_OFFSET,
+      lane: 'ack',
+      access: [needs.topic(Action.Sub | Action.Get, 'topic')],
       header: GetMaxOffsetRequestHeader,
       handle: ({ header }) => {
         const illegal = illegalTopic(header.topic)
@@ -45,8 +46,9 @@ export function queueOffsetHandlers({ store }: { store: MessageStore }): Handler
       },
     }),
     handler({
-      ...common,
       code: RequestCode.GET_MIN_OFFSET,
+      lane: 'ack',
+      access: [needs.topic(Action.Sub | Action.Get, 'topic')],
       header: GetMinOffsetRequestHeader,
       handle: ({ header }) => {
         const illegal = illegalTopic(header.topic)
@@ -56,8 +58,9 @@ export function queueOffsetHandlers({ store }: { store: MessageStore }): Handler
       },
     }),
     handler({
-      ...common,
       code: RequestCode.GET_EARLIEST_MSG_STORETIME,
+      lane: 'ack',
+      access: [needs.topic(Action.Get, 'topic')],
       header: GetEarliestMsgStoretimeRequestHeader,
       handle: async ({ header: { topic, queueId } }) => {
         const illegal = illegalTopic(topic)

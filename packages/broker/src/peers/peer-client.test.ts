@@ -28,7 +28,7 @@ async function unchecking(cluster: ClusterWorld, brokerName: string): Promise<nu
         served.push(code)
         return success(body)
       }
-      return handler({ code, lane: 'admin', permission: 'admin', header: {}, handle })
+      return handler({ code, lane: 'admin', header: {}, handle })
     },
   )
   const deps = { env: cluster.world.host(HOST).boot(), log: silentLogger }

@@ -15,7 +15,17 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, refuse, succeedWith, success } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  type Handler,
+  handler,
+  needs,
+  refuse,
+  succeedWith,
+  success,
+} from '@apogee/remoting'
+import { TO_ACK_BATCH, TO_CONSUME } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
 import { ackHandler } from './ack-handler.ts'
@@ -40,7 +50,7 @@ export function popHandlers({ clock, pop, requests }: PopHandlerDeps): Handler[]
     handler({
       code: RequestCode.PEEK_MESSAGE,
       lane: 'pull',
-      permission: 'client',
+      access: TO_CONSUME,
       masterOnly: AT_MASTER.pop,
       mainPortOnly: true,
       header: PeekMessageRequestHeader,
@@ -49,7 +59,7 @@ export function popHandlers({ clock, pop, requests }: PopHandlerDeps): Handler[]
     handler({
       code: RequestCode.POLLING_INFO,
       lane: 'pull',
-      permission: 'client',
+      access: [needs.topic(Action.Get, 'topic'), needs.group(Action.Get, 'consumerGroup')],
       masterOnly: AT_MASTER.pop,
       mainPortOnly: true,
       header: PollingInfoRequestHeader,
@@ -59,7 +69,7 @@ export function popHandlers({ clock, pop, requests }: PopHandlerDeps): Handler[]
     handler({
       code: RequestCode.BATCH_ACK_MESSAGE,
       lane: 'ack',
-      permission: 'client',
+      access: TO_ACK_BATCH,
       masterOnly: AT_MASTER.pop,
       forwarded: true,
       header: {},
@@ -68,7 +78,7 @@ export function popHandlers({ clock, pop, requests }: PopHandlerDeps): Handler[]
     handler({
       code: RequestCode.CHANGE_MESSAGE_INVISIBLETIME,
       lane: 'ack',
-      permission: 'client',
+      access: TO_CONSUME,
       masterOnly: AT_MASTER.pop,
       forwarded: true,
       header: ChangeInvisibleTimeRequestHeader,
@@ -88,7 +98,7 @@ function leaseHandler(pop: PopService): Handler {
   return handler({
     code: LEASE_MESSAGES,
     lane: 'ack',
-    permission: 'client',
+    access: 'super',
     masterOnly: AT_MASTER.pop,
     forwarded: true,
     header: {},

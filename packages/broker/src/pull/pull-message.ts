@@ -11,6 +11,7 @@ import {
 } from '@apogee/protocol'
 import type { Connection, FrameHandler } from '@apogee/remoting'
 import type { GetResult, GetStatus } from '@apogee/store'
+import { TO_CONSUME } from '../access/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { EventTime } from '../stats/event-time.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
@@ -43,7 +44,7 @@ export function pullHandlers(deps: PullDeps): FrameHandler[] {
   return [RequestCode.PULL_MESSAGE, RequestCode.LITE_PULL_MESSAGE].map((code) => ({
     code,
     lane: 'pull',
-    permission: 'client',
+    access: TO_CONSUME,
     mainPortOnly: true,
     handleFrame: (frame, connection) => puller.handle(frame, connection),
   }))

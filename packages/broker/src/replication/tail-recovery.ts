@@ -3,6 +3,7 @@ import { type Clock, type Env, sleep } from '@apogee/env'
 import { TailFetcher, type TailSource } from '@apogee/ha'
 import { encodeBody, HA_VERSION, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
 import {
+  CLUSTER_GET,
   type Handler,
   HandlerRegistry,
   handler,
@@ -361,7 +362,8 @@ function recoveryHandlers({ values }: BrokerConfig): HandlerRegistry {
   const answers = Object.values(RequestCode).map((code): Handler => {
     const isRuntimeInfo = code === RequestCode.GET_BROKER_RUNTIME_INFO
     const answer = isRuntimeInfo ? success(body) : refuse(ResponseCode.SERVICE_NOT_AVAILABLE, text)
-    return handler({ code, lane: 'admin', permission: 'client', header: {}, handle: () => answer })
+    const access = isRuntimeInfo ? CLUSTER_GET : 'anybody'
+    return handler({ code, lane: 'admin', access, header: {}, handle: () => answer })
   })
   return new HandlerRegistry().add(...answers)
 }

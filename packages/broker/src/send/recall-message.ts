@@ -10,9 +10,11 @@ import {
   SystemTopic,
 } from '@apogee/protocol'
 import {
+  Action,
   type Answer,
   type Handler,
   handler,
+  needs,
   type Request,
   refuse,
   succeedWith,
@@ -54,7 +56,7 @@ export function recallHandlers(deps: RecallDeps): Handler[] {
     handler({
       code: RequestCode.RECALL_MESSAGE,
       lane: 'send',
-      permission: 'client',
+      access: [needs.topic(Action.Pub, 'topic')],
       masterOnly: AT_MASTER.recall,
       forwarded: true,
       header: RecallMessageRequestHeader,

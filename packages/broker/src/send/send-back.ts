@@ -15,7 +15,16 @@ import {
   SystemTopic,
   VersionGate,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  type Handler,
+  handler,
+  needs,
+  type Request,
+  refuse,
+  success,
+} from '@apogee/remoting'
 import { APPEND_OK, type MessageStore } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -66,7 +75,7 @@ export function sendBackHandlers(deps: SendBackDeps): Handler[] {
     handler({
       code: RequestCode.CONSUMER_SEND_MSG_BACK,
       lane: 'send',
-      permission: 'client',
+      access: [needs.group(Action.Sub, 'group'), needs.inHandler('Topic', Action.Sub)],
       masterOnly: AT_MASTER.send,
       forwarded: true,
       header: ConsumerSendMsgBackRequestHeader,

@@ -29,6 +29,7 @@ import {
   type RecordDraft,
   ROOM_RESERVE,
 } from '@apogee/store'
+import { TO_SEND } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -75,7 +76,7 @@ export function sendHandlers(deps: SendDeps): FrameHandler[] {
   return codes.map((code) => ({
     code,
     lane: 'send',
-    permission: 'client',
+    access: TO_SEND,
     masterOnly: AT_MASTER.send,
     forwarded: true,
     handleFrame: (frame, connection) => sender.handle(frame, connection),

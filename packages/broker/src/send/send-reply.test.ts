@@ -36,7 +36,6 @@ before(async () => {
     handler({
       code: RequestCode.PUSH_REPLY_MESSAGE_TO_CLIENT,
       lane: 'heartbeat',
-      permission: 'client',
       header: ReplyMessageRequestHeader,
       handle: ({ body, header }) => {
         got.push({ header, body: body.toString() })

@@ -18,6 +18,7 @@ import {
 } from '@apogee/protocol'
 import { type Answer, type Connection, type Handler, handler, type Request } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
+import { TO_SEND } from '../access/request-needs.ts'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import { appendDraft } from '../redelivery/stored-appends.ts'
@@ -45,19 +46,20 @@ type ReplyHeader = Omit<SendMessageRequestHeader, 'brokerName'>
  */
 export function sendReplyHandlers(deps: SendReplyDeps): Handler[] {
   const sender = new ReplySender(deps)
-  const common = { lane: 'send', permission: 'client' } as const
   return [
     handler({
-      ...common,
       code: RequestCode.SEND_REPLY_MESSAGE,
+      lane: 'send',
+      access: TO_SEND,
       masterOnly: AT_MASTER.send,
       forwarded: true,
       header: SendMessageRequestHeader,
       handle: (request) => sender.handle(request, request.header),
     }),
     handler({
-      ...common,
       code: RequestCode.SEND_REPLY_MESSAGE_V2,
+      lane: 'send',
+      access: TO_SEND,
       masterOnly: AT_MASTER.send,
       forwarded: true,
       header: SendMessageRequestHeaderV2,

@@ -52,7 +52,6 @@ export class TestTransactionProducer {
       handler({
         code: RequestCode.CHECK_TRANSACTION_STATE,
         lane: 'heartbeat',
-        permission: 'client',
         header: CheckTransactionStateRequestHeader,
         handle: ({ body, header }) => {
           this.asked(header, body)

@@ -6,7 +6,7 @@ import {
   ResponseCode,
   ResumeCheckHalfMessageRequestHeader,
 } from '@apogee/protocol'
-import { type Handler, handler, refuse } from '@apogee/remoting'
+import { Action, type Handler, handler, needs, refuse } from '@apogee/remoting'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { HaServices } from '../replication/ha-services.ts'
@@ -31,7 +31,7 @@ export function endTransactionHandlers({
     handler({
       code: RequestCode.END_TRANSACTION,
       lane: 'ack',
-      permission: 'client',
+      access: [needs.inHandler('Topic', Action.Pub)],
       masterOnly: AT_MASTER.transaction,
       forwarded: true,
       header: EndTransactionRequestHeader,
@@ -42,7 +42,7 @@ export function endTransactionHandlers({
     handler({
       code: RequestCode.RESUME_CHECK_HALF_MESSAGE,
       lane: 'admin',
-      permission: 'admin',
+      access: [needs.inHandler('Topic', Action.Update)],
       masterOnly: AT_MASTER.transaction,
       header: ResumeCheckHalfMessageRequestHeader,
       handle: ({ header }) => {

@@ -59,7 +59,6 @@ function checkTransactionState(members: GetMembers, log: ClientLogger): Handler 
   return handler({
     code: RequestCode.CHECK_TRANSACTION_STATE,
     lane: 'send',
-    permission: 'client',
     header: { ...CheckTransactionStateRequestHeader, ...RpcRequestHeader },
     handle({ header, body, connection }) {
       const message = decodeRecord(body)
@@ -87,7 +86,6 @@ function notifyConsumerIdsChanged(members: GetMembers): Handler {
   return handler({
     code: RequestCode.NOTIFY_CONSUMER_IDS_CHANGED,
     lane: 'heartbeat',
-    permission: 'client',
     header: NotifyConsumerIdsChangedRequestHeader,
     handle({ header }) {
       members().consumers.get(header.consumerGroup)?.membersChanged()
@@ -100,7 +98,6 @@ function resetOffsets(members: GetMembers): Handler {
   return handler({
     code: RequestCode.RESET_CONSUMER_CLIENT_OFFSET,
     lane: 'admin',
-    permission: 'client',
     header: ResetOffsetRequestHeader,
     handle({ header, body }) {
       const offsets = resetOffsetsOf(body)
@@ -132,7 +129,6 @@ function consumerStatus(members: GetMembers): Handler {
   return handler({
     code: RequestCode.GET_CONSUMER_STATUS_FROM_CLIENT,
     lane: 'admin',
-    permission: 'client',
     header: GetConsumerStatusRequestHeader,
     handle({ header }) {
       return withConsumer(members, header.group, (consumer) => {
@@ -150,7 +146,6 @@ function runningInfo(members: GetMembers): Handler {
   return handler({
     code: RequestCode.GET_CONSUMER_RUNNING_INFO,
     lane: 'admin',
-    permission: 'client',
     header: GetConsumerRunningInfoRequestHeader,
     handle({ header }) {
       return withConsumer(members, header.consumerGroup, (consumer) =>
@@ -164,7 +159,6 @@ function consumeDirectly(members: GetMembers): Handler {
   return handler({
     code: RequestCode.CONSUME_MESSAGE_DIRECTLY,
     lane: 'admin',
-    permission: 'client',
     header: ConsumeMessageDirectlyResultRequestHeader,
     handle({ header, body }) {
       const message = decodeRecord(body)
@@ -195,7 +189,6 @@ function pushReply(members: GetMembers, log: ClientLogger): Handler {
   return handler({
     code: RequestCode.PUSH_REPLY_MESSAGE_TO_CLIENT,
     lane: 'send',
-    permission: 'client',
     header: ReplyMessageRequestHeader,
     handle({ header, body, connection }) {
       const message = replyOf(header, body)

@@ -35,7 +35,7 @@ import { BROKER_PORT, type ClientWorld, nameServerHost } from './client-world.ts
 import type { ConsumerWorld } from './consumer-world.ts'
 
 const VERSION = { stateVersion: 0, timestamp: 0, counter: 0 }
-const CLIENT = { lane: 'pull', permission: 'client' } as const
+const CLIENT = { lane: 'pull' } as const
 
 /** How the slave answers. A test can change each value while the slave runs. */
 interface SlaveBehaviour {

@@ -24,6 +24,8 @@ import {
 } from '@apogee/protocol'
 import {
   type Answer,
+  CLUSTER_GET,
+  CLUSTER_UPDATE,
   type Handler,
   handler,
   parseAddress,
@@ -56,14 +58,14 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
     handler({
       code: RequestCode.REGISTER_BROKER,
       lane: 'heartbeat',
-      permission: 'admin',
+      access: CLUSTER_UPDATE,
       header: RegisterBrokerRequestHeader,
       handle: (request) => answerRegistration(services, request),
     }),
     handler({
       code: RequestCode.UNREGISTER_BROKER,
       lane: 'heartbeat',
-      permission: 'admin',
+      access: CLUSTER_UPDATE,
       header: UnRegisterBrokerRequestHeader,
       handle({ fields, header: { brokerName, brokerAddr } }) {
         const { storeId } = decodeClaim(fields)
@@ -77,14 +79,14 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
     handler({
       code: RequestCode.QUERY_DATA_VERSION,
       lane: 'heartbeat',
-      permission: 'admin',
+      access: CLUSTER_UPDATE,
       header: QueryDataVersionRequestHeader,
       handle: (request) => queryDataVersion(services, request),
     }),
     handler({
       code: RequestCode.BROKER_HEARTBEAT,
       lane: 'heartbeat',
-      permission: 'admin',
+      access: CLUSTER_UPDATE,
       header: BrokerHeartbeatRequestHeader,
       handle({ header: { brokerName, brokerAddr } }) {
         services.routes.change((table, nowMs) => table.heartbeat(brokerName, brokerAddr, nowMs))
@@ -94,7 +96,7 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
     handler({
       code: RequestCode.GET_BROKER_MEMBER_GROUP,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_GET,
       header: GetBrokerMemberGroupRequestHeader,
       handle: (request) => memberGroup(services, request),
     }),

@@ -5,7 +5,16 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
+import {
+  type Answer,
+  CLUSTER_GET,
+  CLUSTER_UPDATE,
+  type Handler,
+  handler,
+  type Request,
+  refuse,
+  success,
+} from '@apogee/remoting'
 import { type NamesrvServices, refuseBody } from './services.ts'
 
 /** Handles the requests for the configuration of the running server: UPDATE_NAMESRV_CONFIG, GET_NAMESRV_CONFIG. */
@@ -14,14 +23,14 @@ export function configHandlers(services: NamesrvServices): Handler[] {
     handler({
       code: RequestCode.UPDATE_NAMESRV_CONFIG,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_UPDATE,
       header: {},
       handle: (request) => updateConfig(services, request),
     }),
     handler({
       code: RequestCode.GET_NAMESRV_CONFIG,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_GET,
       header: {},
       handle: () => success(Buffer.from(formatPropertiesText(services.settings.entries()))),
     }),

@@ -39,11 +39,14 @@ test('every request code of a NameServer has a handler, and no other', () => {
   )
 })
 
-test('only routes are for anyone to ask', () => {
-  const open = new HandlerBench().registry.list().filter((one) => one.permission === 'client')
+test('only routes and clusters are for anyone to ask', () => {
+  const open = new HandlerBench().registry.list().filter((one) => one.access === 'anybody')
   deepEqual(
     open.map((one) => [one.code, one.lane]),
-    [[105, 'route']],
+    [
+      [105, 'route'],
+      [106, 'admin'],
+    ],
   )
 })
 

@@ -10,7 +10,16 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, refuse, succeedWith, success } from '@apogee/remoting'
+import {
+  type Answer,
+  CLUSTER_GET,
+  CLUSTER_UPDATE,
+  type Handler,
+  handler,
+  refuse,
+  succeedWith,
+  success,
+} from '@apogee/remoting'
 import type { NamesrvServices } from './services.ts'
 
 /** Handles the requests for the KV config: PUT_KV_CONFIG, GET_KV_CONFIG, DELETE_KV_CONFIG, GET_KVLIST_BY_NAMESPACE. */
@@ -19,7 +28,7 @@ export function kvHandlers({ kv }: Pick<NamesrvServices, 'kv'>): Handler[] {
     handler({
       code: RequestCode.PUT_KV_CONFIG,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_UPDATE,
       header: PutKVConfigRequestHeader,
       handle: async ({ header: { namespace, key, value } }) =>
         answerChange(await kv.change((table) => table.with(namespace, key, value))),
@@ -27,7 +36,7 @@ export function kvHandlers({ kv }: Pick<NamesrvServices, 'kv'>): Handler[] {
     handler({
       code: RequestCode.GET_KV_CONFIG,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_GET,
       header: GetKVConfigRequestHeader,
       handle({ header: { namespace, key } }) {
         const value = kv.table.get(namespace, key)
@@ -38,7 +47,7 @@ export function kvHandlers({ kv }: Pick<NamesrvServices, 'kv'>): Handler[] {
     handler({
       code: RequestCode.DELETE_KV_CONFIG,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_UPDATE,
       header: DeleteKVConfigRequestHeader,
       handle: async ({ header: { namespace, key } }) =>
         answerChange(await kv.change((table) => table.without(namespace, key))),
@@ -46,7 +55,7 @@ export function kvHandlers({ kv }: Pick<NamesrvServices, 'kv'>): Handler[] {
     handler({
       code: RequestCode.GET_KVLIST_BY_NAMESPACE,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_GET,
       header: GetKVListByNamespaceRequestHeader,
       handle({ header: { namespace } }) {
         const entries = kv.table.list(namespace)

@@ -22,14 +22,14 @@ export function routeHandlers(services: NamesrvServices): Handler[] {
     handler({
       code: RequestCode.GET_ROUTEINFO_BY_TOPIC,
       lane: 'route',
-      permission: 'client',
+      access: 'anybody',
       header: GetRouteInfoRequestHeader,
       handle: (request) => getRouteInfo(services, request),
     }),
     handler({
       code: RequestCode.GET_BROKER_CLUSTER_INFO,
       lane: 'admin',
-      permission: 'admin',
+      access: 'anybody',
       header: { withAbsent: 'boolean?' } as const,
       handle: ({ header }) => getClusterInfo(services, header.withAbsent === true),
     }),

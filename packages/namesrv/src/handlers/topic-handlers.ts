@@ -10,7 +10,18 @@ import {
   TopicList,
   TopicRouteData,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  CLUSTER_GET,
+  CLUSTER_UPDATE,
+  type Handler,
+  handler,
+  needs,
+  type Request,
+  refuse,
+  success,
+} from '@apogee/remoting'
 import {
   allTopics,
   systemTopics,
@@ -33,7 +44,7 @@ export function topicHandlers(services: NamesrvServices): Handler[] {
     handler({
       code: RequestCode.GET_TOPICS_BY_CLUSTER,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_GET,
       header: GetTopicsByClusterRequestHeader,
       handle({ header: { cluster } }) {
         if (!services.settings.values.enableTopicList) return refuseDisabled()
@@ -49,14 +60,14 @@ export function topicHandlers(services: NamesrvServices): Handler[] {
     handler({
       code: RequestCode.REGISTER_TOPIC_IN_NAMESRV,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_UPDATE,
       header: RegisterTopicRequestHeader,
       handle: (request) => registerTopic(services, request),
     }),
     handler({
       code: RequestCode.DELETE_TOPIC_IN_NAMESRV,
       lane: 'admin',
-      permission: 'admin',
+      access: [needs.topic(Action.Delete, 'topic')],
       header: DeleteTopicFromNamesrvRequestHeader,
       handle({ header: { topic, clusterName } }) {
         routes.change((table) => table.deleteTopic(topic, clusterName === '' ? null : clusterName))
@@ -82,7 +93,7 @@ function listHandler(
   return handler({
     code,
     lane: 'admin',
-    permission: 'admin',
+    access: CLUSTER_GET,
     header: {},
     handle() {
       if (enabledBy !== null && !services.settings.values[enabledBy]) return refuseDisabled()

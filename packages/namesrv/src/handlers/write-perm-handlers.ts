@@ -5,7 +5,7 @@ import {
   WipeWritePermOfBrokerRequestHeader,
   WipeWritePermOfBrokerResponseHeader,
 } from '@apogee/protocol'
-import { type Handler, handler, succeedWith } from '@apogee/remoting'
+import { CLUSTER_UPDATE, type Handler, handler, succeedWith } from '@apogee/remoting'
 import type { NamesrvServices } from './services.ts'
 
 /**
@@ -17,7 +17,7 @@ export function writePermHandlers({ routes, log }: NamesrvServices): Handler[] {
     handler({
       code: RequestCode.WIPE_WRITE_PERM_OF_BROKER,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_UPDATE,
       header: WipeWritePermOfBrokerRequestHeader,
       handle({ header: { brokerName }, connection: { remoteAddress } }) {
         const topics = routes.change((table) => table.wipeWritePerm(brokerName))
@@ -31,7 +31,7 @@ export function writePermHandlers({ routes, log }: NamesrvServices): Handler[] {
     handler({
       code: RequestCode.ADD_WRITE_PERM_OF_BROKER,
       lane: 'admin',
-      permission: 'admin',
+      access: CLUSTER_UPDATE,
       header: AddWritePermOfBrokerRequestHeader,
       handle({ header: { brokerName }, connection: { remoteAddress } }) {
         const topics = routes.change((table) => table.addWritePerm(brokerName))

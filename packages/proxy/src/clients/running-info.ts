@@ -36,7 +36,6 @@ export function runningInfoHandler(deps: RunningInfoDeps): Handler {
   return handler({
     code: RequestCode.GET_CONSUMER_RUNNING_INFO,
     lane: 'admin',
-    permission: 'client',
     header: GetConsumerRunningInfoRequestHeader,
     handle({ header: { clientId, consumerGroup, jstackEnable } }) {
       const client = deps.clients.member(clientId, consumerGroup)

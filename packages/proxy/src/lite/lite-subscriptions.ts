@@ -101,7 +101,6 @@ export function unsubscribeHandler(clients: ClientTable): Handler {
   return handler({
     code: RequestCode.NOTIFY_UNSUBSCRIBE_LITE,
     lane: 'heartbeat',
-    permission: 'client',
     header: NotifyUnsubscribeLiteRequestHeader,
     handle({ header: { clientId, liteTopic } }) {
       clients.sendCommand(clientId, { notifyUnsubscribeLiteCommand: { liteTopic } })

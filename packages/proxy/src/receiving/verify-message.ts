@@ -44,7 +44,6 @@ export function verifyMessageHandler(deps: VerifyMessageDeps): Handler {
   return handler({
     code: RequestCode.CONSUME_MESSAGE_DIRECTLY,
     lane: 'admin',
-    permission: 'client',
     header: ConsumeMessageDirectlyResultRequestHeader,
     handle({ header: { clientId, consumerGroup }, body }) {
       const client = deps.clients.member(clientId ?? '', consumerGroup)

@@ -76,7 +76,7 @@ export class HeartbeatWorld {
 
   /** Starts the broker. One that `takesAll` keeps several clients for a connection. */
   async startBroker(takesAll: boolean): Promise<void> {
-    const common = { lane: 'heartbeat', permission: 'client' } as const
+    const common = { lane: 'heartbeat' } as const
     const registry = new HandlerRegistry().add(
       handler({
         ...common,

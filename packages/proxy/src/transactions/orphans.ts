@@ -30,7 +30,6 @@ export function orphanHandler(deps: OrphansDeps): Handler {
   return handler({
     code: RequestCode.CHECK_TRANSACTION_STATE,
     lane: 'send',
-    permission: 'client',
     header: { ...CheckTransactionStateRequestHeader, ...RpcRequestHeader },
     handle({ header, body, connection }) {
       const brokerName = header.bname ?? deps.topics().brokerNameOf(connection.name)

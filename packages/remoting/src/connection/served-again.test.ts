@@ -20,7 +20,6 @@ function keeper(registry: HandlerRegistry, later: (work: () => void) => void): F
   const told = handler({
     code: KEPT,
     lane: 'admin',
-    permission: 'client',
     header: {},
     handle: ({ connection: { remoteAddress, remoteHost, remotePort } }) =>
       success(Buffer.from(`${remoteAddress} ${remoteHost.join('.')} ${remotePort}`)),
@@ -37,7 +36,7 @@ function keeper(registry: HandlerRegistry, later: (work: () => void) => void): F
       equal(connection.remoteAddress, own)
     })
   }
-  return { code: KEPT, lane: 'admin', permission: 'client', handleFrame }
+  return { code: KEPT, lane: 'admin', handleFrame }
 }
 
 test('a kept request is answered to its connection, and its handler sees the client that is named', async () => {

@@ -77,6 +77,11 @@ export const needs = {
   inHandler: (type: ResourceType, actions: number): Need => ({ from: 'handler', type, actions }),
 } as const
 
+/** For a request that shows the state of a whole server. */
+export const CLUSTER_GET: Access = [needs.cluster(Action.Get)]
+/** For a request that changes a whole server. */
+export const CLUSTER_UPDATE: Access = [needs.cluster(Action.Update)]
+
 /** The sender of a request. Each question is answered by the rules of that moment, so a caller may be kept. */
 export interface Caller {
   /** The user whose signature was verified; null when there is none, or while access control is off. */

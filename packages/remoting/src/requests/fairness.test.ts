@@ -251,7 +251,6 @@ test('slow typed requests give way after each slice, and those behind them are r
   const slow = handler({
     code: SEND,
     lane: 'admin',
-    permission: 'admin',
     header: {},
     handle() {
       decoded++

@@ -5,7 +5,7 @@ import { type Handler, HandlerRegistry, handler, success } from '../mod.ts'
 import { hotHandler } from '../testing/test-support.ts'
 
 const typed = (code: number): Handler =>
-  handler({ code, lane: 'admin', permission: 'admin', header: {}, handle: () => success() })
+  handler({ code, lane: 'admin', header: {}, handle: () => success() })
 
 test('a registry finds handlers of small and of large codes, and no others', () => {
   const hot = hotHandler(310, 'send', 0)

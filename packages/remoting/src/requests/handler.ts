@@ -5,18 +5,11 @@ import type { Connection } from '../connection/connection.ts'
 import type { Lane } from '../options.ts'
 import type { Access, Caller, Guard } from './access.ts'
 
-/**
- * The callers that should be allowed: 'client' = any connected client, 'admin' = only administrators, because the request
- * changes or reveals the broker. Shown on the compatibility page; meant for access control, which does not exist yet.
- */
-export type Permission = 'client' | 'admin'
-
 /** Everything that a handler declares about its request code. */
 export interface RequestFacts {
   /** RequestCode. */
   readonly code: number
   readonly lane: Lane
-  readonly permission?: Permission
   /** The rights that the request needs. With access control on, a handler without this declaration is refused. */
   readonly access?: Access
   /** Whether neither a dry run nor a whitelist of request codes lets a request pass that lacks its rights. */

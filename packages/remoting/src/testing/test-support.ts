@@ -243,7 +243,6 @@ export function hotHandler(
   return {
     code,
     lane,
-    permission: 'client',
     handleFrame(frame, connection) {
       work()
       connection.answer(frame.opaque, frame.serializeType, success(Buffer.alloc(bodySize)))
@@ -262,7 +261,6 @@ export function parking(): {
   const send: FrameHandler = {
     code: RequestCode.SEND_MESSAGE_V2,
     lane: 'send',
-    permission: 'client',
     handleFrame(frame, connection) {
       parked.push(frame.opaque)
       owners.push(connection)

@@ -12,6 +12,7 @@ import {
   type SetMessageRequestModeRequestBody,
 } from '@apogee/protocol'
 import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
+import { TO_BE_ASSIGNED } from '../../access/request-needs.ts'
 import type { ConsumerManager } from '../../clients/consumer-manager.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { MessageRequestModes } from '../../subscription/message-request-modes.ts'
@@ -35,7 +36,7 @@ export function assignmentHandlers(deps: AssignmentDeps): Handler[] {
     handler({
       code: RequestCode.QUERY_ASSIGNMENT,
       lane: 'heartbeat',
-      permission: 'client',
+      access: TO_BE_ASSIGNED,
       header: {},
       handle: ({ body }) => {
         const asked = decodeBody(QueryAssignmentRequestBody, body)

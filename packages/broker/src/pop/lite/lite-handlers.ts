@@ -23,6 +23,7 @@ import {
   success,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
+import { TO_CONSUME, TO_SUBSCRIBE_LITE } from '../../access/request-needs.ts'
 import { AT_MASTER } from '../../config/at-master.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { isLite } from '../../send/lite-message.ts'
@@ -53,14 +54,14 @@ export function liteHandlers(deps: LiteHandlerDeps): Handler[] {
     {
       code: RequestCode.POP_LITE_MESSAGE,
       lane: 'pull',
-      permission: 'client',
+      access: TO_CONSUME,
       masterOnly: AT_MASTER.pop,
       handleFrame: (frame, connection) => receive(deps, frame, connection),
     },
     handler({
       code: RequestCode.LITE_SUBSCRIPTION_CTL,
       lane: 'heartbeat',
-      permission: 'client',
+      access: TO_SUBSCRIBE_LITE,
       masterOnly: AT_MASTER.pop,
       header: {},
       handle: ({ body }) => changeSubscriptions(deps, body),

@@ -6,6 +6,7 @@ import {
   RequestCode,
 } from '@apogee/protocol'
 import { type Answer, type Connection, type FrameHandler, succeedWith } from '@apogee/remoting'
+import { TO_CONSUME } from '../../access/request-needs.ts'
 import { AT_MASTER } from '../../config/at-master.ts'
 import { headerOf, refusalToRead } from '../pop-checks.ts'
 import type { PopWaiter } from './pop-polling.ts'
@@ -76,7 +77,7 @@ export function notificationHandler(
   return {
     code: RequestCode.NOTIFICATION,
     lane: 'pull',
-    permission: 'client',
+    access: TO_CONSUME,
     masterOnly: AT_MASTER.pop,
     mainPortOnly: true,
     handleFrame: (frame: Frame, connection: Connection) => {

@@ -1,6 +1,7 @@
 import type { Clock } from '@apogee/env'
 import { type Frame, PopMessageRequestHeader, RequestCode, ResponseCode } from '@apogee/protocol'
 import { type Answer, type Connection, type FrameHandler, refuse } from '@apogee/remoting'
+import { TO_CONSUME } from '../../access/request-needs.ts'
 import { AT_MASTER } from '../../config/at-master.ts'
 import { POINT_MESSAGES_MAX } from '../core/check-point.ts'
 import { headerOf, illegalInvisibleTime, isInvisibleTime, refusalToRead } from '../pop-checks.ts'
@@ -69,7 +70,7 @@ export function popHandler(pop: Receiving, clock: Clock): FrameHandler {
   return {
     code: RequestCode.POP_MESSAGE,
     lane: 'pull',
-    permission: 'client',
+    access: TO_CONSUME,
     masterOnly: AT_MASTER.pop,
     mainPortOnly: true,
     handleFrame: (frame: Frame, connection: Connection) => {

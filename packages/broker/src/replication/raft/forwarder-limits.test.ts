@@ -46,7 +46,6 @@ class Member {
   private readonly send = handler({
     code: SEND,
     lane: 'send',
-    permission: 'client',
     masterOnly: AT_MASTER.send,
     forwarded: true,
     header: {},

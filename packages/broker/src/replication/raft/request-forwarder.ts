@@ -138,7 +138,7 @@ export class RequestForwarder {
     this.handler = {
       code: FORWARD_REQUEST,
       lane: 'send',
-      permission: 'client',
+      access: 'super',
       handleFrame: (frame, connection) => this.receive(frame, connection),
     }
   }

@@ -1,0 +1,98 @@
+// The rights that several requests share, and those whose resources are named in a body or a list.
+
+import { isMalformed } from '@apogee/base'
+import {
+  BatchAckMessageRequestBody,
+  type BodyCodec,
+  CreateTopicListRequestBody,
+  decodeBody,
+  HeartbeatData,
+  LiteSubscriptionCtlRequestBody,
+  type MessageQueue,
+  QueryAssignmentRequestBody,
+  SubscriptionGroupConfig,
+  SubscriptionGroupList,
+} from '@apogee/protocol'
+import { type Access, Action, type Need, needs, type ResourceType } from '@apogee/remoting'
+
+/** `b` is the short name of `topic`. */
+export const TO_SEND: Access = [needs.topic(Action.Pub, 'topic', 'b')]
+
+export const TO_CONSUME: Access = [
+  needs.topic(Action.Sub, 'topic'),
+  needs.group(Action.Sub, 'consumerGroup'),
+]
+
+/** Producers name no topics in a heartbeat. Their rights are checked when a broker chooses one for a request of its own. */
+export const TO_REGISTER: Access = inBody(HeartbeatData, Action.Sub, {
+  Group: ({ consumerDataSet }) => consumerDataSet.map(({ groupName }) => groupName),
+  Topic: ({ consumerDataSet }) =>
+    consumerDataSet.flatMap((one) => one.subscriptionDataSet.map(({ topic }) => topic)),
+})
+
+export const TO_BE_ASSIGNED: Access = inBody(QueryAssignmentRequestBody, Action.Sub, {
+  Topic: ({ topic }) => [topic],
+  Group: ({ consumerGroup }) => [consumerGroup],
+})
+
+export const TO_ACK_BATCH: Access = inBody(BatchAckMessageRequestBody, Action.Sub, {
+  Topic: ({ acks }) => acks.map(({ t }) => t),
+  Group: ({ acks }) => acks.map(({ c }) => c),
+})
+
+export const TO_SUBSCRIBE_LITE: Access = inBody(LiteSubscriptionCtlRequestBody, Action.Sub, {
+  Topic: ({ subscriptionSet }) => subscriptionSet.map(({ topic }) => topic),
+  Group: ({ subscriptionSet }) => subscriptionSet.map(({ group }) => group),
+})
+
+export const TO_CREATE_TOPICS: Access = inBody(CreateTopicListRequestBody, Action.Create, {
+  Topic: ({ topicConfigList }) => topicConfigList.map(({ topicName }) => topicName),
+})
+
+export const TO_CREATE_GROUP: Access = inBody(SubscriptionGroupConfig, Action.Create, {
+  Group: ({ groupName }) => [groupName],
+})
+
+export const TO_CREATE_GROUPS: Access = inBody(SubscriptionGroupList, Action.Create, {
+  Group: ({ groupConfigList }) => groupConfigList.map(({ groupName }) => groupName),
+})
+
+export function toLock<T extends { consumerGroup: string; mqSet: MessageQueue[] }>(
+  codec: BodyCodec<T>,
+): Access {
+  return inBody(codec, Action.Sub, {
+    Group: ({ consumerGroup }) => [consumerGroup],
+    Topic: ({ mqSet }) => mqSet.map(({ topic }) => topic),
+  })
+}
+
+/** For an optional field that lists several names. */
+export function listedIn(
+  type: ResourceType,
+  actions: number,
+  field: string,
+  separator: string,
+): Need {
+  return needs.decoded([{ type, actions }], (_body, fields) =>
+    (fields.get(field) ?? '')
+      .split(separator)
+      .filter((name) => name !== '')
+      .map((name) => ({ type, name, actions })),
+  )
+}
+
+function inBody<T>(
+  codec: BodyCodec<T>,
+  actions: number,
+  namesOf: Partial<Record<ResourceType, (body: T) => string[]>>,
+): Access {
+  const kinds = (Object.keys(namesOf) as ResourceType[]).map((type) => ({ type, actions }))
+  const need = needs.decoded(kinds, (bytes) => {
+    const body = decodeBody(codec, bytes)
+    if (isMalformed(body)) return body
+    return kinds.flatMap((kind) =>
+      [...new Set(namesOf[kind.type]!(body))].map((name) => ({ ...kind, name })),
+    )
+  })
+  return [need]
+}
