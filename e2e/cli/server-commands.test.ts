@@ -129,17 +129,12 @@ test('a role that is not there yet ends the start with 3 and a code, in the log 
   ok(log.some((line) => line['code'] === 'BROKER_ROLE_UNSUPPORTED'))
 })
 
-test('a broker that is asked for access control does not start, and says how it would', async () => {
-  const { code, log } = await runToEnd([
-    'broker',
-    '--set',
-    'aclEnable=true',
-    '--log-format',
-    'json',
-  ])
+test('a broker that is asked for access control without a user does not start, and says how it would', async (t) => {
+  const flags = ['--store', testFolder(t), '--log-format', 'json']
+  const { code, log } = await runToEnd(['broker', '--set', 'authenticationEnabled=true', ...flags])
   equal(code, 3)
-  const refusal = log.find((line) => line['code'] === 'BROKER_FEATURE_UNSUPPORTED')
-  match(String(refusal?.['msg']), /aclEnable=true: .*startWithoutAccessControl=true/)
+  const refusal = log.find((line) => line['code'] === 'ACCESS_NO_USERS')
+  match(String(refusal?.['msg']), /authenticationEnabled=true: .*apogee access enable/)
 })
 
 test('a port that is taken ends the start with 1 and a code', async (t) => {

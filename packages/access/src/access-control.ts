@@ -9,7 +9,7 @@ import {
   Signer,
   type SigningCredentials,
 } from '@apogee/remoting'
-import { type AccessValues, credentialsOf } from './access-keys.ts'
+import { type AccessValues, credentialsOf, PROCESS_USER, whitelistOf } from './access-keys.ts'
 import type { Rule, User } from './model.ts'
 import { isAlias, isInternalTopic, rightsOfAlias } from './real-rights.ts'
 import { type Denial, Refusals, type Refused, refusalText } from './refusals.ts'
@@ -56,6 +56,8 @@ export class AccessControl {
   readonly signer: Signer | null
   /** Users from the files of ACL 1.0. They hide users of the table with the same name. */
   fileUsers: ReadonlyMap<string, User> = new Map()
+  /** The lines of these files whose meaning differs from that in ACL 1.0, each with its file and line. */
+  fileNotes: readonly string[] = []
   /** Requests that need no signature, and those that need no right: codes, or names of gRPC request messages. */
   readonly unauthenticated: ReadonlySet<string>
   readonly unauthorized: ReadonlySet<string>
@@ -70,12 +72,13 @@ export class AccessControl {
     this.deps = deps
     this.table = new UserTable(() => deps.clock.wallMs())
     this.refusals = new Refusals(deps)
-    this.unauthenticated = wordsOf(values.authenticationWhitelist)
-    this.unauthorized = wordsOf(values.authorizationWhitelist)
+    this.unauthenticated = whitelistOf(values.authenticationWhitelist)
+    this.unauthorized = whitelistOf(values.authorizationWhitelist)
     this.inner = configured(values, 'innerClientAuthenticationCredentials')
     this.signer = this.inner && new Signer(this.inner)
     for (const one of [configured(values, 'initAuthenticationUser'), this.inner]) {
-      if (one !== null) this.table.seed(one.accessKey, one.secretKey)
+      if (one !== null && one.accessKey !== PROCESS_USER)
+        this.table.seed(one.accessKey, one.secretKey)
     }
   }
 
@@ -180,8 +183,4 @@ function configured(
   const credentials = credentialsOf(values, key)
   if (isMalformed(credentials)) throw new ApogeeError(credentials.code, credentials.detail)
   return credentials
-}
-
-function wordsOf(text: string): ReadonlySet<string> {
-  return new Set(text.split(/[\s,]+/).filter((word) => word !== ''))
 }

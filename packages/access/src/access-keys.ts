@@ -6,11 +6,13 @@ export const accessKeys = {
   authenticationEnabled: {
     type: 'bool',
     default: false,
+    protects: true,
     help: 'Every request must be signed by a known user. Without authorizationEnabled, every user may do everything.',
   },
   authorizationEnabled: {
     type: 'bool',
     default: false,
+    protects: true,
     help: 'A user may do only what its rules allow. It needs authenticationEnabled.',
   },
   initAuthenticationUser: {
@@ -43,14 +45,30 @@ export const accessKeys = {
     default: '',
     help: 'Request codes and full names of gRPC request messages, separated by commas, that every user may send.',
   },
+  startWithoutAccessControl: {
+    type: 'bool',
+    default: false,
+    own: true,
+    why: 'Earlier versions had no access control, and needed this key in order to start with a configuration that asks for it.',
+    help: 'The server checks nobody, although aclEnable, authenticationEnabled or authorizationEnabled is true: everybody who reaches it can read, write and administer it.',
+  },
 } as const
+
+/** The keys that hold a user and its password. */
+export const CREDENTIAL_KEYS = [
+  'initAuthenticationUser',
+  'innerClientAuthenticationCredentials',
+] as const
+
+/** The user as which the servers of one process sign when no inner credentials are configured. No table has it. */
+export const PROCESS_USER = 'apogee:process'
 
 export type AccessValues = ConfigValuesOf<typeof accessKeys>
 
 /** Reads the value of a key with a user and its password; null when it is empty. Malformed: ACCESS_CREDENTIALS_INVALID. */
 export function credentialsOf(
   values: AccessValues,
-  key: 'initAuthenticationUser' | 'innerClientAuthenticationCredentials',
+  key: (typeof CREDENTIAL_KEYS)[number],
 ): Decoded<SigningCredentials | null> {
   if (values[key] === '') return null
   const [user, password] =
@@ -68,6 +86,11 @@ export function credentialsOf(
     'ACCESS_CREDENTIALS_INVALID',
     `${key} must be {"${user}":"…","${password}":"…"}`,
   )
+}
+
+/** Returns the entries of authenticationWhitelist or authorizationWhitelist. */
+export function whitelistOf(text: string): ReadonlySet<string> {
+  return new Set(text.split(/[\s,]+/).filter((word) => word !== ''))
 }
 
 function membersOf(json: string): Record<string, unknown> {

@@ -1,5 +1,12 @@
 export { AccessControl, type AccessDeps, type Account } from './access-control.ts'
-export { type AccessValues, accessKeys, credentialsOf } from './access-keys.ts'
+export {
+  type AccessValues,
+  accessKeys,
+  CREDENTIAL_KEYS,
+  credentialsOf,
+  PROCESS_USER,
+} from './access-keys.ts'
+export { accessProblems, providerKeys } from './access-problems.ts'
 export {
   ALL_ACTIONS,
   actionNames,

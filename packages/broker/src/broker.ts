@@ -1,4 +1,4 @@
-import { RequestGuard } from '@apogee/access'
+import { type AccessControl, RequestGuard } from '@apogee/access'
 import { ApogeeError } from '@apogee/base'
 import type { Timer } from '@apogee/env'
 import {
@@ -93,6 +93,11 @@ export class Broker {
     this.memory = memoryServices(config, deps)
     this.registry.screen = (fields) => refuseMisdirected(fields, this.memory)
     this.registry.guard = this.memory.access && new RequestGuard(this.memory.access)
+  }
+
+  /** Null while access control is off. */
+  get access(): AccessControl | null {
+    return this.memory.access
   }
 
   /** All parts of the broker; null until `start` has opened the store. For embedding, metrics and tests. */

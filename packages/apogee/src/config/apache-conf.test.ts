@@ -60,7 +60,6 @@ test('the controller is known, and refused by name; so is a role that is none', 
   const controller = ['enableControllerMode=true', 'controllerAddr=127.0.0.1:9878']
   const files: [text: string, code: string, key: string][] = [
     [controller.join('\n'), 'BROKER_ROLE_UNSUPPORTED', 'enableControllerMode'],
-    ['aclEnable=true', 'BROKER_FEATURE_UNSUPPORTED', 'aclEnable'],
     ['enableSlaveActingMaster=true', 'BROKER_FEATURE_UNSUPPORTED', 'enableSlaveActingMaster'],
     [shapeOf('SLAVE', '0'), 'BROKER_ROLE_INVALID', 'brokerId'],
     [shapeOf('SYNC_MASTER', '1'), 'BROKER_ROLE_INVALID', 'brokerId'],

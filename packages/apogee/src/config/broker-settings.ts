@@ -3,10 +3,13 @@ import { resolve } from 'node:path'
 import { brokerLabel } from '@apogee/base'
 import { BrokerConfig, brokerConfigTable, startRefusals } from '@apogee/broker'
 import { homeFolder } from '@apogee/env/node'
+import { accessFileOf, hasAccessFile } from './access-file.ts'
+import { withBrokerAccess } from './access-settings.ts'
 import { type ConfEntry, readConfFile } from './conf-file.ts'
 import { repeatedKeyProblems, templateProblems } from './editing-mistakes.ts'
 import type { Origin, PlacedProblem } from './placed-problem.ts'
-import { type Flag, gather } from './sources.ts'
+import { resolveSecrets, secretVariables } from './secrets.ts'
+import { type Flag, gather, type Layer } from './sources.ts'
 import { commentProblems, ownHashIn } from './trailing-comments.ts'
 
 export interface BrokerSettings {
@@ -27,12 +30,19 @@ export interface BrokerSources {
   defaults?: readonly Flag[]
 }
 
-/** Reads a broker's configuration from its file, the environment and the command line. Throws CONFIG_UNREADABLE. */
+/** Reads a broker's configuration from its file, its store, the environment and the command line. Throws CONFIG_UNREADABLE. */
 export function brokerSettings(sources: BrokerSources): BrokerSettings {
-  const { defaults, environment, flags, path } = sources
+  const { defaults = [], environment, flags, path } = sources
   const file = path === undefined ? null : { path, entries: rebased(readConfFile(path)) }
   const keys = brokerConfigTable.keys.map((row) => row.key)
-  const { entries, origins } = gather(file, environment, keys, flags, defaults)
+  const store = gather(file, environment, keys, flags, { defaults }).entries.get('storePathRootDir')
+  const layer = [
+    ...keysInStore(store?.trim() || `${homeFolder()}/store`),
+    ...secretVariables(environment),
+  ]
+  const sourced = gather(file, environment, keys, flags, { defaults, layer })
+  const { entries, origins } = sourced
+  const secrets = resolveSecrets(sourced, brokerConfigTable, environment)
   const facts = { home: homeFolder(), hostAddress: firstAddress() }
   const { config, problems } = BrokerConfig.from(entries, facts)
   const refusals = startRefusals(config)
@@ -49,9 +59,18 @@ export function brokerSettings(sources: BrokerSources): BrokerSettings {
     placed.push(...commentProblems(file.path, file.entries, ownHashIn(brokerConfigTable)))
   placed.push(
     ...repeatedKeyProblems(file, brokerConfigTable),
-    ...templateProblems({ entries, origins }, brokerConfigTable),
+    ...templateProblems(sourced, brokerConfigTable, secrets.referring),
+    ...secrets.problems,
   )
-  return { config, problems: placed, entries, origins }
+  return { config, problems: withBrokerAccess(placed, config.values, sourced), entries, origins }
+}
+
+function keysInStore(store: string): Layer {
+  if (!hasAccessFile(store)) return []
+  const path = accessFileOf(store)
+  return readConfFile(path).map(({ key, line, value }) => {
+    return { key, value, origin: { kind: 'file', name: `${path}:${line}` } }
+  })
 }
 
 /** Returns the name under which the broker writes its log lines. */

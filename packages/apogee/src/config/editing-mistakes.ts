@@ -44,10 +44,14 @@ export function repeatedKeyProblems(
 }
 
 /** Warns of each value in effect that contains the placeholder of a template, whichever source it has. */
-export function templateProblems({ entries, origins }: Sourced, keys: KnownKeys): PlacedProblem[] {
+export function templateProblems(
+  { entries, origins }: Sourced,
+  keys: KnownKeys,
+  filled: ReadonlySet<string> = new Set(),
+): PlacedProblem[] {
   return [...entries].flatMap(([key, value]) => {
     const placeholder = PLACEHOLDER.exec(value)?.[0]
-    if (placeholder === undefined) return []
+    if (placeholder === undefined || filled.has(key)) return []
     const isShown = isPublic(keys, key)
     return {
       code: 'CONFIG_UNFILLED_TEMPLATE',

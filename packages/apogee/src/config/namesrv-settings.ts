@@ -1,16 +1,19 @@
 import { resolve } from 'node:path'
+import { type AccessValues, accessKeys } from '@apogee/access'
 import { type NamesrvConfig, namesrvConfigTable } from '@apogee/namesrv'
 import type { ConfigValue } from '@apogee/remoting'
+import { withServerAccess } from './access-settings.ts'
 import { readConfFile } from './conf-file.ts'
 import { repeatedKeyProblems, templateProblems } from './editing-mistakes.ts'
 import type { Origin, PlacedProblem } from './placed-problem.ts'
+import { resolveSecrets, secretVariables } from './secrets.ts'
 import { type Flag, gather } from './sources.ts'
 import { commentProblems, ownHashIn } from './trailing-comments.ts'
 
 export { namesrvDump } from '@apogee/namesrv'
 
 export interface NamesrvSettings {
-  config: Partial<NamesrvConfig>
+  config: Partial<NamesrvConfig> & AccessValues
   problems: PlacedProblem[]
   entries: Map<string, string>
   origins: Map<string, Origin>
@@ -30,10 +33,14 @@ export interface NamesrvSources {
 export function namesrvSettings({ environment, flags, path }: NamesrvSources): NamesrvSettings {
   const file = path === undefined ? null : { path, entries: readConfFile(path) }
   const keys = namesrvConfigTable.keys.map((row) => row.key)
-  const { entries, origins } = gather(file, environment, keys, flags)
+  const sourced = gather(file, environment, keys, flags, { layer: secretVariables(environment) })
+  const { entries, origins } = sourced
+  const secrets = resolveSecrets(sourced, namesrvConfigTable, environment)
   // Settings that are changed at runtime are written to the file that the NameServer was started with, as Apache's
   // NameServer does.
-  const config: Record<string, ConfigValue> = {}
+  const config: Record<string, ConfigValue> = Object.fromEntries(
+    Object.entries(accessKeys).map(([key, row]) => [key, row.default]),
+  )
   if (path !== undefined) config['configStorePath'] = resolve(path)
   const problems: PlacedProblem[] = []
   for (const [key, text] of entries) {
@@ -46,7 +53,10 @@ export function namesrvSettings({ environment, flags, path }: NamesrvSources): N
     problems.push(...commentProblems(file.path, file.entries, ownHashIn(namesrvConfigTable)))
   problems.push(
     ...repeatedKeyProblems(file, namesrvConfigTable),
-    ...templateProblems({ entries, origins }, namesrvConfigTable),
+    ...templateProblems(sourced, namesrvConfigTable, secrets.referring),
+    ...secrets.problems,
   )
-  return { config: config as Partial<NamesrvConfig>, problems, entries, origins }
+  const typed = config as NamesrvSettings['config']
+  const how = { role: 'namesrv', isStrict: secrets.referring.size > 0 } as const
+  return { config: typed, problems: withServerAccess(problems, typed, sourced, how), ...sourced }
 }

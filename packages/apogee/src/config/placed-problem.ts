@@ -47,7 +47,14 @@ export function formatProblem(problem: PlacedProblem): string {
   return `${place}${severity}: ${key}=${value}: ${message}${hint} [${code}]`
 }
 
-/** Whether the program must not start: a bad value always stops it, a warning only with `--strict`. */
+/**
+ * Whether the program must not start: a bad value always stops it, a warning only with `--strict`. The mode of a file
+ * never does, because it is no part of the configuration.
+ */
 export function isFatal(problems: readonly PlacedProblem[], strict: boolean): boolean {
-  return problems.some((one) => one.severity === 'error' || (strict && one.severity === 'warning'))
+  return problems.some(
+    ({ code, severity }) =>
+      severity === 'error' ||
+      (strict && severity === 'warning' && code !== 'CONFIG_SECRET_EXPOSED'),
+  )
 }

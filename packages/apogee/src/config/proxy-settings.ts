@@ -3,10 +3,12 @@ import { ApogeeError, decodeText } from '@apogee/base'
 import { isFilterEntry } from '@apogee/ha/peer-filter'
 import { type ProxyConfig, proxyConfigTable } from '@apogee/proxy/config'
 import { lineAt, membersOf, parseJsonTree, writtenText } from '../cli/json-text.ts'
+import { withServerAccess } from './access-settings.ts'
 import { type ConfEntry, lastOfEachKey } from './conf-file.ts'
 import { repeatedKeyProblems, templateProblems } from './editing-mistakes.ts'
 import { badValue, type Origin, type PlacedProblem } from './placed-problem.ts'
-import { type Flag, gather } from './sources.ts'
+import { resolveSecrets, secretVariables } from './secrets.ts'
+import { type Flag, gather, type Sourced } from './sources.ts'
 
 const BALANCERS = 'proxyProtocolAllowedPeers'
 
@@ -29,7 +31,9 @@ export interface ProxySources {
 export function proxySettings({ environment, flags, path }: ProxySources): ProxySettings {
   const file = path === undefined ? null : { path, entries: readProxyFile(path) }
   const keys = proxyConfigTable.keys.map((row) => row.key)
-  const { entries, origins } = gather(file, environment, keys, flags)
+  const sourced = gather(file, environment, keys, flags, { layer: secretVariables(environment) })
+  const { entries, origins } = sourced
+  const secrets = resolveSecrets(sourced, proxyConfigTable, environment)
   const config = proxyConfigTable.defaults()
   const problems: PlacedProblem[] = []
   for (const [key, text] of entries) {
@@ -40,10 +44,28 @@ export function proxySettings({ environment, flags, path }: ProxySources): Proxy
   problems.push(
     ...balancerProblems(String(config[BALANCERS]), origins.get(BALANCERS) ?? null),
     ...repeatedKeyProblems(file, proxyConfigTable),
-    ...templateProblems({ entries, origins }, proxyConfigTable),
+    ...templateProblems(sourced, proxyConfigTable, secrets.referring),
+    ...secrets.problems,
   )
   // Every key of the table has its default, or a value of the row's own type.
-  return { config: config as unknown as ProxyConfig, problems, entries, origins }
+  const typed = config as unknown as ProxyConfig
+  // In local mode, the keys of the broker count.
+  const isLocal = typed.proxyMode.toUpperCase() === 'LOCAL'
+  const how = { role: 'proxy', isStrict: secrets.referring.size > 0 && !isLocal } as const
+  const all = withServerAccess(problems, typed, sourced, how)
+  return { config: typed, problems: isLocal ? inLocalMode(all, sourced) : all, ...sourced }
+}
+
+/** Says that the file of the proxy cannot turn access control on, since the port belongs to the broker. */
+function inLocalMode(problems: PlacedProblem[], { entries, origins }: Sourced): PlacedProblem[] {
+  const others = problems.filter(({ code }) => !code.startsWith('ACCESS_'))
+  const key = 'authenticationEnabled'
+  const origin = origins.get(key)
+  if (origin?.kind !== 'file' || entries.get(key)?.toLowerCase() !== 'true') return others
+  const message =
+    'has no effect with proxyMode=LOCAL: the keys of broker.conf protect both protocols'
+  const code = 'CONFIG_KEY_IGNORED'
+  return [...others, { code, severity: 'warning', key, value: 'true', message, origin }]
 }
 
 /** Finds entries that have the form of a network but are none, such as 10.0.0.0/99. */

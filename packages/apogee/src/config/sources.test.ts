@@ -15,7 +15,7 @@ test('flags win over the environment, that over the file, that over defaults of 
     { key: 'storePathRootDir', value: '/s', flag: 'start' },
   ]
   const keys = ['brokerName', 'listenPort', 'brokerId', 'storePathRootDir']
-  const { entries, origins } = gather(file, environment, keys, flags, defaults)
+  const { entries, origins } = gather(file, environment, keys, flags, { defaults })
   deepEqual(Object.fromEntries(entries), {
     brokerId: '5',
     storePathRootDir: '/s',

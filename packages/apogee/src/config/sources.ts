@@ -9,21 +9,24 @@ export interface Flag {
   flag: string
 }
 
+/** Values that win over the file, and lose against the environment. */
+export type Layer = readonly { key: string; value: string; origin: Origin }[]
+
 export interface Sourced {
   entries: Map<string, string>
   origins: Map<string, Origin>
 }
 
 /**
- * Merges the sources of a configuration. A later source wins: first the defaults of the command, then the file, the
- * environment (`ROCKETMQ_<UPPER_SNAKE>` for every key, and NAMESRV_ADDR) and the flags.
+ * Merges the sources of a configuration. A later source wins: first the defaults of the command, then the file, `layer`,
+ * the environment (`ROCKETMQ_<UPPER_SNAKE>` for every key, and NAMESRV_ADDR) and the flags.
  */
 export function gather(
   file: { path: string; entries: readonly ConfEntry[] } | null,
   environment: NodeJS.ProcessEnv,
   keys: readonly string[],
   flags: readonly Flag[],
-  defaults: readonly Flag[] = [],
+  { defaults = [], layer = [] }: { defaults?: readonly Flag[]; layer?: Layer } = {},
 ): Sourced {
   const sourced: Sourced = { entries: new Map(), origins: new Map() }
   const put = (key: string, value: string, kind: Origin['kind'], name: string): void => {
@@ -33,6 +36,7 @@ export function gather(
   for (const { flag, key, value } of defaults) put(key, value, 'flag', flag)
   for (const entry of file?.entries ?? [])
     put(entry.key, entry.value, 'file', `${file!.path}:${entry.line}`)
+  for (const { key, origin, value } of layer) put(key, value, origin.kind, origin.name)
   for (const [name, key] of environmentNames(environment, keys)) {
     const value = environment[name]
     if (value !== undefined) put(key, value, 'env', name)

@@ -1,4 +1,5 @@
 import { totalmem } from 'node:os'
+import type { AccessControl } from '@apogee/access'
 import { ApogeeError } from '@apogee/base'
 import {
   Broker,
@@ -8,6 +9,7 @@ import {
   configKey,
 } from '@apogee/broker'
 import type { Env } from '@apogee/env'
+import type { NameServer } from '@apogee/namesrv'
 import {
   type BrokerSettings,
   type BrokerSources,
@@ -20,6 +22,7 @@ import { programBuild } from '../own-package.ts'
 import { advertisedHost } from './advertised-host.ts'
 import { brokerNotReady } from './broker-readiness.ts'
 import { checkOpenFiles } from './open-files.ts'
+import { fillOwnCredentials, logOwnCredentials } from './own-credentials.ts'
 import { withReplicationAddress } from './replication-address.ts'
 import type { Part, PartDeps } from './server-process.ts'
 import type { Shutdown } from './shutdown.ts'
@@ -29,18 +32,22 @@ const REGISTERED_MS = 500
 const POLL_MS = 3
 const ALIVE_MS = 3_600_000
 const LARGE_LOG_BYTES = 32 * 1024 * 1024
+const DRY_RUN = 'accessControlDryRun'
 const ANYWHERE = '0.0.0.0'
 
 export interface BrokerPartDeps extends PartDeps {
   shutdown: Shutdown
   /** Called when the store has failed, after which the broker must end. */
   failed: () => void
+  /** The NameServer of the same process, whose access control follows that of the broker. */
+  nameServer?: NameServer
 }
 
 /** A broker of this process. */
 export interface BrokerPart extends Part {
   /** The configuration as it is now. */
   readonly values: BrokerConfigValues
+  readonly access: AccessControl | null
 }
 
 /**
@@ -62,6 +69,7 @@ export async function startBroker(
       'The broker listens on all addresses, because bindAddress is not set and it advertises an address other than loopback'
     deps.log.info(fields, text)
   }
+  if (fillOwnCredentials(values)) logOwnCredentials(deps.log, deps.nameServer !== undefined)
   checkOpenFiles(values.connectionsMax, deps.log)
   const hostAddress = await advertisedHost(values.brokerIP1, firstAddress(), deps.log)
   const net = await withReplicationAddress(values, deps.env.net, deps.log)
@@ -75,6 +83,9 @@ export async function startBroker(
   return {
     get values() {
       return running.broker.config.values
+    },
+    get access() {
+      return running.broker.access
     },
     name: `broker ${values.brokerName}`,
     addresses: [{ what: 'broker', address: `${values.brokerIP1}:${ports.port}` }],
@@ -171,6 +182,10 @@ class RunningBroker {
       ...(tls === undefined ? {} : { tls }),
       ...(clientTls === undefined ? {} : { clientTls }),
       ...(file === null ? {} : { keepConfig: (changes) => file.keep(changes) }),
+    })
+    config.onChange((keys) => {
+      if (!keys.includes(DRY_RUN)) return
+      this.deps.nameServer?.updateConfig(new Map([[DRY_RUN, String(config.values[DRY_RUN])]]))
     })
     broker.onFailure(failed)
     broker.onRestartNeeded(() => void this.restart())

@@ -8,6 +8,7 @@ import {
 } from '../config/namesrv-settings.ts'
 import { ConfigReload } from '../config/reload.ts'
 import { checkOpenFiles } from './open-files.ts'
+import { fillOwnCredentials, logOwnCredentials } from './own-credentials.ts'
 import type { Part, PartDeps } from './server-process.ts'
 import type { Shutdown } from './shutdown.ts'
 
@@ -27,10 +28,11 @@ export async function startNamesrv(
   settings: NamesrvSettings,
   sources: NamesrvSources,
   deps: PartDeps & { shutdown: Shutdown; hasOwnBroker?: boolean },
-): Promise<Part> {
+): Promise<Part & { server: NameServer }> {
   const { hasOwnBroker = false, log, shutdown, ...ports } = deps
   const path = settings.config.configStorePath ?? ''
   const file = path === '' ? null : new ConfFileWriter(path, deps.env)
+  if (fillOwnCredentials(settings.config) && !hasOwnBroker) logOwnCredentials(log, false)
   const server = new NameServer(settings.config, {
     log,
     ...ports,
@@ -58,6 +60,8 @@ export async function startNamesrv(
   const reload = new ConfigReload(target, settings.entries, log)
   shutdown.onReload(() => reload.reload())
   return {
+    server,
+    access: server.access,
     name: 'namesrv',
     addresses: [{ what: 'namesrv', address: `${server.config.bindAddress}:${port}` }],
     host: server.config.bindAddress,

@@ -1,6 +1,7 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { runInNewContext } from 'node:vm'
+import type { AccessControl } from '@apogee/access'
 import type { Logger, MetricSample } from '@apogee/base'
 import { ApogeeError } from '@apogee/base'
 import type { Env } from '@apogee/env'
@@ -36,6 +37,8 @@ export interface Part extends Stoppable {
   host: string
   ports: Ports
   store: string | null
+  /** The users and verdicts of the server; null while access control is off. A gRPC port beside a broker has none of its own. */
+  readonly access?: AccessControl | null
   /** Returns null when the part serves, else the reason why it does not. */
   notReady(): string | null
   /** Reads the metrics that need the disk. It is called before each `metrics`. */

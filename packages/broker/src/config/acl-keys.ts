@@ -3,13 +3,12 @@ export const aclKeys = {
   aclEnable: {
     type: 'bool',
     default: false,
+    protects: true,
     help: 'Turns on authenticationEnabled and authorizationEnabled, and reads users from the files of ACL 1.0.',
   },
-  startWithoutAccessControl: {
+  migrateAuthFromV1Enabled: {
     type: 'bool',
     default: false,
-    own: true,
-    why: 'Earlier versions had no access control, and needed this key in order to start with a configuration that asks for it.',
-    help: 'The broker checks nobody, although aclEnable, authenticationEnabled or authorizationEnabled is true: everybody who reaches it can read, write and administer it.',
+    help: 'At each start, the accounts in the files of ACL 1.0 are copied into the users of the cluster, unless the cluster has or has had a user of that name.',
   },
 } as const

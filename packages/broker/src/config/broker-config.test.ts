@@ -95,7 +95,7 @@ test('a bad value is an error and the default stays', () => {
 test('keys without effect are listed as such; a feature that is wanted but missing is a warning', () => {
   const { problems } = from({
     sendMessageThreadPoolNums: '16',
-    aclEnable: 'true',
+    enableSlaveActingMaster: 'true',
     enableControllerMode: 'false',
   })
   deepEqual(

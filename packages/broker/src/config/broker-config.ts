@@ -1,3 +1,4 @@
+import { accessProblems } from '@apogee/access'
 import { ApogeeError } from '@apogee/base'
 import {
   type ConfigKey,
@@ -66,7 +67,7 @@ export class BrokerConfig {
     const typed = values as unknown as BrokerConfigValues
     derive(typed, kept, facts)
     if (typed.enableDLegerCommitLog) joinRaftGroup(typed)
-    problems.push(...contradictions(typed))
+    problems.push(...contradictions(typed), ...accessProblems(typed, kept))
     return { config: new BrokerConfig(typed, kept, facts), problems }
   }
 

@@ -1,3 +1,4 @@
+import { providerKeys } from '@apogee/access'
 import { type ConfigKey, inertKeys } from '@apogee/remoting'
 
 /** Keys of NettyServerConfig, NettyClientConfig and AuthConfig that have no effect here, grouped by the reason. */
@@ -47,6 +48,7 @@ export const networkInertKeys: readonly ConfigKey[] = [
   ...inertKeys('later', 'Reaching NameServers through a SOCKS proxy is not there yet.', [
     ['socksProxyConfig', 'string', '{}', 'secret'],
   ]),
+  ...providerKeys,
   ...inertKeys(
     'ignored',
     'Access control has one implementation, which holds all users in memory and checks every request.',
@@ -54,13 +56,6 @@ export const networkInertKeys: readonly ConfigKey[] = [
       ['configName', 'string', ''],
       ['clusterName', 'string', ''],
       ['authConfigPath', 'string', ''],
-      ['authenticationProvider', 'string', ''],
-      ['authenticationMetadataProvider', 'string', ''],
-      ['authenticationStrategy', 'string', ''],
-      ['authorizationProvider', 'string', ''],
-      ['authorizationMetadataProvider', 'string', ''],
-      ['authorizationStrategy', 'string', ''],
-      ['migrateAuthFromV1Enabled', 'bool', false],
       ['userCacheMaxNum', 'int', 1000],
       ['userCacheExpiredSecond', 'int', 600],
       ['userCacheRefreshSecond', 'int', 60],

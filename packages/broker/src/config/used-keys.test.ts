@@ -2,6 +2,7 @@ import { deepEqual } from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { accessKeys } from '@apogee/access'
 import { serverLimitKeys } from '@apogee/remoting'
 import { brokerConfigTable } from './config-table.ts'
 
@@ -25,7 +26,8 @@ test('a key that is said to be used is used', () => {
   const { keys } = brokerConfigTable
   const named = new Set(keys.map(({ refusedUnless }) => refusedUnless))
   const used = keys.filter(
-    ({ effect, key }) => effect === 'used' && !named.has(key) && !(key in serverLimitKeys),
+    ({ effect, key }) =>
+      effect === 'used' && !named.has(key) && !(key in { ...serverLimitKeys, ...accessKeys }),
   )
   const idle = used.filter(({ key }) => !new RegExp(`\\b${key}\\b`).test(text))
   deepEqual(

@@ -77,23 +77,15 @@ test('a configuration that relies on a missing feature is refused, until a key s
       match(message, /startWithoutA\w+=true/)
       return key
     })
-  const access = {
-    aclEnable: 'true',
-    authenticationEnabled: 'TRUE',
-    authorizationEnabled: ' true ',
-  }
-  const all = { ...access, enableSlaveActingMaster: 'true' }
-  deepEqual(refused(all).sort(), Object.keys(all).sort())
-  deepEqual(refused({ ...all, startWithoutAccessControl: 'true' }), ['enableSlaveActingMaster'])
-  deepEqual(
-    refused({ ...all, startWithoutActingMaster: 'true' }).sort(),
-    Object.keys(access).sort(),
-  )
-  deepEqual(refused({ aclEnable: 'false', authenticationEnabled: 'false' }), [])
+  const acting = { enableSlaveActingMaster: ' TRUE ' }
+  deepEqual(refused(acting), ['enableSlaveActingMaster'])
+  deepEqual(refused({ ...acting, startWithoutAccessControl: 'true' }), ['enableSlaveActingMaster'])
+  deepEqual(refused({ ...acting, startWithoutActingMaster: 'true' }), [])
+  deepEqual(refused({ enableSlaveActingMaster: 'false' }), [])
   for (const wrong of [{ aclEnabled: 'true' }, { authenticationEnabled: '"true"' }]) {
     equal(from(wrong).problems[0]?.severity, 'error', JSON.stringify(wrong))
   }
-  throws(() => checkRole(from(access).config), { code: 'BROKER_FEATURE_UNSUPPORTED' })
+  throws(() => checkRole(from(acting).config), { code: 'BROKER_FEATURE_UNSUPPORTED' })
 })
 
 test('the shared secret is in use, and shown to nobody', () => {

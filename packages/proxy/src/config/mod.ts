@@ -1,18 +1,22 @@
+import { type AccessValues, accessKeys, providerKeys } from '@apogee/access'
 import { ConfigTable, type ConfigValuesOf, usedKeys } from '@apogee/remoting'
 import type { ProxyLimits } from '../options.ts'
 import { proxyInertKeys } from './proxy-inert-keys.ts'
-import { addressKeys, connectionKeys, limitKeys } from './proxy-keys.ts'
+import { addressKeys, atStart, connectionKeys, limitKeys } from './proxy-keys.ts'
 
 /** The values of all used keys, by name. */
 export type ProxyConfig = ConfigValuesOf<
   typeof addressKeys & typeof connectionKeys & typeof limitKeys
->
+> &
+  AccessValues
 
 /** Every key of Apache's rmq-proxy.json (ProxyConfig), and ours. */
 export const proxyConfigTable: ConfigTable = new ConfigTable([
   ...usedKeys('Addresses and files', addressKeys),
+  ...usedKeys('Access control', accessKeys).map(atStart),
   ...usedKeys('Limits for clients', limitKeys),
   ...usedKeys('Connections', connectionKeys),
+  ...providerKeys,
   ...proxyInertKeys,
 ])
 

@@ -77,11 +77,9 @@ export const proxyInertKeys: readonly ConfigKey[] = [
       ['aclCacheMaxNum', 'int', 20000],
     ],
   ),
-  ...inertKeys(
-    'later',
-    'Access control is not there yet: everybody who reaches the proxy can read and write everything.',
-    [['enableAclRpcHookForClusterMode', 'bool', false]],
-  ),
+  ...inertKeys('ignored', 'With access control on, the proxy always signs its requests.', [
+    ['enableAclRpcHookForClusterMode', 'bool', false],
+  ]),
   ...inertKeys('ignored', 'Clients of the remoting protocol connect to the brokers themselves.', [
     ['enableRemotingLocalProxyGrpc', 'bool', true],
     ['localProxyConnectTimeoutMs', 'int', 3000],

@@ -1,7 +1,7 @@
 import { serverLimitKeys } from '@apogee/remoting'
 
 /** A proxy reads its configuration only when it starts. */
-function atStart<T extends { reloadable?: true }>(row: T): Omit<T, 'reloadable'> {
+export function atStart<T extends { reloadable?: true }>(row: T): Omit<T, 'reloadable'> {
   const copy = { ...row }
   delete copy.reloadable
   return copy

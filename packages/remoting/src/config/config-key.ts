@@ -36,6 +36,8 @@ export interface ConfigRow {
   readonly reloadable?: true
   /** The value is shown to nobody: dumps, problems and logs contain SECRET_SHOWN instead. */
   readonly secret?: true
+  /** With `true` the key protects the server, so a misspelt name of it is an error. */
+  readonly protects?: true
   /** An empty text is a value with a meaning of its own. For other keys an empty text means the default. */
   readonly emptyIsValue?: true
   /** Apache's default, if it differs: a value, or a description of one that depends on the machine. */
@@ -71,7 +73,7 @@ export interface ConfigKey extends ConfigRow {
   /** The heading of this key in the reference. */
   readonly subject: string
   /**
-   * For keys that demand a feature which Apogee does not have, such as access control. When such a key is `true`, the
+   * For keys that demand a feature which Apogee does not have, such as acting masters. When such a key is `true`, the
    * server does not start, because it would run without something that the operator relies on. `refusedUnless` names the
    * key that lets the server start nevertheless; null: there is no such key.
    */

@@ -16,6 +16,13 @@ export interface ConfigProblem {
     | 'CONFIG_KEY_IGNORED'
     | 'CONFIG_KEY_LATER'
     | 'CONFIG_NOT_RELOADABLE'
+    | 'CONFIG_SECRET_UNREADABLE'
+    | 'CONFIG_SECRET_EXPOSED'
+    | 'ACCESS_AUTHENTICATION_OFF'
+    | 'ACCESS_CREDENTIALS_INVALID'
+    | 'ACCESS_NO_USERS'
+    | 'ACCESS_PROVIDER_UNSUPPORTED'
+    | 'ACCESS_WHITELIST_INVALID'
     | 'BROKER_ROLE_UNSUPPORTED'
     | 'BROKER_ROLE_INVALID'
     | 'BROKER_FEATURE_UNSUPPORTED'
@@ -76,7 +83,8 @@ export class ConfigTable {
     } as const
     if (meant === undefined) return problem
     // A misspelt key that should protect the server is an error, not a warning: the operator relies on its effect.
-    const isDemand = meant.refusedUnless !== undefined && value.trim().toLowerCase() === 'true'
+    const isReliedOn = meant.protects === true || meant.refusedUnless !== undefined
+    const isDemand = isReliedOn && value.trim().toLowerCase() === 'true'
     const severity = isDemand ? 'error' : 'warning'
     return { ...problem, severity, suggestion: meant.key }
   }

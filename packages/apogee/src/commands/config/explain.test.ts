@@ -18,10 +18,10 @@ test('people get meaning, default, values and when a change works, within the wi
   match(text, /^inSyncReplicas \(broker\.conf\)\n {2}This many brokers/)
   match(text, /Default: 2; Apache's: 1\n[\s\S]*Values: 1 to 64\n {2}A change needs a restart\.\n$/)
   for (const line of text.split('\n')) equal(line.length <= 60, true, line)
-  const refused = explainText(findKeys('aclEnable')[0]!, 200)
+  const refused = explainText(findKeys('enableSlaveActingMaster')[0]!, 200)
   match(
     refused,
-    /the broker does not start, unless startWithoutAccessControl=true says that it may\.\n$/,
+    /the broker does not start, unless startWithoutActingMaster=true says that it may\.\n$/,
   )
   match(explainText(findKeys('flushCommitLogLeastPages')[0]!, 80), /accepted and has no effect/)
 })

@@ -64,8 +64,12 @@ async function run(options: ProxyCommandOptions, output: ProcessLog): Promise<vo
   const format = printFormat(options)
   if (format !== null) {
     const { printConfig } = await import('../../config/print-config.ts')
+    const { proxyConfigTable } = await import('@apogee/proxy/config')
+    const { shownValue } = await import('@apogee/remoting')
     const dump = new Map(
-      Object.entries(settings.config).map(([key, value]) => [key, String(value)]),
+      Object.entries(settings.config).map(([key, value]) => {
+        return [key, shownValue(proxyConfigTable.get(key)!, String(value))]
+      }),
     )
     printConfig(dump, settings.origins, format)
     return

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { BrokerConfigValues } from '@apogee/broker'
+import type { NameServer } from '@apogee/namesrv'
 import type { Command } from 'commander'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import { examples, port } from '../../cli/options.ts'
@@ -60,13 +61,19 @@ async function run(options: StartOptions, output: ProcessLog): Promise<void> {
   const { values } = first.config
   output.node = labelOf(first)
   const server = new Server(options, output.of(), HTTP_PORT)
+  // The NameServer takes keys of the broker, so it must not start when they are wrong.
+  if (first.problems.some(({ key, severity }) => severity === 'error' && key !== 'namesrvAddr'))
+    server.report(first.problems)
   await server.run('broker and namesrv', async () => {
     const deps = await server.partDeps(false)
     const log = output.of('namesrv')
-    const port = await startNameServer(options.namesrvPort, values, server, { ...deps, log })
-    const address = `${loopback(values.bindAddress)}:${port}`
+    const nameServer = await startNameServer(options.namesrvPort, values, server, { ...deps, log })
+    const address = `${loopback(values.bindAddress)}:${nameServer.config.listenPort}`
     const flag = { key: 'namesrvAddr', value: address, flag: 'start' }
-    await startItsBroker({ ...sources, flags: [...sources.flags, flag] }, server, deps)
+    await startItsBroker({ ...sources, flags: [...sources.flags, flag] }, server, {
+      ...deps,
+      nameServer,
+    })
   })
 }
 
@@ -82,15 +89,17 @@ function brokerSources(options: StartOptions): BrokerSources {
 }
 
 /**
- * Starts the NameServer on the address of the broker. Its KV configuration, and the settings that are changed while it
- * runs, are kept in the broker's store.
+ * Starts the NameServer on the address of the broker, with its access control. Its KV configuration, and the settings
+ * that are changed while it runs, are kept in the broker's store.
  */
 async function startNameServer(
   port: number,
-  { bindAddress, storePathRootDir }: BrokerConfigValues,
+  values: BrokerConfigValues,
   server: ServerProcess,
   deps: PartDeps,
-): Promise<number> {
+): Promise<NameServer> {
+  const { bindAddress, storePathRootDir } = values
+  const { accessValuesOf } = await import('../../config/access-settings.ts')
   const { namesrvSettings } = await import('../../config/namesrv-settings.ts')
   const { startNamesrv } = await import('../../process/namesrv-part.ts')
   const folder = `${storePathRootDir}/namesrv`
@@ -113,19 +122,20 @@ async function startNameServer(
   }
   const settings = namesrvSettings(sources)
   server.report(settings.problems, deps.log)
+  Object.assign(settings.config, accessValuesOf(values))
   const part = await startNamesrv(settings, sources, {
     ...deps,
     shutdown: server.shutdown,
     hasOwnBroker: true,
   })
   server.add(part, deps.log)
-  return part.ports.namesrv!
+  return part.server
 }
 
 async function startItsBroker(
   sources: BrokerSources,
   server: ServerProcess,
-  deps: PartDeps,
+  deps: PartDeps & { nameServer: NameServer },
 ): Promise<void> {
   const { brokerSettings } = await import('../../config/broker-settings.ts')
   const { startBroker } = await import('../../process/broker-part.ts')
