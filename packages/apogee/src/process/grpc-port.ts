@@ -5,11 +5,10 @@ import {
   type ProxyHeaderOptions,
   type Socket,
   type SocketEvents,
-  type TlsIdentity,
 } from '@apogee/env'
 import { PeerFilter } from '@apogee/ha/peer-filter'
 import type { ServedGrpc } from '@apogee/proxy'
-import { selfSignedIdentity } from '../tls/self-signed.ts'
+import { defaultIdentity } from '../tls/self-signed.ts'
 import type { Part, PartDeps } from './server-process.ts'
 
 interface GrpcPortOptions {
@@ -89,7 +88,6 @@ class GrpcPort {
   private loading: Promise<void> | null = null
   private readonly early = new Map<Socket, EarlyEvents>()
   private listener: Listener | null = null
-  private identity: TlsIdentity | null = null
 
   constructor(deps: GrpcPortDeps, load: () => Promise<ServedGrpc>) {
     this.deps = deps
@@ -105,10 +103,11 @@ class GrpcPort {
   }
 
   listen(host: string, port: number, proxyHeader: ProxyHeaderOptions): Promise<void> {
-    const { env, tls } = this.deps
+    // Most gRPC clients use TLS unless they are told otherwise, so this port offers it in every mode.
+    const { env, tls = defaultIdentity } = this.deps
     return new Promise((resolve, reject) => {
       this.listener = env.net.listen(
-        { host, port, tls: tls ?? this.madeUp, tlsProtocols: ['h2'], proxyHeader },
+        { host, port, tls, tlsProtocols: ['h2'], proxyHeader },
         (socket) => this.accept(socket),
         (error) => (error === null ? resolve() : reject(error)),
       )
@@ -119,15 +118,6 @@ class GrpcPort {
     this.listener?.close()
     await this.loading
     await this.served?.stop(graceMs)
-  }
-
-  /**
-   * Most clients use TLS unless they are told otherwise, and accept any certificate. So there is one even when the
-   * configuration names none.
-   */
-  private readonly madeUp = (): TlsIdentity => {
-    this.identity ??= selfSignedIdentity()
-    return this.identity
   }
 
   private accept(socket: Socket): void {

@@ -2,7 +2,7 @@ import { LimitedLog, type Logger } from '@apogee/base'
 import type { Env, TlsIdentity } from '@apogee/env'
 import { type ReloadableTlsIdentity, tlsIdentityFromFiles } from '@apogee/remoting'
 import { ClientTls, type ConnectTls } from './client-tls.ts'
-import { selfSignedIdentity } from './self-signed.ts'
+import { defaultIdentity } from './self-signed.ts'
 import { tlsOnlyNet } from './tls-only-net.ts'
 import type { TlsSettings } from './tls-settings.ts'
 
@@ -48,12 +48,13 @@ export class ProcessTls {
     }
     if (this.identity !== null) this.ports.tls = this.identity.current
     else if (selfSigned) {
-      log.warn(
-        { event: 'tls_self_signed' },
-        'The TLS certificate is self-signed and new at each start (tls.test.mode.enable), so clients cannot verify it',
-      )
-      const made = selfSignedIdentity()
-      this.ports.tls = () => made
+      if (mode === 'enforcing') {
+        log.warn(
+          { event: 'tls_self_signed' },
+          'The TLS certificate is self-signed and new at each start (tls.test.mode.enable), so clients cannot verify it',
+        )
+      }
+      this.ports.tls = defaultIdentity
     }
     if (this.client !== null) this.ports.clientTls = this.client.options
     this.checkSoon(env)

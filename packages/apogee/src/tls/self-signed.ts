@@ -25,6 +25,17 @@ const COMMON_NAME = Buffer.from([0x55, 0x04, 0x03])
 const SUBJECT_ALT_NAME = Buffer.from([0x55, 0x1d, 0x11])
 const ECDSA_SHA256 = Buffer.from([0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x03, 0x02])
 
+let made: TlsIdentity | null = null
+
+/**
+ * Returns the certificate of a process that was given none. It is made for the first TLS handshake, so that a process
+ * without such clients spends neither time nor memory on it.
+ */
+export function defaultIdentity(): TlsIdentity {
+  made ??= selfSignedIdentity()
+  return made
+}
+
 /**
  * Makes a key and a certificate that is signed with this key, for clients that encrypt but do not verify. Apache's
  * servers do the same by default (SelfSignedCertificate of Netty). The certificate is X.509 v3:

@@ -71,16 +71,18 @@ test('flags win over the file; paths are relative to the working folder', (t) =>
   })
 })
 
-test('without a certificate TLS is off, unless a mode is asked for: then one is made up', (t) => {
+test('without a certificate one is made up, unless TLS or the test mode is turned off', (t) => {
   deepEqual(settings(t, '').tls, {
-    mode: 'disabled',
+    mode: 'permissive',
     server: null,
-    selfSigned: false,
+    selfSigned: true,
     clientEnabled: false,
     client: NO_CLIENT,
   })
-  const asked = settings(t, '', { tlsMode: 'permissive' })
-  deepEqual([asked.tls.selfSigned, asked.problems], [true, []])
+  for (const text of ['tls.server.mode=disabled', 'tls.test.mode.enable=false']) {
+    const { problems, tls } = settings(t, text)
+    deepEqual([tls.mode, tls.selfSigned, problems], ['disabled', false, []])
+  }
   const forbidden = settings(t, 'tls.test.mode.enable=false', { tlsMode: 'enforcing' })
   deepEqual(codes(forbidden.problems), ['CONFIG_BAD_VALUE tls.server.mode'])
 })

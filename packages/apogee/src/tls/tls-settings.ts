@@ -33,7 +33,7 @@ export interface TlsSettings {
   /** Files of the server's certificate. Null when the mode is `disabled` or the certificate is self-signed. */
   server: TlsFiles | null
   /**
-   * Whether to make a certificate at the start, because the mode needs one and there are no files. It is an error when
+   * Whether to make a certificate at the first handshake, because the mode needs one and there are no files. It is an error when
    * `tls.test.mode.enable` is false.
    */
   selfSigned: boolean
@@ -134,7 +134,7 @@ class TlsReader {
     const said = this.text('tls.server.mode').toLowerCase()
     const mode = tlsModes.find((one) => one === said)
     if (mode !== undefined) return mode
-    return hasCertificate || this.flag('tls.test.mode.enable') === true ? 'permissive' : 'disabled'
+    return hasCertificate || this.flag('tls.test.mode.enable') !== false ? 'permissive' : 'disabled'
   }
 
   private pair(side: 'server' | 'client'): { key: string; cert: string } | null {

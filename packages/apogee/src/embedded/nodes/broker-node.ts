@@ -6,6 +6,7 @@ import { PermName, validateTopic } from '@apogee/protocol'
 import { hostAndPort } from '@apogee/remoting'
 import { nodeNameOf } from '../../node-names.ts'
 import { programBuild } from '../../own-package.ts'
+import { defaultIdentity } from '../../tls/self-signed.ts'
 import type { BrokerPlace, ClusterTopicOptions } from '../options/cluster-options.ts'
 import { type ClusterNode, EmbeddedNode, type NodeDeps, type Server } from './node.ts'
 
@@ -113,6 +114,7 @@ export class BrokerNode extends EmbeddedNode<BrokerServer> implements ClusterBro
     const broker = new Broker(config, {
       env,
       log,
+      tls: defaultIdentity,
       machine: {
         processId: process.pid,
         zoneOffsetMs,

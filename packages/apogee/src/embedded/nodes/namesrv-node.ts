@@ -1,5 +1,6 @@
 import type { Env } from '@apogee/env'
 import { NameServer } from '@apogee/namesrv'
+import { defaultIdentity } from '../../tls/self-signed.ts'
 import { EmbeddedNode, type NodeDeps, type Server } from './node.ts'
 
 /**
@@ -29,7 +30,7 @@ export class NamesrvNode extends EmbeddedNode<Server> {
       configStorePath: `${this.folder}/namesrv.conf`,
       ...(this.isVirtual ? { serverChannelMaxIdleTimeSeconds: PATIENT_IDLE_S } : {}),
     }
-    const server = new NameServer(values, { env, log })
+    const server = new NameServer(values, { env, log, tls: defaultIdentity })
     const { port } = await server.start()
     return { address: `127.0.0.1:${port}`, stop: (graceMs) => server.stop(graceMs) }
   }
