@@ -1,5 +1,6 @@
 export { discardSocket, NO_EVENTS } from './discard-socket.ts'
 export { DiskFailure, diskFailure } from './failures.ts'
+export { ForwardingSocket } from './forwarding-socket.ts'
 export type {
   Clock,
   ConnectOptions,

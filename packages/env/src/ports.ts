@@ -160,6 +160,8 @@ export interface ListenOptions {
   host: string
   port: number
   backlog?: number
+  /** Marks a replication or Raft port, for a Net that applies TLS settings. */
+  purpose?: 'replication'
   /**
    * Accepts TLS beside plain text on the same port: a connection whose first byte is 0x16 starts a TLS handshake. The
    * function is called for each handshake, so renewed certificates take effect without a restart. When it returns null, TLS
@@ -198,6 +200,8 @@ export interface ConnectOptions {
   /** An address, or a name. A name is resolved for each connection, as by `lookup`, and all its addresses are tried. */
   host: string
   port: number
+  /** Marks a connection to a replication or Raft port, for a Net that applies TLS settings. Apache's protocol has no TLS. */
+  purpose?: 'replication' | 'apache-replication'
   /** Time to connect, from the end of the lookup on. Default 3,000. */
   timeoutMs?: number
   /**

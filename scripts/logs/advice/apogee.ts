@@ -47,6 +47,9 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Remove the cause that `err` names, usually a full or failing disk. The next start recovers the store.',
   tls_client_reload_failed:
     'Correct the file that `err` names before the old certificate expires. The files are read again every 30 s and on SIGHUP.',
+  tls_peer_plain:
+    'Nothing while the servers are upgraded or get their certificates. Otherwise correct what `reason` names, before `--tls-mode enforcing` ends such connections.',
+  tls_plain_allowed: 'Remove `--tls-mode permissive` when all clients have certificates.',
   tls_self_signed:
     'Nothing in a test. Otherwise give the server a certificate with `--tls-cert` and `--tls-key`.',
 }

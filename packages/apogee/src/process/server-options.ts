@@ -29,10 +29,19 @@ export function addServerOptions(command: Command): Command {
     .option('--tls-cert <file>', 'certificate of this server as PEM (tls.server.certPath)')
     .option('--tls-key <file>', 'private key of the certificate as PEM (tls.server.keyPath)')
     .option('--tls-ca <file>', 'accept only clients whose certificate this authority has signed')
+    .option(
+      '--tls-peer-ca <file>',
+      'connect to other servers with TLS, and verify them against this authority',
+    )
+    .option(
+      '--tls-client-cert <file>',
+      'certificate to show to other servers (tls.client.certPath; default: --tls-cert)',
+    )
+    .option('--tls-client-key <file>', 'private key of that certificate (tls.client.keyPath)')
     .addOption(
       new Option(
         '--tls-mode <mode>',
-        'disabled: no TLS; permissive: clients choose (default with a certificate); enforcing: TLS only',
+        'disabled: no TLS; permissive: clients choose (default); enforcing: TLS only',
       ).choices(['disabled', 'permissive', 'enforcing']),
     )
     .option(

@@ -12,7 +12,7 @@ import { ExitCode } from '../cli/exit-codes.ts'
 import { formatProblem, isFatal, type PlacedProblem } from '../config/placed-problem.ts'
 import type { AdminHttp } from '../http/admin-http.ts'
 import { programBuild } from '../own-package.ts'
-import type { TlsPorts } from '../tls/process-tls.ts'
+import { defaultTls, type TlsPorts } from '../tls/default-tls.ts'
 import { announce } from './banner.ts'
 import { lookupLog } from './lookup-log.ts'
 import type { ServerOptions } from './server-options.ts'
@@ -75,7 +75,6 @@ export class ServerProcess {
   readonly log: Logger
   readonly env: Env
   readonly shutdown: Shutdown
-  private readonly localNet: LocalNet
   private readonly options: ServerOptions
   private readonly defaultHttpPort: number | null
   private readonly parts: Part[] = []
@@ -90,9 +89,7 @@ export class ServerProcess {
     this.options = options
     this.defaultHttpPort = defaultHttpPort
     this.log = log
-    const env = nodeEnv({ net: { log, onLookupProblem: lookupLog(log) } })
-    this.localNet = new LocalNet(env)
-    this.env = { ...env, net: this.localNet.listening }
+    this.env = nodeEnv({ net: { log, onLookupProblem: lookupLog(log) } })
     this.shutdown = new Shutdown(options.shutdownTimeout * 1000, {
       log,
       // Stop the part that was started last first: a broker must leave before the NameServer that its clients ask.
@@ -124,14 +121,24 @@ export class ServerProcess {
     process.exit(ExitCode.CONFIG)
   }
 
-  /** Makes what every part needs. With `encrypt`, connections to NameServers use TLS even when no TLS option was given. */
+  /** Makes what every part needs. With `encrypt`, connections to other servers use TLS even when no TLS option was given. */
   async partDeps(encrypt: boolean): Promise<PartDeps> {
-    const { env, localNet, log, options } = this
-    const { hasTlsFlags, tlsSettings } = await import('../tls/tls-settings.ts')
+    const { log } = this
+    const configured = await this.configuredTls(encrypt)
+    const ports = configured ?? defaultTls(this.env, log)
+    const localNet = new LocalNet(ports.env)
+    // Servers of one process reach each other without a socket, so that they need no certificates for each other.
+    const env = { ...ports.env, net: configured === null ? localNet.listening : localNet }
     const whileBlocked: PartDeps['whileBlocked'] = (reason, task) =>
       this.http?.whileBlocked(reason, task) ?? task()
-    const common = { localNet, log, whileBlocked, isReady: () => this.notReady() === null }
-    if (!encrypt && !hasTlsFlags(options)) return { env, ...common }
+    return { ...ports, env, localNet, log, whileBlocked, isReady: () => this.notReady() === null }
+  }
+
+  /** Resolves to null when the process has no TLS option. */
+  private async configuredTls(encrypt: boolean): Promise<TlsPorts | null> {
+    const { env, log, options } = this
+    const { hasTlsFlags, tlsSettings } = await import('../tls/tls-settings.ts')
+    if (!encrypt && !hasTlsFlags(options)) return null
     const { tls, problems } = tlsSettings(options)
     this.report(problems)
     const { ProcessTls } = await import('../tls/process-tls.ts')
@@ -141,7 +148,7 @@ export class ServerProcess {
       log,
     )
     this.shutdown.onReload(() => processTls.reload())
-    return { ...processTls.ports, ...common }
+    return processTls.ports
   }
 
   /** Adds a part. Parts stop in reverse order, so that the HTTP port answers probes to the end. */

@@ -38,9 +38,13 @@ export class ClientTls {
 function readOptions({ authServer, ca, cert, key }: TlsClientFiles): ConnectTls {
   const options: ConnectTls = { rejectUnauthorized: authServer }
   if (ca !== undefined) options.ca = read(ca, (text) => new X509Certificate(text))
-  if (cert !== undefined) options.cert = read(cert, (text) => new X509Certificate(text))
-  if (key !== undefined) options.key = read(key, (text) => createPrivateKey(text))
-  return options
+  if (cert === undefined || key === undefined) return options
+  options.cert = read(cert, (text) => new X509Certificate(text))
+  options.key = read(key, (text) => createPrivateKey(text))
+  // A renewal replaces the two files one after the other.
+  if (new X509Certificate(options.cert).checkPrivateKey(createPrivateKey(options.key)))
+    return options
+  throw new ApogeeError('TLS_IDENTITY_INVALID', `${key} is not the key of ${cert}`)
 }
 
 function read(path: string, parse: (text: string) => unknown): string {

@@ -29,6 +29,7 @@ test('files are looked at every 30 s: what was renewed is used, for servers and 
   const first = renew()
   const settings = {
     mode: 'permissive',
+    refusesPlainClients: false,
     server: files,
     selfSigned: false,
     clientEnabled: true,

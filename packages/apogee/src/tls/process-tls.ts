@@ -1,23 +1,16 @@
-import { LimitedLog, type Logger } from '@apogee/base'
-import type { Env, TlsIdentity } from '@apogee/env'
+import { X509Certificate } from 'node:crypto'
+import type { Logger } from '@apogee/base'
+import type { Env } from '@apogee/env'
+import type { TlsStatus } from '@apogee/protocol'
 import { type ReloadableTlsIdentity, tlsIdentityFromFiles } from '@apogee/remoting'
-import { ClientTls, type ConnectTls } from './client-tls.ts'
+import { ClientTls } from './client-tls.ts'
+import type { TlsPorts } from './default-tls.ts'
 import { defaultIdentity } from './self-signed.ts'
-import { tlsOnlyNet } from './tls-only-net.ts'
+import { TlsNet } from './tls-net.ts'
 import type { TlsSettings } from './tls-settings.ts'
 
 /** How often the files are read again, so that a renewed certificate is used without a signal. */
 const CHECK_MS = 30_000
-/** At most one refused connection is logged in this time, because clients without TLS try again and again. */
-const REFUSED_LOG_MS = 10_000
-
-/** Dependencies of the servers and clients in this process, with TLS as it is configured. */
-export interface TlsPorts {
-  /** The environment. Its Net refuses plain connections when the TLS mode is `enforcing`. */
-  env: Env
-  tls?: () => TlsIdentity | null
-  clientTls?: ConnectTls
-}
 
 /**
  * The certificates of this process. They are read again when `reload` is called, and at the latest 30 s after a change.
@@ -29,34 +22,23 @@ export class ProcessTls {
 
   /** Reads the certificates. Throws TLS_FILE_UNREADABLE, TLS_IDENTITY_INVALID. */
   constructor(settings: TlsSettings, env: Env, log: Logger) {
-    const { client, clientEnabled, mode, selfSigned, server } = settings
+    const { client, clientEnabled, mode, refusesPlainClients, selfSigned, server } = settings
     const { disk } = env
     this.identity = server === null ? null : tlsIdentityFromFiles(server, { disk, log })
     this.client = clientEnabled ? new ClientTls(client, log) : null
-    this.ports = { env }
-    if (mode === 'enforcing') {
-      const limited = new LimitedLog(log, () => env.clock.monotonicMs(), REFUSED_LOG_MS)
-      const refused = (remoteAddress: string): void => {
-        const reason = 'tls.server.mode is enforcing'
-        limited.warn(
-          'plain_connection_refused',
-          { remoteAddress, reason },
-          'A connection without TLS is refused',
-        )
-      }
-      this.ports.env = { ...env, net: tlsOnlyNet(env.net, refused) }
+    const identity = this.identity?.current ?? (selfSigned ? defaultIdentity : null)
+    const clientTls = this.client?.options ?? null
+    const isEnforcing = mode === 'enforcing'
+    const policy = { identity, client: clientTls, isEnforcing, refusesPlainClients }
+    const net = new TlsNet(policy, env, log)
+    this.ports = {
+      env: { ...env, net },
+      ...(identity === null ? {} : { tls: identity }),
+      ...(clientTls === null ? {} : { clientTls }),
+      hasCertificate: server !== null,
+      tlsStatus: () => this.status(settings, net),
     }
-    if (this.identity !== null) this.ports.tls = this.identity.current
-    else if (selfSigned) {
-      if (mode === 'enforcing') {
-        log.warn(
-          { event: 'tls_self_signed' },
-          'The TLS certificate is self-signed and new at each start (tls.test.mode.enable), so clients cannot verify it',
-        )
-      }
-      this.ports.tls = defaultIdentity
-    }
-    if (this.client !== null) this.ports.clientTls = this.client.options
+    warnOfGaps(settings, log)
     this.checkSoon(env)
   }
 
@@ -65,10 +47,42 @@ export class ProcessTls {
     this.client?.reload()
   }
 
+  private status(settings: TlsSettings, net: TlsNet): TlsStatus {
+    const { client, clientEnabled, mode, refusesPlainClients, selfSigned, server } = settings
+    const required = refusesPlainClients ? 'require' : 'optional'
+    const expiries = [this.identity?.current().cert, this.client?.options.cert]
+      .filter((cert) => cert !== undefined)
+      .map((cert) => Date.parse(new X509Certificate(cert).validTo))
+    return {
+      mode,
+      selfSigned,
+      clientCertificates: server?.requireClientCert === true ? required : 'none',
+      betweenServers: clientEnabled,
+      verifiesServers: clientEnabled && client.authServer,
+      expiresMs: expiries.length === 0 ? 0 : Math.min(...expiries),
+      plainPeers: [...new Set(net.plainPeers)],
+    }
+  }
+
   private checkSoon(env: Env): void {
     env.clock.after(CHECK_MS, () => {
       this.reload()
       this.checkSoon(env)
     })
+  }
+}
+
+function warnOfGaps({ refusesPlainClients, selfSigned, server }: TlsSettings, log: Logger): void {
+  if (selfSigned && refusesPlainClients) {
+    log.warn(
+      { event: 'tls_self_signed' },
+      'The TLS certificate is self-signed and new at each start (tls.test.mode.enable), so clients cannot verify it',
+    )
+  }
+  if (server?.requireClientCert === true && !refusesPlainClients) {
+    log.warn(
+      { event: 'tls_plain_allowed' },
+      'Clients without a certificate can still connect in plain text, because tls.server.mode is permissive',
+    )
   }
 }

@@ -41,6 +41,7 @@ test("RocketMQ's file says where the certificates are, and whose clients may com
   deepEqual(problems, [])
   deepEqual(tls, {
     mode: 'permissive',
+    refusesPlainClients: true,
     server: {
       key: '/tls/server.key',
       cert: '/tls/server.pem',
@@ -74,6 +75,7 @@ test('flags win over the file; paths are relative to the working folder', (t) =>
 test('without a certificate one is made up, unless TLS or the test mode is turned off', (t) => {
   deepEqual(settings(t, '').tls, {
     mode: 'permissive',
+    refusesPlainClients: false,
     server: null,
     selfSigned: true,
     clientEnabled: false,

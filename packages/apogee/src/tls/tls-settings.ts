@@ -14,6 +14,9 @@ export interface TlsFlags {
   tlsKey?: string
   tlsCa?: string
   tlsMode?: string
+  tlsPeerCa?: string
+  tlsClientCert?: string
+  tlsClientKey?: string
 }
 
 /** TLS files for connections that this process makes: absolute paths of PEM files. */
@@ -30,6 +33,11 @@ export interface TlsClientFiles {
 
 export interface TlsSettings {
   mode: TlsMode
+  /**
+   * Whether the ports for clients take only TLS: when the mode is `enforcing`, and when client certificates are required
+   * and no mode is named.
+   */
+  refusesPlainClients: boolean
   /** Files of the server's certificate. Null when the mode is `disabled` or the certificate is self-signed. */
   server: TlsFiles | null
   /**
@@ -37,14 +45,15 @@ export interface TlsSettings {
    * `tls.test.mode.enable` is false.
    */
   selfSigned: boolean
-  /** Whether connections to NameServers and brokers are encrypted (`tls.enable`). */
+  /** Whether connections to other servers are encrypted (`tls.enable`). */
   clientEnabled: boolean
   client: TlsClientFiles
 }
 
 export function hasTlsFlags(flags: TlsFlags): boolean {
-  const { tlsCa, tlsCert, tlsConfig, tlsKey, tlsMode } = flags
-  return [tlsCa, tlsCert, tlsConfig, tlsKey, tlsMode].some((flag) => flag !== undefined)
+  return Object.entries(flags).some(
+    ([name, value]) => name.startsWith('tls') && value !== undefined,
+  )
 }
 
 /**
@@ -59,7 +68,15 @@ export function tlsSettings(flags: TlsFlags): { tls: TlsSettings; problems: Plac
   reader.put('tls.server.trustCertPath', flags.tlsCa, '--tls-ca')
   if (flags.tlsCa !== undefined) reader.put('tls.server.need.client.auth', 'require', '--tls-ca')
   reader.put('tls.server.mode', flags.tlsMode, '--tls-mode')
-  return { tls: reader.settings(), problems: reader.problems }
+  reader.put('tls.client.certPath', flags.tlsClientCert, '--tls-client-cert')
+  reader.put('tls.client.keyPath', flags.tlsClientKey, '--tls-client-key')
+  if (flags.tlsClientCert !== undefined) reader.put('tls.enable', 'true', '--tls-client-cert')
+  if (flags.tlsPeerCa !== undefined) {
+    reader.put('tls.client.trustCertPath', flags.tlsPeerCa, '--tls-peer-ca')
+    reader.put('tls.client.authServer', 'true', '--tls-peer-ca')
+    reader.put('tls.enable', 'true', '--tls-peer-ca')
+  }
+  return { tls: reader.settings(flags.tlsPeerCa !== undefined), problems: reader.problems }
 }
 
 function ownHashOf(key: string): OwnHash {
@@ -88,19 +105,28 @@ class TlsReader {
     if (value !== undefined) this.set(key, value, { kind: 'flag', name: flag })
   }
 
-  settings(): TlsSettings {
+  /**
+   * A server without a client certificate shows its server certificate to other servers when it requires certificates itself,
+   * and with `showsOwn`.
+   */
+  settings(showsOwn: boolean): TlsSettings {
     const server = this.pair('server')
     const mode = this.mode(server !== null)
     const selfSigned = server === null && mode !== 'disabled'
     if (selfSigned && this.flag('tls.test.mode.enable') === false) {
       this.bad('tls.server.mode', `${mode} needs a certificate: --tls-cert and --tls-key`)
     }
-    const client = this.pair('client')
+    const ownPair = this.pair('client')
+    const clientAuth = mode === 'disabled' ? {} : this.clientAuth(server !== null)
+    const isMutual = clientAuth.requireClientCert === true
+    const client = ownPair ?? (isMutual || showsOwn ? server : null)
     const ca = this.text('tls.client.trustCertPath')
     const authServer = this.flag('tls.client.authServer') === true
     return {
       mode,
-      server: mode === 'disabled' || server === null ? null : { ...server, ...this.clientAuth() },
+      refusesPlainClients:
+        mode === 'enforcing' || (isMutual && this.text('tls.server.mode') === ''),
+      server: mode === 'disabled' || server === null ? null : { ...server, ...clientAuth },
       selfSigned,
       clientEnabled: this.flag('tls.enable') === true,
       client: { ...client, ...(ca === '' ? {} : { ca }), authServer },
@@ -147,13 +173,19 @@ class TlsReader {
   }
 
   /** Clients are asked for a certificate only when it is required. It is then verified, and not used for anything else. */
-  private clientAuth(): Partial<TlsFiles> {
+  private clientAuth(hasCertificate: boolean): Partial<TlsFiles> {
     const wanted = this.text('tls.server.need.client.auth').toLowerCase()
     const ca = this.text('tls.server.trustCertPath')
     if (wanted === 'optional') {
       this.note('tls.server.need.client.auth', 'certificates are asked for only where required')
     }
     if (wanted !== 'require') return {}
+    if (!hasCertificate) {
+      const text =
+        'no client is asked for a certificate, because this server has none: add --tls-cert and --tls-key'
+      this.note('tls.server.need.client.auth', text, 'warning')
+      return {}
+    }
     if (ca !== '') return { ca, requireClientCert: true }
     this.bad('tls.server.need.client.auth', 'require needs tls.server.trustCertPath')
     return {}
@@ -168,11 +200,11 @@ class TlsReader {
     return text === '' ? null : text === 'true'
   }
 
-  private note(key: string, message: string): void {
+  private note(key: string, message: string, severity: 'info' | 'warning' = 'info'): void {
     const said = this.values.get(key)
     const code = 'CONFIG_KEY_IGNORED'
     const place = { value: said?.value ?? '', origin: said?.origin ?? null }
-    this.problems.push({ code, severity: 'info', key, message, ...place })
+    this.problems.push({ code, severity, key, message, ...place })
   }
 
   private bad(key: string, message: string): void {

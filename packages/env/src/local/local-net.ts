@@ -106,15 +106,12 @@ export class LocalNet implements Net {
     return client
   }
 
-  /** Whether this listener takes a connection that is made with `to`. */
+  /** Whether `to` names this listener. The connection needs no TLS handshake, because it does not leave the process. */
   private serves(listener: ListenOptions, to: ConnectOptions): boolean {
-    const isHere =
+    return (
       listener.host === to.host ||
       (LOOPBACK.has(to.host) && (LOOPBACK.has(listener.host) || ANYWHERE.has(listener.host))) ||
       this.aliases.has(`${to.host}:${to.port}`)
-    if (!isHere || to.tls === undefined) return isHere
-    // Without a certificate on the server, or with one that the client must show, a real handshake decides.
-    const identity = listener.tls?.() ?? null
-    return identity !== null && identity.requireClientCert !== true
+    )
   }
 }

@@ -141,9 +141,20 @@ export class TlsUpgrade {
 
   private refused(error: Error, stream: TLSSocket): void {
     const socket = this.pending.get(addressOf(stream))
-    if (socket === undefined) return
-    if (errorField(error, 'code') === TIMED_OUT) this.warnTimedOut(socket)
-    socket.destroy(error)
+    const code = errorField(error, 'code')
+    // Node closes the connection of a client whose certificate it does not trust, and reports that as a reset.
+    const reason = stream.authorizationError ?? (code === 'ECONNRESET' ? null : code)
+    if (code === TIMED_OUT && socket !== undefined) this.warnTimedOut(socket)
+    else if (reason !== null) this.warnFailed(socket?.remoteAddress ?? '', String(reason))
+    socket?.destroy(error)
+  }
+
+  private warnFailed(address: string, reason: string): void {
+    this.deps.log.warn(
+      'tls_handshake_failed',
+      { address, reason },
+      'A TLS handshake has failed; the connection is closed',
+    )
   }
 
   private warnTimedOut({ remoteAddress: address }: NodeSocket): void {

@@ -82,7 +82,7 @@ export class HaMaster {
     this.publish()
     return new Promise((resolve, reject) => {
       this.listener = env.net.listen(
-        { host, port },
+        { host, port, purpose: 'replication' },
         (socket) => this.accept(socket),
         (error, realPort) => {
           if (error === null) resolve(realPort)

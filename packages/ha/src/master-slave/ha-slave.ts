@@ -222,7 +222,8 @@ export class HaSlave {
       this.core.fail({ code: 'HA_ADDRESS_INVALID', message }, this.nowMs)
       return
     }
-    const socket = env.net.connect({ ...endpoint, timeoutMs: connectTimeoutMs })
+    const purpose = protocol === 'apache' ? 'apache-replication' : 'replication'
+    const socket = env.net.connect({ ...endpoint, purpose, timeoutMs: connectTimeoutMs })
     const session =
       protocol === 'apache'
         ? new ApacheSession(socket, this.host)

@@ -125,7 +125,8 @@ export class TailFetcher {
       this.done = resolve
       this.wait()
       const accept = (socket: Socket): void => this.accept(socket)
-      this.listener = env.net.listen({ host, port }, accept, (error, realPort) => {
+      const options = { host, port, purpose: 'replication' } as const
+      this.listener = env.net.listen(options, accept, (error, realPort) => {
         if (error === null) return this.deps.onListening?.(realPort)
         this.stop()
         reject(error)

@@ -119,6 +119,7 @@ export class PeerLink {
     const endpoint = endpoints[this.failures % endpoints.length]!
     const socket = env.net.connect({
       ...endpoint,
+      purpose: 'replication',
       timeoutMs: CONNECT_TIMEOUT_MS,
       keepAliveMs: KEEP_ALIVE_MS,
     })

@@ -57,7 +57,7 @@ export class PeerPort {
         if (error === null) resolve(realPort)
         else reject(error)
       }
-      const options = { host, port, keepAliveMs: KEEP_ALIVE_MS }
+      const options = { host, port, keepAliveMs: KEEP_ALIVE_MS, purpose: 'replication' } as const
       this.listener = this.host.env.net.listen(options, (one) => this.accept(one), ready)
     })
   }

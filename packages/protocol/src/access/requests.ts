@@ -88,6 +88,12 @@ export interface TlsStatus {
   clientCertificates: string
   /** Whether this server uses TLS when it connects to other servers. */
   betweenServers: boolean
+  /** Whether it verifies their certificates. */
+  verifiesServers: boolean
+  /** When the first of its certificates expires; 0 when it has none but a self-signed one. */
+  expiresMs: number
+  /** host:port of the servers to which it is connected in plain text, because the TLS handshake has failed. */
+  plainPeers: string[]
 }
 
 /** The facts of an AccessStatus that the process around a server knows. */
@@ -191,6 +197,9 @@ export const AccessStatus: BodyCodec<AccessStatus> = record<AccessStatus>({
       selfSigned: bool(),
       clientCertificates: text(),
       betweenServers: bool(),
+      verifiesServers: bool(),
+      expiresMs: long(),
+      plainPeers: list(text()),
     }),
   ),
   replicationProof: nullable(text()),

@@ -65,7 +65,7 @@ async function run(options: StartOptions, output: ProcessLog): Promise<void> {
   if (first.problems.some(({ key, severity }) => severity === 'error' && key !== 'namesrvAddr'))
     server.report(first.problems)
   await server.run('broker and namesrv', async () => {
-    const deps = await server.partDeps(false)
+    const deps = await server.partDeps(values.useTLS)
     const log = output.of('namesrv')
     const nameServer = await startNameServer(options.namesrvPort, values, server, { ...deps, log })
     const address = `${loopback(values.bindAddress)}:${nameServer.config.listenPort}`
@@ -144,17 +144,11 @@ async function startItsBroker(
   server.report(settings.problems)
   const { shutdown } = server
   const failed = (): void => shutdown.begin('store failed', ExitCode.FAILURE)
-  // With `--tls-mode enforcing`, the NameServer accepts only TLS. Its certificate need not be verified, because it runs
-  // in this process.
-  const clientTls = deps.clientTls ?? (deps.tls === undefined ? undefined : WITHIN_PROCESS)
-  const brokerDeps = { ...deps, ...(clientTls === undefined ? {} : { clientTls }) }
-  const part = await startBroker(settings, sources, { ...brokerDeps, shutdown, failed })
+  const part = await startBroker(settings, sources, { ...deps, shutdown, failed })
   server.add(part)
-  const grpc = await startBrokerGrpc(settings, part, brokerDeps)
+  const grpc = await startBrokerGrpc(settings, part, deps)
   if (grpc !== null) server.add(grpc)
 }
-
-const WITHIN_PROCESS = { rejectUnauthorized: false }
 
 /** Returns an address at which this process reaches its own servers. */
 function loopback(host: string): string {

@@ -1,5 +1,4 @@
-import type { Clock, Socket, Timer } from '@apogee/env'
-import { ForwardingSocket } from '../machine/forwarding-socket.ts'
+import { type Clock, ForwardingSocket, type Socket, type Timer } from '@apogee/env'
 
 /** The state of a connection's network link. */
 export interface Cable {

@@ -1,6 +1,5 @@
-import type { Clock, Socket } from '@apogee/env'
+import { type Clock, ForwardingSocket, type Socket } from '@apogee/env'
 import { CURRENT_VERSION, encodeFrame, FrameFlag, LanguageCode } from '@apogee/protocol'
-import { ForwardingSocket } from '../machine/forwarding-socket.ts'
 import type { FaultAction, FaultRules } from './fault-rules.ts'
 import { FrameCutter } from './frame-cutter.ts'
 import { type FrameFacts, frameFacts } from './request-facts.ts'

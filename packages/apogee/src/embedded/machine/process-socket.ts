@@ -1,6 +1,5 @@
-import type { Socket } from '@apogee/env'
+import { ForwardingSocket, type Socket } from '@apogee/env'
 import type { Activity } from './activity.ts'
-import { ForwardingSocket } from './forwarding-socket.ts'
 import type { ProcessGate } from './process-gate.ts'
 
 /**

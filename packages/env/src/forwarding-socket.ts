@@ -1,19 +1,14 @@
-import { NO_EVENTS, type Socket, type SocketEvents } from '@apogee/env'
+import { NO_EVENTS } from './discard-socket.ts'
+import type { Socket, SocketEvents } from './ports.ts'
 
 /** A socket that wraps another one and forwards all calls and events. Subclasses override what they want to change. */
 export class ForwardingSocket implements Socket {
   events: SocketEvents = NO_EVENTS
-  protected readonly inner: Socket
+  protected inner: Socket
 
   constructor(inner: Socket) {
     this.inner = inner
-    inner.events = {
-      connected: () => this.connected(),
-      data: (bytes) => this.came(bytes, false),
-      lent: (bytes) => this.came(bytes, true),
-      drained: () => this.drained(),
-      closed: (error) => this.closed(error),
-    }
+    this.wrap(inner)
   }
 
   get remoteAddress(): string {
@@ -58,6 +53,18 @@ export class ForwardingSocket implements Socket {
 
   destroy(error?: Error): void {
     this.inner.destroy(error)
+  }
+
+  /** Forwards to and from this socket from now on. */
+  protected wrap(inner: Socket): void {
+    this.inner = inner
+    inner.events = {
+      connected: () => this.connected(),
+      data: (bytes) => this.came(bytes, false),
+      lent: (bytes) => this.came(bytes, true),
+      drained: () => this.drained(),
+      closed: (error) => this.closed(error),
+    }
   }
 
   protected connected(): void {
