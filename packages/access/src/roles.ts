@@ -1,7 +1,7 @@
 // Roles say what an application does. They are turned into rules at once, and only the rules are stored.
 
 import { type Decoded, isMalformed, Malformed } from '@apogee/base'
-import { dlqTopicOf, replyTopicOf, SystemTopic } from '@apogee/protocol'
+import { dlqTopicOf, replyTopicOf, SystemTopic, TOOLS_GROUP } from '@apogee/protocol'
 import { Action } from '@apogee/remoting'
 import { ALL_ACTIONS, parseResource, parseSourceIps, type Rule } from './model.ts'
 
@@ -19,7 +19,7 @@ export interface Reading {
 export interface Roles {
   /** Topics to which the user sends, with transactions and delays too. */
   readonly sendsTo?: readonly string[] | undefined
-  /** Topics that the user consumes. The right to a group includes its retries. */
+  /** Topics that the user consumes. The right to a group includes its retries, and that to a topic `apogee tail`. */
   readonly reads?: readonly Reading[] | undefined
   /** Whether the clients of the user write message traces. */
   readonly traces?: boolean | undefined
@@ -43,6 +43,8 @@ export interface RuleChange {
 
 /** Get shows a consumer its own offsets and lag, and no message that Sub would not. */
 const READ = Action.Sub | Action.Get
+/** `apogee tail` and mqadmin read as this group. They get only the messages of topics that the user may read. */
+const TOOLS = `Group:${TOOLS_GROUP}`
 
 /** Returns the rules of roles. Malformed: ACL_RESOURCE_INVALID, ACL_SOURCE_INVALID, ACL_ROLE_INVALID. */
 export function rulesOfRoles(roles: Roles): Decoded<Rule[]> {
@@ -64,6 +66,7 @@ function* rightsOf(roles: Roles): Generator<[resource: string, actions: number]>
   for (const topic of roles.sendsTo ?? []) yield [`Topic:${topic}`, Action.Pub]
   for (const { deadLetters, group, topic } of roles.reads ?? []) {
     if (topic !== undefined) yield [`Topic:${topic}`, READ]
+    if (topic !== undefined || deadLetters === true) yield [TOOLS, Action.Sub]
     if (group === undefined) continue
     yield [`Group:${group}`, READ]
     if (deadLetters === true) yield [`Topic:${dlqTopicOf(group)}`, READ]
@@ -93,10 +96,13 @@ export function withGranted(existing: readonly Rule[], granted: readonly Rule[])
 /**
  * Returns the rules of a user after Allow rules were revoked. The user gains no right. A revoked rule without addresses
  * takes its actions away for all addresses. A rule for another resource, such as a prefix, stays and may still allow them.
+ * The right to the group of the tools stays while the user reads any topic.
  */
 export function withRevoked(existing: readonly Rule[], revoked: readonly Rule[]): Rule[] {
   let rules = [...existing]
-  for (const gone of revoked) {
+  const isTools = ({ resource }: Rule): boolean => resource === TOOLS
+  for (const gone of revoked.toSorted((a, b) => Number(isTools(a)) - Number(isTools(b)))) {
+    if (isTools(gone) && rules.some(readsTopic)) continue
     const isMeant = (rule: Rule): boolean =>
       rule.decision === 'Allow' &&
       isSameResource(rule, gone) &&
@@ -113,6 +119,10 @@ export function ruleChange(before: readonly Rule[], after: readonly Rule[]): Rul
     put: [...next].flatMap(([key, rules]) => (textOf(rules) === textOf(old.get(key)) ? [] : rules)),
     removed: [...old].flatMap(([key, rules]) => (next.has(key) ? [] : [rules[0]!])),
   }
+}
+
+function readsTopic({ actions, decision, resource }: Rule): boolean {
+  return decision === 'Allow' && resource.startsWith('Topic:') && (actions & Action.Sub) !== 0
 }
 
 function without(rules: Rule[], actions: number, isMeant: (rule: Rule) => boolean): Rule[] {

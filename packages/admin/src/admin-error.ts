@@ -9,6 +9,7 @@ export const AdminErrorCode = {
   CLUSTER_NOT_FOUND: 'ADMIN_CLUSTER_NOT_FOUND',
   BROKER_NOT_FOUND: 'ADMIN_BROKER_NOT_FOUND',
   QUEUE_NOT_FOUND: 'ADMIN_QUEUE_NOT_FOUND',
+  USER_NOT_FOUND: 'ADMIN_USER_NOT_FOUND',
   /** No such key, or nothing in the namespace. */
   KEY_NOT_FOUND: 'ADMIN_KEY_NOT_FOUND',
   /** No consumer of the group is connected. */

@@ -1,5 +1,7 @@
 import type { Env } from '@apogee/env'
 import { GroupAdmin } from './group-admin.ts'
+import { AccessOperations } from './operations/access/access-operations.ts'
+import { UserOperations } from './operations/access/user-operations.ts'
 import { BrokerOperations } from './operations/broker-operations.ts'
 import { ClientOperations } from './operations/client-operations.ts'
 import { ClusterOperations } from './operations/cluster-operations.ts'
@@ -35,6 +37,8 @@ export class Admin {
   readonly deadLetters: DeadLetterOperations
   readonly clients: ClientOperations
   readonly namesrv: NamesrvOperations
+  readonly users: UserOperations
+  readonly access: AccessOperations
   readonly transport: AdminTransport
 
   constructor(transport: AdminTransport) {
@@ -51,6 +55,8 @@ export class Admin {
     this.messages = new MessageOperations(transport, this.cluster, this.topics, this.offsets)
     this.groups = new GroupAdmin(transport, this)
     this.deadLetters = new DeadLetterOperations(this)
+    this.users = new UserOperations(transport, this.cluster)
+    this.access = new AccessOperations(transport, this)
   }
 
   /** Creates an Admin with its own connections, which `close` ends. */

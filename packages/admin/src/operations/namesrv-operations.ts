@@ -97,14 +97,17 @@ export class NamesrvOperations {
     })
   }
 
-  /** UPDATE_NAMESRV_CONFIG (318) at every NameServer. Rejects with ADMIN_NO_PERMISSION, ADMIN_REFUSED. */
-  setConfig(entries: ReadonlyMap<string, string>): Promise<Answers<OfNamesrv<null>>> {
+  /** UPDATE_NAMESRV_CONFIG (318) at every NameServer, or at those in `only`. Rejects with ADMIN_NO_PERMISSION, ADMIN_REFUSED. */
+  setConfig(
+    entries: ReadonlyMap<string, string>,
+    only?: readonly string[],
+  ): Promise<Answers<OfNamesrv<null>>> {
     const body = Buffer.from(formatPropertiesText(entries))
     return this.each(async (address) => {
       const code = RequestCode.UPDATE_NAMESRV_CONFIG
       await this.transport.call(address, { code, header: {}, values: {}, body })
       return null
-    })
+    }, only)
   }
 
   /** WIPE_WRITE_PERM_OF_BROKER (205): producers stop using this broker. The value is the number of topics that changed. */
@@ -131,7 +134,10 @@ export class NamesrvOperations {
     })
   }
 
-  private async each<T>(ask: (address: string) => Promise<T>): Promise<Answers<OfNamesrv<T>>> {
+  private async each<T>(
+    ask: (address: string) => Promise<T>,
+    only?: readonly string[],
+  ): Promise<Answers<OfNamesrv<T>>> {
     if (this.transport.namesrvAddrs.length === 0) {
       const hint = 'name one with -n host:port'
       const error = new AdminError(AdminErrorCode.NAMESRV_UNREACHABLE, 'no NameServer is named', {
@@ -140,7 +146,7 @@ export class NamesrvOperations {
       return Promise.reject(error)
     }
     return askEach(
-      await this.transport.allNamesrvs(),
+      only ?? (await this.transport.allNamesrvs()),
       (address) => address,
       async (namesrvAddr) => ({ namesrvAddr, value: await ask(namesrvAddr) }),
     )

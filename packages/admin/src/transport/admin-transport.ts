@@ -165,6 +165,12 @@ export class AdminTransport {
     return new AdminTransport(options, this.env, new SparingConnections(this.connections))
   }
 
+  /** Returns a transport with the same connections that signs as another user. Closing either closes both. */
+  signingWith(sign: NonNullable<AdminTransportOptions['sign']>): AdminTransport {
+    const { namesrvAddrs, timeoutMs } = this
+    return new AdminTransport({ namesrvAddrs, timeoutMs, sign }, this.env, this.connections)
+  }
+
   close(): Promise<void> {
     return this.connections.close()
   }

@@ -1,0 +1,267 @@
+import {
+  type Roles,
+  type Rule,
+  ruleChange,
+  rulesOfRoles,
+  withGranted,
+  withRevoked,
+} from '@apogee/access'
+import {
+  AccessExplanation,
+  type AccessStatus,
+  type AuditEntry,
+  AuditLogEntries,
+  AuditLogHeader,
+  EXPLAIN_ACCESS,
+  ExplainAccessHeader,
+  GET_AUDIT_LOG,
+} from '@apogee/protocol'
+import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
+import type { AdminTransport } from '../../transport/admin-transport.ts'
+import { type Answers, askEach, type Problem } from '../answers.ts'
+import type { BrokerOperations, OfBroker } from '../broker-operations.ts'
+import type { ClusterOperations } from '../cluster-operations.ts'
+import type { NamesrvOperations } from '../namesrv-operations.ts'
+import type { BrokerTarget, Where } from '../where.ts'
+import { UserBrokers } from './user-brokers.ts'
+import { type UserRequests, userNotFound } from './user-requests.ts'
+import {
+  type AccessRule,
+  type AccessUser,
+  checkedRule,
+  namedRule,
+  orUsageError,
+  type UserRule,
+  userInfoOf,
+} from './wire-forms.ts'
+
+/** Roles, and single rights that no role has. */
+export interface Rights extends Roles {
+  readonly rules?: readonly Pick<AccessRule, 'resource' | 'actions'>[] | undefined
+}
+
+/** The state of a user after a grant or a revocation. */
+export interface RightsChange {
+  readonly user: AccessUser
+  readonly isCreated: boolean
+  /** False when the user had all the granted rights, or none of the revoked ones. */
+  readonly isChanged: boolean
+  /** All rules of the user. */
+  readonly rules: readonly UserRule[]
+  readonly problems: readonly Problem[]
+}
+
+/** A question to `check`. Any one of the actions is enough. */
+export interface AccessQuestion extends Pick<AccessRule, 'resource' | 'actions'> {
+  /** The address of the client; by default that of the caller. */
+  readonly sourceIp?: string | undefined
+}
+
+/** A broker or a NameServer. */
+export interface AccessServer {
+  /** "host:port". */
+  readonly address: string
+  /** Null for a NameServer. */
+  readonly broker: BrokerTarget | null
+}
+
+/** The state of access control at one server. */
+export interface ServerAccess extends AccessServer {
+  readonly status: AccessStatus
+}
+
+const DRY_RUN_KEY = 'accessControlDryRun'
+
+/**
+ * Grants rights by role, explains verdicts, rotates passwords, and reads the state of access control. `grant` and `revoke`
+ * work on Apache's brokers too; the others reject there with ADMIN_NOT_SUPPORTED.
+ *
+ *     await admin.access.grant('shop', { sendsTo: ['orders'] }, { password })
+ *     const { allowed, rule } = await admin.access.check('shop', { resource: 'Topic:orders', actions: ['Pub'] })
+ */
+export class AccessOperations {
+  private readonly transport: AdminTransport
+  private readonly cluster: ClusterOperations
+  private readonly configs: { brokers: BrokerOperations; namesrv: NamesrvOperations }
+  private readonly brokers: UserBrokers
+
+  constructor(
+    transport: AdminTransport,
+    parts: { cluster: ClusterOperations; brokers: BrokerOperations; namesrv: NamesrvOperations },
+  ) {
+    this.transport = transport
+    this.cluster = parts.cluster
+    this.configs = parts
+    this.brokers = new UserBrokers(transport, parts.cluster)
+  }
+
+  /**
+   * Adds rights to those that a user has. A user that does not exist is created with `password`; one that exists keeps
+   * its own. Rejects with ADMIN_USAGE for a malformed name, and with ADMIN_USER_NOT_FOUND when there is neither user nor
+   * password.
+   */
+  async grant(
+    name: string,
+    rights: Rights,
+    options: Where & { readonly password?: string | undefined } = {},
+  ): Promise<RightsChange> {
+    const granted = rulesOfRights(rights)
+    const found = await this.brokers.each(options, (broker) => broker.user(name))
+    const known = found.results.find(({ value }) => value !== null)?.value ?? null
+    const password = known === null ? (options.password ?? null) : known.password
+    const user = known ?? { ...NEW_USER, name, password }
+    const present = await this.brokers.again(found, async (broker, own) => {
+      if (own !== null) return
+      if (password === null) throw userNotFound(name)
+      await broker.create(userInfoOf(name, { ...user, password }))
+    })
+    const change = await this.changeRules(name, present, (rules) => withGranted(rules, granted))
+    return { ...change, user, isCreated: known === null }
+  }
+
+  /** Takes rights away. A rule for a prefix stays unless it is named itself. Rejects with ADMIN_USER_NOT_FOUND. */
+  async revoke(name: string, rights: Rights, where: Where = {}): Promise<RightsChange> {
+    const revoked = rulesOfRights(rights)
+    const found = await this.brokers.existing(where, name)
+    const having = found.results.filter(({ value }) => value !== null)
+    const present = { ...found, results: having }
+    const change = await this.changeRules(name, present, (rules) => withRevoked(rules, revoked))
+    return { ...change, user: having[0]!.value!, isCreated: false }
+  }
+
+  /** EXPLAIN_ACCESS: whether a user has a right, and by which rule. Users may ask about themselves without any right. */
+  check(user: string, question: AccessQuestion, where: Where = {}): Promise<AccessExplanation> {
+    const { actions, resource, sourceIp = null } = question
+    const request = {
+      code: EXPLAIN_ACCESS,
+      header: ExplainAccessHeader,
+      values: { user, resource, actions: actions.join(','), sourceIp },
+    }
+    return this.brokers.first(where, (broker) =>
+      broker.onlyApogee('questions about rights', () =>
+        this.transport.callBody(broker.address, request, AccessExplanation),
+      ),
+    )
+  }
+
+  /** GET_ACCESS_STATUS of every broker and NameServer: mode, users, rotations, refusals, TLS. */
+  status(): Promise<Answers<ServerAccess>> {
+    return this.eachServer(async (requests, server) => ({
+      ...server,
+      status: await requests.status(),
+    }))
+  }
+
+  /** GET_AUDIT_LOG of every broker and NameServer: the latest `limit` changes (100), the oldest first. */
+  async audit(
+    options: { readonly limit?: number | undefined; readonly user?: string | undefined } = {},
+  ): Promise<Answers<AuditEntry & { readonly server: string }>> {
+    const { limit = 100, user = null } = options
+    const request = { code: GET_AUDIT_LOG, header: AuditLogHeader, values: { limit, user } }
+    const { problems, results } = await this.eachServer(async (requests, { address }) => {
+      const { entries } = await requests.onlyApogee('an audit log', () =>
+        this.transport.callBody(address, request, AuditLogEntries),
+      )
+      return entries.map((entry) => ({ ...entry, server: address }))
+    })
+    const entries = results.flat().sort((a, b) => a.timeMs - b.timeMs)
+    return { results: entries.slice(-limit), problems }
+  }
+
+  /**
+   * Gives a user a new password, and keeps the old one valid until `finishRotation`. Rejects with ADMIN_USER_NOT_FOUND,
+   * and with ADMIN_REFUSED while an earlier rotation is not finished.
+   */
+  async rotate(name: string, password: string): Promise<Answers<OfBroker<void>>> {
+    const found = await this.rotatable(name)
+    if (found.results.some(({ value }) => value?.isRotating && value.password !== password)) {
+      const hint = `\`apogee access rotate ${name} --finish\` ends that rotation`
+      throw new AdminError(AdminErrorCode.REFUSED, `${name} has two passwords already`, { hint })
+    }
+    const info = { ...userInfoOf(name, { password }), rotation: 'begin' } as const
+    return await this.brokers.again(found, (broker) => broker.update(info))
+  }
+
+  /** Drops the previous password of a user, if it has one. Rejects with ADMIN_USER_NOT_FOUND. */
+  async finishRotation(name: string): Promise<Answers<OfBroker<null>>> {
+    const info = { ...userInfoOf(name, {}), rotation: 'finish' } as const
+    return await this.brokers.changeKeys(await this.rotatable(name), (one) => one.update(info))
+  }
+
+  /**
+   * Makes every broker and NameServer refuse the requests that lack a right, or with `false` only count them. The servers
+   * write the change to their configuration. A server without access control becomes a problem: it needs a restart.
+   */
+  async enforce(isEnforced = true): Promise<Answers<AccessServer & { isChanged: boolean }>> {
+    const wanted = isEnforced ? 'enforcing' : 'dry-run'
+    const entries = new Map([[DRY_RUN_KEY, String(!isEnforced)]])
+    const before = await this.status()
+    const { problems, results } = await askEach(
+      before.results,
+      ({ address }) => address,
+      async ({ address, broker, status }) => {
+        if (status.mode === 'off') throw accessOff(address)
+        const isChanged = status.mode !== wanted
+        if (isChanged && broker === null) await this.configs.namesrv.setConfig(entries, [address])
+        else if (isChanged) await this.configs.brokers.setConfig({ brokerAddr: address }, entries)
+        return { address, broker, isChanged }
+      },
+    )
+    return { results, problems: [...before.problems, ...problems] }
+  }
+
+  /** A server that does not know rotations would replace the password, so none may get the request. */
+  private async rotatable(name: string): Promise<Answers<OfBroker<AccessUser | null>>> {
+    return await this.brokers.again(await this.brokers.existing({}, name), async (broker, user) => {
+      await broker.needApogee('two passwords for one user')
+      return user
+    })
+  }
+
+  private async changeRules(
+    name: string,
+    brokers: Answers<OfBroker<unknown>>,
+    change: (rules: readonly Rule[]) => Rule[],
+  ): Promise<Pick<RightsChange, 'isChanged' | 'rules' | 'problems'>> {
+    const { problems, results } = await this.brokers.again(brokers, async (broker) => {
+      const before = (await broker.rulesOf(name)).map(checkedRule)
+      const after = change(before)
+      const { put, removed } = ruleChange(before, after)
+      await broker.putRules(name, put)
+      for (const rule of removed) await broker.deleteRules(name, rule)
+      return { after, isChanged: put.length + removed.length > 0 }
+    })
+    const rules = results[0]!.value.after.map((rule) => namedRule(name, rule))
+    return { isChanged: results.some(({ value }) => value.isChanged), rules, problems }
+  }
+
+  private async eachServer<T>(
+    ask: (requests: UserRequests, server: AccessServer) => Promise<T>,
+  ): Promise<Answers<T>> {
+    const brokers = await this.cluster.brokers()
+    const servers: AccessServer[] = [
+      ...(await this.transport.allNamesrvs()).map((address) => ({ address, broker: null })),
+      ...brokers.map((broker) => ({ address: broker.address, broker })),
+    ]
+    return await askEach(
+      servers,
+      ({ address }) => address,
+      (server) => ask(this.brokers.at(server.address), server),
+    )
+  }
+}
+
+const NEW_USER = { isSuper: false, isEnabled: true, isRotating: false, isReadOnly: false }
+
+function rulesOfRights(rights: Rights): Rule[] {
+  const { rules = [], sourceIps } = rights
+  const single = rules.map(({ actions, resource }) => checkedRule({ actions, resource, sourceIps }))
+  const all = withGranted(orUsageError(rulesOfRoles(rights)), single)
+  if (all.length === 0) throw usageError('no right is named')
+  return all
+}
+
+function accessOff(address: string): AdminError {
+  const hint = '`apogee access enable` switches it on, and the server then needs a restart'
+  return new AdminError(AdminErrorCode.REFUSED, `${address} runs without access control`, { hint })
+}

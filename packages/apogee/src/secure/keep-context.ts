@@ -1,0 +1,60 @@
+import type { SigningCredentials } from '@apogee/remoting'
+import {
+  type Context,
+  contextFilePath,
+  loadContexts,
+  saveContexts,
+} from '../cli/context/context-file.ts'
+import type { CliIo } from '../cli/io.ts'
+import type { Secured } from './secure-files.ts'
+
+const LOOPBACK = /^(?:127\.|localhost:|\[::1\]:)/
+
+/**
+ * Makes the command line use the administrator of a store or cluster, and returns the name of the context. Each place has
+ * a context of its own, and no other is overwritten. The context keeps its keys unless the secrets are new, because the
+ * password may have been changed since. Throws CONTEXT_FILE.
+ */
+export function keepContext(
+  environment: CliIo['environment'],
+  { admin, isNew, place }: Pick<Secured, 'admin' | 'isNew' | 'place'>,
+  nameservers: readonly string[],
+): string {
+  const path = contextFilePath(environment)
+  const before = loadContexts(path)
+  const description = `administrator of ${place}`
+  const own = Object.entries(before.contexts).find(([, one]) => one.description === description)
+  const stem = nameservers.every((address) => LOOPBACK.test(address)) ? 'local' : 'cluster'
+  const name = own?.[0] ?? freeName(stem, before.contexts)
+  const keys = isNew || own?.[1].secretKey === undefined ? keysOf(admin) : {}
+  const context = { ...own?.[1], nameservers, description, ...keys }
+  const after = { current: name, contexts: { ...before.contexts, [name]: context } }
+  if (JSON.stringify(after) !== JSON.stringify(before)) saveContexts(path, after)
+  return name
+}
+
+/** Writes a new password into the contexts that sign as this user and that `isMeant` selects. Returns their names. */
+export function changeContextPassword(
+  environment: CliIo['environment'],
+  { accessKey, secretKey }: SigningCredentials,
+  isMeant: (name: string, context: Context) => boolean,
+): string[] {
+  const path = contextFilePath(environment)
+  const { contexts, current } = loadContexts(path)
+  const changed = Object.entries(contexts)
+    .filter(([name, context]) => context.accessKey === accessKey && isMeant(name, context))
+    .map(([name, context]) => [name, { ...context, secretKey }] as const)
+  if (changed.length === 0) return []
+  saveContexts(path, { current, contexts: { ...contexts, ...Object.fromEntries(changed) } })
+  return changed.map(([name]) => name)
+}
+
+function keysOf({ accessKey, secretKey }: SigningCredentials): Partial<Context> {
+  return { accessKey, secretKey }
+}
+
+function freeName(stem: string, contexts: object): string {
+  let name = stem
+  for (let i = 2; Object.hasOwn(contexts, name); i++) name = `${stem}-${i}`
+  return name
+}
