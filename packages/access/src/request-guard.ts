@@ -110,11 +110,16 @@ export class RequestGuard implements Guard {
     if (!this.isSignedBy(this.account, frame)) return BAD_SIGNATURE
     if (!this.account!.user.isEnabled) return DISABLED
     // A Super user can read every password, so it gains nothing by naming another user.
-    if (this.account!.user.isSuper && signed.indexOf(Field.USER) >= 0) {
-      this.account = control.account(signed.text(Field.USER)!)
+    if (
+      this.account!.user.isSuper &&
+      (signed.indexOf(Field.USER) >= 0 || signed.indexOf(Field.HOST) >= 0)
+    ) {
+      const named = signed.text(Field.USER) ?? ''
+      this.account = control.account(named)
       this.namedHost = signed.text(Field.HOST) ?? ''
       this.host = parseIpAddress(this.namedHost) ?? NO_HOST
-      if (this.account === undefined) return BAD_SIGNATURE
+      // A proxy in a dry run names only the address of a client without a valid signature.
+      if (this.account === undefined) return named === '' ? UNSIGNED : BAD_SIGNATURE
       if (!this.account.user.isEnabled) return DISABLED
     }
     this.isVerified = true

@@ -1,4 +1,5 @@
 // The border between the HTTP/2 server, which knows no RocketMQ, and the methods of the proxy, which know no HTTP/2.
+import type { Right } from '@apogee/remoting'
 
 /** The status codes of gRPC that the methods and the server use. */
 export const GrpcStatus = {
@@ -13,6 +14,14 @@ export const GrpcStatus = {
   UNAVAILABLE: 14,
 } as const
 
+/** The client for which the proxy sends a request to a broker. */
+export interface Sender {
+  /** The user whose signature was verified; empty for a client that only a dry run lets in. */
+  readonly user: string
+  /** Its IP address. */
+  readonly host: string
+}
+
 /** One call of a gRPC method by a client. */
 export interface GrpcCall {
   /** Address and port of the client, as in `127.0.0.1:50123`. */
@@ -25,6 +34,10 @@ export interface GrpcCall {
   readonly open: boolean
   /** The client has left so many answers on its connection unread that no further large one should be fetched. */
   readonly isBacklogged?: boolean
+  /** Absent while access control is off, and when brokers have to serve the call as a request of the proxy itself. */
+  readonly sender?: Sender | undefined
+  /** Whether the user of the call has these rights now, however long ago it has signed. Absent while access control is off. */
+  may?(rights: readonly Right[]): boolean
   /** Returns a header of the request; `name` is in lower case. */
   header(name: string): string | undefined
   /**

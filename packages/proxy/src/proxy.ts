@@ -1,6 +1,8 @@
 import type { Logger } from '@apogee/base'
 import type { ConnectOptions, Env } from '@apogee/env'
-import { HandlerRegistry } from '@apogee/remoting'
+import { HandlerRegistry, Signer } from '@apogee/remoting'
+import type { ProxyAccess } from './access/guarded-call.ts'
+import { guardedService } from './access/guarded-service.ts'
 import { CallGate } from './calls/call-gate.ts'
 import { Names } from './calls/names.ts'
 import { BrokerHeartbeats } from './clients/broker-heartbeats.ts'
@@ -26,6 +28,8 @@ export interface ProxyDeps {
   log: Logger
   /** TLS of the connections to brokers and NameServers; without it they are plain. */
   clientTls?: NonNullable<ConnectOptions['tls']>
+  /** Without it, everybody may do everything, and requests to brokers are not signed. */
+  access?: ProxyAccess | undefined
 }
 
 /** The service for the gRPC clients of RocketMQ 5. */
@@ -40,7 +44,7 @@ export interface GrpcProxy {
 
 /** Makes the service. It connects to NameServers and brokers when the first client needs them. */
 export function createProxy(options: ProxyOptions, proxyDeps: ProxyDeps): GrpcProxy {
-  const { env, log } = proxyDeps
+  const { access, env, log } = proxyDeps
   const { clock, random } = env
   const limits: ProxyLimits = withDefaults(proxyLimitDefaults, options)
   const gate = new CallGate(limits.callsMax)
@@ -56,6 +60,7 @@ export function createProxy(options: ProxyOptions, proxyDeps: ProxyDeps): GrpcPr
   clients.onGone = (client) => brokers.gone(client)
   const remote = new Remote(options.nameServers, limits.timeoutMs, {
     ...proxyDeps,
+    signer: access?.inner ? new Signer(access.inner) : null,
     registry: new HandlerRegistry().add(
       orphanHandler({ log, clients, topics: () => topics }),
       unsubscribeHandler(clients),
@@ -74,7 +79,7 @@ export function createProxy(options: ProxyOptions, proxyDeps: ProxyDeps): GrpcPr
   const renewals = new Renewals(limits, { ...deps, leases, receipts, groupConfig })
   const service = messagingService({ ...deps, questions, leases, receipts, renewals })
   return {
-    service,
+    service: access === undefined ? service : guardedService(service, access, names),
     async close(graceMs) {
       brokers.close()
       const reported = leases.close()

@@ -18,6 +18,8 @@ export const PROXY_ADVICE: Readonly<Record<string, string>> = {
     'Correct the producer according to `reason`. `apogee dlq list` shows the message.',
   proxy_namespace_ignored:
     'Set `enableGrpcNamespace=true` if namespaces must be separate. Otherwise remove the namespace from the client.',
+  proxy_not_admitted:
+    'Give the proxy `authenticationEnabled=true` and the `innerClientAuthenticationCredentials` of the broker at `address`.',
   proxy_receive_failed:
     'Nothing during a restart or a failover of that broker. Otherwise check it with `apogee doctor`; `err` has the cause.',
   proxy_renewal_failed: `This is a warning only when the error is unexpected. ${BUG}`,

@@ -413,7 +413,9 @@ export class EmbeddedCluster implements Cluster {
     const { log } = this.nodeDeps('grpc')
     const nameservers = (): string[] => this.nameservers
     const brokerValues = (): BrokerConfigValues => this.brokers[0]!.newConfig().values
-    return new GrpcNode(this.machine, { log, nameservers, brokerValues })
+    const control = () =>
+      this.brokers.find(({ services }) => services !== null)?.services?.access ?? null
+    return new GrpcNode(this.machine, { log, nameservers, brokerValues, control })
   }
 
   private nodeDeps(node: string): NodeDeps {

@@ -1,5 +1,5 @@
 import { nameServers } from '@apogee/broker'
-import type { GrpcServerOptions, ProxyLimits, ProxyOptions } from '@apogee/proxy'
+import type { GrpcServerOptions, ProxyAccess, ProxyLimits, ProxyOptions } from '@apogee/proxy'
 import type { BrokerSettings } from '../config/broker-settings.ts'
 import type { BrokerPart } from './broker-part.ts'
 import { startGrpcPort } from './grpc-port.ts'
@@ -41,8 +41,14 @@ export async function startBrokerGrpc(
       proxy: proxyOptions(broker, settings),
       server: serverOptions(broker, settings),
     }
-    return serveGrpc(options, { ...deps, env: { ...deps.env, net: deps.localNet } })
+    const env = { ...deps.env, net: deps.localNet }
+    return serveGrpc(options, { ...deps, env, access: accessOf(broker) })
   })
+}
+
+function accessOf(broker: BrokerPart): ProxyAccess | undefined {
+  if (broker.access === null) return undefined
+  return { control: () => broker.access, inner: broker.access.inner, isShared: true }
 }
 
 /** The limits are getters, because operators can change those of the broker while it runs. */

@@ -47,10 +47,21 @@ export function codeOf(responseCode: number): Code {
   return CODES.get(responseCode) ?? Code.INTERNAL_SERVER_ERROR
 }
 
+/** Brokers with ACL 1.0 refuse with SYSTEM_ERROR. */
+const ACCESS_CODES: readonly number[] = [ResponseCode.NO_PERMISSION, ResponseCode.SYSTEM_ERROR]
+/** The remarks of access control. Its code is also that of a topic or group whose permission forbids a request. */
+const ACCESS_REMARK =
+  /username cannot be null|check signature failed|User:\S+ (?:is|has no) |AclException/
+
+export function isAccessRefusal({ code, remark }: Pick<Response, 'code' | 'remark'>): boolean {
+  return ACCESS_CODES.includes(code) && ACCESS_REMARK.test(remark ?? '')
+}
+
 /** Returns the error for a response that is not a success. */
 export function refusedBy(address: string, response: Pick<Response, 'code' | 'remark'>): CallError {
   const reason = response.remark ?? responseCodeName(response.code)
-  return new CallError(codeOf(response.code), `${address}: ${reason}`)
+  const code = isAccessRefusal(response) ? Code.UNAUTHORIZED : codeOf(response.code)
+  return new CallError(code, `${address}: ${reason}`)
 }
 
 /** Returns the status for an error: its own if it is a CallError, otherwise one for the connection that failed. */

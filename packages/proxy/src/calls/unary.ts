@@ -6,7 +6,7 @@ import { OneMessageCall } from './one-message-call.ts'
 import { CallError, statusOf } from './status.ts'
 
 /** Names the client in each call. All SDKs send it. */
-const CLIENT_ID = 'x-mq-client-id'
+export const CLIENT_ID = 'x-mq-client-id'
 
 /** The services that the calls of all methods share. */
 export interface CallDeps {

@@ -7,6 +7,7 @@ import {
   SUB_ALL,
   type SubscriptionData,
 } from '@apogee/protocol'
+import { Action, type Right } from '@apogee/remoting'
 import { CallError } from '../calls/status.ts'
 import { ClientType, Code, type FilterExpression, FilterType } from '../proto/mod.ts'
 
@@ -57,6 +58,14 @@ export function withSubscription(
   const before = others.filter(({ topic }) => topic !== retryTopic)
   const added = { ...subscription, subVersion: wallMs }
   return consumerData(group, isSimple, [...before, added], wallMs)
+}
+
+/** Returns the rights that a member of a group needs in order to get messages of a topic. */
+export function consumerRights(topic: string, group: string): Right[] {
+  return [
+    { type: 'Topic', name: topic, actions: Action.Sub },
+    { type: 'Group', name: group, actions: Action.Sub },
+  ]
 }
 
 export function isSubscribed(known: ConsumerData | null, group: string, topic: string): boolean {

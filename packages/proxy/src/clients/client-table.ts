@@ -1,9 +1,10 @@
 import type { Clock, Timer } from '@apogee/env'
 import { type ConsumerData, LanguageCode, Version } from '@apogee/protocol'
+import type { Right } from '@apogee/remoting'
 import { SharedSlots } from '../calls/shared-slots.ts'
 import { CallError } from '../calls/status.ts'
 import { clientOf } from '../calls/unary.ts'
-import type { GrpcCall } from '../grpc-call.ts'
+import type { GrpcCall, Sender } from '../grpc-call.ts'
 import { Code, encodeTelemetryCommand, type TelemetryCommand } from '../proto/mod.ts'
 import { type ClientOrigin, originOfCall } from './client-origin.ts'
 
@@ -24,6 +25,8 @@ export interface Client {
   /** "ip:port" from which its first call came. The client counts for that connection. */
   readonly firstAddress: string
   origin: ClientOrigin
+  /** The user and the address in whose name brokers hear of the client. */
+  sender: Sender | undefined
   /** The namespace that is left out of the names in commands to the client; empty when it has none. */
   namespace: string
   /** Wall time of its first call here. */
@@ -122,6 +125,7 @@ export class ClientTable {
         address: '',
         firstAddress: address,
         origin: UNKNOWN,
+        sender: undefined,
         namespace: '',
         startedWallMs: this.clock.wallMs(),
         seenMs: 0,
@@ -145,6 +149,7 @@ export class ClientTable {
     }
     if (client.origin === UNKNOWN) client.origin = originOfCall(call)
     client.address = call.remoteAddress
+    client.sender = call.sender ?? client.sender
     return client
   }
 
@@ -189,11 +194,16 @@ export class ClientTable {
     return true
   }
 
-  /** Sends a command to one of the producers of a topic, each in its turn. Returns false when none takes it. */
-  sendToProducer(topic: string, commandFor: (client: Client) => TelemetryCommand): boolean {
+  /** Sends a command to one of the producers of a topic that have these rights, each in its turn. False when none takes it. */
+  sendToProducer(
+    topic: string,
+    rights: readonly Right[],
+    commandFor: (client: Client) => TelemetryCommand,
+  ): boolean {
     const producers = this.producers.get(topic)
     if (producers === undefined) return false
     for (const client of producers) {
+      if (client.telemetry?.may?.(rights) === false) continue
       if (!this.sendCommand(client.id, commandFor(client))) continue
       // The next command goes to another one.
       producers.delete(client)

@@ -1,6 +1,6 @@
 import type { Clock, Random, Timer } from '@apogee/env'
 import { languageName, ResponseCode } from '@apogee/protocol'
-import { type Answer, refuse } from '@apogee/remoting'
+import { type Answer, type Right, refuse } from '@apogee/remoting'
 import type { GrpcCall } from '../grpc-call.ts'
 import { encodeTelemetryCommand, type TelemetryCommand } from '../proto/mod.ts'
 import type { Client } from './client-table.ts'
@@ -52,16 +52,24 @@ export class Questions {
     this.prefix = random.below(PREFIX_MAX).toString(36)
   }
 
-  /** Sends a client the command that `make` returns for a nonce, and waits for the answer. Never rejects. */
+  /**
+   * Sends a client the command that `make` returns for a nonce, if its user has `rights`, and waits for the answer. Never
+   * rejects.
+   */
   ask(
     client: Client,
     answerMs: number,
     make: (nonce: string) => TelemetryCommand,
+    rights: readonly Right[] = [],
   ): Promise<TelemetryCommand | NoAnswer> {
     const stream = client.telemetry
     if (stream?.open !== true) {
       const remark = `${titleOf(client)} takes no commands: its telemetry stream is not open`
       return Promise.resolve(new NoAnswer(ResponseCode.SYSTEM_ERROR, remark))
+    }
+    if (stream.may?.(rights) === false) {
+      const remark = `the user of ${titleOf(client)} lacks the right to get this command`
+      return Promise.resolve(new NoAnswer(ResponseCode.NO_PERMISSION, remark))
     }
     if (this.waiting.size >= this.options.questionsMax) {
       const remark = `${this.waiting.size} questions to clients wait for an answer: try again later`

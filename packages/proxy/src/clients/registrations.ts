@@ -17,6 +17,7 @@ import {
 import type { Connection } from '@apogee/remoting'
 import type { Remote } from '../remote/remote.ts'
 import { oversize } from '../remote/request-size.ts'
+import { withSender } from '../remote/sender-fields.ts'
 import type { Client } from './client-table.ts'
 
 /** Groups of a client, as in `producer orders`. The group of a gRPC producer has the name of its topic. */
@@ -78,11 +79,12 @@ export class Registrations {
       withoutSub: false,
     })
     const fields = encodeHeader(ProxiedHeartbeatRequestHeader, { proxiedAddr: client.address })
+    withSender(fields, client.sender)
     this.request(client, connection, { code: RequestCode.HEART_BEAT, fields, body })
     return true
   }
 
-  /** Ends the registration of a client in these groups. */
+  /** Ends the registration of a client in these groups. The proxy does so as itself, because the user may be gone. */
   unregister(client: Client, connection: Connection, groups: Groups): void {
     const link = this.linkOf(connection)
     let isVacant = false
@@ -133,7 +135,7 @@ export class Registrations {
       return
     }
     const { language, version } = origin
-    const { timeoutMs } = this.deps.remote()
+    const { signer, timeoutMs } = this.deps.remote()
     const opaque = connection.beginRequest(content.code, timeoutMs, {
       answered: (frame) => {
         if (frame.code !== ResponseCode.SUCCESS) {
@@ -151,7 +153,9 @@ export class Registrations {
     })
     if (opaque === null) return
     const serializeType = SerializeType.ROCKETMQ
-    const frame = { ...content, opaque, flag: 0, language, version, serializeType }
+    const fields =
+      signer?.sign(content.fields ?? null, content.body ?? null) ?? content.fields ?? null
+    const frame = { ...content, fields, opaque, flag: 0, language, version, serializeType }
     const size = frameSize(frame)
     writeFrameInto(connection.reserve(size), connection.outputEnd, frame)
     connection.commit(size)

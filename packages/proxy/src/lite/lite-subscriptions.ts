@@ -11,7 +11,7 @@ import { type Handler, handler, success } from '@apogee/remoting'
 import { checkLiteTopic, type Names } from '../calls/names.ts'
 import { CallError, OK } from '../calls/status.ts'
 import type { ClientTable } from '../clients/client-table.ts'
-import type { GrpcCall } from '../grpc-call.ts'
+import type { GrpcCall, Sender } from '../grpc-call.ts'
 import {
   Code,
   LiteSubscriptionAction,
@@ -20,6 +20,7 @@ import {
   type SyncLiteSubscriptionResponse,
 } from '../proto/mod.ts'
 import type { Remote } from '../remote/remote.ts'
+import { withSender } from '../remote/sender-fields.ts'
 import type { Topics } from '../routes/topics.ts'
 
 const ACTIONS = new Map<number, LiteSubscription['action']>([
@@ -60,7 +61,7 @@ export async function syncLiteSubscription(
   }
   const client = deps.clients.seen(clientId, call.remoteAddress)
   if (client !== null) client.terminated = () => void endSubscriptions(deps, subscription)
-  await sendToBrokers(deps, subscription)
+  await sendToBrokers(deps, subscription, call.sender)
   return { status: OK }
 }
 
@@ -80,11 +81,13 @@ async function endSubscriptions(deps: LiteDeps, last: LiteSubscription): Promise
 async function sendToBrokers(
   { remote, topics }: LiteDeps,
   change: LiteSubscription,
+  sender?: Sender,
 ): Promise<void> {
   const { addresses } = await topics.get(change.topic)
   const body = encodeBody(LiteSubscriptionCtlRequestBody, { subscriptionSet: [change] })
   const code = RequestCode.LITE_SUBSCRIPTION_CTL
-  await Promise.all([...addresses.values()].map((it) => remote.ask(it, code, new Map(), body)))
+  const fields = withSender(new Map(), sender)
+  await Promise.all([...addresses.values()].map((it) => remote.ask(it, code, fields, body)))
 }
 
 function offsetOptionOf(option: OffsetOption | undefined): LiteOffsetOption | null {

@@ -4,7 +4,7 @@ import type { RequestSink } from '@apogee/remoting'
 import type { Names } from '../calls/names.ts'
 import { nameOf, OK, statusOf } from '../calls/status.ts'
 import { logUnexpected } from '../calls/unary.ts'
-import type { GrpcCall } from '../grpc-call.ts'
+import type { GrpcCall, Sender } from '../grpc-call.ts'
 import {
   type AckMessageEntry,
   type AckMessageRequest,
@@ -47,7 +47,7 @@ export function ackMessage(
       const results = acks.map(({ result }) => result)
       resolve({ status: commonStatus(results), entries: results })
     }
-    for (const entry of entries) acks.push(new Ack(deps, entry, topic, group, done))
+    for (const entry of entries) acks.push(new Ack(deps, entry, topic, group, call.sender, done))
     for (const ack of acks) ack.begin()
   })
 }
@@ -66,6 +66,7 @@ class Ack implements RequestSink {
   private readonly deps: AckDeps
   private readonly topic: string
   private readonly group: string
+  private readonly sender: Sender | undefined
   private readonly done: () => void
   private address = ''
 
@@ -74,17 +75,19 @@ class Ack implements RequestSink {
     { messageId, receiptHandle }: AckMessageEntry,
     topic: string,
     group: string,
+    sender: Sender | undefined,
     done: () => void,
   ) {
     this.deps = deps
     this.result = { messageId, receiptHandle, status: OK }
     this.topic = topic
     this.group = group
+    this.sender = sender
     this.done = done
   }
 
   begin(): void {
-    const handle = this.deps.renewals.take(this.result.receiptHandle)
+    const handle = this.deps.renewals.take(this.result.receiptHandle, this.topic, this.group)
     if (typeof handle === 'string') this.send(handle)
     else void handle.then((renewed) => this.send(renewed))
   }
@@ -92,7 +95,7 @@ class Ack implements RequestSink {
   answered(frame: Frame): void {
     const { code } = frame
     if (code === ResponseCode.SUCCESS) {
-      this.deps.renewals.forget(this.result.receiptHandle)
+      this.deps.renewals.forget(this.result.receiptHandle, this.topic, this.group)
       this.done()
       return
     }
@@ -129,11 +132,17 @@ class Ack implements RequestSink {
   }
 
   private sendTo(address: string, handle: ReceiptHandle): void {
-    const { remote } = this.deps
+    const { receipts, remote } = this.deps
     this.address = address
     const connection = remote.connection(address)
     const opaque = connection.beginRequest(RequestCode.ACK_MESSAGE, remote.timeoutMs, this)
-    if (opaque !== null) writeAckFrame(connection, opaque, handle, this.topic, this.group)
+    if (opaque === null) return
+    const { group, sender, topic } = this
+    if (remote.signer === null) writeAckFrame(connection, opaque, handle, topic, group)
+    else {
+      const fields = receipts.ackFields(handle, topic, group, sender)
+      connection.sendFrame(RequestCode.ACK_MESSAGE, opaque, 0, fields, null)
+    }
   }
 
   private refuse(error: unknown): void {

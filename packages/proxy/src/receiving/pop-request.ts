@@ -8,11 +8,13 @@ import {
   RequestCode,
   type SubscriptionData,
 } from '@apogee/protocol'
+import type { Sender } from '../grpc-call.ts'
 import type { ReceiveMessageRequest } from '../proto/mod.ts'
 
 /** One request for messages, after its checks. */
 export interface Poll {
   readonly client: string
+  readonly sender: Sender | undefined
   readonly topic: string
   readonly group: string
   readonly request: ReceiveMessageRequest

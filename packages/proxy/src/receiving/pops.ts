@@ -15,6 +15,7 @@ import { CallError, refusedBy } from '../calls/status.ts'
 import { maxAttemptsOf } from '../clients/settings.ts'
 import { Code } from '../proto/mod.ts'
 import type { Remote } from '../remote/remote.ts'
+import { withSender } from '../remote/sender-fields.ts'
 import type { TopicRoute } from '../routes/topic-route.ts'
 import type { Topics } from '../routes/topics.ts'
 import { type PoppedMessage, readPopLiteReply, readPopReply } from './pop-reply.ts'
@@ -65,7 +66,7 @@ export class Pops {
     // The broker may answer after the client has given up. Its messages are then given back, so the proxy waits for them.
     const timeoutMs = poll.pollingMs + LATE_MS
     const address = route.addresses.get(brokerName)!
-    const answer = remote.invoke(address, code, fields, null, timeoutMs)
+    const answer = remote.invoke(address, code, withSender(fields, poll.sender), null, timeoutMs)
     const response = await topics.orRefresh(poll.topic, answer)
     topics.refused(poll.topic, response.code)
     const messages = messagesOf(response, brokerName, isLite ? readPopLiteReply : readPopReply)
@@ -74,15 +75,18 @@ export class Pops {
     return messages.filter((it) => this.isWanted(it, poll, config))
   }
 
-  /** Lets the group have a message again soon. One that was not delivered does not lose an attempt. */
+  /**
+   * Lets the group have a message again soon. One that was not delivered does not lose an attempt. The proxy does so as
+   * itself, because the user may have lost its right.
+   */
   giveBack(handle: string, { topic, group }: Poll, outcome: 'failed' | 'undelivered'): void {
     const { receipts, renewals } = this.deps
     const change = async (): Promise<void> => {
-      const latest = await renewals.take(handle)
+      const latest = await renewals.take(handle, topic, group)
       await receipts.changeInvisibleTime(latest, topic, group, RETURN_MS, {
         suspend: outcome === 'undelivered',
       })
-      renewals.forget(handle)
+      renewals.forget(handle, topic, group)
     }
     this.inBackground(change())
   }
@@ -120,13 +124,14 @@ export class Pops {
       subscription.tagsSet.includes(properties.get(MessageConst.TAGS) ?? '')
     if (isMatched) return true
     if (isRedelivery(message)) this.giveBack(receiptHandle, poll, 'failed')
-    else this.inBackground(this.deps.receipts.ack(receiptHandle, topic, group))
+    else this.inBackground(this.deps.receipts.ack(receiptHandle, topic, group, poll.sender))
     return false
   }
 
   private toDeadLetters({ properties, receiptHandle }: PoppedMessage, poll: Poll): void {
     const id = properties.get(MessageConst.UNIQ_KEY) ?? ''
-    this.inBackground(this.deps.receipts.toDeadLetters(receiptHandle, poll.topic, poll.group, id))
+    const { group, sender, topic } = poll
+    this.inBackground(this.deps.receipts.toDeadLetters(receiptHandle, topic, group, id, sender))
   }
 
   /** Without the request, the message becomes visible again when its time is over. */

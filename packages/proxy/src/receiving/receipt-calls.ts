@@ -34,12 +34,13 @@ export async function changeInvisibleDuration(
   const invisibleMs = Math.max(wantedMs, renewals.retryDelayMinMs(request.receiptHandle))
   // A push consumer makes this call only when its listener has failed. A simple consumer may also need more time.
   const failed = clients.member(client, group)?.consumer?.consumeType === 'CONSUME_PASSIVELY'
-  const handle = await renewals.take(request.receiptHandle)
+  const handle = await renewals.take(request.receiptHandle, topic, group)
   const receiptHandle = await receipts.changeInvisibleTime(handle, topic, group, invisibleMs, {
     failed,
     suspend: request.suspend === true,
+    sender: call.sender,
   })
-  renewals.forget(request.receiptHandle)
+  renewals.forget(request.receiptHandle, topic, group)
   return { status: OK, receiptHandle }
 }
 
@@ -51,8 +52,8 @@ export async function forwardToDeadLetters(
 ): Promise<ForwardMessageToDeadLetterQueueResponse> {
   const topic = names.topic(request.topic, call)
   const group = names.group(request.group, call)
-  const handle = await renewals.take(request.receiptHandle)
-  await receipts.toDeadLetters(handle, topic, group, request.messageId)
-  renewals.forget(request.receiptHandle)
+  const handle = await renewals.take(request.receiptHandle, topic, group)
+  await receipts.toDeadLetters(handle, topic, group, request.messageId, call.sender)
+  renewals.forget(request.receiptHandle, topic, group)
   return { status: OK }
 }

@@ -15,8 +15,10 @@ import {
 import type { Response } from '@apogee/remoting'
 import { CallError, refusedBy } from '../calls/status.ts'
 import type { Leases } from '../clients/leases.ts'
+import type { Sender } from '../grpc-call.ts'
 import { Code } from '../proto/mod.ts'
 import type { Remote } from '../remote/remote.ts'
+import { withSender } from '../remote/sender-fields.ts'
 import type { Topics } from '../routes/topics.ts'
 import {
   formatReceiptHandle,
@@ -31,6 +33,12 @@ interface ReceiptsDeps {
   readonly leases: Leases
   readonly remote: Remote
   readonly topics: Topics
+}
+
+interface ChangeOptions {
+  readonly failed?: boolean
+  readonly suspend?: boolean
+  readonly sender?: Sender | undefined
 }
 
 /** A delay level below zero moves a message to the dead letters. */
@@ -76,15 +84,31 @@ export class Receipts {
   }
 
   /** Acknowledges a message that has just been received. */
-  async ack(text: string, topic: string, group: string): Promise<void> {
-    await this.ackAt(parseReceiptHandle(text), topic, group)
+  async ack(text: string, topic: string, group: string, sender: Sender | undefined): Promise<void> {
+    await this.ackAt(parseReceiptHandle(text), topic, group, sender)
   }
 
-  private async ackAt(handle: ReceiptHandle, topic: string, group: string): Promise<void> {
+  private async ackAt(
+    handle: ReceiptHandle,
+    topic: string,
+    group: string,
+    sender: Sender | undefined,
+  ): Promise<void> {
     const address = await this.addressFor(handle, topic)
+    const fields = this.ackFields(handle, topic, group, sender)
+    await this.ask(address, topic, RequestCode.ACK_MESSAGE, fields)
+  }
+
+  /** Returns the fields of the request that acknowledges a message. */
+  ackFields(
+    handle: ReceiptHandle,
+    topic: string,
+    group: string,
+    sender: Sender | undefined,
+  ): ExtFields {
     const fields = encodeHeader(AckMessageRequestHeader, this.place(handle, topic, group))
     addLiteTopic(fields, handle)
-    await this.ask(address, topic, RequestCode.ACK_MESSAGE, fields)
+    return withSender(fields, sender)
   }
 
   /**
@@ -97,7 +121,7 @@ export class Receipts {
     topic: string,
     group: string,
     invisibleMs: number,
-    { failed = false, suspend = false }: { failed?: boolean; suspend?: boolean } = {},
+    { failed = false, suspend = false, sender }: ChangeOptions = {},
   ): Promise<string> {
     const handle = parseReceiptHandle(text)
     const fields = encodeHeader(ChangeInvisibleTimeRequestHeader, {
@@ -110,7 +134,7 @@ export class Receipts {
     if (failed) fields.set('failed', 'true')
     const address = await this.addressIfValid(handle, topic, group)
     const code = RequestCode.CHANGE_MESSAGE_INVISIBLETIME
-    const response = await this.ask(address, topic, code, fields)
+    const response = await this.ask(address, topic, code, withSender(fields, sender))
     const header = decodeHeader(ChangeInvisibleTimeResponseHeader, response.fields)
     if (isMalformed(header)) {
       throw new CallError(Code.INTERNAL_SERVER_ERROR, `${address}: ${header.detail}`)
@@ -130,6 +154,7 @@ export class Receipts {
     topic: string,
     group: string,
     messageId: string,
+    sender: Sender | undefined,
   ): Promise<void> {
     const handle = parseReceiptHandle(text)
     if (handle.commitLogOffset < 0) {
@@ -145,8 +170,8 @@ export class Receipts {
       maxReconsumeTimes: 0,
     })
     const address = await this.addressFor(handle, topic)
-    await this.ask(address, topic, RequestCode.CONSUMER_SEND_MSG_BACK, fields)
-    await this.ackAt(handle, topic, group)
+    await this.ask(address, topic, RequestCode.CONSUMER_SEND_MSG_BACK, withSender(fields, sender))
+    await this.ackAt(handle, topic, group, sender)
   }
 
   private place(handle: ReceiptHandle, topic: string, group: string) {

@@ -5,7 +5,12 @@ import type { Names } from '../calls/names.ts'
 import { OneMessageCall } from '../calls/one-message-call.ts'
 import { CallError, OK, statusOf } from '../calls/status.ts'
 import { clientOf, logUnexpected } from '../calls/unary.ts'
-import { isSubscribed, subscriptionOf, withSubscription } from '../clients/client-consumer.ts'
+import {
+  consumerRights,
+  isSubscribed,
+  subscriptionOf,
+  withSubscription,
+} from '../clients/client-consumer.ts'
 import type { Client, ClientTable } from '../clients/client-table.ts'
 import type { Leases } from '../clients/leases.ts'
 import type { GrpcCall, GrpcMethod } from '../grpc-call.ts'
@@ -131,6 +136,7 @@ class ReceiveCall extends OneMessageCall {
     const remainingMs = this.call.deadlineMs - clock.monotonicMs()
     return {
       client,
+      sender: this.call.sender,
       topic,
       group: names.group(request.group, this.call),
       request,
@@ -196,9 +202,10 @@ class ReceiveCall extends OneMessageCall {
     return false
   }
 
-  /** Whether the client would still work on messages. */
-  private isAwaited({ client }: Poll): boolean {
-    return this.call.open && !this.deps.clients.hasEnded(client)
+  /** Whether the client would still work on messages, and may still have them. */
+  private isAwaited({ client, group, topic }: Poll): boolean {
+    if (!this.call.open || this.deps.clients.hasEnded(client)) return false
+    return this.call.may?.(consumerRights(topic, group)) ?? true
   }
 
   /** Asks for messages, and returns those that the client gets. Returns null when there are none. */

@@ -120,15 +120,15 @@ export class Renewals {
    * Ends the renewals of a message and returns the handle that counts for it, after a renewal that is on its way. Call
    * `forget` when the broker has done what the consumer wants. Otherwise the consumer asks again with its first handle.
    */
-  take(handle: string): string | Promise<string> {
-    const held = this.held.get(handle)
+  take(handle: string, topic: string, group: string): string | Promise<string> {
+    const held = this.find(handle, topic, group)
     if (held === undefined) return handle
     held.isTaken = true
     return held.renewing === null ? held.handle : held.renewing.then(() => held.handle)
   }
 
-  forget(handle: string): void {
-    this.held.delete(handle)
+  forget(handle: string, topic: string, group: string): void {
+    if (this.find(handle, topic, group) !== undefined) this.held.delete(handle)
   }
 
   /** Returns the shortest time after which a message may come again that its consumer has refused. */
@@ -148,6 +148,12 @@ export class Renewals {
     const left = open()
     this.held.clear()
     await Promise.all(left.map((held) => this.release(held, GONE_MS)))
+  }
+
+  /** A handle names neither topic nor group, so a consumer of other ones could present it, too. */
+  private find(handle: string, topic: string, group: string): Held | undefined {
+    const held = this.held.get(handle)
+    return held?.topic === topic && held.group === group ? held : undefined
   }
 
   private arm(): void {

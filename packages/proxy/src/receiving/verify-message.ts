@@ -14,8 +14,9 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
+import { type Answer, type Handler, handler, type Right, refuse, success } from '@apogee/remoting'
 import { nameOf } from '../calls/status.ts'
+import { consumerRights } from '../clients/client-consumer.ts'
 import type { Client, ClientTable } from '../clients/client-table.ts'
 import { NoAnswer, notMember, type Questions, titleOf } from '../clients/questions.ts'
 import { Code, type Message } from '../proto/mod.ts'
@@ -48,19 +49,23 @@ export function verifyMessageHandler(deps: VerifyMessageDeps): Handler {
     handle({ header: { clientId, consumerGroup }, body }) {
       const client = deps.clients.member(clientId ?? '', consumerGroup)
       if (client === undefined) return notMember(clientId ?? '', consumerGroup)
-      const message = messageOf(body, consumerGroup, client.namespace)
-      if (isMalformed(message)) return refuse(ResponseCode.SYSTEM_ERROR, message.detail)
-      return verify(deps, client, message)
+      const found = messageOf(body, consumerGroup, client.namespace)
+      if (isMalformed(found)) return refuse(ResponseCode.SYSTEM_ERROR, found.detail)
+      return verify(deps, client, found.message, consumerRights(found.topic, consumerGroup))
     },
   })
 }
 
-async function verify(deps: VerifyMessageDeps, client: Client, message: Message): Promise<Answer> {
+async function verify(
+  deps: VerifyMessageDeps,
+  client: Client,
+  message: Message,
+  rights: readonly Right[],
+): Promise<Answer> {
   const { clock, questions, verifyMs } = deps
   const startedMs = clock.monotonicMs()
-  const answer = await questions.ask(client, verifyMs, (nonce) => ({
-    verifyMessageCommand: { nonce, message },
-  }))
+  const command = (nonce: string) => ({ verifyMessageCommand: { nonce, message } })
+  const answer = await questions.ask(client, verifyMs, command, rights)
   if (answer instanceof NoAnswer) return answer.refusal
   const { code, message: text } = answer.status ?? { code: Code.OK, message: '' }
   const consumeResult = RESULTS.get(code)
@@ -80,7 +85,11 @@ async function verify(deps: VerifyMessageDeps, client: Client, message: Message)
 }
 
 /** Returns the message as its consumer knows it: one from a retry topic has its original topic. */
-function messageOf(bytes: Buffer, group: string, namespace: string): Decoded<Message> {
+function messageOf(
+  bytes: Buffer,
+  group: string,
+  namespace: string,
+): Decoded<{ message: Message; topic: string }> {
   const record = new RecordView()
   if (inspectRecord(bytes, 0, bytes.length, record) !== RECORD_OK) {
     return new Malformed('RECORD_ILLEGAL', 'the record is malformed')
@@ -88,9 +97,11 @@ function messageOf(bytes: Buffer, group: string, namespace: string): Decoded<Mes
   const properties = propertiesOf(bytes, record)
   const stored = bytes.toString('utf8', record.topicStart, record.topicEnd)
   const original = isRetryTopic(stored) ? properties.get(MessageConst.RETRY_TOPIC) : undefined
-  return clientMessage(bytes, record, properties, {
-    topic: resourceOf(original ?? popNormalTopicOf(stored, group), namespace),
+  const topic = original ?? popNormalTopicOf(stored, group)
+  const message = clientMessage(bytes, record, properties, {
+    topic: resourceOf(topic, namespace),
     namespace,
     reconsumeTimes: record.reconsumeTimes,
   })
+  return isMalformed(message) ? message : { message, topic }
 }

@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/base'
+import { LimitedLog, type Logger } from '@apogee/base'
 import type { ConnectOptions, Env } from '@apogee/env'
 import { type ExtFields, LanguageCode, ResponseCode, SerializeType } from '@apogee/protocol'
 import {
@@ -6,8 +6,9 @@ import {
   type HandlerRegistry,
   RemotingClient,
   type Response,
+  type Signer,
 } from '@apogee/remoting'
-import { CallError, refusedBy } from '../calls/status.ts'
+import { CallError, isAccessRefusal, refusedBy } from '../calls/status.ts'
 import { Code } from '../proto/mod.ts'
 import { oversize } from './request-size.ts'
 
@@ -30,6 +31,8 @@ interface RemoteDeps {
   log: Logger
   /** TLS of the connections to brokers and NameServers; without it they are plain. */
   clientTls?: NonNullable<ConnectOptions['tls']>
+  /** Signs all requests; null while the proxy has no access control. */
+  signer?: Signer | null
   /** Handles the requests of brokers to their clients. */
   registry: HandlerRegistry
   /** Called with each new connection, before anything else is sent over it. */
@@ -39,6 +42,9 @@ interface RemoteDeps {
 /** The proxy's connections to brokers and NameServers: one for each address, which all clients share. */
 export class Remote {
   readonly timeoutMs: number
+  /** Callers that write a frame themselves must sign it with this. */
+  readonly signer: Signer | null
+  private readonly log: LimitedLog
   private readonly client: RemotingClient
   private readonly nameServers: () => readonly string[]
   /** The NameServer that has answered last. The next request goes there first. */
@@ -47,6 +53,8 @@ export class Remote {
   constructor(nameServers: () => readonly string[], timeoutMs: number, deps: RemoteDeps) {
     this.nameServers = nameServers
     this.timeoutMs = timeoutMs
+    this.signer = deps.signer ?? null
+    this.log = new LimitedLog(deps.log, () => deps.env.clock.monotonicMs())
     const { clientTls } = deps
     const options = {
       serializeType: SerializeType.ROCKETMQ,
@@ -90,6 +98,21 @@ export class Remote {
     const response = await this.invoke(address, code, fields, body)
     if (response.code !== ResponseCode.SUCCESS) throw refusedBy(address, response)
     return response
+  }
+
+  /** Throws UNAUTHORIZED when a server has refused the proxy itself, which no client can mend. */
+  checkAdmitted(address: string, response: Response): void {
+    if (!isAccessRefusal(response)) return
+    this.log.warn(
+      'proxy_not_admitted',
+      { address, reason: response.remark },
+      'A broker with access control refuses the proxy, so gRPC clients cannot use its topics',
+    )
+    const problem =
+      this.signer === null
+        ? 'has access control, but this proxy has none: the proxy needs authenticationEnabled and innerClientAuthenticationCredentials'
+        : 'refuses this proxy: its innerClientAuthenticationCredentials must be those of a Super user there'
+    throw new CallError(Code.UNAUTHORIZED, `the broker ${address} ${problem}`)
   }
 
   /** Asks one NameServer after the other until one answers. */

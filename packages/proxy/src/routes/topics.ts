@@ -146,14 +146,17 @@ export class Topics {
       const address = addressOf(broker)
       if (address === null) continue
       try {
-        const { body } = await this.remote.ask(address, RequestCode.GET_TOPIC_CONFIG, fields)
-        const config = decodeBody(TopicConfig, body)
+        const response = await this.remote.invoke(address, RequestCode.GET_TOPIC_CONFIG, fields)
+        this.remote.checkAdmitted(address, response)
+        if (response.code !== ResponseCode.SUCCESS) throw refusedBy(address, response)
+        const config = decodeBody(TopicConfig, response.body)
         if (!isMalformed(config)) return config
         cause = config
       } catch (error) {
         cause = error
       }
     }
+    if (cause instanceof CallError && cause.status.code === Code.UNAUTHORIZED) throw cause
     const message = `no broker tells which messages topic ${topic} takes`
     throw new CallError(Code.INTERNAL_SERVER_ERROR, message, { cause })
   }

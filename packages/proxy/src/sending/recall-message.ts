@@ -4,14 +4,17 @@ import { CallError, OK } from '../calls/status.ts'
 import type { GrpcCall } from '../grpc-call.ts'
 import { Code, type RecallMessageRequest, type RecallMessageResponse } from '../proto/mod.ts'
 import type { Remote } from '../remote/remote.ts'
+import { withSender } from '../remote/sender-fields.ts'
 import type { Topics } from '../routes/topics.ts'
 
-/** Returns the broker in a recall handle: `v1 topic brokerName deliverMs messageId` as Base64. Null for any other text. */
-function brokerOfRecall(handle: string): string | null {
-  const [version, , brokerName, , messageId] = Buffer.from(handle, 'base64url')
+/** Reads a recall handle: `v1 topic brokerName deliverMs messageId` as Base64. Null for any other text. */
+export function parseRecallHandle(handle: string): { topic: string; brokerName: string } | null {
+  const [version, topic, brokerName, , messageId] = Buffer.from(handle, 'base64url')
     .toString()
     .split(' ')
-  return version === 'v1' && brokerName !== undefined && messageId !== undefined ? brokerName : null
+  return version === 'v1' && messageId !== undefined
+    ? { topic: topic!, brokerName: brokerName! }
+    : null
 }
 
 /** Answers RecallMessage: takes back a delayed message that is not delivered yet. */
@@ -22,8 +25,8 @@ export async function recallMessage(
 ): Promise<RecallMessageResponse> {
   const topic = names.topic(request.topic, call)
   const { recallHandle } = request
-  const brokerName = brokerOfRecall(recallHandle)
-  const address = brokerName === null ? null : await topics.brokerAddress(brokerName, topic)
+  const handle = parseRecallHandle(recallHandle)
+  const address = handle === null ? null : await topics.brokerAddress(handle.brokerName, topic)
   if (address === null) {
     throw new CallError(Code.BAD_REQUEST, 'the recall handle is not one of a delayed message')
   }
@@ -32,7 +35,7 @@ export async function recallMessage(
     topic,
     recallHandle,
   })
-  const answer = remote.ask(address, RequestCode.RECALL_MESSAGE, fields)
+  const answer = remote.ask(address, RequestCode.RECALL_MESSAGE, withSender(fields, call.sender))
   const response = await topics.orRefresh(topic, answer)
   return { status: OK, messageId: response.fields.get('msgId') ?? '' }
 }

@@ -7,9 +7,11 @@ import {
   SendMessageRequestHeaderV2,
 } from '@apogee/protocol'
 import { CallError, OK, refusedBy } from '../calls/status.ts'
+import type { Sender } from '../grpc-call.ts'
 import type { ProxyLimits } from '../options.ts'
 import { Code, Encoding, type Message, MessageType, type SendResultEntry } from '../proto/mod.ts'
 import type { Remote } from '../remote/remote.ts'
+import { withSender } from '../remote/sender-fields.ts'
 import type { TopicRoute, WriteQueue } from '../routes/topic-route.ts'
 import type { Topics } from '../routes/topics.ts'
 import { checkBody, propertiesText } from './message-properties.ts'
@@ -37,6 +39,7 @@ export async function sendBatch(
   queue: WriteQueue,
   wallMs: number,
   timeoutMs: number,
+  sender: Sender | undefined,
 ): Promise<SendResultEntry[]> {
   const entries = messages.map((message) => checkEntry(message, route, limits, wallMs))
   const body = encodeBatch(
@@ -49,7 +52,13 @@ export async function sendBatch(
     flag: 0,
   })
   const code = RequestCode.SEND_BATCH_MESSAGE
-  const response = await remote.invoke(queue.address, code, fields, body, timeoutMs)
+  const response = await remote.invoke(
+    queue.address,
+    code,
+    withSender(fields, sender),
+    body,
+    timeoutMs,
+  )
   if (response.code !== ResponseCode.SUCCESS) {
     topics.refused(route.topic, response.code)
     throw refusedBy(queue.brokerName, response)

@@ -1,11 +1,15 @@
 import {
+  encodeHeader,
   LanguageCode,
   RequestCode,
+  SendMessageRequestHeaderV2,
   SendTemplate,
   type SharedSendFields,
   SystemTopic,
 } from '@apogee/protocol'
 import type { Connection } from '@apogee/remoting'
+import type { Sender } from '../grpc-call.ts'
+import { withSender } from '../remote/sender-fields.ts'
 import type { WriteQueue } from '../routes/topic-route.ts'
 
 const templates = new WeakMap<WriteQueue, SendTemplate>()
@@ -63,4 +67,24 @@ export function writeSendFrame(
   connection.commit(end - at)
   // The memory of a large request is not kept until the next one.
   content.body = NO_BODY
+}
+
+/** Like `writeSendFrame`, for a connection that signs its requests. */
+export function writeSignedSendFrame(
+  connection: Connection,
+  opaque: number,
+  topic: string,
+  queue: WriteQueue,
+  sysFlag: number,
+  bornMs: number,
+  properties: string,
+  body: Buffer,
+  sender: Sender | undefined,
+): void {
+  const own = { sysFlag, bornTimestamp: bornMs, flag: 0, properties }
+  const fields = encodeHeader(
+    SendMessageRequestHeaderV2,
+    Object.assign(sharedFields(topic, queue, false), own),
+  )
+  connection.sendFrame(RequestCode.SEND_MESSAGE_V2, opaque, 0, withSender(fields, sender), body)
 }

@@ -34,7 +34,7 @@ import { checkBody, propertiesText } from './message-properties.ts'
 import { checkMessageType, messageTypeOf } from './message-type.ts'
 import { FailedBrokers, nextQueue, noQueue, queueOfGroup } from './queue-choice.ts'
 import { sendBatch } from './send-batch.ts'
-import { writeSendFrame } from './send-frame.ts'
+import { writeSendFrame, writeSignedSendFrame } from './send-frame.ts'
 import { formatTransactionId } from './transaction-id.ts'
 
 interface SendDeps {
@@ -172,7 +172,15 @@ class SendCall extends OneMessageCall implements RequestSink {
     }
     const queue = this.sending.queueFor(route, messages[0]!.systemProperties)
     this.queue = queue
-    sendBatch(deps, messages, route, queue, deps.clock.wallMs(), this.timeoutMs).then(
+    sendBatch(
+      deps,
+      messages,
+      route,
+      queue,
+      deps.clock.wallMs(),
+      this.timeoutMs,
+      this.call.sender,
+    ).then(
       (entries) => {
         this.sending.failed.worked(queue.brokerName)
         this.answer(OK, entries)
@@ -203,7 +211,8 @@ class SendCall extends OneMessageCall implements RequestSink {
     if (opaque === null) return
     const bornMs = Math.trunc(system.bornTimestamp ?? wallMs)
     const flag = sysFlagOf(system.bodyEncoding, isTransactional)
-    writeSendFrame(connection, opaque, route.topic, queue, flag, bornMs, properties, body)
+    const write = deps.remote.signer === null ? writeSendFrame : writeSignedSendFrame
+    write(connection, opaque, route.topic, queue, flag, bornMs, properties, body, this.call.sender)
   }
 
   /** The broker gets no more time than the client waits. */

@@ -11,6 +11,7 @@ import {
   SubscriptionGroupConfig,
 } from '@apogee/protocol'
 import { RemotingClient, type Response } from '@apogee/remoting'
+import type { ProxyAccess } from '../access/guarded-call.ts'
 import type { ProxyOptions } from '../options.ts'
 import {
   type AckMessageResponse,
@@ -38,6 +39,7 @@ import {
 } from '../proto/mod.ts'
 import { createProxy, type GrpcProxy } from '../proxy.ts'
 import { defaultGroupConfig } from '../routes/groups.ts'
+import { accessOfBroker } from './access-calls.ts'
 import { TestCall } from './test-call.ts'
 
 export const PROXY_HOST = '10.0.2.1'
@@ -56,6 +58,8 @@ export class ProxyWorld extends ServerWorld {
   headers: Readonly<Record<string, string>> = {}
   /** The brokers that `start` has started. */
   readonly started: Broker[] = []
+  /** The access control of the next proxy. `start` takes that of the first broker. */
+  access: ProxyAccess | undefined
   private admin!: RemotingClient
   private brokers = 0
   private sent = 0
@@ -69,7 +73,9 @@ export class ProxyWorld extends ServerWorld {
     for (let i = 1; i <= brokers; i++) this.started.push(await this.startBroker(i, values))
     this.brokers = brokers
     const env = this.world.host(ADMIN_HOST).boot()
-    this.admin = new RemotingClient({}, { env, log: silentLogger })
+    const control = this.started[0]?.services?.access ?? null
+    if (control !== null) this.access = accessOfBroker(control)
+    this.admin = new RemotingClient({}, { env, log: silentLogger, signer: control?.signer ?? null })
     this.startProxy(options)
     return this
   }
@@ -78,7 +84,10 @@ export class ProxyWorld extends ServerWorld {
   startProxy(options: Partial<ProxyOptions> = {}, host: string = PROXY_HOST): void {
     const env = this.world.host(host).boot()
     const nameServers = (): string[] => this.nameservers
-    this.proxy = createProxy({ nameServers, ...options }, { env, log: this.log })
+    this.proxy = createProxy(
+      { nameServers, ...options },
+      { env, log: this.log, access: this.access },
+    )
   }
 
   /** Creates a topic on all brokers. */

@@ -15,6 +15,7 @@ import {
   TransactionSource,
 } from '../proto/mod.ts'
 import type { Remote } from '../remote/remote.ts'
+import { withSender } from '../remote/sender-fields.ts'
 import type { Topics } from '../routes/topics.ts'
 import { parseTransactionId } from '../sending/transaction-id.ts'
 
@@ -48,6 +49,7 @@ export async function endTransaction(
     msgId: messageId,
     transactionId: messageId,
   })
-  await topics.orRefresh(topic, remote.ask(address, RequestCode.END_TRANSACTION, fields))
+  const answer = remote.ask(address, RequestCode.END_TRANSACTION, withSender(fields, call.sender))
+  await topics.orRefresh(topic, answer)
   return { status: OK }
 }

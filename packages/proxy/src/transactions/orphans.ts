@@ -9,7 +9,7 @@ import {
   ResponseCode,
   RpcRequestHeader,
 } from '@apogee/protocol'
-import { type Handler, handler, refuse, success } from '@apogee/remoting'
+import { Action, type Handler, handler, refuse, success } from '@apogee/remoting'
 import type { Client, ClientTable } from '../clients/client-table.ts'
 import { clientMessage, resourceOf } from '../receiving/client-message.ts'
 import { propertiesOf } from '../receiving/pop-reply.ts'
@@ -69,7 +69,12 @@ function passOn(
       transactionId,
     },
   })
-  if (deps.clients.sendToProducer(topic, commandFor)) return null
+  // A producer of the remoting protocol can give its group the name of any topic.
+  const name =
+    properties.get(MessageConst.REAL_TOPIC) ??
+    body.toString('utf8', record.topicStart, record.topicEnd)
+  const rights = [{ type: 'Topic', name, actions: Action.Pub }] as const
+  if (deps.clients.sendToProducer(topic, rights, commandFor)) return null
   deps.log.debug(
     { event: 'proxy_orphan_without_producer', topic, brokerName },
     'A transaction check was not forwarded, because no producer of its topic is connected',

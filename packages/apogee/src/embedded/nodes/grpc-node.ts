@@ -1,5 +1,7 @@
-import type { Logger } from '@apogee/base'
+import { type AccessControl, credentialsOf } from '@apogee/access'
+import { isMalformed, type Logger } from '@apogee/base'
 import type { BrokerConfigValues } from '@apogee/broker'
+import type { ProxyAccess } from '@apogee/proxy'
 import { startGrpcPort } from '../../process/grpc-port.ts'
 import type { Part } from '../../process/server-process.ts'
 import type { ClusterMachine } from '../machine/cluster-machine.ts'
@@ -12,6 +14,8 @@ export interface GrpcNodeDeps {
   readonly nameservers: () => readonly string[]
   /** Returns the configuration of a broker: the port has the limits of the cluster's first one. */
   readonly brokerValues: () => BrokerConfigValues
+  /** Returns the access control of a broker that runs; null when there is none. */
+  readonly control: () => AccessControl | null
 }
 
 /** The process of a cluster that serves its gRPC clients, in front of all brokers. */
@@ -52,12 +56,19 @@ export class GrpcNode {
       }
       const { connectionMemoryMax, connectionsMax, connectionsPerAddressMax } = brokerValues()
       const server = { connectionMemoryMax, connectionsMax, connectionsPerAddressMax }
-      return serveGrpc({ proxy, server }, { env, log, isReady: () => true })
+      return serveGrpc({ proxy, server }, { env, log, access: this.access(), isReady: () => true })
     })
   }
 
   async stop(): Promise<void> {
     await this.part?.stop(0)
     await this.process.kill()
+  }
+
+  private access(): ProxyAccess | undefined {
+    const values = this.deps.brokerValues()
+    if (!values.authenticationEnabled) return undefined
+    const inner = credentialsOf(values, 'innerClientAuthenticationCredentials')
+    return { control: this.deps.control, inner: isMalformed(inner) ? null : inner, isShared: true }
   }
 }

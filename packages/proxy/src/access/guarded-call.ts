@@ -1,0 +1,192 @@
+import type { AccessControl, Account, Denial } from '@apogee/access'
+import { isMalformed, parseIpAddress } from '@apogee/base'
+import { parseAddress, type Right, type SigningCredentials } from '@apogee/remoting'
+import type { Names } from '../calls/names.ts'
+import { CallError } from '../calls/status.ts'
+import { CLIENT_ID } from '../calls/unary.ts'
+import { type GrpcCall, GrpcStatus, type Sender } from '../grpc-call.ts'
+import { Code, encodeHeartbeatResponse, type Status } from '../proto/mod.ts'
+import { type Credentials, credentialsOfCall, isSignedWith } from './credentials.ts'
+import { type MethodAccess, Rights } from './method-access.ts'
+
+/** The access control of a proxy. */
+export interface ProxyAccess {
+  /** Returns the users and rules; null while they are not known. A broker that restarts gets a new object. */
+  control(): AccessControl | null
+  /** The user as which the proxy signs its requests. */
+  readonly inner: SigningCredentials | null
+  /** Whether `control` is that of a broker, which then knows of the proxy's refusals and has the same mode. */
+  readonly isShared: boolean
+}
+
+/** The things that all calls of one method have in common. */
+export interface GuardedMethod {
+  readonly access: ProxyAccess
+  readonly names: Names
+  readonly name: string
+  readonly declared: MethodAccess | undefined
+}
+
+const UNSIGNED: Denial = { reason: 'unsigned' }
+const BAD_SIGNATURE: Denial = { reason: 'bad_signature' }
+const DISABLED: Denial = { reason: 'user_disabled' }
+const UNDECLARED: Denial = { reason: 'undeclared' }
+
+const NO_HOST = new Uint8Array(0)
+
+/** The peer of the last call. The calls of one connection come in bursts. */
+let lastPeer: { address: string; host: string; bytes: Uint8Array } | null = null
+
+function peerOf(address: string): NonNullable<typeof lastPeer> {
+  if (lastPeer?.address !== address) {
+    const host = parseAddress(address)?.host ?? ''
+    lastPeer = { address, host, bytes: parseIpAddress(host) ?? NO_HOST }
+  }
+  return lastPeer
+}
+
+/** A call as its method sees it while access control is on. The method gets only the messages that `admits` lets pass. */
+export class GuardedCall implements GrpcCall {
+  readonly remoteAddress: string
+  readonly localAddress: string
+  readonly deadlineMs: number
+  sender: Sender | undefined = undefined
+  private readonly call: GrpcCall
+  private readonly method: GuardedMethod
+  private readonly credentials: Credentials
+  /** The state of the user for which `isVerified` holds. Each change of a user makes a new account. */
+  private account: Account | undefined | null = null
+  private isVerified = false
+  private clientId: string | undefined = undefined
+
+  constructor(call: GrpcCall, method: GuardedMethod) {
+    this.remoteAddress = call.remoteAddress
+    this.localAddress = call.localAddress
+    this.deadlineMs = call.deadlineMs
+    this.call = call
+    this.method = method
+    this.credentials = credentialsOfCall(call)
+  }
+
+  get open(): boolean {
+    return this.call.open
+  }
+
+  get isBacklogged(): boolean {
+    return this.call.isBacklogged === true
+  }
+
+  header(name: string): string | undefined {
+    return name === CLIENT_ID ? this.clientId : this.call.header(name)
+  }
+
+  send(pieces: readonly Uint8Array[], retainedBytes?: number): boolean {
+    return this.call.send(pieces, retainedBytes)
+  }
+
+  end(status?: number, message?: string): void {
+    this.call.end(status, message)
+  }
+
+  /** Whether the method may have this message of the client. Otherwise the call has been answered. */
+  admits(bytes: Buffer): boolean {
+    const { access } = this.method
+    const control = access.control()
+    if (control === null) {
+      this.end(GrpcStatus.UNAVAILABLE, 'the server does not know its users yet')
+      return false
+    }
+    const unverified = this.authenticate(control)
+    const isExempt = this.isExempt(control, unverified)
+    const denial = isExempt ? null : (unverified ?? this.authorize(control, bytes))
+    if (!this.open || (denial !== null && this.refuse(control, denial))) return false
+    const user = this.isVerified ? this.credentials.name : ''
+    this.clientId ??= clientIdOf(user, this.call.header(CLIENT_ID)?.trim() ?? '')
+    // Brokers would refuse a call that a whitelist lets pass, and would count the refusal of a dry run a second time.
+    const isNamed = !isExempt && (denial === null || !access.isShared)
+    this.sender = isNamed ? { user, host: peerOf(this.remoteAddress).host } : undefined
+    return true
+  }
+
+  /** A call whose signature does not count any more is refused, so that its client signs a new one. */
+  may(rights: readonly Right[]): boolean {
+    const control = this.method.access.control()
+    if (control === null) return false
+    const unverified = this.authenticate(control)
+    if (control.isDryRun || this.isExempt(control, unverified)) return true
+    if (unverified === null) return this.denialOf(control, rights) === null
+    if (this.open) this.refuse(control, unverified)
+    return false
+  }
+
+  private authenticate(control: AccessControl): Denial | null {
+    const { credentials } = this
+    if (credentials.name === '') return UNSIGNED
+    const account = control.account(credentials.name)
+    if (account !== this.account) {
+      this.account = account
+      // The signature of an unknown user is computed, too, so that its refusal takes as long as that of a known one.
+      const passwords = account?.user.passwords ?? ['']
+      const index = passwords.findIndex((password) => isSignedWith(credentials, password))
+      this.isVerified = account !== undefined && index >= 0
+    }
+    if (!this.isVerified) return BAD_SIGNATURE
+    return account!.user.isEnabled ? null : DISABLED
+  }
+
+  private isExempt(control: AccessControl, unverified: Denial | null): boolean {
+    const message = this.method.declared?.message
+    if (message === undefined) return false
+    if (control.unauthenticated.has(message)) return true
+    return unverified === null && control.unauthorized.has(message)
+  }
+
+  /** Ends the call as its method would, when the message is malformed or has a name that is not allowed. */
+  private authorize(control: AccessControl, bytes: Buffer): Denial | null {
+    const { declared, names } = this.method
+    if (declared === undefined) return UNDECLARED
+    if (this.account!.user.isSuper || !control.authorizes) return null
+    try {
+      const rights = declared.rights(bytes, new Rights(names, this))
+      if (!isMalformed(rights)) return this.denialOf(control, rights)
+      this.end(GrpcStatus.INTERNAL, `the message is malformed: ${rights.detail}`)
+    } catch (error) {
+      if (!(error instanceof CallError)) throw error
+      this.answer(error.status)
+    }
+    return null
+  }
+
+  private denialOf(control: AccessControl, rights: readonly Right[]): Denial | null {
+    const host = peerOf(this.remoteAddress).bytes
+    for (const { actions, name, type } of rights) {
+      const denial = control.denial(this.account!, type, name, actions, host)
+      if (denial !== null) return denial
+    }
+    return null
+  }
+
+  /** Counts a refusal and answers the call. Returns false when a dry run lets the call pass. */
+  private refuse(control: AccessControl, denial: Denial): boolean {
+    const { host } = peerOf(this.remoteAddress)
+    const who = { user: this.account?.user.name ?? '', host, request: this.method.name }
+    const refusal = control.refuse(who, denial)
+    if (refusal !== null) this.answer({ code: Code.UNAUTHORIZED, message: refusal.remark ?? '' })
+    return refusal !== null
+  }
+
+  /** The answers of all methods have their status in the first field, so one encoder serves them all. */
+  private answer(status: Status): void {
+    this.send(encodeHeartbeatResponse({ status }))
+    this.end()
+  }
+}
+
+/**
+ * Puts the user before the id that a client has chosen. So no user can act for the client of another one, at this proxy or
+ * at any other. The name in a signature has no slash, and a client without a user cannot imitate the prefix.
+ */
+function clientIdOf(user: string, id: string): string {
+  const isPlain = id === '' || (user === '' && !id.includes('/'))
+  return isPlain ? id : `${user}/${id}`
+}
