@@ -79,7 +79,7 @@ export function createProxy(options: ProxyOptions, proxyDeps: ProxyDeps): GrpcPr
   const renewals = new Renewals(limits, { ...deps, leases, receipts, groupConfig })
   const service = messagingService({ ...deps, questions, leases, receipts, renewals })
   return {
-    service: access === undefined ? service : guardedService(service, access, names),
+    service: access === undefined ? service : guardedService(service, { access, names, log }),
     async close(graceMs) {
       brokers.close()
       const reported = leases.close()

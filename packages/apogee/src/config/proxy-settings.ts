@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { CREDENTIAL_KEYS } from '@apogee/access'
 import { ApogeeError, decodeText } from '@apogee/base'
 import { isFilterEntry } from '@apogee/ha/peer-filter'
 import { type ProxyConfig, proxyConfigTable } from '@apogee/proxy/config'
@@ -11,6 +12,13 @@ import { resolveSecrets, secretVariables } from './secrets.ts'
 import { type Flag, gather, type Sourced } from './sources.ts'
 
 const BALANCERS = 'proxyProtocolAllowedPeers'
+const SWITCHES = ['authenticationEnabled', 'authorizationEnabled'] as const
+const OTHER_ACCESS_KEYS = [
+  ...CREDENTIAL_KEYS,
+  'accessControlDryRun',
+  'authenticationWhitelist',
+  'authorizationWhitelist',
+] as const
 
 export interface ProxySettings {
   config: ProxyConfig
@@ -49,23 +57,58 @@ export function proxySettings({ environment, flags, path }: ProxySources): Proxy
   )
   // Every key of the table has its default, or a value of the row's own type.
   const typed = config as unknown as ProxyConfig
-  // In local mode, the keys of the broker count.
   const isLocal = typed.proxyMode.toUpperCase() === 'LOCAL'
   const how = { role: 'proxy', isStrict: secrets.referring.size > 0 && !isLocal } as const
   const all = withServerAccess(problems, typed, sourced, how)
-  return { config: typed, problems: isLocal ? inLocalMode(all, sourced) : all, ...sourced }
+  const settings = { config: typed, ...sourced }
+  return { ...settings, problems: isLocal ? inLocalMode(all, settings) : all }
 }
 
-/** Says that the file of the proxy cannot turn access control on, since the port belongs to the broker. */
-function inLocalMode(problems: PlacedProblem[], { entries, origins }: Sourced): PlacedProblem[] {
+/**
+ * Returns the keys with which the file of the proxy turns on the access control of its broker, and so of both protocols.
+ * The switches win over broker.conf, and the other keys count where broker.conf has none.
+ */
+export function accessForBroker({ config, entries, origins }: Omit<ProxySettings, 'problems'>): {
+  flags: Flag[]
+  defaults: Flag[]
+} {
+  const isUsable =
+    CREDENTIAL_KEYS.some((key) => config[key] !== '') && !config.startWithoutAccessControl
+  if (!isUsable || !isOnInFile('authenticationEnabled', { entries, origins }))
+    return { flags: [], defaults: [] }
+  const flagOf = (key: string, value: string): Flag => ({
+    key,
+    value,
+    flag: origins.get(key)!.name,
+  })
+  return {
+    flags: SWITCHES.filter((key) => isOnInFile(key, { entries, origins })).map((key) =>
+      flagOf(key, 'true'),
+    ),
+    defaults: OTHER_ACCESS_KEYS.filter((key) => origins.get(key)?.kind === 'file').map((key) =>
+      flagOf(key, String(config[key])),
+    ),
+  }
+}
+
+function isOnInFile(key: string, { entries, origins }: Sourced): boolean {
+  return origins.get(key)?.kind === 'file' && entries.get(key)?.trim().toLowerCase() === 'true'
+}
+
+/** The broker checks the keys that it gets. Without credentials it gets none, because nobody could sign a request. */
+function inLocalMode(
+  problems: PlacedProblem[],
+  settings: Omit<ProxySettings, 'problems'>,
+): PlacedProblem[] {
   const others = problems.filter(({ code }) => !code.startsWith('ACCESS_'))
   const key = 'authenticationEnabled'
-  const origin = origins.get(key)
-  if (origin?.kind !== 'file' || entries.get(key)?.toLowerCase() !== 'true') return others
-  const message =
-    'has no effect with proxyMode=LOCAL: the keys of broker.conf protect both protocols'
-  const code = 'CONFIG_KEY_IGNORED'
-  return [...others, { code, severity: 'warning', key, value: 'true', message, origin }]
+  if (!isOnInFile(key, settings) || accessForBroker(settings).flags.length > 0) return others
+  const message = `has no effect without a valid ${CREDENTIAL_KEYS.join(' or ')} in this file: only the keys of broker.conf count`
+  const origin = settings.origins.get(key)!
+  return [
+    ...others,
+    { code: 'CONFIG_KEY_IGNORED', severity: 'warning', key, value: 'true', message, origin },
+  ]
 }
 
 /** Finds entries that have the form of a network but are none, such as 10.0.0.0/99. */

@@ -152,7 +152,9 @@ test('a method that declares no rights is refused, also for a Super user', async
   const world = await AccessWorld.start()
   const names = new Names(false, { clock: world.world.clock, log: silentLogger })
   const service = new Map([['/a.B/New', () => ({ message: () => ok(false) })]])
-  const method = guardedService(service, world.access!, names).get('/a.B/New')!
+  const method = guardedService(service, { access: world.access!, names, log: silentLogger }).get(
+    '/a.B/New',
+  )!
   const call = new TestCall(method, { headers: world.as('admin').headers }).write([])
   match(statusOfCall(call)!.message, /New declares no rights/)
 })

@@ -1,5 +1,5 @@
 import type { AccessControl, Account, Denial } from '@apogee/access'
-import { isMalformed, parseIpAddress } from '@apogee/base'
+import { isMalformed, type Logger, parseIpAddress } from '@apogee/base'
 import { parseAddress, type Right, type SigningCredentials } from '@apogee/remoting'
 import type { Names } from '../calls/names.ts'
 import { CallError } from '../calls/status.ts'
@@ -17,12 +17,15 @@ export interface ProxyAccess {
   readonly inner: SigningCredentials | null
   /** Whether `control` is that of a broker, which then knows of the proxy's refusals and has the same mode. */
   readonly isShared: boolean
+  /** Fetches the latest users and rules, where `control` has only a copy of them. Never rejects. */
+  refresh?(): Promise<void>
 }
 
 /** The things that all calls of one method have in common. */
 export interface GuardedMethod {
   readonly access: ProxyAccess
   readonly names: Names
+  readonly log: Logger
   readonly name: string
   readonly declared: MethodAccess | undefined
 }
@@ -45,7 +48,7 @@ function peerOf(address: string): NonNullable<typeof lastPeer> {
   return lastPeer
 }
 
-/** A call as its method sees it while access control is on. The method gets only the messages that `admits` lets pass. */
+/** A call as its method sees it while access control is on. The method gets only the messages that `judge` admits. */
 export class GuardedCall implements GrpcCall {
   readonly remoteAddress: string
   readonly localAddress: string
@@ -88,24 +91,28 @@ export class GuardedCall implements GrpcCall {
     this.call.end(status, message)
   }
 
-  /** Whether the method may have this message of the client. Otherwise the call has been answered. */
-  admits(bytes: Buffer): boolean {
+  /**
+   * Judges a message of the client. `ended`: the call has been answered. `doubtful`, only with `canWait`: the call would be
+   * refused, but its user or its rule may be newer than the copy that this proxy has.
+   */
+  judge(bytes: Buffer, canWait: boolean): 'admitted' | 'ended' | 'doubtful' {
     const { access } = this.method
     const control = access.control()
     if (control === null) {
       this.end(GrpcStatus.UNAVAILABLE, 'the server does not know its users yet')
-      return false
+      return 'ended'
     }
     const unverified = this.authenticate(control)
     const isExempt = this.isExempt(control, unverified)
     const denial = isExempt ? null : (unverified ?? this.authorize(control, bytes))
-    if (!this.open || (denial !== null && this.refuse(control, denial))) return false
+    if (canWait && denial !== null && denial !== UNSIGNED && !control.isDryRun) return 'doubtful'
+    if (!this.open || (denial !== null && this.refuse(control, denial))) return 'ended'
     const user = this.isVerified ? this.credentials.name : ''
     this.clientId ??= clientIdOf(user, this.call.header(CLIENT_ID)?.trim() ?? '')
     // Brokers would refuse a call that a whitelist lets pass, and would count the refusal of a dry run a second time.
     const isNamed = !isExempt && (denial === null || !access.isShared)
     this.sender = isNamed ? { user, host: peerOf(this.remoteAddress).host } : undefined
-    return true
+    return 'admitted'
   }
 
   /** A call whose signature does not count any more is refused, so that its client signs a new one. */

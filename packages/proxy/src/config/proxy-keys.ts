@@ -30,7 +30,7 @@ export const addressKeys = {
     type: 'enum',
     default: 'CLUSTER',
     choices: ['CLUSTER', 'LOCAL', 'cluster', 'local'],
-    help: 'CLUSTER: the proxy serves the brokers of its NameServers. LOCAL: it starts a broker in its own process, with the file of brokerConfigPath; maxMessageSize and maxDelayTimeMills can then only lower the limits of this broker.',
+    help: 'CLUSTER: the proxy serves the brokers of its NameServers. LOCAL: it starts a broker in its own process, with the file of brokerConfigPath; maxMessageSize and maxDelayTimeMills can then only lower the limits of this broker, and access control that either file turns on holds for both protocols.',
   },
   brokerConfigPath: {
     type: 'string',

@@ -25,7 +25,8 @@ test('brokers that exchange their addresses are known by the new ones', async ()
     })
   const remote = {
     askNameServer: async () => ({ code: 0, body: routeOf() }),
-    ask: async () => ({ body: Buffer.from('{"topicName":"orders"}') }),
+    invoke: async () => ({ code: 0, body: Buffer.from('{"topicName":"orders"}') }),
+    checkAdmitted() {},
   } as unknown as Remote
   const clock = new ManualClock()
   const topics = new Topics(proxyLimitDefaults, { clock, log: silentLogger, remote })

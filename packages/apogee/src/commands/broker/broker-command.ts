@@ -55,6 +55,8 @@ export function addBrokerCommand(program: Command): void {
 export interface LocalProxy {
   problems: readonly PlacedProblem[]
   grpc: GrpcSettings
+  /** The keys of access control in rmq-proxy.json. */
+  access: Required<Pick<BrokerSources, 'flags' | 'defaults'>>
 }
 
 export async function runBroker(
@@ -63,7 +65,7 @@ export async function runBroker(
   proxy?: LocalProxy,
 ): Promise<void> {
   const { brokerSettings, labelOf } = await import('../../config/broker-settings.ts')
-  const sources = await sourcesOf(options)
+  const sources = await sourcesOf(options, proxy?.access)
   const settings = brokerSettings(sources)
   const format = printFormat(options)
   if (format !== null) {
@@ -94,7 +96,10 @@ export async function runBroker(
   })
 }
 
-async function sourcesOf(options: BrokerOptions): Promise<BrokerSources> {
+async function sourcesOf(
+  options: BrokerOptions,
+  access: LocalProxy['access'] = { flags: [], defaults: [] },
+): Promise<BrokerSources> {
   const { config: path, host, namesrvAddr, set, store } = options
   const { resolve } = await import('node:path')
   const flags = flagsOf(set, [
@@ -103,5 +108,10 @@ async function sourcesOf(options: BrokerOptions): Promise<BrokerSources> {
     ['bindAddress', host, '--host'],
     ['storePathRootDir', store === undefined ? undefined : resolve(store), '--store'],
   ])
-  return { path, flags, environment: process.env }
+  return {
+    path,
+    flags: [...access.flags, ...flags],
+    defaults: access.defaults,
+    environment: process.env,
+  }
 }

@@ -149,7 +149,9 @@ async function runLocal(
   const problems = settings.problems.filter(({ key, origin, severity }) => {
     return severity === 'error' || origin?.name !== '--set' || !isOfBroker(key)
   })
-  await runBroker(broker, output, { problems, grpc: await grpcSettings(settings) })
+  const { accessForBroker } = await import('../../config/proxy-settings.ts')
+  const access = accessForBroker(settings)
+  await runBroker(broker, output, { problems, access, grpc: await grpcSettings(settings) })
 }
 
 /** Leaves out what has its default, if the broker has a setting of its own for it. */
