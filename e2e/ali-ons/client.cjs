@@ -18,6 +18,8 @@ function clientOptions(options) {
   return {
     httpclient,
     nameSrv: options.namesrv,
+    accessKeyId: options.accessKey,
+    accessKeySecret: options.secretKey,
     clientIP: '127.0.0.1',
     // Consumers that share a client object end each other when one of them closes.
     instanceName: options.instance ?? options.name ?? 'e2e',

@@ -17,6 +17,8 @@ import { planOf } from './outcomes.ts'
 
 type Options = Record<string, string>
 
+const HALF_AN_HOUR_MS = 1_800_000
+
 const clients = new Map<string, RocketMQ>()
 const producers = new Map<string, Promise<Producer>>()
 const consumers = new Map<string, Running>()
@@ -49,6 +51,7 @@ function client(options: Options, instanceName: string): RocketMQ {
   const key = `${options['namesrv']}/${instanceName}`
   let known = clients.get(key)
   if (known === undefined) {
+    const { accessKey, secretKey = '' } = options
     known = new RocketMQ({
       nameservers: need(options, 'namesrv'),
       clientIp: '127.0.0.1',
@@ -56,6 +59,7 @@ function client(options: Options, instanceName: string): RocketMQ {
       pollNameServerIntervalMs: Number(options['pollMs'] ?? 1000),
       heartbeatBrokerIntervalMs: Number(options['heartbeatMs'] ?? 2000),
       logger,
+      ...(accessKey === undefined ? {} : { credentials: { accessKey, secretKey } }),
     })
     clients.set(key, known)
   }
@@ -69,7 +73,8 @@ function producer(options: Options): Promise<Producer> {
   if (known === undefined) {
     const mq = client(options, `${options['instance'] ?? 'e2e'}-${group}`)
     const timeoutMs = Number(options['sendTimeoutMs'] ?? 10_000)
-    known = mq.producer({ group, timeoutMs, retries: Number(options['retries'] ?? 2) })
+    const trace = options['trace'] === 'true'
+    known = mq.producer({ group, timeoutMs, retries: Number(options['retries'] ?? 2), trace })
     producers.set(key, known)
   }
   return known
@@ -182,6 +187,11 @@ function stream(name: string, one: ReceivedMessage): void {
   console.log(JSON.stringify({ ...got, body: one.body.toString(), at: Date.now() }))
 }
 
+function startOf(from = 'FIRST'): 'first' | 'last' | { timestamp: number } {
+  if (from === 'TIME') return { timestamp: Date.now() - HALF_AN_HOUR_MS }
+  return from === 'LAST' ? 'last' : 'first'
+}
+
 async function startConsumer(options: Options): Promise<object> {
   const name = need(options, 'name')
   const mq = client(options, options['instance'] ?? name)
@@ -192,7 +202,7 @@ async function startConsumer(options: Options): Promise<object> {
     group: need(options, 'group'),
     subscriptions: { [need(options, 'topic')]: subscription },
     model: options['model'] === 'BROADCASTING' ? 'broadcasting' : 'clustering',
-    from: options['from'] === 'LAST' ? 'last' : 'first',
+    from: startOf(options['from']),
     maxRetries: Number(options['maxReconsume'] ?? -1),
     suspendMs: 100,
     ...(options['mode'] === 'pop'

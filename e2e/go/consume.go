@@ -49,6 +49,7 @@ func startConsumer(given options) (result, error) {
 	made, err := rocketmq.NewPushConsumer(
 		consumer.WithGroupName(given["group"]),
 		consumer.WithInstance(given.text("instance", "e2e_go")+given["name"]),
+		consumer.WithCredentials(given.credentials()),
 		consumer.WithNsResolver(primitive.NewPassthroughResolver(given.namesrv())),
 		consumer.WithConsumerModel(model),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset),
@@ -135,6 +136,7 @@ func pull(given options) (result, error) {
 	made, err := rocketmq.NewPullConsumer(
 		consumer.WithGroupName(given["group"]),
 		consumer.WithInstance("e2e_go_pull"+given["group"]),
+		consumer.WithCredentials(given.credentials()),
 		consumer.WithNsResolver(primitive.NewPassthroughResolver(given.namesrv())),
 	)
 	if err != nil {

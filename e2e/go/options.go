@@ -5,6 +5,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+
+	"github.com/apache/rocketmq-client-go/v2/primitive"
 )
 
 func (given options) text(key string, otherwise string) string {
@@ -28,6 +30,11 @@ func (given options) number(key string, otherwise int) int {
 
 func (given options) namesrv() []string {
 	return strings.Split(given["namesrv"], ";")
+}
+
+// credentials are empty without `accessKey`, and the client then signs nothing.
+func (given options) credentials() primitive.Credentials {
+	return primitive.Credentials{AccessKey: given["accessKey"], SecretKey: given["secretKey"]}
 }
 
 // standardErrorLogger keeps the client's warnings and errors, and drops the rest.

@@ -39,7 +39,8 @@ func findProducer(given options) (rocketmq.Producer, error) {
 	}
 	made, err := rocketmq.NewProducer(
 		producer.WithGroupName(group),
-		producer.WithInstanceName("e2e_go"),
+		producer.WithInstanceName(given.text("instance", "e2e_go")),
+		producer.WithCredentials(given.credentials()),
 		producer.WithNsResolver(primitive.NewPassthroughResolver(given.namesrv())),
 		producer.WithSendMsgTimeout(sendTimeout),
 		producer.WithQueueSelector(shardSelector{producer.NewRoundRobinQueueSelector()}),

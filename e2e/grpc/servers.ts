@@ -75,18 +75,35 @@ export async function startApart({ broker, dir, proxy }: ApartOptions): Promise<
   return await started(namesrv, node, node.address, door)
 }
 
+/** Further keys for each server. Only Apache's proxy has a configuration of its own beside that of its broker. */
+type MoreConf = Partial<Record<'namesrv' | 'broker' | 'proxy', BrokerConf>>
+
 /** Starts a NameServer, and a broker and its proxy in one process. */
-export async function startTogether(kind: TargetKind, dir: string): Promise<GrpcServers> {
-  const namesrv = await startNamesrv(kind, join(dir, 'namesrv'))
+export async function startTogether(
+  kind: TargetKind,
+  dir: string,
+  more: MoreConf = {},
+): Promise<GrpcServers> {
+  const namesrv = await startNamesrv(kind, join(dir, 'namesrv'), more.namesrv)
   const port = (await freePorts(6)) + 2
-  const brokerConf = { brokerName: BROKER_NAME, namesrvAddr: namesrv.address, ...grpcConf }
+  const brokerConf = {
+    brokerName: BROKER_NAME,
+    namesrvAddr: namesrv.address,
+    ...grpcConf,
+    ...more.broker,
+  }
   const ports = { namesrv: 0, broker: port }
   const conf = commonBrokerConf({ dir, brokerConf }, ports, join(dir, 'store'))
   const grpcServerPort = port + 2
   const start = async (): Promise<RunningProcess> => {
     const { address: namesrvAddr } = namesrv
     if (kind === 'apache') {
-      return await startApacheProxy(dir, { port: grpcServerPort, namesrvAddr, brokerConf: conf })
+      return await startApacheProxy(dir, {
+        port: grpcServerPort,
+        namesrvAddr,
+        brokerConf: conf,
+        proxyConf: more.proxy ?? {},
+      })
     }
     return (await startApogeeBroker(dir, { ...conf, grpcServerPort }, namesrvAddr)).running
   }
@@ -94,11 +111,15 @@ export async function startTogether(kind: TargetKind, dir: string): Promise<Grpc
   return await started(namesrv, node, `127.0.0.1:${port}`, node)
 }
 
-export async function startNamesrv(kind: TargetKind, dir: string): Promise<Server> {
+export async function startNamesrv(
+  kind: TargetKind,
+  dir: string,
+  conf: BrokerConf = {},
+): Promise<Server> {
   const port = await freePorts(1)
   const namesrv = new Server('namesrv', port, async () => {
-    if (kind === 'apache') return await startApacheNamesrv(dir, port)
-    return (await startApogeeNamesrv(dir, port)).running
+    if (kind === 'apache') return await startApacheNamesrv(dir, port, conf)
+    return (await startApogeeNamesrv(dir, port, conf)).running
   })
   await namesrv.start()
   return namesrv

@@ -123,6 +123,8 @@ interface ProxyOptions {
   namesrvAddr: string
   /** Run this broker in the same process (Apache's local mode). */
   brokerConf?: BrokerConf
+  /** Further members of the proxy's own configuration file. */
+  proxyConf?: BrokerConf
   fixedHeap?: string
 }
 
@@ -139,6 +141,7 @@ export async function startApacheProxy(
     remotingListenPort: port + 1,
     localServeAddr: '127.0.0.1',
     rocketMQClusterName: CLUSTER_NAME,
+    ...options.proxyConf,
   }
   writeFileSync(file, JSON.stringify(config))
   const args = ['-pc', file, '-n', namesrvAddr]

@@ -1,10 +1,14 @@
 // A minimal client that sends messages and reads them over a plain socket. It shares no code with Apogee, which it
 // tests. The benchmarks use it to create topics and to ask for offsets, but not for the measured load.
+import { createHmac } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Frame, FrameSplitter, flagResponse } from './frames.ts'
 
 export type Fields = Readonly<Record<string, string | number | boolean>>
+
+/** The name and the password of a user. */
+export type Keys = Readonly<{ accessKey: string; secretKey: string }>
 
 export const codes = {
   sendMessageV2: 310,
@@ -24,6 +28,8 @@ const POLL_MS = 10
 const TOPICS_AT_ONCE = 50
 
 export class RawClient {
+  /** Requests are signed with these keys, which may change between requests. */
+  keys: Keys | null = null
   private readonly socket: Socket
   private readonly waiting = new Map<number, (frame: Frame | null) => void>()
   private opaque = 1
@@ -72,7 +78,8 @@ export class RawClient {
     }
     const opaque = this.opaque++
     this.waiting.set(opaque, done)
-    this.socket.write(encodeRequest(code, opaque, fields, body))
+    const sent = this.keys === null ? fields : signed(this.keys, fields, body)
+    this.socket.write(encodeRequest(code, opaque, sent, body))
   }
 
   async request(code: number, fields: Fields, body: Buffer = Buffer.alloc(0)): Promise<Frame> {
@@ -120,6 +127,14 @@ export class RawClient {
   close(): void {
     this.socket.destroy()
   }
+}
+
+/** Returns the fields of a request together with those of its signature. */
+export function signed({ accessKey, secretKey }: Keys, fields: Fields, body: Buffer): Fields {
+  const all: Fields = { ...fields, AccessKey: accessKey }
+  const mac = createHmac('sha1', secretKey)
+  for (const name of Object.keys(all).toSorted()) mac.update(String(all[name]))
+  return { ...all, Signature: mac.update(body).digest('base64') }
 }
 
 /** Returns a request with a JSON header, which every server understands. */

@@ -23,7 +23,7 @@ func config(given options) *client.Config {
 	return &client.Config{
 		Endpoint:      given["endpoints"],
 		ConsumerGroup: given["group"],
-		Credentials:   &credentials.SessionCredentials{},
+		Credentials:   &credentials.SessionCredentials{AccessKey: given["accessKey"], AccessSecret: given["secretKey"]},
 	}
 }
 

@@ -23,7 +23,12 @@ const transactions = new Map()
 const print = (value) => console.log(JSON.stringify(value))
 /** The text of a body without the dots that give it its size. */
 const bodyOf = ({ body }) => body.toString().replace(/\.+$/, '')
-const clientOptions = ({ endpoints, namespace = '' }) => ({ endpoints, namespace, logger })
+const clientOptions = ({ endpoints, namespace = '', accessKey, secretKey }) => ({
+  endpoints,
+  namespace,
+  logger,
+  sessionCredentials: accessKey === undefined ? undefined : { accessKey, accessSecret: secretKey },
+})
 
 /** Decides what `outcome` left open: the server asks about it. */
 const checker = {
@@ -38,7 +43,7 @@ const checker = {
 /** One producer for each topic: the server asks about transactions only those that have named the topic at their start. */
 function producerOf(options) {
   const { topic } = options
-  const key = `${options.namespace ?? ''}%${topic}`
+  const key = `${options.namespace ?? ''}%${topic} ${options.accessKey ?? ''}`
   let starting = producers.get(key)
   if (starting === undefined) {
     const requestTimeout = Number(options.sendTimeoutMs)

@@ -31,7 +31,8 @@ def show(value):
 
 
 def configuration(options, **more):
-    return ClientConfiguration(options["endpoints"], Credentials(), **more)
+    keys = (options["accessKey"], options["secretKey"]) if "accessKey" in options else ()
+    return ClientConfiguration(options["endpoints"], Credentials(*keys), **more)
 
 
 def body_of(message):

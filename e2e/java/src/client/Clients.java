@@ -2,8 +2,11 @@ package client;
 
 import java.util.LinkedHashMap;
 import java.util.Map;
+import org.apache.rocketmq.acl.common.AclClientRPCHook;
+import org.apache.rocketmq.acl.common.SessionCredentials;
 import org.apache.rocketmq.client.ClientConfig;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
+import org.apache.rocketmq.remoting.RPCHook;
 
 /** Producers by group, started once; and what every client in this program has in common. */
 final class Clients {
@@ -20,6 +23,18 @@ final class Clients {
         client.setPollNameServerInterval(options.number("pollMs", 1000));
         client.setHeartbeatBrokerInterval(2000);
         client.setPersistConsumerOffsetInterval(500);
+        client.setUseTLS(options.flag("tls"));
+    }
+
+    /**
+     * Signs with `accessKey` and `secretKey`; null without them. Clients of one `instance` share the hook of the first, so
+     * each user needs an instance and a producer group of its own.
+     */
+    static RPCHook signer(Options options) {
+        if (!options.has("accessKey")) {
+            return null;
+        }
+        return new AclClientRPCHook(new SessionCredentials(options.text("accessKey"), options.text("secretKey")));
     }
 
     static synchronized DefaultMQProducer producer(Options options) throws Exception {
@@ -29,7 +44,7 @@ final class Clients {
         if (known != null) {
             return known;
         }
-        DefaultMQProducer producer = new DefaultMQProducer(group);
+        DefaultMQProducer producer = new DefaultMQProducer(group, signer(options), options.flag("trace"), null);
         prepare(producer, options);
         producer.setSendMsgTimeout(10_000);
         producer.start();

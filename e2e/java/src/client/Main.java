@@ -17,6 +17,8 @@ import java.util.concurrent.Executors;
  *   java client.Main serve                      reads `id TAB command TAB key=value TAB ...` lines until end of input,
  *                                               answers each with `{"id":..,"ok":..,"result":..}` in order of completion
  * </pre>
+ *
+ * Every command that starts a client also takes `accessKey` and `secretKey`, and `tls`. A producer takes `trace`.
  */
 public final class Main {
     private static final PrintStream OUT = System.out;

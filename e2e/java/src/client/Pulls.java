@@ -31,7 +31,7 @@ final class Pulls {
      */
     static Map<String, Object> lite(Options options) throws Exception {
         Collection<MessageQueue> queues = Clients.producer(options).fetchPublishMessageQueues(options.text("topic"));
-        DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(options.text("group"));
+        DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(options.text("group"), Clients.signer(options));
         prepare(consumer, options);
         consumer.setAutoCommit(false);
         consumer.assign(queues);
@@ -84,7 +84,7 @@ final class Pulls {
     /** Commits travel one-way, and `consumer` answers from its memory. So another consumer asks until the broker has them. */
     private static Map<String, Object> committed(DefaultLitePullConsumer consumer, Collection<MessageQueue> queues,
         Options options) throws Exception {
-        DefaultMQPullConsumer reader = new DefaultMQPullConsumer(options.text("group"));
+        DefaultMQPullConsumer reader = new DefaultMQPullConsumer(options.text("group"), Clients.signer(options));
         prepare(reader, options);
         reader.start();
         try {
@@ -106,7 +106,7 @@ final class Pulls {
 
     /** `default-pull`: topic, group, expression, from. Pulls every queue from `from` until NO_NEW_MSG. */
     static Map<String, Object> plain(Options options) throws Exception {
-        DefaultMQPullConsumer consumer = new DefaultMQPullConsumer(options.text("group"));
+        DefaultMQPullConsumer consumer = new DefaultMQPullConsumer(options.text("group"), Clients.signer(options));
         prepare(consumer, options);
         consumer.start();
         try {

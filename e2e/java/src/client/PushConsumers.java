@@ -12,19 +12,24 @@ import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
+import org.apache.rocketmq.client.consumer.rebalance.AllocateMessageQueueAveragely;
 import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.MessageExt;
 
 /**
- * `start-consumer`: name, topic, group, expression, type TAG|SQL92, orderly, model, from FIRST|LAST, fail (how many
- * deliveries of each message are refused; -1 = all), maxReconsume, batch, pop (the broker assigns the queues, and says
- * whether by pull or by POP). `await-consumer` waits until `expected`
+ * `start-consumer`: name, topic, group, expression, type TAG|SQL92, orderly, model, from FIRST|LAST|TIME (half an
+ * hour ago), fail (how many deliveries of each message are refused; -1 = all), maxReconsume, batch, pop (the broker
+ * assigns the queues, and says whether by pull or by POP). `await-consumer` waits until `expected`
  * messages came (timeoutMs) and then `settleMs` for extra ones. `stop-consumer` returns what came and shuts down.
  * `owned` names the queues a consumer has now. With stream=true each delivery is also a line of its own, at once, so that
  * it is known of a process that is killed.
  */
 final class PushConsumers {
     private static final Map<String, Running> RUNNING = new ConcurrentHashMap<>();
+    private static final Map<String, ConsumeFromWhere> STARTS = Map.of(
+        "FIRST", ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET,
+        "LAST", ConsumeFromWhere.CONSUME_FROM_LAST_OFFSET,
+        "TIME", ConsumeFromWhere.CONSUME_FROM_TIMESTAMP);
 
     private PushConsumers() {
     }
@@ -59,12 +64,16 @@ final class PushConsumers {
         }
     }
 
+    static DefaultMQPushConsumer create(Options options) {
+        return new DefaultMQPushConsumer(options.text("group"), Clients.signer(options),
+            new AllocateMessageQueueAveragely());
+    }
+
     static Map<String, Object> start(Options options) throws Exception {
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(options.text("group"));
+        DefaultMQPushConsumer consumer = create(options);
         Clients.prepare(consumer, options);
         Compat.setMessageModel(consumer, options.text("model", "CLUSTERING"));
-        consumer.setConsumeFromWhere(options.text("from", "FIRST").equals("FIRST")
-            ? ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET : ConsumeFromWhere.CONSUME_FROM_LAST_OFFSET);
+        consumer.setConsumeFromWhere(STARTS.get(options.text("from", "FIRST")));
         consumer.setMaxReconsumeTimes(options.number("maxReconsume", -1));
         consumer.setConsumeMessageBatchMaxSize(options.number("batch", 1));
         consumer.setSuspendCurrentQueueTimeMillis(100);

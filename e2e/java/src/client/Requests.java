@@ -23,7 +23,7 @@ final class Requests {
 
     static Map<String, Object> startReplier(Options options) throws Exception {
         DefaultMQProducer producer = Clients.producer(options);
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(options.text("group"));
+        DefaultMQPushConsumer consumer = PushConsumers.create(options);
         Clients.prepare(consumer, options);
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
             for (MessageExt message : messages) {

@@ -105,7 +105,7 @@ final class Transactions {
         if (known != null) {
             return known;
         }
-        TransactionMQProducer producer = new TransactionMQProducer(group);
+        TransactionMQProducer producer = new TransactionMQProducer(group, Clients.signer(options));
         Clients.prepare(producer, options);
         Running running = new Running(producer);
         producer.setSendMsgTimeout(10_000);

@@ -7,8 +7,10 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.apache.rocketmq.client.apis.ClientConfiguration;
+import org.apache.rocketmq.client.apis.ClientConfigurationBuilder;
 import org.apache.rocketmq.client.apis.ClientException;
 import org.apache.rocketmq.client.apis.ClientServiceProvider;
+import org.apache.rocketmq.client.apis.StaticSessionCredentialsProvider;
 import org.apache.rocketmq.client.apis.message.Message;
 import org.apache.rocketmq.client.apis.message.MessageBuilder;
 import org.apache.rocketmq.client.apis.message.MessageView;
@@ -25,7 +27,16 @@ final class Producers {
     }
 
     static ClientConfiguration configuration(Options options) {
-        return ClientConfiguration.newBuilder().setEndpoints(options.text("endpoints")).build();
+        return configuring(options).build();
+    }
+
+    private static ClientConfigurationBuilder configuring(Options options) {
+        ClientConfigurationBuilder builder = ClientConfiguration.newBuilder().setEndpoints(options.text("endpoints"));
+        if (options.has("accessKey")) {
+            builder.setCredentialProvider(
+                new StaticSessionCredentialsProvider(options.text("accessKey"), options.text("secretKey")));
+        }
+        return builder;
     }
 
     /** Decides what `outcomes` left open: the server asks about it. */
@@ -40,7 +51,7 @@ final class Producers {
         String topic = options.text("topic");
         Producer known = STARTED.get(topic);
         if (known == null) {
-            ClientConfiguration configuration = ClientConfiguration.newBuilder().setEndpoints(options.text("endpoints"))
+            ClientConfiguration configuration = configuring(options)
                 .setRequestTimeout(Duration.ofMillis(Long.parseLong(options.text("sendTimeoutMs")))).build();
             known = PROVIDER.newProducerBuilder().setClientConfiguration(configuration).setTopics(topic)
                 .setTransactionChecker(Producers::check).build();
