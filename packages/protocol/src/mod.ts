@@ -46,7 +46,12 @@ export { emptyReplySizeMax, writeEmptyReply } from './frame/reply-writer.ts'
 export { FrameScanner } from './frame/scanner.ts'
 export { SendReply, sendReplySizeMax, writeSendReply } from './frame/send-reply.ts'
 export { decodeSend, SendFields } from './frame/send-request.ts'
-export { type SendContent, SendTemplate, type SharedSendFields } from './frame/send-template.ts'
+export {
+  type SendContent,
+  type SendSigner,
+  SendTemplate,
+  type SharedSendFields,
+} from './frame/send-template.ts'
 export {
   APACHE_REPORT_SIZE,
   APACHE_TRANSFER_HEADER_SIZE,

@@ -1,6 +1,7 @@
 import {
   isNotAllowedSendTopic,
   LanguageCode,
+  type SendSigner,
   SendTemplate,
   type SharedSendFields,
   SystemTopic,
@@ -32,6 +33,7 @@ export class QueueTarget {
   readonly brokerName: string
   /** The queue with the topic name that users know, without the namespace. Results of sends show it. */
   readonly queue: MessageQueue
+  private readonly signer: SendSigner | null
   private encoded: SendTemplate | null = null
 
   constructor(topic: TopicTarget, queue: MessageQueue, batch: boolean) {
@@ -47,13 +49,14 @@ export class QueueTarget {
       batch,
       brokerName,
     }
+    this.signer = topic.client.remote.signer
     this.queueId = queueId
     this.brokerName = brokerName
     this.queue = { topic: topic.name, brokerName, queueId }
   }
 
   get template(): SendTemplate {
-    this.encoded ??= new SendTemplate(LanguageCode.NODE_JS, this.shared)
+    this.encoded ??= new SendTemplate(LanguageCode.NODE_JS, this.shared, this.signer)
     return this.encoded
   }
 }

@@ -49,6 +49,7 @@ export class RemoteCalls implements Remote {
   readonly client: RemotingClient
   private readonly deps: RemoteCallsDeps
   readonly writesBinary: boolean
+  readonly signer: Signer | null
   private readonly backOff: ConnectBackOff
   private readonly listeners: ConnectionListener[] = []
   private readonly connectedMs = new Map<string, number>()
@@ -58,7 +59,8 @@ export class RemoteCalls implements Remote {
     this.deps = deps
     this.backOff = new ConnectBackOff(deps.env)
     const { env, log, registry, signer } = deps
-    this.writesBinary = signer === null && options.serializeType !== 0
+    this.signer = signer
+    this.writesBinary = options.serializeType !== 0
     this.client = new RemotingClient(
       { serializeType: 1, language: LanguageCode.NODE_JS, ...options },
       {
@@ -122,7 +124,7 @@ export class RemoteCalls implements Remote {
 
   /** Returns the fields to send, including those of the signature if there are credentials. */
   fieldsOf(fields: ExtFields | null, body: Uint8Array | null): ExtFields | null {
-    return this.deps.signer === null ? fields : this.deps.signer.sign(fields, body)
+    return this.signer === null ? fields : this.signer.sign(fields, body)
   }
 
   invoke(address: string, request: ClientRequest, timeoutMs: number): Promise<Response> {

@@ -23,6 +23,18 @@ const BORN_TIMESTAMP = 0x67
 const FLAG = 0x68
 const PROPERTIES = 0x69
 
+const SIGNATURE = 'Signature'
+/** Size of a signature: an HMAC-SHA1 in base64. */
+const SIGNATURE_SIZE = 28
+
+/** Signs the requests of a template. */
+export interface SendSigner {
+  /** The fields that name the user. */
+  readonly fields: ReadonlyMap<string, string>
+  /** Returns the signature of a request. `values` are those of all its fields, joined in the order of their names. */
+  signatureOf(values: string, body: Uint8Array | null): string
+}
+
 /** Header fields that all messages from one producer to one queue share. */
 export type SharedSendFields = Omit<
   HeaderInput<typeof SendMessageRequestHeaderV2>,
@@ -43,18 +55,33 @@ export interface SendContent {
 /** Writes the requests that send messages to one queue. The fields that they share are encoded once. */
 export class SendTemplate {
   private readonly language: number
+  /** With a signer, the last of these fields is the signature, whose value each request overwrites. */
   private readonly fields: Buffer
+  private readonly signer: SendSigner | null
+  /** The joined values of the shared fields whose names come before those of a message's own fields, and after them. */
+  private readonly valuesBefore: string = ''
+  private readonly valuesAfter: string = ''
 
   /** `language` is the LanguageCode of the sender. */
-  constructor(language: number, shared: SharedSendFields) {
+  constructor(language: number, shared: SharedSendFields, signer: SendSigner | null = null) {
     this.language = language
+    this.signer = signer
     // The header needs the fields of the message, which are left out again: each message has its own.
     const header = { ...shared, sysFlag: 0, bornTimestamp: 0, flag: 0 }
     const own = new Set(['f', 'g', 'h'])
-    const fields = [...encodeHeader(SendMessageRequestHeaderV2, header)]
-    this.fields = Buffer.concat(
-      fields.filter(([name]) => !own.has(name)).map(([name, value]) => encodeField(name, value)),
+    let fields = [...encodeHeader(SendMessageRequestHeaderV2, header)].filter(
+      ([name]) => !own.has(name),
     )
+    if (signer !== null) {
+      // Servers read an empty field of a binary header as null, so a signed request has none.
+      fields = [...signer.fields, ...fields].filter(([, value]) => value !== '')
+      for (const [name, value] of fields.toSorted(([a], [b]) => (a < b ? -1 : 1))) {
+        if (name < 'f') this.valuesBefore += value
+        else this.valuesAfter += value
+      }
+      fields.push([SIGNATURE, '='.repeat(SIGNATURE_SIZE)])
+    }
+    this.fields = Buffer.concat(fields.map(([name, value]) => encodeField(name, value)))
   }
 
   /** Returns the most bytes that `write` can need for a message. */
@@ -77,6 +104,11 @@ export class SendTemplate {
     const header = at + HEAD_SIZE
     const fields = header + HEADER_SIZE
     into.set(this.fields, fields)
+    if (this.signer !== null) {
+      const own = `${content.sysFlag}${bornTimestamp}${content.flag}${properties}`
+      const signature = this.signer.signatureOf(this.valuesBefore + own + this.valuesAfter, body)
+      into.write(signature, fields + this.fields.length - SIGNATURE_SIZE, 'latin1')
+    }
     let end = writeNumber(into, fields + this.fields.length, SYS_FLAG, content.sysFlag)
     end = writeNumber(into, end, BORN_TIMESTAMP, bornTimestamp)
     end = writeNumber(into, end, FLAG, content.flag)
@@ -101,10 +133,11 @@ export class SendTemplate {
 
 function encodeField(name: string, value: string): Buffer {
   const text = Buffer.from(value)
-  const field = Buffer.alloc(FIELD_OVERHEAD + text.length)
-  writeFieldHead(field, 0, name.charCodeAt(0), text.length)
-  field.set(text, FIELD_OVERHEAD)
-  return field
+  const head = Buffer.alloc(2 + name.length + 4)
+  writeInt16(head, 0, name.length)
+  head.write(name, 2, 'latin1')
+  writeInt32(head, 2 + name.length, text.length)
+  return Buffer.concat([head, text])
 }
 
 /** Writes a field with a number. Most numbers come again and again, so that their texts are not made anew. */

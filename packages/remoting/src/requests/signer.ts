@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto'
-import type { ExtFields } from '@apogee/protocol'
+import type { ExtFields, SendSigner } from '@apogee/protocol'
 
 /** The name and the password of a user. */
 export interface SigningCredentials {
@@ -16,11 +16,17 @@ const SIGNATURE = 'Signature'
  * Signs requests for ACL 1 and 2 (Java: AclClientRPCHook, AclUtils). The signature is the HMAC-SHA1, with the secret
  * key, of the values of all fields in the order of their names and then the body, in base64.
  */
-export class Signer {
-  private readonly credentials: SigningCredentials
+export class Signer implements SendSigner {
+  readonly fields: ReadonlyMap<string, string>
+  private readonly secretKey: Buffer
 
-  constructor(credentials: SigningCredentials) {
-    this.credentials = credentials
+  constructor({ accessKey, secretKey, securityToken = '' }: SigningCredentials) {
+    const fields = [
+      [ACCESS_KEY, accessKey],
+      [SECURITY_TOKEN, securityToken],
+    ] as const
+    this.fields = new Map(fields.filter(([, value]) => value !== ''))
+    this.secretKey = Buffer.from(secretKey)
   }
 
   /**
@@ -28,18 +34,21 @@ export class Signer {
    * empty field in a binary header as null, and Apache's then compute the signature over the word "null".
    */
   sign(fields: ExtFields | null, body: Uint8Array | null): ExtFields {
-    const { accessKey, secretKey, securityToken } = this.credentials
     const signed: ExtFields = new Map(fields ?? [])
-    signed.set(ACCESS_KEY, accessKey)
-    if (securityToken !== undefined) signed.set(SECURITY_TOKEN, securityToken)
+    for (const [name, value] of this.fields) signed.set(name, value)
     for (const [name, value] of signed) if (value === '') signed.delete(name)
-    const mac = createHmac('sha1', secretKey)
+    let values = ''
     for (const name of [...signed.keys()].sort(byCodeUnit)) {
-      if (name !== SIGNATURE) mac.update(signed.get(name)!, 'utf8')
+      if (name !== SIGNATURE) values += signed.get(name)!
     }
-    if (body !== null) mac.update(body)
-    signed.set(SIGNATURE, mac.digest('base64'))
+    signed.set(SIGNATURE, this.signatureOf(values, body))
     return signed
+  }
+
+  signatureOf(values: string, body: Uint8Array | null): string {
+    const mac = createHmac('sha1', this.secretKey).update(values, 'utf8')
+    if (body !== null) mac.update(body)
+    return mac.digest('base64')
   }
 }
 
