@@ -105,7 +105,8 @@ export class RocketMQ {
    *
    * When the servers cannot be reached, it keeps trying for `startTimeoutMs` and then rejects with
    * RMQ_NAMESERVER_UNREACHABLE or RMQ_BROKER_UNREACHABLE. It also rejects with RMQ_INVALID_ARGUMENT,
-   * RMQ_BAD_EXPRESSION, RMQ_OFFSET_STORE, RMQ_ABORTED and RMQ_CLOSED.
+   * RMQ_BAD_EXPRESSION, RMQ_OFFSET_STORE, RMQ_ABORTED and RMQ_CLOSED, and with RMQ_NO_PERMISSION when a broker does not
+   * accept the `credentials`.
    */
   consumer<T = Buffer>(options: ConsumerOptions<T>): Promise<Consumer<T>> {
     return this.start((client) => startConsumer(client, options))

@@ -11,6 +11,8 @@ export const CLIENT_ADVICE: Readonly<Record<string, string>> = {
     'Fix the cause in the `handler_failed` lines, then send the message again with `apogee dlq resend` ([dead letters](guide/retries.md#dead-letters)).',
   drain_timed_out:
     'Expect these messages a second time. Raise `drainTimeoutMs`, or make the handlers end sooner ([graceful shutdown](guide/graceful-shutdown.md)).',
+  consumer_refused:
+    'Give the client its `credentials`, or grant the right that the error names with `apogee access grant`. The consumer then goes on by itself.',
   group_not_registered:
     'Create the group with `apogee group create`, or set `autoCreateSubscriptionGroup=true` on the brokers.',
   handler_failed:

@@ -163,7 +163,8 @@ export class BrokerRequests {
 
   /**
    * Lets the broker compile the expression of a subscription with CHECK_CLIENT_CONFIG (46). Rejects with
-   * RMQ_BAD_EXPRESSION when it is not valid.
+   * RMQ_BAD_EXPRESSION when it is not valid, and with RMQ_NO_PERMISSION when the broker does not accept the credentials: the
+   * request needs no right.
    */
   async checkSubscription(
     address: string,
@@ -183,6 +184,9 @@ export class BrokerRequests {
       const text = `${subscriptionData.topic}: ${remark ?? subscriptionData.subString}`
       throw new RocketMQError(ErrorCode.BAD_EXPRESSION, text, { responseCode: code })
     }
+    if (code === ResponseCode.SUCCESS || remote.signer === null) return
+    const error = errorOfResponse(request.code, { code, remark }, address)
+    if (error.code === ErrorCode.NO_PERMISSION) throw error
   }
 
   private async askOffset(address: string, request: ClientRequest): Promise<number> {

@@ -83,6 +83,11 @@ export class ConsumerEngine<T> implements ConsumerMember {
     return heartbeatOf(this.context, this.intake)
   }
 
+  heartbeatAnswered(address: string, refusal: RocketMQError | null): void {
+    const { subscriptions, troubles } = this.context
+    if (troubles.heartbeatAnswered(address, refusal, subscriptions.topics())) this.membersChanged()
+  }
+
   membersChanged(): void {
     this.intake.membersChanged()
   }

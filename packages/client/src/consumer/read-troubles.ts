@@ -1,4 +1,4 @@
-import { withoutNamespace } from '@apogee/protocol'
+import { isRetryTopic, withoutNamespace } from '@apogee/protocol'
 import type { RocketMQError } from '../api/errors.ts'
 import type { MessageQueue } from '../api/message.ts'
 import { queueKey } from '../core/queue-key.ts'
@@ -13,10 +13,42 @@ export class ReadTroubles {
   private readonly group: string
   /** Maps a topic, or the key of a queue, to the cause that was reported last. */
   private readonly told = new Map<string, string>()
+  /** The refusals of this consumer's last heartbeats, by the address of the broker. */
+  private readonly refusals = new Map<string, RocketMQError>()
 
   constructor(client: Client, group: string) {
     this.client = client
     this.group = group
+  }
+
+  /** Why the access control of a connected broker refuses this consumer; null when none does. */
+  get refusal(): RocketMQError | null {
+    for (const [address, error] of this.refusals) {
+      if (Number.isFinite(this.client.remote.connectedSinceMs(address))) return error
+      this.refusals.delete(address)
+    }
+    return null
+  }
+
+  /** Takes a broker's answer to a heartbeat. Returns true when the broker accepts a consumer that it has refused before. */
+  heartbeatAnswered(
+    address: string,
+    refusal: RocketMQError | null,
+    topics: readonly string[],
+  ): boolean {
+    const { client, group } = this
+    if (refusal === null) {
+      if (!this.refusals.delete(address)) return false
+      client.log.info({ event: 'consumer_admitted', group, address })
+      for (const topic of topics) this.mended(topic, null)
+      return true
+    }
+    const isNew = this.refusals.get(address)?.message !== refusal.message
+    this.refusals.set(address, refusal)
+    if (!isNew) return false
+    client.log.error({ event: 'consumer_refused', group, err: refusal })
+    for (const topic of topics) if (!isRetryTopic(topic)) this.failed(topic, null, refusal)
+    return false
   }
 
   /** Reports a failure. `queue` is null when it is not known which queues of the topic belong to this member. */

@@ -149,7 +149,8 @@ export class Rebalancer<T> {
       const { client, group } = this.context
       client.log.error({ event: 'rebalance_failed', group, err: error })
     }
-    this.schedule.end(clock.monotonicMs(), outcome)
+    const isRefused = outcome === 'incomplete' && this.context.troubles.refusal !== null
+    this.schedule.end(clock.monotonicMs(), isRefused ? 'refused' : outcome)
     this.hasEndedRound = true
     this.roundEnded.wakeAll()
     if (!this.isStopped) this.arm()
@@ -242,6 +243,8 @@ export class Rebalancer<T> {
         failure = error
       }
     }
+    // A broker that has refused the heartbeat knows no members, but its refusal names the real cause.
+    failure = troubles.refusal ?? failure
     if (failure instanceof RocketMQError) {
       troubles.failed(route.topic, null, failure)
       if (failure.code === ErrorCode.BROKER_REFUSED) this.refused(failure)

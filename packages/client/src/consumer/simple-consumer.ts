@@ -129,6 +129,9 @@ function memberOf<T>(context: ConsumerContext<T>, receiver: PopReceiver<T>): Con
   return {
     group: context.group,
     heartbeat: (): ConsumerData => heartbeatOf(context, receiver),
+    heartbeatAnswered: (address, refusal) => {
+      context.troubles.heartbeatAnswered(address, refusal, context.subscriptions.topics())
+    },
     membersChanged: () => undefined,
     resetOffsets: () => undefined,
     consumerStatus: () => [],

@@ -34,7 +34,8 @@ import { SubscriptionTable, wantedOf } from './subscription-table.ts'
  * its SQL92 expressions. The consumer joins its group with `run`, `runBatch`, `runOrdered` or `messages`. A topic that
  * does not exist yet is not an error: the consumer reads it as soon as it exists.
  *
- * Rejects with RMQ_INVALID_ARGUMENT, RMQ_BAD_EXPRESSION, RMQ_NAMESERVER_UNREACHABLE, RMQ_OFFSET_STORE and RMQ_CLOSED.
+ * Rejects with RMQ_INVALID_ARGUMENT, RMQ_BAD_EXPRESSION, RMQ_NO_PERMISSION (for wrong credentials),
+ * RMQ_NAMESERVER_UNREACHABLE, RMQ_OFFSET_STORE and RMQ_CLOSED.
  */
 export async function startConsumer<T = Buffer>(
   client: Client,
@@ -131,18 +132,29 @@ function traceOf(
   return dispatcher === null ? null : new ConsumeTrace(client, group, dispatcher)
 }
 
-/** Looks up the subscribed topics. Expressions other than tags are compiled by a broker, because brokers evaluate them. */
+/**
+ * Looks up the subscribed topics. Expressions other than tags are compiled by a broker, because brokers evaluate them.
+ * The same request lets one broker check the credentials, but the start does not depend on its answer otherwise.
+ */
 async function checkSubscriptions(
   client: Client,
   group: string,
   subscriptions: SubscriptionTable,
 ): Promise<void> {
   const requests = new BrokerRequests(client)
+  let hasUncheckedKeys = client.remote.signer !== null
   for (const data of subscriptions.all()) {
     const addresses = await brokersOf(client, group, data.topic)
     const [address] = addresses
-    if (data.expressionType === ExpressionType.TAG || address === undefined) continue
-    await requests.checkSubscription(address, group, data)
+    const isTag = data.expressionType === ExpressionType.TAG
+    if (address === undefined || (isTag && !hasUncheckedKeys)) continue
+    hasUncheckedKeys = false
+    try {
+      await requests.checkSubscription(address, group, data)
+    } catch (error) {
+      if (!isTag || !(error instanceof RocketMQError) || !error.retriable) throw error
+      client.log.debug({ event: 'credentials_not_checked', address, err: error })
+    }
   }
 }
 
@@ -165,7 +177,7 @@ async function brokersOf(client: Client, group: string, topic: string): Promise<
 /**
  * Makes a pull consumer that is reading: the queues in `assign` at once, those of `subscriptions` as soon as they are
  * shared out. Rejects with RMQ_INVALID_ARGUMENT, RMQ_BAD_EXPRESSION, RMQ_TOPIC_NOT_FOUND (for a topic in `assign`),
- * RMQ_NAMESERVER_UNREACHABLE, RMQ_BROKER_UNREACHABLE and RMQ_CLOSED.
+ * RMQ_NO_PERMISSION, RMQ_NAMESERVER_UNREACHABLE, RMQ_BROKER_UNREACHABLE and RMQ_CLOSED.
  */
 export async function startPullConsumer<T = Buffer>(
   client: Client,

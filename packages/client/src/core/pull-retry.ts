@@ -19,6 +19,8 @@ const FRUITLESS_REST_MIN_MS = 50
  * master is dead.
  */
 const FRUITLESS_REST_MAX_MS = 1_000
+/** Longest pause after a broker has refused a consumer for lack of a right. Somebody has to grant the right first. */
+export const REFUSED_RETRY_MS = 5_000
 /** Pause before the next look at a queue that is paused or waits for its lock. */
 export const PULL_PAUSED_MS = 1_000
 
@@ -62,8 +64,11 @@ export function decidePullRetry(
     case ResponseCode.SERVICE_NOT_AVAILABLE:
       // The broker may have become a slave, or does not know its role yet. A fresh route names the master.
       return { ...stay, delayMs: growing, refreshRoute: true, elsewhere: isSlave }
+    case ResponseCode.NO_PERMISSION: {
+      const delayMs = Math.min(REFUSED_RETRY_MS, PULL_RETRY_MAX_MS * failures)
+      return { ...stay, delayMs, refreshRoute: true, elsewhere: isSlave }
+    }
     case ResponseCode.TOPIC_NOT_EXIST:
-    case ResponseCode.NO_PERMISSION:
       return { ...stay, delayMs: PULL_RETRY_MAX_MS, refreshRoute: true, elsewhere: isSlave }
     default:
       return { ...stay, delayMs: PULL_RETRY_MAX_MS, elsewhere: isSlave }

@@ -10,7 +10,12 @@ const SENTENCES = {
   connection_closed: 'A connection was closed',
   connection_half_open: 'A server has sent nothing for too long, so its connection is closed',
   connections_paused: 'Reading from connections is paused, because too much data waits in memory',
+  consumer_admitted: 'A broker that had refused this consumer accepts it now',
   consumer_not_started: 'The consumer could not start',
+  consumer_refused:
+    'This consumer gets no messages, because the access control of a broker refuses it; the client retries',
+  credentials_not_checked:
+    'A broker did not answer the request that checks the credentials; the consumer starts all the same',
   dead_letter: 'A message has failed for the last time and is now in the dead letters of its group',
   drain_timed_out: 'Handlers were still running after drainTimeoutMs; their signals are aborted',
   frame_malformed: 'A server has sent a frame that cannot be decoded',

@@ -9,6 +9,7 @@ import type {
   JsonMap,
   MessageExt,
   MessageQueue,
+  SendSigner,
   UniqKeySource,
 } from '@apogee/protocol'
 import type { ClientRequest, Connection, Response } from '@apogee/remoting'
@@ -69,8 +70,10 @@ export interface Remote {
    * no connection. Returns an error when none can be made at the moment.
    */
   open(address: string): Connection | RocketMQError
-  /** Whether requests have binary headers and no signature, so that callers may write them directly. */
+  /** Whether requests have binary headers, so that callers may write them directly. */
   readonly writesBinary: boolean
+  /** Callers that write requests directly sign them with this. Null without credentials. */
+  readonly signer: SendSigner | null
   /** Returns the fields to send, including those of the signature if there are credentials. */
   fieldsOf(fields: ExtFields | null, body: Uint8Array | null): ExtFields | null
   /** Converts the failure of a request on a connection from `open` into the error for the user. */
@@ -128,6 +131,8 @@ export interface ConsumerMember {
   readonly group: string
   /** Returns the description of the consumer for heartbeats (34). */
   heartbeat(): ConsumerData
+  /** Called when a broker has answered a heartbeat. `refusal` is null unless its access control has refused this consumer. */
+  heartbeatAnswered(address: string, refusal: RocketMQError | null): void
   /** Called when the members of the group have changed (NOTIFY_CONSUMER_IDS_CHANGED, 40), to rebalance now. */
   membersChanged(): void
   /** Moves the consumer to other offsets (RESET_CONSUMER_CLIENT_OFFSET, 220). */

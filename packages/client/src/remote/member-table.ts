@@ -8,10 +8,12 @@ import {
   ResponseCode,
   UnregisterClientRequestHeader,
 } from '@apogee/protocol'
-import type { Connection } from '@apogee/remoting'
+import type { Connection, Response } from '@apogee/remoting'
 import { ErrorCode, invalidArgument, RocketMQError } from '../api/errors.ts'
 import type { ClientLogger } from '../api/options.ts'
+import { REFUSED_RETRY_MS } from '../core/pull-retry.ts'
 import type { ConsumerMember, Members, ProducerMember, ReceiveReply } from './contract.ts'
+import { errorOfResponse } from './errors.ts'
 import type { RemoteCalls } from './remote-calls.ts'
 import type { RouteTable } from './route-table.ts'
 
@@ -49,6 +51,8 @@ export class MemberTable implements Members {
   private readonly deps: MemberTableDeps
   private readonly replies = new Map<string, ReceiveReply>()
   private timer: Timer | null = null
+  /** Repeats the heartbeats soon after a broker has refused a consumer, which may get its right at any time. */
+  private refusedTimer: Timer | null = null
   private isHeartbeatDue = false
   private isClosed = false
 
@@ -127,14 +131,13 @@ export class MemberTable implements Members {
   connectionOpened(connection: Connection): void {
     if (this.isClosed || this.isEmpty || this.deps.isNameServer(connection.name)) return
     const { remote } = this.deps
-    const body = this.heartbeatBody()
+    const consumers = [...this.consumers.values()]
+    const body = this.heartbeatBody(consumers)
     const fields = remote.fieldsOf(new Map(), body)
     const { timeoutMs } = this.options
     connection.request(RequestCode.HEART_BEAT, fields, body, timeoutMs, (error, response) => {
       if (error !== null) this.heartbeatFailed(connection.name, error)
-      else if (response!.code !== ResponseCode.SUCCESS) {
-        this.heartbeatFailed(connection.name, new Error(response!.remark ?? String(response!.code)))
-      }
+      else void this.heartbeatAnswered(connection.name, consumers, response!)
     })
   }
 
@@ -142,6 +145,7 @@ export class MemberTable implements Members {
     this.isClosed = true
     this.timer?.cancel()
     this.timer = null
+    this.refusedTimer?.cancel()
     for (const receive of this.replies.values()) receive(null)
     this.replies.clear()
   }
@@ -175,15 +179,51 @@ export class MemberTable implements Members {
       remote.open(address)
       return
     }
+    await this.sendHeartbeat(address, [...this.consumers.values()])
+  }
+
+  /** Sends a heartbeat with all producers and with these consumers. */
+  private async sendHeartbeat(
+    address: string,
+    consumers: readonly ConsumerMember[],
+  ): Promise<void> {
     try {
-      const request = {
-        code: RequestCode.HEART_BEAT,
-        fields: new Map(),
-        body: this.heartbeatBody(),
-      }
-      await remote.call(address, request, this.options.timeoutMs)
+      const body = this.heartbeatBody(consumers)
+      const request = { code: RequestCode.HEART_BEAT, fields: new Map(), body }
+      const response = await this.deps.remote.invoke(address, request, this.options.timeoutMs)
+      await this.heartbeatAnswered(address, consumers, response)
     } catch (error) {
       this.heartbeatFailed(address, error)
+    }
+  }
+
+  /**
+   * A broker refuses a whole heartbeat when one consumer lacks a right. The consumers and the producers then get heartbeats
+   * of their own, so that the others stay registered and the refused consumer learns the reason.
+   */
+  private async heartbeatAnswered(
+    address: string,
+    consumers: readonly ConsumerMember[],
+    response: Response,
+  ): Promise<void> {
+    if (this.isClosed) return
+    const present = consumers.filter((one) => this.consumers.get(one.group) === one)
+    if (response.code === ResponseCode.SUCCESS) {
+      for (const one of present) one.heartbeatAnswered(address, null)
+      return
+    }
+    const error = errorOfResponse(RequestCode.HEART_BEAT, response, address)
+    if (error.code !== ErrorCode.NO_PERMISSION || consumers.length === 0) {
+      this.heartbeatFailed(address, error)
+    } else if (consumers.length > 1) {
+      await Promise.all(present.map((one) => this.sendHeartbeat(address, [one])))
+    } else {
+      present[0]?.heartbeatAnswered(address, error)
+      this.refusedTimer ??= this.deps.env.clock.after(REFUSED_RETRY_MS, () => {
+        this.refusedTimer = null
+        void this.heartbeatNow()
+      })
+      if (this.producers.size > 0) await this.sendHeartbeat(address, [])
     }
   }
 
@@ -194,12 +234,12 @@ export class MemberTable implements Members {
     this.deps.log[level]({ event: 'heartbeat_failed', address, err: error })
   }
 
-  private heartbeatBody(): Buffer {
+  private heartbeatBody(consumers: readonly ConsumerMember[]): Buffer {
     const groups = new Set([INNER_PRODUCER_GROUP, ...this.producers.keys()])
     return encodeBody(HeartbeatData, {
       clientID: this.options.clientId,
       producerDataSet: [...groups].map((groupName) => ({ groupName })),
-      consumerDataSet: [...this.consumers.values()].map((member) => member.heartbeat()),
+      consumerDataSet: consumers.map((member) => member.heartbeat()),
       heartbeatFingerprint: 0,
       withoutSub: false,
     })

@@ -1,4 +1,5 @@
 import { assert } from '@apogee/base'
+import { REFUSED_RETRY_MS } from '../pull-retry.ts'
 
 interface RebalanceScheduleLimits {
   /** Time from the end of a complete round to the next one, when nothing else requests a round. Java's default: 20,000. */
@@ -22,7 +23,7 @@ export const DEFAULT_REBALANCE_LIMITS: RebalanceScheduleLimits = {
  * Decides when to rebalance next (Java: RebalanceService). The caller reports events with their time, and begins a
  * round at `dueAtMs`. Only one round runs at a time; an event during a round causes another one after it.
  *
- *     idle ──begin()──► running ──end(complete | incomplete)──► idle
+ *     idle ──begin()──► running ──end(complete | incomplete | refused)──► idle
  */
 export class RebalanceSchedule {
   private readonly limits: RebalanceScheduleLimits
@@ -72,13 +73,17 @@ export class RebalanceSchedule {
 
   /**
    * Ends the round. It is incomplete when the queues of this member could not be determined, a lock was refused, a
-   * start offset was not found or a queue is still being given up. Returns the new `dueAtMs`.
+   * start offset was not found or a queue is still being given up. It is refused when the member lacks a right. Returns
+   * the new `dueAtMs`.
    */
-  end(nowMs: number, outcome: 'complete' | 'incomplete'): number {
+  end(nowMs: number, outcome: 'complete' | 'incomplete' | 'refused'): number {
     assert(this.running, 'a round ends that did not begin')
     this.running = false
     this.lastEndMs = nowMs
-    const afterMs = outcome === 'complete' ? this.limits.intervalMs : this.limits.retryMs
+    const { intervalMs, retryMs } = this.limits
+    const afterMs = { complete: intervalMs, incomplete: retryMs, refused: REFUSED_RETRY_MS }[
+      outcome
+    ]
     this.wantedAtMs = Math.min(this.wantedAtMs, nowMs + afterMs)
     return this.dueAtMs
   }

@@ -225,8 +225,10 @@ function terminalLogger(io: CliIo): ClientLogger {
       }
       case 'pull_refused':
         return tell(`${field('address')} gives no messages: ${field('remark')}; asking again`)
+      case 'consumer_refused':
+        return tell(`${printableLine((fields as { err: Error }).err.message)} Asking again.`)
       default:
     }
   }
-  return { debug: silent, info: silent, warn, error: silent }
+  return { debug: silent, info: silent, warn, error: warn }
 }
