@@ -6,7 +6,7 @@ import { CallError } from '../calls/status.ts'
 import { CLIENT_ID } from '../calls/unary.ts'
 import { type GrpcCall, GrpcStatus, type Sender } from '../grpc-call.ts'
 import { Code, encodeHeartbeatResponse, type Status } from '../proto/mod.ts'
-import { type Credentials, credentialsOfCall, isSignedWith } from './credentials.ts'
+import { type Credentials, credentialsOfCall, passwordIndexOf } from './credentials.ts'
 import { type MethodAccess, Rights } from './method-access.ts'
 
 /** The access control of a proxy. */
@@ -132,10 +132,7 @@ export class GuardedCall implements GrpcCall {
     const account = control.account(credentials.name)
     if (account !== this.account) {
       this.account = account
-      // The signature of an unknown user is computed, too, so that its refusal takes as long as that of a known one.
-      const passwords = account?.user.passwords ?? ['']
-      const index = passwords.findIndex((password) => isSignedWith(credentials, password))
-      this.isVerified = account !== undefined && index >= 0
+      this.isVerified = passwordIndexOf(credentials, account) >= 0
     }
     if (!this.isVerified) return BAD_SIGNATURE
     return account!.user.isEnabled ? null : DISABLED

@@ -1,18 +1,18 @@
 import {
-  encodeHeader,
   LanguageCode,
   RequestCode,
-  SendMessageRequestHeaderV2,
+  type SendSigner,
   SendTemplate,
   type SharedSendFields,
   SystemTopic,
 } from '@apogee/protocol'
-import type { Connection } from '@apogee/remoting'
+import type { Connection, Signer } from '@apogee/remoting'
 import type { Sender } from '../grpc-call.ts'
 import { withSender } from '../remote/sender-fields.ts'
 import type { WriteQueue } from '../routes/topic-route.ts'
 
-const templates = new WeakMap<WriteQueue, SendTemplate>()
+/** All signed templates are made anew when there are more than this. */
+const SIGNED_TEMPLATES_MAX = 16_384
 const NO_BODY: Uint8Array = Buffer.alloc(0)
 /** One object serves all messages. */
 const content = { sysFlag: 0, flag: 0, properties: '', propertiesSize: 0, body: NO_BODY }
@@ -33,13 +33,53 @@ export function sharedFields(topic: string, queue: WriteQueue, batch: boolean): 
   }
 }
 
-function templateOf(topic: string, queue: WriteQueue): SendTemplate {
-  let template = templates.get(queue)
-  if (template === undefined) {
-    template = new SendTemplate(LanguageCode.JAVA, sharedFields(topic, queue, false))
-    templates.set(queue, template)
+/** The templates of the requests that send one message. With a signer, each sender has templates of its own. */
+export class SendTemplates {
+  private readonly signer: Signer | null
+  private readonly unsigned = new WeakMap<WriteQueue, SendTemplate>()
+  private readonly signed = new Map<string, SendTemplate>()
+
+  constructor(signer: Signer | null) {
+    this.signer = signer
   }
-  return template
+
+  of(topic: string, queue: WriteQueue, sender: Sender | undefined): SendTemplate {
+    if (this.signer !== null) return this.signedOf(topic, queue, sender, this.signer)
+    let template = this.unsigned.get(queue)
+    if (template === undefined) {
+      template = new SendTemplate(LanguageCode.JAVA, sharedFields(topic, queue, false))
+      this.unsigned.set(queue, template)
+    }
+    return template
+  }
+
+  private signedOf(
+    topic: string,
+    queue: WriteQueue,
+    sender: Sender | undefined,
+    signer: Signer,
+  ): SendTemplate {
+    const whose = sender === undefined ? '' : `${sender.host}/${sender.user}`
+    const key = `${topic}/${queue.queueId}/${queue.brokerName}/${whose}`
+    let template = this.signed.get(key)
+    if (template === undefined) {
+      template = new SendTemplate(
+        LanguageCode.JAVA,
+        sharedFields(topic, queue, false),
+        signerFor(signer, sender),
+      )
+      if (this.signed.size >= SIGNED_TEMPLATES_MAX) this.signed.clear()
+      this.signed.set(key, template)
+    }
+    return template
+  }
+}
+
+function signerFor(signer: Signer, sender: Sender | undefined): SendSigner {
+  return {
+    fields: withSender(new Map(signer.fields), sender),
+    signatureOf: (values, body) => signer.signatureOf(values, body),
+  }
 }
 
 /**
@@ -49,14 +89,12 @@ function templateOf(topic: string, queue: WriteQueue): SendTemplate {
 export function writeSendFrame(
   connection: Connection,
   opaque: number,
-  topic: string,
-  queue: WriteQueue,
+  template: SendTemplate,
   sysFlag: number,
   bornMs: number,
   properties: string,
   body: Uint8Array,
 ): void {
-  const template = templateOf(topic, queue)
   content.sysFlag = sysFlag
   content.properties = properties
   content.propertiesSize = Buffer.byteLength(properties)
@@ -67,24 +105,4 @@ export function writeSendFrame(
   connection.commit(end - at)
   // The memory of a large request is not kept until the next one.
   content.body = NO_BODY
-}
-
-/** Like `writeSendFrame`, for a connection that signs its requests. */
-export function writeSignedSendFrame(
-  connection: Connection,
-  opaque: number,
-  topic: string,
-  queue: WriteQueue,
-  sysFlag: number,
-  bornMs: number,
-  properties: string,
-  body: Buffer,
-  sender: Sender | undefined,
-): void {
-  const own = { sysFlag, bornTimestamp: bornMs, flag: 0, properties }
-  const fields = encodeHeader(
-    SendMessageRequestHeaderV2,
-    Object.assign(sharedFields(topic, queue, false), own),
-  )
-  connection.sendFrame(RequestCode.SEND_MESSAGE_V2, opaque, 0, withSender(fields, sender), body)
 }

@@ -34,7 +34,7 @@ import { checkBody, propertiesText } from './message-properties.ts'
 import { checkMessageType, messageTypeOf } from './message-type.ts'
 import { FailedBrokers, nextQueue, noQueue, queueOfGroup } from './queue-choice.ts'
 import { sendBatch } from './send-batch.ts'
-import { writeSendFrame, writeSignedSendFrame } from './send-frame.ts'
+import { SendTemplates, writeSendFrame } from './send-frame.ts'
 import { formatTransactionId } from './transaction-id.ts'
 
 interface SendDeps {
@@ -53,10 +53,12 @@ interface SendDeps {
 export class Sending {
   readonly deps: SendDeps
   readonly failed: FailedBrokers = new FailedBrokers()
+  readonly templates: SendTemplates
   private turn: number
 
   constructor(deps: SendDeps) {
     this.deps = deps
+    this.templates = new SendTemplates(deps.remote.signer)
     this.turn = deps.random.below(1_024)
   }
 
@@ -211,8 +213,8 @@ class SendCall extends OneMessageCall implements RequestSink {
     if (opaque === null) return
     const bornMs = Math.trunc(system.bornTimestamp ?? wallMs)
     const flag = sysFlagOf(system.bodyEncoding, isTransactional)
-    const write = deps.remote.signer === null ? writeSendFrame : writeSignedSendFrame
-    write(connection, opaque, route.topic, queue, flag, bornMs, properties, body, this.call.sender)
+    const template = this.sending.templates.of(route.topic, queue, this.call.sender)
+    writeSendFrame(connection, opaque, template, flag, bornMs, properties, body)
   }
 
   /** The broker gets no more time than the client waits. */
