@@ -11,6 +11,7 @@ import {
 } from '@apogee/remoting'
 import { type AccessValues, credentialsOf, PROCESS_USER, whitelistOf } from './access-keys.ts'
 import type { Rule, User } from './model.ts'
+import type { WhiteLists } from './plain-acl/plain-acl.ts'
 import { isAlias, isInternalTopic, rightsOfAlias } from './real-rights.ts'
 import { type Denial, Refusals, type Refused, refusalText } from './refusals.ts'
 import { RuleIndex } from './rule-index.ts'
@@ -58,6 +59,8 @@ export class AccessControl {
   fileUsers: ReadonlyMap<string, User> = new Map()
   /** The lines of these files whose meaning differs from that in ACL 1.0, each with its file and line. */
   fileNotes: readonly string[] = []
+  /** The white lists of these files; null unless the operator has turned them on. */
+  whiteLists: WhiteLists | null = null
   /** Requests that need no signature, and those that need no right: codes, or names of gRPC request messages. */
   readonly unauthenticated: ReadonlySet<string>
   readonly unauthorized: ReadonlySet<string>

@@ -18,6 +18,13 @@ export {
   type Rule,
   type User,
 } from './model.ts'
+export {
+  convertPlainAcl,
+  type PlainAcl,
+  type PlainAclFile,
+  type PlainAclFinding,
+  type PlainAclOptions,
+} from './plain-acl/plain-acl.ts'
 export type { Denial, RefusalCount, Refused } from './refusals.ts'
 export { RequestGuard } from './request-guard.ts'
 export {

@@ -11,6 +11,7 @@ import {
   UNCHECKED_CALLER,
 } from '@apogee/remoting'
 import type { AccessControl, Account } from './access-control.ts'
+import { matchesAddress } from './plain-acl/address-pattern.ts'
 import type { Denial, Refused } from './refusals.ts'
 import { Field, SignedFrame, SigningKey } from './signed-frame.ts'
 
@@ -84,6 +85,8 @@ export class RequestGuard implements Guard {
   private denialOf(frame: Frame, access: Exclude<Access, 'anybody'>): Denial | null {
     if (this.isListed(this.control.unauthenticated)) return null
     const unverified = this.authenticate(frame)
+    this.isExempt = this.control.whiteLists !== null && this.isFromListedAddress()
+    if (this.isExempt) return null
     if (unverified !== null) return unverified
     const account = this.account!
     if (account.user.isSuper || access === 'user') return null
@@ -99,6 +102,16 @@ export class RequestGuard implements Guard {
 
   private isListed(whitelist: ReadonlySet<string>): boolean {
     return whitelist.size > 0 && !this.alwaysEnforced && whitelist.has(String(this.code))
+  }
+
+  /** The white lists of ACL 1.0 do not count for a client of a proxy, whose own address may be on one. */
+  private isFromListedAddress(): boolean {
+    if (this.alwaysEnforced || this.namedHost !== null) return false
+    const { byAccount, global } = this.control.whiteLists!
+    const own = this.account && byAccount.get(this.account.user.name)
+    return (
+      matchesAddress(global, this.host) || (own !== undefined && matchesAddress(own, this.host))
+    )
   }
 
   private authenticate(frame: Frame): Denial | null {

@@ -64,12 +64,18 @@ export class UserTable {
 
   /** Adds a Super user from the configuration, unless the table knows anything of that name. */
   seed(name: string, password: string): void {
-    if (this.registers.has(name)) return
+    this.seedUser({ name, passwords: [password], isSuper: true, isEnabled: true, rules: [] })
+  }
+
+  /** Adds a user from a file, unless the table knows anything of that name. Returns whether it was added. */
+  seedUser({ name, rules, ...attributes }: User): boolean {
+    if (this.registers.has(name)) return false
     this.write(
       name,
-      { created: true, passwords: [password], isSuper: true, isEnabled: true },
+      { created: true, ...attributes, ...Object.groupBy(rules, ruleKey) },
       SEED_STAMP,
     )
+    return true
   }
 
   create(name: string, user: Required<UserChange>): void {

@@ -1,4 +1,10 @@
 export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
+  access_dry_run:
+    '`apogee access status` shows who would be refused. When nobody is left, `apogee access enforce` ends the dry run.',
+  acl_file_invalid:
+    'Correct the lines in `errors`; the broker reads the files again by itself. The same mistake would stop the next start.',
+  acl_file_note:
+    'Read the line that the message names. `apogee config check FILE` lists all notes of a file, and [MIGRATING.md](MIGRATING.md#access-control) explains them.',
   advertised_name_unknown:
     'Make the name resolvable on the broker and on its clients, or set `brokerIP1` to an address. Then restart the broker.',
   broker_restart:
@@ -16,6 +22,7 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Check the name in `host` and the DNS server. The lookup is repeated, so a name that does not exist yet, as that of a starting pod, needs no action.',
   dns_lookup_slow:
     'Check the DNS servers and the search domains in /etc/resolv.conf, or use addresses instead of names.',
+  dry_run_overridden: 'Remove the flag or the variable that `place` names before the next start.',
   grpc_failed:
     'Read `err`: the installation may be incomplete, or the limit of open files reached. The next gRPC connection tries again.',
   grpc_port_taken:
@@ -24,7 +31,7 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
   inner_credentials_missing:
     'Give all brokers, NameServers and proxies of the cluster the same `innerClientAuthenticationCredentials` or APOGEE_CLUSTER_SECRET. A single broker below a NameServer without access control needs nothing.',
   no_access_control:
-    'Let only trusted machines reach the address, with a firewall or with client certificates (`--tls-mode enforcing` and `--tls-ca`).',
+    'Turn it on with `apogee access enable`, or let only trusted machines reach the address, with a firewall or with client certificates (`--tls-mode enforcing` and `--tls-ca`).',
   open_files_few:
     'Raise the limit to at least `connectionsMax` plus 1000, or lower `connectionsMax`.',
   plain_connection_refused:

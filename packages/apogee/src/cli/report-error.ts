@@ -30,6 +30,8 @@ export interface DescribedError {
 
 /** Codes of errors that only a change of the configuration can remove, besides those that begin with CONFIG_. */
 const CONFIG_CODES: ReadonlySet<string> = new Set([
+  'ACCESS_CREDENTIALS_INVALID',
+  'ACCESS_NO_USERS',
   'BROKER_FEATURE_UNSUPPORTED',
   'BROKER_ROLE_INVALID',
   'BROKER_ROLE_UNSUPPORTED',

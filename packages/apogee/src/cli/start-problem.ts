@@ -57,6 +57,14 @@ interface ListenError {
   readonly port: number
 }
 
+const SECRET_SETTING =
+  /^((?:--set=)?\w*(?:secret|credentials|authenticationUser|header|proxyConfig)=)(?!\$\{).*/is
+
+/** Hides the value of a secret key behind `--set`, unless it is a reference. */
+function withoutSecret(word: string): string {
+  return word.replace(SECRET_SETTING, '$1…')
+}
+
 /** Returns the command with other values for some of its options. */
 function again(
   command: string,
@@ -69,5 +77,5 @@ function again(
     return !isValue && !Object.hasOwn(options, word.split('=')[0]!)
   })
   const changed = Object.entries(options).flat()
-  return `\`apogee ${[command, ...kept, ...changed].map(shellWord).join(' ')}\``
+  return `\`apogee ${[command, ...kept.map(withoutSecret), ...changed].map(shellWord).join(' ')}\``
 }

@@ -38,14 +38,21 @@ export function withBrokerAccess(
       KEYS.has(key) && !SWITCHES.includes(key) && key !== 'startWithoutAccessControl'
     return [...asWarnings(problems, isIdle), ...unusedKeys(sourced, values)]
   }
-  const hasUsers =
-    CREDENTIAL_KEYS.some((key) => values[key] !== '') ||
-    values.aclEnable ||
-    values.migrateAuthFromV1Enabled ||
-    existsSync(`${values.storePathRootDir}/config/users.json`)
+  const hasUsers = readsAclFiles(values) || hasUsersWithoutFiles(values)
   return hasUsers || problems.some(isAccessError)
     ? [...problems]
     : [...problems, noUsers(sourced, 'initAuthenticationUser')]
+}
+
+/** Whether a broker reads the files of ACL 1.0. */
+export function readsAclFiles(values: BrokerConfigValues): boolean {
+  return values.authenticationEnabled && (values.aclEnable || values.migrateAuthFromV1Enabled)
+}
+
+/** Whether a broker has users in its keys or in its store. */
+export function hasUsersWithoutFiles(values: BrokerConfigValues): boolean {
+  const isGiven = CREDENTIAL_KEYS.some((key) => values[key] !== '')
+  return isGiven || existsSync(`${values.storePathRootDir}/config/users.json`)
 }
 
 /**
@@ -115,7 +122,11 @@ function unusedKeys({ entries, origins }: Sourced, values: AccessValues): Placed
   const given: [string, string][] = isOverridden
     ? SWITCHES.filter(isTrue).map((key) => [key, 'true'])
     : CREDENTIAL_KEYS.filter((key) => values[key] !== '').map((key) => [key, SECRET_SHOWN])
-  for (const key of ['accessControlDryRun', 'migrateAuthFromV1Enabled'])
+  for (const key of [
+    'accessControlDryRun',
+    'migrateAuthFromV1Enabled',
+    'aclWhiteListsSkipAuthentication',
+  ])
     if (isTrue(key)) given.push([key, 'true'])
   return given.map(([key, value]) => {
     const origin = origins.get(key) ?? null

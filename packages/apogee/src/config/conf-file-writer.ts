@@ -1,4 +1,4 @@
-import { chmodSync, realpathSync, rmSync, statSync } from 'node:fs'
+import { chmodSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import type { Env } from '@apogee/env'
@@ -42,11 +42,11 @@ export class ConfFileWriter {
     if (before === undefined) return await new SettingsFile(this.path, this.env).save(changes)
     // Follow the link each time: Kubernetes points it to another file when a ConfigMap changes.
     const path = realpathSync(this.path)
-    if (before.uid === (process.geteuid?.() ?? before.uid)) {
+    if (before.uid === (process.geteuid?.() ?? before.uid) && createPrivate(`${path}.tmp`)) {
       const failure = await new SettingsFile(path, this.env).save(changes)
+      rmSync(`${path}.tmp`, { force: true })
       if (failure === null) chmodSync(path, before.mode)
       if (failure === null || !NOT_REPLACEABLE.test(failure)) return failure
-      if (failure.includes(' rename ')) rmSync(`${path}.tmp`, { force: true })
     }
     await editInPlace(path, changes)
     return null
@@ -56,6 +56,18 @@ export class ConfFileWriter {
     const code = READ_ONLY.exec(message)?.[1]
     if (code === undefined) return message
     return `${this.path} is read-only (${code}) and has the old values: make the same change where the file comes from`
+  }
+}
+
+/** Creates the temporary file for its owner alone, because the text may have secrets. False: the folder is read-only. */
+function createPrivate(path: string): boolean {
+  try {
+    rmSync(path, { force: true })
+    writeFileSync(path, '', { flag: 'wx', mode: 0o600 })
+    return true
+  } catch (error) {
+    if (READ_ONLY.test((error as Error).message)) return false
+    throw error
   }
 }
 

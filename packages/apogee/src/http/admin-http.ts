@@ -1,6 +1,9 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import type { AccessControl } from '@apogee/access'
 import { ApogeeError } from '@apogee/base'
+import type { TlsIdentity } from '@apogee/env'
+import type { OptionalTls } from './optional-tls.ts'
 
 // An `import` of node:http would read all its exports, and one of them loads a whole HTTP client (30 ms, 10 MB).
 const { createServer } = process.getBuiltinModule('node:http')
@@ -15,11 +18,17 @@ export interface AdminHttpSources {
   notReady(): string | null
   /** Returns the metrics in the Prometheus text format. */
   metrics(): string | Promise<string>
+  /** Only with access control. Returns null while the server that has the users starts. */
+  access?: (() => AccessControl | null) | undefined
 }
 
 /** Time limit for sending a request, and limit of open connections. Probes and scrapers are few and fast. */
 const REQUEST_TIMEOUT_MS = 10_000
 const CONNECTIONS_MAX = 64
+
+const PROBES: ReadonlySet<string> = new Set(['/readyz', '/healthz'])
+/** The reasons for not being ready that strangers may read. The others name servers and their addresses. */
+const PUBLIC_REASONS: ReadonlySet<string> = new Set(['starting', 'leaving', 'stopping'])
 
 /** For people who open the address in a browser. */
 const INDEX = `<!doctype html>
@@ -41,12 +50,13 @@ const INDEX = `<!doctype html>
 
 /**
  * Serves probes and metrics: GET /livez, /readyz, /healthz and /metrics, with links to them at /. No request changes
- * anything.
+ * anything. With access control, every path but the probes needs a user with the right Get on the cluster.
  */
 export class AdminHttp {
   private readonly server: Server
   private readonly options: AdminHttpOptions
   private readonly sources: AdminHttpSources
+  private tls: OptionalTls | null = null
 
   constructor(options: AdminHttpOptions, sources: AdminHttpSources) {
     this.options = options
@@ -79,6 +89,12 @@ export class AdminHttp {
     })
   }
 
+  /** Takes TLS beside plain text from now on. */
+  async offerTls(identity: () => TlsIdentity | null): Promise<void> {
+    const { OptionalTls: Tls } = await import('./optional-tls.ts')
+    this.tls = new Tls(this.server, identity)
+  }
+
   /** Lets a worker thread answer on this port while `task` runs, which may block the event loop for minutes. */
   async whileBlocked<T>(reason: string, task: () => Promise<T>): Promise<T> {
     const { StandIn } = await import('./stand-in.ts')
@@ -99,6 +115,7 @@ export class AdminHttp {
     return new Promise((resolve) => {
       this.server.close(() => resolve())
       this.server.closeAllConnections()
+      this.tls?.closeSilent()
     })
   }
 
@@ -107,19 +124,21 @@ export class AdminHttp {
     try {
       await this.answer(request, response)
     } catch (error) {
-      send(response, 500, `${(error as Error).message}\n`)
+      const isPublic = this.sources.access !== undefined && pathOf(request) !== '/metrics'
+      send(response, 500, `${isPublic ? 'failed' : (error as Error).message}\n`)
     }
   }
 
   private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const path = request.url?.split('?')[0]
+    const path = pathOf(request)
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return send(response, 405, 'only GET\n')
     if (path === '/livez') return send(response, 200, 'ok\n')
-    if (path === '/readyz' || path === '/healthz') {
-      const reason = this.sources.notReady()
-      return reason === null ? send(response, 200, 'ok\n') : send(response, 503, `${reason}\n`)
-    }
+    if (PROBES.has(path)) return await this.probe(request, response)
+    const refusal = await this.refusalOf(request)
+    if (refusal?.status === 401)
+      response.setHeader('www-authenticate', 'Basic realm="Apogee", charset="UTF-8"')
+    if (refusal !== null) return send(response, refusal.status, `${refusal.text}\n`)
     if (path === '/metrics') {
       return send(
         response,
@@ -130,6 +149,29 @@ export class AdminHttp {
     }
     if (path === '/') return send(response, 200, INDEX, 'text/html; charset=utf-8')
     send(response, 404, 'not found; try /livez, /readyz, /healthz, /metrics\n')
+  }
+
+  /** A probe without credentials is no refusal: it only gets no details. */
+  private async probe(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const reason = this.sources.notReady()
+    if (reason === null) return send(response, 200, 'ok\n')
+    const isShown =
+      this.sources.access === undefined ||
+      PUBLIC_REASONS.has(reason) ||
+      (request.headers.authorization !== undefined && (await this.refusalOf(request)) === null)
+    send(response, 503, `${isShown ? reason : 'not ready'}\n`)
+  }
+
+  private async refusalOf({
+    headers,
+    socket,
+  }: IncomingMessage): Promise<{ status: number; text: string } | null> {
+    const control = this.sources.access?.()
+    if (control === undefined) return null
+    if (control === null) return { status: 503, text: 'starting' }
+    const host = socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '') ?? ''
+    const { httpRefusal } = await import('./basic-auth.ts')
+    return httpRefusal(control, headers.authorization, host)
   }
 }
 
@@ -152,6 +194,10 @@ export async function startAdminHttp(
     await other.start()
     return other
   }
+}
+
+function pathOf({ url = '' }: IncomingMessage): string {
+  return url.split('?')[0]!
 }
 
 function send(

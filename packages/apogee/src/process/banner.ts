@@ -1,6 +1,7 @@
 import { styleText } from 'node:util'
 import type { Logger } from '@apogee/base'
 import { programBuild, programVersion } from '../own-package.ts'
+import type { AccessNotice } from './access-notice.ts'
 
 export interface Started {
   /** The kind and the name of the server that has started, for example `broker broker-a` or `namesrv`. */
@@ -8,6 +9,8 @@ export interface Started {
   /** Addresses for clients and browsers. */
   addresses: readonly { what: string; address: string }[]
   store: string | null
+  access: AccessNotice
+  notes: readonly { what: string; text: string }[]
   readyMs: number
 }
 
@@ -16,7 +19,7 @@ export interface Started {
  * which RocketMQ's own start prints and for which scripts wait.
  */
 export function announce(started: Started, log: Logger, terminal: boolean): void {
-  const { name, addresses, store, readyMs } = started
+  const { name, addresses, store, access, notes, readyMs } = started
   const ready = `${name} boot success, ready in ${Math.round(readyMs)} ms`
   if (!terminal) {
     const places = Object.fromEntries(addresses.map(({ what, address }) => [what, address]))
@@ -26,20 +29,27 @@ export function announce(started: Started, log: Logger, terminal: boolean): void
         ...programBuild(),
         ...places,
         ...(store === null ? {} : { store }),
+        accessControl: access.mode,
+        ...Object.fromEntries(notes.map(({ what, text }) => [what, text])),
         readyMs: Math.round(readyMs),
       },
       ready,
     )
     return
   }
-  const width = Math.max(...addresses.map(({ what }) => what.length), 'store'.length)
+  const rows = [
+    ...addresses.map(({ what, address }) => ({ what, text: address })),
+    ...(store === null ? [] : [{ what: 'store', text: store }]),
+    { what: 'access', text: access.isWarning ? styleText('yellow', access.text) : access.text },
+    ...notes,
+  ]
+  const width = Math.max(...rows.map(({ what }) => what.length))
   const lines = [
     '',
     `  ${styleText(['bold', 'cyan'], 'Apogee')} ${styleText('dim', programVersion())}  ${styleText('green', ready)}`,
     '',
   ]
-  for (const { what, address } of addresses)
-    lines.push(`  ${styleText('dim', what.padEnd(width))}  ${address}`)
-  if (store !== null) lines.push(`  ${styleText('dim', 'store'.padEnd(width))}  ${store}`)
+  for (const { what, text } of rows)
+    lines.push(`  ${styleText('dim', what.padEnd(width))}  ${text}`)
   process.stdout.write(`${lines.join('\n')}\n\n`)
 }

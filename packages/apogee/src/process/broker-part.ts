@@ -1,6 +1,6 @@
 import { totalmem } from 'node:os'
 import type { AccessControl } from '@apogee/access'
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, type Logger } from '@apogee/base'
 import {
   Broker,
   BrokerConfig,
@@ -10,16 +10,18 @@ import {
 } from '@apogee/broker'
 import type { Env } from '@apogee/env'
 import type { NameServer } from '@apogee/namesrv'
+import type { AclFiles } from '../acl/acl-files.ts'
+import { BrokerConfWriter, DRY_RUN } from '../config/broker-conf-writer.ts'
 import {
   type BrokerSettings,
   type BrokerSources,
   brokerSettings,
   firstAddress,
 } from '../config/broker-settings.ts'
-import { ConfFileWriter } from '../config/conf-file-writer.ts'
 import { ConfigReload } from '../config/reload.ts'
 import { programBuild } from '../own-package.ts'
 import { advertisedHost } from './advertised-host.ts'
+import { openAclFiles } from './broker-acl.ts'
 import { brokerNotReady } from './broker-readiness.ts'
 import { checkOpenFiles } from './open-files.ts'
 import { fillOwnCredentials, logOwnCredentials } from './own-credentials.ts'
@@ -32,7 +34,6 @@ const REGISTERED_MS = 500
 const POLL_MS = 3
 const ALIVE_MS = 3_600_000
 const LARGE_LOG_BYTES = 32 * 1024 * 1024
-const DRY_RUN = 'accessControlDryRun'
 const ANYWHERE = '0.0.0.0'
 
 export interface BrokerPartDeps extends PartDeps {
@@ -62,23 +63,21 @@ export async function startBroker(
 ): Promise<BrokerPart> {
   const { shutdown } = deps
   const { values } = settings.config
-  const file = sources.path === undefined ? null : new ConfFileWriter(sources.path, deps.env)
-  if (values.bindAddress === ANYWHERE && !settings.entries.has('bindAddress')) {
-    const fields = { event: 'listens_everywhere', brokerIP1: values.brokerIP1 }
-    const text =
-      'The broker listens on all addresses, because bindAddress is not set and it advertises an address other than loopback'
-    deps.log.info(fields, text)
-  }
+  const isWritten = sources.path !== undefined || values.authenticationEnabled
+  const file = isWritten ? new BrokerConfWriter(sources.path, settings, deps) : null
+  const acl = await openAclFiles(values, sources, deps.log)
+  logListening(settings, deps.log)
   if (fillOwnCredentials(values)) logOwnCredentials(deps.log, deps.nameServer !== undefined)
   checkOpenFiles(values.connectionsMax, deps.log)
   const hostAddress = await advertisedHost(values.brokerIP1, firstAddress(), deps.log)
   const net = await withReplicationAddress(values, deps.env.net, deps.log)
   const env = { ...deps.env, net }
-  const running = new RunningBroker(settings.config, file, hostAddress, { ...deps, env })
+  const running = new RunningBroker(settings.config, file, hostAddress, { ...deps, env, acl })
   const ports = await running.start().catch((error: unknown) => {
     throw withCode(error)
   })
   shutdown.onReload(reloader(running, settings.entries, sources, deps))
+  shutdown.onReload(() => acl?.reload())
   await waitForRegistration(running, shutdown)
   return {
     get values() {
@@ -104,6 +103,14 @@ export async function startBroker(
   }
 }
 
+function logListening({ config: { values }, entries }: BrokerSettings, log: Logger): void {
+  if (values.bindAddress !== ANYWHERE || entries.has('bindAddress')) return
+  log.info(
+    { event: 'listens_everywhere', brokerIP1: values.brokerIP1 },
+    'The broker listens on all addresses, because bindAddress is not set and it advertises an address other than loopback',
+  )
+}
+
 /** Gives the error of a Raft group's port a code: it comes as the system has made it. */
 function withCode(error: unknown): unknown {
   const { message, syscall } = error as NodeJS.ErrnoException
@@ -123,23 +130,26 @@ function haPort({ haPort: port }: BrokerPorts): { ha?: number } {
  */
 class RunningBroker {
   broker: Broker
-  private readonly file: ConfFileWriter | null
+  private readonly file: BrokerConfWriter | null
   private readonly hostAddress: string | undefined
-  private readonly deps: BrokerPartDeps
+  private readonly deps: BrokerPartDeps & { acl: AclFiles | null }
   private starting: Promise<BrokerPorts> | null = null
   /** Keeps the process alive during a restart in place, when no port is open and the broker may wait only for timers. */
   private alive: NodeJS.Timeout | undefined
 
   constructor(
     config: BrokerConfig,
-    file: ConfFileWriter | null,
+    file: BrokerConfWriter | null,
     hostAddress: string | undefined,
-    deps: BrokerPartDeps,
+    deps: RunningBroker['deps'],
   ) {
     this.file = file
     this.hostAddress = hostAddress
     this.deps = deps
     this.broker = this.make(config)
+    const { acl, env, nameServer } = deps
+    if (nameServer?.access) acl?.serve('namesrv', nameServer.access)
+    acl?.watch(env.clock)
   }
 
   start(): Promise<BrokerPorts> {
@@ -149,12 +159,14 @@ class RunningBroker {
       ? whileBlocked('starting', () => broker.start())
       : broker.start()
     return this.starting.then((ports) => {
+      if (broker.access !== null) this.deps.acl?.migrate(broker.access)
       this.alive ??= setInterval(() => {}, ALIVE_MS)
       return ports
     })
   }
 
   async stop(graceMs: number): Promise<void> {
+    this.deps.acl?.stop()
     // A broker cannot be stopped while it starts. When its start fails, the caller of `start` reports the error.
     await this.starting?.catch(() => undefined)
     await this.broker.stop(graceMs).finally(() => clearInterval(this.alive))
@@ -183,6 +195,7 @@ class RunningBroker {
       ...(clientTls === undefined ? {} : { clientTls }),
       ...(file === null ? {} : { keepConfig: (changes) => file.keep(changes) }),
     })
+    if (broker.access !== null) this.deps.acl?.serve('broker', broker.access)
     config.onChange((keys) => {
       if (!keys.includes(DRY_RUN)) return
       this.deps.nameServer?.updateConfig(new Map([[DRY_RUN, String(config.values[DRY_RUN])]]))

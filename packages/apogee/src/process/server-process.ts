@@ -7,12 +7,12 @@ import { ApogeeError } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { LocalNet } from '@apogee/env/local'
 import { nodeEnv } from '@apogee/env/node'
-import { isLoopbackHost } from '@apogee/remoting'
 import { ExitCode } from '../cli/exit-codes.ts'
 import { formatProblem, isFatal, type PlacedProblem } from '../config/placed-problem.ts'
 import type { AdminHttp } from '../http/admin-http.ts'
 import { programBuild } from '../own-package.ts'
 import { defaultTls, type TlsPorts } from '../tls/default-tls.ts'
+import { accessNotice } from './access-notice.ts'
 import { announce } from './banner.ts'
 import { lookupLog } from './lookup-log.ts'
 import type { ServerOptions } from './server-options.ts'
@@ -75,6 +75,8 @@ export class ServerProcess {
   readonly log: Logger
   readonly env: Env
   readonly shutdown: Shutdown
+  /** Further lines for the banner. */
+  readonly notes: { what: string; text: string }[] = []
   private readonly options: ServerOptions
   private readonly defaultHttpPort: number | null
   private readonly parts: Part[] = []
@@ -126,6 +128,7 @@ export class ServerProcess {
     const { log } = this
     const configured = await this.configuredTls(encrypt)
     const ports = configured ?? defaultTls(this.env, log)
+    if (ports.hasCertificate && ports.tls !== undefined) await this.http?.offerTls(ports.tls)
     const localNet = new LocalNet(ports.env)
     // Servers of one process reach each other without a socket, so that they need no certificates for each other.
     const env = { ...ports.env, net: configured === null ? localNet.listening : localNet }
@@ -152,21 +155,18 @@ export class ServerProcess {
   }
 
   /** Adds a part. Parts stop in reverse order, so that the HTTP port answers probes to the end. */
-  add(part: Part, log: Logger = this.log): void {
+  add(part: Part): void {
     this.parts.push(part)
-    if (isLoopbackHost(part.host)) return
-    const fields = { event: 'no_access_control', part: part.name, host: part.host }
-    log.warn(
-      fields,
-      'There is no access control: anyone who reaches this address can read, write and administer everything',
-    )
   }
 
   /** Opens the HTTP port, runs `start`, then reports that all parts serve. Rejects with the error of `start`. */
-  async run(name: string, start: () => Promise<void>): Promise<void> {
+  async run(
+    { hasAccessControl, name }: { name: string; hasAccessControl: boolean },
+    start: () => Promise<void>,
+  ): Promise<void> {
     // Until something listens, a part that waits for a timer or a file does not keep the process alive.
     const alive = setInterval(() => {}, ALIVE_MS)
-    this.starting = this.startHttp()
+    this.starting = this.startHttp(hasAccessControl)
       .then(start)
       .finally(() => clearInterval(alive))
     await this.starting
@@ -190,7 +190,12 @@ export class ServerProcess {
     }
     if (this.options.portsFile !== undefined) writePortsFile(this.options.portsFile, ports)
     const terminal = process.stdout.isTTY && this.options.logFormat !== 'json'
-    announce({ name, addresses, store, readyMs: performance.now() }, this.log, terminal)
+    const access = accessNotice(this.access(), this.parts, this.log)
+    announce(
+      { name, addresses, store, access, notes: this.notes, readyMs: performance.now() },
+      this.log,
+      terminal,
+    )
     this.shutdown.serving()
     setTimeout(() => void this.settle(), SETTLE_MS).unref()
   }
@@ -212,7 +217,7 @@ export class ServerProcess {
     setFlagsFromString('--no-expose-gc')
   }
 
-  private async startHttp(): Promise<void> {
+  private async startHttp(hasAccessControl: boolean): Promise<void> {
     const port = this.options.httpPort ?? this.defaultHttpPort
     if (port === null) return
     // Load HTTP only when it is needed: loading it takes a good part of the time to start.
@@ -221,6 +226,7 @@ export class ServerProcess {
     const host = this.options.httpHost
     const sources = {
       notReady: () => this.notReady(),
+      access: hasAccessControl ? () => this.access() : undefined,
       metrics: async () => {
         for (const part of this.parts) await part.refreshMetrics?.()
         return prometheusText(this.samples())
@@ -230,6 +236,11 @@ export class ServerProcess {
     const http = await startAdminHttp({ host, port }, sources, isPortAsked)
     this.add({ ...NO_PART, name: 'http', host, stop: () => http.stop() })
     this.http = http
+  }
+
+  /** The broker of `apogee start` starts after its NameServer, and decides from then on. */
+  private access(): AccessControl | null {
+    return this.parts.findLast((part) => part.access)?.access ?? null
   }
 
   private notReady(): string | null {

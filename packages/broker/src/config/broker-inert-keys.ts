@@ -46,7 +46,6 @@ export const brokerInertKeys: readonly ConfigKey[] = [
       ['isBrokerContainer', 'bool', false],
       ['isInBrokerContainer', 'bool', false],
       ['brokerConfigPath', 'string', ''],
-      ['rocketmqHome', 'string', ''],
       ['messageStorePlugIn', 'string', ''],
       ['isolateLogEnable', 'bool', false],
       ['configBlackList', 'string', 'configBlackList;brokerConfigPath'],

@@ -84,8 +84,8 @@ export async function runBroker(
   output.node = labelOf(settings)
   const server = new ServerProcess(options, output.of())
   server.report([...(proxy?.problems ?? []), ...settings.problems])
-  const { useTLS } = settings.config.values
-  await server.run(`broker ${labelOf(settings)}`, async () => {
+  const { authenticationEnabled: hasAccessControl, useTLS } = settings.config.values
+  await server.run({ name: `broker ${labelOf(settings)}`, hasAccessControl }, async () => {
     const { shutdown } = server
     const failed = (): void => shutdown.begin('store failed', ExitCode.FAILURE)
     const deps = { ...(await server.partDeps(useTLS)), shutdown, failed }

@@ -15,6 +15,8 @@ interface ExplainOptions {
 
 const SERVERS = { broker: 'a broker', namesrv: 'a NameServer', proxy: 'a proxy' } as const
 
+const ACL_CODES = { error: 'CONFIG_ACL_FILE_INVALID', note: 'CONFIG_ACL_FILE_NOTE' } as const
+
 /** Width of the text when it goes to a file or a pipe. */
 const COLUMNS = 80
 
@@ -28,7 +30,7 @@ export function addConfigCommand(program: Command): void {
     )
   config
     .command('check')
-    .argument('<file>', 'broker.conf, namesrv.conf or rmq-proxy.json')
+    .argument('<file>', 'broker.conf, namesrv.conf, rmq-proxy.json or plain_acl.yml')
     .description('check a file without starting anything; exit code 3 when it cannot be used')
     .addOption(
       new Option(
@@ -46,6 +48,7 @@ export function addConfigCommand(program: Command): void {
       examples(
         'apogee config check conf/broker.conf --strict',
         'apogee config check conf/namesrv.conf --role namesrv',
+        'apogee config check conf/plain_acl.yml',
       ),
     )
     .action((file: string, options: CheckOptions) => check(file, options))
@@ -71,16 +74,25 @@ export function addConfigCommand(program: Command): void {
 
 /** Checks a configuration file with the same function that a start uses, so that both report the same problems. */
 async function check(path: string, options: CheckOptions): Promise<void> {
+  const { aclFindingsOf } = await import('./acl-findings.ts')
   const { formatProblem, isFatal } = await import('../../config/placed-problem.ts')
   const { roleOfFile } = await import('../../config/file-role.ts')
-  const role = options.role ?? roleOfFile(path)
-  const problems = await problemsOf(role, path)
+  const isAcl = /\.ya?ml$/i.test(path)
+  const role = options.role ?? (isAcl ? 'broker' : roleOfFile(path))
+  const problems = isAcl ? [] : await problemsOf(role, path)
   const counts = { error: 0, warning: 0, info: 0 }
   for (const problem of problems) {
     counts[problem.severity]++
     process.stdout.write(`${formatProblem(problem)}\n`)
   }
-  const fatal = isFatal(problems, options.strict)
+  const findings = role === 'broker' ? aclFindingsOf(path, isAcl) : []
+  for (const { kind, place, text } of findings) {
+    const severity = kind === 'error' ? kind : 'warning'
+    counts[severity]++
+    process.stdout.write(`${place}: ${severity}: ${text} [${ACL_CODES[kind]}]\n`)
+  }
+  const isAclFatal = findings.some(({ kind }) => kind === 'error' || options.strict)
+  const fatal = isFatal(problems, options.strict) || isAclFatal
   const verdict = `${fatal ? 'cannot be used' : 'can be used'} by ${SERVERS[role]}`
   process.stdout.write(
     `${path}: ${verdict} (${counts.error} errors, ${counts.warning} warnings, ${counts.info} notes)\n`,

@@ -48,7 +48,8 @@ async function run(options: NamesrvOptions, output: ProcessLog): Promise<void> {
   const { ServerProcess } = await import('../../process/server-process.ts')
   const server = new ServerProcess(options, output.of())
   server.report(settings.problems)
-  await server.run('namesrv', async () => {
+  const hasAccessControl = settings.config.authenticationEnabled
+  await server.run({ name: 'namesrv', hasAccessControl }, async () => {
     const deps = { ...(await server.partDeps(false)), shutdown: server.shutdown }
     server.add(await startNamesrv(settings, sources, deps))
   })

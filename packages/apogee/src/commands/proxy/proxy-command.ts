@@ -97,7 +97,8 @@ async function runCluster(
   const { ServerProcess } = await import('../../process/server-process.ts')
   const server = new ServerProcess({ ...options, ...tlsFlags(settings) }, output.of())
   server.report([...settings.problems, ...missingNameServers(settings)])
-  await server.run('proxy', async () => {
+  const hasAccessControl = settings.config.authenticationEnabled
+  await server.run({ name: 'proxy', hasAccessControl }, async () => {
     server.add(await startProxy(settings, await server.partDeps(false)))
   })
 }

@@ -64,17 +64,23 @@ async function run(options: StartOptions, output: ProcessLog): Promise<void> {
   // The NameServer takes keys of the broker, so it must not start when they are wrong.
   if (first.problems.some(({ key, severity }) => severity === 'error' && key !== 'namesrvAddr'))
     server.report(first.problems)
-  await server.run('broker and namesrv', async () => {
-    const deps = await server.partDeps(values.useTLS)
-    const log = output.of('namesrv')
-    const nameServer = await startNameServer(options.namesrvPort, values, server, { ...deps, log })
-    const address = `${loopback(values.bindAddress)}:${nameServer.config.listenPort}`
-    const flag = { key: 'namesrvAddr', value: address, flag: 'start' }
-    await startItsBroker({ ...sources, flags: [...sources.flags, flag] }, server, {
-      ...deps,
-      nameServer,
-    })
-  })
+  await server.run(
+    { name: 'broker and namesrv', hasAccessControl: values.authenticationEnabled },
+    async () => {
+      const deps = await server.partDeps(values.useTLS)
+      const log = output.of('namesrv')
+      const nameServer = await startNameServer(options.namesrvPort, values, server, {
+        ...deps,
+        log,
+      })
+      const address = `${loopback(values.bindAddress)}:${nameServer.config.listenPort}`
+      const flag = { key: 'namesrvAddr', value: address, flag: 'start' }
+      await startItsBroker({ ...sources, flags: [...sources.flags, flag] }, server, {
+        ...deps,
+        nameServer,
+      })
+    },
+  )
 }
 
 function brokerSources(options: StartOptions): BrokerSources {
@@ -128,7 +134,7 @@ async function startNameServer(
     shutdown: server.shutdown,
     hasOwnBroker: true,
   })
-  server.add(part, deps.log)
+  server.add(part)
   return part.server
 }
 
