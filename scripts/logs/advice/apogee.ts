@@ -18,6 +18,8 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Correct or remove `key` where `place` says. `apogee config check FILE` lists the problems of a file without starting a server.',
   config_reload_failed:
     'Correct the file, and send SIGHUP again. The same mistake would stop the next start.',
+  context_not_saved:
+    'Read `err`. The keys are in the folder `secrets` at `place`; APOGEE_ACCESS_KEY and APOGEE_SECRET_KEY give them to the command line.',
   dns_lookup_failed:
     'Check the name in `host` and the DNS server. The lookup is repeated, so a name that does not exist yet, as that of a starting pod, needs no action.',
   dns_lookup_slow:

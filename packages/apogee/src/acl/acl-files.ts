@@ -55,7 +55,7 @@ export class AclFiles {
   }
 
   /** With aclEnable, follows changes of the files until `stop`. */
-  watch(clock: Clock, lastState = this.readState): void {
+  watch(clock: Clock, lastState: string = this.readState): void {
     if (!this.values.aclEnable) return
     this.timer = clock.after(ACL_POLL_MS, () => {
       const state = this.state()

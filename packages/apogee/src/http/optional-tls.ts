@@ -47,8 +47,8 @@ export class OptionalTls {
     const of = this.identity()
     if (of === null) return null
     if (this.last?.of !== of) {
-      const { cert, key, passphrase } = of
-      this.last = { of, context: createSecureContext({ cert, key, passphrase }) }
+      const [cert, key] = [of.cert, of.key].map((pem) => Buffer.from(pem))
+      this.last = { of, context: createSecureContext({ cert, key }) }
     }
     return new TLSSocket(socket, { isServer: true, secureContext: this.last.context })
   }

@@ -11,7 +11,7 @@ export interface AccessNotice {
 
 /** Describes access control for the banner, and warns once when it refuses nobody although it should. */
 export function accessNotice(
-  control: AccessControl | null,
+  control: Pick<AccessControl, 'authorizes' | 'isDryRun'> | null,
   parts: readonly { name: string; host: string }[],
   log: Logger,
 ): AccessNotice {

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { shellWord } from '@apogee/base'
+import { type Logger, shellWord } from '@apogee/base'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import type { CliIo } from '../../cli/io.ts'
 import type { OutputFlags } from '../../cli/output/output-options.ts'
@@ -9,6 +9,8 @@ import { writeOutput } from '../../cli/output/write-output.ts'
 import { runnable } from '../../cli/runnable.ts'
 import { announce } from '../../process/banner.ts'
 import { ProcessLog } from '../../process/logging.ts'
+import type { Secured } from '../../secure/secure-files.ts'
+import { startContext } from '../../secure/start-context.ts'
 import { checkFits } from './check-fits.ts'
 import { ClusterError } from './cluster-error.ts'
 import type { ClusterFlags, ClusterStartFlags } from './cluster-flags.ts'
@@ -39,6 +41,10 @@ export async function startCluster(
   else checkFits(dir, there, flags)
   const nodes = readNodes(dir)
   const processes = nodes.map((node) => new NodeProcess(node))
+  const secured =
+    flags.secure === true
+      ? await (await import('./cluster-access.ts')).secureCluster(dir, processes)
+      : null
   const isRunning = processes.every(({ pid }) => pid !== null)
   if (isRunning && io.out.isTerminal) {
     await tellRunning(io, dir, processes)
@@ -55,10 +61,7 @@ export async function startCluster(
     const behind = await slavesInSync(processes, signal, progress).finally(() => line.clear())
     const output = new ProcessLog({ level: 'info', format: 'auto' }, 'cluster')
     const log = output.of()
-    const addresses = await addressesOf(dir, processes)
-    const name = `cluster ${modeOf(nodes)}`
-    const facts = { name, addresses, store: null }
-    announce({ ...facts, readyMs: performance.now() }, log, io.out.isTerminal)
+    await announceCluster(io, { dir, processes, secured }, log)
     for (const node of behind) {
       output
         .of(node)
@@ -77,6 +80,23 @@ export async function startCluster(
     else if (signal.aborted) await stopNodes(started)
   }
   return ExitCode.OK
+}
+
+async function announceCluster(
+  io: CliIo,
+  { dir, processes, secured }: { dir: string; processes: NodeProcess[]; secured: Secured | null },
+  log: Logger,
+): Promise<void> {
+  const { clusterAccess } = await import('./cluster-access.ts')
+  const nodes = processes.map(({ node }) => node)
+  const addresses = await addressesOf(dir, processes)
+  const nameservers = processes.flatMap(({ address, node }) =>
+    node.kind === 'namesrv' ? address : [],
+  )
+  const notes = secured === null ? [] : startContext(io.environment, secured, nameservers, log)
+  const access = clusterAccess(nodes)
+  const facts = { name: `cluster ${modeOf(nodes)}`, addresses, store: null, access, notes }
+  announce({ ...facts, readyMs: performance.now() }, log, io.out.isTerminal)
 }
 
 /** Writes the folders and configurations of a new cluster. Throws CLUSTER_OPTION_INVALID, CLUSTER_PORT_IN_USE. */
@@ -185,7 +205,7 @@ export async function startNode(
 ): Promise<number> {
   const { mode, masters, nameservers, slaves, basePort, set } = flags
   const shaped = [mode, masters, nameservers, slaves, basePort].some((one) => one !== undefined)
-  if (shaped || set.length > 0) {
+  if (shaped || set.length > 0 || flags.secure === true) {
     throw new ClusterError('CLUSTER_OPTION_INVALID', `${name} starts as it is configured`)
   }
   const processes = allNodes(flags)

@@ -61,6 +61,7 @@ A cluster that is in the folder already starts as it is.`,
       'after',
       `${examples(
         'apogee cluster start --mode raft',
+        'apogee cluster start --mode raft --secure',
         'apogee cluster start --mode sync-replica --masters 2 --slaves 1',
         'apogee cluster start --mode async-replica --set flushDiskType=SYNC_FLUSH --detach',
         'apogee cluster start broker-a',
@@ -112,6 +113,10 @@ function addShape(start: Command): void {
       'write this key into each new broker.conf; may be repeated',
       keyValue,
       [],
+    )
+    .option(
+      '--secure',
+      'turn access control on in all nodes: generate their secrets, and give them to the command line',
     )
     .option('--detach', 'return when the cluster serves, and leave it running')
 }

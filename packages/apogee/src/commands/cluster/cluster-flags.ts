@@ -10,4 +10,5 @@ export interface ClusterStartFlags extends ClusterFlags {
   readonly basePort?: number
   readonly set: readonly { readonly key: string; readonly value: string }[]
   readonly detach?: boolean
+  readonly secure?: boolean
 }

@@ -152,7 +152,8 @@ export function writeNodes(
 
 function writeOnce(path: string, text: string): void {
   try {
-    writeFileSync(path, text, { flag: 'wx' })
+    // A value of `--set` may be a secret.
+    writeFileSync(path, text, { flag: 'wx', mode: 0o600 })
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'EEXIST') return
     throw new ClusterError('CLUSTER_FOLDER', `cannot write ${path}: ${(cause as Error).message}`, {

@@ -114,7 +114,7 @@ export class NodeProcess {
         cwd: folder,
         // With a session of its own the node does not get Ctrl-C. The command gets it, and ends its nodes in order.
         detached: true,
-        env: environment(),
+        env: nodeEnvironment(),
         stdio: attached ? ['ignore', output, output, 'ipc'] : ['ignore', output, output],
       })
       child.unref()
@@ -240,7 +240,7 @@ function messageOf(line: string): string {
 }
 
 /** The environment of this process without the variables that would override the configuration of every node. */
-function environment(): NodeJS.ProcessEnv {
+export function nodeEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(
     Object.entries(process.env).filter(
       ([name]) => name !== 'NAMESRV_ADDR' && !name.startsWith('ROCKETMQ_'),

@@ -22,10 +22,16 @@ interface StartOptions extends ServerOptions {
   namesrvPort: number
   host?: string
   store?: string
+  secure?: boolean
 }
 
 const NAMESRV_PORT = 9876
 const HTTP_PORT = 8082
+const SECURE = [
+  ['authenticationEnabled', 'true', '--secure'],
+  ['authorizationEnabled', 'true', '--secure'],
+  ['startWithoutAccessControl', 'false', '--secure'],
+] as const
 
 export function addStartCommand(program: Command): void {
   const command = program
@@ -41,10 +47,15 @@ export function addStartCommand(program: Command): void {
     )
     .option('--host <address>', 'address that both listen on (bindAddress; 127.0.0.1)')
     .option('--store <folder>', 'folder for the messages (storePathRootDir; ./store)')
+    .option(
+      '--secure',
+      'turn access control on for this store: generate its secrets, and give them to the command line',
+    )
   addServerOptions(command).addHelpText(
     'after',
     examples(
       'apogee start',
+      'apogee start --secure',
       'apogee start --store /var/lib/apogee --set flushDiskType=SYNC_FLUSH',
       'apogee start --host 0.0.0.0 --set brokerIP1=broker.example',
       'apogee start --port 0 --namesrv-port 0 --http-port 0 --ports-file ports.json',
@@ -57,6 +68,8 @@ async function run(options: StartOptions, output: ProcessLog): Promise<void> {
   const { ServerProcess: Server } = await import('../../process/server-process.ts')
   const { brokerSettings, labelOf } = await import('../../config/broker-settings.ts')
   const sources = brokerSources(options)
+  const secure = options.secure === true ? await import('./secure-start.ts') : null
+  const secured = (await secure?.secureStart(sources)) ?? null
   const first = brokerSettings(sources)
   const { values } = first.config
   output.node = labelOf(first)
@@ -64,23 +77,18 @@ async function run(options: StartOptions, output: ProcessLog): Promise<void> {
   // The NameServer takes keys of the broker, so it must not start when they are wrong.
   if (first.problems.some(({ key, severity }) => severity === 'error' && key !== 'namesrvAddr'))
     server.report(first.problems)
-  await server.run(
-    { name: 'broker and namesrv', hasAccessControl: values.authenticationEnabled },
-    async () => {
-      const deps = await server.partDeps(values.useTLS)
-      const log = output.of('namesrv')
-      const nameServer = await startNameServer(options.namesrvPort, values, server, {
-        ...deps,
-        log,
-      })
-      const address = `${loopback(values.bindAddress)}:${nameServer.config.listenPort}`
-      const flag = { key: 'namesrvAddr', value: address, flag: 'start' }
-      await startItsBroker({ ...sources, flags: [...sources.flags, flag] }, server, {
-        ...deps,
-        nameServer,
-      })
-    },
-  )
+  const hasAccessControl = values.authenticationEnabled
+  await server.run({ name: 'broker and namesrv', hasAccessControl }, async () => {
+    const deps = await server.partDeps(values.useTLS)
+    const log = output.of('namesrv')
+    const nameServer = await startNameServer(options.namesrvPort, values, server, { ...deps, log })
+    const address = `${loopback(values.bindAddress)}:${nameServer.config.listenPort}`
+    const flags = [...sources.flags, { key: 'namesrvAddr', value: address, flag: 'start' }]
+    await startItsBroker({ ...sources, flags }, server, { ...deps, nameServer })
+    if (secured === null) return
+    const { startContext } = await import('../../secure/start-context.ts')
+    server.notes.push(...startContext(process.env, secured, [address], server.log))
+  })
 }
 
 function brokerSources(options: StartOptions): BrokerSources {
@@ -89,6 +97,7 @@ function brokerSources(options: StartOptions): BrokerSources {
     ['bindAddress', host, '--host'],
     ['storePathRootDir', store === undefined ? undefined : resolve(store), '--store'],
     ['listenPort', brokerPort, '--port'],
+    ...(options.secure === true ? SECURE : []),
   ])
   const defaults = flagsOf([], [['storePathRootDir', resolve('store'), 'start']])
   return { path, flags, environment: process.env, defaults }
