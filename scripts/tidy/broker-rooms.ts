@@ -9,6 +9,7 @@ import { isTestSupport, type Reach } from './reach.ts'
  */
 const BROKER_ROOMS: readonly string[] = [
   'config',
+  'rights',
   'versions',
   'peers',
   'stats',

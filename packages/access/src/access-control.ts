@@ -148,6 +148,10 @@ export class AccessControl {
         const found = denial(type, name, actions)
         return found && this.refuse(who, found, alwaysEnforced)
       },
+      superRefusal: (isAlways = alwaysEnforced) =>
+        this.account(who.user)?.user.isSuper
+          ? null
+          : this.refuse(who, { reason: 'super_only' }, isAlways),
     }
   }
 

@@ -1,5 +1,11 @@
 import { isMalformed, parseIpAddress } from '@apogee/base'
-import { type ExtFields, FieldKeys, type Frame, requestCodeName } from '@apogee/protocol'
+import {
+  type ExtFields,
+  FieldKeys,
+  type Frame,
+  isRetryTopic,
+  requestCodeName,
+} from '@apogee/protocol'
 import {
   type Access,
   type Answer,
@@ -71,10 +77,23 @@ export class RequestGuard implements Guard {
 
   lastCaller(): Caller {
     const who = this.who()
-    // A request without a valid signature has passed only because of a dry run, a whitelist or its declaration.
-    if (!this.isVerified) return { ...UNCHECKED_CALLER, host: who.host }
+    if (!this.isVerified) return this.unverifiedCaller(who)
     const caller = this.control.caller(who, this.alwaysEnforced)
     return this.isExempt ? { ...caller, may: () => true, refusal: () => null } : caller
+  }
+
+  /** A request without a valid signature has passed only because of a dry run, a whitelist or its declaration. */
+  private unverifiedCaller(who: Refused): Caller {
+    const { control } = this
+    const isListed = this.isListed(control.unauthenticated)
+    return {
+      ...UNCHECKED_CALLER,
+      host: who.host,
+      // The registration of a client keeps its caller beyond the end of a dry run.
+      may: () => isListed || control.isDryRun,
+      superRefusal: (isAlways = false) =>
+        isAlways ? control.refuse({ ...who, user: '' }, BAD_SIGNATURE, true) : null,
+    }
   }
 
   private who(): Refused {
@@ -174,7 +193,9 @@ export class RequestGuard implements Guard {
     let isNamed = false
     for (let i = 0; i < fieldCount; i++) {
       if (keys.slotOf(buffer, fieldSpans[i * 4]!, fieldSpans[i * 4 + 1]!) < 0) continue
-      const name = this.signed.nameAt(i)
+      let name = this.signed.nameAt(i)
+      if (need.ofRetryTopic && isRetryTopic(name))
+        name = need.ofRetryTopic(name, this.fieldsOf(frame))
       if (name === '' && optional) continue
       isNamed = true
       const denial = this.control.denial(account, type, name, actions, this.host)

@@ -130,7 +130,7 @@ test('a message of a lite topic keeps its file while it is in flight', async () 
   const { groups, pop, store, topics } = master.services
   topics.update([topicUpdate('chats', { attributes: new Map([['+message.type', 'LITE']]) })])
   groups.update([{ ...groups.find('g')!, attributes: new Map([['+lite.bind.topic', 'chats']]) }])
-  pop.lite.subscriptions.add('client', 'g', 'chats', ['a'])
+  pop.lite.subscriptions.add({ clientId: 'client', group: 'g', topic: 'chats' }, ['a'])
   const lite = { topic: 'chats', properties: properties([MessageConst.LITE_TOPIC, 'a']) }
   await cluster.ask(master.address, sendRequest(lite, 'first'))
   const reader = { clientId: 'client', consumerGroup: 'g', topic: 'chats' }

@@ -53,6 +53,6 @@ export {
   type Request,
   type RequestFacts,
 } from './requests/handler.ts'
-export { Signer, type SigningCredentials } from './requests/signer.ts'
+export { Signer, type SigningCredentials, withoutSignature } from './requests/signer.ts'
 export { UnsupportedCodes } from './requests/unsupported-codes.ts'
 export { ReloadableTlsIdentity, type TlsFiles, tlsIdentityFromFiles } from './tls-identity.ts'

@@ -28,6 +28,12 @@ import type { HaServices } from '../replication/ha-services.ts'
 /** The key with the members of a Raft group. In such a group, changing the key changes the members. */
 const PEERS = 'dLegerPeers'
 
+/**
+ * Only a Super user changes these keys, in a dry run too. The first ends the enforcement of rights. The others name servers
+ * to which this broker sends signed requests, or its log.
+ */
+const SUPER_KEYS = ['accessControlDryRun', 'namesrvAddr', PEERS]
+
 export interface BrokerConfigAdminDeps {
   config: BrokerConfig
   log: Logger
@@ -82,6 +88,9 @@ async function updateConfig(
   if (isMalformed(entries)) {
     return refuse(ResponseCode.SYSTEM_ERROR, `${entries.code}: ${entries.detail}`)
   }
+  const isGuarded = SUPER_KEYS.some((key) => entries.has(key))
+  const refusal = isGuarded ? request.caller.superRefusal(true) : null
+  if (refusal !== null) return refusal
   const { remoteAddress } = request.connection
   const peers = entries.get(PEERS)
   const { raft } = deps.ha

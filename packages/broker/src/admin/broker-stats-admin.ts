@@ -31,7 +31,9 @@ export function brokerStatsHandlers(deps: BrokerStatsAdminDeps): Handler[] {
       access: CLUSTER_GET,
       polledBySlaves: true,
       header: GetBrokerRuntimeInfoRequestHeader,
-      handle: async ({ header }) =>
+      handle: async ({ caller, header }) =>
+        // Slaves send this field, which makes the master write records anew.
+        (header.releaseBelow === null ? null : caller.superRefusal()) ??
         success(encodeBody(KVTable, { table: await deps.runtimeInfo(header) })),
     }),
     handler({

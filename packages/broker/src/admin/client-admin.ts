@@ -27,12 +27,15 @@ import {
   type Request,
   refuse,
   success,
+  withoutSignature,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { ClientChannel } from '../clients/client-channel.ts'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { readMessage } from '../redelivery/read-message.ts'
+import { refusalOfStored } from '../rights/stored-rights.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { subscriptionBody } from './consume-stats.ts'
@@ -162,8 +165,10 @@ function callConsumer(
     const remark = `The Consumer <${group}> <${clientId}> not online`
     return refuse(ResponseCode.SYSTEM_ERROR, remark)
   }
+  // With the caller's signature, the consumer could send requests in the caller's name.
+  const passed = withoutSignature(fields)
   return new Promise((resolve) => {
-    channel.connection.request(code, fields, body, CALL_TIMEOUT_MS, (error, response) => {
+    channel.connection.request(code, passed, body, CALL_TIMEOUT_MS, (error, response) => {
       if (error === null) {
         const { remark, ...rest } = response!
         resolve(remark === null ? rest : { ...rest, remark })
@@ -197,5 +202,6 @@ async function consumeDirectly(
     const remark = `can not find message by the offset, ${id.physicalOffset}`
     return refuse(ResponseCode.SYSTEM_ERROR, remark)
   }
-  return callConsumer(deps, consumerGroup, clientId ?? '', request.code, fields, record)
+  const refusal = refusalOfStored(deps.store, request.caller, readMessage(record), Action.Sub)
+  return refusal ?? callConsumer(deps, consumerGroup, clientId ?? '', request.code, fields, record)
 }

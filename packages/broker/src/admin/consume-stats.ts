@@ -27,6 +27,7 @@ import {
 import {
   Action,
   type Answer,
+  type Caller,
   CLUSTER_GET,
   type Handler,
   handler,
@@ -34,13 +35,15 @@ import {
   refuse,
   success,
 } from '@apogee/remoting'
-import { listedIn } from '../access/request-needs.ts'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { QueueLag } from '../lag/consumer-lag.ts'
 import { consumeStatsOf, lagOfTopics, type StatsOfDeps, type TopicLag } from '../lag/lag-answers.ts'
 import { fateOf, type MessageFateDeps } from '../lag/message-fate.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import { readMessage } from '../redelivery/read-message.ts'
+import { listedIn } from '../rights/request-needs.ts'
+import { refusalOfStored } from '../rights/stored-rights.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import { messageQueue } from './admin-common.ts'
 
@@ -76,7 +79,7 @@ export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
         listedIn('Topic', Action.Get, 'topicList', ';'),
       ],
       header: GetConsumeStatsRequestHeader,
-      handle: ({ header }) => groupStats(deps, header),
+      handle: ({ caller, header }) => groupStats(deps, header, caller),
     }),
     handler({
       code: RequestCode.QUERY_TOPIC_CONSUME_BY_WHO,
@@ -162,9 +165,14 @@ async function topicStats(deps: ConsumeStatsDeps, topic: string): Promise<Answer
 async function groupStats(
   deps: ConsumeStatsDeps,
   header: GetConsumeStatsRequestHeader,
+  caller: Caller,
 ): Promise<Answer> {
-  const group = header.consumerGroup
+  const { consumerGroup: group, trackOffset } = header
   const withFigures = header.withFigures === true
+  const tracked =
+    trackOffset === null ? null : readMessage(await deps.store.readRecord(trackOffset))
+  const forbidden = tracked && refusalOfStored(deps.store, caller, tracked, Action.Get)
+  if (forbidden !== null) return forbidden
   await deps.lag.whenLoaded()
   const lags = lagOfTopics(deps, group, topicsOf(deps, header))
   const refusal = withFigures ? null : refusalOf(lags)
@@ -175,7 +183,7 @@ async function groupStats(
     stats.offsetTable.push(...one.offsetTable)
     stats.consumeTps += one.consumeTps
   }
-  if (header.trackOffset !== null) stats.fate = await fateOf(deps, group, header.trackOffset)
+  if (trackOffset !== null) stats.fate = await fateOf(deps, group, tracked)
   return success(encodeBody(ConsumeStats, stats))
 }
 

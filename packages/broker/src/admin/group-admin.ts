@@ -26,9 +26,9 @@ import {
   refuse,
   success,
 } from '@apogee/remoting'
-import { TO_CREATE_GROUP, TO_CREATE_GROUPS } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import { groupWrapper } from '../persist/tables.ts'
+import { TO_CREATE_GROUP, TO_CREATE_GROUPS } from '../rights/request-needs.ts'
 import type { Fences } from '../subscription/fences.ts'
 import { subscriptionGroup } from '../subscription/subscription-group-config.ts'
 import {

@@ -21,11 +21,11 @@ import {
   needs,
   success,
 } from '@apogee/remoting'
-import { listedIn } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import { inSlices } from '../persist/in-slices.ts'
 import { offsetParts } from '../persist/offset-text.ts'
 import { delayWrapper } from '../persist/tables.ts'
+import { listedIn } from '../rights/request-needs.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import { answerTable, isKnown } from '../versions/table-version.ts'
 import { consumerStatus } from './consumer-status.ts'
@@ -110,7 +110,7 @@ export function offsetAdminHandlers(deps: OffsetAdminDeps): Handler[] {
       ],
       masterOnly: AT_MASTER.offsets,
       header: CloneGroupOffsetRequestHeader,
-      handle: ({ header }) => cloneOffsets(deps, header),
+      handle: ({ caller, header }) => cloneOffsets(deps, header, caller),
     }),
   ]
 }

@@ -25,6 +25,7 @@ import {
   waitingRecord,
 } from '../lag/waiting-messages.ts'
 import { readMessage } from '../redelivery/read-message.ts'
+import { refusalOfStored } from '../rights/stored-rights.ts'
 
 export interface QueryMessageDeps extends WaitingMessagesDeps {
   config: BrokerConfig
@@ -53,18 +54,30 @@ export function queryMessageHandlers(deps: QueryMessageDeps): Handler[] {
       lane: 'admin',
       access: [needs.optionalTopic(Action.Get, 'topic'), needs.inHandler('Topic', Action.Get)],
       header: ViewMessageRequestHeader,
-      handle: async ({ header: { asWaiting, differentSize, isForCopy, offset } }) => {
-        const { store } = deps
-        const record = await (differentSize === null
-          ? store.readRecord(offset, 0, isForCopy !== true)
-          : store.readRecordAnew(offset, differentSize))
-        const waiting = record !== null && asWaiting === true ? await waitingOf(deps, record) : null
-        if (waiting !== null) return success(waitingRecord(store, waiting))
-        if (record !== null) return success(record)
-        return refuse(ResponseCode.SYSTEM_ERROR, `can not find message by the offset, ${offset}`)
-      },
+      handle: (request) => viewMessage(deps, request),
     }),
   ]
+}
+
+async function viewMessage(
+  deps: QueryMessageDeps,
+  { caller, header }: Request<ViewMessageRequestHeader>,
+): Promise<Answer> {
+  const { store } = deps
+  const { asWaiting, differentSize, isForCopy, offset } = header
+  // Replicas that compare their logs send this field. It can make the broker replace a record.
+  const forbidden = differentSize === null ? null : caller.superRefusal()
+  if (forbidden !== null) return forbidden
+  const record = await (differentSize === null
+    ? store.readRecord(offset, 0, isForCopy !== true)
+    : store.readRecordAnew(offset, differentSize))
+  if (record === null) {
+    return refuse(ResponseCode.SYSTEM_ERROR, `can not find message by the offset, ${offset}`)
+  }
+  const refusal = refusalOfStored(store, caller, readMessage(record), Action.Get)
+  if (refusal !== null) return refusal
+  const waiting = asWaiting === true ? await waitingOf(deps, record) : null
+  return success(waiting === null ? record : waitingRecord(store, waiting))
 }
 
 async function queryMessage(

@@ -34,7 +34,6 @@ import {
   success,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
-import { TO_CREATE_TOPICS } from '../access/request-needs.ts'
 import type { RebalanceLockManager } from '../clients/rebalance-lock-manager.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -43,6 +42,7 @@ import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts
 import type { TableFile } from '../persist/table-file.ts'
 import { answerDeletionRecords } from '../replication/deletion-records.ts'
 import type { HaServices } from '../replication/ha-services.ts'
+import { TO_CREATE_TOPICS } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { DeletedGroups } from '../subscription/deleted-groups.ts'
 import { parseAttributeChanges } from '../topic/attributes.ts'

@@ -17,6 +17,7 @@ import {
 import {
   Action,
   type Answer,
+  type Caller,
   type Handler,
   handler,
   needs,
@@ -25,8 +26,8 @@ import {
   refuse,
   success,
 } from '@apogee/remoting'
-import { TO_REGISTER } from '../access/request-needs.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { TO_REGISTER } from '../rights/request-needs.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { RetryOwners } from '../topic/retry-owners.ts'
@@ -96,12 +97,12 @@ function heartbeat(
 ): Answer {
   const data = decodeBody(HeartbeatData, request.body)
   if (isMalformed(data)) return refuse(ResponseCode.SYSTEM_ERROR, `${data.code}: ${data.detail}`)
-  const { connection, language, version } = request
+  const { caller, connection, language, version } = request
   const client: ClientIdentity = { connection, clientId: data.clientID, language, version }
   const { proxiedAddr } = request.header
   return proxiedAddr === null
-    ? register(deps, data, client)
-    : registerProxied(deps, data, client, proxiedAddr)
+    ? register(deps, data, client, caller)
+    : registerProxied(deps, data, client, proxiedAddr, caller)
 }
 
 /** Registers a client behind the proxy that has sent the heartbeat. */
@@ -110,6 +111,7 @@ function registerProxied(
   data: HeartbeatData,
   proxy: ClientIdentity,
   address: string,
+  caller: Caller,
 ): Answer {
   if (address.length > ADDRESS_LENGTH_MAX || parseAddress(address) === null) {
     return refuse(ResponseCode.INVALID_PARAMETER, 'proxiedAddr is no ip:port')
@@ -118,10 +120,11 @@ function registerProxied(
   if (connection === null) {
     // Without any producer, nobody could be asked about the transactions of a topic.
     const others = { ...proxy, connection: deps.proxied.otherProducers(proxy.connection) }
-    for (const { groupName } of data.producerDataSet) deps.producers.register(groupName, others)
+    for (const { groupName } of data.producerDataSet)
+      deps.producers.register(groupName, others, caller)
     return refuse(ResponseCode.SYSTEM_ERROR, 'proxies have registered too many clients')
   }
-  const answer = register(deps, data, { ...proxy, connection })
+  const answer = register(deps, data, { ...proxy, connection }, caller)
   if (!isMember(deps, connection)) connection.close()
   return answer
 }
@@ -130,7 +133,12 @@ function isMember({ consumers, producers }: ClientManageDeps, client: ClientConn
   return producers.hasMember(client) || consumers.hasMember(client)
 }
 
-function register(deps: ClientManageDeps, data: HeartbeatData, client: ClientIdentity): Answer {
+function register(
+  deps: ClientManageDeps,
+  data: HeartbeatData,
+  client: ClientIdentity,
+  caller: Caller,
+): Answer {
   let isSubChange = data.heartbeatFingerprint === 0
   let refused = ''
   const { heartbeatFingerprint, withoutSub } = data
@@ -143,7 +151,7 @@ function register(deps: ClientManageDeps, data: HeartbeatData, client: ClientIde
     if (!registerConsumer(deps, client, consumer, data)) refused = groupName
   }
   for (const { groupName } of data.producerDataSet) {
-    if (!deps.producers.register(groupName, client)) refused = groupName
+    if (!deps.producers.register(groupName, client, caller)) refused = groupName
   }
   if (refused !== '') {
     const remark = `registrationsPerConnectionMax reached, group ${refused} was not registered`

@@ -304,7 +304,7 @@ test('producers of a group take turns, and are not listed for each question', ()
     producers.register(group, { connection, clientId, language: 0, version: 400 })
     return connection
   }
-  const ask = (group: string) => producers.availableChannel(group)?.clientId
+  const ask = (group: string) => producers.availableChannel(group, 't')?.clientId
   for (const group of ['p', 'q']) for (const id of ['a', 'b']) join(group, id)
   deepEqual(
     ['p', 'q', 'p', 'q'].map((group) => `${group} ${ask(group)}`),

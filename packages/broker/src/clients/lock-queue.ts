@@ -11,8 +11,8 @@ import {
   UnlockBatchRequestBody,
 } from '@apogee/protocol'
 import { type Handler, handler, refuse, success } from '@apogee/remoting'
-import { toLock } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
+import { toLock } from '../rights/request-needs.ts'
 import type { RebalanceLockManager } from './rebalance-lock-manager.ts'
 
 const LOST_ROLE = refuse(

@@ -1,5 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
+import { Action, type Caller, UNCHECKED_CALLER } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import {
   type ClientChannel,
@@ -9,10 +10,15 @@ import {
   heardNow,
 } from './client-channel.ts'
 
+interface ProducerChannel extends ClientChannel {
+  /** The senders of its heartbeats, by user. One connection can carry the requests of several users. */
+  readonly callers: Map<string | null, Caller>
+}
+
 /** The order in which the clients of a group are asked about transactions. */
 interface Turns {
   /** Null after a client has joined or left, until the next question. */
-  members: readonly ClientChannel[] | null
+  members: readonly ProducerChannel[] | null
   next: number
 }
 
@@ -23,9 +29,9 @@ export class ProducerManager {
   private readonly config: BrokerConfig
   private readonly clock: Clock
   private readonly log: Logger
-  private readonly groups = new Map<string, Map<ClientConnection, ClientChannel>>()
+  private readonly groups = new Map<string, Map<ClientConnection, ProducerChannel>>()
   /** The clients of all groups, by client id. */
-  private readonly clients = new Map<string, ClientChannel>()
+  private readonly clients = new Map<string, ProducerChannel>()
   private readonly connections: ConnectionGroups
   /** By group. A group has an entry after its first question. */
   private readonly turns = new Map<string, Turns>()
@@ -48,14 +54,15 @@ export class ProducerManager {
     return this.groups.get(group)
   }
 
-  /** Whether a client of the group is connected, so that it can be asked about a transaction. */
-  hasChannel(group: string): boolean {
-    for (const { open } of this.groups.get(group)?.keys() ?? []) if (open) return true
+  /** Whether a client of the group is connected that can be asked about a transaction of the topic. */
+  hasChannel(group: string, topic: string): boolean {
+    for (const channel of this.groups.get(group)?.values() ?? [])
+      if (canBeAsked(channel, topic)) return true
     return false
   }
 
-  /** A connected client of the group; another one at each call, so that they take turns. */
-  availableChannel(group: string): ClientChannel | undefined {
+  /** A connected client of the group that may send to the topic; another one at each call, so that they take turns. */
+  availableChannel(group: string, topic: string): ClientChannel | undefined {
     const channels = this.groups.get(group)
     if (channels === undefined) return undefined
     let turns = this.turns.get(group)
@@ -69,22 +76,23 @@ export class ProducerManager {
     for (let tries = 0; tries < members.length; tries++) {
       const channel = members[turns.next % members.length]!
       turns.next = (turns.next + 1) % members.length
-      if (channel.connection.open) return channel
+      if (canBeAsked(channel, topic)) return channel
     }
     return undefined
   }
 
-  /** The producer with this client id, in any group. When there are several, the last one to join. */
+  /** The producer with this client id, in any group. When there are several, the last one of the first user to join. */
   findChannel(clientId: string): ClientChannel | undefined {
     return this.clients.get(clientId)
   }
 
   /** Takes a heartbeat. Returns false when the connection is already in registrationsPerConnectionMax groups. */
-  register(group: string, client: ClientIdentity): boolean {
+  register(group: string, client: ClientIdentity, caller: Caller = UNCHECKED_CALLER): boolean {
     const known = this.groups.get(group)?.get(client.connection)
     const heard = heardNow(this.clock)
     if (known !== undefined) {
       Object.assign(known, heard)
+      known.callers.set(caller.user, caller)
       // The client may have had a newer connection, which is closed by now.
       if (!this.clients.has(known.clientId)) this.clients.set(known.clientId, known)
       return true
@@ -98,10 +106,10 @@ export class ProducerManager {
       channels = new Map()
       this.groups.set(group, channels)
     }
-    const channel = { ...client, ...heard }
+    const channel = { ...client, ...heard, callers: new Map([[caller.user, caller]]) }
     channels.set(client.connection, channel)
     this.membersChanged(group)
-    this.clients.set(client.clientId, channel)
+    if (!this.isOfOtherUser(client.clientId, caller)) this.clients.set(client.clientId, channel)
     this.connections.join(client.connection, group)
     const { clientId, connection } = client
     const remoteAddress = connection.remoteAddress
@@ -139,6 +147,14 @@ export class ProducerManager {
     }
   }
 
+  /** Replies go to a client id, so a user cannot take over the id that another one is connected with. */
+  private isOfOtherUser(clientId: string, { user }: Caller): boolean {
+    const callers = this.clients.get(clientId)?.callers
+    return (
+      callers !== undefined && !callers.has(user) && [...callers.keys()].some((one) => one !== null)
+    )
+  }
+
   private remove(group: string, connection: ClientConnection): void {
     const channels = this.groups.get(group)
     const channel = channels?.get(connection)
@@ -160,4 +176,11 @@ export class ProducerManager {
     const turns = this.turns.get(group)
     if (turns !== undefined) turns.members = null
   }
+}
+
+/** Anybody may join a producer group, and a check contains the half message. */
+function canBeAsked({ callers, connection }: ProducerChannel, topic: string): boolean {
+  if (!connection.open) return false
+  for (const caller of callers.values()) if (caller.may('Topic', topic, Action.Pub)) return true
+  return false
 }

@@ -99,7 +99,7 @@ test('producers without room of their own can be asked about transactions', asyn
     equal(answer.code, ResponseCode.SYSTEM_ERROR)
   }
   const [producer] = producers.channels('p')!.values()
-  equal(producers.hasChannel('p'), true)
+  equal(producers.hasChannel('p', 't'), true)
   equal(producer!.connection.oneway(RequestCode.CHECK_TRANSACTION_STATE, null, null), true)
   equal(consumers.get('g'), undefined)
   for (let seconds = 0; seconds < 150; seconds += 30) {
@@ -107,15 +107,15 @@ test('producers without room of their own can be asked about transactions', asyn
     const leave = { clientID: 'nobody', consumerGroup: null, producerGroup: null }
     await world.call(proxy, RequestCode.UNREGISTER_CLIENT, UnregisterClientRequestHeader, leave)
   }
-  equal(producers.hasChannel('p'), false)
+  equal(producers.hasChannel('p', 't'), false)
   // The connection serves all other clients of the proxy.
   const [connection] = proxy.connections
   equal(connection!.open, true)
   await world.ask(proxy, { code, fields, body: heartbeatOf('a') })
-  equal(producers.hasChannel('p'), true)
+  equal(producers.hasChannel('p', 't'), true)
   connection!.close('')
   await world.pass(1_000)
-  equal(producers.hasChannel('p'), false)
+  equal(producers.hasChannel('p', 't'), false)
 })
 
 test('a client without groups takes no room', async () => {

@@ -59,12 +59,12 @@ export function deadLetterHandlers(deps: DeadLetterDeps): Handler[] {
       masterOnly: AT_MASTER.send,
       forwarded: true,
       header: DeadLetterQueueHeader,
-      handle: ({ body, header }) => {
+      handle: ({ body, caller, header }) => {
         const request = bodyOf(ResolveDeadLetters, body)
         if ('refusal' in request) return request.refusal
         const refusal =
           unknownQueue(deps, header.group, header.queueId) ?? refusalOf(deps, request.value)
-        return refusal ?? resolver.resolve({ ...request.value, ...header })
+        return refusal ?? resolver.resolve({ ...request.value, ...header }, caller)
       },
     }),
   ]

@@ -3,14 +3,16 @@ import {
   type DeadLetterPlace,
   dlqTopicOf,
   encodeBody,
+  MessageConst,
   type MessageExt,
   OffsetRanges,
+  originTopicOf,
   type ResolveDeadLetters,
   type ResolveResult,
   ResolveResults,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, refuse, success } from '@apogee/remoting'
+import { Action, type Answer, type Caller, refuse, success } from '@apogee/remoting'
 import { APPEND_OK, APPEND_TOO_LARGE, type MessageStore, ROOM_MESSAGES } from '@apogee/store'
 import { readMessage } from '../redelivery/read-message.ts'
 import { appendUntilKnown } from '../redelivery/stored-appends.ts'
@@ -62,7 +64,7 @@ export class Resolver {
     this.copies = new ResentCopies(deps)
   }
 
-  async resolve(request: ResolveRequest): Promise<Answer> {
+  async resolve(request: ResolveRequest, caller: Caller): Promise<Answer> {
     const { clock, resolutions } = this.deps
     const { group, queueId } = request
     const endMs = clock.monotonicMs() + ANSWER_MS
@@ -78,6 +80,8 @@ export class Resolver {
     this.busy.add(group)
     try {
       const { bytes, letters } = await this.read(request)
+      const refusal = refusalToSend(request, letters, caller)
+      if (refusal !== null) return refusal
       const resolved = await resolutions.of(group, queueId)
       if (this.deps.store.isBusy(bytes + SPARE_BYTES)) {
         return refuse(ResponseCode.SYSTEM_BUSY, 'too many messages wait for the disk')
@@ -106,7 +110,8 @@ export class Resolver {
       const isMeant =
         message?.topic === topic &&
         message.queueId === queueId &&
-        message.queueOffset === place.queueOffset
+        message.queueOffset === place.queueOffset &&
+        store.positionOf(topic, queueId, place.queueOffset) === place.physicalOffset
       letters.push({ ...place, message: isMeant ? message : null })
       bytes += record?.length ?? 0
       if (bytes >= BATCH_BYTES) break
@@ -201,4 +206,21 @@ export class Resolver {
 
 function failed(reason: string): ResolveResult {
   return { ...NO_COPY, state: 'FAILED', reason }
+}
+
+/** A copy for all groups is a send to the topic of its dead letter, and so is any copy in a lite topic. */
+function refusalToSend(
+  { action, group }: ResolveRequest,
+  letters: readonly Letter[],
+  caller: Caller,
+): Answer | null {
+  for (const { message } of letters) {
+    if (message === null) continue
+    const isLite = message.properties.has(MessageConst.LITE_TOPIC)
+    const isSend = action === 'TO_TOPIC' || (action === 'TO_GROUP' && isLite)
+    const origin = isSend ? originTopicOf(message.properties, group) : null
+    const refusal = origin === null ? null : caller.refusal('Topic', origin, Action.Pub)
+    if (refusal !== null) return refusal
+  }
+  return null
 }

@@ -29,15 +29,14 @@ type Fate = Omit<MessageFate, 'isPop'>
 const UNKNOWN: Fate = { state: 'unknown', untilMs: null, retries: 0 }
 
 /**
- * Finds out what a group has done with the message at an offset of the log. A failed message is finished in its own queue
+ * Finds out what a group has done with a stored message (null: none is stored). A failed message is finished in its own queue
  * and goes on as a copy, so the newest copy in the group's retry topics and dead letters decides.
  */
 export async function fateOf(
   deps: MessageFateDeps,
   group: string,
-  physicalOffset: number,
+  message: MessageExt | null,
 ): Promise<MessageFate> {
-  const message = readMessage(await deps.store.readRecord(physicalOffset))
   if (message === null) return { ...UNKNOWN, isPop: false }
   const isPop = isLiteQueue(message.topic) || deps.retryOwners.hasPopped(group, message.topic)
   const own = fateAt(deps, group, message)

@@ -12,8 +12,8 @@ import {
   writeEmptyReply,
 } from '@apogee/protocol'
 import { type Answer, type Connection, type FrameHandler, refuse } from '@apogee/remoting'
-import { TO_CONSUME } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
+import { TO_USE_RECEIPT } from '../rights/request-needs.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
 import type { PopParts, PopService } from './pop-service.ts'
 
@@ -31,7 +31,7 @@ export function ackHandler(deps: AckHandlerDeps): FrameHandler {
   return {
     code: RequestCode.ACK_MESSAGE,
     lane: 'ack',
-    access: TO_CONSUME,
+    access: TO_USE_RECEIPT,
     masterOnly: AT_MASTER.pop,
     forwarded: true,
     handleFrame: (frame, connection) => acks.handle(frame, connection),

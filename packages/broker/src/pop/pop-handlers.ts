@@ -25,8 +25,8 @@ import {
   succeedWith,
   success,
 } from '@apogee/remoting'
-import { TO_ACK_BATCH, TO_CONSUME } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
+import { TO_ACK_BATCH, TO_CONSUME, TO_USE_RECEIPT } from '../rights/request-needs.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
 import { ackHandler } from './ack-handler.ts'
 import { refusalToRead } from './pop-checks.ts'
@@ -78,7 +78,7 @@ export function popHandlers({ clock, pop, requests }: PopHandlerDeps): Handler[]
     handler({
       code: RequestCode.CHANGE_MESSAGE_INVISIBLETIME,
       lane: 'ack',
-      access: TO_CONSUME,
+      access: TO_USE_RECEIPT,
       masterOnly: AT_MASTER.pop,
       forwarded: true,
       header: ChangeInvisibleTimeRequestHeader,

@@ -11,7 +11,7 @@ import {
 } from '@apogee/protocol'
 import type { Connection, FrameHandler } from '@apogee/remoting'
 import type { GetResult, GetStatus } from '@apogee/store'
-import { TO_CONSUME } from '../access/request-needs.ts'
+import { TO_CONSUME } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { EventTime } from '../stats/event-time.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'

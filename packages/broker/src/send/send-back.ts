@@ -32,6 +32,7 @@ import { readMessage } from '../redelivery/read-message.ts'
 import { appendUntilKnown } from '../redelivery/stored-appends.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { replicaShortage } from '../replication/replica-shortage.ts'
+import { refusalOfStored } from '../rights/stored-rights.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { noteOrigin } from '../subscription/fences.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
@@ -102,7 +103,7 @@ class SendBack {
   }
 
   async handle(request: Request<ConsumerSendMsgBackRequestHeader>): Promise<Answer> {
-    const { header, version } = request
+    const { caller, header, version } = request
     const { fences, groups } = this.deps
     // The message was received before its group was deleted, and must not bring the group back.
     const isGone = groups.select(header.group) === undefined
@@ -118,6 +119,8 @@ class SendBack {
       const remark = `look message by offset failed, ${header.offset}`
       return refuse(ResponseCode.SYSTEM_ERROR, remark)
     }
+    const forbidden = refusalOfStored(this.deps.store, caller, message, Action.Sub)
+    if (forbidden !== null) return forbidden
     // A consumer that asks for the dead letters has finished with the message, whatever has happened to its group.
     if (header.delayLevel >= 0 && isVoidSendBack(this.deps, header.group, message)) return success()
     const to = this.destination(header, version, group, message)

@@ -29,9 +29,9 @@ import {
   type RecordDraft,
   ROOM_RESERVE,
 } from '@apogee/store'
-import { TO_SEND } from '../access/request-needs.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { TO_SEND } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { EventTime } from '../stats/event-time.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
@@ -167,8 +167,9 @@ class Sender {
     draft.bodyStart = frame.bodyStart
     draft.bodyEnd = frame.end
     draft.waitStore = !properties.isFalse(fields.buffer, PropertySlot.WAIT)
-    if (this.isHalf) toHalfTopic(draft, request, properties)
-    else if (this.level > 0) {
+    if (this.isHalf) {
+      if (!toHalfTopic(draft, request, properties)) return false
+    } else if (this.level > 0) {
       const level = Math.min(this.level, this.deps.delayLevelMax)
       toScheduleTopic(draft, request, properties, level)
     } else if (this.outMs > 0) toTimerTopic(draft, request, properties, this.outMs)

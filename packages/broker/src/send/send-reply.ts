@@ -18,10 +18,10 @@ import {
 } from '@apogee/protocol'
 import { type Answer, type Connection, type Handler, handler, type Request } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
-import { TO_SEND } from '../access/request-needs.ts'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import { appendDraft } from '../redelivery/stored-appends.ts'
+import { TO_SEND } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { SendRequest, type SendServices } from './send-request.ts'
 

@@ -5,6 +5,7 @@ import {
   PropertySlot,
   PropertySpans,
 } from '@apogee/protocol'
+import { TIMER_FIRST, TIMER_ROLLED_FROM } from '../timer/timer-message.ts'
 
 const NAME_END = 0x01
 const VALUE_END = 0x02
@@ -18,6 +19,9 @@ const REPLACED: readonly string[] = [
   MessageConst.TRACE_SWITCH,
   MessageConst.CLUSTER,
 ]
+
+/** The timer topic's own properties. They name other records of that topic, which a client must not be able to replace. */
+const OF_RENEWALS: readonly string[] = [TIMER_ROLLED_FROM, TIMER_FIRST]
 
 const DROP_ALWAYS = new PropertyNameSet(REPLACED)
 const DROP_WITHOUT_PRIORITY = new PropertyNameSet([...REPLACED, MessageConst.PRIORITY])
@@ -33,6 +37,7 @@ const DROP_WHEN_DELAYED = new PropertyNameSet([
 ])
 const DROP_WHEN_TIMED = new PropertyNameSet([
   ...REPLACED,
+  ...OF_RENEWALS,
   MessageConst.PRIORITY,
   MessageConst.REAL_TOPIC,
   MessageConst.REAL_QUEUE_ID,
@@ -40,6 +45,7 @@ const DROP_WHEN_TIMED = new PropertyNameSet([
 
 const DROP_WHEN_HALF = new PropertyNameSet([
   ...REPLACED,
+  ...OF_RENEWALS,
   MessageConst.PRIORITY,
   MessageConst.REAL_TOPIC,
   MessageConst.REAL_QUEUE_ID,

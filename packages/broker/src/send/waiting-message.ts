@@ -86,15 +86,23 @@ export function toTimerTopic(
 
 /**
  * Turns the record into a half message, which no consumer sees until its producer has decided
- * (TransactionalMessageBridge.parseHalfMessageInner).
+ * (TransactionalMessageBridge.parseHalfMessageInner). Returns false when it has refused the request.
  */
 export function toHalfTopic(
   draft: RecordDraft,
-  { fields, queueId, topic }: SendRequest,
+  request: SendRequest,
   properties: StoredProperties,
-): void {
+): boolean {
+  const { fields, queueId, topic } = request
   const { buffer, producerGroupEnd, producerGroupStart, propertiesEnd, propertiesStart } = fields
   const group = buffer.toString('utf8', producerGroupStart, producerGroupEnd)
+  // The group becomes a property, so the text behind a separator would become further properties.
+  if (group.includes('\x02')) {
+    return request.refuse(
+      ResponseCode.MESSAGE_ILLEGAL,
+      'the producer group has an illegal character',
+    )
+  }
   const { topicName } = topic!
   properties.writeHalf(buffer, propertiesStart, propertiesEnd, topicName, queueId, group)
   draft.topic = SystemTopic.TRANS_HALF
@@ -102,4 +110,5 @@ export function toHalfTopic(
   draft.queueId = 0
   // With these bits the record would be in no queue.
   draft.sysFlag &= ~MessageSysFlag.TRANSACTION_MASK
+  return true
 }

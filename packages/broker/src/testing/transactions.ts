@@ -11,7 +11,14 @@ import {
   RequestCode,
   SystemTopic,
 } from '@apogee/protocol'
-import { HandlerRegistry, handler, RemotingClient, type Response, success } from '@apogee/remoting'
+import {
+  HandlerRegistry,
+  handler,
+  RemotingClient,
+  type Response,
+  type Signer,
+  success,
+} from '@apogee/remoting'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { BrokerWorld } from './broker-world.ts'
 import { messagesOf, properties, sendRequest } from './requests.ts'
@@ -46,7 +53,7 @@ export class TestTransactionProducer {
   clockErrorMs = 0
   private readonly world: BrokerWorld
 
-  constructor(world: BrokerWorld, address: string) {
+  constructor(world: BrokerWorld, address: string, signer: Signer | null = null) {
     this.world = world
     const registry = new HandlerRegistry().add(
       handler({
@@ -60,7 +67,7 @@ export class TestTransactionProducer {
       }),
     )
     const env = world.world.host(address).boot()
-    this.client = new RemotingClient({}, { env, log: silentLogger, registry })
+    this.client = new RemotingClient({}, { env, log: silentLogger, registry, signer })
   }
 
   /** Sends a heartbeat. Before that, the broker does not know the producer and sends no checks to it. */

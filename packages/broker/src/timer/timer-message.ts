@@ -27,27 +27,27 @@ import { RECALL_TAG } from './recall-handle.ts'
 import { dueOfOut, outOfDue } from './timer-time.ts'
 
 /** The first TIMER_OUT_MS and position of a record that was written anew, with a blank between them; see TimerOrigin. */
-const FIRST = 'TIMER_FIRST'
-const FIRST_BYTES: Uint8Array = Buffer.from(FIRST)
+export const TIMER_FIRST = 'TIMER_FIRST'
+const FIRST_BYTES: Uint8Array = Buffer.from(TIMER_FIRST)
+/** The place of the record that was written anew. Apache's broker does not know this property. */
+export const TIMER_ROLLED_FROM = 'TIMER_ROLLED_FROM'
+const ROLLED_FROM_BYTES: Uint8Array = Buffer.from(TIMER_ROLLED_FROM)
 
 /** Properties that say where a message waits. They do not concern its consumers, so its delivered copy is without them. */
 const DROPPED = new PropertyNameSet([
   MessageConst.REAL_TOPIC,
   MessageConst.REAL_QUEUE_ID,
-  'TIMER_ROLLED_FROM',
-  FIRST,
+  TIMER_ROLLED_FROM,
+  TIMER_FIRST,
 ])
 const ADDED_SIZE_MAX = 256
 
-/** The place of the record that was written anew. Apache's broker does not know this property. */
-const ROLLED_FROM = 'TIMER_ROLLED_FROM'
-const ROLLED_FROM_BYTES: Uint8Array = Buffer.from(ROLLED_FROM)
 /** Properties that a record which is written anew gets again. */
 const ROLLED = new PropertyNameSet([
   MessageConst.TIMER_OUT_MS,
   MessageConst.TIMER_ROLL_TIMES,
-  ROLLED_FROM,
-  FIRST,
+  TIMER_ROLLED_FROM,
+  TIMER_FIRST,
 ])
 /** Properties that a message can have from an earlier wait in the timer topic, and that would change the next one. */
 const POSTPONED = new PropertyNameSet([
@@ -55,8 +55,8 @@ const POSTPONED = new PropertyNameSet([
   MessageConst.TIMER_DEL_UNIQKEY,
   MessageConst.TIMER_OUT_MS,
   MessageConst.TIMER_ROLL_TIMES,
-  ROLLED_FROM,
-  FIRST,
+  TIMER_ROLLED_FROM,
+  TIMER_FIRST,
 ])
 
 /**
@@ -109,8 +109,8 @@ export class TimerMessage {
     const added = formatProperties([
       [MessageConst.TIMER_OUT_MS, String(newOutMs)],
       [MessageConst.TIMER_ROLL_TIMES, String(times)],
-      [ROLLED_FROM, String(physicalOffset)],
-      [FIRST, `${first.outMs} ${first.position}`],
+      [TIMER_ROLLED_FROM, String(physicalOffset)],
+      [TIMER_FIRST, `${first.outMs} ${first.position}`],
     ])
     draft.setProperties(bytes, end + bytes.write(added, end))
     draft.topic = SystemTopic.TIMER

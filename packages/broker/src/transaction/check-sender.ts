@@ -40,7 +40,7 @@ export class CheckSender {
   /** `message` is the half message as it was read; `copy` describes its newest copy, stored at `storeTimestamp`. */
   send(message: MessageExt, copy: Half, storeTimestamp: number): void {
     const { config, counters, log, producers, storeHost } = this.deps
-    const channel = producers.availableChannel(copy.group)
+    const channel = producers.availableChannel(copy.group, copy.topic)
     if (channel === undefined) {
       log.warn(
         { event: 'transaction_producer_gone', group: copy.group, topic: copy.topic },

@@ -35,8 +35,8 @@ export function endTransactionHandlers({
       masterOnly: AT_MASTER.transaction,
       forwarded: true,
       header: EndTransactionRequestHeader,
-      handle: ({ header }) => {
-        return replicaShortage(config, ha) ?? transactions.end(header)
+      handle: ({ caller, header }) => {
+        return replicaShortage(config, ha) ?? transactions.end(header, caller)
       },
     }),
     handler({
@@ -45,10 +45,10 @@ export function endTransactionHandlers({
       access: [needs.inHandler('Topic', Action.Update)],
       masterOnly: AT_MASTER.transaction,
       header: ResumeCheckHalfMessageRequestHeader,
-      handle: ({ header }) => {
+      handle: ({ caller, header }) => {
         const id = parseOffsetMsgId(header.msgId ?? '')
         if (isMalformed(id)) return refuse(ResponseCode.SYSTEM_ERROR, `${id.code}: ${id.detail}`)
-        return transactions.resume(id.physicalOffset)
+        return transactions.resume(id.physicalOffset, caller)
       },
     }),
   ]

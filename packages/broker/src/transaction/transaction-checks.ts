@@ -318,7 +318,7 @@ export class TransactionChecks implements QueueWaiter {
       timeOutMs: transactionTimeOut,
       checkMax: transactionCheckMax,
       reservedMs: fileReservedTime * HOUR_MS,
-      hasProducer: (group) => isCaughtUp && producers.hasChannel(group),
+      hasProducer: (group, topic) => isCaughtUp && producers.hasChannel(group, topic),
     }
   }
 

@@ -9,13 +9,14 @@ import {
   ResponseCode,
   SystemTopic,
 } from '@apogee/protocol'
-import { type Answer, refuse, success } from '@apogee/remoting'
+import { Action, type Answer, type Caller, refuse, success } from '@apogee/remoting'
 import { APPEND_OK, type LogReference, type LogUser, type MessageStore } from '@apogee/store'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { readMessage } from '../redelivery/read-message.ts'
 import { type AppendOutcome, appendUntilKnown } from '../redelivery/stored-appends.ts'
+import { refusalOfStored } from '../rights/stored-rights.ts'
 import { entriesBelow } from '../schedule/entries-below.ts'
 import { appendRefusal } from '../send/append-refusal.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -176,7 +177,7 @@ export class TransactionalMessageService {
    * Handles END_TRANSACTION (37). The reply to a commit waits until the message is as durable as an acknowledged send. When
    * a producer decides twice, the first decision stands, and a different one is refused.
    */
-  async end(asked: EndTransactionRequestHeader): Promise<Answer> {
+  async end(asked: EndTransactionRequestHeader, caller: Caller): Promise<Answer> {
     const isCommit = asked.commitOrRollback === MessageSysFlag.TRANSACTION_COMMIT
     // The producer has not decided yet. A later check asks it.
     if (!isCommit && asked.commitOrRollback !== MessageSysFlag.TRANSACTION_ROLLBACK)
@@ -187,6 +188,8 @@ export class TransactionalMessageService {
     const message = readMessage(await this.deps.store.readRecord(header.commitLogOffset))
     const half = message === null ? null : readHalf(message)
     if (message === null || half === null) return refuse(ResponseCode.SYSTEM_ERROR, NOT_FOUND)
+    const refusal = refusalOfStored(this.deps.store, caller, message, Action.Pub)
+    if (refusal !== null) return refusal
     if (!header.fromTransactionCheck && this.isTooLate(half, message)) {
       const remark = 'the time that the message was left alone is over: its producer is asked'
       return refuse(ResponseCode.ILLEGAL_OPERATION, remark)
@@ -202,13 +205,15 @@ export class TransactionalMessageService {
    * Handles RESUME_CHECK_HALF_MESSAGE (323): stores a message that was given up, or any half message, as a new half message
    * with a check count of 0. Java: AdminBrokerProcessor.resumeCheckHalfMessage.
    */
-  async resume(physicalOffset: number): Promise<Answer> {
+  async resume(physicalOffset: number, caller: Caller): Promise<Answer> {
     const { log, store } = this.deps
     const message = readMessage(await store.readRecord(physicalOffset))
     const topics: readonly string[] = [SystemTopic.TRANS_CHECK_MAX_TIME, SystemTopic.TRANS_HALF]
     if (message === null || !topics.includes(message.topic) || realQueueIdOf(message) < 0) {
       return refuse(ResponseCode.SYSTEM_ERROR, NOT_RESUMED)
     }
+    const refusal = refusalOfStored(store, caller, message, Action.Update)
+    if (refusal !== null) return refusal
     draftRenewed(store.draft, message, -1, 0)
     const { isStored, queueOffset, size } = await this.append()
     if (!isStored) {

@@ -98,7 +98,10 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
       lane: 'admin',
       access: CLUSTER_GET,
       header: GetBrokerMemberGroupRequestHeader,
-      handle: (request) => memberGroup(services, request),
+      // A master that names itself is recorded as a rival of the registered one.
+      handle: (request) =>
+        (request.fields.has(CLAIMANT_ADDR) ? request.caller.superRefusal() : null) ??
+        memberGroup(services, request),
     }),
   ]
 }

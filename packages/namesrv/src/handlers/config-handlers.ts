@@ -43,6 +43,8 @@ async function updateConfig(services: NamesrvServices, request: Request<unknown>
   const { remoteAddress } = request.connection
   const entries = parsePropertiesText(request.body)
   if (isMalformed(entries)) return refuseBody(entries)
+  const refusal = entries.has('accessControlDryRun') ? request.caller.superRefusal(true) : null
+  if (refusal !== null) return refusal
   const changes = settings.check(entries)
   if (isMalformed(changes)) {
     const isForbidden = changes.code === 'CONFIG_NOT_RELOADABLE'

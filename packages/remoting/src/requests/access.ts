@@ -34,6 +34,8 @@ export type Need =
       readonly from: 'field'
       readonly fields: readonly string[]
       readonly optional: boolean
+      /** Returns the name that is judged in place of that of a retry topic. */
+      readonly ofRetryTopic?: (name: string, fields: ExtFields) => string
     })
   | (UnnamedRight & { readonly from: 'handler' })
   | {
@@ -67,6 +69,19 @@ export const needs = {
   group: inField('Group', false) as FieldNeedMaker,
   optionalTopic: inField('Topic', true) as FieldNeedMaker,
   optionalGroup: inField('Group', true) as FieldNeedMaker,
+  /** For a topic field in which the name of a retry topic has a meaning only together with other fields. */
+  topicOrRetry: (
+    actions: number,
+    field: string,
+    ofRetryTopic: (name: string, fields: ExtFields) => string,
+  ): Need => ({
+    from: 'field',
+    type: 'Topic',
+    actions,
+    fields: [field],
+    optional: false,
+    ofRetryTopic,
+  }),
   cluster: (actions: number): Need => ({ from: 'cluster', actions }),
   /** For names in the body. `rights` must decode the body with the codec that the handler uses. */
   decoded: (
@@ -94,6 +109,8 @@ export interface Caller {
   may(type: ResourceType, name: string, actions: number): boolean
   /** Returns the answer to a request that lacks this right, and counts the refusal. Returns null when it may be served. */
   refusal(type: ResourceType, name: string, actions: number): Answer | null
+  /** Like `refusal`, for something that only a Super user may ask for. With `alwaysEnforced`, a dry run refuses it too. */
+  superRefusal(alwaysEnforced?: boolean): Answer | null
 }
 
 /** The caller of every request while access control is off. */
@@ -103,6 +120,7 @@ export const UNCHECKED_CALLER: Caller = {
   isSuper: false,
   may: () => true,
   refusal: () => null,
+  superRefusal: () => null,
 }
 
 /** Stands between the connections and the handlers of a registry. */

@@ -52,6 +52,13 @@ export class Signer implements SendSigner {
   }
 }
 
+/** Returns the fields of a request without those that a Signer adds. */
+export function withoutSignature(fields: ExtFields): ExtFields {
+  const unsigned = new Map(fields)
+  for (const name of [ACCESS_KEY, SECURITY_TOKEN, SIGNATURE]) unsigned.delete(name)
+  return unsigned
+}
+
 /** Compares like java.lang.String, by code units and independent of the locale. */
 function byCodeUnit(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0

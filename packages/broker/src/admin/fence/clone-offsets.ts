@@ -6,7 +6,7 @@ import {
   type MessageExt,
   UnfinishedResponseHeader,
 } from '@apogee/protocol'
-import { type Answer, succeedWith } from '@apogee/remoting'
+import { Action, type Answer, type Caller, succeedWith } from '@apogee/remoting'
 import type { PullSubscriptions } from '../../clients/pull-subscriptions.ts'
 import { PopQueue } from '../../pop/core/check-point.ts'
 import { draftRetry, RetryTopics } from '../../pop/retry-topics.ts'
@@ -38,12 +38,18 @@ export interface CloneDeps extends ResetDeps {
 export async function cloneOffsets(
   deps: CloneDeps,
   { destGroup, offline, srcGroup, topic }: CloneGroupOffsetRequestHeader,
+  caller: Caller,
 ): Promise<Answer> {
   await deps.lag.whenLoaded()
   const copier = new RetryCopier(deps, destGroup)
   const stored: Promise<boolean>[] = []
   const read = deps.offsets.whichTopicByConsumer(srcGroup)
-  for (const name of topic?.trim() ? [topic] : read.filter((one) => !isRetryTopic(one))) {
+  const names = topic?.trim() ? [topic] : read.filter((one) => !isRetryTopic(one))
+  for (const name of names) {
+    const refusal = caller.refusal('Topic', name, Action.Update)
+    if (refusal !== null) return refusal
+  }
+  for (const name of names) {
     if (deps.topics.select(name) === undefined || srcGroup === destGroup) continue
     const isOnline = deps.consumers.subscriptionCount(srcGroup) > 0
     if (!offline && isOnline && deps.subscriptions.find(srcGroup, name) === undefined) continue

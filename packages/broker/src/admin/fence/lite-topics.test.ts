@@ -18,7 +18,8 @@ test('a reset, a clone and a deletion cover the lite topics below a topic', asyn
   const { subscriptions } = pop.lite
   topics.update([topicUpdate('chats', { attributes: new Map([['+message.type', 'LITE']]) })])
   groups.update([{ ...groups.find('g')!, attributes: new Map([['+lite.bind.topic', 'chats']]) }])
-  subscriptions.add('client', 'g', 'chats', ['a'])
+  const client = { clientId: 'client', group: 'g', topic: 'chats' }
+  subscriptions.add(client, ['a'])
   const lite = { topic: 'chats', properties: properties([MessageConst.LITE_TOPIC, 'a']) }
   const receive = async (): Promise<string[]> => {
     const reader = { clientId: 'client', consumerGroup: 'g', topic: 'chats' }
@@ -35,8 +36,8 @@ test('a reset, a clone and a deletion cover the lite topics below a topic', asyn
   await scene.clone('h', 'chats')
   equal(offsets.queryOffset('h', liteQueueOf('chats', 'a'), 0), 1)
   await scene.deleteGroup(true)
-  deepEqual(subscriptions.sections('client', 0), [])
-  subscriptions.add('client', 'h', 'chats', ['a'])
+  deepEqual(subscriptions.sections(client, 0), [])
+  subscriptions.add({ ...client, group: 'h' }, ['a'])
   await cluster.deleteTopic(master, 'chats')
-  deepEqual(subscriptions.sections('client', 0), [])
+  deepEqual(subscriptions.sections({ ...client, group: 'h' }, 0), [])
 })

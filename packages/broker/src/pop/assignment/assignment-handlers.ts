@@ -12,9 +12,9 @@ import {
   type SetMessageRequestModeRequestBody,
 } from '@apogee/protocol'
 import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
-import { TO_BE_ASSIGNED } from '../../access/request-needs.ts'
 import type { ConsumerManager } from '../../clients/consumer-manager.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'
+import { TO_BE_ASSIGNED } from '../../rights/request-needs.ts'
 import type { MessageRequestModes } from '../../subscription/message-request-modes.ts'
 import { assignToPop, assignToPull, STRATEGIES } from './assign-queues.ts'
 import type { TopicQueues } from './topic-queues.ts'

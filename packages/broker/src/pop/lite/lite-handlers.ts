@@ -23,9 +23,9 @@ import {
   success,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
-import { TO_CONSUME, TO_SUBSCRIBE_LITE } from '../../access/request-needs.ts'
 import { AT_MASTER } from '../../config/at-master.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
+import { TO_CONSUME, TO_SUBSCRIBE_LITE } from '../../rights/request-needs.ts'
 import { isLite } from '../../send/lite-message.ts'
 import type { SubscriptionGroupManager } from '../../subscription/subscription-group-manager.ts'
 import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
@@ -103,7 +103,8 @@ function receive(deps: LiteHandlerDeps, frame: Frame, connection: Connection): v
     attemptId,
   }
   let turn = 0
-  const sections = () => deps.pop.lite.subscriptions.sections(clientId, turn++)
+  const client = { clientId, group: consumerGroup, topic }
+  const sections = () => deps.pop.lite.subscriptions.sections(client, turn++)
   receiveWhenReady(deps.pop, popHeader, connection, request, sections)
 }
 
@@ -118,10 +119,10 @@ function changeSubscriptions(deps: LiteHandlerDeps, bytes: Buffer): Answer {
 }
 
 function changeSubscription(deps: LiteHandlerDeps, change: LiteSubscription): Answer | null {
-  const { action, clientId, group, liteTopicSet: names, topic } = change
+  const { action, group, liteTopicSet: names, topic } = change
   const { subscriptions } = deps.pop.lite
-  if (action === 'PARTIAL_REMOVE') subscriptions.remove(clientId, topic, names, false)
-  if (action === 'COMPLETE_REMOVE') subscriptions.remove(clientId, topic, [], true)
+  if (action === 'PARTIAL_REMOVE') subscriptions.remove(change, names, false)
+  if (action === 'COMPLETE_REMOVE') subscriptions.remove(change, [], true)
   if (action === 'PARTIAL_REMOVE' || action === 'COMPLETE_REMOVE') return null
   const refusal = refusalOf(deps, group, topic)
   if (refusal !== null) return refusal
@@ -129,8 +130,8 @@ function changeSubscription(deps: LiteHandlerDeps, change: LiteSubscription): An
     const illegal = illegalLiteTopic(name)
     if (illegal !== null) return illegal
   }
-  if (action === 'COMPLETE_ADD') subscriptions.remove(clientId, topic, names, true)
-  const problem = subscriptions.add(clientId, group, topic, names)
+  if (action === 'COMPLETE_ADD') subscriptions.remove(change, names, true)
+  const problem = subscriptions.add(change, names)
   if (problem === null && change.offsetOption !== null) {
     for (const name of names) beginAt(deps, group, liteQueueOf(topic, name), change.offsetOption)
   }

@@ -13,10 +13,15 @@ const EXPIRY_MS = 180_000
 /** LITE_SUBSCRIPTION_QUOTA_EXCEEDED, a response code of Apache's broker since 5.5. */
 const QUOTA_EXCEEDED = 2018
 
-/** The lite topics of one client. */
-interface Subscriber {
+/** A client chooses its id freely, so the id counts only within the group and the topic that its request names. */
+interface LiteClient {
+  readonly clientId: string
   readonly group: string
   readonly topic: string
+}
+
+/** The lite topics of one client. */
+interface Subscriber extends LiteClient {
   /** By the names of their queues. */
   readonly queues: Map<string, QueueSection>
   updatedMs: number
@@ -52,6 +57,7 @@ interface LiteSubscriptionsDeps {
 export class LiteSubscriptions {
   private readonly config: BrokerConfig
   private readonly deps: LiteSubscriptionsDeps
+  /** By `keyOf`. */
   private readonly clients = new Map<string, Subscriber>()
   private readonly wakeners = new Map<string, Wakener>()
   private count = 0
@@ -63,15 +69,16 @@ export class LiteSubscriptions {
   }
 
   /** Returns the queues that a client reads, another one first at each `turn`. */
-  sections(clientId: string, turn: number): QueueSection[] {
-    const sections = [...(this.clients.get(clientId)?.queues.values() ?? [])]
+  sections(client: LiteClient, turn: number): QueueSection[] {
+    const sections = [...(this.clients.get(keyOf(client))?.queues.values() ?? [])]
     const first = turn % Math.max(1, sections.length)
     return first === 0 ? sections : [...sections.slice(first), ...sections.slice(0, first)]
   }
 
   /** Adds subscriptions of a client. Returns a refusal when there are too many. */
-  add(clientId: string, group: string, topic: string, names: readonly string[]): Answer | null {
-    const subscriber = this.subscriber(clientId, group, topic)
+  add(client: LiteClient, names: readonly string[]): Answer | null {
+    const { group, topic } = client
+    const subscriber = this.subscriber(client)
     for (const name of names) {
       const queueName = liteQueueOf(topic, name)
       // This also tells that somebody still wants the lite topic.
@@ -94,23 +101,23 @@ export class LiteSubscriptions {
   }
 
   /** Ends subscriptions of a client: those to `names`, or all others with `keeps`. */
-  remove(clientId: string, topic: string, names: readonly string[], keeps: boolean): void {
-    const subscriber = this.clients.get(clientId)
+  remove(client: LiteClient, names: readonly string[], keeps: boolean): void {
+    const subscriber = this.clients.get(keyOf(client))
     if (subscriber === undefined) return
-    const queueNames = new Set(names.map((name) => liteQueueOf(topic, name)))
+    const queueNames = new Set(names.map((name) => liteQueueOf(client.topic, name)))
     for (const queueName of subscriber.queues.keys()) {
       if (queueNames.has(queueName) === keeps) continue
       subscriber.queues.delete(queueName)
       this.count--
       this.unwatch(queueName, subscriber)
     }
-    if (subscriber.queues.size === 0) this.clients.delete(clientId)
+    if (subscriber.queues.size === 0) this.clients.delete(keyOf(client))
   }
 
   /** Ends all subscriptions of the clients whose group or topic was deleted. */
   removeWhere(isDeleted: (subscriber: { group: string; topic: string }) => boolean): void {
-    for (const [clientId, subscriber] of this.clients) {
-      if (isDeleted(subscriber)) this.remove(clientId, '', [], true)
+    for (const subscriber of this.clients.values()) {
+      if (isDeleted(subscriber)) this.remove(subscriber, [], true)
     }
   }
 
@@ -118,16 +125,16 @@ export class LiteSubscriptions {
   stop(): void {
     this.timer?.cancel()
     this.timer = null
-    for (const clientId of this.clients.keys()) this.remove(clientId, '', [], true)
+    for (const subscriber of this.clients.values()) this.remove(subscriber, [], true)
   }
 
-  private subscriber(clientId: string, group: string, topic: string): Subscriber {
+  private subscriber(client: LiteClient): Subscriber {
+    const { clientId, group, topic } = client
     const { clock } = this.deps
-    let subscriber = this.clients.get(clientId)
-    if (subscriber?.group !== group || subscriber.topic !== topic) {
-      this.remove(clientId, '', [], true)
-      subscriber = { group, topic, queues: new Map(), updatedMs: 0 }
-      this.clients.set(clientId, subscriber)
+    let subscriber = this.clients.get(keyOf(client))
+    if (subscriber === undefined) {
+      subscriber = { clientId, group, topic, queues: new Map(), updatedMs: 0 }
+      this.clients.set(keyOf(client), subscriber)
     }
     subscriber.updatedMs = clock.monotonicMs()
     this.timer ??= clock.after(EXPIRY_MS, this.expire)
@@ -159,9 +166,13 @@ export class LiteSubscriptions {
   private readonly expire = (): void => {
     const { clock } = this.deps
     const sinceMs = clock.monotonicMs() - EXPIRY_MS
-    for (const [clientId, { updatedMs }] of this.clients) {
-      if (updatedMs <= sinceMs) this.remove(clientId, '', [], true)
+    for (const subscriber of this.clients.values()) {
+      if (subscriber.updatedMs <= sinceMs) this.remove(subscriber, [], true)
     }
     this.timer = this.clients.size === 0 ? null : clock.after(EXPIRY_MS, this.expire)
   }
+}
+
+function keyOf({ clientId, group, topic }: LiteClient): string {
+  return JSON.stringify([group, topic, clientId])
 }

@@ -6,8 +6,8 @@ import {
   RequestCode,
 } from '@apogee/protocol'
 import { type Answer, type Connection, type FrameHandler, succeedWith } from '@apogee/remoting'
-import { TO_CONSUME } from '../../access/request-needs.ts'
 import { AT_MASTER } from '../../config/at-master.ts'
+import { TO_CONSUME } from '../../rights/request-needs.ts'
 import { headerOf, refusalToRead } from '../pop-checks.ts'
 import type { PopWaiter } from './pop-polling.ts'
 import type { PopSource } from './pop-source.ts'

@@ -49,8 +49,8 @@ export interface HalfPolicy {
   readonly reservedMs: number
   /** The store is about to delete the commit log below this physical offset. */
   readonly expiringBelow: number
-  /** Whether a producer of the group can be asked in this round. */
-  readonly hasProducer: (group: string) => boolean
+  /** Whether a producer of the group can be asked about a message of the topic in this round. */
+  readonly hasProducer: (group: string, topic: string) => boolean
 }
 
 /** Chooses the action for an undecided half message. `blocking`: other messages wait for its place in memory. */
@@ -62,7 +62,7 @@ export function actionFor(half: Half, policy: HalfPolicy, blocking: boolean): Ha
   // producers are away, and an hour's absence would cost them their transactions.
   // A connected producer is asked before the age below can discard the message. Math.abs() includes messages from the
   // future: when the wall clock was set, a message can look far too old or not yet born.
-  if (Math.abs(ageMs) > immunityMs && policy.hasProducer(half.group)) return 'check'
+  if (Math.abs(ageMs) > immunityMs && policy.hasProducer(half.group, half.topic)) return 'check'
   // Setting the wall clock must not make a message too old, so the time must also have passed on the monotonic clock.
   // A message whose log file is about to expire is nearly as old as that, and is given up instead of being copied again.
   const sureMs = Math.min(ageMs, policy.monotonicMs - half.seenMs)

@@ -9,6 +9,8 @@ import {
   HeartbeatData,
   LiteSubscriptionCtlRequestBody,
   type MessageQueue,
+  popNormalTopicOf,
+  popRetryTopicV2Of,
   QueryAssignmentRequestBody,
   SubscriptionGroupConfig,
   SubscriptionGroupList,
@@ -20,6 +22,19 @@ export const TO_SEND: Access = [needs.topic(Action.Pub, 'topic', 'b')]
 
 export const TO_CONSUME: Access = [
   needs.topic(Action.Sub, 'topic'),
+  needs.group(Action.Sub, 'consumerGroup'),
+]
+
+/**
+ * For a request with the receipt of a message. Receipts say `%RETRY%group_topic` also for `%RETRY%group+topic`. The group of
+ * the request tells where the name divides, and the request affects only that group's messages in flight.
+ */
+export const TO_USE_RECEIPT: Access = [
+  needs.topicOrRetry(Action.Sub, 'topic', (name, fields) => {
+    const group = fields.get('consumerGroup') ?? ''
+    const topic = popNormalTopicOf(name, group)
+    return topic === name ? name : popRetryTopicV2Of(topic, group)
+  }),
   needs.group(Action.Sub, 'consumerGroup'),
 ]
 
