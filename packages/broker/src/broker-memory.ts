@@ -1,4 +1,5 @@
 import type { AccessControl } from '@apogee/access'
+import type { PeerTrust } from '@apogee/ha'
 import { accessControl } from './broker-access.ts'
 import type { BrokerDeps } from './broker-deps.ts'
 import { dayOf } from './broker-options.ts'
@@ -12,6 +13,7 @@ import { RebalanceLockManager } from './clients/rebalance-lock-manager.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import { ConsumerOffsetManager } from './offset/consumer-offset-manager.ts'
 import { LongPolling } from './pull/long-polling.ts'
+import { peerTrust } from './replication/peer-trust.ts'
 import { LockOwners } from './replication/raft/lock-owners.ts'
 import { OffsetResets } from './replication/raft/offset-resets.ts'
 import { ReplicaState } from './replication/replica-state.ts'
@@ -32,6 +34,7 @@ export interface MemoryServices extends TableOwners {
   config: BrokerConfig
   /** Null while access control is off. */
   access: AccessControl | null
+  trust: PeerTrust
   retryOwners: RetryOwners
   fences: Fences
   consumers: ConsumerManager
@@ -73,9 +76,11 @@ export function memoryServices(
     deletedGroups,
     offsets,
   })
+  const access = accessControl(config, retryOwners, { env, log })
   return {
     config,
-    access: accessControl(config, retryOwners, { env, log }),
+    access,
+    trust: peerTrust(config, access, env),
     topics,
     retryOwners,
     deleted,

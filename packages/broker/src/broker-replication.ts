@@ -112,7 +112,7 @@ function joinRaftGroup(
   const { config, files, identity, offsets, schedule, slaveOffsets, store, timers } = base
   const { env, keepConfig, log } = deps
   const firstTerm = base.topics.dataVersion.stateVersion
-  const parts = { identity, keepConfig, offsets, store, tables, firstTerm }
+  const parts = { identity, keepConfig, offsets, store, tables, firstTerm, trust: base.trust }
   const member = new RaftMember(config, { ...deps, ...parts })
   // Save changed topics and groups, and answer their requests, only once every later master has the change.
   committed.ready = (done) => member.whenCommitted(done)

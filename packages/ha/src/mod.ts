@@ -15,6 +15,7 @@ export {
   type TailFetcherOptions,
   type TailSource,
 } from './master-slave/tail-fetcher.ts'
+export { PeerTrust } from './peer-trust.ts'
 export { LogRecords } from './raft/log-records.ts'
 export type { Edits, MemberEdits } from './raft/member-edits.ts'
 export type { PeerStatus } from './raft/peers.ts'

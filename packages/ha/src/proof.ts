@@ -2,6 +2,8 @@ import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Random } from '@apogee/env'
 import { HA_NONCE_SIZE } from '@apogee/protocol'
 
+export type ProofRole = 'master' | 'slave' | 'accepting node' | 'connecting node'
+
 /** The greetings of both sides, byte for byte: the payload of HELLO, and that of WELCOME without its proof. */
 export interface Greetings {
   readonly hello: Uint8Array
@@ -13,11 +15,7 @@ export interface Greetings {
  * from returning the other side's own proof. The nonces in the greetings are new for each connection, so that a proof
  * recorded on another connection is worthless.
  */
-export function haProof(
-  secret: string,
-  role: 'master' | 'slave' | 'accepting node' | 'connecting node',
-  greetings: Greetings,
-): Buffer {
+export function haProof(secret: string, role: ProofRole, greetings: Greetings): Buffer {
   const mac = createHmac('sha256', secret)
   mac.update(`apogee-ha ${role}\0`)
   mac.update(greetings.hello)

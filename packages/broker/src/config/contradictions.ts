@@ -12,9 +12,13 @@ const PEER_KEYS = ['haAllowedPeers', 'proxyProtocolAllowedPeers'] as const
 /** Finds values that are valid one by one but together keep a broker from starting. */
 export function contradictions(values: BrokerConfigValues): ConfigProblem[] {
   const peers = PEER_KEYS.map((key) => allowedPeers(key, values[key]))
-  return [fastPort(values), haPort(values), ...peers, raftConfigProblem(values)].filter(
-    (one) => one !== null,
-  )
+  return [
+    fastPort(values),
+    haPort(values),
+    ...peers,
+    raftConfigProblem(values),
+    peerSecret(values),
+  ].filter((one) => one !== null)
 }
 
 function fastPort({ listenPort }: BrokerConfigValues): ConfigProblem | null {
@@ -33,6 +37,17 @@ function haPort({ haListenPort, listenPort }: BrokerConfigValues): ConfigProblem
 function allowedPeers(key: string, text: string): ConfigProblem | null {
   const peers = parseAllowedPeers(text.split(/[,;]/))
   return isMalformed(peers) ? problem(key, text, peers.detail) : null
+}
+
+/** A master without a secret starts, since it may have no slaves. It admits none that would need the secret. */
+function peerSecret(values: BrokerConfigValues): ConfigProblem | null {
+  const { brokerRole, enableDLegerCommitLog, haPeerProtocol, haSharedSecret } = values
+  const hasPeers = enableDLegerCommitLog || (brokerRole === 'SLAVE' && haPeerProtocol !== 'apache')
+  const hasSecret = haSharedSecret !== '' || values.innerClientAuthenticationCredentials !== ''
+  if (!values.authenticationEnabled || !hasPeers || hasSecret) return null
+  const message =
+    'with access control, replicas must prove themselves to each other: give all brokers the same innerClientAuthenticationCredentials, as `apogee access enable` and APOGEE_CLUSTER_SECRET do'
+  return problem('innerClientAuthenticationCredentials', '', message)
 }
 
 /** The addresses and networks of haAllowedPeers. */

@@ -59,14 +59,21 @@ export const replicationKeys = {
     emptyIsValue: true,
     own: true,
     why: 'Slaves on other machines have to be named, since a slave gets every message.',
-    help: 'Slaves may connect from these addresses, networks and host names, which are separated by commas. An empty value allows none.',
+    help: 'Slaves may connect from these addresses, networks and host names, which are separated by commas. An empty value allows none. With access control, a slave of Apache needs its own address or host name here.',
   },
   haSharedSecret: {
     type: 'string',
     default: '',
     secret: true,
     own: true,
-    help: 'Master and slave prove to each other that they know this text. When it is empty, they prove nothing.',
+    help: 'Master and slave prove to each other that they know this text. When it is empty, they use innerClientAuthenticationCredentials with access control, and prove nothing without. The members of a Raft group do the same.',
+  },
+  haSharedSecretPrevious: {
+    type: 'string',
+    default: '',
+    secret: true,
+    own: true,
+    help: 'A former haSharedSecret that is still accepted, so that the brokers can change to a new one in turn.',
   },
   haMasterAddress: {
     type: 'string',

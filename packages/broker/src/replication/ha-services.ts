@@ -1,6 +1,6 @@
 import { ApogeeError } from '@apogee/base'
 import { type Clock, type Env, sleep } from '@apogee/env'
-import { HaMaster, type HaPeerStatus, HaSlave } from '@apogee/ha'
+import { HaMaster, type HaPeerStatus, HaSlave, type PeerTrust } from '@apogee/ha'
 import type { HaStoreNote } from '@apogee/protocol'
 import { hostAndPort, RemotingError } from '@apogee/remoting'
 import type { LogReplication } from '@apogee/store'
@@ -25,6 +25,7 @@ export interface ReplicationPair {
 
 export interface HaServiceDeps extends Omit<LogConflictsDeps, 'clock'> {
   env: Env
+  trust: PeerTrust
   files: { readonly replicaState: TableFile }
   /** The main port in use. */
   port: number
@@ -38,14 +39,14 @@ const SAVE_AGAIN_MS = 1000
 /** Creates the replication for this broker's role. Nothing listens or connects yet. */
 export function haServices(config: BrokerConfig, deps: HaServiceDeps): ReplicationPair {
   const { values } = config
-  const { env, identity, log, replicaState, store } = deps
+  const { env, identity, log, replicaState, store, trust } = deps
   const conflicts = new LogConflicts(config, { ...deps, clock: env.clock })
   const address = hostAndPort(values.brokerIP1, deps.port)
   const storeNote = (): HaStoreNote => storeNoteOf(identity, address, conflicts.recoversTail)
   const common = { env, log, replication: store.replication, storeNote }
   if (values.brokerRole !== 'SLAVE') {
     const master = new HaMaster(
-      { ...haMasterOptions(values), port: deps.haPort ?? values.haListenPort },
+      { ...haMasterOptions(values), trust, port: deps.haPort ?? values.haListenPort },
       {
         ...common,
         conflicts: conflicts.ofMaster,
@@ -57,7 +58,8 @@ export function haServices(config: BrokerConfig, deps: HaServiceDeps): Replicati
     )
     return { master, slave: null, raft: null, conflicts, changed: () => {} }
   }
-  const slave = new HaSlave(haSlaveOptions(values), {
+  const options = { ...haSlaveOptions(values), trust }
+  const slave = new HaSlave(options, {
     ...common,
     conflicts: conflicts.ofSlave,
     onDiverged: deps.truncateAndRestart,

@@ -1,6 +1,6 @@
 import type { Logger } from '@apogee/base'
 import { type Clock, type Env, sleep } from '@apogee/env'
-import { TailFetcher, type TailSource } from '@apogee/ha'
+import { type PeerTrust, TailFetcher, type TailSource } from '@apogee/ha'
 import { encodeBody, HA_VERSION, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
 import {
   CLUSTER_GET,
@@ -53,6 +53,7 @@ const TABLES_AGAIN_MS = 500
 
 export interface TailRecoveryDeps extends TailRecoveryOwners {
   env: Env
+  trust: PeerTrust
   log: Logger
   client: RemotingClient
   peers: PeerClient
@@ -207,7 +208,8 @@ export class TailRecovery {
   private lostTail(plan: TailRecoveryPlan): TailFetcher {
     const { values } = this.config
     const { env, identity, log, outer, replicaState, store } = this.deps
-    return new TailFetcher(lostTailOptions(values, plan), {
+    const options = { ...lostTailOptions(values, plan), trust: this.deps.trust }
+    return new TailFetcher(options, {
       env,
       log,
       replication: store.replication,

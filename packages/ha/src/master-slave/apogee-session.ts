@@ -25,7 +25,8 @@ import {
   sealHaFrame,
   splitHaWelcome,
 } from '@apogee/protocol'
-import { type Greetings, haProof, isSameProof, newNonce } from '../proof.ts'
+import { type PeerConnection, trustOf, UNPROVEN } from '../peer-trust.ts'
+import { type Greetings, haProof } from '../proof.ts'
 import { RangeHasher } from './range-hasher.ts'
 import { SlaveSession, type SlaveSessionHost } from './slave-session.ts'
 
@@ -44,6 +45,10 @@ export class ApogeeSession extends SlaveSession {
   private openingSize = 0
   private hello: Buffer | null = null
   private greetings: Greetings | null = null
+  private readonly trust = trustOf(this.host.options)
+  private master: PeerConnection | null = null
+  /** The secret with which the master has proven itself; null before. */
+  private secret: string | null = null
   private hasher: RangeHasher | null = null
   private comparison: Comparison | null = null
   private hasFollowed = false
@@ -67,7 +72,7 @@ export class ApogeeSession extends SlaveSession {
       fileSize: replication.fileSize,
       minOffset,
       endOffset,
-      nonce: newNonce(env.random),
+      nonce: this.trust.newNonce(env.random),
     })
     const features = storeNote === undefined ? 0 : HA_WITH_NOTES
     this.write(encodeHaFrame(HaFrameType.HELLO, features, this.hello))
@@ -75,8 +80,7 @@ export class ApogeeSession extends SlaveSession {
 
   /** Sends PROOF. The core asks for it once the master's WELCOME has proven that the master knows the secret. */
   sendProof(): void {
-    const { sharedSecret } = this.host.options
-    const proof = haProof(sharedSecret, 'slave', this.greetings!)
+    const proof = haProof(this.secret!, 'slave', this.greetings!)
     this.write(encodeHaFrame(HaFrameType.PROOF, 0, proof))
     const { core, storeNote } = this.host
     if (core.masterStore === null || storeNote === undefined) return
@@ -114,6 +118,7 @@ export class ApogeeSession extends SlaveSession {
 
   override end(): void {
     this.hasher?.stop()
+    if (this.master !== null) this.trust.release(this.master)
     super.end()
   }
 
@@ -228,8 +233,12 @@ export class ApogeeSession extends SlaveSession {
       return
     }
     this.greetings = { hello: this.hello, welcome }
-    const expected = haProof(this.host.options.sharedSecret, 'master', this.greetings)
-    this.host.core.welcomeRead(greeting, isSameProof(parts.proof, expected), this.nowMs)
+    this.master ??= {
+      host: this.socket.remoteAddress,
+      end: () => this.fail({ code: 'HA_SECRET_WRONG', message: UNPROVEN }),
+    }
+    this.secret = this.trust.admit(this.master, parts.proof, 'master', this.greetings)
+    this.host.core.welcomeRead(greeting, this.secret !== null, this.nowMs)
     this.host.run()
   }
 

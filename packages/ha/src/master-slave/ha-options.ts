@@ -2,6 +2,7 @@ import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import type { HaStoreNote } from '@apogee/protocol'
 import type { LogReplication } from '@apogee/store'
+import type { TrustOptions } from '../peer-trust.ts'
 
 /** The dependencies of masters and slaves: the ports to the outside world, a logger, and the store's commit log. */
 export interface HaDeps {
@@ -36,14 +37,12 @@ export interface HaIdentity {
 }
 
 /** Options of masters and slaves. A name at the beginning of a comment is the option's key in broker.conf. */
-export interface HaCommonOptions {
+export interface HaCommonOptions extends TrustOptions {
   /**
    * True when a master copies the lost end of its log from a slave: the copying side then has brokerId 0. Default false.
    */
   isReversed?: boolean
   identity: HaIdentity
-  /** haSharedSecret: both sides must prove that they know it. Apache's slaves cannot, and are refused. Empty: no secret. */
-  sharedSecret: string
   /** haSendHeartbeatInterval, ms. */
   heartbeatMs: number
   /** haHousekeepingInterval: a connection that was silent for this long is closed, ms. */
@@ -52,8 +51,8 @@ export interface HaCommonOptions {
 
 /** Returns the common options for a connection on which a master copies the lost end of its log from a slave. */
 export function reversed(options: HaCommonOptions): HaCommonOptions {
-  const { heartbeatMs, housekeepingMs, identity, sharedSecret } = options
-  return { isReversed: true, identity, sharedSecret, heartbeatMs, housekeepingMs }
+  const { heartbeatMs, housekeepingMs, identity, sharedSecret, trust } = options
+  return { isReversed: true, identity, sharedSecret, trust, heartbeatMs, housekeepingMs }
 }
 
 export interface HaMasterOptions extends HaCommonOptions {

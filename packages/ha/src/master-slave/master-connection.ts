@@ -27,7 +27,8 @@ import {
   writeApacheTransferHeader,
 } from '@apogee/protocol'
 import type { LogReplication } from '@apogee/store'
-import { type Greetings, haProof, isSameProof, newNonce } from '../proof.ts'
+import { type PeerConnection, type PeerTrust, trustOf, UNPROVEN } from '../peer-trust.ts'
+import { type Greetings, haProof, newNonce } from '../proof.ts'
 import type { MasterCore } from './core/master-core.ts'
 import type { Peer } from './core/peer.ts'
 import type { HaDeps, HaMasterOptions } from './ha-options.ts'
@@ -35,6 +36,10 @@ import { LogSender } from './log-sender.ts'
 import { RangeHasher } from './range-hasher.ts'
 
 const NO_HASH = new Uint8Array(HA_HASH_SIZE)
+const UNLISTED =
+  "access control is on, and a slave of Apache's needs its own address or host name in haAllowedPeers"
+const NO_SECRETS =
+  'access control is on, and the master has neither haSharedSecret nor innerClientAuthenticationCredentials'
 
 /** The owner's part in a master with a slave whose log is no prefix of its own. */
 export interface MasterConflicts {
@@ -75,6 +80,8 @@ export class MasterConnection {
   readonly peer: Peer
   readonly socket: Socket
   private readonly host: MasterConnectionHost
+  private readonly trust: PeerTrust
+  private readonly slave: PeerConnection
   /** The first eight bytes, which tell Apogee's protocol from Apache's. */
   private readonly opening = Buffer.alloc(HA_MAGIC_SIZE)
   private openingSize = 0
@@ -91,6 +98,9 @@ export class MasterConnection {
     this.peer = peer
     this.socket = socket
     this.host = host
+    this.trust = trustOf(host.options)
+    const end = (): void => this.refuseProof(UNPROVEN)
+    this.slave = { host: socket.remoteAddress, end }
   }
 
   /** Handles bytes from the socket. The caller may use their memory again when this returns. */
@@ -150,6 +160,7 @@ export class MasterConnection {
     this.isOver = true
     this.sender?.stop()
     this.hasher?.stop()
+    this.trust.release(this.slave)
     this.host.core.closed(this.peer)
     this.host.changed()
   }
@@ -177,6 +188,7 @@ export class MasterConnection {
     else if (offset >= 0) {
       const { core, env } = this.host
       const wasFollowing = this.peer.isFollowing
+      if (!wasFollowing && !this.trust.admitApache(this.slave)) return this.refuseProof(UNLISTED)
       const refusal = core.reportRead(this.peer, offset, env.clock.monotonicMs())
       if (refusal !== null) this.refuse(refusal)
       else {
@@ -247,6 +259,8 @@ export class MasterConnection {
       this.refuse(refusal)
       return
     }
+    const secret = this.trust.offer(this.slaveName, hello.nonce)
+    if (secret === null) return this.refuseProof(NO_SECRETS)
     this.isSilentlyAhead = !readsNotes && hello.endOffset > replication.written
     if (readsNotes && storeNote !== undefined) {
       this.write(encodeHaFrame(HaFrameType.STORE, 0, encodeHaNote(storeNote())))
@@ -260,15 +274,15 @@ export class MasterConnection {
       nonce: newNonce(env.random),
     })
     this.greetings = { hello: Buffer.from(payload), welcome }
-    const proof = haProof(options.sharedSecret, 'master', this.greetings)
+    const proof = haProof(secret, 'master', this.greetings)
     this.write(encodeHaFrame(HaFrameType.WELCOME, 0, Buffer.concat([welcome, proof])))
   }
 
   private proofRead(payload: Buffer): void {
-    const { core, options } = this.host
-    const { greetings } = this
-    const isRight =
-      greetings !== null && isSameProof(payload, haProof(options.sharedSecret, 'slave', greetings))
+    const { core } = this.host
+    const { greetings, slave, trust } = this
+    const isRight = greetings !== null && trust.admit(slave, payload, 'slave', greetings) !== null
+    if (isRight) trust.agreed(this.slaveName)
     const { refusal, older } = core.proofRead(this.peer, isRight)
     if (refusal !== null) this.refuse(refusal)
     else if (
@@ -375,6 +389,14 @@ export class MasterConnection {
       code,
       message: isGone ? `the requested part of the commit log has been deleted: ${what}` : what,
     })
+  }
+
+  private get slaveName(): string {
+    return `${this.slave.host} ${this.peer.identity?.brokerId}`
+  }
+
+  private refuseProof(message: string): void {
+    this.refuse({ code: 'HA_SECRET_WRONG', message })
   }
 
   private refuseMalformed({ detail }: Malformed): void {

@@ -2,6 +2,7 @@ import type { Logger } from '@apogee/base'
 import type { DiskError, Env } from '@apogee/env'
 import type { NodeId, RaftMessage } from '@apogee/raft'
 import type { LogReplication } from '@apogee/store'
+import type { PeerTrust } from '../peer-trust.ts'
 import type { Admission } from './admission.ts'
 import type { NodeGreeting } from './greeting.ts'
 import type { LogComparison } from './log-comparison.ts'
@@ -13,7 +14,7 @@ export interface NodeHost {
   readonly replication: LogReplication
   readonly logs: LogComparison
   readonly admission: Admission
-  readonly sharedSecret: string
+  readonly trust: PeerTrust
   /** Rises whenever bytes of the log may have been replaced by others: a read that is in progress then is dropped. */
   readonly logVersion: number
   /** The leader, as far as this node knows. */

@@ -2,10 +2,11 @@ import type { ApogeeError, Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import type { NodeId } from '@apogee/raft'
 import type { RaftLog } from '@apogee/store'
+import type { TrustOptions } from '../peer-trust.ts'
 import type { AdmissionOptions } from './admission.ts'
 import type { ReplicaSetIdentity } from './replica-set.ts'
 
-export interface RaftNodeOptions extends AdmissionOptions {
+export interface RaftNodeOptions extends AdmissionOptions, TrustOptions {
   /** dLegerGroup. */
   readonly group: string
   /** preferredLeaderId: the first of these nodes that is connected and has the whole log takes over. */
@@ -15,7 +16,6 @@ export interface RaftNodeOptions extends AdmissionOptions {
   readonly port: number
   /** Addresses and networks that may connect besides those of the members. */
   readonly allowed: readonly string[]
-  readonly sharedSecret: string
   /** Folder of the files with the node's term, its vote, and the members of the group. */
   readonly folder: string
   /** How many takeovers this store has seen as a master's or a slave's, before the group. Terms begin above that. */

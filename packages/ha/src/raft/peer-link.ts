@@ -9,7 +9,8 @@ import {
 } from '@apogee/protocol'
 import type { NodeId, RaftMessage, Refusal } from '@apogee/raft'
 import { CatchUpThrottle } from '../catch-up-throttle.ts'
-import { haProof, isSameProof } from '../proof.ts'
+import { type PeerConnection, SECRET_KEYS, UNPROVEN } from '../peer-trust.ts'
+import { haProof } from '../proof.ts'
 import { FramePool } from './frame-pool.ts'
 import {
   decodeGreeting,
@@ -60,6 +61,7 @@ export class PeerLink {
   private failures = 0
   private readonly host: NodeHost
   private socket: Socket | null = null
+  private peer: PeerConnection | null = null
   private timer: Timer | null = null
   private isReady = false
   /** The endpoint has accepted the connection. The greetings will show which node it is. */
@@ -252,7 +254,6 @@ export class PeerLink {
       this.fail(other.code, other.detail)
       return false
     }
-    const { sharedSecret } = this.host
     const greetings = { hello: sent.hello, welcome }
     const mismatch = mismatchOf(this.host.greeting(), other)
     const isOther = other.id !== this.id
@@ -261,14 +262,17 @@ export class PeerLink {
       this.fail(mismatch?.code ?? 'RAFT_PEER_MISMATCH', mismatch?.message ?? message)
       return false
     }
-    if (!isSameProof(proof, haProof(sharedSecret, 'accepting node', greetings))) {
-      this.fail('RAFT_PROOF_WRONG', `${this.id} has a different haSharedSecret`)
+    const end = (): void => this.fail('RAFT_PROOF_WRONG', UNPROVEN)
+    this.peer ??= { host: this.socket?.remoteAddress ?? '', end }
+    const secret = this.host.trust.admit(this.peer, proof, 'accepting node', greetings)
+    if (secret === null) {
+      this.fail('RAFT_PROOF_WRONG', `${this.id} has a different ${SECRET_KEYS}`)
       return false
     }
     const own = encodeHaFrame(
       HaFrameType.NODE_PROOF,
       0,
-      haProof(sharedSecret, 'connecting node', greetings),
+      haProof(secret, 'connecting node', greetings),
     )
     void this.compare(sent, other, own)
     return true
@@ -353,6 +357,8 @@ export class PeerLink {
   }
 
   private forgetConnection(): void {
+    if (this.peer !== null) this.host.trust.release(this.peer)
+    this.peer = null
     this.isConnected = false
     this.timer?.cancel()
     this.isBlocked = false

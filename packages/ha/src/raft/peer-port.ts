@@ -2,7 +2,8 @@ import { isMalformed, LimitedLog } from '@apogee/base'
 import { discardSocket, type Listener, type Socket, type Timer } from '@apogee/env'
 import { encodeHaFrame, encodeHaRefusal, HaFrameReader, HaFrameType } from '@apogee/protocol'
 import type { NodeId, Refusal } from '@apogee/raft'
-import { type Greetings, haProof, isSameProof } from '../proof.ts'
+import { type PeerConnection, SECRET_KEYS, UNPROVEN } from '../peer-trust.ts'
+import { type Greetings, haProof } from '../proof.ts'
 import {
   decodeGreeting,
   encodeGreeting,
@@ -128,6 +129,7 @@ class PeerSession {
   private readonly host: NodeHost
   private readonly options: PeerPortOptions
   private readonly events: SessionEvents
+  private readonly peer: PeerConnection
   private readonly reader = new HaFrameReader('node')
   private isGreeted = false
   private greetings: (Greetings & { readonly peer: NodeGreeting }) | null = null
@@ -141,6 +143,7 @@ class PeerSession {
     this.host = host
     this.options = options
     this.events = events
+    this.peer = { host: socket.remoteAddress, end: () => this.refuse('RAFT_PROOF_WRONG', UNPROVEN) }
     const read = (bytes: Buffer): void => this.read(bytes)
     const timer = host.env.clock.after(GREETING_TIMEOUT_MS, () => {
       if (this.id === null) this.refuse('RAFT_GREETING_LATE', 'the handshake has timed out')
@@ -153,6 +156,7 @@ class PeerSession {
         timer.cancel()
         this.heartbeatTimer?.cancel()
         this.isOver = true
+        host.trust.release(this.peer)
         events.closed()
       },
     }
@@ -241,11 +245,13 @@ class PeerSession {
     if (about === null) return this.refuse(LOG_DIFFERS.code, LOG_DIFFERS.message)
     // The records may be those of a log that was cut meanwhile: the other node connects again.
     if (logVersion !== this.host.logVersion) return this.socket.destroy()
+    const secret = this.host.trust.offer(hello.id, Buffer.from(hello.nonce, 'hex'))
+    if (secret === null) return this.refuse('RAFT_PROOF_WRONG', `${own.id} has no ${SECRET_KEYS}`)
     const memory = this.host.admission.stores.memoryOf(hello.id)
     const welcome = encodeGreeting({ ...own, ...about, ...memory })
     const greetings = { peer: hello, hello: bytes, welcome }
     this.greetings = greetings
-    const proof = haProof(this.host.sharedSecret, 'accepting node', greetings)
+    const proof = haProof(secret, 'accepting node', greetings)
     const answer = Buffer.concat([greetings.welcome, proof])
     this.socket.write(encodeHaFrame(HaFrameType.NODE_WELCOME, 0, answer))
   }
@@ -253,10 +259,10 @@ class PeerSession {
   private proofRead(payload: Buffer): void {
     const { peer } = this.greetings!
     const { id } = peer
-    const expected = haProof(this.host.sharedSecret, 'connecting node', this.greetings!)
-    if (!isSameProof(payload, expected)) {
-      return this.refuse('RAFT_PROOF_WRONG', `${id} has a different haSharedSecret`)
+    if (this.host.trust.admit(this.peer, payload, 'connecting node', this.greetings!) === null) {
+      return this.refuse('RAFT_PROOF_WRONG', `${id} has a different ${SECRET_KEYS}`)
     }
+    this.host.trust.agreed(id)
     this.id = id
     this.events.known(peer)
   }

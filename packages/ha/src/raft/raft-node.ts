@@ -12,7 +12,7 @@ import type {
   TermStart,
 } from '@apogee/raft'
 import { isBadPlace, type LogReplication } from '@apogee/store'
-import { newNonce } from '../proof.ts'
+import { type PeerTrust, trustOf } from '../peer-trust.ts'
 import { Admission } from './admission.ts'
 import { FollowerLog } from './follower-log.ts'
 import { CONTROL_REVISION, NODE_VERSION, type NodeGreeting, namedMembers } from './greeting.ts'
@@ -42,7 +42,7 @@ export class RaftNode implements NodeHost {
   readonly env: Env
   readonly log: Logger
   readonly replication: LogReplication
-  readonly sharedSecret: string
+  readonly trust: PeerTrust
   readonly logs: LogComparison
   readonly admission: Admission
   readonly edits: MemberEdits
@@ -93,7 +93,7 @@ export class RaftNode implements NodeHost {
     this.env = env
     this.log = log
     this.replication = raftLog.replication
-    this.sharedSecret = options.sharedSecret
+    this.trust = trustOf(options)
     this.openedEnd = raftLog.confirmed
     this.fitness = new LeaderFitness(raftLog, env.clock.monotonicMs())
     const { core, persistent } = restoreCore(options, env, raftLog)
@@ -274,7 +274,7 @@ export class RaftNode implements NodeHost {
 
   greeting(): NodeGreeting {
     const { clientAddress, group, id } = this.options
-    const nonce = Buffer.from(newNonce(this.env.random)).toString('hex')
+    const nonce = Buffer.from(this.trust.newNonce(this.env.random)).toString('hex')
     const { fileSize } = this.replication
     const about = { ...this.logs.greeting, ...namedMembers(this.core.members) }
     const own = { version: NODE_VERSION, group, id, fileSize, clientAddress, nonce }

@@ -5,6 +5,7 @@ import {
   type HaSlaveStatus,
   type Members,
   type PeerStatus,
+  type PeerTrust,
   RaftNode,
 } from '@apogee/ha'
 import { hostAndPort } from '@apogee/remoting'
@@ -39,6 +40,7 @@ export interface RaftMemberDeps {
   store: MessageStore
   tables: RaftTables
   identity: StoreIdentity
+  trust: PeerTrust
   offsets: ConsumerOffsetManager
   /** The main port in use, also when listenPort is 0. */
   port: number
@@ -311,7 +313,7 @@ export class RaftMember {
 
 function nodeOptions(
   values: BrokerConfig['values'],
-  { firstTerm, port }: RaftMemberDeps,
+  { firstTerm, port, trust }: RaftMemberDeps,
 ): ConstructorParameters<typeof RaftNode>[0] {
   const { brokerName, dLegerPeers, dLegerSelfId } = values
   return {
@@ -326,6 +328,7 @@ function nodeOptions(
     port: parseRaftPeers(dLegerPeers)!.get(dLegerSelfId)!.port,
     allowed: allowedNetworks(values),
     sharedSecret: values.haSharedSecret,
+    trust,
     folder: raftFolder(values.storePathRootDir),
     firstTerm,
     clientAddress: hostAndPort(values.brokerIP1, port),
