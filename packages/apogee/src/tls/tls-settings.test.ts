@@ -117,3 +117,20 @@ test('half an identity, values of no type, passwords and unknown keys are proble
   })
   deepEqual(codes(requires.problems), ['CONFIG_BAD_VALUE tls.server.need.client.auth'])
 })
+
+test('--tls-peer-ca switches verified TLS between servers on, with the certificate of the server', (t) => {
+  const flags = { tlsCert: '/c', tlsKey: '/k', tlsPeerCa: '/ca' }
+  const { tls } = settings(t, '', flags)
+  deepEqual([tls.clientEnabled, tls.refusesPlainClients], [true, false])
+  deepEqual(tls.client, { cert: '/c', key: '/k', ca: '/ca', authServer: true })
+  const own = settings(t, '', { ...flags, tlsClientCert: '/cc', tlsClientKey: '/ck' })
+  deepEqual([own.tls.client.cert, own.tls.client.key], ['/cc', '/ck'])
+})
+
+test('required client certificates refuse plain clients unless permissive is named, and need a certificate', (t) => {
+  const flags = { tlsCert: '/c', tlsKey: '/k', tlsCa: '/ca' }
+  equal(settings(t, '', flags).tls.refusesPlainClients, true)
+  equal(settings(t, 'tls.server.mode=permissive', flags).tls.refusesPlainClients, false)
+  const [problem] = settings(t, '', { tlsCa: '/ca' }).problems
+  deepEqual([problem?.key, problem?.severity], ['tls.server.need.client.auth', 'warning'])
+})

@@ -1,0 +1,151 @@
+import { deepEqual, equal, match, throws } from 'node:assert/strict'
+import { test } from 'node:test'
+import { ResponseCode } from '@apogee/protocol'
+import { BrokerConfig } from '../config/broker-config.ts'
+import type { BrokerConfigValues } from '../config/config-table.ts'
+import { SECURED } from '../testing/secured.ts'
+import { RaftBrokers } from './raft/testing/raft-brokers.ts'
+import type { BrokerNode } from './slave/testing/cluster-world.ts'
+import { ReplicaPair, SLAVE_HOST } from './testing/replica-pair.ts'
+
+type Values = Partial<BrokerConfigValues>
+
+/** The clients of these tests do not sign, so their requests need no signature: topics, sends and the master's protocol. */
+const ON: Values = { ...SECURED, authenticationWhitelist: '17,28,310' }
+const DRY_RUN: Values = { ...ON, accessControlDryRun: true }
+const APACHE: Values = { haPeerProtocol: 'apache' }
+
+function withPassword(secretKey: string): Values {
+  return {
+    innerClientAuthenticationCredentials: JSON.stringify({ accessKey: 'server', secretKey }),
+  }
+}
+
+async function restart(node: BrokerNode, changes: Values): Promise<void> {
+  await node.stop()
+  await node.start(changes)
+}
+
+function enforce({ services }: BrokerNode): void {
+  deepEqual(services.config.update(new Map([['accessControlDryRun', 'false']])), [])
+}
+
+function unproven({ services }: BrokerNode): string[] {
+  const refusals = services.access!.refusals.list()
+  return refusals.filter(({ request }) => request === 'REPLICATION').map(({ host }) => host)
+}
+
+async function replicates(pair: ReplicaPair): Promise<void> {
+  equal((await pair.send('one more')).code, ResponseCode.SUCCESS)
+  await pair.untilSame()
+}
+
+async function staysOut({ cluster, master, slave }: ReplicaPair): Promise<string> {
+  await cluster.pass(5000)
+  equal(master.services.ha.master!.connected, 0)
+  return slave.services.ha.slave!.status.problem?.message ?? ''
+}
+
+function untilLinked(group: RaftBrokers): Promise<void> {
+  return group.until(() =>
+    group.nodes.every(({ services }) =>
+      services.ha.raft!.node.peers.every((one) => one.isConnected),
+    ),
+  )
+}
+
+test('a pair goes through a dry run to enforcing, and a slave without a proof is counted and then cut off', async () => {
+  const pair = await new ReplicaPair(1).start()
+  const { master, slave } = pair
+  await restart(master, DRY_RUN)
+  await replicates(pair)
+  deepEqual(unproven(master), [SLAVE_HOST])
+  enforce(master)
+  equal(master.services.ha.master!.connected, 0)
+  match(await staysOut(pair), /does not know haSharedSecret/)
+  await restart(slave, DRY_RUN)
+  await replicates(pair)
+  enforce(slave)
+  equal(slave.services.ha.slave!.status.state, 'following')
+  deepEqual(unproven(slave), [])
+})
+
+test('a slave in a dry run follows a master without a proof until it enforces', async () => {
+  const pair = await new ReplicaPair(2, {}, DRY_RUN).start()
+  deepEqual(unproven(pair.slave), [pair.master.host])
+  enforce(pair.slave)
+  await staysOut(pair)
+})
+
+test("a slave of Apache's must be named by its own address; a network does not name it", async () => {
+  const pair = await new ReplicaPair(3, DRY_RUN, APACHE).start()
+  deepEqual(unproven(pair.master), [SLAVE_HOST])
+  enforce(pair.master)
+  await staysOut(pair)
+  await restart(pair.master, { ...ON, accessControlDryRun: false, haAllowedPeers: SLAVE_HOST })
+  await replicates(pair)
+  // A slave of Apogee can prove itself, so being named does not admit it.
+  await restart(pair.slave, { haPeerProtocol: 'apogee' })
+  await staysOut(pair)
+})
+
+test('without any secret a master admits nobody, and a slave or a member of a Raft group does not start', async () => {
+  const none: Values = { ...ON, innerClientAuthenticationCredentials: '' }
+  const pair = new ReplicaPair(4, none, { haPeerProtocol: 'apogee' })
+  await pair.startMaster()
+  await pair.slave.start()
+  match(await staysOut(pair), /neither haSharedSecret nor/)
+  const raft = { enableDLegerCommitLog: true, dLegerPeers: 'n0-10.0.0.1:1', dLegerSelfId: 'n0' }
+  for (const role of [{ brokerRole: 'SLAVE', brokerId: 1 }, raft] as Values[]) {
+    throws(() => BrokerConfig.of({ ...none, ...role }), /replicas must prove themselves/)
+    BrokerConfig.of({ ...none, ...role, haSharedSecret: 'secret' })
+  }
+})
+
+test('a master with an empty disk recovers its log from a slave that has proven itself', async () => {
+  const pair = await new ReplicaPair(5, ON, ON).start()
+  await replicates(pair)
+  const { appended } = pair.master.services.store.watermarks
+  await pair.master.stop()
+  await pair.master.start({ storePathRootDir: '/empty' })
+  equal(pair.master.services.store.watermarks.appended, appended)
+})
+
+test('a Raft group stays connected through a dry run, enforcing, and two kinds of new secrets', async () => {
+  const group = await new RaftBrokers(6).start()
+  const roll = async (changes: Values): Promise<void> => {
+    for (const node of group.nodes) {
+      await restart(node, changes)
+      await untilLinked(group)
+    }
+  }
+  await roll(DRY_RUN)
+  deepEqual(unproven(group.nodes[0]!).sort(), ['10.0.0.2', '10.0.0.3'])
+  deepEqual(unproven(group.nodes[2]!), [])
+  for (const node of group.nodes) enforce(node)
+  const passwords = ['new password', 'password-of-server']
+  group.nodes[0]!.services.access!.table.update('server', { passwords })
+  await group.until(() =>
+    group.nodes.every(({ services }) => services.access!.table.get('server')!.passwords.length > 1),
+  )
+  await roll({ accessControlDryRun: false, ...withPassword('new password') })
+  await roll({ accessControlDryRun: true, haSharedSecret: 'first' })
+  await roll({
+    accessControlDryRun: false,
+    haSharedSecret: 'second',
+    haSharedSecretPrevious: 'first',
+  })
+})
+
+test('a member of a Raft group without a proof loses its connections when the others enforce', async () => {
+  const group = await new RaftBrokers(7).start()
+  const [open, ...secured] = group.nodes
+  for (const node of secured) await restart(node, DRY_RUN)
+  await untilLinked(group)
+  for (const node of secured) enforce(node)
+  await group.cluster.pass(3000)
+  const connected = ({ services }: BrokerNode): number =>
+    services.ha.raft!.node.peers.filter(({ isConnected }) => isConnected).length
+  deepEqual([open!, ...secured].map(connected), [0, 1, 1])
+  await group.leader(secured)
+})
