@@ -1,13 +1,15 @@
-import { equal, match, rejects } from 'node:assert/strict'
+import { doesNotMatch, equal, match, rejects } from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { connect } from 'node:tls'
 import { ResponseCode } from '@apogee/protocol'
 import { ApogeeProcess, RawClient, runCli, selfSignedIdentity, testFolder } from 'apogee/testing'
+import { freePorts } from '../harness/processes.ts'
 
 const UNVERIFIED = { rejectUnauthorized: false }
+const SERVER_USER = { accessKey: 'server', secretKey: 'the password of the servers' }
 
 /** A certificate and its key as files; `renew` puts another pair there. */
 function identityFiles(folder: string): { cert: string; key: string; renew: () => string } {
@@ -71,6 +73,20 @@ test('permissive: one port serves both kinds; a renewed certificate is taken, a 
   await Promise.all([plain.close(), encrypted.close()])
 })
 
+test('without any option, every port serves clients that ask for TLS', async (t) => {
+  const store = join(testFolder(t), 'store')
+  const ports = ['--port', '0', '--namesrv-port', '0', '--set', 'grpcServerPort=0']
+  const run = await ApogeeProcess.serve(t, ['start', ...ports, '--store', store])
+  const { broker, fast, grpc, ha, namesrv } = run.ports
+  const certificates = await Promise.all(
+    [broker, fast, grpc, ha, namesrv].map((port) => shown(port!)),
+  )
+  equal(new Set(certificates).size, 1)
+  await using client = new RawClient({ tls: UNVERIFIED })
+  equal((await client.send(`127.0.0.1:${broker}`, 'orders', 'x')).code, ResponseCode.SUCCESS)
+  doesNotMatch(run.everything(), /"event":"tls_self_signed"/)
+})
+
 test('enforcing: plain connections are closed, our own broker finds its NameServer', async (t) => {
   const store = join(testFolder(t), 'store')
   const args = ['start', '--port', '0', '--namesrv-port', '0', '--store', store]
@@ -115,4 +131,72 @@ test('clients without a certificate of the authority are refused; a broker with 
   ])
   match(String((await broker.event('registered'))['nameServer']), /^127\.0\.0\.1:/)
   await stranger.close()
+})
+
+/** Starts a broker of a secured cluster. Its store is in `folder`, so that it can be started again. */
+function securedBroker(
+  t: TestContext,
+  common: readonly string[],
+  folder: string,
+  values: Record<string, string | number>,
+): Promise<ApogeeProcess> {
+  const all = {
+    authenticationEnabled: true,
+    innerClientAuthenticationCredentials: JSON.stringify(SERVER_USER),
+    brokerIP1: '127.0.0.1',
+    grpcServerPort: -1,
+    mappedFileSizeCommitLog: 1 << 20,
+    ...values,
+  }
+  const set = Object.entries(all).flatMap(([key, value]) => ['--set', `${key}=${value}`])
+  return ApogeeProcess.serve(t, ['broker', '--port', '0', '--store', folder, ...common, ...set])
+}
+
+test('a secured Raft group and pair replicate with mutual TLS only, also after all files were replaced', async (t) => {
+  const folder = testFolder(t)
+  const files = identityFiles(folder)
+  files.renew()
+  const tls = ['--tls-cert', files.cert, '--tls-key', files.key, '--tls-ca', files.cert]
+  const strict = [...tls, '--tls-peer-ca', files.cert, '--tls-mode', 'enforcing']
+  const namesrv = await ApogeeProcess.serve(t, ['namesrv', '--port', '0', ...strict])
+  const address = ['-n', `127.0.0.1:${namesrv.ports.namesrv}`]
+  const start = (name: string, values: Record<string, string | number>): Promise<ApogeeProcess> =>
+    securedBroker(t, [...address, ...strict], join(folder, name), values)
+  const port = await freePorts(2)
+  const dLegerPeers = `n0-127.0.0.1:${port};n1-localhost:${port + 1}`
+  const member = (dLegerSelfId: string): Promise<ApogeeProcess> =>
+    start(dLegerSelfId, {
+      brokerName: 'raft',
+      enableDLegerCommitLog: 'true',
+      dLegerPeers,
+      dLegerSelfId,
+    })
+  const pair = { brokerName: 'pair', haListenPort: 0 }
+  const startSlave = (): Promise<ApogeeProcess> =>
+    start('slave', { ...pair, brokerRole: 'SLAVE', brokerId: 1 })
+  const [n0, n1, master] = await Promise.all([member('n0'), member('n1'), start('master', pair)])
+  const slave = await startSlave()
+  await Promise.all([n0.event('raft_peer_reached'), master.event('ha_peer_follows')])
+
+  // The new certificate is its own authority, so a restarted broker gets in only where both were reloaded.
+  files.renew()
+  for (const run of [namesrv, n0, master]) run.kill('SIGHUP')
+  await Promise.all([namesrv, n0, master].map((run) => run.event('tls_identity_reloaded')))
+  for (const run of [n1, slave]) run.kill('SIGKILL')
+  await Promise.all([n1.ended, slave.ended])
+  const [again] = await Promise.all([member('n1'), startSlave()])
+  await Promise.all([again.event('raft_peer_reached'), n0.event('raft_peer_reached', 2)])
+  await master.event('ha_peer_follows', 2)
+
+  const environment = {
+    APOGEE_ACCESS_KEY: SERVER_USER.accessKey,
+    APOGEE_SECRET_KEY: SERVER_USER.secretKey,
+  }
+  const create = ['topic', 'create', 'orders', '-b', `127.0.0.1:${master.ports.broker}`, ...address]
+  for (const words of [create, ['send', 'orders', 'x', ...address]]) {
+    const { code, err } = await runCli([...words, ...tls], { environment })
+    equal(code, 0, err)
+  }
+  match((await runCli([...create, '--tls-ca', files.cert])).err, /certificate required/)
+  match(String((await namesrv.event('tls_handshake_failed'))['reason']), /CERTIFICATE/)
 })

@@ -5,7 +5,7 @@ import { AdminError, AdminErrorCode, type AdminErrorDetails } from '../admin-err
 
 /** A gRPC port, and a server with tls.server.mode=enforcing, close plain remoting connections without an answer. */
 const CLOSED_HINT =
-  'is this a port of the remoting protocol (9876, 10911), and not one for gRPC (8081)? If the server takes only TLS, `apogee context add` needs --tls-ca; else try again'
+  'is this a port of the remoting protocol (9876, 10911), and not one for gRPC (8081)? If the server takes only TLS, add --tls-ca, and --tls-cert and --tls-key if it asks for a certificate of its authority; else try again'
 
 /** Converts an error of remoting to an AdminError. Other errors are returned as they are. */
 export function transportError(error: unknown, address: string, code: AdminErrorCode): unknown {

@@ -16,7 +16,7 @@ const ASKING: ReadonlySet<string> = new Set([
 ])
 /** Verbs of `cluster` that concern only this machine. */
 const LOCAL: ReadonlySet<string> = new Set(['start', 'status', 'stop', 'kill', 'pause', 'resume'])
-const CONNECTION = /^(?:-n|--namesrvAddr|--context)(?:=(.*))?$/s
+const CONNECTION = /^(?:-n|--namesrvAddr|--context|--tls-(?:ca|cert|key))(?:=(.*))?$/s
 
 /** Returns how to call this program in the shell from which it was started. */
 export function programName({ environment }: Pick<CliIo, 'environment'>): string {

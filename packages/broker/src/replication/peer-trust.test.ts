@@ -26,8 +26,12 @@ async function restart(node: BrokerNode, changes: Values): Promise<void> {
   await node.start(changes)
 }
 
-function enforce({ services }: BrokerNode): void {
-  deepEqual(services.config.update(new Map([['accessControlDryRun', 'false']])), [])
+function setDryRun({ services }: BrokerNode, isDryRun: boolean): void {
+  deepEqual(services.config.update(new Map([['accessControlDryRun', String(isDryRun)]])), [])
+}
+
+function enforce(node: BrokerNode): void {
+  setDryRun(node, false)
 }
 
 function unproven({ services }: BrokerNode): string[] {
@@ -78,15 +82,15 @@ test('a slave in a dry run follows a master without a proof until it enforces', 
 })
 
 test("a slave of Apache's must be named by its own address; a network does not name it", async () => {
-  const pair = await new ReplicaPair(3, DRY_RUN, APACHE).start()
+  const pair = await new ReplicaPair(3, DRY_RUN, { ...ON, ...APACHE }).start()
   deepEqual(unproven(pair.master), [SLAVE_HOST])
   enforce(pair.master)
   await staysOut(pair)
   await restart(pair.master, { ...ON, accessControlDryRun: false, haAllowedPeers: SLAVE_HOST })
   await replicates(pair)
   // A slave of Apogee can prove itself, so being named does not admit it.
-  await restart(pair.slave, { haPeerProtocol: 'apogee' })
-  await staysOut(pair)
+  await restart(pair.slave, { haPeerProtocol: 'apogee', ...withPassword('another') })
+  match(await staysOut(pair), /does not know/)
 })
 
 test('without any secret a master admits nobody, and a slave or a member of a Raft group does not start', async () => {
@@ -124,11 +128,9 @@ test('a Raft group stays connected through a dry run, enforcing, and two kinds o
   deepEqual(unproven(group.nodes[2]!), [])
   for (const node of group.nodes) enforce(node)
   const passwords = ['new password', 'password-of-server']
-  group.nodes[0]!.services.access!.table.update('server', { passwords })
-  await group.until(() =>
-    group.nodes.every(({ services }) => services.access!.table.get('server')!.passwords.length > 1),
-  )
+  for (const { services } of group.nodes) services.access!.table.update('server', { passwords })
   await roll({ accessControlDryRun: false, ...withPassword('new password') })
+  for (const node of group.nodes) setDryRun(node, true)
   await roll({ accessControlDryRun: true, haSharedSecret: 'first' })
   await roll({
     accessControlDryRun: false,

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 
 export const DEFAULT_NAMESERVER = '127.0.0.1:9876'
 
-/** Adds `-n` and `--context`, the options of every command that asks a cluster. */
+/** Adds `-n`, `--context` and the TLS files, the options of every command that asks a cluster. */
 export function addConnectionOptions(command: Command): Command {
   return command
     .optionsGroup('Connection:')
@@ -15,4 +15,7 @@ export function addConnectionOptions(command: Command): Command {
       '--context <name>',
       'the context to use, by its name in `apogee context list` (default: APOGEE_CONTEXT)',
     )
+    .option('--tls-ca <file>', 'connect with TLS, and trust the certificates in this PEM file')
+    .option('--tls-cert <file>', 'connect with TLS, and show the certificate in this PEM file')
+    .option('--tls-key <file>', 'the PEM file with the key of that certificate')
 }

@@ -77,3 +77,11 @@ test('addresses may lack the port, be several, or be IPv6', () => {
     throws(() => readNameservers(text), { code: 'CONNECTION_INVALID' }, text)
   }
 })
+
+test('the TLS flags turn TLS on without a context, and a certificate needs its key', () => {
+  const file = import.meta.filename
+  const { tls } = resolveConnection({ tlsCa: file, tlsCert: file, tlsKey: file }, {}, none)
+  deepEqual(Object.keys(tls ?? {}), ['ca', 'cert', 'key', 'rejectUnauthorized'])
+  equal(tls?.rejectUnauthorized, true)
+  throws(() => resolveConnection({ tlsCert: file }, {}, none), { code: 'CONNECTION_INVALID' })
+})

@@ -14,6 +14,9 @@ const NAMESERVERS_MAX = 64
 export interface ConnectionFlags {
   readonly namesrvAddr?: string
   readonly context?: string
+  readonly tlsCa?: string
+  readonly tlsCert?: string
+  readonly tlsKey?: string
 }
 
 export interface Connection {
@@ -61,7 +64,7 @@ export function resolveConnection(
     context: context?.name ?? null,
     credentials: credentialsOf(environment, context?.value),
     namespace: context?.value.namespace ?? null,
-    tls: context?.value.tls === undefined ? null : tlsOf(context.value.tls),
+    tls: tlsOf(flags, context?.value.tls),
   }
 }
 
@@ -146,12 +149,21 @@ function withToken(
   return securityToken === undefined ? keys : { ...keys, securityToken }
 }
 
-function tlsOf(tls: NonNullable<Context['tls']>): TlsSettings {
+/** The files of the flags go before those of the context. */
+function tlsOf(
+  { tlsCa, tlsCert, tlsKey }: ConnectionFlags,
+  own: Context['tls'],
+): TlsSettings | null {
+  if ((tlsCert === undefined) !== (tlsKey === undefined)) {
+    throw invalid('--tls-cert and --tls-key need each other')
+  }
+  if ((own ?? tlsCa ?? tlsCert) === undefined) return null
+  const [ca, cert, key] = [tlsCa ?? own?.ca, tlsCert ?? own?.cert, tlsKey ?? own?.key]
   return {
-    ...(tls.ca === undefined ? {} : { ca: pem(tls.ca) }),
-    ...(tls.cert === undefined ? {} : { cert: pem(tls.cert) }),
-    ...(tls.key === undefined ? {} : { key: pem(tls.key) }),
-    rejectUnauthorized: tls.verify ?? true,
+    ...(ca === undefined ? {} : { ca: pem(ca) }),
+    ...(cert === undefined ? {} : { cert: pem(cert) }),
+    ...(key === undefined ? {} : { key: pem(key) }),
+    rejectUnauthorized: tlsCa !== undefined || (own?.verify ?? true),
   }
 }
 

@@ -48,13 +48,9 @@ export async function prepareCleaning(
 
 async function withAdmin<T>(
   io: CliIo,
-  { context, namesrvAddr }: ConnectionFlags,
+  flags: ConnectionFlags,
   task: (admin: Admin) => Promise<T>,
 ): Promise<T> {
-  const flags = {
-    ...(context === undefined ? {} : { context }),
-    ...(namesrvAddr === undefined ? {} : { namesrvAddr }),
-  }
   const admin = await openAdmin(flags, io.environment)
   try {
     return await task(admin)
