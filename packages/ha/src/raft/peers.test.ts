@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import { SimWorld } from '@apogee/env/sim'
 import { decodeHaRefusal, encodeHaFrame, HaFrameReader, HaFrameType } from '@apogee/protocol'
+import { trustOf } from '../peer-trust.ts'
 import { encodeGreeting, type NodeGreeting } from './greeting.ts'
 import type { NodeHost } from './node-host.ts'
 import { Peers } from './peers.ts'
@@ -15,7 +16,8 @@ test('a node whose id is the name of a property that all objects have is no memb
   const world = new SimWorld(1)
   const env = world.host(HOST).boot()
   const greeting = (): NodeGreeting => ({ ...GREETING, id: 'n0' })
-  const host = { env, log: silentLogger, leader: null, greeting } as unknown as NodeHost
+  const trust = trustOf({ sharedSecret: '' })
+  const host = { env, log: silentLogger, leader: null, greeting, trust } as unknown as NodeHost
   const peers = { n0: `${HOST}:${PORT}` }
   const options = { id: 'n0', peers, bindAddress: HOST, port: PORT, allowed: [] }
   const own = new Peers(options, host)
