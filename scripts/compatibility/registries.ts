@@ -8,12 +8,16 @@ import { nodeEnv } from '@apogee/env/node'
 import { NameServer } from '@apogee/namesrv'
 import {
   COUNT_UNFINISHED,
+  EXPLAIN_ACCESS,
+  GET_ACCESS_STATUS,
+  GET_AUDIT_LOG,
   GET_RESOLVED_DEAD_LETTERS,
   GIVE_UP_DIVERGED_LOG,
   LEASE_MESSAGES,
   RESOLVE_DEAD_LETTERS,
   RequestCode,
   type RequestCodeName,
+  SYNC_USERS,
 } from '@apogee/protocol'
 import type { Access, Handler, Lane } from '@apogee/remoting'
 
@@ -38,6 +42,10 @@ const OWN_CODES = [
   COUNT_UNFINISHED,
   GET_RESOLVED_DEAD_LETTERS,
   RESOLVE_DEAD_LETTERS,
+  SYNC_USERS,
+  EXPLAIN_ACCESS,
+  GET_ACCESS_STATUS,
+  GET_AUDIT_LOG,
 ]
 
 function served(server: ServerName, handlers: readonly Handler[]): ServedCode[] {

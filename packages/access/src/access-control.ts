@@ -1,6 +1,6 @@
-import { ApogeeError, isMalformed, type Logger, parseIpAddress } from '@apogee/base'
+import { ApogeeError, compareText, isMalformed, type Logger, parseIpAddress } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import { ResponseCode, type RetryOwner } from '@apogee/protocol'
+import { type AccessMode, ResponseCode, type RetryOwner } from '@apogee/protocol'
 import {
   type Answer,
   type Caller,
@@ -10,6 +10,7 @@ import {
   type SigningCredentials,
 } from '@apogee/remoting'
 import { type AccessValues, credentialsOf, PROCESS_USER, whitelistOf } from './access-keys.ts'
+import type { AuditLog } from './audit/audit-log.ts'
 import type { Rule, User } from './model.ts'
 import type { WhiteLists } from './plain-acl/plain-acl.ts'
 import { isAlias, isInternalTopic, rightsOfAlias } from './real-rights.ts'
@@ -64,9 +65,14 @@ export class AccessControl {
   /** Requests that need no signature, and those that need no right: codes, or names of gRPC request messages. */
   readonly unauthenticated: ReadonlySet<string>
   readonly unauthorized: ReadonlySet<string>
+  /** Null on a server that has no audit log. */
+  audit: AuditLog | null = null
+  /** Whether the table may still lack the users of the cluster. Only the inner user is served meanwhile. */
+  awaitsUsers = false
   readonly deps: AccessDeps
   private readonly values: Readonly<AccessValues>
   private readonly accounts = new WeakMap<User, Account>()
+  private readonly previousUses = new WeakMap<readonly string[], number>()
   private innerAccount: { of: User | undefined; account: Account } | null = null
 
   /** `values` are read at each use. Throws ACCESS_CREDENTIALS_INVALID. */
@@ -79,10 +85,21 @@ export class AccessControl {
     this.unauthorized = whitelistOf(values.authorizationWhitelist)
     this.inner = configured(values, 'innerClientAuthenticationCredentials')
     this.signer = this.inner && new Signer(this.inner)
-    for (const one of [configured(values, 'initAuthenticationUser'), this.inner]) {
-      if (one !== null && one.accessKey !== PROCESS_USER)
-        this.table.seed(one.accessKey, one.secretKey)
-    }
+    const first = configured(values, 'initAuthenticationUser')
+    // The inner credentials stay out of the table, so that they end when the configuration no longer has them.
+    if (first === null || JSON.stringify(first) === JSON.stringify(this.inner)) return
+    const { accessKey: name, secretKey } = first
+    this.table.seedUser({ name, passwords: [secretKey], isSuper: true, isEnabled: true, rules: [] })
+  }
+
+  get mode(): AccessMode {
+    return this.isDryRun ? 'dry-run' : 'enforcing'
+  }
+
+  /** The name of the inner user; null when no other process can know its password. */
+  get innerUser(): string | null {
+    const name = this.inner?.accessKey ?? null
+    return name === PROCESS_USER ? null : name
   }
 
   get isDryRun(): boolean {
@@ -104,6 +121,25 @@ export class AccessControl {
       this.accounts.set(user, account)
     }
     return account
+  }
+
+  /** Returns the users of the table, of the files and the inner one, sorted by name. */
+  users(): User[] {
+    const inner = this.innerUser === null ? [] : [this.account(this.innerUser)!.user]
+    const all = [...this.table.list(), ...this.fileUsers.values(), ...inner]
+    const byName = new Map(all.map((user) => [user.name, user]))
+    return [...byName.values()].sort((a, b) => compareText(a.name, b.name))
+  }
+
+  /** Called when a user has signed with another password than its current one. */
+  notePreviousPassword(name: string): void {
+    const passwords = this.account(name)?.user.passwords
+    if (passwords !== undefined) this.previousUses.set(passwords, this.deps.clock.wallMs())
+  }
+
+  /** Returns when the previous password was last used in the present rotation of a user; null when it was not. */
+  previousPasswordUsedMs(name: string): number | null {
+    return this.previousUses.get(this.account(name)?.user.passwords ?? []) ?? null
   }
 
   /** Returns why a user lacks a right; null when it has the right. */
@@ -128,7 +164,9 @@ export class AccessControl {
   refuse(who: Refused, denial: Denial, alwaysEnforced = false): Answer | null {
     const isEnforced = alwaysEnforced || !this.isDryRun
     this.refusals.add(who, denial, isEnforced)
-    return isEnforced ? refuse(ResponseCode.NO_PERMISSION, refusalText(who, denial)) : null
+    const isPending = denial.reason === 'users_pending'
+    const code = isPending ? ResponseCode.SYSTEM_BUSY : ResponseCode.NO_PERMISSION
+    return isEnforced ? refuse(code, refusalText(who, denial)) : null
   }
 
   /** Returns the caller of a request whose signature was verified. */
@@ -162,8 +200,9 @@ export class AccessControl {
   private accountOfInner({ accessKey, secretKey }: SigningCredentials): Account {
     const of = this.table.get(accessKey)
     if (this.innerAccount === null || this.innerAccount.of !== of) {
-      const passwords = [...new Set([secretKey, ...(of?.passwords ?? [])])]
-      const user = { name: accessKey, passwords, isSuper: true, isEnabled: true, rules: [] }
+      const passwords = [...new Set([...(of?.passwords ?? []), secretKey])]
+      const rules = of?.rules ?? []
+      const user = { name: accessKey, passwords, isSuper: true, isEnabled: true, rules }
       this.innerAccount = { of, account: new Account(user) }
     }
     return this.innerAccount.account

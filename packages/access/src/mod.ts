@@ -7,6 +7,9 @@ export {
   PROCESS_USER,
 } from './access-keys.ts'
 export { accessProblems, providerKeys } from './access-problems.ts'
+export { accessHandlers } from './handlers/server-handlers.ts'
+export { newUserProblem, passwordProblem } from './handlers/user-changes.ts'
+export { userHandlers } from './handlers/user-handlers.ts'
 export {
   ALL_ACTIONS,
   actionNames,
@@ -37,6 +40,9 @@ export {
   withRevoked,
 } from './roles.ts'
 export { CALLER_FIELDS } from './signed-frame.ts'
+export { SYNC_TIMEOUT_MS, SYNC_UNSUPPORTED, UserExchange } from './table/user-exchange.ts'
+export { UserFetcher } from './table/user-fetcher.ts'
+export { accessMetrics, type SyncState, type UserPaths, UserService } from './user-service.ts'
 export { type Register, UserTable } from './user-table.ts'
 export {
   aclInfoOf,

@@ -1,5 +1,17 @@
 import { LimitedLog, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
+import {
+  COUNT_UNFINISHED,
+  EXPLAIN_ACCESS,
+  GET_ACCESS_STATUS,
+  GET_AUDIT_LOG,
+  GET_RESOLVED_DEAD_LETTERS,
+  GIVE_UP_DIVERGED_LOG,
+  LEASE_MESSAGES,
+  RESOLVE_DEAD_LETTERS,
+  requestCodeName,
+  SYNC_USERS,
+} from '@apogee/protocol'
 import type { Right } from '@apogee/remoting'
 import { actionNames, describeRule, type Rule } from './model.ts'
 
@@ -12,6 +24,7 @@ export const REFUSAL_REASONS = [
   'super_only',
   'undeclared',
   'malformed',
+  'users_pending',
 ] as const
 export type RefusalReason = (typeof REFUSAL_REASONS)[number]
 
@@ -103,6 +116,8 @@ export function refusalText(
     return 'username cannot be null. The request is not signed: give the client an access key and a secret key.'
   if (reason === 'bad_signature')
     return 'check signature failed. The access key or the secret key is wrong.'
+  if (reason === 'users_pending')
+    return '[USERS_PENDING] this server has just started, and waits for the users of the cluster: try again in a moment.'
   if (reason === 'user_disabled') return `User:${user} is disabled.`
   if (reason === 'super_only')
     return `User:${user} has no permission for ${request}, which needs a Super user.`
@@ -118,4 +133,23 @@ export function refusalText(
 
 function resourceOf({ name, type }: Right): string {
   return `${type}:${name === '' ? '*' : name.slice(0, NAME_MAX)}`
+}
+
+const OWN_NAMES: ReadonlyMap<number, string> = new Map(
+  Object.entries({
+    COUNT_UNFINISHED,
+    EXPLAIN_ACCESS,
+    GET_ACCESS_STATUS,
+    GET_AUDIT_LOG,
+    GET_RESOLVED_DEAD_LETTERS,
+    GIVE_UP_DIVERGED_LOG,
+    LEASE_MESSAGES,
+    RESOLVE_DEAD_LETTERS,
+    SYNC_USERS,
+  }).map(([name, code]) => [code, name]),
+)
+
+/** Returns the name of one of RocketMQ's request codes, or of Apogee's own. */
+export function requestName(code: number): string {
+  return OWN_NAMES.get(code) ?? requestCodeName(code)
 }

@@ -1,13 +1,8 @@
 import { isMalformed, parseIpAddress } from '@apogee/base'
-import {
-  type ExtFields,
-  FieldKeys,
-  type Frame,
-  isRetryTopic,
-  requestCodeName,
-} from '@apogee/protocol'
+import { type ExtFields, FieldKeys, type Frame, isRetryTopic } from '@apogee/protocol'
 import {
   type Access,
+  type AccessDeclaration,
   type Answer,
   type Caller,
   type Connection,
@@ -17,8 +12,9 @@ import {
   UNCHECKED_CALLER,
 } from '@apogee/remoting'
 import type { AccessControl, Account } from './access-control.ts'
+import { isAudited, outcomeOf, subjectOf } from './audit/audited-request.ts'
 import { matchesAddress } from './plain-acl/address-pattern.ts'
-import type { Denial, Refused } from './refusals.ts'
+import { type Denial, type Refused, requestName } from './refusals.ts'
 import { Field, SignedFrame, SigningKey } from './signed-frame.ts'
 
 type FieldNeed = Extract<Need, { from: 'field' }>
@@ -28,10 +24,12 @@ const BAD_SIGNATURE: Denial = { reason: 'bad_signature' }
 const DISABLED: Denial = { reason: 'user_disabled' }
 const SUPER_ONLY: Denial = { reason: 'super_only' }
 const UNDECLARED: Denial = { reason: 'undeclared' }
+const USERS_PENDING: Denial = { reason: 'users_pending' }
 const BAD_ESCAPE: Denial = { reason: 'malformed', detail: 'a field has an invalid JSON escape' }
 
 /** The signature of an unknown user is checked against this key, so that its refusal takes as long as that of a known one. */
 const NO_KEY = new SigningKey('')
+const NO_BODY = Buffer.alloc(0)
 const NO_HOST = new Uint8Array(0)
 
 /** Checks each request of the remoting protocol: its signature, and then the rights that its handler declares. */
@@ -56,11 +54,7 @@ export class RequestGuard implements Guard {
     this.control = control
   }
 
-  check(
-    frame: Frame,
-    connection: Connection,
-    declared: Parameters<Guard['check']>[2],
-  ): Answer | null {
+  check(frame: Frame, connection: Connection, declared: AccessDeclaration): Answer | null {
     const { access, alwaysEnforced = false } = declared
     this.code = frame.code
     this.alwaysEnforced = alwaysEnforced
@@ -72,7 +66,37 @@ export class RequestGuard implements Guard {
     this.namedHost = null
     if (access === 'anybody') return null
     const denial = access === undefined ? UNDECLARED : this.denialOf(frame, access)
-    return denial && this.control.refuse(this.who(), denial, alwaysEnforced)
+    if (denial === null) return null
+    const refusal = this.control.refuse(this.who(), denial, alwaysEnforced)
+    if (refusal !== null && isAudited(declared)) this.auditRefusal(frame, declared, denial)
+    return refusal
+  }
+
+  lastAudit(
+    declared: AccessDeclaration,
+    fields: ExtFields,
+    body: Buffer,
+  ): ReturnType<Guard['lastAudit']> {
+    const { audit, deps } = this.control
+    if (audit === null || !isAudited(declared)) return null
+    const who = this.audited()
+    const { detail, resources } = subjectOf(declared, fields, body, deps.clusterNames())
+    const signer = this.namedHost === null ? '' : `signed by ${this.signed.text(Field.ACCESS_KEY)}`
+    const change = [signer, detail].filter((part) => part !== '').join('; ')
+    return (answer) => audit.add({ ...who, resources, ...outcomeOf(answer, change) })
+  }
+
+  /** The body is not decoded, so that a refusal stays cheap. */
+  private auditRefusal(frame: Frame, declared: AccessDeclaration, { reason, right }: Denial): void {
+    const { audit, deps } = this.control
+    const fields = reason === 'malformed' ? new Map<string, string>() : this.fieldsOf(frame)
+    const { resources } = subjectOf(declared, fields, NO_BODY, deps.clusterNames())
+    if (resources.length === 0 && right !== undefined) resources.push(`${right.type}:${right.name}`)
+    audit?.add({ ...this.audited(), resources, outcome: 'refused', detail: reason })
+  }
+
+  private audited(): Refused {
+    return this.isVerified ? this.who() : { ...this.who(), user: '' }
   }
 
   lastCaller(): Caller {
@@ -98,7 +122,7 @@ export class RequestGuard implements Guard {
 
   private who(): Refused {
     const host = this.namedHost ?? parseAddress(this.address)?.host ?? ''
-    return { user: this.account?.user.name ?? '', host, request: requestCodeName(this.code) }
+    return { user: this.account?.user.name ?? '', host, request: requestName(this.code) }
   }
 
   private denialOf(frame: Frame, access: Exclude<Access, 'anybody'>): Denial | null {
@@ -139,7 +163,9 @@ export class RequestGuard implements Guard {
     const name = signed.text(Field.ACCESS_KEY)
     if (name === null || name === '') return UNSIGNED
     this.account = control.account(name)
-    if (!this.isSignedBy(this.account, frame)) return BAD_SIGNATURE
+    const isSigned = this.isSignedBy(this.account, frame)
+    if (control.awaitsUsers && !(isSigned && name === control.innerUser)) return USERS_PENDING
+    if (!isSigned) return BAD_SIGNATURE
     if (!this.account!.user.isEnabled) return DISABLED
     // A Super user can read every password, so it gains nothing by naming another user.
     if (
@@ -163,7 +189,11 @@ export class RequestGuard implements Guard {
       this.signed.isSignedWith(NO_KEY, frame)
       return false
     }
-    for (const key of account.keys) if (this.signed.isSignedWith(key, frame)) return true
+    for (const key of account.keys) {
+      if (!this.signed.isSignedWith(key, frame)) continue
+      if (key !== account.keys[0]) this.control.notePreviousPassword(account.user.name)
+      return true
+    }
     return false
   }
 

@@ -1,5 +1,6 @@
 import type { ApogeeError, Logger } from '@apogee/base'
 import type { ConnectOptions, Env, TlsIdentity } from '@apogee/env'
+import type { AccessFacts } from '@apogee/protocol'
 import type { BrokerMachine } from './broker-options.ts'
 import type { TailRecoveryDeps } from './replication/tail-recovery.ts'
 import type { LogTruncation } from './replication/truncate-diverged-log.ts'
@@ -20,6 +21,8 @@ export interface BrokerDeps {
    * why it failed. Without this function such changes last until the broker stops.
    */
   keepConfig?: (changes: ReadonlyMap<string, string>) => Promise<string | null>
+  /** The facts for GET_ACCESS_STATUS that only the process knows. */
+  accessFacts?: () => Partial<AccessFacts>
 }
 
 /** The dependencies of the broker, with its port and the callbacks that the services need while they are made. */

@@ -107,6 +107,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...storeAdminHandlers(services),
     ...haStatusHandlers(services),
     ...divergenceHandlers(services),
+    ...services.users.handlers(),
   ]
 }
 

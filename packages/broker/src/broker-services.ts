@@ -13,6 +13,7 @@ import {
 } from './broker-replication.ts'
 import { withRetention } from './broker-retention.ts'
 import { type BaseServices, baseServices, type OpenedStore, openStore } from './broker-store.ts'
+import { BrokerUsers } from './broker-users.ts'
 import { raftFolder } from './config/raft-group.ts'
 import { ConsumerLag } from './lag/consumer-lag.ts'
 import { BrokerMetrics } from './metrics/broker-metrics.ts'
@@ -37,6 +38,7 @@ export interface BrokerServices extends BaseServices, ReplicationServices {
   logUsers: LogUsers
   metrics: BrokerMetrics
   spreader: TopicSpreader
+  users: BrokerUsers
   /** See TailRecoveryResult.cut. */
   startTruncation: LogTruncation | null
   /** Null on a master. */
@@ -53,14 +55,19 @@ export async function storeServices(
 ): Promise<BrokerServices> {
   const opened = openStore(memory, deps)
   let base: BaseServices | null = null
+  let users: BrokerUsers | null = null
   try {
     if (opened.raftTables === null) {
       const folder = raftFolder(memory.config.values.storePathRootDir)
       leaveRaftGroup(folder, deps.env.disk, opened.report.end)
     }
     base = baseServices(memory, opened, deps)
-    return await servicesOf(base, opened, deps)
+    users = new BrokerUsers(base, deps)
+    // The users come first, because a tail recovery serves requests and registers this broker.
+    if (users.service !== null) await users.start()
+    return await servicesOf({ ...base, users }, opened, deps)
   } catch (error) {
+    await users?.stop()
     // A tail recovery has connected to other servers, and may have registered this broker.
     void base?.outer.stop()
     base?.claim.stop()
@@ -79,7 +86,7 @@ export async function storeServices(
 }
 
 async function servicesOf(
-  base: BaseServices,
+  base: BaseServices & Pick<BrokerServices, 'users'>,
   opened: OpenedStore,
   deps: StartDeps,
 ): Promise<BrokerServices> {
@@ -92,6 +99,7 @@ async function servicesOf(
   const lag = new ConsumerLag({ ...base, clock, log, pop })
   const changes = await groupChangeServices(base, pop, deps)
   const replication = replicationServices(base, opened, tailRecovery, deps)
+  base.users.raft = replication.ha.raft
   const queueStarter = { start: () => advanceToProgress(base, log), stop: () => {} }
   const retention = withRetention(
     config,

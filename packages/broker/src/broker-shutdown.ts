@@ -120,10 +120,12 @@ export class BrokerShutdown {
 }
 
 /** Writes all tables, then closes the store. Returns an error for each part that could not be written. */
-async function writeAll({ files, ha, store, timers }: BrokerServices): Promise<Error[]> {
+async function writeAll({ files, ha, store, timers, users }: BrokerServices): Promise<Error[]> {
   const unwritten = await flushTables(files)
   await timers.saveForApache().catch((error: Error) => unwritten.push(error))
   if (unwritten.length === 0) ha.raft?.tables.stop()
+  const unsaved = await users.stop()
+  if (unsaved !== null) unwritten.push(unsaved)
   await store.close().catch((error: Error) => unwritten.push(error))
   return unwritten
 }

@@ -87,6 +87,8 @@ export interface OpenOptions {
    * may then write zeros ahead of the end, up to `size`, to make these syncs faster.
    */
   syncedAppends?: boolean
+  /** For a file with secrets: only its owner may read it, also in a folder that is shared with a group. */
+  ownerOnly?: boolean
 }
 
 export interface DiskLock {

@@ -1,9 +1,21 @@
-import { AccessControl, RequestGuard } from '@apogee/access'
-import { isMalformed, type Logger, type Malformed } from '@apogee/base'
+import {
+  AccessControl,
+  accessHandlers,
+  accessMetrics,
+  RequestGuard,
+  UserService,
+} from '@apogee/access'
+import { isMalformed, type Logger, type Malformed, type MetricSample } from '@apogee/base'
 import type { ConnectOptions, Env, Timer, TlsIdentity } from '@apogee/env'
-import { encodeHeader, NotifyMinBrokerIdChangeRequestHeader, RequestCode } from '@apogee/protocol'
+import {
+  type AccessFacts,
+  encodeHeader,
+  NotifyMinBrokerIdChangeRequestHeader,
+  RequestCode,
+} from '@apogee/protocol'
 import {
   type HandlerRegistry,
+  isLoopbackHost,
   RemotingClient,
   RemotingServer,
   type RemotingServerOptions,
@@ -11,6 +23,7 @@ import {
   serverLimits,
   UnsupportedCodes,
 } from '@apogee/remoting'
+import { ConfigFile } from '@apogee/store'
 import type { NamesrvConfig } from './config/namesrv-keys.ts'
 import { NamesrvSettings } from './config/namesrv-settings.ts'
 import { SettingsFile } from './config/settings-file.ts'
@@ -18,6 +31,7 @@ import { namesrvRegistry } from './handlers/registry.ts'
 import type { NamesrvServices } from './handlers/services.ts'
 import { KvStore } from './kv/kv-store.ts'
 import { type MinBrokerIdNotice, RouteDriver } from './route-driver.ts'
+import { userPathsBeside } from './user-files.ts'
 
 /** Time to connect to a broker that is notified of the new lowest id of its replica set, as in Apache's NameServer. */
 const NOTICE_CONNECT_TIMEOUT_MS = 300
@@ -37,6 +51,9 @@ const SCAN_LATE_MS = 1_000
  */
 const KEEP_ALIVE_MS = 3_000
 
+/** A NameServer without a file of users waits this long for those of a broker. Brokers try to reach it each second. */
+const USERS_WAIT_MS = 5_000
+
 interface NameServerDeps {
   env: Env
   log: Logger
@@ -46,6 +63,8 @@ interface NameServerDeps {
   clientTls?: NonNullable<ConnectOptions['tls']>
   /** Saves changes made at runtime, in place of the file of `configStorePath`. Resolves to null, or to why it failed. */
   keepConfig?: (changes: ReadonlyMap<string, string>) => Promise<string | null>
+  /** The facts for GET_ACCESS_STATUS that only the process knows. */
+  accessFacts?: () => Partial<AccessFacts>
   observe?: RequestObserver
   /** Options of the listener that override the configuration. */
   remoting?: Partial<RemotingServerOptions>
@@ -53,14 +72,15 @@ interface NameServerDeps {
 
 /**
  * A NameServer (Java: NamesrvController): brokers register here, and clients ask here which brokers have a topic.
- * NameServers do not know each other. Only the KV config and changed settings are on disk. Routes are in memory: brokers
- * repeat them every 30 s.
+ * NameServers do not know each other. Only the KV config, changed settings and what access control keeps are on disk. Routes
+ * are in memory: brokers repeat them every 30 s.
  */
 export class NameServer {
   /** The handlers of all request codes. */
   readonly registry: HandlerRegistry
   /** Null while access control is off. */
   readonly access: AccessControl | null
+  private readonly users: UserService | null
   private readonly settings: NamesrvSettings
   private readonly deps: NameServerDeps
   private readonly routes: RouteDriver
@@ -91,7 +111,10 @@ export class NameServer {
     this.access = values.authenticationEnabled
       ? new AccessControl(values, { clock: env.clock, log, clusterNames })
       : null
+    const paths = userPathsBeside(values.kvConfigPath)
+    this.users = this.access && new UserService(this.access, paths, { ...env, File: ConfigFile })
     this.registry = namesrvRegistry(this.services())
+    this.registry.add(...accessHandlers({ users: this.users, facts: () => this.accessFacts() }))
     this.registry.guard = this.access && new RequestGuard(this.access)
     this.server = this.createServer()
     this.settings.onChange = () =>
@@ -112,6 +135,11 @@ export class NameServer {
   private clusterNames(): string[] {
     const names = [...this.routes.table.brokers.allClusters().keys()]
     return names.length > 0 ? names : ['']
+  }
+
+  private accessFacts(): Partial<AccessFacts> {
+    const listensBeyondLoopback = !isLoopbackHost(this.settings.values.bindAddress)
+    return { listensBeyondLoopback, ...this.deps.accessFacts?.() }
   }
 
   private createServer(): RemotingServer {
@@ -147,6 +175,11 @@ export class NameServer {
     }
   }
 
+  /** The metrics of access control. */
+  metrics(): Iterable<MetricSample> {
+    return this.users?.metrics() ?? accessMetrics(null)
+  }
+
   get config(): Readonly<NamesrvConfig> {
     return this.settings.values
   }
@@ -164,10 +197,13 @@ export class NameServer {
 
   /**
    * Loads the KV config and listens. Rejects with CONFIG_FILE_DAMAGED (kvConfig.json and its backup
-   * are unreadable), REMOTING_BIND_FAILED, or a DiskError.
+   * are unreadable), USER_FILE_DAMAGED, REMOTING_BIND_FAILED, or a DiskError.
    */
   async start(): Promise<{ port: number }> {
     this.kv.load()
+    const lacksUsers = this.users?.load() === false
+    if (lacksUsers && this.access?.innerUser !== null) this.users?.awaitUsers(USERS_WAIT_MS)
+    else await this.users?.save()
     const port = await this.server.start()
     this.settings.values.listenPort = port
     this.startedMs = this.deps.env.clock.monotonicMs()
@@ -186,6 +222,7 @@ export class NameServer {
     this.routes.stop()
     await this.server.stop(graceMs)
     await this.client.close()
+    await this.users?.close()
     await this.kv.settled()
     await this.settingsFile.settled()
   }

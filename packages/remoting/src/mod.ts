@@ -31,6 +31,7 @@ export { type ClientRequest, RemotingClient } from './remoting-client.ts'
 export { RemotingServer } from './remoting-server.ts'
 export {
   type Access,
+  type AccessDeclaration,
   Action,
   type Caller,
   CLUSTER_GET,

@@ -68,7 +68,11 @@ export async function startNamesrv(
     ports: { namesrv: port },
     store: null,
     notReady,
-    metrics: () => [],
+    metrics: () =>
+      [...server.metrics()].map((one) => ({
+        ...one,
+        labels: { node_type: 'namesrv', ...one.labels },
+      })),
     isIdle: () => true,
     leave: () => {},
     stop: async (graceMs) => {

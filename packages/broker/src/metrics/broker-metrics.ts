@@ -1,3 +1,4 @@
+import { accessMetrics, type UserService } from '@apogee/access'
 import { type Clock, within } from '@apogee/env'
 import {
   isSystemGroup,
@@ -51,6 +52,7 @@ export interface BrokerMetricsDeps {
   pop: PopService
   timers: TimerMessageService
   ha: HaServices
+  users: { readonly service: UserService | null }
   clock: Clock
 }
 
@@ -113,6 +115,9 @@ export class BrokerMetrics {
     yield* this.storage()
     yield* this.replication()
     yield* this.rpc()
+    for (const sample of this.deps.users.service?.metrics() ?? accessMetrics(null)) {
+      yield this.one(sample.name, sample.type, sample.labels, sample.value)
+    }
   }
 
   /** Resolves to whether everything could be read. */

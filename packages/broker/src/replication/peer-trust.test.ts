@@ -128,7 +128,8 @@ test('a Raft group stays connected through a dry run, enforcing, and two kinds o
   deepEqual(unproven(group.nodes[2]!), [])
   for (const node of group.nodes) enforce(node)
   const passwords = ['new password', 'password-of-server']
-  for (const { services } of group.nodes) services.access!.table.update('server', { passwords })
+  for (const { services } of group.nodes)
+    services.access!.table.create('server', { passwords, isSuper: true, isEnabled: true })
   await roll({ accessControlDryRun: false, ...withPassword('new password') })
   for (const node of group.nodes) setDryRun(node, true)
   await roll({ accessControlDryRun: true, haSharedSecret: 'first' })

@@ -39,7 +39,7 @@ export class NodeDisk implements Disk {
 
   open(path: string, options: OpenOptions = {}): DiskFile {
     return attempt('open', path, () => {
-      const fd = openFile(path, options.create === true)
+      const fd = openFile(path, options.create === true, options.ownerOnly)
       try {
         const stat = fstatSync(fd)
         if (stat.size < (options.size ?? 0)) ftruncateSync(fd, options.size)

@@ -1,4 +1,4 @@
-import { chmodSync, chownSync, constants, mkdirSync, openSync, statSync } from 'node:fs'
+import { chmodSync, chownSync, constants, lstatSync, mkdirSync, openSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { errorField } from '../failures.ts'
 
@@ -18,15 +18,16 @@ export const OPEN_FLAGS: number = constants.O_RDWR | (constants.O_NOFOLLOW ?? 0)
  * Opens a file for reading and writing and returns its descriptor. `create` creates the file and its folders. Throws
  * Node's own error.
  */
-export function openFile(path: string, create: boolean): number {
+export function openFile(path: string, create: boolean, ownerOnly = false): number {
   try {
+    if (ownerOnly && lstatSync(path).isFile()) ifPermitted(() => chmodSync(path, FILE_MODE))
     return openSync(path, OPEN_FLAGS)
   } catch (error) {
     if (!create || !isErrno(error, 'ENOENT')) throw error
   }
   const folder = makeFolders(dirname(path))
   const fd = openSync(path, OPEN_FLAGS | constants.O_CREAT, FILE_MODE)
-  if (isShared(folder)) share(path, folder, 0o660)
+  if (isShared(folder) && !ownerOnly) share(path, folder, 0o660)
   return fd
 }
 

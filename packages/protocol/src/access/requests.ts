@@ -207,10 +207,10 @@ export const AccessStatus: BodyCodec<AccessStatus> = record<AccessStatus>({
 
 /** Largest number of entries in one answer. */
 export const AUDIT_ENTRIES_MAX = 1000
-/** With `user`, only the requests of this user are returned. */
-export const AuditLogHeader = { limit: 'int=100', user: 'string?' } as const
+/** With `user` or `outcome`, only the entries that have this value are returned. */
+export const AuditLogHeader = { limit: 'int=100', user: 'string?', outcome: 'string?' } as const
 
-const AUDIT_OUTCOMES = ['served', 'failed', 'refused'] as const
+export const AUDIT_OUTCOMES = ['served', 'failed', 'refused'] as const
 
 /** An administrative request that changes something. */
 export interface AuditEntry {

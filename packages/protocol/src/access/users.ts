@@ -28,6 +28,9 @@ export const ListAclsRequestHeader = {
   resourceFilter: 'string?',
 } as const
 
+/** For `decodeBody`: bodies with users or rules can have more values than it reads by default. */
+export const ACL_BODY_LIMITS = { valuesMax: 1_000_000 } as const
+
 /** The start of the subject of an ACL. */
 export const USER_SUBJECT_PREFIX = 'User:'
 

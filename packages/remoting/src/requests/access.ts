@@ -4,6 +4,7 @@ import type { Decoded } from '@apogee/base'
 import type { ExtFields, Frame } from '@apogee/protocol'
 import type { Answer } from '../connection/answer.ts'
 import type { Connection } from '../connection/connection.ts'
+import type { Lane } from '../options.ts'
 
 /** The actions of ACL 2.0. They are bits, so that a number is a set of them. */
 export const Action = {
@@ -123,14 +124,27 @@ export const UNCHECKED_CALLER: Caller = {
   superRefusal: () => null,
 }
 
+/** The facts that a handler declares for access control. */
+export interface AccessDeclaration {
+  readonly lane?: Lane
+  /** The rights that the request needs. With access control on, a handler without this declaration is refused. */
+  readonly access?: Access
+  /** Whether neither a dry run nor a whitelist of request codes lets a request pass that lacks its rights. */
+  readonly alwaysEnforced?: boolean
+  /** Describes a change for the audit log, without any secret. By default an entry names the resources of `access`. */
+  readonly audited?: (fields: ExtFields, body: Buffer) => { resources?: string[]; detail?: string }
+}
+
 /** Stands between the connections and the handlers of a registry. */
 export interface Guard {
   /** Returns the refusal of a request, or null. The bytes of the frame stay as they are, so that it can be forwarded. */
-  check(
-    frame: Frame,
-    connection: Connection,
-    declared: { readonly access?: Access; readonly alwaysEnforced?: boolean },
-  ): Answer | null
+  check(frame: Frame, connection: Connection, declared: AccessDeclaration): Answer | null
   /** Returns the caller of the request that `check` has let pass last. */
   lastCaller(): Caller
+  /** Returns the function that writes that request to the audit log, given its answer; null when it is not audited. */
+  lastAudit(
+    declared: AccessDeclaration,
+    fields: ExtFields,
+    body: Buffer,
+  ): ((answer: Answer) => void) | null
 }

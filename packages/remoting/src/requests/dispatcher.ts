@@ -98,6 +98,7 @@ export class Dispatcher implements TypedRequestOwner {
   }
 
   answered(request: TypedRequest, answer: Answer): void {
+    request.audit?.(answer)
     if (this.observe !== null) {
       const micros = (this.clock.monotonicMs() - request.startedMs) * 1_000
       this.observe.requestDone(request.code, answer.code, micros)
@@ -168,8 +169,12 @@ export class Dispatcher implements TypedRequestOwner {
     }
     const startedMs = this.observe === null ? 0 : this.clock.monotonicMs()
     const request = new TypedRequest(frame, header, fields, connection, startedMs, this)
-    if (this.registry.guard !== null) request.caller = this.registry.guard.lastCaller()
+    const { guard } = this.registry
     try {
+      if (guard !== null) {
+        request.caller = guard.lastCaller()
+        request.audit = guard.lastAudit(handler, fields, request.body)
+      }
       const result = handler.handle(request)
       if (result === null) {
         if (!request.oneway) request.park()

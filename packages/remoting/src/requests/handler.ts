@@ -3,17 +3,13 @@ import type { ExtFields, Frame, HeaderOf, HeaderTable } from '@apogee/protocol'
 import type { Answer } from '../connection/answer.ts'
 import type { Connection } from '../connection/connection.ts'
 import type { Lane } from '../options.ts'
-import type { Access, Caller, Guard } from './access.ts'
+import type { AccessDeclaration, Caller, Guard } from './access.ts'
 
 /** Everything that a handler declares about its request code. */
-export interface RequestFacts {
+export interface RequestFacts extends AccessDeclaration {
   /** RequestCode. */
   readonly code: number
   readonly lane: Lane
-  /** The rights that the request needs. With access control on, a handler without this declaration is refused. */
-  readonly access?: Access
-  /** Whether neither a dry run nor a whitelist of request codes lets a request pass that lacks its rights. */
-  readonly alwaysEnforced?: boolean
   /** Set when only a master serves the request: the response code and the explanation that other brokers give. */
   readonly masterOnly?: { readonly code: number; readonly explanation: string }
   /** Whether a follower of a Raft group passes the request on to its leader. It needs `masterOnly`. */

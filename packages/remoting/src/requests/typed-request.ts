@@ -18,6 +18,8 @@ export class TypedRequest implements Request<unknown> {
   readonly body: Buffer
   readonly connection: Connection
   caller: Caller = UNCHECKED_CALLER
+  /** Writes the entry of the audit log; null for a request that has none. */
+  audit: ((answer: Answer) => void) | null = null
   readonly opaque: number
   readonly oneway: boolean
   readonly version: number

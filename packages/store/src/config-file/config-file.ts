@@ -9,6 +9,8 @@ interface ConfigFileDeps {
   onError: (error: Error) => void
   /** Default `utf8`. With `latin1` each character stands for one byte, so that a file in another encoding is preserved. */
   encoding?: 'utf8' | 'latin1'
+  /** Whether only the owner may read the file, its copy and the temporary file. */
+  ownerOnly?: boolean
 }
 
 /** A larger file was not written by a broker. */
@@ -33,6 +35,7 @@ export class ConfigFile {
   private readonly clock: Clock
   private readonly onError: (error: Error) => void
   private readonly encoding: 'utf8' | 'latin1'
+  private readonly ownerOnly: boolean
   /** Content of the file, to skip saves that change nothing. `null` when it is unknown. */
   private current: string | null = null
   /** Whether the file was unusable: then it must not replace the copy. */
@@ -50,6 +53,7 @@ export class ConfigFile {
     this.clock = deps.clock
     this.onError = deps.onError
     this.encoding = deps.encoding ?? 'utf8'
+    this.ownerOnly = deps.ownerOnly ?? false
   }
 
   /**
@@ -112,7 +116,7 @@ export class ConfigFile {
   private writeNew(text: ConfigText): void {
     let file: DiskFile
     try {
-      file = this.disk.open(this.temporary, { create: true })
+      file = this.disk.open(this.temporary, { create: true, ownerOnly: this.ownerOnly })
       file.truncate(0)
     } catch (error) {
       this.clock.soon(() => this.finish(error as DiskError))
@@ -176,7 +180,7 @@ export class ConfigFile {
 
   private read(path: string): string | null {
     if (!this.disk.exists(path)) return null
-    const file = this.disk.open(path)
+    const file = this.disk.open(path, { ownerOnly: this.ownerOnly })
     try {
       const size = file.size()
       if (size > FILE_BYTES_MAX) {

@@ -1,0 +1,53 @@
+// Decides from the declaration of a handler whether its requests are audited, and what an entry says about them.
+
+import { isMalformed } from '@apogee/base'
+import { type AuditEntry, type ExtFields, ResponseCode, responseCodeName } from '@apogee/protocol'
+import { type AccessDeclaration, Action, type Answer, type Need } from '@apogee/remoting'
+
+const CHANGES = Action.Create | Action.Update | Action.Delete
+
+/** Whether a request needs a right that only changes have. The registrations of brokers are in the heartbeat lane. */
+export function isAudited({ access, lane }: AccessDeclaration): boolean {
+  return typeof access === 'object' && lane !== 'heartbeat' && access.some(isChange)
+}
+
+function isChange(need: Need): boolean {
+  if (need.from !== 'decoded') return (need.actions & ~CHANGES) === 0
+  return need.kinds.some(({ actions }) => (actions & ~CHANGES) === 0)
+}
+
+/** Returns the resources that an audited request names, and its change. `body` is empty for a request that was refused. */
+export function subjectOf(
+  { access, audited }: AccessDeclaration,
+  fields: ExtFields,
+  body: Buffer,
+  clusterNames: readonly string[],
+): Pick<AuditEntry, 'resources' | 'detail'> {
+  const { resources, detail = '' } = audited?.(fields, body) ?? {}
+  if (resources !== undefined) return { resources, detail }
+  const named = (access as readonly Need[]).flatMap((need) => {
+    if (need.from === 'cluster') return clusterNames.map((name) => `Cluster:${name || '*'}`)
+    if (need.from === 'handler') return []
+    if (need.from === 'field') {
+      return need.fields
+        .filter((it) => fields.get(it))
+        .map((it) => `${need.type}:${fields.get(it)}`)
+    }
+    const rights = need.rights(body, fields)
+    return isMalformed(rights) ? [] : [...rights].map(({ name, type }) => `${type}:${name}`)
+  })
+  return { resources: [...new Set(named)], detail }
+}
+
+/** Of the remark of a failure only the stable code is kept, because the rest can quote a value of the request. */
+export function outcomeOf(
+  { code, remark = '' }: Answer,
+  change: string,
+): Pick<AuditEntry, 'outcome' | 'detail'> {
+  if (code === ResponseCode.SUCCESS) return { outcome: 'served', detail: change }
+  const stable = /^\[([A-Z_]+)\]/.exec(remark)?.[1]
+  const isRefused = code === ResponseCode.NO_PERMISSION && remark.startsWith('User:')
+  const reason = isRefused ? remark : (stable ?? responseCodeName(code))
+  const detail = change === '' ? reason : `${reason}; ${change}`
+  return { outcome: isRefused ? 'refused' : 'failed', detail }
+}

@@ -1,0 +1,122 @@
+// Connects the users of a broker with their file, their handlers and the other servers.
+
+import { accessHandlers, UserService, userHandlers } from '@apogee/access'
+import type { AccessFacts } from '@apogee/protocol'
+import { type Handler, hostAndPort, isLoopbackHost, RemotingClient } from '@apogee/remoting'
+import { ConfigFile } from '@apogee/store'
+import type { BrokerDeps, StartDeps } from './broker-deps.ts'
+import { clientOptions } from './broker-options.ts'
+import type { BaseServices } from './broker-store.ts'
+import type { BrokerConfig } from './config/broker-config.ts'
+import type { RaftMember } from './replication/raft/raft-member.ts'
+import { apacheUserFolders, userPathsOfStore } from './users/store-files.ts'
+import { SyncPeers } from './users/sync-peers.ts'
+import { UserSync } from './users/user-sync.ts'
+
+/** The users of a broker whose store is open. While access control is off, it touches no file and sends nothing. */
+export class BrokerUsers {
+  /** Null while access control is off. */
+  readonly service: UserService | null = null
+  /** Set once the broker has its Raft node. */
+  raft: RaftMember | null = null
+  private readonly sync: UserSync | null = null
+  private readonly client: RemotingClient | null = null
+  private readonly config: BrokerConfig
+  private readonly deps: BrokerDeps
+
+  constructor(base: BaseServices, deps: StartDeps) {
+    const { access, config, outer } = base
+    const { clientTls, env, log } = deps
+    const { values } = config
+    this.config = config
+    this.deps = deps
+    if (access === null) return
+    const paths = userPathsOfStore(values.storePathRootDir)
+    const users = new UserService(access, paths, { disk: env.disk, File: ConfigFile })
+    // This client sends no pings, because it is connected to every broker after a change.
+    const { liveness: _pings, ...options } = clientOptions(values, clientTls)
+    const client = new RemotingClient(options, { env, log, signer: access.signer })
+    client.otherHost = (address) => base.client.otherHost(address)
+    const peers = new SyncPeers(config, {
+      client,
+      clock: env.clock,
+      ownAddress: hostAndPort(values.brokerIP1, deps.port),
+      replicas: () => this.raft?.node.peers.flatMap(({ address }) => address || []) ?? [],
+    })
+    const shortage = (members: ReadonlySet<string>): string | null => this.shortage(members)
+    const sync = new UserSync({ ...env, users, peers, client, log, shortage })
+    // A change that was made before this broker was registered has not been pushed to it.
+    outer.onAnswer(() => sync.syncSoon())
+    users.sync = sync
+    this.service = users
+    this.sync = sync
+    this.client = client
+  }
+
+  /** Reads the file, and takes the users of the other servers. Rejects with USER_FILE_DAMAGED or a DiskError. */
+  async start(): Promise<void> {
+    const { service, sync } = this
+    if (service === null || sync === null) return
+    const hasFile = service.load()
+    const folders = this.facts().apacheUserFolders ?? []
+    if (folders.length > 0 && !hasFile) {
+      this.deps.log.warn(
+        { event: 'apache_users_found', folders },
+        "The store has users and rules of Apache's broker, which are not read: copy them from a running broker with `apogee access import`",
+      )
+    }
+    await sync.start(hasFile)
+    await service.save()
+  }
+
+  /** Resolves to the error if the users could not be saved. */
+  async stop(): Promise<Error | null> {
+    this.sync?.stop()
+    await this.client?.close()
+    return (await this.service?.close()) ?? null
+  }
+
+  handlers(): Handler[] {
+    const users = this.service
+    const member = (): string => this.member(this.ownId())
+    return [
+      ...userHandlers({ users, share: (name) => this.sync!.share(name) }),
+      ...accessHandlers({ users, member, facts: () => this.facts() }),
+    ]
+  }
+
+  private facts(): Partial<AccessFacts> {
+    const { values } = this.config
+    return {
+      listensBeyondLoopback: !isLoopbackHost(values.bindAddress),
+      apacheUserFolders: apacheUserFolders(values.storePathRootDir, this.deps.env.disk),
+      ...this.deps.accessFacts?.(),
+    }
+  }
+
+  /** The brokerId of a member of a Raft group changes with its role. */
+  private ownId(): string {
+    const { brokerId, dLegerSelfId, enableDLegerCommitLog } = this.config.values
+    return enableDLegerCommitLog ? dLegerSelfId : String(brokerId)
+  }
+
+  private member(id: string): string {
+    const { brokerClusterName, brokerName } = this.config.values
+    return `${brokerClusterName} ${brokerName} ${id}`
+  }
+
+  /** A change needs a majority of a Raft group, or a slave of a SYNC_MASTER that waits for slaves. */
+  private shortage(others: ReadonlySet<string>): string | null {
+    const members = new Set([...others, this.member(this.ownId())])
+    if (this.raft !== null) {
+      const { voters } = this.raft.node.membership
+      const count = voters.filter((id) => members.has(this.member(id))).length
+      if (count > voters.length / 2) return null
+      return `${count} of the ${voters.length} members of the Raft group have it`
+    }
+    const { brokerRole, inSyncReplicas } = this.config.values
+    const count = [...members].filter((one) => one.startsWith(this.member(''))).length
+    if (brokerRole !== 'SYNC_MASTER' || count >= Math.min(inSyncReplicas, 2)) return null
+    return 'no slave of this SYNC_MASTER has it'
+  }
+}
