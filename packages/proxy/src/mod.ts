@@ -1,3 +1,4 @@
+export { FetchedAccess } from './access/fetched-access.ts'
 export type { ProxyAccess } from './access/guarded-call.ts'
 export type { ProxyLimits, ProxyOptions } from './options.ts'
 export { type ServedGrpc, serveGrpc } from './serve-grpc.ts'

@@ -1,4 +1,5 @@
-import type { ServedGrpc } from '@apogee/proxy'
+import { accessMetrics } from '@apogee/access'
+import type { FetchedAccess, ServedGrpc } from '@apogee/proxy'
 import { proxyLimitsOf } from '@apogee/proxy/config'
 import type { ProxySettings } from '../config/proxy-settings.ts'
 import { startGrpcPort } from './grpc-port.ts'
@@ -13,11 +14,29 @@ export async function startProxy({ config }: ProxySettings, deps: PartDeps): Pro
   const { connectionMemoryMax, connectionsMax, connectionsPerAddressMax } = config
   const limits = { connectionMemoryMax, connectionsMax, connectionsPerAddressMax }
   const server = { ...limits, messageBytesMax: grpcMaxInboundMessageSize }
+  const ofProxy = { ...deps, env: { ...deps.env, net: deps.localNet } }
+  const access = config.authenticationEnabled
+    ? new (await import('@apogee/proxy')).FetchedAccess(config, proxy.nameServers, ofProxy)
+    : undefined
   const load = async (): Promise<ServedGrpc> => {
     const { serveGrpc } = await import('@apogee/proxy')
-    return serveGrpc({ proxy, server }, { ...deps, env: { ...deps.env, net: deps.localNet } })
+    return serveGrpc({ proxy, server }, { ...ofProxy, access })
   }
   const balancers = config.proxyProtocolAllowedPeers
   const part = await startGrpcPort({ host, port, isPortAsked: true, balancers }, deps, load)
-  return part!
+  return withAccess(part!, access)
+}
+
+function withAccess(port: Part, access: FetchedAccess | undefined): Part {
+  const control = access?.copy ?? null
+  return {
+    ...port,
+    access: control,
+    notReady: () => access?.notReady() ?? null,
+    metrics: () => [...port.metrics(), ...accessMetrics(control)],
+    async stop(graceMs) {
+      await port.stop(graceMs)
+      await access?.stop()
+    },
+  }
 }

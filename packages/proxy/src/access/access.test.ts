@@ -1,14 +1,21 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { AccessControl, type AccessValues } from '@apogee/access'
+import type { AccessControl, AccessValues } from '@apogee/access'
 import { silentLogger } from '@apogee/base'
-import { addUser, credentialsFor, SECURED } from '@apogee/broker/testing'
+import { addUser, brokerHost, credentialsFor, SECURED } from '@apogee/broker/testing'
 import { RequestCode } from '@apogee/protocol'
 import { Names } from '../calls/names.ts'
+import { GrpcStatus } from '../grpc-call.ts'
 import * as proto from '../proto/mod.ts'
-import { sampleRequests, signedHeaders, statusOfCall } from '../testing/access-calls.ts'
+import {
+  accessOfBroker,
+  sampleRequests,
+  signedHeaders,
+  statusOfCall,
+} from '../testing/access-calls.ts'
 import { ProxyWorld, received, textsOf } from '../testing/proxy-world.ts'
 import { TestCall } from '../testing/test-call.ts'
+import { FetchedAccess } from './fetched-access.ts'
 import { guardedService } from './guarded-service.ts'
 
 const { Code } = proto
@@ -92,14 +99,17 @@ class AccessWorld extends ProxyWorld {
     )
   }
 
-  /** Starts a proxy with an access control of its own, which has the same users. */
-  startStandalone(values: Partial<AccessValues>): AccessControl {
-    const { config } = this.started[0]!
-    const control = new AccessControl({ ...config.values, ...values }, this.control.deps)
-    control.table.merge(this.control.table.allRegisters())
-    this.access = { control: () => control, inner: control.inner, isShared: false }
+  /** Starts a proxy that fetches the users from the broker. */
+  startStandalone(values: Partial<AccessValues> = {}): FetchedAccess {
+    const deps = { env: this.world.host('10.0.2.3').boot(), log: this.log }
+    const access = new FetchedAccess(
+      { ...this.started[0]!.config.values, ...values },
+      () => this.nameservers,
+      deps,
+    )
+    this.access = access
     this.startProxy()
-    return control
+    return access
   }
 }
 
@@ -211,6 +221,18 @@ test('rights are judged on each message of a batch, on the topic in a recall han
   match((await world.route()).message, /Topic:live%orders/)
 })
 
+test('the broker judges the stored message behind a transaction id or a receipt handle for the client', async () => {
+  const world = await AccessWorld.start({}, 'TRANSACTION')
+  const { transactionId } = (await world.send('orders', TRANSACTION)).entries[0]!
+  equal((await world.as('other').commit('news', transactionId)).code, Code.UNAUTHORIZED)
+  equal((await world.as('shop').commit('orders', transactionId)).code, Code.OK)
+  const { receiptHandle } = (await world.receive('orders', 'billing')).messages[0]!
+    .systemProperties!
+  const status = await world.as('other').deadLetter('news', 'readers', receiptHandle!)
+  equal(status.code, Code.UNAUTHORIZED)
+  match(status.message, /User:other has no permission to access Topic:orders from 10.0.3.1/)
+})
+
 const CHANGES: Record<string, (control: AccessControl) => void> = {
   'is disabled': ({ table }) => table.update('leaving', { isEnabled: false }),
   'loses its right': ({ table }) =>
@@ -289,7 +311,8 @@ test('a dry run serves everybody, and counts each call that would be refused onc
 
 test('a proxy that is left in a dry run does not open brokers that enforce', async () => {
   const world = await AccessWorld.start()
-  world.startStandalone({ accessControlDryRun: true })
+  const access = world.startStandalone({ accessControlDryRun: true })
+  await world.until(() => access.notReady() === null)
   match((await world.as('').send('orders')).status!.message, /username cannot be null/)
   match((await world.as('shop', 'wrong').send('orders')).status!.message, /username cannot be null/)
   equal((await world.as('other').send('orders')).status!.code, Code.UNAUTHORIZED)
@@ -307,11 +330,35 @@ test('the whitelists name the messages that need no signature, and those that ne
   equal((await world.receive('orders', 'billing')).status.code, Code.UNAUTHORIZED)
 })
 
-test('a proxy that the brokers refuse tells its clients what it lacks', async () => {
+test('a standalone proxy serves once it has the users, a new user at once, and a disabled one for a second', async () => {
   const world = await AccessWorld.start()
-  world.startStandalone({
+  const access = world.startStandalone()
+  match(access.notReady()!, /not been fetched/)
+  equal(
+    world.call('QueryRoute', proto.encodeQueryRouteRequest({ topic: named('orders') })).status,
+    GrpcStatus.UNAVAILABLE,
+  )
+  await world.until(() => access.notReady() === null)
+  addUser(world.control, 'new', 'Topic:orders=Pub')
+  equal((await world.as('new').send('orders')).status!.code, Code.OK)
+  world.control.table.update('new', { isEnabled: false })
+  await world.pass(1_300)
+  equal((await world.route()).message, 'User:new is disabled.')
+  equal(access.copy.refusals.totals.get('user_disabled'), 1)
+  world.world.host(brokerHost(1)).kill()
+  await world.pass(10_000)
+  equal((await world.as('shop').route()).code, Code.OK)
+  await world.settle(access.stop())
+})
+
+test('a proxy that the brokers refuse says what it lacks', async () => {
+  const world = await AccessWorld.start()
+  const access = world.startStandalone({
     innerClientAuthenticationCredentials: '{"accessKey":"server","secretKey":"wrong"}',
   })
+  await world.until(() => /from a broker: 10.0.0.1/.test(access.notReady()!))
+  world.access = { ...accessOfBroker(world.control), inner: access.inner }
+  world.startProxy()
   match(
     (await world.route()).message,
     /refuses this proxy: its innerClientAuthenticationCredentials/,

@@ -132,7 +132,9 @@ export class GuardedCall implements GrpcCall {
     const account = control.account(credentials.name)
     if (account !== this.account) {
       this.account = account
-      this.isVerified = passwordIndexOf(credentials, account) >= 0
+      const index = passwordIndexOf(credentials, account)
+      if (index > 0) control.notePreviousPassword(credentials.name)
+      this.isVerified = index >= 0
     }
     if (!this.isVerified) return BAD_SIGNATURE
     return account!.user.isEnabled ? null : DISABLED

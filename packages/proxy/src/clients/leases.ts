@@ -1,7 +1,6 @@
 import { isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
-  ClusterInfo,
   decodeBody,
   encodeBody,
   LEASE_ENDED,
@@ -10,7 +9,6 @@ import {
   type LeaseMessage,
   LeaseMessagesRequestBody,
   LeaseMessagesResponseBody,
-  RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
 import type { Connection } from '@apogee/remoting'
@@ -172,11 +170,7 @@ export class Leases {
 
   /** A NameServer that has just started knows no brokers yet, so the known ones stay for a while. */
   private async loadMasters(): Promise<readonly string[]> {
-    const code = RequestCode.GET_BROKER_CLUSTER_INFO
-    const response = await this.deps.remote.askNameServer(code, new Map())
-    if (response.code !== ResponseCode.SUCCESS) throw refusedBy('NameServer', response)
-    const info = decodeBody(ClusterInfo, response.body)
-    if (isMalformed(info)) throw new CallError(Code.INTERNAL_SERVER_ERROR, info.detail)
+    const info = await this.deps.remote.clusterInfo()
     const nowMs = this.deps.clock.monotonicMs()
     for (const [name, broker] of info.brokerAddrTable) {
       const address = addressOf(broker)

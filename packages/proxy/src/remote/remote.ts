@@ -1,6 +1,14 @@
-import { LimitedLog, type Logger } from '@apogee/base'
+import { isMalformed, LimitedLog, type Logger } from '@apogee/base'
 import type { ConnectOptions, Env } from '@apogee/env'
-import { type ExtFields, LanguageCode, ResponseCode, SerializeType } from '@apogee/protocol'
+import {
+  ClusterInfo,
+  decodeBody,
+  type ExtFields,
+  LanguageCode,
+  RequestCode,
+  ResponseCode,
+  SerializeType,
+} from '@apogee/protocol'
 import {
   type Connection,
   type HandlerRegistry,
@@ -26,7 +34,7 @@ const SHARED_LIMITS = {
   inFlightBytesMax: 256 * MIB,
 }
 
-interface RemoteDeps {
+export interface RemoteDeps {
   env: Pick<Env, 'clock' | 'net'>
   log: Logger
   /** TLS of the connections to brokers and NameServers; without it they are plain. */
@@ -45,7 +53,7 @@ export class Remote {
   /** Callers that write a frame themselves must sign it with this. */
   readonly signer: Signer | null
   private readonly log: LimitedLog
-  private readonly client: RemotingClient
+  readonly client: RemotingClient
   private readonly nameServers: () => readonly string[]
   /** The NameServer that has answered last. The next request goes there first. */
   private nameServer = ''
@@ -132,6 +140,15 @@ export class Remote {
     }
     const message = `no NameServer answers (${addresses.join(', ') || 'none is configured'})`
     throw new CallError(Code.INTERNAL_SERVER_ERROR, message, { cause })
+  }
+
+  /** Returns all brokers that a NameServer knows. Rejects like `ask`. */
+  async clusterInfo(): Promise<ClusterInfo> {
+    const response = await this.askNameServer(RequestCode.GET_BROKER_CLUSTER_INFO, new Map())
+    if (response.code !== ResponseCode.SUCCESS) throw refusedBy('NameServer', response)
+    const info = decodeBody(ClusterInfo, response.body)
+    if (isMalformed(info)) throw new CallError(Code.INTERNAL_SERVER_ERROR, info.detail)
+    return info
   }
 
   close(): Promise<void> {
