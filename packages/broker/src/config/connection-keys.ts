@@ -131,7 +131,7 @@ export const connectionKeys = {
   useTLS: {
     type: 'bool',
     default: false,
-    help: 'The connections to NameServers are encrypted.',
+    help: 'The connections to NameServers and other brokers are encrypted, those for replication too.',
   },
   brokerFastFailureEnable: {
     type: 'bool',

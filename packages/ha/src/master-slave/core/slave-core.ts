@@ -227,7 +227,8 @@ export class SlaveCore {
       return
     }
     if (!proofIsRight) {
-      const message = 'the master does not know haSharedSecret'
+      const message =
+        'the master does not know haSharedSecret, or without that key innerClientAuthenticationCredentials'
       this.refuse({ code: 'HA_SECRET_WRONG', message }, nowMs)
       return
     }
