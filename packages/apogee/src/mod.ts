@@ -17,8 +17,10 @@ export type {
   BrokerKeys,
   ClusterMode,
   ClusterOptions,
+  ClusterRule,
   ClusterStore,
   ClusterTopicOptions,
+  ClusterUser,
 } from './embedded/options/cluster-options.ts'
 export { startCluster } from './embedded/start-cluster.ts'
 export type { WaitOptions } from './embedded/wait-for.ts'

@@ -1,7 +1,11 @@
+import type { AccessValues } from '@apogee/access'
 import { ApogeeError, type Logger, silentLogger } from '@apogee/base'
 import type { BrokerConfigValues, BrokerServices } from '@apogee/broker'
+import type { Credentials } from '@apogee/client'
 import type { Env, Listener } from '@apogee/env'
+import { accessValuesOf } from '../config/access-settings.ts'
 import { nodeNameOf } from '../node-names.ts'
+import { DeclaredUsers } from './declared-users.ts'
 import { type ClusterFaults, PlannedFaults } from './faults/cluster-faults.ts'
 import { caughtUp } from './inspect/caught-up.ts'
 import {
@@ -30,7 +34,7 @@ import type {
   ClusterSettings,
   ClusterTopicOptions,
 } from './options/cluster-options.ts'
-import { brokerConfig, invalid } from './options/settings.ts'
+import { type BrokerFacts, brokerConfig, invalid } from './options/settings.ts'
 import { type WaitOptions, waitFor } from './wait-for.ts'
 
 /** Creates topics in a running cluster. */
@@ -80,6 +84,11 @@ export interface Cluster {
    * timeouts and retries pass with `clock.advance`. Close such clients before the cluster, because `env` ends with it.
    */
   readonly env: Env
+  /**
+   * Returns the keys of one of the `users`, for the option `credentials` of `RocketMQ` and `connectAdmin`. Without a name,
+   * returns those of an administrator who may do everything. Throws CLUSTER_USER_UNKNOWN.
+   */
+  credentials(user?: string): Credentials
   /**
    * Reads the messages of a topic from the stores of the brokers, sorted by broker, queue and offset. By default it
    * reads from all masters that run; `query` can select slaves, one broker or one queue. It never reads masters and
@@ -133,6 +142,7 @@ export class EmbeddedCluster implements Cluster {
   private readonly outside: EmbeddedProcess
   private readonly grpcNode: GrpcNode | null
   private readonly declaredTopics: Map<string, ClusterTopicOptions>
+  private readonly users: DeclaredUsers
   private closing: Promise<void> | null = null
   /** Raft ports by the index of the group, then by brokerId. Empty unless the mode is `'raft'`. */
   private readonly peerPorts: number[][] = []
@@ -142,6 +152,7 @@ export class EmbeddedCluster implements Cluster {
     this.settings = settings
     const places = brokerPlaces(settings)
     this.declaredTopics = new Map(settings.topics)
+    this.users = new DeclaredUsers(settings.users)
     this.machine = new ClusterMachine(settings.store, settings.time)
     this.clock = this.machine.clusterClock()
     this.outside = new EmbeddedProcess(this.machine, this.machine.disk(), [])
@@ -182,6 +193,8 @@ export class EmbeddedCluster implements Cluster {
       await Promise.all(this.nameserverNodes.map((node) => node.start()))
       if (this.settings.mode === 'raft') await this.startGroups()
       else await this.startPairs()
+      const tables = this.nodes.flatMap(({ server }) => server?.access?.table ?? [])
+      this.users.declare(tables, () => this.env.clock.wallMs())
       await this.ready()
       await this.grpcNode?.start()
     } catch (error) {
@@ -208,6 +221,10 @@ export class EmbeddedCluster implements Cluster {
     const what = 'a master of each Raft group'
     await waitFor(() => this.masters.length === groups, { what, timeoutMs: REGISTERED_MS })
     await Promise.all(this.masters.map((broker) => broker.createTopics(this.declaredTopics)))
+  }
+
+  credentials(user?: string): Credentials {
+    return this.users.credentials(user)
   }
 
   async messages(topic: string, query: MessagesQuery = {}): Promise<StoredMessage[]> {
@@ -388,7 +405,13 @@ export class EmbeddedCluster implements Cluster {
   private namesrvNode(index: number): NamesrvNode {
     const { root } = this.machine
     const isVirtual = this.settings.time === 'virtual'
-    return new NamesrvNode(index, root, isVirtual, this.nodeDeps(`namesrv-${index + 1}`))
+    const { settings } = this
+    const accessValues = (): AccessValues =>
+      accessValuesOf(
+        brokerConfig(settings, { index: 0, brokerId: 0 }, placeholders(settings)).values,
+      )
+    const deps = { ...this.nodeDeps(`namesrv-${index + 1}`), accessValues }
+    return new NamesrvNode(index, root, isVirtual, deps)
   }
 
   private brokerNode(brokerName: string, place: BrokerPlace): BrokerNode {
@@ -421,8 +444,8 @@ export class EmbeddedCluster implements Cluster {
   private nodeDeps(node: string): NodeDeps {
     const { machine, settings } = this
     const log = settings.logger === null ? silentLogger : named(settings.logger, node)
-    const { faults } = this
-    return { machine, disk: machine.disk(), faults, log, ready: () => this.ready() }
+    const { faults, users } = this
+    return { machine, disk: machine.disk(), faults, log, users, ready: () => this.ready() }
   }
 }
 
@@ -432,9 +455,7 @@ export class EmbeddedCluster implements Cluster {
  */
 function brokerPlaces(settings: ClusterSettings): [brokerName: string, place: BrokerPlace][] {
   const places: [string, BrokerPlace][] = []
-  // Placeholders: the Raft ports are chosen when the cluster starts.
-  const peerPorts = Array.from({ length: settings.slaves + 1 }, (_, i) => i + 1)
-  const facts = { namesrvAddr: '', storePathRootDir: '/', peerPorts }
+  const facts = placeholders(settings)
   for (let index = 0; index < settings.masters; index++) {
     const { brokerName } = brokerConfig(settings, { index, brokerId: 0 }, facts).values
     for (let brokerId = 0; brokerId <= settings.slaves; brokerId++) {
@@ -446,6 +467,12 @@ function brokerPlaces(settings: ClusterSettings): [brokerName: string, place: Br
   const names = places.map(([brokerName, { brokerId }]) => nodeNameOf(brokerName, brokerId))
   if (new Set(names).size < names.length) throw invalid(`two brokers of one name: ${names.join()}`)
   return places
+}
+
+/** Stands for the addresses and ports that are chosen when the cluster starts. */
+function placeholders({ slaves }: ClusterSettings): BrokerFacts {
+  const peerPorts = Array.from({ length: slaves + 1 }, (_, i) => i + 1)
+  return { namesrvAddr: '', storePathRootDir: '/', peerPorts }
 }
 
 /**

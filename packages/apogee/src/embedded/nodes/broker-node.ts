@@ -6,8 +6,10 @@ import { PermName, validateTopic } from '@apogee/protocol'
 import { hostAndPort } from '@apogee/remoting'
 import { nodeNameOf } from '../../node-names.ts'
 import { programBuild } from '../../own-package.ts'
+import { openAclFiles } from '../../process/broker-acl.ts'
 import { defaultIdentity } from '../../tls/self-signed.ts'
 import type { BrokerPlace, ClusterTopicOptions } from '../options/cluster-options.ts'
+import { invalid } from '../options/settings.ts'
 import { type ClusterNode, EmbeddedNode, type NodeDeps, type Server } from './node.ts'
 
 const REGISTERED_POLL_MS = 2
@@ -128,14 +130,24 @@ export class BrokerNode extends EmbeddedNode<BrokerServer> implements ClusterBro
     broker.onRestartNeeded(() => void this.reboot())
     const peerPort = this.brokerDeps.peerPort()
     if (peerPort !== null) this.deps.faults.cables.replicates(peerPort)
+    const { access } = broker
+    const acl = await openAclFiles(
+      config.values,
+      { path: undefined, environment: process.env },
+      log,
+    )
+    if (acl?.accountCount === 0)
+      throw invalid('config: the files of ACL 1.0 have no account; see rocketmqHome and aclFile')
+    acl?.serve('broker', access!)
     const { haPort, port } = await broker.start()
+    acl?.migrate(access!)
     if (haPort > 0) this.deps.faults.cables.replicates(haPort)
     const services = broker.services!
     // A slave copies the topics of its master.
     if (config.values.brokerRole !== 'SLAVE') await createTopics(services, topics)
     await services.outer.waitUntilRegistered()
     const address = hostAndPort(config.values.brokerIP1, port)
-    return { address, services, stop: (graceMs) => broker.stop(graceMs) }
+    return { address, access, services, stop: (graceMs) => broker.stop(graceMs) }
   }
 }
 

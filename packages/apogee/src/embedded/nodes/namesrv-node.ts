@@ -1,3 +1,4 @@
+import type { AccessValues } from '@apogee/access'
 import type { Env } from '@apogee/env'
 import { NameServer } from '@apogee/namesrv'
 import { defaultIdentity } from '../../tls/self-signed.ts'
@@ -13,17 +14,25 @@ const PATIENT_IDLE_S = 86_400
 export class NamesrvNode extends EmbeddedNode<Server> {
   private readonly folder: string
   private readonly isVirtual: boolean
+  private readonly accessValues: () => AccessValues
 
-  constructor(index: number, root: string, isVirtual: boolean, deps: NodeDeps) {
+  constructor(
+    index: number,
+    root: string,
+    isVirtual: boolean,
+    deps: NodeDeps & { accessValues: () => AccessValues },
+  ) {
     const name = `namesrv-${index + 1}`
     super(name, deps)
     this.folder = `${root}/${name}`
     this.isVirtual = isVirtual
+    this.accessValues = deps.accessValues
   }
 
   protected async boot(env: Env): Promise<Server> {
     const { log } = this.deps
     const values = {
+      ...this.accessValues(),
       listenPort: 0,
       bindAddress: '127.0.0.1',
       kvConfigPath: `${this.folder}/kvConfig.json`,
@@ -32,6 +41,10 @@ export class NamesrvNode extends EmbeddedNode<Server> {
     }
     const server = new NameServer(values, { env, log, tls: defaultIdentity })
     const { port } = await server.start()
-    return { address: `127.0.0.1:${port}`, stop: (graceMs) => server.stop(graceMs) }
+    return {
+      address: `127.0.0.1:${port}`,
+      access: server.access,
+      stop: (graceMs) => server.stop(graceMs),
+    }
   }
 }

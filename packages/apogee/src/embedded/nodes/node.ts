@@ -1,5 +1,7 @@
+import type { AccessControl } from '@apogee/access'
 import { ApogeeError, type Logger } from '@apogee/base'
 import type { Disk, Env } from '@apogee/env'
+import type { DeclaredUsers } from '../declared-users.ts'
 import { FaultNet, type FaultPlan } from '../faults/fault-net.ts'
 import { EmbeddedProcess, type Machine } from '../machine/embedded-process.ts'
 
@@ -45,6 +47,7 @@ export interface ClusterNode {
 export interface Server {
   /** Address of the server, as `host:port`. */
   readonly address: string
+  readonly access: AccessControl | null
   stop(graceMs: number): Promise<void>
 }
 
@@ -54,6 +57,7 @@ export interface NodeDeps {
   readonly disk: Disk
   readonly faults: FaultPlan
   readonly log: Logger
+  readonly users: DeclaredUsers
   /** Resolves when clients can find what this node serves. */
   readonly ready: () => Promise<void>
 }
@@ -110,6 +114,7 @@ export abstract class EmbeddedNode<S extends Server> implements ClusterNode {
     void process.ended.then(() => net.close())
     try {
       const server = await Promise.race([this.boot({ ...env, net }), this.killedFirst(process)])
+      if (server.access !== null) this.deps.users.restore(server.access.table)
       this.running = server
       this.lastAddress = server.address
     } catch (error) {

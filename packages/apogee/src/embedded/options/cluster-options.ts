@@ -1,3 +1,4 @@
+import type { User } from '@apogee/access'
 import type { Logger, UserLogger } from '@apogee/base'
 
 /**
@@ -19,6 +20,34 @@ export interface ClusterTopicOptions {
   type?: 'normal' | 'fifo' | 'delay' | 'transaction' | 'priority' | 'lite' | 'mixed'
   /** The value of the attribute `message.type`, for example `'FIFO'`. `type` says the same in small letters. */
   messageType?: string
+}
+
+/** An entry of a user's policy, as in RocketMQ's ACL 2.0. */
+export interface ClusterRule {
+  /** `Topic:orders`, `Group:billing`, `Cluster:DefaultCluster`, a prefix such as `Topic:orders*`, or `*`. */
+  resource: string
+  /** Some of `Pub`, `Sub`, `Create`, `Update`, `Delete`, `Get` and `List`, or `All`. */
+  actions: readonly string[]
+  /** Addresses and networks from which the rule holds. Default: all. */
+  sourceIps?: readonly string[]
+  /** Default `'Allow'`. */
+  decision?: 'Allow' | 'Deny'
+}
+
+/** A user of a cluster, with the same roles as `apogee access grant` has. A name that ends in `*` is a prefix. */
+export interface ClusterUser {
+  /** The secret key of the user's clients. Default: a random one, which `cluster.credentials` returns. */
+  password?: string
+  /** Topics to which the user may send, with transactions and delays too. */
+  sendsTo?: readonly string[]
+  /** Topics that the user may consume, each as a group. With `deadLetters` it may also read those of the group. */
+  reads?: readonly { topic: string; group?: string; deadLetters?: boolean }[]
+  /** Whether the user's clients may write message traces. Default false. */
+  traces?: boolean
+  /** Further rules, for rights that no role gives, and for denials. */
+  rules?: readonly ClusterRule[]
+  /** Whether the user may do everything. Default false. */
+  super?: boolean
 }
 
 /**
@@ -95,6 +124,12 @@ export interface ClusterOptions {
    */
   topics?: readonly string[] | Readonly<Record<string, number | ClusterTopicOptions>>
   /**
+   * Turns access control on in all nodes, and gives them these users by name, for example
+   * `{ shop: { sendsTo: ['orders'] } }`. Clients then need `cluster.credentials(name)`. The methods of the cluster need
+   * nothing. In a folder that is opened again, these users replace those with the same names.
+   */
+  users?: Readonly<Record<string, ClusterUser>>
+  /**
    * Clock of the NameServers and brokers. With `'virtual'` their time passes as it does outside, and
    * `cluster.clock.advance` makes hours pass at once: for delayed messages, transaction checks, retention and expiry.
    * The mode `'raft'` needs `'real'`.
@@ -127,6 +162,10 @@ export interface ClusterSettings {
   readonly store: ClusterStore
   readonly config: (index: number, brokerId: number) => BrokerKeys
   readonly topics: readonly (readonly [name: string, options: ClusterTopicOptions])[]
+  /** With the administrator. Empty without the option `users`. */
+  readonly users: readonly User[]
+  /** The credentials with which the nodes sign, unless `config` has others. */
+  readonly innerCredentials: string
   readonly time: 'real' | 'virtual'
   readonly grpc: boolean
   readonly logger: Logger | null

@@ -1,6 +1,7 @@
 import { isAbsolute } from 'node:path'
 import { ApogeeError, nearestWord } from '@apogee/base'
-import { BrokerConfig } from '@apogee/broker'
+import { BrokerConfig, type BrokerConfigValues } from '@apogee/broker'
+import { readsAclFiles } from '../../config/access-settings.ts'
 import { brokerNameOf } from '../../node-names.ts'
 import type {
   BrokerKeys,
@@ -11,6 +12,7 @@ import type {
   ClusterStore,
   ClusterTopicOptions,
 } from './cluster-options.ts'
+import { SERVER_USER, userList } from './user-list.ts'
 
 /** Letters of broker-a … broker-z. */
 const BROKERS_MAX = 26
@@ -34,6 +36,7 @@ const OPTIONS = {
   store: true,
   config: true,
   topics: true,
+  users: true,
   time: true,
   grpc: true,
   logger: true,
@@ -98,6 +101,8 @@ export function clusterSettings(options: ClusterOptions): ClusterSettings {
     store: checkStore(options.store ?? 'memory'),
     config: typeof config === 'function' ? config : () => config,
     topics: topicList(options.topics ?? []),
+    users: options.users === undefined ? [] : userList(options.users),
+    innerCredentials: JSON.stringify({ accessKey: SERVER_USER, secretKey: crypto.randomUUID() }),
     time,
     grpc: options.grpc === true,
     logger: logger ?? null,
@@ -141,6 +146,7 @@ export function brokerConfig(
     haListenPort: 0,
     haMetadataIntervalMs: METADATA_MS[settings.time],
     ...(settings.time === 'virtual' ? PATIENT : {}),
+    ...accessKeysOf(settings, given),
     ...given,
     ...facts,
   }
@@ -149,12 +155,34 @@ export function brokerConfig(
   const wrong = problems.filter(
     ({ code, severity }) => severity === 'error' || code === 'CONFIG_UNKNOWN_KEY',
   )
-  if (wrong.length === 0) return config
+  if (wrong.length === 0) {
+    checkAccess(config.values, settings)
+    return config
+  }
   const texts = wrong.map(({ key, message, suggestion, value }) => {
     const hint = suggestion === undefined ? '' : `, did you mean ${suggestion}?`
     return `${key}=${value}: ${message}${hint}`
   })
   throw invalid(`config: ${texts.join('; ')}`)
+}
+
+function accessKeysOf({ innerCredentials, users }: ClusterSettings, given: BrokerKeys): BrokerKeys {
+  const inner = { innerClientAuthenticationCredentials: innerCredentials }
+  if (users.length > 0) return { ...inner, authenticationEnabled: true, authorizationEnabled: true }
+  return 'authenticationEnabled' in given || 'aclEnable' in given ? inner : {}
+}
+
+function checkAccess(values: BrokerConfigValues, settings: ClusterSettings): void {
+  if (settings.users.length > 0) {
+    if (!values.authenticationEnabled) throw invalid('users: `config` turns access control off')
+    return
+  }
+  const hasUser =
+    values.initAuthenticationUser !== '' ||
+    values.innerClientAuthenticationCredentials !== settings.innerCredentials ||
+    readsAclFiles(values)
+  if (values.authenticationEnabled && !hasUser)
+    throw invalid('config: authenticationEnabled=true needs the option `users`')
 }
 
 /** Values that the cluster sets for one broker. */
