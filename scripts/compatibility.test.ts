@@ -1,5 +1,6 @@
 import { deepEqual, match, throws } from 'node:assert/strict'
 import { test } from 'node:test'
+import { Action, needs } from '@apogee/remoting'
 import { compatibilityPage } from './compatibility/page.ts'
 import type { ServedCode } from './compatibility/registries.ts'
 import { sendingFiles, servingFiles, testingFiles } from './compatibility/sources.ts'
@@ -28,7 +29,7 @@ const served = (name: 'PULL_MESSAGE' | 'SEND_MESSAGE', code: number): ServedCode
   name,
   code,
   lane: 'pull',
-  access: 'user',
+  access: [needs.topic(Action.Sub | Action.Get, 'topic'), needs.inHandler('Topic', Action.Pub)],
   mainPortOnly: name === 'PULL_MESSAGE',
 })
 
@@ -57,7 +58,7 @@ test('the page has a row for what is served, what is sent and what is not yet', 
   const page = compatibilityPage({ served: [served('PULL_MESSAGE', 11)], sources, recorded })
   match(
     page,
-    /\| 11 \| PULL_MESSAGE \| \[pull\.ts\]\(\S+\) \| main \| pull \| client \| - \| java-5\.5\.0 \|/,
+    /\| 11 \| PULL_MESSAGE \| \[pull\.ts\]\(\S+\) \| main \| pull \| Topic Sub or Get; stored Topic Pub \| - \| java-5\.5\.0 \|/,
   )
   match(page, /\| 40 \| NOTIFY_CONSUMER_IDS_CHANGED \| \[notify\.ts\]/)
   match(page, /## Not yet[\s\S]*\| 10 \| SEND_MESSAGE \|/)
