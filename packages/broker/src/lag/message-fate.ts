@@ -29,7 +29,7 @@ type Fate = Omit<MessageFate, 'isPop'>
 const UNKNOWN: Fate = { state: 'unknown', untilMs: null, retries: 0 }
 
 /**
- * Finds out what a group has done with a stored message (null: none is stored). A failed message is finished in its own queue
+ * Finds out what a group has done with a message, if the log has one. A failed message is finished in its own queue
  * and goes on as a copy, so the newest copy in the group's retry topics and dead letters decides.
  */
 export async function fateOf(

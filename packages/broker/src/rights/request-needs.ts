@@ -26,8 +26,8 @@ export const TO_CONSUME: Access = [
 ]
 
 /**
- * For a request with the receipt of a message. Receipts say `%RETRY%group_topic` also for `%RETRY%group+topic`. The group of
- * the request tells where the name divides, and the request affects only that group's messages in flight.
+ * For a request with the receipt of a message. Receipts say `%RETRY%group_topic` also for `%RETRY%group+topic`. The group
+ * of the request tells where the name divides, and the request affects only that group's messages in flight.
  */
 export const TO_USE_RECEIPT: Access = [
   needs.topicOrRetry(Action.Sub, 'topic', (name, fields) => {
@@ -38,7 +38,7 @@ export const TO_USE_RECEIPT: Access = [
   needs.group(Action.Sub, 'consumerGroup'),
 ]
 
-/** Producers name no topics in a heartbeat. Their rights are checked when a broker chooses one for a request of its own. */
+/** Producers name no topics in a heartbeat. Their rights are checked when the broker chooses one to ask. */
 export const TO_REGISTER: Access = inBody(HeartbeatData, Action.Sub, {
   Group: ({ consumerDataSet }) => consumerDataSet.map(({ groupName }) => groupName),
   Topic: ({ consumerDataSet }) =>

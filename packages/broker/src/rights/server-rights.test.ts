@@ -1,6 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
-import { formatProperties, RequestCode, ResponseCode } from '@apogee/protocol'
+import { NameServer } from '@apogee/namesrv'
+import { CLAIMANT_ADDR, formatProperties, RequestCode, ResponseCode } from '@apogee/protocol'
 import type { ClientRequest, RemotingClient } from '@apogee/remoting'
 import { FORWARD_REQUEST } from '../replication/raft/forwarded-request.ts'
 import { isLeader } from '../replication/raft/testing/raft-brokers.ts'
@@ -122,4 +123,25 @@ test('the fields that only replicas send need a Super user', async () => {
     equal((await it.request(viewer, code, { offset, ...own })).code, NO_PERMISSION)
     equal((await it.request(it.admin, code, { offset, ...own })).code, SUCCESS)
   }
+})
+
+test('a claim to be master needs more than the right to list the members', async () => {
+  const world = new ServerWorld(4)
+  const config = { ...SECURED, bindAddress: '10.0.1.1', kvConfigPath: '/kvConfig.json' }
+  const namesrv = new NameServer(config, {
+    env: world.world.host('10.0.1.1').boot(),
+    log: world.log,
+  })
+  await world.settle(namesrv.start())
+  await world.until(() => !namesrv.access!.awaitsUsers, 120_000, 1000)
+  addUser(namesrv.access!, 'viewer', 'Cluster:*=Get')
+  const viewer = asker(world, signedClient(world, SHOP_HOST, 'viewer'))
+  const fields = new Map([
+    ['clusterName', 'c'],
+    ['brokerName', 'a'],
+  ])
+  const request = { code: RequestCode.GET_BROKER_MEMBER_GROUP, fields }
+  equal((await viewer(world.nameservers[0]!, request)).code, SUCCESS)
+  fields.set(CLAIMANT_ADDR, `${SHOP_HOST}:10911`)
+  equal((await viewer(world.nameservers[0]!, request)).code, NO_PERMISSION)
 })

@@ -23,6 +23,7 @@ import {
   UnRegisterBrokerRequestHeader,
 } from '@apogee/protocol'
 import {
+  Action,
   type Answer,
   CLUSTER_GET,
   CLUSTER_UPDATE,
@@ -98,10 +99,7 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
       lane: 'admin',
       access: CLUSTER_GET,
       header: GetBrokerMemberGroupRequestHeader,
-      // A master that names itself is recorded as a rival of the registered one.
-      handle: (request) =>
-        (request.fields.has(CLAIMANT_ADDR) ? request.caller.superRefusal() : null) ??
-        memberGroup(services, request),
+      handle: (request) => memberGroup(services, request),
     }),
   ]
 }
@@ -228,12 +226,16 @@ function ignored(
 /** Lists the members of a name and its conflicts. A master that waits for its place names itself in this request. */
 function memberGroup(
   { routes }: NamesrvServices,
-  { connection, fields, header }: Request<GetBrokerMemberGroupRequestHeader>,
+  { caller, connection, fields, header }: Request<GetBrokerMemberGroupRequestHeader>,
 ): Answer {
   const { brokerName, clusterName } = header
   const replicaSet = routes.table.brokers.replicaSet(brokerName)
   const master = replicaSet?.members.get(MASTER_ID)
   const brokerAddr = fields.get(CLAIMANT_ADDR)
+  // A claim is recorded, so it needs the right of a registration.
+  const refusal =
+    brokerAddr === undefined ? null : caller.refusal('Cluster', clusterName, Action.Update)
+  if (refusal !== null) return refusal
   const found = routes.change((_, nowMs) => {
     const claim = decodeClaim(fields)
     const isRival =
