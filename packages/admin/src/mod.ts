@@ -7,6 +7,7 @@ export {
   type Column,
   type CommandContext,
   type CommandOutput,
+  type CommandSecrets,
   isStream,
   mayAsk,
   type OptionValues,
@@ -19,6 +20,8 @@ export { readOptions } from './commands/read-options.ts'
 export { resolveBrokerNames, splitLabel } from './commands/shared/named-brokers.ts'
 export { type UnsupportedCommand, unsupportedCommands } from './commands/unsupported.ts'
 export { connectAdmin } from './connect-admin.ts'
+export type { ServerAccess } from './operations/access/access-operations.ts'
+export { grantCommand } from './operations/access/grant-flags.ts'
 export type { Problem } from './operations/answers.ts'
 export {
   brokerIdentity,

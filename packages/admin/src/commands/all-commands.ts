@@ -1,3 +1,16 @@
+import { copyAcl, createAcl, deleteAcl, getAcl, listAcl, updateAcl } from './access/acl-commands.ts'
+import { accessCheck, accessGrant, accessRevoke } from './access/grant.ts'
+import { accessImport } from './access/import.ts'
+import { accessRotate } from './access/rotate.ts'
+import { accessAudit, accessEnforce, accessStatus } from './access/status.ts'
+import {
+  copyUser,
+  createUser,
+  deleteUser,
+  getUser,
+  listUser,
+  updateUser,
+} from './access/user-commands.ts'
 import { getBrokerConfig, updateBrokerConfig } from './broker/broker-config.ts'
 import { brokerConsumeStats } from './broker/broker-consume-stats.ts'
 import { brokerStatus } from './broker/broker-status.ts'
@@ -151,4 +164,24 @@ export const adminCommands: readonly AdminCommand[] = [
   exportMetadata,
   exportConfigs,
   exportMetrics,
+  accessGrant,
+  accessRevoke,
+  accessCheck,
+  accessStatus,
+  accessEnforce,
+  accessRotate,
+  accessAudit,
+  accessImport,
+  listUser,
+  getUser,
+  createUser,
+  updateUser,
+  deleteUser,
+  copyUser,
+  listAcl,
+  getAcl,
+  createAcl,
+  updateAcl,
+  deleteAcl,
+  copyAcl,
 ]

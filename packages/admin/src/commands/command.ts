@@ -31,6 +31,8 @@ export interface AdminOption {
   readonly atMostOneOf?: string
   readonly default?: OptionValue
   readonly type?: OptionType
+  /** The option is a list, and may be given several times. */
+  readonly repeatable?: boolean
   readonly choices?: readonly string[]
   /** The option has no effect. It is accepted because mqadmin accepts it, and the help lists it last. */
   readonly ignored?: boolean
@@ -49,7 +51,22 @@ export interface AdminArgument {
 /** Reads and writes files that a user named. Left out where there are no files: commands that need one are then refused. */
 export interface CommandFiles {
   read(path: string): Promise<Uint8Array>
-  write(path: string, bytes: Uint8Array): Promise<void>
+  /** With `isSecret`, only the owner can read the file. */
+  write(path: string, bytes: Uint8Array, options?: { readonly isSecret?: boolean }): Promise<void>
+}
+
+/** The sources of passwords. Left out where there are none: commands that need one are then refused. */
+export interface CommandSecrets {
+  /** Returns a password that nobody can guess. */
+  generate(): string
+  /** The password that the environment has for a user, if any. */
+  readonly inEnvironment: string | null
+  /** Reads a password from a file; `-` is standard input. */
+  read(file: string): Promise<string>
+  /** Asks for a password. Where nobody can be asked, the error names the option `flag`. */
+  ask(flag?: string): Promise<string>
+  /** Tells the program of a new password, so that it can update its own keys. Returns notes about that. */
+  changed(user: string, password: string): string[]
 }
 
 export interface CommandContext {
@@ -59,6 +76,7 @@ export interface CommandContext {
   /** Ends watching commands and long scans. */
   readonly signal: AbortSignal
   readonly files?: CommandFiles
+  readonly secrets?: CommandSecrets
   /** The command was called by mqadmin's name, so its table keeps mqadmin's names of brokers, roles and versions. */
   readonly isMqadmin?: boolean
   /** Gets a text about what a long command is doing, for a line on a terminal. */
@@ -94,6 +112,8 @@ interface OutputExtras {
   readonly warnings?: readonly string[]
   /** The brokers and clients that failed. If there are any, the output is incomplete. */
   readonly problems?: readonly Problem[]
+  /** The command has answered its question with no, and the program exits with 1. */
+  readonly isNegative?: boolean
 }
 
 /**
@@ -117,6 +137,8 @@ export interface RecordOutput extends OutputExtras {
   readonly value: Row
   /** The output is for programs: it is shown as JSON unless the user asks for another format. */
   readonly isDocument?: boolean
+  /** The columns of members that are lists of rows. Without them, a table shows all members of the rows. */
+  readonly columns?: Readonly<Record<string, readonly Column[]>>
 }
 
 /** Tells that something was done, where there is little to show. */

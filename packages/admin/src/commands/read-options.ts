@@ -52,7 +52,10 @@ function longName(option: AdminOption): string {
 function readOption(option: AdminOption, given: unknown, nowMs: number): OptionValue {
   const isSwitch = !/[<[]/.test(option.flags)
   if (isSwitch) return given === true || given === 'true'
-  if (Array.isArray(given)) return readList(option, given.map(String))
+  if (Array.isArray(given)) {
+    const items = given.map(String)
+    return readList(option, option.repeatable === true ? items.join(',').split(',') : items)
+  }
   const whole = textOf(given)
   const text = whole.trim()
   if (option.choices !== undefined && !option.choices.includes(text)) {

@@ -15,8 +15,9 @@ const FLUSH_OFFSET =
   'slaves keep no flush offset of their master, so there is none to reset: request code 908'
 const COLD_DATA = 'there is no control of cold reads: request codes 2001 to 2004'
 const ROCKSDB = 'queues and configuration are never in RocksDB: request codes 354 and 355'
-const ACL = 'users and access rules (ACL 2) are not served yet: request codes 3001 to 3010'
-const ACL_1 = 'access rules from plain_acl.yml (ACL 1) are not served: request codes 50 to 54'
+const ACL_1 = 'the accounts of ACL 1.0 are changed by editing plain_acl.yml, which brokers watch'
+const GLOBAL_WHITE =
+  'an address is no credential; `apogee access grant USER --from NETWORK` limits a user to some addresses'
 const LITE = 'requests about lite topics are not served: request codes 200074 to 200079'
 const TIMER = 'there is one timer engine: nothing to switch'
 const COMPACTION = 'there are no compaction topics, so no compaction log'
@@ -62,29 +63,16 @@ export const unsupportedCommands: readonly UnsupportedCommand[] = [
   ),
   ...each(TIMER, 'switchTimerEngine'),
   ...each(COMPACTION, 'dumpCompactionLog'),
+  ...each(`${ACL_1}; for other users there are createUser and updateAcl`, 'updateAclConfig'),
+  ...each(`${ACL_1}; for other users there is deleteUser`, 'deleteAclConfig', 'deleteAccessConfig'),
   ...each(
-    ACL,
-    'createUser',
-    'updateUser',
-    'deleteUser',
-    'getUser',
-    'listUser',
-    'copyUser',
-    'createAcl',
-    'updateAcl',
-    'deleteAcl',
-    'getAcl',
-    'listAcl',
-    'copyAcl',
-  ),
-  ...each(
-    ACL_1,
-    'updateAclConfig',
-    'deleteAclConfig',
-    'deleteAccessConfig',
+    'listUser and listAcl show all users, with the accounts of ACL 1.0',
     'getAclConfig',
     'getAccessConfigSubCommand',
-    'clusterAclConfigVersion',
-    'updateGlobalWhiteAddr',
   ),
+  ...each(
+    '`apogee doctor` tells whether all servers have the same users',
+    'clusterAclConfigVersion',
+  ),
+  ...each(GLOBAL_WHITE, 'updateGlobalWhiteAddr'),
 ]

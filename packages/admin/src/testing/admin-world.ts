@@ -1,6 +1,7 @@
 import type { BrokerConfigValues } from '@apogee/broker'
-import { ServerWorld } from '@apogee/broker/testing'
+import { type ServerOptions, ServerWorld } from '@apogee/broker/testing'
 import type { SimHost } from '@apogee/env/sim'
+import type { SigningCredentials } from '@apogee/remoting'
 import { Admin } from '../admin.ts'
 import { adminCommands } from '../commands/all-commands.ts'
 import {
@@ -8,6 +9,7 @@ import {
   type CommandContext,
   type CommandFiles,
   type CommandOutput,
+  type CommandSecrets,
   isStream,
   type Row,
 } from '../commands/command.ts'
@@ -26,14 +28,22 @@ export class AdminWorld extends ServerWorld {
   /** Files that are not in UTF-8. They take precedence over `files`. */
   readonly encodedFiles: Map<string, Uint8Array> = new Map()
   private consumers = 0
+  private passwords = 0
 
   constructor(
     seed: number,
     values: Partial<BrokerConfigValues> = {},
     namesrvAddrs: readonly string[] = [NAMESRV],
+    { keys, namesrv = {} }: Pick<ServerOptions, 'namesrv'> & { keys?: SigningCredentials } = {},
   ) {
-    super(seed, { values: { mappedFileSizeConsumeQueue: 60_000, ...values } })
-    this.admin = Admin.connect({ namesrvAddrs }, this.world.host('10.0.2.1').boot())
+    super(seed, { namesrv, values: { mappedFileSizeConsumeQueue: 60_000, ...values } })
+    const admin = Admin.connect({ namesrvAddrs }, this.world.host('10.0.2.1').boot())
+    this.admin = keys === undefined ? admin : signing(admin, keys)
+  }
+
+  /** Returns an Admin that signs with other keys. */
+  adminWith(keys: SigningCredentials): Admin {
+    return signing(this.admin, keys)
   }
 
   static async start(
@@ -153,7 +163,22 @@ export class AdminWorld extends ServerWorld {
   private context(signal: AbortSignal): CommandContext {
     const { admin } = this
     const { transport } = admin
-    return { admin, transport, clock: transport.clock, signal, files: this.fileAccess }
+    return {
+      admin,
+      transport,
+      clock: transport.clock,
+      signal,
+      files: this.fileAccess,
+      secrets: this.secrets,
+    }
+  }
+
+  private readonly secrets: CommandSecrets = {
+    generate: () => `generated-${++this.passwords}`,
+    inEnvironment: null,
+    read: async (path) => Buffer.from(await this.fileAccess.read(path)).toString(),
+    ask: () => Promise.reject(new Error('nobody can be asked')),
+    changed: () => [],
   }
 
   private readonly fileAccess: CommandFiles = {
@@ -166,6 +191,10 @@ export class AdminWorld extends ServerWorld {
       this.files.set(path, Buffer.from(bytes).toString())
     },
   }
+}
+
+function signing({ transport }: Admin, keys: SigningCredentials): Admin {
+  return new Admin(transport.signingWith(keys))
 }
 
 export function commandOf(name: string): AdminCommand {

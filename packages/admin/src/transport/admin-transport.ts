@@ -11,7 +11,13 @@ import {
   type HeaderTable,
   ResponseCode,
 } from '@apogee/protocol'
-import { type ClientRequest, RemotingClient, type Response } from '@apogee/remoting'
+import {
+  type ClientRequest,
+  RemotingClient,
+  type Response,
+  Signer,
+  type SigningCredentials,
+} from '@apogee/remoting'
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
 import { type AdminConnections, SparingConnections } from './connections.ts'
 import { answerError, transportError } from './error-mapping.ts'
@@ -166,7 +172,10 @@ export class AdminTransport {
   }
 
   /** Returns a transport with the same connections that signs as another user. Closing either closes both. */
-  signingWith(sign: NonNullable<AdminTransportOptions['sign']>): AdminTransport {
+  signingWith(credentials: SigningCredentials): AdminTransport {
+    const signer = new Signer(credentials)
+    const sign = ({ body, fields }: ClientRequest): ExtFields =>
+      signer.sign(fields ?? null, body ?? null)
     const { namesrvAddrs, timeoutMs } = this
     return new AdminTransport({ namesrvAddrs, timeoutMs, sign }, this.env, this.connections)
   }
@@ -216,8 +225,13 @@ function frameOf<T extends HeaderTable>(request: AdminRequest<T>): ClientRequest
 const EMPTY_OBJECT = Buffer.from('{}')
 
 /** Decodes the body of an answer. Throws ADMIN_ANSWER_INVALID. */
-export function bodyOf<B>(codec: BodyCodec<B>, body: Uint8Array, address: string): B {
-  const value = decodeBody(codec, body.length === 0 ? EMPTY_OBJECT : body)
+export function bodyOf<B>(
+  codec: BodyCodec<B>,
+  body: Uint8Array,
+  address: string,
+  limits?: Parameters<typeof decodeBody>[2],
+): B {
+  const value = decodeBody(codec, body.length === 0 ? EMPTY_OBJECT : body, limits)
   if (!isMalformed(value)) return value
   throw invalidAnswer(address, `${value.code}: ${value.detail}`)
 }

@@ -81,6 +81,18 @@ const MEANINGS: Readonly<Record<number, Meaning>> = {
   [ResponseCode.GO_AWAY]: { code: AdminErrorCode.BROKER_UNREACHABLE, retriable: true },
 }
 
+/** Mistakes in the administration of users have the code of a missing right. Apogee's remarks tell them apart. */
+function meaningOfRemark(remark: string | null): Meaning | null {
+  const code = /^\[((?:USERS?|ACL|ACCESS)_[A-Z_]+)\]/.exec(remark ?? '')?.[1]
+  if (code === undefined) return null
+  if (code === 'USER_NOT_FOUND') return { code: AdminErrorCode.USER_NOT_FOUND }
+  if (code === 'ACCESS_CONTROL_OFF') {
+    const hint = '`apogee access enable` takes effect when the server starts again'
+    return { code: AdminErrorCode.NOT_SUPPORTED, hint }
+  }
+  return { code: AdminErrorCode.REFUSED, retriable: code === 'USERS_NOT_CONFIRMED' }
+}
+
 /** Converts an answer other than SUCCESS to an AdminError. */
 export function answerError(
   response: Pick<Response, 'code' | 'remark'>,
@@ -89,7 +101,8 @@ export function answerError(
   // ACL 1 answers SYSTEM_ERROR. Only the exception in its remark tells that the permission is missing.
   const isDenied = response.remark?.includes('AclException') === true
   const known = isDenied ? ResponseCode.NO_PERMISSION : response.code
-  const meaning = MEANINGS[known] ?? { code: AdminErrorCode.REFUSED }
+  const meaning = meaningOfRemark(response.remark) ??
+    MEANINGS[known] ?? { code: AdminErrorCode.REFUSED }
   const remark = response.remark?.trim() || 'no reason given'
   const name = responseCodeName(response.code)
   return new AdminError(meaning.code, `${address} answered ${name}: ${remark.slice(0, 500)}`, {

@@ -18,5 +18,8 @@ export const NOUNS: Readonly<Record<string, Noun>> = {
   client: { summary: 'clients that are connected' },
   producer: { summary: 'producers that are connected' },
   kv: { summary: 'key-value configuration of NameServers' },
+  access: { summary: 'access control: enable, grant, check, status' },
+  user: { summary: 'users: list, create, update, delete' },
+  acl: { summary: 'rules of users: list, show, set, delete' },
   export: { summary: 'metadata, configuration and metrics to files' },
 }

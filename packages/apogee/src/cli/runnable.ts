@@ -42,7 +42,7 @@ function topicOf([command, topic]: readonly string[]): string | null {
 }
 
 function asksCluster([word = '', verb = '-']: readonly string[]): boolean {
-  if (!ASKING.has(word)) return false
+  if (!ASKING.has(word) || (word === 'access' && verb === 'enable')) return false
   // `broker -c FILE` starts a server and asks no cluster.
   return NOUNS[word]?.isServer !== true || !(verb.startsWith('-') || LOCAL.has(verb))
 }

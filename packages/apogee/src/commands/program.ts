@@ -10,6 +10,7 @@ import { isJsonAsked } from '../cli/output/output-options.ts'
 import { writeError } from '../cli/output/write-error.ts'
 import type { Session } from '../cli/session.ts'
 import { programVersion } from '../own-package.ts'
+import { addAccessCommands } from './access/access-command.ts'
 import { addBenchCommand } from './bench/bench-command.ts'
 import { addBrokerCommand } from './broker/broker-command.ts'
 import { addClusterCommand } from './cluster/cluster-command.ts'
@@ -88,7 +89,7 @@ export async function createProgram(words: readonly string[], session: Session):
   addTailCommand(program, session)
   addBenchCommand(program, session)
   program.commandsGroup('Administration:')
-  addNouns(program)
+  addNouns(program, session)
   program.command('admin').description("RocketMQ's mqadmin: the same names and flags")
   addDoctorCommand(program, session)
   program.commandsGroup('This program:')
@@ -119,10 +120,12 @@ function addVersionCommand(program: Command, session: Session): void {
 }
 
 /** Adds the nouns of the administration without their verbs, which `mountAdmin` adds. */
-function addNouns(program: Command): void {
+function addNouns(program: Command, session: Session): void {
   for (const [noun, { summary }] of Object.entries(NOUNS)) {
     const isServer = program.commands.some((command) => command.name() === noun)
-    if (!isServer) program.command(noun).description(summary)
+    if (isServer) continue
+    const command = program.command(noun).description(summary)
+    if (noun === 'access') addAccessCommands(command, session)
   }
 }
 

@@ -22,7 +22,7 @@ export function keepContext(
 ): string {
   const path = contextFilePath(environment)
   const before = loadContexts(path)
-  const description = `administrator of ${place}`
+  const description = descriptionOf(place)
   const own = Object.entries(before.contexts).find(([, one]) => one.description === description)
   const stem = nameservers.every((address) => LOOPBACK.test(address)) ? 'local' : 'cluster'
   const name = own?.[0] ?? freeName(stem, before.contexts)
@@ -33,20 +33,40 @@ export function keepContext(
   return name
 }
 
-/** Writes a new password into the contexts that sign as this user and that `isMeant` selects. Returns their names. */
+/** Returns the NameServers in the context that `keepContext` has made for a place; null when there is none. */
+export function nameserversOfPlace(
+  environment: CliIo['environment'],
+  place: string,
+): readonly string[] | null {
+  const contexts = Object.values(loadContexts(contextFilePath(environment)).contexts)
+  return (
+    contexts.find(({ description }) => description === descriptionOf(place))?.nameservers ?? null
+  )
+}
+
+/**
+ * Writes a new password into the contexts that sign as this user at one of these NameServers, and returns their names.
+ * Clusters that take turns on one port share an address, so `isMeant` has to tell their contexts apart.
+ */
 export function changeContextPassword(
   environment: CliIo['environment'],
   { accessKey, secretKey }: SigningCredentials,
-  isMeant: (name: string, context: Context) => boolean,
+  nameservers: readonly string[],
+  isMeant: (context: Context) => boolean,
 ): string[] {
   const path = contextFilePath(environment)
   const { contexts, current } = loadContexts(path)
   const changed = Object.entries(contexts)
-    .filter(([name, context]) => context.accessKey === accessKey && isMeant(name, context))
+    .filter(([, context]) => context.accessKey === accessKey && isMeant(context))
+    .filter(([, context]) => context.nameservers.some((address) => nameservers.includes(address)))
     .map(([name, context]) => [name, { ...context, secretKey }] as const)
   if (changed.length === 0) return []
   saveContexts(path, { current, contexts: { ...contexts, ...Object.fromEntries(changed) } })
   return changed.map(([name]) => name)
+}
+
+export function descriptionOf(place: string): string {
+  return `administrator of ${place}`
 }
 
 function keysOf({ accessKey, secretKey }: SigningCredentials): Partial<Context> {

@@ -9,11 +9,11 @@ const FILE_MAX_BYTES = 64 * 1024 * 1024
 /** Largest number of values and keys in a file that a person made. It is enough for some 100,000 topics. */
 const VALUES_MAX = 2_000_000
 
-/** Reads a JSON file, whose encoding is detected. Throws ADMIN_FILE, with the place of the error. */
-export async function readJson(
+/** Reads a file. Throws ADMIN_FILE. */
+export async function readBytes(
   { files }: Pick<CommandContext, 'files'>,
   path: string,
-): Promise<JsonValue> {
+): Promise<Uint8Array> {
   if (files === undefined) throw fileError('files cannot be read here')
   let bytes: Uint8Array
   try {
@@ -24,7 +24,15 @@ export async function readJson(
   if (bytes.length > FILE_MAX_BYTES) {
     throw fileError(`${path} is longer than ${FILE_MAX_BYTES / 1024 / 1024} MiB`)
   }
-  const read = readJsonText(textOf(bytes, path))
+  return bytes
+}
+
+/** Reads a JSON file, whose encoding is detected. Throws ADMIN_FILE, with the place of the error. */
+export async function readJson(
+  context: Pick<CommandContext, 'files'>,
+  path: string,
+): Promise<JsonValue> {
+  const read = readJsonText(textOf(await readBytes(context, path), path))
   if ('problem' in read) throw fileError(`${path} is no JSON: ${read.problem}`)
   return read.value
 }
@@ -78,10 +86,11 @@ export async function writeJson(
   { files }: Pick<CommandContext, 'files'>,
   path: string,
   value: unknown,
+  options: { readonly isSecret?: boolean } = {},
 ): Promise<void> {
   if (files === undefined) throw fileError('files cannot be written here')
   try {
-    await files.write(path, Buffer.from(`${JSON.stringify(value, null, 2)}\n`))
+    await files.write(path, Buffer.from(`${JSON.stringify(value, null, 2)}\n`), options)
   } catch (cause) {
     throw fileError(`${path} cannot be written: ${messageOf(cause)}`, cause)
   }

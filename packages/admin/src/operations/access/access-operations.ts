@@ -18,7 +18,7 @@ import {
 } from '@apogee/protocol'
 import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
-import { type Answers, askEach, type Problem } from '../answers.ts'
+import { type Answers, askEach, type Problem, problemOf } from '../answers.ts'
 import type { BrokerOperations, OfBroker } from '../broker-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
 import type { NamesrvOperations } from '../namesrv-operations.ts'
@@ -115,8 +115,15 @@ export class AccessOperations {
       if (password === null) throw userNotFound(name)
       await broker.create(userInfoOf(name, { ...user, password }))
     })
-    const change = await this.changeRules(name, present, (rules) => withGranted(rules, granted))
-    return { ...change, user, isCreated: known === null }
+    try {
+      const change = await this.changeRules(name, present, (rules) => withGranted(rules, granted))
+      return { ...change, user, isCreated: known === null }
+    } catch (error) {
+      if (known !== null) throw error
+      // The caller must learn that the user exists with this password now.
+      const problems = [...present.problems, problemOf(name, error)]
+      return { user, isCreated: true, isChanged: false, rules: [], problems }
+    }
   }
 
   /** Takes rights away. A rule for a prefix stays unless it is named itself. Rejects with ADMIN_USER_NOT_FOUND. */
@@ -154,10 +161,18 @@ export class AccessOperations {
 
   /** GET_AUDIT_LOG of every broker and NameServer: the latest `limit` changes (100), the oldest first. */
   async audit(
-    options: { readonly limit?: number | undefined; readonly user?: string | undefined } = {},
+    options: {
+      readonly limit?: number | undefined
+      readonly user?: string | undefined
+      readonly outcome?: AuditEntry['outcome'] | undefined
+    } = {},
   ): Promise<Answers<AuditEntry & { readonly server: string }>> {
-    const { limit = 100, user = null } = options
-    const request = { code: GET_AUDIT_LOG, header: AuditLogHeader, values: { limit, user } }
+    const { limit = 100, outcome = null, user = null } = options
+    const request = {
+      code: GET_AUDIT_LOG,
+      header: AuditLogHeader,
+      values: { limit, user, outcome },
+    }
     const { problems, results } = await this.eachServer(async (requests, { address }) => {
       const { entries } = await requests.onlyApogee('an audit log', () =>
         this.transport.callBody(address, request, AuditLogEntries),

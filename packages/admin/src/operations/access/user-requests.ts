@@ -1,9 +1,11 @@
 import { aclInfoOf, type Rule } from '@apogee/access'
 import {
+  ACL_BODY_LIMITS,
   AccessStatus,
   AclInfo,
   AclInfoList,
   AclRequestHeader,
+  type BodyCodec,
   DeleteAclRequestHeader,
   encodeBody,
   GET_ACCESS_STATUS,
@@ -35,7 +37,7 @@ export class UserRequests {
       header: UserRequestHeader,
       values: { username },
     })
-    return body.length === 0 ? null : userOf(bodyOf(UserInfo, body, this.address))
+    return body.length === 0 ? null : userOf(this.decode(UserInfo, body))
   }
 
   /** AUTH_LIST_USER (3005). */
@@ -45,7 +47,7 @@ export class UserRequests {
       header: ListUsersRequestHeader,
       values: { filter },
     })
-    return body.length === 0 ? [] : bodyOf(UserInfoList, body, this.address).map(userOf)
+    return body.length === 0 ? [] : this.decode(UserInfoList, body).map(userOf)
   }
 
   /** AUTH_CREATE_USER (3001). */
@@ -75,7 +77,8 @@ export class UserRequests {
       header: AclRequestHeader,
       values: { subject: subjectOf(user) },
     }
-    return userRulesOf(await this.transport.callBody(this.address, request, AclInfo))
+    const { body } = await this.transport.call(this.address, request)
+    return userRulesOf(this.decode(AclInfo, body))
   }
 
   /** AUTH_LIST_ACL (3010). */
@@ -85,7 +88,7 @@ export class UserRequests {
       header: ListAclsRequestHeader,
       values: { subjectFilter, resourceFilter },
     })
-    return body.length === 0 ? [] : bodyOf(AclInfoList, body, this.address).flatMap(userRulesOf)
+    return body.length === 0 ? [] : this.decode(AclInfoList, body).flatMap(userRulesOf)
   }
 
   /** AUTH_UPDATE_ACL (3007). Rejects with ADMIN_NOT_SUPPORTED when the server would keep only a part of the rules. */
@@ -117,8 +120,8 @@ export class UserRequests {
   /** GET_ACCESS_STATUS. */
   status(): Promise<AccessStatus> {
     const request = { code: GET_ACCESS_STATUS, header: {}, values: {} }
-    return this.onlyApogee('the status of access control', () =>
-      this.transport.callBody(this.address, request, AccessStatus),
+    return this.onlyApogee('the status of access control', async () =>
+      this.decode(AccessStatus, (await this.transport.call(this.address, request)).body),
     )
   }
 
@@ -139,6 +142,10 @@ export class UserRequests {
       const message = `${this.address} does not support ${feature}: it is Apache's server, or an earlier version of Apogee`
       throw new AdminError(code, message, { address: this.address, responseCode, cause })
     }
+  }
+
+  private decode<T>(codec: BodyCodec<T>, body: Uint8Array): T {
+    return bodyOf(codec, body, this.address, ACL_BODY_LIMITS)
   }
 
   private async sendUser(code: number, user: UserInfo): Promise<void> {

@@ -52,6 +52,13 @@ test('keys of a context that nobody named go to no other NameServers', () => {
   })
 })
 
+test('the context in use signs when -n or NAMESRV_ADDR names its own NameServers, unless it needs TLS', () => {
+  equal(resolveConnection({ namesrvAddr: 'dev' }, {}, load).credentials?.accessKey, 'dev-key')
+  equal(resolveConnection({}, { NAMESRV_ADDR: 'dev;other' }, load).credentials, null)
+  const withTls = { current: 'dev', contexts: { dev: { ...FILE.contexts['dev']!, tls: {} } } }
+  equal(resolveConnection({ namesrvAddr: 'dev' }, {}, () => withTls).credentials, null)
+})
+
 test('keys of the environment win, and come in pairs', () => {
   const keys = { APOGEE_ACCESS_KEY: 'a', APOGEE_SECRET_KEY: 'b' }
   deepEqual(resolveConnection({}, keys, load).credentials, { accessKey: 'a', secretKey: 'b' })

@@ -41,7 +41,7 @@ export interface TlsSettings {
 
 /**
  * Finds out how to connect, from flags, environment and contexts. When the NameServers are given by `-n` or
- * NAMESRV_ADDR and no context is named, the context in use is ignored, so that its keys are sent only to its own
+ * NAMESRV_ADDR and no context is named, the context in use is ignored, except that its keys are sent to its own
  * NameServers. Throws CONTEXT_NOT_FOUND, CONTEXT_FILE, CONNECTION_INVALID.
  */
 export function resolveConnection(
@@ -58,11 +58,12 @@ export function resolveConnection(
     flags.namesrvAddr !== undefined || fromEnvironment !== undefined,
   )
   const chosen = chooseNameservers(flags.namesrvAddr, fromEnvironment, context, isContextAsked)
+  const nameservers = readNameservers(chosen.text)
   return {
-    nameservers: readNameservers(chosen.text),
+    nameservers,
     source: chosen.source,
     context: context?.name ?? null,
-    credentials: credentialsOf(environment, context?.value),
+    credentials: credentialsOf(environment, context?.value ?? ownerOf(nameservers, load)),
     namespace: context?.value.namespace ?? null,
     tls: tlsOf(flags, context?.value.tls),
   }
@@ -87,6 +88,19 @@ function contextToUse(
   const meant = didYouMean(name, Object.keys(contexts))
   const details = meant === null ? {} : { hint: `did you mean ${meant}?` }
   throw new CliError(CliErrorCode.CONTEXT_NOT_FOUND, `no context ${name}`, details)
+}
+
+/** Returns the context in use if it has all these NameServers. One with TLS is left out, lest its keys go in plain text. */
+function ownerOf(nameservers: readonly string[], load: () => Contexts): Context | undefined {
+  try {
+    const { contexts, current } = load()
+    const context = current === null ? undefined : contexts[current]
+    const isOwner = nameservers.every((address) => context?.nameservers.includes(address))
+    return isOwner && context?.tls === undefined ? context : undefined
+  } catch {
+    // A call that names its NameServers works although the file of contexts is damaged.
+    return undefined
+  }
 }
 
 function chooseNameservers(

@@ -5,20 +5,32 @@ import type { CliIo } from '../io.ts'
 import { readSpan } from '../time-expression.ts'
 import { type Connection, type ConnectionFlags, resolveConnection } from './connection.ts'
 
-/** Makes an Admin from flags, environment and contexts. It connects with its first request. */
+/**
+ * Makes an Admin from flags, environment and contexts. It connects with its first request. `otherKeys` is asked when none
+ * of these has keys.
+ */
 export async function openAdmin(
   flags: ConnectionFlags & { readonly timeout?: string },
   environment: CliIo['environment'],
+  otherKeys?: () => Promise<Connection['credentials']>,
 ): Promise<Admin> {
   const connection = resolveConnection(flags, environment)
   const timeoutMs = flags.timeout === undefined ? undefined : readSpan('--timeout', flags.timeout)
-  return Admin.connect(await transportOptions(connection, timeoutMs), nodeEnv())
+  const credentials = connection.credentials ?? (await otherKeys?.()) ?? null
+  return connectionAdmin({ ...connection, credentials }, timeoutMs)
 }
 
-async function transportOptions(
-  { nameservers, credentials, tls }: Connection,
+type Reach = Pick<Connection, 'nameservers' | 'credentials' | 'tls'>
+
+/** Makes an Admin for a connection that the caller has chosen. */
+export function connectionAdmin(connection: Reach, timeoutMs?: number): Admin {
+  return Admin.connect(transportOptions(connection, timeoutMs), nodeEnv())
+}
+
+function transportOptions(
+  { nameservers, credentials, tls }: Reach,
   timeoutMs: number | undefined,
-): Promise<AdminTransportOptions> {
+): AdminTransportOptions {
   const signer = credentials === null ? null : new Signer(credentials)
   return {
     namesrvAddrs: nameservers,

@@ -42,7 +42,7 @@ function readableText(output: CommandOutput, { form, layout }: RenderOptions): s
     case 'table':
       return renderTable(output, form === 'wide', layout)
     case 'record':
-      return renderRecord(output, layout)
+      return renderRecord(output, form === 'wide', layout)
     case 'done':
       return `${printableText(output.message)}\n`
   }
@@ -75,7 +75,7 @@ function alignOf(column: Column, rows: readonly Row[]): 'left' | 'right' {
 }
 
 /** Renders members with plain values in two columns, and members that are lists of objects as tables below them. */
-function renderRecord(output: RecordOutput, layout: TableLayout): string {
+function renderRecord(output: RecordOutput, isWide: boolean, layout: TableLayout): string {
   const entries = Object.entries(output.value).filter(([, value]) => value !== undefined)
   const isNested = (value: unknown): boolean =>
     Array.isArray(value) &&
@@ -93,7 +93,14 @@ function renderRecord(output: RecordOutput, layout: TableLayout): string {
   )
   const tables = entries
     .filter(([, value]) => isNested(value))
-    .map(([key, value]) => `${printableLine(key)}:\n${nestedTable(value as Row[], layout)}`)
+    .map(([key, value]) => {
+      const [rows, columns] = [value as Row[], output.columns?.[key]]
+      const text =
+        columns === undefined
+          ? nestedTable(rows, layout)
+          : renderTable({ kind: 'table', columns, rows }, isWide, layout)
+      return `${printableLine(key)}:\n${text}`
+    })
   return [head, ...tables].filter((text) => text !== '').join('\n')
 }
 

@@ -1,6 +1,6 @@
 import { ExitCode } from '../exit-codes.ts'
 import type { CliIo } from '../io.ts'
-import { describeError } from '../report-error.ts'
+import { describeError, type ErrorReport } from '../report-error.ts'
 import { commandWords, connectionOf, runnable } from '../runnable.ts'
 import { startProblem } from '../start-problem.ts'
 import { printableText } from './printable.ts'
@@ -18,6 +18,7 @@ export async function writeError(io: CliIo, error: unknown, style: ErrorStyle): 
   const { hint = usageHint(described.code, io) } = {
     ...explained,
     ...(await contextHint(described.code, io)),
+    ...(await accessHint(described, io)),
   }
   const report = hint === undefined ? explained : { ...explained, hint: runnable(hint, io) }
   if (style.isJson) {
@@ -48,6 +49,14 @@ async function contextHint(code: string, io: CliIo): Promise<{ hint?: string }> 
     // Somebody has changed the contexts while the command ran. The error has its usual hint then.
     return {}
   }
+}
+
+/** For a request that access control has refused, says which keys or which grant it needs. */
+async function accessHint({ code, message }: ErrorReport, io: CliIo): Promise<{ hint?: string }> {
+  if (!/_(?:NO_PERMISSION|REFUSED|SEND_FAILED)$/.test(code)) return {}
+  const { refusalHint } = await import('../refusal-hint.ts')
+  const hint = refusalHint(message, io)
+  return hint === null ? {} : { hint }
 }
 
 /** For usage errors, returns the command that explains the options. */

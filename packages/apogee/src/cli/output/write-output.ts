@@ -14,7 +14,7 @@ export type OutputPlace = 'alone' | 'first' | 'next' | 'alone again'
 
 /**
  * Writes an output in the requested form, and its problems, notes and warnings to standard error. Returns the exit
- * code: 0, or 5 when there are problems.
+ * code: 0, 1 for a negative answer, or 5 when there are problems.
  */
 export async function writeOutput(
   io: CliIo,
@@ -44,6 +44,7 @@ export async function writeOutput(
       `${io.err.style('yellow', `apogee: ${printableLine(runnable(warning, io))}`)}\n`,
     )
   }
+  if (output.isNegative === true) return ExitCode.FAILURE
   return problems.length === 0 ? ExitCode.OK : ExitCode.PARTIAL
 }
 

@@ -1,6 +1,7 @@
 // Converts the options of an AdminCommand to options of the command line, and their values back.
 import type { AdminCommand, AdminOption } from '@apogee/admin'
 import { type Command, Option } from 'commander'
+import { repeated } from '../../cli/options.ts'
 import { OUTPUT_FORMS } from '../../cli/output/output-options.ts'
 
 /** Returns the flags that a command uses itself, for example `-o` and `--output`. */
@@ -36,7 +37,9 @@ function asOption(option: AdminOption, hasWord: boolean): Option {
     option.default === undefined ? null : `default: ${String(option.default)}`,
   ].filter((note) => note !== null)
   const help = option.help.replace(/\{\S{30,}/g, (json) => json.replace(/[,:]/g, '$& '))
-  return new Option(option.flags, notes.length === 0 ? help : `${help} (${notes.join('; ')})`)
+  const made = new Option(option.flags, notes.length === 0 ? help : `${help} (${notes.join('; ')})`)
+  if (option.repeatable !== true) return made
+  return made.argParser((text: string, before?: readonly string[]) => repeated(text, before ?? []))
 }
 
 /**

@@ -18,7 +18,7 @@ import type { AdminFlags } from './run-admin.ts'
 
 /** Verbs that change something. Their commands have no `--watch`, because it would repeat the change. */
 const CHANGES =
-  /^(?:add|clean|clone|consume|copy|create|delete|export|init|elect|put|remove|rename|reset|resend|send|set|skip|start|switch|sync|trigger|update|wipe)/i
+  /^(?:add|clean|clone|consume|copy|create|delete|export|init|elect|grant|put|remove|rename|reset|resend|revoke|send|set|skip|start|switch|sync|trigger|update|wipe)/i
 
 /** Adds the commands of one noun, or all commands of `admin`. */
 export function mountAdmin(program: Command, word: string, session: Session): void {

@@ -14,6 +14,7 @@ import {
 } from '@apogee/admin'
 import { CliError, CliErrorCode, usageError } from '../../cli/cli-error.ts'
 import { openAdmin } from '../../cli/context/open-admin.ts'
+import { keysOfTools } from '../../cli/context/tools-file.ts'
 import { didYouMean } from '../../cli/did-you-mean.ts'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import type { CliIo } from '../../cli/io.ts'
@@ -24,6 +25,7 @@ import { type OutputPlace, writeOutput } from '../../cli/output/write-output.ts'
 import { describeError } from '../../cli/report-error.ts'
 import { sleep } from '../../cli/sleep.ts'
 import { readSpan } from '../../cli/time-expression.ts'
+import { commandSecrets } from '../../secure/command-secrets.ts'
 import { givenOptions, takenFlags } from './admin-options.ts'
 import { showPages } from './show-pages.ts'
 
@@ -61,7 +63,11 @@ export async function runAdminCommand(
     const damage = command.damage?.(values) ?? null
     if (damage !== null) await confirmDamage(io, damage)
   }
-  const admin = await openAdmin(flags, io.environment)
+  const admin = await openAdmin(
+    flags,
+    io.environment,
+    words === null ? () => keysOfTools(io) : undefined,
+  )
   const progress = new ProgressLine(io.err)
   // Closing the connections ends the requests that are under way.
   const quit = (): void => void admin.close()
@@ -74,6 +80,7 @@ export async function runAdminCommand(
       signal,
       isMqadmin: words === null,
       files: { read: (path) => readFile(path), write: writeWithFolder },
+      secrets: commandSecrets(io, flags),
       progress: (text) => progress.show(text),
     }
     const show = async (output: CommandOutput, place: OutputPlace): Promise<number> => {
@@ -96,9 +103,14 @@ export async function runAdminCommand(
 }
 
 /** Writes a file, and makes the folder that it is in: mqadmin's exports do so, too. */
-async function writeWithFolder(path: string, bytes: Uint8Array): Promise<void> {
+async function writeWithFolder(
+  path: string,
+  bytes: Uint8Array,
+  { isSecret = false }: { readonly isSecret?: boolean } = {},
+): Promise<void> {
   await mkdir(dirname(path), { recursive: true })
-  await writeFile(path, bytes)
+  // An existing file would keep its mode, and others may have it open.
+  await writeFile(path, bytes, isSecret ? { mode: 0o600, flag: 'wx' } : {})
 }
 
 async function runOrRepeat(
@@ -232,6 +244,10 @@ interface Kind {
 
 const KINDS: Readonly<Partial<Record<AdminErrorCode, Kind>>> = {
   [AdminErrorCode.TOPIC_NOT_FOUND]: { key: 'topic', names: (admin) => admin.topics.names() },
+  [AdminErrorCode.USER_NOT_FOUND]: {
+    key: 'user',
+    names: async (admin) => (await admin.users.list()).map(({ name }) => name),
+  },
   [AdminErrorCode.GROUP_NOT_FOUND]: {
     key: 'group',
     names: async (admin) => (await admin.groups.list()).results.map(({ group }) => group),

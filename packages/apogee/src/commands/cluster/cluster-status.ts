@@ -1,6 +1,6 @@
 // Collects the status of a cluster's nodes from their processes, from the NameServers and from the brokers.
 import {
-  Admin,
+  type Admin,
   type Column,
   type Problem,
   type RaftRole,
@@ -8,8 +8,9 @@ import {
   raftRoleOf,
   type TableOutput,
 } from '@apogee/admin'
-import { nodeEnv } from '@apogee/env/node'
 import { HARuntimeInfo, KVTable, RequestCode } from '@apogee/protocol'
+import { connectionAdmin } from '../../cli/context/open-admin.ts'
+import { serverKeysIn } from '../../secure/server-keys.ts'
 import type { BrokerFolder } from './node-folders.ts'
 import type { NodeProcess, NodeState } from './node-process.ts'
 
@@ -72,7 +73,12 @@ export async function clusterStatus(processes: readonly NodeProcess[]): Promise<
   const nameservers = running.filter(({ node }) => node.kind === 'namesrv')
   const brokers = running.filter(({ node }) => node.kind === 'broker')
   const namesrvAddrs = nameservers.map(({ address }) => address)
-  await using admin = Admin.connect({ namesrvAddrs, timeoutMs: TIMEOUT_MS }, nodeEnv())
+  // The owner of the folder can read the secret of the servers, and so needs no context.
+  const credentials = serverKeysIn(running.map(({ node }) => node.conf))
+  await using admin = connectionAdmin(
+    { nameservers: namesrvAddrs, credentials, tls: null },
+    TIMEOUT_MS,
+  )
   const problems: Problem[] = []
   const attempt = async <T>(target: string, answer: Promise<T>): Promise<T | null> => {
     try {

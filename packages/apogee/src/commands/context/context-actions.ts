@@ -1,7 +1,5 @@
-import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { CommandOutput } from '@apogee/admin'
-import { decodeText } from '@apogee/base'
 import { CliError, CliErrorCode, usageError } from '../../cli/cli-error.ts'
 import { readNameservers, resolveConnection } from '../../cli/context/connection.ts'
 import {
@@ -18,6 +16,7 @@ import { didYouMean } from '../../cli/did-you-mean.ts'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import type { CliIo } from '../../cli/io.ts'
 import type { OutputFlags } from '../../cli/output/output-options.ts'
+import { askSecret, readSecret } from '../../cli/read-secret.ts'
 
 export interface ContextAddFlags {
   readonly namesrvAddr: string
@@ -36,7 +35,6 @@ export interface ContextAddFlags {
   readonly use?: boolean
 }
 
-const SECRET_MAX_BYTES = 4096
 const HIDDEN = '(hidden)'
 
 export async function addContext(io: CliIo, name: string, flags: ContextAddFlags): Promise<number> {
@@ -67,7 +65,7 @@ async function contextOf(io: CliIo, flags: ContextAddFlags): Promise<Context> {
   if (accessKey === undefined && (flags.secretKeyFile ?? securityToken) !== undefined) {
     throw usageError('--secret-key-file and --security-token need --access-key')
   }
-  const secretKey = accessKey === undefined ? undefined : await readSecret(io, flags.secretKeyFile)
+  const secretKey = accessKey === undefined ? undefined : await secretKeyOf(io, flags.secretKeyFile)
   const tls = tlsOf(flags)
   return {
     nameservers: readNameservers(flags.namesrvAddr),
@@ -100,64 +98,9 @@ function tlsOf({
   }
 }
 
-/**
- * Reads the secret key from a file, standard input or a prompt. Never from an argument, because every user of the
- * machine can see arguments.
- */
-async function readSecret(io: CliIo, file: string | undefined): Promise<string> {
-  if (file === undefined) return await promptForSecret(io)
-  const bytes = file === '-' ? await readAll(io) : readSecretFile(file)
-  const name = file === '-' ? 'standard input' : file
-  if (bytes.length > SECRET_MAX_BYTES) throw usageError(`${name}: too long for a secret key`)
-  const secret = textOfSecret(name, bytes).trim()
-  if (secret === '') throw usageError(`${name}: the secret key is empty`)
-  if (secret.includes('\n')) {
-    throw usageError(`${name}: has several lines`, 'nothing but the secret key belongs there')
-  }
-  return secret
-}
-
-function textOfSecret(name: string, bytes: Uint8Array): string {
-  try {
-    return decodeText(bytes)
-  } catch {
-    // Do not pass on the error: it quotes the text before the invalid byte, which is secret.
-    throw new CliError(CliErrorCode.FILE, `${name}: is not UTF-8`)
-  }
-}
-
-function readSecretFile(file: string): Uint8Array {
-  try {
-    return readFileSync(file)
-  } catch (cause) {
-    throw new CliError(CliErrorCode.FILE, (cause as Error).message, { cause })
-  }
-}
-
-async function readAll(io: CliIo): Promise<Uint8Array> {
-  const chunks: Buffer[] = []
-  let size = 0
-  for await (const chunk of io.input.stream) {
-    const bytes = Buffer.from(chunk as Uint8Array | string)
-    chunks.push(bytes)
-    size += bytes.length
-    if (size > SECRET_MAX_BYTES) break
-  }
-  return Buffer.concat(chunks)
-}
-
-async function promptForSecret(io: CliIo): Promise<string> {
-  if (!io.input.isTerminal || !io.err.isTerminal) {
-    throw usageError(
-      '--secret-key-file is needed where nobody can be asked',
-      '- reads standard input',
-    )
-  }
-  const { isCancel, password } = await import('@clack/prompts')
-  const secret = await password({ message: 'Secret key', output: process.stderr })
-  if (isCancel(secret)) throw new CliError(CliErrorCode.INTERRUPTED, 'nothing was added')
-  if (secret === undefined || secret.trim() === '') throw usageError('the secret key is empty')
-  return secret.trim()
+function secretKeyOf(io: CliIo, file: string | undefined): Promise<string> {
+  if (file === undefined) return askSecret(io, 'secret key', '--secret-key-file')
+  return readSecret(io, file, 'secret key')
 }
 
 export async function listContexts(io: CliIo, flags: OutputFlags): Promise<number> {

@@ -29,6 +29,13 @@ export const CHECK_IDS = [
   'topic-queues',
   'versions',
   'replication',
+  'keys',
+  'access-control',
+  'tls',
+  'users',
+  'acl-files',
+  'rotation',
+  'refusals',
 ] as const
 export type CheckId = (typeof CHECK_IDS)[number]
 

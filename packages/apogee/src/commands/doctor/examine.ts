@@ -2,6 +2,7 @@
 import {
   type Admin,
   AdminError,
+  AdminErrorCode,
   type BrokerTarget,
   type ReplicaStatus,
   replicaStatuses,
@@ -18,6 +19,7 @@ import {
   RequestCode,
   type TopicRouteData,
 } from '@apogee/protocol'
+import { examineAccess, keysCheck } from './access-checks.ts'
 import { fastAddress, isLoopbackOfElsewhere, unreachableHint } from './advertised-address.ts'
 import { brokerTarget, type Check, ok, problem, skipped, warning } from './check.ts'
 import { checkReplicaSets, conflictCheck, conflictsOf } from './identity-checks.ts'
@@ -53,7 +55,14 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
     return [...checks, problem('cluster', 'cluster', 'no broker is registered', hint)]
   }
   const rivals = await checkRivals(deps, brokers)
-  const seen = await Promise.all(brokers.map((broker) => examineBroker(deps, broker)))
+  const [access, seen] = await Promise.all([
+    examineAccess(deps),
+    Promise.all(brokers.map((broker) => examineBroker(deps, broker))),
+  ])
+  const refusal = seen.find((one) => one.refusal !== undefined)?.refusal
+  if (refusal !== undefined && seen.every(({ runtime }) => runtime === null)) {
+    return [...checks, ...access, keysCheck('cluster', refusal)]
+  }
   const statuses = brokers.map((broker, i) => ({ ...broker, runtime: seen[i]!.runtime }))
   const replicas = replicaStatuses(statuses)
   checks.push(...checkMasters(replicas), ...rivals, ...seen.flatMap((one) => one.checks))
@@ -65,7 +74,7 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
   if (alike !== null) checks.push(alike)
   checks.push(...checkReplication(replicas), ...checkGroups(statuses))
   checks.push(...checkReplicaSets(statuses), ...(await examineTopics(deps, brokers)))
-  return withNames(checks, replicas)
+  return withNames([...checks, ...access], replicas)
 }
 
 /** Adds the name of the broker to each check of one broker. */
@@ -206,6 +215,8 @@ interface BrokerSeen {
   readonly checks: readonly Check[]
   /** The broker's information about itself; null when it did not answer. */
   readonly runtime: RuntimeInfo | null
+  /** The reason for which its access control has refused the request. */
+  readonly refusal?: string
 }
 
 async function examineBroker(deps: ExamineDeps, broker: BrokerTarget): Promise<BrokerSeen> {
@@ -216,6 +227,9 @@ async function examineBroker(deps: ExamineDeps, broker: BrokerTarget): Promise<B
   try {
     runtime = await runtimeOf(deps, address)
   } catch (error) {
+    if (error instanceof AdminError && error.code === AdminErrorCode.NO_PERMISSION) {
+      return { checks: [keysCheck(target, error.message)], runtime: null, refusal: error.message }
+    }
     const text = `advertises ${address}, which this machine cannot reach: ${reasonOf(error)}`
     const hint = unreachableHint(address, brokerName, deps.nameservers)
     return {

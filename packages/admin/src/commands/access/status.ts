@@ -1,0 +1,233 @@
+import { AUDIT_OUTCOMES, type AuditEntry, type RefusalKind } from '@apogee/protocol'
+import type { Admin } from '../../admin.ts'
+import { AdminError } from '../../admin-error.ts'
+import type { AccessServer, ServerAccess } from '../../operations/access/access-operations.ts'
+import { grantCommand } from '../../operations/access/grant-flags.ts'
+import { inParallel } from '../../operations/answers.ts'
+import { type AdminCommand, command, type Row } from '../command.ts'
+import { column, countOf, done, numbers, record, table, wide } from '../shared/output.ts'
+
+/** A client that was refused, or used a previous password, within this time is taken to do so still. */
+export const RECENT_MS: number = 10 * 60_000
+/** Kinds of refusals that are shown, the latest first. Each costs one request. */
+const REFUSALS_MAX = 200
+
+const REASONS: Readonly<Record<string, string>> = {
+  unsigned: 'keys',
+  bad_signature: 'the right password',
+  user_disabled: 'to be enabled',
+  super_only: 'to be a Super user',
+}
+
+/** Adds up the refusals of all servers, the latest first. Requests that lack the same are one kind. */
+function mergedRefusals(servers: readonly ServerAccess[]): RefusalKind[] {
+  const all = servers.flatMap(({ status }) => status.refusals).sort((a, b) => b.lastMs - a.lastMs)
+  const kinds = Map.groupBy(all, (one) =>
+    [one.user, one.host, one.reason, one.resource, one.actions].join(' '),
+  )
+  return [...kinds.values()].map((same) => ({
+    ...same[0]!,
+    count: same.reduce((sum, { count }) => sum + count, 0),
+  }))
+}
+
+/** Returns the latest refusals, without those whose right has been granted since. */
+export async function openRefusals(
+  admin: Admin,
+  servers: readonly ServerAccess[],
+): Promise<{ open: RefusalKind[]; leftOut: number }> {
+  const all = mergedRefusals(servers)
+  const broker = servers.find((one) => one.broker !== null && one.status.mode !== 'off')
+  const isGranted = async ({ actions, host, resource, user }: RefusalKind): Promise<boolean> => {
+    if (user === '' || resource === '' || broker === undefined) return false
+    const question = { resource, actions, sourceIp: host }
+    try {
+      return (await admin.access.check(user, question, { brokerAddr: broker.address })).allowed
+    } catch (error) {
+      // A refused request can name a resource that no rule can, so the question about it is refused too.
+      if (error instanceof AdminError) return false
+      throw error
+    }
+  }
+  const latest = all.slice(0, REFUSALS_MAX)
+  const granted = await inParallel(latest, isGranted)
+  return { open: latest.filter((_, i) => !granted[i]), leftOut: all.length - latest.length }
+}
+
+function lacks({ actions, reason, resource }: RefusalKind): string {
+  return resource === '' ? (REASONS[reason] ?? reason) : `${actions.join(' or ')} on ${resource}`
+}
+
+function grantsFor(refusals: readonly RefusalKind[]): string[] {
+  const missing = refusals.filter(({ reason, user }) => reason === 'no_rule' && user !== '')
+  return [...Map.groupBy(missing, ({ user }) => user)].map(([user, own]) => grantCommand(user, own))
+}
+
+function nameOf({ broker }: AccessServer): string {
+  return broker?.brokerName ?? 'namesrv'
+}
+
+function serverRow(server: ServerAccess): Row {
+  const { authorization, digest, mode, refusalTotals, rules, tls, users } = server.status
+  const refused = [...refusalTotals.values()].reduce((sum, count) => sum + count, 0)
+  const { address } = server
+  const tlsMode = tls?.mode ?? 'disabled'
+  return {
+    name: nameOf(server),
+    address,
+    mode,
+    authorization,
+    users,
+    rules,
+    refused,
+    tls: tlsMode,
+    digest,
+  }
+}
+
+function refusalRow(one: RefusalKind): Row {
+  const { lastMs, ...rest } = one
+  const [grant] = grantsFor([one])
+  return { ...rest, lacks: lacks(one), lastAtMs: lastMs, grant: grant ? `apogee ${grant}` : null }
+}
+
+/** Returns the users with two passwords, and when any server last saw the previous one. */
+export function rotationsOf(
+  servers: readonly ServerAccess[],
+): { user: string; previousUsedAtMs: number | null }[] {
+  const all = servers.flatMap(({ status }) => status.rotations)
+  return [...Map.groupBy(all, ({ user }) => user)].map(([user, own]) => ({
+    user,
+    previousUsedAtMs: Math.max(...own.map(({ previousUsedMs }) => previousUsedMs ?? 0)) || null,
+  }))
+}
+
+const MODE_NOTES: Readonly<Record<string, string>> = {
+  off: 'Whoever reaches a server in the mode off may do everything. `apogee access enable` changes that.',
+  'dry-run':
+    'Servers in the mode dry-run count refusals, and serve the requests. `apogee access enforce` makes them refuse.',
+}
+
+/** GET_ACCESS_STATUS at every broker and NameServer. */
+export const accessStatus: AdminCommand = command<object>({
+  name: null,
+  path: ['access', 'status'],
+  summary:
+    'Show the mode of each server, and who is refused or would be, with the grant that is missing',
+  options: [],
+  examples: ['access status', 'access status --watch 5'],
+  async run({ admin }) {
+    const { problems, results } = await admin.access.status()
+    const { leftOut, open } = await openRefusals(admin, results)
+    const modes = [...new Set(results.map(({ status }) => status.mode))]
+    const grants = grantsFor(open).map((grant) => `  \`apogee ${grant}\``)
+    const value = {
+      mode: modes.length === 1 ? modes[0] : 'mixed',
+      servers: results.map(serverRow),
+      refusals: open.map(refusalRow),
+      rotations: rotationsOf(results),
+    }
+    const notes = [
+      ...(grants.length === 0 ? [] : ['These commands grant what is missing:', ...grants]),
+      ...modes.flatMap((mode) => MODE_NOTES[mode] ?? []),
+    ]
+    const warnings =
+      leftOut === 0 ? [] : [`${countOf(leftOut, 'earlier kind')} of refusals left out`]
+    return { ...record(value, { notes, warnings, problems }), columns: STATUS_COLUMNS }
+  },
+})
+
+const STATUS_COLUMNS = {
+  servers: [
+    column('name', 'NAME'),
+    column('address', 'ADDRESS'),
+    column('mode', 'MODE'),
+    numbers('users', 'USERS'),
+    numbers('rules', 'RULES'),
+    numbers('refused', 'REFUSALS'),
+    column('tls', 'TLS'),
+    ...wide(column('authorization', 'AUTHORIZATION'), column('digest', 'DIGEST')),
+  ],
+  refusals: [
+    column('user', 'USER'),
+    column('host', 'FROM'),
+    column('lacks', 'LACKS', { wraps: true }),
+    numbers('count', 'COUNT'),
+    column('lastAtMs', 'LAST'),
+    ...wide(column('request', 'REQUEST'), column('reason', 'REASON')),
+  ],
+}
+
+/** GET_ACCESS_STATUS, and codes 25 and 318. */
+export const accessEnforce: AdminCommand = command<{ readonly countOnly?: boolean }>({
+  name: null,
+  path: ['access', 'enforce'],
+  summary: 'Make all brokers and NameServers refuse what they have only counted, without a restart',
+  options: [
+    {
+      flags: '--count-only',
+      key: 'countOnly',
+      help: 'go back: count refusals, and serve everybody',
+    },
+  ],
+  examples: ['access enforce', 'access enforce --count-only'],
+  async loss({ admin, clock }, { countOnly }) {
+    const { results } = await admin.access.status()
+    const changing = results.filter(
+      ({ status }) => status.mode === (countOnly ? 'enforcing' : 'dry-run'),
+    )
+    if (changing.length === 0) return null
+    if (countOnly === true) return 'Whoever reaches the servers can then read, send and delete.'
+    const { open } = await openRefusals(admin, changing)
+    const recent = open.filter(({ lastMs }) => clock.wallMs() - lastMs < RECENT_MS)
+    if (recent.length === 0) return null
+    const [{ host, user }] = recent as [RefusalKind]
+    const first = `${user || 'a client'} from ${host} lacks ${lacks(recent[0]!)}`
+    const more =
+      recent.length > 1 ? `, and \`apogee access status\` shows ${recent.length - 1} more` : ''
+    return `Requests of the last 10 minutes would be refused from now on: ${first}${more}.`
+  },
+  async run({ admin }, { countOnly }) {
+    const { problems, results } = await admin.access.enforce(countOnly !== true)
+    const mode = countOnly === true ? 'dry-run' : 'enforcing'
+    const isChanged = results.some((one) => one.isChanged)
+    const message = `${countOf(results.length, 'server')} in the mode ${mode}${isChanged ? ' now' : ' already'}`
+    const servers = results.map((one) => ({
+      name: nameOf(one),
+      address: one.address,
+      isChanged: one.isChanged,
+    }))
+    return done(message, { mode, servers }, { problems })
+  },
+})
+
+/** GET_AUDIT_LOG at every broker and NameServer. */
+export const accessAudit: AdminCommand = command<{
+  readonly limit: number
+  readonly user?: string
+  readonly outcome?: AuditEntry['outcome']
+}>({
+  name: null,
+  path: ['access', 'audit'],
+  summary: 'Show who has changed topics, groups, users and configuration lately',
+  options: [
+    { flags: '--user <name>', key: 'user', help: 'only the requests of this user' },
+    { flags: '--outcome <word>', key: 'outcome', help: 'only these', choices: AUDIT_OUTCOMES },
+    { flags: '--limit <count>', key: 'limit', help: 'at most 1000', type: 'int', default: 50 },
+  ],
+  examples: ['access audit', 'access audit --user admin --limit 200 -o json'],
+  async run({ admin }, options) {
+    const { problems, results } = await admin.access.audit(options)
+    const columns = [
+      column('timeAtMs', 'TIME'),
+      column('user', 'USER'),
+      column('request', 'REQUEST'),
+      column('resources', 'RESOURCES'),
+      column('outcome', 'OUTCOME'),
+      column('server', 'SERVER'),
+      ...wide(column('host', 'FROM'), column('detail', 'DETAIL')),
+    ]
+    const rows = results.map(({ timeMs, ...entry }) => ({ timeAtMs: timeMs, ...entry }))
+    return table(columns, rows, { problems })
+  },
+})

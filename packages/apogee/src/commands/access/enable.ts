@@ -1,0 +1,176 @@
+import { existsSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { shellWord } from '@apogee/base'
+import { usageError } from '../../cli/cli-error.ts'
+import { readNameservers } from '../../cli/context/connection.ts'
+import { DEFAULT_NAMESERVER } from '../../cli/context/connection-options.ts'
+import type { CliIo } from '../../cli/io.ts'
+import type { OutputFlags } from '../../cli/output/output-options.ts'
+import { writeOutput } from '../../cli/output/write-output.ts'
+import { readConfFile } from '../../config/conf-file.ts'
+import { roleOfFile } from '../../config/file-role.ts'
+import { keepContext, nameserversOfPlace } from '../../secure/keep-context.ts'
+import { type Secured, secureFiles, secureStore } from '../../secure/secure-files.ts'
+import { readNodes } from '../cluster/node-folders.ts'
+
+export interface EnableFlags extends OutputFlags {
+  readonly store?: string
+  readonly dir?: string
+  readonly config: readonly string[]
+  readonly secrets?: string
+  readonly countOnly?: boolean
+  readonly namesrvAddr?: string
+  /** False with --no-context. */
+  readonly context: boolean
+}
+
+/** A store, a cluster's folder or some configuration files. */
+interface Target {
+  secure(): Promise<Secured>
+  /** Null when the files do not tell. */
+  readonly nameservers: string | null
+  /** Returns the steps by which the change takes effect. */
+  steps(secured: Secured): string[]
+}
+
+/** Runs `apogee access enable`. */
+export async function enableAccess(io: CliIo, flags: EnableFlags): Promise<number> {
+  const target = targetOf(flags)
+  const named = flags.namesrvAddr ?? target.nameservers
+  const given = named === null ? null : readNameservers(named)
+  const secured = await target.secure()
+  const { admin, isCountOnly, place, written } = secured
+  const nameservers = (): readonly string[] =>
+    given ?? nameserversOfPlace(io.environment, place) ?? [DEFAULT_NAMESERVER]
+  const context = flags.context ? keepContext(io.environment, secured, nameservers()) : null
+  const mode = isCountOnly ? 'on, and only counts who would be refused' : 'on'
+  const lines =
+    written.length === 0
+      ? [`Access control is already ${mode}.`]
+      : [
+          `From the next start, access control is ${mode}. Written:`,
+          ...written.map((path) => `  ${path}`),
+        ]
+  if (context !== null) {
+    const where = nameservers().join(';')
+    lines.push(`The command line signs as ${admin.accessKey} at ${where} (context ${context}).`)
+  }
+  const steps = [...(written.length === 0 ? [] : target.steps(secured)), ...laterSteps(isCountOnly)]
+  return await writeOutput(
+    io,
+    {
+      kind: 'done',
+      message: lines.join('\n'),
+      value: { user: admin.accessKey, context, isCountOnly, written },
+      notes: ['', 'Next:', ...steps.map((step) => `- ${step}`)],
+      warnings: overrides(io, context),
+    },
+    flags,
+  )
+}
+
+function laterSteps(isCountOnly: boolean): string[] {
+  const grant = 'Give each application a user: `apogee access grant shop --sends-to orders`'
+  if (!isCountOnly) return [grant]
+  return [grant, 'When `apogee access status` shows no more refusals: `apogee access enforce`']
+}
+
+function overrides({ environment }: CliIo, context: string | null): string[] {
+  if (context === null) return []
+  return ['APOGEE_CONTEXT', 'APOGEE_ACCESS_KEY']
+    .filter((name) => environment[name] && environment[name] !== context)
+    .map((name) => `${name} is set, and wins over the context ${context}`)
+}
+
+function targetOf(flags: EnableFlags): Target {
+  const { config, dir, secrets, store } = flags
+  if ([config[0], dir, store].filter((one) => one !== undefined).length > 1) {
+    throw usageError('--store, --dir and -c: give only one of them')
+  }
+  if (config.length > 0) return filesTarget(config, flags)
+  if (secrets !== undefined) throw usageError('--secrets needs -c')
+  if (dir !== undefined) return clusterTarget(dir, flags)
+  if (store !== undefined || readNodes(resolve('cluster')).length === 0) {
+    return storeTarget(store ?? 'store', flags)
+  }
+  if (!existsSync('store')) return clusterTarget('cluster', flags)
+  throw usageError(
+    'this folder has both a store and a cluster',
+    '--store store or --dir cluster chooses',
+  )
+}
+
+function storeTarget(store: string, flags: EnableFlags): Target {
+  const option = resolve(store) === resolve('store') ? '' : ` --store ${shellWord(store)}`
+  const hadUsers = existsSync(join(store, 'config', 'users.json'))
+  return {
+    secure: () => secureStore(store, flags),
+    nameservers: null,
+    steps: ({ isNew }) => [
+      `Start the broker, or restart it if it runs: \`apogee start${option}\``,
+      ...(isNew && hadUsers
+        ? [
+            `The store has users already. If admin is one: \`apogee access reset-password${option}\``,
+          ]
+        : []),
+    ],
+  }
+}
+
+function clusterTarget(dir: string, flags: EnableFlags): Target {
+  const nodes = readNodes(resolve(dir))
+  if (nodes.length === 0) {
+    const hint = '`apogee cluster start --mode raft --secure` makes one with access control'
+    throw usageError(`there is no cluster in ${resolve(dir)}`, hint)
+  }
+  const option = resolve(dir) === resolve('cluster') ? '' : ` --dir ${shellWord(dir)}`
+  const files = nodes.map(({ conf }) => conf)
+  const addresses = nodes.filter(({ kind }) => kind === 'namesrv').map(({ address }) => address)
+  return {
+    secure: () => secureFiles(files, join(dir, 'secrets'), flags),
+    nameservers: addresses.join(';') || null,
+    steps: () => [
+      `Restart the nodes: \`apogee cluster stop${option}\`, then \`apogee cluster start${option}\``,
+    ],
+  }
+}
+
+function filesTarget(files: readonly string[], flags: EnableFlags): Target {
+  const roles = files.map(roleOfFile)
+  if (roles.includes('proxy')) {
+    const hint =
+      'name the files of brokers and NameServers; the command then says what a proxy needs'
+    throw usageError(`${files[roles.indexOf('proxy')]} is the configuration of a proxy`, hint)
+  }
+  const folder = flags.secrets ?? join(dirname(files[0]!), 'secrets')
+  const valueIn = (path: string | undefined, name: string): string | undefined =>
+    path &&
+    readConfFile(path)
+      .find(({ key }) => key === name)
+      ?.value.trim()
+  const listed = files.map((path) => valueIn(path, 'namesrvAddr')).find(Boolean)
+  const port = valueIn(files[roles.indexOf('namesrv')], 'listenPort')
+  return {
+    secure: () => secureFiles(files, folder, flags),
+    nameservers: listed ?? (port && port !== '0' ? `127.0.0.1:${port}` : null),
+    steps: (secured) => filesSteps(secured, roles.includes('namesrv')),
+  }
+}
+
+function filesSteps({ isCountOnly, place }: Secured, hasNamesrv: boolean): string[] {
+  const again = `\`apogee access enable -c FILE --secrets ${shellWord(place)}${isCountOnly ? ' --count-only' : ''}\``
+  const secret = join(place, 'cluster.secret')
+  const elsewhere = existsSync(secret)
+    ? [
+        `For servers on other machines, copy ${place} there with its modes, and run ${again}`,
+        `A standalone proxy needs a copy too, and APOGEE_CLUSTER_SECRET_FILE=${shellWord(secret)}`,
+      ]
+    : ['Every other server needs the same innerClientAuthenticationCredentials.']
+  return [
+    ...(hasNamesrv ? [] : [`A NameServer in a process of its own needs a file too: ${again}`]),
+    ...elsewhere,
+    isCountOnly
+      ? 'Restart the servers one at a time. Clients are served as before.'
+      : 'Restart the brokers, then the NameServers. Clients without keys are refused from then on.',
+  ]
+}

@@ -1,0 +1,140 @@
+import { readFileSync, statSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { credentialsOf } from '@apogee/access'
+import { AdminErrorCode, type Problem } from '@apogee/admin'
+import { isMalformed } from '@apogee/base'
+import { type BrokerConfigValues, resetPassword } from '@apogee/broker'
+import { nodeEnv } from '@apogee/env/node'
+import type { SigningCredentials } from '@apogee/remoting'
+import { CliError, CliErrorCode, usageError } from '../../cli/cli-error.ts'
+import { type ConnectionFlags, resolveConnection } from '../../cli/context/connection.ts'
+import { DEFAULT_NAMESERVER } from '../../cli/context/connection-options.ts'
+import type { Context } from '../../cli/context/context-file.ts'
+import { connectionAdmin } from '../../cli/context/open-admin.ts'
+import type { CliIo } from '../../cli/io.ts'
+import type { OutputFlags } from '../../cli/output/output-options.ts'
+import { writeOutput } from '../../cli/output/write-output.ts'
+import { brokerSettings } from '../../config/broker-settings.ts'
+import { flagsOf } from '../../process/server-options.ts'
+import { commandSecrets, updateContexts } from '../../secure/command-secrets.ts'
+import { descriptionOf, keepContext, nameserversOfPlace } from '../../secure/keep-context.ts'
+
+export interface ResetFlags extends ConnectionFlags, OutputFlags {
+  readonly store?: string
+  readonly config?: string
+  readonly passwordFile?: string
+  readonly askPassword?: boolean
+}
+
+/** Runs `apogee access reset-password`. */
+export async function resetLostPassword(
+  io: CliIo,
+  name: string | null,
+  flags: ResetFlags,
+): Promise<number> {
+  const values = valuesOf(io, flags)
+  const store = values.storePathRootDir
+  const first = keysIn(values, 'initAuthenticationUser')?.accessKey ?? 'admin'
+  const user = name ?? first
+  const secrets = commandSecrets(io, flags)
+  const asked = flags.askPassword === true ? await secrets.ask() : secrets.inEnvironment
+  const chosen = flags.passwordFile === undefined ? asked : await secrets.read(flags.passwordFile)
+  const keys = { accessKey: user, secretKey: chosen ?? secrets.generate() }
+  const connection = resolveConnection(withNameservers(io, flags, values), io.environment)
+  checkOwner(store)
+  let outcome: { isCreated: boolean; problems: readonly Problem[] }
+  try {
+    const done = await resetPassword(store, user, keys.secretKey, nodeEnv())
+    outcome = { isCreated: done === 'created', problems: [] }
+  } catch (error) {
+    const credentials = keysIn(values, 'innerClientAuthenticationCredentials')
+    if ((error as { code?: unknown }).code !== 'STORE_LOCKED' || credentials === null) throw error
+    outcome = await resetWhileRunning({ ...connection, credentials }, keys)
+  }
+  const notes = updateContexts(io.environment, keys, connection.nameservers, (one) =>
+    isOfStore(one, store, flags),
+  )
+  const head = outcome.isCreated
+    ? `${user} is created as a Super user.`
+    : `${user} has a new password.`
+  const shown = chosen === null ? ` It is shown only this once:\n  ${keys.secretKey}` : ''
+  const value = {
+    user,
+    isCreated: outcome.isCreated,
+    ...(chosen === null ? { password: keys.secretKey } : {}),
+  }
+  const { problems } = outcome
+  const code = await writeOutput(
+    io,
+    { kind: 'done', message: `${head}${shown}`, value, notes, problems },
+    flags,
+  )
+  if (notes.length === 0 && user === first) {
+    const secured = { admin: keys, isNew: true, place: store }
+    const context = keepContext(io.environment, secured, connection.nameservers)
+    await io.err.write(`The command line signs as ${user} (context ${context}).\n`)
+  }
+  return code
+}
+
+/** Reads the configuration as `apogee start` does, or with a file as `apogee broker` does. */
+function valuesOf({ environment }: CliIo, { config: path, store }: ResetFlags): BrokerConfigValues {
+  const folder = store ?? (path === undefined ? 'store' : undefined)
+  const flags = flagsOf([], [['storePathRootDir', folder && resolve(folder), '--store']])
+  return brokerSettings({ path, flags, environment }).config.values
+}
+
+function keysIn(
+  ...key: Parameters<typeof credentialsOf>
+): Pick<SigningCredentials, 'accessKey' | 'secretKey'> | null {
+  const keys = credentialsOf(...key)
+  return isMalformed(keys) ? null : keys
+}
+
+/** The NameServers of this store count, not those of the context in use, which may be another cluster's. */
+function withNameservers(
+  io: CliIo,
+  flags: ResetFlags,
+  values: BrokerConfigValues,
+): ConnectionFlags {
+  if ((flags.namesrvAddr ?? flags.context) !== undefined) return flags
+  const own = nameserversOfPlace(io.environment, values.storePathRootDir)?.join(';')
+  return { ...flags, namesrvAddr: own || values.namesrvAddr || DEFAULT_NAMESERVER }
+}
+
+/** Several stores can take turns on one port, so a context that was made for another place keeps its password. */
+function isOfStore({ description = '' }: Context, store: string, { config }: ResetFlags): boolean {
+  if (!description.startsWith(descriptionOf(''))) return true
+  const conf = config === undefined ? '' : readFileSync(config, 'utf8')
+  const place = description.slice(descriptionOf('').length)
+  return place === store || conf.includes(`\${file:${place}`)
+}
+
+/** A file that another user has rewritten, even root, could no longer be read by the broker. */
+function checkOwner(store: string): void {
+  const path = join(store, 'config', 'users.json')
+  const stats = statSync(path, { throwIfNoEntry: false })
+  if (stats === undefined) {
+    const hint = '--store or -c names the store of a broker that has run with access control'
+    throw usageError(`${store} has no users`, hint)
+  }
+  if (stats.uid === (process.geteuid?.() ?? stats.uid)) return
+  const hint = `run the command as that user, for example after: sudo -u '#${stats.uid}'`
+  throw new CliError(CliErrorCode.FILE, `${path} belongs to the user ${stats.uid}`, { hint })
+}
+
+/** Signs as the servers do, with the credentials that the owner of the configuration can read. */
+async function resetWhileRunning(
+  connection: Parameters<typeof connectionAdmin>[0],
+  { accessKey: user, secretKey: password }: SigningCredentials,
+): Promise<{ isCreated: boolean; problems: readonly Problem[] }> {
+  await using admin = connectionAdmin(connection)
+  try {
+    const { problems } = await admin.users.update(user, { password, isEnabled: true })
+    return { isCreated: false, problems }
+  } catch (error) {
+    if ((error as { code?: unknown }).code !== AdminErrorCode.USER_NOT_FOUND) throw error
+    const { problems } = await admin.users.create(user, { password, isSuper: true })
+    return { isCreated: true, problems }
+  }
+}
