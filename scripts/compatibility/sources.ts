@@ -43,7 +43,10 @@ function isHandlerFile(path: string, text: string): boolean {
 
 /** Returns the handler files of a server that declare a code. When none declares it, returns those that mention it. */
 export function servingFiles(sources: Sources, server: string, name: string): string[] {
-  const handlers = production(sources, server).filter(([path, text]) => isHandlerFile(path, text))
+  // The handlers for users and rules are in the package `access`, which both servers use.
+  const handlers = [server, 'access']
+    .flatMap((one) => production(sources, one))
+    .filter(([path, text]) => isHandlerFile(path, text))
   const matching = (pattern: RegExp): string[] =>
     handlers.filter(([, text]) => pattern.test(text)).map(([path]) => path)
   const declaring = matching(new RegExp(`\\bcode: RequestCode\\.${name}\\b`))
