@@ -1,4 +1,4 @@
-import { deepEqual, equal, match } from 'node:assert/strict'
+import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { NameServer } from '@apogee/namesrv'
 import { CLAIMANT_ADDR, formatProperties, RequestCode, ResponseCode } from '@apogee/protocol'
@@ -77,6 +77,24 @@ test('a slave copies tables, and a topic of a normal user spreads, with the cred
   await world.until(() => [b, slave].every(({ services }) => services.topics.select('orders')))
   await world.until(() => slave.services.offsets.queryOffset('g', 'orders', 0) === 1)
   deepEqual(refusalsAt(a, b, slave), [])
+})
+
+test('a master that has lost the end of its log recovers it from its slave', async () => {
+  const world = await cluster(5)
+  const master = world.node('10.0.0.1', { brokerRole: 'SYNC_MASTER' })
+  const slave = world.node('10.0.0.2', { brokerId: 1, brokerRole: 'SLAVE' })
+  for (const node of [master, slave]) await node.start()
+  const admin = asker(world, signedClient(world, '10.0.8.1', 'admin'))
+  await admin(master.address, topicRequest('orders'))
+  await world.until(() => master.services.ha.master!.peers.length > 0)
+  await world.pass(3000)
+  equal((await admin(master.address, sendRequest({}, 'promised'))).code, SUCCESS)
+  const { appended, flushed } = master.services.store.watermarks
+  ok(flushed < appended)
+  master.simHost.cutPower({ keep: 0, damage: 0 })
+  await master.start()
+  await world.until(() => master.services.store.maxOffset('orders', 0) === 1)
+  deepEqual(refusalsAt(master, slave), [])
 })
 
 test('only a Super user ends a dry run or names other servers, in a dry run too', async () => {
