@@ -47,7 +47,13 @@ export function rightsOfAlias(
     topic: null,
   }
   const onGroup = (actions & Action.Pub) === 0 ? actions : (actions & ~Action.Pub) | Action.Sub
-  return (recorded.length > 0 ? recorded : [named]).flatMap((owner): Right[] => {
+  // A send goes to the group that the name spells, whoever else owns the topic: it can create that group and its dead letters.
+  const isNamed =
+    actions === Action.Pub
+      ? !recorded.some(({ group }) => group === named.group)
+      : recorded.length === 0
+  const owners = isNamed ? [...recorded, named] : recorded
+  return owners.flatMap((owner): Right[] => {
     const group = { type: 'Group', name: owner.group, actions: onGroup } as const
     return owner.topic === null ? [group] : [group, { type: 'Topic', name: owner.topic, actions }]
   })

@@ -132,7 +132,7 @@ test('a retry topic needs the rights to all of its owners, and a lite queue that
   const server = new Guarded({}, { retryOwners: (topic) => owners.get(topic) ?? [] }).add(
     'shop',
     'Allow Sub Group:billing',
-    'Allow Sub Topic:orders',
+    'Allow Pub,Sub Topic:orders',
     'Allow Sub Topic:paid',
     'Allow All Topic:%RETRY%*',
     'Allow All Topic:%LMQ%*',
@@ -147,11 +147,12 @@ test('a retry topic needs the rights to all of its owners, and a lite queue that
     ['%RETRY%billing+wages', Sub, false],
     ['%RETRY%payroll+orders', Sub, false],
     ['%RETRY%billing_orders', Sub, true],
+    ['%RETRY%billing_orders', Pub, false],
     ['%RETRY%billing_wages', Sub, false],
     ['%RETRY%billing_paid', Sub, false],
     ['%DLQ%billing', Sub, false],
     ['%LMQ%$orders$eu', Sub, true],
-    ['%LMQ%$orders$eu', Pub, false],
+    ['%LMQ%$orders$eu', Get, false],
     ['%LMQ%$wages$orders', Sub, false],
   ]
   for (const [topic, actions, isAllowed] of verdicts) {
