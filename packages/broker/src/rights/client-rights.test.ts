@@ -88,6 +88,8 @@ test('replies stay with the user that is connected with a client id', async () =
   await it.heartbeat(first.client, 'id', 'h', 'payments')
   await it.heartbeat(other.client, 'id', 'g', 'orders')
   equal((await it.ask(it.shop, reply)).code, NO_PERMISSION)
+  equal((await it.ask(it.bank, reply)).code, NO_PERMISSION, 'without a right to the reply topic')
+  addUser(it.services.access!, 'bank', 'Topic:DefaultCluster_REPLY_TOPIC=Pub')
   equal((await it.ask(it.bank, reply)).code, SUCCESS)
   await it.heartbeat(again.client, 'id', 'h', 'payments')
   equal((await it.ask(it.bank, reply)).code, SUCCESS)

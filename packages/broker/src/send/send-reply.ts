@@ -12,11 +12,20 @@ import {
   ReplyMessageRequestHeader,
   RequestCode,
   ResponseCode,
+  replyTopicOf,
   SendMessageRequestHeader,
   SendMessageRequestHeaderV2,
   SendMessageResponseHeader,
 } from '@apogee/protocol'
-import { type Answer, type Connection, type Handler, handler, type Request } from '@apogee/remoting'
+import {
+  Action,
+  type Answer,
+  type Caller,
+  type Connection,
+  type Handler,
+  handler,
+  type Request,
+} from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import { AT_MASTER } from '../config/at-master.ts'
@@ -78,9 +87,11 @@ class ReplySender {
   }
 
   async handle(
-    { body, connection, version }: Request<unknown>,
+    { body, caller, connection, version }: Request<unknown>,
     header: ReplyHeader,
   ): Promise<Answer> {
+    const refusal = this.refusalToReply(caller, header.topic)
+    if (refusal !== null) return refusal
     const { request } = this
     fill(request, header)
     if (!request.check(version, connection.remoteAddress)) {
@@ -99,6 +110,12 @@ class ReplySender {
     }
     if (problem === null) return this.answer(ResponseCode.SUCCESS, null, place)
     return this.answer(ResponseCode.SYSTEM_ERROR, problem, place)
+  }
+
+  /** A reply can go to any client, so the right to an ordinary topic is not enough. A namespace has its own reply topic. */
+  private refusalToReply(caller: Caller, topic: string): Answer | null {
+    const replyTopic = replyTopicOf(this.deps.config.values.brokerClusterName)
+    return topic.endsWith(`%${replyTopic}`) ? null : caller.refusal('Topic', replyTopic, Action.Pub)
   }
 
   /** Passes the reply on to the requester. Returns null when the requester has it, else the reason why not. */
