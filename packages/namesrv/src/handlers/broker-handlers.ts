@@ -59,7 +59,8 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
     handler({
       code: RequestCode.REGISTER_BROKER,
       lane: 'heartbeat',
-      access: CLUSTER_UPDATE,
+      // Servers send signed requests to every registered address, and its owner could repeat their signatures.
+      access: 'super',
       header: RegisterBrokerRequestHeader,
       handle: (request) => answerRegistration(services, request),
     }),
