@@ -1,0 +1,22 @@
+import { deepEqual, ok } from 'node:assert/strict'
+import { test } from 'node:test'
+import { byForm, seeds } from '@apogee/base/testing'
+import { IsolationRun, planOf } from './isolation.ts'
+
+const SEEDS = seeds({ quick: 2, long: 12 })
+/** Of about 65 requests and methods, two runs leave out a few by chance. */
+const NEVER_SERVED_MAX = byForm({ quick: 8, long: 0 })
+
+test('a user gets no byte of a foreign topic and changes nothing foreign, whatever it asks', async () => {
+  const served = new Set<string>()
+  const possible = new Set<string>()
+  await SEEDS.each(async (seed) => {
+    const run = new IsolationRun(planOf(seed))
+    deepEqual(await run.play(), [])
+    for (const name of run.served) served.add(name)
+    for (const name of run.possible) possible.add(name)
+  })
+  // A request that is never served shows that the generator does not get past the checks of its handler.
+  const neverServed = [...possible].filter((name) => !served.has(name))
+  ok(SEEDS.isReplay || neverServed.length <= NEVER_SERVED_MAX, neverServed.join())
+})
