@@ -197,6 +197,6 @@ test('a secured Raft group and pair replicate with mutual TLS only, also after a
     const { code, err } = await runCli([...words, ...tls], { environment })
     equal(code, 0, err)
   }
-  match((await runCli([...create, '--tls-ca', files.cert])).err, /certificate required/)
+  match((await runCli([...create, '--tls-ca', files.cert])).err, /add --tls-cert and --tls-key/)
   match(String((await namesrv.event('tls_handshake_failed'))['reason']), /CERTIFICATE/)
 })

@@ -16,7 +16,7 @@ export interface TlsPorts {
   tlsStatus: () => TlsStatus
 }
 
-const DEFAULT_TLS_STATUS: TlsStatus = {
+export const DEFAULT_TLS_STATUS: TlsStatus = {
   mode: 'permissive',
   selfSigned: true,
   clientCertificates: 'none',

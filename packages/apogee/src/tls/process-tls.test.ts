@@ -38,6 +38,9 @@ test('files are looked at every 30 s: what was renewed is used, for servers and 
   const { ports } = new ProcessTls(settings, { ...nodeEnv(), clock }, silentLogger)
   equal(ports.tls?.()?.cert, first)
   equal(ports.clientTls?.cert, first)
+  const { expiresMs, verifiesServers } = ports.tlsStatus()
+  equal(Math.round((expiresMs - Date.now()) / 86_400_000), 365)
+  equal(verifiesServers, true)
   const second = renew()
   const timer = timers.pop()!
   equal(timer.delayMs, 30_000)

@@ -100,8 +100,7 @@ export class TlsNet implements Net {
         plainPeers.push(address)
         this.limited.warn(
           'tls_peer_plain',
-          // The message of an error of OpenSSL is a line of its source code; its `reason` is readable.
-          { address, reason: (cause as { reason?: string }).reason ?? cause.message },
+          { address, reason: cause.message },
           'A connection to another server is not encrypted, because its TLS handshake has failed',
         )
       },

@@ -141,6 +141,8 @@ export class NodeSocket implements Socket {
   }
 
   fail(error: Error): void {
+    // The message of an error of OpenSSL names a line of its source code. Its `reason` is the readable part.
+    if ('library' in error && 'reason' in error) error.message = `TLS: ${String(error.reason)}`
     this.failure ??= error
   }
 

@@ -85,10 +85,9 @@ test('addresses may lack the port, be several, or be IPv6', () => {
   }
 })
 
-test('the TLS flags turn TLS on without a context, and a certificate needs its key', () => {
+test('--tls-ca turns TLS on without a context, and a certificate needs its key', () => {
   const file = import.meta.filename
-  const { tls } = resolveConnection({ tlsCa: file, tlsCert: file, tlsKey: file }, {}, none)
-  deepEqual(Object.keys(tls ?? {}), ['ca', 'cert', 'key', 'rejectUnauthorized'])
-  equal(tls?.rejectUnauthorized, true)
-  throws(() => resolveConnection({ tlsCert: file }, {}, none), { code: 'CONNECTION_INVALID' })
+  equal(resolveConnection({ tlsCa: file }, {}, none).tls?.rejectUnauthorized, true)
+  throws(() => resolveConnection({ tlsCert: file }, {}, none), /need each other/)
+  throws(() => resolveConnection({ tlsCert: file, tlsKey: file }, {}, none), /no certificate and/)
 })

@@ -175,10 +175,21 @@ function tlsOf(
   const [ca, cert, key] = [tlsCa ?? own?.ca, tlsCert ?? own?.cert, tlsKey ?? own?.key]
   return {
     ...(ca === undefined ? {} : { ca: pem(ca) }),
-    ...(cert === undefined ? {} : { cert: pem(cert) }),
-    ...(key === undefined ? {} : { key: pem(key) }),
+    ...(cert === undefined || key === undefined ? {} : pairOf(cert, key)),
     rejectUnauthorized: tlsCa !== undefined || (own?.verify ?? true),
   }
+}
+
+function pairOf(certPath: string, keyPath: string): { cert: string; key: string } {
+  const pair = { cert: pem(certPath), key: pem(keyPath) }
+  try {
+    // Commands without a certificate do not load TLS here.
+    process.getBuiltinModule('node:tls').createSecureContext(pair)
+  } catch (cause) {
+    const text = `${certPath} and ${keyPath} are no certificate and its key, as PEM without a password`
+    throw new CliError(CliErrorCode.CONNECTION_INVALID, text, { cause })
+  }
+  return pair
 }
 
 function pem(path: string): string {

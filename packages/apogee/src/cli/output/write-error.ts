@@ -19,6 +19,7 @@ export async function writeError(io: CliIo, error: unknown, style: ErrorStyle): 
     ...explained,
     ...(await contextHint(described.code, io)),
     ...(await accessHint(described, io)),
+    ...tlsHint(described),
   }
   const report = hint === undefined ? explained : { ...explained, hint: runnable(hint, io) }
   if (style.isJson) {
@@ -57,6 +58,18 @@ async function accessHint({ code, message }: ErrorReport, io: CliIo): Promise<{ 
   const { refusalHint } = await import('../refusal-hint.ts')
   const hint = refusalHint(message, io)
   return hint === null ? {} : { hint }
+}
+
+/** For a server that is running and whose handshake has failed, names the option that is missing. */
+function tlsHint({ code, message }: ErrorReport): { hint?: string } {
+  if (!code.endsWith('_UNREACHABLE')) return {}
+  if (message.includes('certificate required')) {
+    return { hint: 'the server asks for a certificate: add --tls-cert and --tls-key' }
+  }
+  if (!message.includes('certificate')) return {}
+  return {
+    hint: "--tls-ca must name the authority of the server's certificate, which must name the address that is connected to",
+  }
 }
 
 /** For usage errors, returns the command that explains the options. */

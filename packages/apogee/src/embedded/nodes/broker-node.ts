@@ -7,6 +7,7 @@ import { hostAndPort } from '@apogee/remoting'
 import { nodeNameOf } from '../../node-names.ts'
 import { programBuild } from '../../own-package.ts'
 import { openAclFiles } from '../../process/broker-acl.ts'
+import { DEFAULT_TLS_STATUS } from '../../tls/default-tls.ts'
 import { defaultIdentity } from '../../tls/self-signed.ts'
 import type { BrokerPlace, ClusterTopicOptions } from '../options/cluster-options.ts'
 import { invalid } from '../options/settings.ts'
@@ -117,6 +118,7 @@ export class BrokerNode extends EmbeddedNode<BrokerServer> implements ClusterBro
       env,
       log,
       tls: defaultIdentity,
+      accessFacts: () => ({ tls: DEFAULT_TLS_STATUS }),
       machine: {
         processId: process.pid,
         zoneOffsetMs,

@@ -1,6 +1,7 @@
 import type { AccessValues } from '@apogee/access'
 import type { Env } from '@apogee/env'
 import { NameServer } from '@apogee/namesrv'
+import { DEFAULT_TLS_STATUS } from '../../tls/default-tls.ts'
 import { defaultIdentity } from '../../tls/self-signed.ts'
 import { EmbeddedNode, type NodeDeps, type Server } from './node.ts'
 
@@ -39,7 +40,12 @@ export class NamesrvNode extends EmbeddedNode<Server> {
       configStorePath: `${this.folder}/namesrv.conf`,
       ...(this.isVirtual ? { serverChannelMaxIdleTimeSeconds: PATIENT_IDLE_S } : {}),
     }
-    const server = new NameServer(values, { env, log, tls: defaultIdentity })
+    const server = new NameServer(values, {
+      env,
+      log,
+      tls: defaultIdentity,
+      accessFacts: () => ({ tls: DEFAULT_TLS_STATUS }),
+    })
     const { port } = await server.start()
     return {
       address: `127.0.0.1:${port}`,
