@@ -6,11 +6,11 @@ import { rocketmqVersions } from '../harness/builds.ts'
 import { startJavaClient } from '../harness/java-client.ts'
 import { startAliOnsClient, startApogeeClient, startGoClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
-import { chosenTarget } from '../harness/target.ts'
+import { CLUSTER_NAME, chosenTarget } from '../harness/target.ts'
 import { accessConf, apacheProxyAccessConf, brokerAccessConf } from './conf.ts'
 import { grpcScenarios, retryPolicyOf } from './grpc-scenarios.ts'
 import { Mqadmin, mqadminScenarios } from './mqadmin-scenarios.ts'
-import { keysOf, Operator, until } from './operator.ts'
+import { insist, keysOf, Operator } from './operator.ts'
 import {
   basicScenarios,
   batchScenario,
@@ -30,7 +30,7 @@ interface Cast<Client> {
   start(): Promise<Client>
   scenarios: readonly Scenario<Client>[]
   concurrency?: number
-  /** A request that is repeated until it succeeds: a JVM that has just started may miss the time limits of its client. */
+  /** The first request of the program, which is repeated until it succeeds. */
   warmUp?: (client: Client, scene: Scene) => Promise<unknown>
   /** Settings for each group of this client. */
   group?(client: Client): object
@@ -55,12 +55,7 @@ function play<Client extends { kill(): Promise<void> }>(name: string, cast: Cast
       const { warmUp } = cast
       if (warmUp === undefined) return
       const scene = await prepared(`${name}-first`, {})
-      await until(`the first send of ${name}`, () =>
-        warmUp(client, scene).then(
-          () => true,
-          () => false,
-        ),
-      )
+      await insist(() => warmUp(client, scene))
     })
     after(async () => {
       await client.kill()
@@ -81,7 +76,10 @@ describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }
   before(async () => {
     servers = await startTogether(chosenTarget(), dir, {
       namesrv: accessConf,
-      broker: { ...brokerAccessConf, traceTopicEnable: true },
+      broker: {
+        ...brokerAccessConf,
+        traceTopicEnable: true,
+      },
       proxy: apacheProxyAccessConf,
     })
     operator = await Operator.connect(servers.brokerAddr)
@@ -112,6 +110,7 @@ describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }
     start: () => Mqadmin.start(servers.namesrvAddr, dir),
     scenarios: mqadminScenarios,
     concurrency: 1,
+    warmUp: (admin) => admin.run('listUser', { c: CLUSTER_NAME }),
   })
   for (const language of languages) {
     play(`gRPC ${language}`, {

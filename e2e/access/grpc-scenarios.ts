@@ -47,12 +47,18 @@ function transaction(outcomes: 'commit' | 'commit-later'): Scenario<Sdk>['run'] 
 
 async function refusals(sdk: Sdk, scene: Scene): Promise<void> {
   const { group, operator, topic } = scene
-  // Python's SDK does not pass the status on.
+  // Python's SDK does not pass the status on, and its simple consumer notices a refusal only when it receives.
   const text = sdk.language === 'python' ? /failed to fetch topic/ : /40100|unauthorized/i
-  const tries = (await scene.outsiders()).flatMap(({ keys }) => [
-    rejects(sdk.send(topic, { ...keys }), text),
-    rejects(sdk.consume('simple', topic, group, { ...keys }), text),
-  ])
+  const tries = (await scene.outsiders()).flatMap(({ keys, name }) => {
+    const starting = sdk.consume('simple', topic, group, { ...keys, name })
+    return [
+      rejects(sdk.send(topic, { ...keys }), text),
+      rejects(
+        starting.then(() => sdk.receive(name, INVISIBLE_MS)),
+        text,
+      ),
+    ]
+  })
   await Promise.all(tries)
   equal(await operator.raw.maxOffset(topic, 0), 0)
 }
@@ -72,5 +78,5 @@ export const grpcScenarios: readonly Scenario<Sdk>[] = [
     topicType: 'TRANSACTION',
     isApogeeOnly: true,
   },
-  { name: 'wrong keys, no keys and too few rights fail at the start', run: refusals },
+  { name: 'wrong keys, no keys and too few rights neither send nor receive', run: refusals },
 ]

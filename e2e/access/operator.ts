@@ -37,6 +37,20 @@ export async function until(what: string, isDone: () => boolean | Promise<boolea
   }
 }
 
+/** Repeats `attempt` until it succeeds. A JVM that does something for the first time may miss the time limits of its client. */
+export async function insist(attempt: () => Promise<unknown>): Promise<void> {
+  const deadline = Date.now() + WAIT_MS
+  for (;;) {
+    try {
+      await attempt()
+      return
+    } catch (error) {
+      if (Date.now() > deadline) throw error
+      await sleep(POLL_MS)
+    }
+  }
+}
+
 export function keysOf(user: string): Keys {
   return { accessKey: user, secretKey: `password-of-${user}` }
 }

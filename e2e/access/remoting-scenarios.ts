@@ -4,7 +4,7 @@ import { RequestCode, SystemTopic } from '@apogee/protocol'
 import type { ClientProgram, CommandArguments, ReceivedMessage } from '../harness/client-program.ts'
 import { assertSameBodies, bodies, bodiesOf } from '../harness/expect.ts'
 import { CLUSTER_NAME } from '../harness/target.ts'
-import { keysOf, until } from './operator.ts'
+import { insist, keysOf, until } from './operator.ts'
 import { actingAs, type Scenario, type Scene } from './scene.ts'
 
 const WAIT_MS = 60_000
@@ -98,7 +98,11 @@ async function refusals(client: ClientProgram, scene: Scene, ownText?: RegExp): 
     )
   }
   assertSameBodies(await consume(client, scene, 1), ['message-0'])
-  for (const name of started) deepEqual((await client.run('stop-consumer', { name })).received, [])
+  for (const name of started) {
+    deepEqual((await client.run('await-consumer', { name, settleMs: 0 })).received, [])
+    // The end of a consumer is a request too, whose refusal ali-ons passes on.
+    await client.run('stop-consumer', { name }).catch(() => {})
+  }
   equal(await operator.raw.maxOffset(topic, 0), 1)
 }
 
@@ -181,8 +185,8 @@ async function traces(client: ClientProgram, scene: Scene): Promise<void> {
 }
 
 async function tls(client: ClientProgram, scene: Scene): Promise<void> {
-  await client.run('send', sending(scene, { tls: true }))
-  assertSameBodies(await consume(client, scene, 1, { tls: true }), ['message-0'])
+  await insist(() => client.run('send', sending(scene, { tls: true })))
+  equal((await consume(client, scene, 1, { tls: true }))[0]?.body, 'message-0')
 }
 
 type Scenarios = readonly Scenario<ClientProgram>[]

@@ -122,6 +122,8 @@ async function startConsumer(options) {
   consumer.subscribe(options.topic, expression, async (message) => {
     running.received.push(received(message))
     const consumed = fail >= 0 && message.reconsumeTimes >= fail
+    // The client ignores what the handler returns for a retried message.
+    if (!consumed && message.reconsumeTimes > 0) throw new Error('refused by the test')
     return consumed ? undefined : Consumer.ACTION_RETRY
   })
   consumers.set(options.name, running)

@@ -148,7 +148,10 @@ export async function startApogee(options: StartOptions): Promise<Target> {
 }
 
 /** Runs `apogee WORDS` and returns its output. Rejects when it fails. */
-export async function apogeeCommand(words: readonly string[]): Promise<string> {
+export async function apogeeCommand(
+  words: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+): Promise<string> {
   const command = process.execPath
-  return await mustRun({ command, args: [BIN, ...words], timeoutMs: COMMAND_TIMEOUT_MS })
+  return await mustRun({ command, args: [BIN, ...words], env, timeoutMs: COMMAND_TIMEOUT_MS })
 }
