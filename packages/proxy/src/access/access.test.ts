@@ -136,6 +136,17 @@ test('a normal user sends, receives, retries and dead-letters with rights to its
   deepEqual(world.refusals, [])
 })
 
+test('the rights to a topic hold for its lite topics', async () => {
+  const world = await AccessWorld.start({}, 'LITE')
+  await world.createGroup('billing', { attributes: new Map([['+lite.bind.topic', 'orders']]) })
+  const subscribe = sampleRequests('orders', 'billing').get('SyncLiteSubscription')!
+  equal((await world.status('SyncLiteSubscription', subscribe, 'consumer')).code, Code.OK)
+  await world.send('orders', { liteTopic: 'chat' })
+  const { messages } = await world.receive('orders', 'billing')
+  equal((await world.ack('orders', 'billing', messages[0]!)).status!.code, Code.OK)
+  deepEqual(world.refusals, [])
+})
+
 test('every method refuses strangers and users without the right, and serves a user with it', async () => {
   const world = await AccessWorld.start()
   const requests = sampleRequests('orders', 'billing')
