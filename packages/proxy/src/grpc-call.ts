@@ -36,7 +36,7 @@ export interface GrpcCall {
   readonly isBacklogged?: boolean
   /** Absent while access control is off, and when brokers have to serve the call as a request of the proxy itself. */
   readonly sender?: Sender | undefined
-  /** Whether the user of the call has these rights now, however long ago it has signed. Absent while access control is off. */
+  /** Whether the user has these rights now, however long ago it has signed. Absent while access control is off. */
   may?(rights: readonly Right[]): boolean
   /** Returns a header of the request; `name` is in lower case. */
   header(name: string): string | undefined

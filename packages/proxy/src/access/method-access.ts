@@ -1,6 +1,6 @@
 // The rights that each method needs. Receipt handles and lite topics name places within the topic and the group of their
-// request, so they need no rights of their own. The message that a transaction id or a receipt handle points to is judged by
-// its broker, which learns the sender of the call.
+// request, so they need no rights of their own. The message that a transaction id or a receipt handle points to is judged
+// by its broker, which learns the sender of the call.
 import { type Decoded, isMalformed } from '@apogee/base'
 import { Action, type Right } from '@apogee/remoting'
 import type { Names } from '../calls/names.ts'

@@ -194,7 +194,7 @@ export class ClientTable {
     return true
   }
 
-  /** Sends a command to one of the producers of a topic that have these rights, each in its turn. False when none takes it. */
+  /** Sends a command to one of a topic's producers that have `rights`, each in its turn. False when none takes it. */
   sendToProducer(
     topic: string,
     rights: readonly Right[],
