@@ -54,8 +54,7 @@ describe('a proxy in a process of its own', { concurrency: true }, () => {
           () => sdk.kill(),
           () => operator.close(),
         )
-        const awaitRoute = async (topic: string) =>
-          void (await waitForRoute(namesrvAddr, topic, SCENARIO_MS))
+        const awaitRoute = (topic: string) => waitForRoute(namesrvAddr, topic, SCENARIO_MS)
         const addresses = { endpoints, namesrvAddr, brokerAddr: broker.address }
         const servers = { ...addresses, broker, awaitRoute, end }
         sceneOf = (name) => new Scene(name, operator, servers)
