@@ -31,6 +31,7 @@ import {
   START,
   serve,
 } from './stores.ts'
+import { changeUsers, SECURED } from './users.ts'
 
 const [given = '', commit = '', only] = process.argv.slice(2)
 const project = resolve(given)
@@ -250,7 +251,28 @@ async function group(): Promise<void> {
   await save('group', { messages: messages.toSorted(), unread: unread.toSorted() })
 }
 
-for (const make of [single, killed, cluster, embedded, waiting, retries, operated, group]) {
+/** Writes the store of a broker with access control, and the users of its NameServer. */
+async function secured(): Promise<void> {
+  const dir = join(work, 'secured')
+  mkdirSync(dir)
+  writeFileSync(join(dir, 'broker.conf'), confText({ ...KEEP, ...SECURED }))
+  const { ports, running } = await serve(project, START, dir)
+  await changeUsers(ports.broker)
+  await running.stop()
+  await save('secured', { messages: [] })
+}
+
+for (const make of [
+  secured,
+  single,
+  killed,
+  cluster,
+  embedded,
+  waiting,
+  retries,
+  operated,
+  group,
+]) {
   if (only === undefined || only === make.name) await make()
 }
 process.exit()

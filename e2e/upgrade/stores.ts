@@ -23,6 +23,7 @@ export const fixtures: string = join(import.meta.dirname, 'fixtures')
 /** Names of all fixtures, by the commit that has written them. The tests fail when one is missing. */
 export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   '1791811': ['group'],
+  '367be4b': ['secured'],
   '421effd': ['waiting'],
   '4498463': ['retries'],
   '685d4bf': ['group'],
@@ -95,12 +96,17 @@ export function command(project: string, nameservers: string, words: string): Pr
   return mustRun({ command: process.execPath, args, timeoutMs: 60_000 })
 }
 
+interface Ports {
+  namesrv: number
+  broker: number
+}
+
 /** Starts `apogee WORDS …` of the checkout at `project`, and waits until it is ready. */
 export async function serve(
   project: string,
   words: readonly string[],
   dir: string,
-): Promise<{ running: RunningProcess; ports: { namesrv: number } }> {
+): Promise<{ running: RunningProcess; ports: Ports }> {
   const portsFile = join(dir, 'ports.json')
   const running = new RunningProcess({
     name: `apogee ${words[0]}`,
@@ -110,5 +116,5 @@ export async function serve(
     logFile: join(dir, 'apogee.out'),
   })
   await running.waitForLine(/boot success/, 30_000)
-  return { running, ports: JSON.parse(readFileSync(portsFile, 'utf8')) as { namesrv: number } }
+  return { running, ports: JSON.parse(readFileSync(portsFile, 'utf8')) as Ports }
 }

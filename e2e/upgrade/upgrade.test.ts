@@ -27,6 +27,7 @@ import {
   settle,
   unpack,
 } from './stores.ts'
+import { assertUsers } from './users.ts'
 
 const library = { RocketMQ } as unknown as Library
 const timeout = 120_000
@@ -221,3 +222,16 @@ describe('programs for earlier versions', () => {
     equal(said.trim().split('\n').at(-1), 'steps 123, orders first second third')
   })
 })
+
+for (const commit of writersOf('secured')) {
+  describe(`the users that ${commit} has written`, () => {
+    after(endAllProcesses)
+
+    test('passwords, rules, a rotation, a deletion and the audit log', { timeout }, async () => {
+      const [dir] = await unpackFixture(commit, 'secured')
+      const { ports, running } = await serve(rootFolder, START, dir)
+      await assertUsers(ports.broker)
+      equal((await running.stop()).code, 0)
+    })
+  })
+}

@@ -12,6 +12,7 @@ const BROKER_ROOMS: readonly string[] = [
   'rights',
   'versions',
   'peers',
+  'users',
   'stats',
   'topic',
   'subscription',

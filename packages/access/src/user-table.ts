@@ -1,7 +1,7 @@
 import { compareText } from '@apogee/base'
 import type { PolicyType, Rule, User } from './model.ts'
 
-/** The values of the registers of a user. A rule register is named `Custom Topic:orders`; an empty list is a removed rule. */
+/** The values of a user's registers. A rule register is named `Custom Topic:orders`; an empty list is a removed rule. */
 interface Values {
   /** The user exists when its generation has this register. */
   created: true

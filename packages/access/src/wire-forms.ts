@@ -30,7 +30,7 @@ export function userInfoOf(user: User, withPassword: boolean): UserInfo {
   }
 }
 
-/** Returns the type and the status in a body; what it lacks is absent. Malformed: USER_TYPE_UNKNOWN, USER_STATUS_UNKNOWN. */
+/** Returns the type and the status, as far as a body has them. Malformed: USER_TYPE_UNKNOWN, USER_STATUS_UNKNOWN. */
 export function flagsOfUserInfo(
   info: UserInfo,
 ): Decoded<Partial<Pick<User, 'isSuper' | 'isEnabled'>>> {

@@ -64,7 +64,7 @@ export async function storeServices(
     base = baseServices(memory, opened, deps)
     users = new BrokerUsers(base, deps)
     // The users come first, because a tail recovery serves requests and registers this broker.
-    if (users.service !== null) await users.start()
+    await users.start()
     return await servicesOf({ ...base, users }, opened, deps)
   } catch (error) {
     await users?.stop()

@@ -13,7 +13,7 @@ import { apacheUserFolders, userPathsOfStore } from './users/store-files.ts'
 import { SyncPeers } from './users/sync-peers.ts'
 import { UserSync } from './users/user-sync.ts'
 
-/** The users of a broker whose store is open. While access control is off, it touches no file and sends nothing. */
+/** The users of a broker whose store is open. While access control is off, it opens no file and sends nothing. */
 export class BrokerUsers {
   /** Null while access control is off. */
   readonly service: UserService | null = null
@@ -56,17 +56,16 @@ export class BrokerUsers {
   /** Reads the file, and takes the users of the other servers. Rejects with USER_FILE_DAMAGED or a DiskError. */
   async start(): Promise<void> {
     const { service, sync } = this
-    if (service === null || sync === null) return
-    const hasFile = service.load()
-    const folders = this.facts().apacheUserFolders ?? []
+    const hasFile = service?.load() ?? false
+    const folders = apacheUserFolders(this.config.values.storePathRootDir, this.deps.env.disk)
     if (folders.length > 0 && !hasFile) {
       this.deps.log.warn(
         { event: 'apache_users_found', folders },
         "The store has users and rules of Apache's broker, which are not read: copy them from a running broker with `apogee access import`",
       )
     }
-    await sync.start(hasFile)
-    await service.save()
+    await sync?.start(hasFile)
+    await service?.save()
   }
 
   /** Resolves to the error if the users could not be saved. */

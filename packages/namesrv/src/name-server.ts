@@ -72,8 +72,8 @@ interface NameServerDeps {
 
 /**
  * A NameServer (Java: NamesrvController): brokers register here, and clients ask here which brokers have a topic.
- * NameServers do not know each other. Only the KV config, changed settings and what access control keeps are on disk. Routes
- * are in memory: brokers repeat them every 30 s.
+ * NameServers do not know each other. Only the KV config, changed settings, users and the audit log are on disk.
+ * Routes are in memory: brokers repeat them every 30 s.
  */
 export class NameServer {
   /** The handlers of all request codes. */

@@ -1,7 +1,13 @@
 // Decides from the declaration of a handler whether its requests are audited, and what an entry says about them.
 
 import { isMalformed } from '@apogee/base'
-import { type AuditEntry, type ExtFields, ResponseCode, responseCodeName } from '@apogee/protocol'
+import {
+  type AuditEntry,
+  type ExtFields,
+  parsePropertiesText,
+  ResponseCode,
+  responseCodeName,
+} from '@apogee/protocol'
 import { type AccessDeclaration, Action, type Answer, type Need } from '@apogee/remoting'
 
 const CHANGES = Action.Create | Action.Update | Action.Delete
@@ -50,4 +56,22 @@ export function outcomeOf(
   const reason = isRefused ? remark : (stable ?? responseCodeName(code))
   const detail = change === '' ? reason : `${reason}; ${change}`
   return { outcome: isRefused ? 'refused' : 'failed', detail }
+}
+
+type Audited = NonNullable<AccessDeclaration['audited']>
+
+/** Names the keys of a request that changes a configuration. Values and unknown keys are left out: they may be secrets. */
+export function auditedKeys(isKey: (name: string) => boolean): Audited {
+  return (_fields, body) => {
+    const entries = parsePropertiesText(body)
+    const keys = isMalformed(entries) ? [] : [...entries.keys()].filter(isKey)
+    return { detail: keys.length === 0 ? '' : `keys ${keys.join(', ')}` }
+  }
+}
+
+/** Names these fields of a request with their values. */
+export function auditedFields(...names: string[]): Audited {
+  return (fields) => ({
+    detail: names.map((name) => `${name} ${fields.get(name) ?? ''}`).join(', '),
+  })
 }

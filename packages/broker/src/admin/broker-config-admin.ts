@@ -1,3 +1,4 @@
+import { auditedKeys } from '@apogee/access'
 import { isMalformed, type Logger } from '@apogee/base'
 import {
   DataVersion,
@@ -23,6 +24,7 @@ import {
   success,
 } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { brokerConfigTable } from '../config/config-table.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 
 /** The key with the members of a Raft group. In such a group, changing the key changes the members. */
@@ -55,6 +57,7 @@ export function brokerConfigHandlers(deps: BrokerConfigAdminDeps): Handler[] {
       code: RequestCode.UPDATE_BROKER_CONFIG,
       lane: 'admin',
       access: CLUSTER_UPDATE,
+      audited: auditedKeys((name) => brokerConfigTable.get(name) !== undefined),
       header: HeartbeatRequestHeader,
       handle: (request) => updateConfig(deps, request),
     }),

@@ -133,7 +133,9 @@ export class UserSync implements SyncState {
   private async beginRound(readsList: boolean): Promise<void> {
     const { peers } = this.deps
     await peers.findNameServers()
-    if (readsList || peers.brokers().length === 0) await peers.findBrokers()
+    // A broker that fails may have left the cluster.
+    const hasFailure = peers.brokers().some(({ failure }) => failure !== null)
+    if (readsList || hasFailure || peers.brokers().length === 0) await peers.findBrokers()
     for (const peer of this.someBrokers(1)) peer.dueMs = 0
   }
 

@@ -72,3 +72,15 @@ test('files and folders are open to the group only below a folder that the group
     deepEqual(['a/b', 'a/b/log', 'c/queue', 'lock.owner'].map(modeOf), expected)
   }
 })
+
+test('a file with secrets is for its owner alone, also in a shared folder and after a careless copy', (t) => {
+  const root = mkdtempSync(join(tmpdir(), 'apogee-disk-'))
+  t.after(() => rmSync(root, { recursive: true, force: true }))
+  chmodSync(root, 0o2775)
+  const path = join(root, 'config/secrets')
+  for (let opened = 0; opened < 2; opened++) {
+    new NodeDisk().open(path, { create: true, ownerOnly: true }).close()
+    equal(statSync(path).mode & 0o777, 0o600)
+    chmodSync(path, 0o644)
+  }
+})

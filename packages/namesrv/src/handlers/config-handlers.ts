@@ -1,3 +1,4 @@
+import { auditedKeys } from '@apogee/access'
 import { isMalformed } from '@apogee/base'
 import {
   formatPropertiesText,
@@ -15,6 +16,7 @@ import {
   refuse,
   success,
 } from '@apogee/remoting'
+import { namesrvConfigTable } from '../config/namesrv-keys.ts'
 import { type NamesrvServices, refuseBody } from './services.ts'
 
 /** Handles the requests for the configuration of the running server: UPDATE_NAMESRV_CONFIG, GET_NAMESRV_CONFIG. */
@@ -24,6 +26,7 @@ export function configHandlers(services: NamesrvServices): Handler[] {
       code: RequestCode.UPDATE_NAMESRV_CONFIG,
       lane: 'admin',
       access: CLUSTER_UPDATE,
+      audited: auditedKeys((name) => namesrvConfigTable.get(name) !== undefined),
       header: {},
       handle: (request) => updateConfig(services, request),
     }),

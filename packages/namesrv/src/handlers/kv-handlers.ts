@@ -1,3 +1,4 @@
+import { auditedFields } from '@apogee/access'
 import type { ApogeeError } from '@apogee/base'
 import {
   DeleteKVConfigRequestHeader,
@@ -29,6 +30,7 @@ export function kvHandlers({ kv }: Pick<NamesrvServices, 'kv'>): Handler[] {
       code: RequestCode.PUT_KV_CONFIG,
       lane: 'admin',
       access: CLUSTER_UPDATE,
+      audited: auditedFields('namespace', 'key'),
       header: PutKVConfigRequestHeader,
       handle: async ({ header: { namespace, key, value } }) =>
         answerChange(await kv.change((table) => table.with(namespace, key, value))),
@@ -48,6 +50,7 @@ export function kvHandlers({ kv }: Pick<NamesrvServices, 'kv'>): Handler[] {
       code: RequestCode.DELETE_KV_CONFIG,
       lane: 'admin',
       access: CLUSTER_UPDATE,
+      audited: auditedFields('namespace', 'key'),
       header: DeleteKVConfigRequestHeader,
       handle: async ({ header: { namespace, key } }) =>
         answerChange(await kv.change((table) => table.without(namespace, key))),

@@ -1,3 +1,4 @@
+import { auditedFields } from '@apogee/access'
 import {
   AddWritePermOfBrokerRequestHeader,
   AddWritePermOfBrokerResponseHeader,
@@ -18,6 +19,7 @@ export function writePermHandlers({ routes, log }: NamesrvServices): Handler[] {
       code: RequestCode.WIPE_WRITE_PERM_OF_BROKER,
       lane: 'admin',
       access: CLUSTER_UPDATE,
+      audited: auditedFields('brokerName'),
       header: WipeWritePermOfBrokerRequestHeader,
       handle({ header: { brokerName }, connection: { remoteAddress } }) {
         const topics = routes.change((table) => table.wipeWritePerm(brokerName))
@@ -32,6 +34,7 @@ export function writePermHandlers({ routes, log }: NamesrvServices): Handler[] {
       code: RequestCode.ADD_WRITE_PERM_OF_BROKER,
       lane: 'admin',
       access: CLUSTER_UPDATE,
+      audited: auditedFields('brokerName'),
       header: AddWritePermOfBrokerRequestHeader,
       handle({ header: { brokerName }, connection: { remoteAddress } }) {
         const topics = routes.change((table) => table.addWritePerm(brokerName))
