@@ -6,16 +6,15 @@ import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   ApogeeProcess,
-  freeBase,
   type LogLine,
   NodeProcess,
   type NodeStatus,
-  portBase,
   RawClient,
   readNodes,
   runToEnd,
   testFolder,
 } from 'apogee/testing'
+import { basePort } from './base-port.ts'
 
 interface Run {
   readonly code: number | NodeJS.Signals
@@ -42,20 +41,6 @@ function clusterFolder(t: TestContext): {
     return (JSON.parse(text) as { items: NodeStatus[] }).items
   }
   return { dir, run, status }
-}
-
-/**
- * Returns the first of 100 free ports. They lie above the ports of the e2e suites, and below those that systems give
- * away, because tests of other processes run beside this one.
- */
-async function basePort(): Promise<string> {
-  const bases = Array.from({ length: 27 }, (_, i) =>
-    portBase(30_000 + ((process.pid + i) % 27) * 100),
-  )
-  const free = await freeBase(undefined, bases, ({ namesrv }) =>
-    Array.from({ length: 100 }, (_, i) => namesrv + i),
-  )
-  return String(free.namesrv)
 }
 
 async function until(isSo: () => Promise<boolean>): Promise<void> {

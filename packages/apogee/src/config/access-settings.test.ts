@@ -112,6 +112,10 @@ test('two variables turn everything on for every server', (t) => {
   throws(() => broker(t, [], { ...environment, APOGEE_CLUSTER_SECRET: 'marlin' }), /not both/)
 })
 
+test('the error of a line that cannot be parsed does not quote it', (t) => {
+  throws(() => broker(t, ['haSharedSecret=sword\\ufish']), /^(?!.*sword).*: line 2: /)
+})
+
 test('a secret in a file that others can read is a warning, which stops no start', (t) => {
   const path = fileOf(t, ['haSharedSecret=swordfish'], 0o644)
   const { problems } = brokerSettings({ path, flags: [], environment: {} })

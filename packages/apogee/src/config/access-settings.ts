@@ -7,7 +7,7 @@ import {
   CREDENTIAL_KEYS,
   providerKeys,
 } from '@apogee/access'
-import type { BrokerConfigValues } from '@apogee/broker'
+import { type BrokerConfigValues, userFileOfStore } from '@apogee/broker'
 import { SECRET_SHOWN } from '@apogee/remoting'
 import type { PlacedProblem } from './placed-problem.ts'
 import type { Sourced } from './sources.ts'
@@ -52,7 +52,7 @@ export function readsAclFiles(values: BrokerConfigValues): boolean {
 /** Whether a broker has users in its keys or in its store. */
 export function hasUsersWithoutFiles(values: BrokerConfigValues): boolean {
   const isGiven = CREDENTIAL_KEYS.some((key) => values[key] !== '')
-  return isGiven || existsSync(`${values.storePathRootDir}/config/users.json`)
+  return isGiven || existsSync(userFileOfStore(values.storePathRootDir))
 }
 
 /**

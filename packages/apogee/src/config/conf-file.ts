@@ -68,7 +68,14 @@ function entriesOf(bytes: Uint8Array): ConfEntry[] {
 export function parseConf(text: string): ConfEntry[] {
   const entries: ConfEntry[] = []
   for (const entry of propertiesEntries(text)) {
-    if (isMalformed(entry)) throw new ApogeeError(entry.code, entry.detail)
+    if (isMalformed(entry)) {
+      // The rest of the detail quotes the line, which may hold a secret.
+      const [place] = entry.detail.split(':')
+      throw new ApogeeError(
+        entry.code,
+        `${place}: \\u needs four hexadecimal digits; write \\\\ for a backslash`,
+      )
+    }
     entries.push({ key: entry.key.trim(), ...valueAndComment(entry), line: entry.line })
   }
   return lastOfEachKey(entries)

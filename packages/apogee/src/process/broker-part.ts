@@ -191,6 +191,7 @@ class RunningBroker {
         build: programBuild(),
         ...(hostAddress === undefined ? {} : { hostAddress }),
       },
+      accessFacts: () => ({ tls: this.deps.tlsStatus() }),
       ...(tls === undefined ? {} : { tls }),
       ...(clientTls === undefined ? {} : { clientTls }),
       ...(file === null ? {} : { keepConfig: (changes) => file.keep(changes) }),

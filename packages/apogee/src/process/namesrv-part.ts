@@ -36,6 +36,7 @@ export async function startNamesrv(
   const server = new NameServer(settings.config, {
     log,
     ...ports,
+    accessFacts: () => ({ tls: deps.tlsStatus() }),
     ...(file === null ? {} : { keepConfig: (changes) => file.keep(changes) }),
   })
   checkOpenFiles(server.config.connectionsMax, log)

@@ -20,9 +20,10 @@ function source(folder: string): string {
 }
 
 test('a key that is said to be used is used', () => {
-  // The program itself opens the port for gRPC clients.
-  const program = join(import.meta.dirname, '..', '..', '..', 'apogee', 'src', 'process')
-  const text = source(join(import.meta.dirname, '..')) + source(program)
+  // The program itself opens the port for gRPC clients, and reads the files of ACL 1.0.
+  const program = join(import.meta.dirname, '..', '..', '..', 'apogee', 'src')
+  const folders = [join(import.meta.dirname, '..'), join(program, 'process'), join(program, 'acl')]
+  const text = folders.map(source).join()
   const { keys } = brokerConfigTable
   const named = new Set(keys.map(({ refusedUnless }) => refusedUnless))
   const used = keys.filter(

@@ -1,5 +1,5 @@
 // Checks the option `users`, and turns roles into rules.
-import { type Rule, ruleOfEntry, rulesOfRoles, type User } from '@apogee/access'
+import { newUserProblem, type Rule, ruleOfEntry, rulesOfRoles, type User } from '@apogee/access'
 import { ApogeeError, type Decoded, isMalformed, nearestWord } from '@apogee/base'
 import type { ClusterRule, ClusterUser } from './cluster-options.ts'
 
@@ -43,10 +43,9 @@ export function userList(users: Readonly<Record<string, ClusterUser>>): User[] {
 }
 
 function userOf(name: string, user: ClusterUser): User {
-  if (!/^[\w.@%|-]{1,128}$/.test(name))
-    throw invalid(`${JSON.stringify(name)} is no name of a user`)
   checkMembers(name, user, USER, [])
   const { password = crypto.randomUUID(), reads = [], rules = [], sendsTo, traces } = user
+  checked(JSON.stringify(name), newUserProblem(name, password))
   for (const reading of reads) checkMembers(`${name}: reads`, reading, READING, ['topic'])
   for (const rule of rules) checkMembers(`${name}: rules`, rule, RULE, ['resource', 'actions'])
   const all = [
