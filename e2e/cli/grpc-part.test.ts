@@ -15,7 +15,7 @@ import {
   encodeSendMessageRequest,
   MessageType,
 } from '@apogee/proxy/proto'
-import { GrpcClient } from '@apogee/proxy/testing'
+import { GrpcClient, signedHeaders } from '@apogee/proxy/testing'
 import { startCluster } from 'apogee'
 import { ApogeeProcess, RawClient, runToEnd, startGrpcPort, testFolder } from 'apogee/testing'
 
@@ -26,7 +26,7 @@ const TOPIC = { resourceNamespace: '', name: 'TBW102' }
 async function send(
   client: GrpcClient,
   topic: string,
-  { body = 'over gRPC', delayMs = 0 } = {},
+  { body = 'over gRPC', delayMs = 0, headers = {} } = {},
 ): Promise<number | undefined> {
   const delivery = { messageType: MessageType.DELAY, deliveryTimestamp: Date.now() + delayMs }
   const message = {
@@ -45,7 +45,7 @@ async function send(
     body: Buffer.from(body),
   }
   const request = encodeSendMessageRequest({ messages: [message] })
-  return (await client.ask('SendMessage', request, decodeSendMessageResponse)).status?.code
+  return (await client.ask('SendMessage', request, decodeSendMessageResponse, headers)).status?.code
 }
 
 async function freePort(): Promise<number> {
@@ -194,6 +194,17 @@ test('a cluster inside a test serves gRPC clients when it is asked to', async ()
   equal((await cluster.messages('orders')).length, 1)
   await using other = await startCluster()
   equal(other.grpc, null)
+})
+
+test('a cluster with users checks its gRPC clients', async () => {
+  const users = { shop: { password: 'swordfish', sendsTo: ['orders'] } }
+  await using cluster = await startCluster({ topics: ['orders', 'wages'], grpc: true, users })
+  using client = new GrpcClient(cluster.grpc!)
+  const headers = signedHeaders('shop', 'swordfish')
+  equal(await send(client, 'orders'), Code.UNAUTHORIZED)
+  equal(await send(client, 'orders', { headers }), Code.OK)
+  equal(await send(client, 'wages', { headers }), Code.UNAUTHORIZED)
+  deepEqual(await cluster.messages('wages'), [])
 })
 
 test('a taken port stops the start only when it was asked for', async () => {

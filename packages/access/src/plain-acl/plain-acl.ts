@@ -57,7 +57,7 @@ const ACCOUNT_KEYS = [
 ]
 const KEY_LENGTH_MIN = 7
 
-/** Converts files. Of two accounts with one access key, the first counts. The result must not be used if it has an error. */
+/** Converts files. Of two accounts with one access key, the first counts. A result with an error must not be used. */
 export function convertPlainAcl(
   files: readonly PlainAclFile[],
   options: PlainAclOptions,

@@ -185,7 +185,7 @@ test('the files are found by a key, a Java property, ROCKETMQ_HOME or the place 
     aclPlacesOf(accessControlOf(given).values, '/opt/mq/conf/2m/a.conf', environment).file
   const JAVA_OPT_EXT = '-Xmx1g -Drocketmq.home.dir=/java -Drocketmq.acl.plain.file=/conf/own.yml'
   equal(fileOf({}, {}), '/opt/mq/conf/plain_acl.yml')
-  equal(fileOf({}, { ROCKETMQ_HOME: '/home' }), '/home/conf/plain_acl.yml')
-  equal(fileOf({}, { ROCKETMQ_HOME: '/home', JAVA_OPT_EXT }), '/java/conf/own.yml')
+  equal(fileOf({}, { ROCKETMQ_HOME: '/mq' }), '/mq/conf/plain_acl.yml')
+  equal(fileOf({}, { ROCKETMQ_HOME: '/mq', JAVA_OPT_EXT }), '/java/conf/own.yml')
   equal(fileOf({ rocketmqHome: '/key', aclFile: 'a.yml' }, { JAVA_OPT_EXT }), '/key/a.yml')
 })

@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { silentLogger } from '@apogee/base'
+import { userFileOfStore } from '@apogee/broker'
 import { nodeEnv } from '@apogee/env/node'
 import { testFolder } from '../testing/apogee-process.ts'
 import { accessFileOf } from './access-file.ts'
@@ -52,6 +53,18 @@ test('a broker does not start with access control that cannot work', (t) => {
     'authorizationWhitelist=34, apache.rocketmq.v2.HeartbeatRequest',
   ]
   deepEqual(errors(broker(t, [ON, ADMIN, ...apaches])), [])
+})
+
+test('the users in a store are enough for access control, and a start without it warns', (t) => {
+  const store = testFolder(t)
+  mkdirSync(join(store, 'config'))
+  writeFileSync(userFileOfStore(store), '')
+  const codes = (...lines: string[]): string[] => {
+    const path = fileOf(t, [`storePathRootDir=${store}`, ...lines])
+    return brokerSettings({ path, flags: [], environment: {} }).problems.map(({ code }) => code)
+  }
+  deepEqual([codes(ON), codes('authenticationEnabled=false')], [[], []])
+  deepEqual(codes(), ['ACCESS_AUTHENTICATION_OFF'])
 })
 
 test('wrong values stop no broker that has access control off', (t) => {

@@ -36,7 +36,11 @@ export function withBrokerAccess(
   if (!values.authenticationEnabled) {
     const isIdle = ({ key }: PlacedProblem): boolean =>
       KEYS.has(key) && !SWITCHES.includes(key) && key !== 'startWithoutAccessControl'
-    return [...asWarnings(problems, isIdle), ...unusedKeys(sourced, values)]
+    return [
+      ...asWarnings(problems, isIdle),
+      ...unusedKeys(sourced, values),
+      ...forgottenUsers(sourced, values),
+    ]
   }
   const hasUsers = readsAclFiles(values) || hasUsersWithoutFiles(values)
   return hasUsers || problems.some(isAccessError)
@@ -110,6 +114,16 @@ function noUsers({ origins }: Sourced, needed: string): PlacedProblem {
   const message = `there is no user who could sign a request: set ${needed} or ${variable}, or run \`apogee access enable\``
   const origin = origins.get(key) ?? null
   return { code: 'ACCESS_NO_USERS', severity: 'error', key, value: 'true', message, origin }
+}
+
+/** Warns when a store has users and no key says whether they count, as after the loss of its folder `secrets`. */
+function forgottenUsers({ entries }: Sourced, values: BrokerConfigValues): PlacedProblem[] {
+  const key = 'authenticationEnabled'
+  const isDecided = entries.has(key) || values.startWithoutAccessControl
+  if (isDecided || !existsSync(userFileOfStore(values.storePathRootDir))) return []
+  const message = `the store has users, but access control is off: turn it on again, or set ${key}=false`
+  const code = 'ACCESS_AUTHENTICATION_OFF'
+  return [{ code, severity: 'warning', key, value: 'false', message, origin: null }]
 }
 
 /** Warns of the keys from which an operator could conclude that access control is on. */

@@ -30,7 +30,7 @@ export interface BrokerSources {
   defaults?: readonly Flag[]
 }
 
-/** Reads a broker's configuration from its file, its store, the environment and the command line. Throws CONFIG_UNREADABLE. */
+/** Reads a broker's configuration from its file, its store, the environment and the flags. Throws CONFIG_UNREADABLE. */
 export function brokerSettings(sources: BrokerSources): BrokerSettings {
   const { defaults = [], environment, flags, path } = sources
   const file = path === undefined ? null : { path, entries: rebased(readConfFile(path)) }

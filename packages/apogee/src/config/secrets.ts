@@ -26,7 +26,7 @@ const VARIABLES = [
   },
 ] as const
 
-/** Returns the keys that APOGEE_ADMIN_PASSWORD, APOGEE_CLUSTER_SECRET and their `_FILE` forms set. Throws CONFIG_BAD_VALUE. */
+/** Returns the keys that these variables and their `_FILE` forms set. Throws CONFIG_BAD_VALUE. */
 export function secretVariables(environment: NodeJS.ProcessEnv): Layer {
   return VARIABLES.flatMap(({ json, key, name }) => {
     const path = environment[`${name}_FILE`]

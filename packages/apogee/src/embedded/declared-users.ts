@@ -20,7 +20,7 @@ export class DeclaredUsers {
     throw new ApogeeError('CLUSTER_USER_UNKNOWN', `the cluster has no user ${name}: ${why}`)
   }
 
-  /** Writes the users into the tables of all nodes. They replace the users of the same names in a folder that is reopened. */
+  /** Writes the users into the tables of all nodes. In a reopened folder they replace those of the same names. */
   declare(tables: readonly UserTable[], wallMs: () => number): void {
     if (this.users.length === 0) return
     const merged = new UserTable(wallMs)

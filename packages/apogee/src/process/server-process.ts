@@ -37,7 +37,7 @@ export interface Part extends Stoppable {
   host: string
   ports: Ports
   store: string | null
-  /** The users and verdicts of the server; null while access control is off. A gRPC port beside a broker has none of its own. */
+  /** Null while access control is off. A gRPC port beside a broker has none of its own. */
   readonly access?: AccessControl | null
   /** Returns null when the part serves, else the reason why it does not. */
   notReady(): string | null

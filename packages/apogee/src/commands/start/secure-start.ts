@@ -5,8 +5,8 @@ import { type BrokerSources, brokerSettings } from '../../config/broker-settings
 import { type Secured, secureStore } from '../../secure/secure-files.ts'
 
 /**
- * Generates the secrets of the store for `--secure`, unless a file, a variable or a flag has credentials of its own. Returns
- * the administrator for the context; null when these credentials are malformed, which the start then reports.
+ * Generates the secrets of the store for `--secure`, unless a file, a variable or a flag has credentials of its own.
+ * Returns the administrator for the context; null when these credentials are malformed, which the start reports.
  */
 export async function secureStart(
   sources: BrokerSources,

@@ -57,9 +57,10 @@ export class GrpcClient {
     method: string,
     request: readonly Uint8Array[],
     decode: (bytes: Buffer) => Decoded<T>,
+    further: Readonly<Record<string, string>> = {},
   ): Promise<T> {
     const path = `/apache.rocketmq.v2.MessagingService/${method}`
-    const headers = { 'x-mq-client-id': 'test@1', 'x-mq-language': 'JAVA' }
+    const headers = { 'x-mq-client-id': 'test@1', 'x-mq-language': 'JAVA', ...further }
     const reply = await this.call(path, [framed(Buffer.concat(request))], headers)
     const answer = decode(reply.messages[0] ?? Buffer.alloc(0))
     if (reply.status !== '0' || isMalformed(answer)) throw new Error(JSON.stringify(reply))
