@@ -8,6 +8,7 @@ export {
 } from './access-keys.ts'
 export { accessProblems, providerKeys } from './access-problems.ts'
 export { auditedFields, auditedKeys } from './audit/audited-request.ts'
+export { grantCommands } from './grant-commands.ts'
 export { accessHandlers } from './handlers/server-handlers.ts'
 export { newUserProblem, passwordProblem } from './handlers/user-changes.ts'
 export { userHandlers } from './handlers/user-handlers.ts'

@@ -2,6 +2,7 @@ import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed } from '@apogee/base'
 import { Action } from '@apogee/remoting'
+import { grantCommands } from './grant-commands.ts'
 import { describeRule, type Rule } from './model.ts'
 import { type Roles, ruleChange, rulesOfRoles, withGranted, withRevoked } from './roles.ts'
 
@@ -51,4 +52,18 @@ test('the group of the tools is revoked with the last topic that a user reads', 
   deepEqual(texts(left), texts(b))
   deepEqual(withRevoked(left, b), [])
   deepEqual(texts(ruleChange(left, []).removed), texts(b))
+})
+
+test('the commands for missing rights grant no action on a resource that does not lack it', () => {
+  const missing = [
+    { resource: 'Topic:a', actions: ['Delete'] },
+    { resource: 'Topic:b', actions: ['Sub', 'Get'] },
+    { resource: 'Cluster:*', actions: ['Get'] },
+    { resource: 'Topic:RMQ_SYS_TRACE_TOPIC', actions: ['Pub'] },
+  ]
+  deepEqual(grantCommands('shop', missing), [
+    'access grant shop --resource Topic:a --actions Delete',
+    'access grant shop --reads b --traces',
+    "access grant shop --resource 'Cluster:*' --actions Get",
+  ])
 })

@@ -21,7 +21,6 @@ export { resolveBrokerNames, splitLabel } from './commands/shared/named-brokers.
 export { type UnsupportedCommand, unsupportedCommands } from './commands/unsupported.ts'
 export { connectAdmin } from './connect-admin.ts'
 export type { ServerAccess } from './operations/access/access-operations.ts'
-export { grantCommand } from './operations/access/grant-flags.ts'
 export type { Problem } from './operations/answers.ts'
 export {
   brokerIdentity,

@@ -3,8 +3,10 @@ import {
   DeleteSubscriptionGroupRequestHeader,
   dlqTopicOf,
   encodeBody,
+  GetSubscriptionGroupConfigRequestHeader,
   isSystemGroup,
   RequestCode,
+  ResponseCode,
   retryTopicOf,
   SetMessageRequestModeRequestBody,
   SubscriptionGroupConfig,
@@ -12,7 +14,7 @@ import {
 } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
-import { type Answers, askEach, inParallel, problemsOf, tryEach } from './answers.ts'
+import { type Answers, askEach, inParallel, orNull, problemsOf, tryEach } from './answers.ts'
 import type { BrokerOperations, OfBroker } from './broker-operations.ts'
 import type { ClientOperations, GroupConnections } from './client-operations.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
@@ -298,8 +300,20 @@ export class GroupOperations {
     address: string,
     groupName: string,
   ): Promise<SubscriptionGroupConfig | null> {
-    const all = await this.configs(address)
-    return all.find((one) => one.groupName === groupName) ?? null
+    try {
+      const all = await this.configs(address)
+      return all.find((one) => one.groupName === groupName) ?? null
+    } catch (error) {
+      if ((error as AdminError).code !== AdminErrorCode.NO_PERMISSION) throw error
+    }
+    // A user who may not list all groups can still ask for its own, although the broker may create the group then.
+    const request = {
+      code: RequestCode.GET_SUBSCRIPTIONGROUP_CONFIG,
+      header: GetSubscriptionGroupConfigRequestHeader,
+      values: { group: groupName },
+    }
+    const config = this.transport.callBody(address, request, SubscriptionGroupConfig)
+    return await orNull(config, ResponseCode.SUBSCRIPTION_GROUP_NOT_EXIST)
   }
 }
 

@@ -1,5 +1,5 @@
 // Says what to do about a request that access control has refused. The server's remark tells the kind of the refusal.
-import { grantCommand } from '@apogee/admin'
+import { grantCommands } from '@apogee/access'
 import { resolveConnection } from './context/connection.ts'
 import type { CliIo } from './io.ts'
 import { programName } from './runnable.ts'
@@ -16,7 +16,7 @@ export function refusalHint(message: string, io: CliIo): string | null {
     if (why !== 'no matched policies' || actions === undefined) {
       return `an administrator sees the rules with: ${program} acl show ${user}`
     }
-    const grant = grantCommand(user, [{ resource, actions: actions.split(' or ') }])
+    const [grant = ''] = grantCommands(user, [{ resource, actions: actions.split(' or ') }])
     const isLooking = /--actions (?:Get|List)$/.test(grant)
     const role = isLooking ? '; --observes allows a look at everything' : ''
     return `an administrator allows it with: ${program} ${grant}${role}`

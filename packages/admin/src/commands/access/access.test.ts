@@ -43,12 +43,16 @@ test('a grant creates a user, shows its password once, and adds to its rights', 
 
   const denied = await world.run('access check', { user: 'shop', reads: 'orders', groups: 'g' })
   equal(denied.isNegative, true)
-  equal(valuesOf(denied)['grant'], 'apogee access grant shop --reads orders --as g')
+  deepEqual(valuesOf(denied)['grants'], ['apogee access grant shop --reads orders --as g'])
   const second = await world.run('access grant', { user: 'shop', reads: 'orders', groups: 'g' })
   doesNotMatch(JSON.stringify(second), new RegExp(password))
   const both = { user: 'shop', sendsTo: 'orders', reads: 'orders', groups: 'g' }
   equal((await world.run('access check', both)).isNegative, false)
   equal(valuesOf(await world.run('access grant', both))['isChanged'], false)
+
+  const own = world.adminWith({ accessKey: 'shop', secretKey: password })
+  await world.settle(world.admin.groups.create('g'))
+  equal((await world.settle(own.groups.lag('g'))).totalLag, 0)
 
   await world.run('access revoke', both)
   deepEqual(await rulesOf(world, 'shop'), ['Topic:refunds Pub'])

@@ -1,4 +1,4 @@
-import { describeRule, rulesOfRoles } from '@apogee/access'
+import { describeRule, grantCommands, rulesOfRoles } from '@apogee/access'
 import { type AccessExplanation, TOOLS_GROUP } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type {
@@ -6,7 +6,6 @@ import type {
   Rights,
   RightsChange,
 } from '../../operations/access/access-operations.ts'
-import { grantCommand } from '../../operations/access/grant-flags.ts'
 import { checkedRule, namedRule, orUsageError } from '../../operations/access/wire-forms.ts'
 import { inParallel } from '../../operations/answers.ts'
 import { type AdminCommand, type CommandContext, command } from '../command.ts'
@@ -115,20 +114,20 @@ export const accessCheck: AdminCommand = command<RoleOptions & { readonly source
     const missing = verdicts
       .flatMap(({ rights }) => rights)
       .filter(({ reason }) => reason === 'no_rule' || reason === 'unknown_user')
-    const grant = missing.length === 0 ? null : grantCommand(user, missing)
+    const grants = grantCommands(user, missing).map((grant) => `apogee ${grant}`)
     const head = allowed ? `Yes, ${user} may` : `No, ${user} may not`
     const lines = [
       `${head} (from ${verdicts[0]!.sourceIp}):`,
       ...verdicts.map((one) => `  ${verdictLine(one)}`),
     ]
     const notes = [
-      ...(grant === null ? [] : [`\`apogee ${grant}\` grants what is missing.`]),
+      ...grants.map((grant) => `This grants it: \`${grant}\``),
       ...(verdicts.some(({ reason }) => reason === 'denied')
         ? [`\`apogee acl delete ${user} -r RESOURCE\` deletes a rule that denies.`]
         : []),
       ...(!allowed && verdicts[0]!.dryRun ? [SERVED_ANYWAY] : []),
     ]
-    const value = { user, allowed, verdicts, grant: grant && `apogee ${grant}` }
+    const value = { user, allowed, verdicts, grants }
     return { ...done(lines.join('\n'), value, { notes }), isNegative: !allowed }
   },
 })

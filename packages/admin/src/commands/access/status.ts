@@ -1,8 +1,8 @@
+import { grantCommands } from '@apogee/access'
 import { AUDIT_OUTCOMES, type AuditEntry, type RefusalKind } from '@apogee/protocol'
 import type { Admin } from '../../admin.ts'
 import { AdminError } from '../../admin-error.ts'
 import type { AccessServer, ServerAccess } from '../../operations/access/access-operations.ts'
-import { grantCommand } from '../../operations/access/grant-flags.ts'
 import { inParallel } from '../../operations/answers.ts'
 import { type AdminCommand, command, type Row } from '../command.ts'
 import { column, countOf, done, numbers, record, table, wide } from '../shared/output.ts'
@@ -60,7 +60,9 @@ function lacks({ actions, reason, resource }: RefusalKind): string {
 
 function grantsFor(refusals: readonly RefusalKind[]): string[] {
   const missing = refusals.filter(({ reason, user }) => reason === 'no_rule' && user !== '')
-  return [...Map.groupBy(missing, ({ user }) => user)].map(([user, own]) => grantCommand(user, own))
+  return [...Map.groupBy(missing, ({ user }) => user)].flatMap(([user, own]) =>
+    grantCommands(user, own),
+  )
 }
 
 function nameOf({ broker }: AccessServer): string {

@@ -16,6 +16,7 @@ import { openClient } from '../../../cli/context/open-client.ts'
 import { ExitCode } from '../../../cli/exit-codes.ts'
 import type { CliIo } from '../../../cli/io.ts'
 import { printableLine } from '../../../cli/output/printable.ts'
+import { refusalHint } from '../../../cli/refusal-hint.ts'
 import { runnable } from '../../../cli/runnable.ts'
 import { readSpan, readStartPoint } from '../../../cli/time-expression.ts'
 import type { MessageOutputFlags } from '../message-options.ts'
@@ -225,8 +226,10 @@ function terminalLogger(io: CliIo): ClientLogger {
       }
       case 'pull_refused':
         return tell(`${field('address')} gives no messages: ${field('remark')}; asking again`)
-      case 'consumer_refused':
-        return tell(`${printableLine((fields as { err: Error }).err.message)} Asking again.`)
+      case 'consumer_refused': {
+        const message = printableLine((fields as { err: Error }).err.message)
+        return tell(`${message} Asking again.`, refusalHint(message, io) ?? '')
+      }
       default:
     }
   }
