@@ -8,6 +8,7 @@ import type { BrokerDeps, StartDeps } from './broker-deps.ts'
 import { clientOptions } from './broker-options.ts'
 import type { BaseServices } from './broker-store.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
+import { replicationProof } from './replication/peer-trust.ts'
 import type { RaftMember } from './replication/raft/raft-member.ts'
 import { apacheUserFolders, userPathsOfStore } from './users/store-files.ts'
 import { SyncPeers } from './users/sync-peers.ts'
@@ -86,7 +87,11 @@ export class BrokerUsers {
 
   private facts(): Partial<AccessFacts> {
     const { values } = this.config
+    const hasPeerPort = values.enableDLegerCommitLog || values.brokerRole !== 'SLAVE'
     return {
+      replicationProof: hasPeerPort
+        ? replicationProof(values, this.service?.control ?? null)
+        : null,
       listensBeyondLoopback: !isLoopbackHost(values.bindAddress),
       apacheUserFolders: apacheUserFolders(values.storePathRootDir, this.deps.env.disk),
       ...this.deps.accessFacts?.(),
