@@ -1,6 +1,7 @@
 import { createHmac, hash } from 'node:crypto'
 import { InternedText } from '@apogee/base'
 import { FIELDS_MAX, FieldKeys, type Frame, unescapeJson } from '@apogee/protocol'
+import { outerHash, outerState } from './outer-hash.ts'
 
 /** Fields with which a server names the client for which it sends a request: its user, and its IP address. */
 export const CALLER_FIELDS = { user: 'ApogeeUser', host: 'ApogeeHost' } as const
@@ -19,9 +20,17 @@ const KEYS = new FieldKeys({
 /** Java's clients up to this version (4.9.3) send `_UNIQUE_KEY_QUERY` without signing it. */
 const UNSIGNED_QUERY_VERSION_MAX = 399
 
-/** Sizes of a block and a digest of SHA-1. */
+/** Size of a block of SHA-1, and the 32-bit words of a digest. */
 const BLOCK = 64
-const DIGEST = 20
+const DIGEST_WORDS = 5
+/** A signature has this many digits of base64, and then one `=`. */
+const SIGNATURE_DIGITS = 27
+const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
+const DIGIT_VALUES = Int8Array.from({ length: 256 }, (_, byte) =>
+  DIGITS.indexOf(String.fromCharCode(byte)),
+)
+/** A shorter value is copied faster by a loop than by a call. */
+const LOOP_COPY_MAX = 128
 /** A request up to this size is copied and hashed in one call, which costs less than an Hmac object. */
 const ONE_CALL_MAX = 8 * 1024
 /** Longer values are not interned. */
@@ -30,20 +39,16 @@ const NAME_MAX = 255
 /** A password, with the two padded blocks of HMAC (RFC 2104). */
 export class SigningKey {
   readonly password: string
-  readonly inner: Buffer = Buffer.alloc(BLOCK, 0x36)
-  /** The outer block, with room for the inner digest behind it. */
-  readonly outer: Buffer = Buffer.alloc(BLOCK + DIGEST, 0x5c)
+  readonly inner: Buffer
+  readonly outer: Int32Array
 
   constructor(password: string) {
-    this.password = password
     const bytes = Buffer.from(password)
-    for (const [i, byte] of (bytes.length > BLOCK
-      ? hash('sha1', bytes, 'buffer')
-      : bytes
-    ).entries()) {
-      this.inner[i]! ^= byte
-      this.outer[i]! ^= byte
-    }
+    const block = Buffer.alloc(BLOCK)
+    block.set(bytes.length > BLOCK ? hash('sha1', bytes, 'buffer') : bytes)
+    this.password = password
+    this.inner = Buffer.from(block.map((byte) => byte ^ 0x36))
+    this.outer = outerState(Buffer.from(block.map((byte) => byte ^ 0x5c)))
   }
 }
 
@@ -61,8 +66,9 @@ export class SignedFrame {
   private readonly order = new Uint8Array(FIELDS_MAX)
   /** The index in the frame of each `Field`; −1 when it is absent. */
   private readonly indexes = new Int16Array(Object.keys(Field).length)
-  private readonly signature = Buffer.alloc(256)
-  private signatureSize = 0
+  private readonly signature = new Int32Array(DIGEST_WORDS)
+  private hasSignature = false
+  private readonly expected = new Int32Array(DIGEST_WORDS)
   /** Views of the start of `bytes`, by their length. */
   private views: (Buffer | undefined)[] = new Array<Buffer | undefined>(ONE_CALL_MAX + 1)
   private readonly names = new InternedText()
@@ -74,7 +80,7 @@ export class SignedFrame {
     const { bytes, indexes, order, spans } = this
     const { buffer, fieldCount, fieldSpans } = frame
     for (let slot = 0; slot < indexes.length; slot++) indexes[slot] = -1
-    this.signatureSize = 0
+    this.hasSignature = false
     sortFields(frame, order)
     let at = BLOCK
     for (let place = 0; place < fieldCount; place++) {
@@ -87,10 +93,9 @@ export class SignedFrame {
       const size = copyValue(frame, i, bytes, at)
       if (size < 0) return false
       spans[i * 2] = at
-      if (slot === Field.SIGNATURE) {
-        this.signatureSize = Math.min(size, this.signature.length)
-        for (let k = 0; k < this.signatureSize; k++) this.signature[k] = bytes[at + k]!
-      } else at += size
+      if (slot === Field.SIGNATURE)
+        this.hasSignature = decodeSignature(bytes, at, size, this.signature)
+      else at += size
       spans[i * 2 + 1] = at
     }
     this.valuesEnd = at
@@ -120,44 +125,49 @@ export class SignedFrame {
     return this.bytes.toString('utf8', this.spans[i * 2], this.spans[i * 2 + 1])
   }
 
-  /** Whether the frame that was read last is signed with this key. */
-  isSignedWith(key: SigningKey, frame: Frame): boolean {
-    const isSmall = this.valuesEnd + frame.bodySize <= ONE_CALL_MAX
-    if (this.isSignature(isSmall ? this.signSmall(key, frame) : this.sign(key, frame, -1)))
-      return true
-    const unsigned = this.indexes[Field.UNIQUE_KEY_QUERY]!
-    if (unsigned < 0 || frame.version > UNSIGNED_QUERY_VERSION_MAX) return false
-    return this.isSignature(this.sign(key, frame, unsigned))
+  /** Returns `size` bytes from the start of the signed content, wherever the borders of its fields are. */
+  contentStart(frame: Frame, size: number): string {
+    const values = this.bytes.toString('latin1', BLOCK, Math.min(this.valuesEnd, BLOCK + size))
+    const end = Math.min(frame.end, frame.bodyStart + size - values.length)
+    return values + frame.buffer.toString('latin1', frame.bodyStart, end)
   }
 
-  private signSmall(key: SigningKey, frame: Frame): string {
+  /** Whether the frame that was read last is signed with this key. */
+  isSignedWith(key: SigningKey, frame: Frame): boolean {
+    if (this.valuesEnd + frame.bodySize <= ONE_CALL_MAX) this.signSmall(key, frame)
+    else this.sign(key, frame, -1)
+    if (this.isExpected()) return true
+    const unsigned = this.indexes[Field.UNIQUE_KEY_QUERY]!
+    if (unsigned < 0 || frame.version > UNSIGNED_QUERY_VERSION_MAX) return false
+    this.sign(key, frame, unsigned)
+    return this.isExpected()
+  }
+
+  private signSmall(key: SigningKey, frame: Frame): void {
     const { bytes, valuesEnd } = this
     if (key !== this.keyInBytes) bytes.set(key.inner)
     this.keyInBytes = key
     const end = valuesEnd + frame.buffer.copy(bytes, valuesEnd, frame.bodyStart, frame.end)
     this.views[end] ??= bytes.subarray(0, end)
-    const inner = hash('sha1', this.views[end], 'latin1')
-    const { outer } = key
-    for (let i = 0; i < DIGEST; i++) outer[BLOCK + i] = inner.charCodeAt(i)
-    return hash('sha1', outer, 'base64')
+    outerHash(key.outer, hash('sha1', this.views[end], 'latin1'), this.expected)
   }
 
   /** `without` is the index of a field that is left out, or −1. */
-  private sign(key: SigningKey, frame: Frame, without: number): string {
+  private sign(key: SigningKey, frame: Frame, without: number): void {
     const { bytes, spans, valuesEnd } = this
-    return createHmac('sha1', key.password)
+    const mac = createHmac('sha1', key.password)
       .update(bytes.subarray(BLOCK, without < 0 ? valuesEnd : spans[without * 2]))
       .update(bytes.subarray(without < 0 ? valuesEnd : spans[without * 2 + 1], valuesEnd))
       .update(frame.body())
-      .digest('base64')
+      .digest()
+    for (let i = 0; i < DIGEST_WORDS; i++) this.expected[i] = mac.readInt32BE(i * 4)
   }
 
   /** Compares in constant time, so that the duration does not reveal how much of a wrong signature is right. */
-  private isSignature(expected: string): boolean {
-    let difference = this.signatureSize ^ expected.length
-    for (let i = 0; i < expected.length; i++)
-      difference |= this.signature[i]! ^ expected.charCodeAt(i)
-    return difference === 0
+  private isExpected(): boolean {
+    let difference = 0
+    for (let i = 0; i < DIGEST_WORDS; i++) difference |= this.signature[i]! ^ this.expected[i]!
+    return difference === 0 && this.hasSignature
   }
 
   private reserve(size: number): void {
@@ -166,6 +176,28 @@ export class SignedFrame {
     this.views.fill(undefined)
     this.keyInBytes = null
   }
+}
+
+/** Reads a signature into the words of a digest. Returns false unless it is the exact base64 of 20 bytes. */
+function decodeSignature(bytes: Buffer, at: number, size: number, words: Int32Array): boolean {
+  if (size !== SIGNATURE_DIGITS + 1 || bytes[at + SIGNATURE_DIGITS] !== 0x3d) return false
+  let word = 0
+  let missing = 32
+  let done = 0
+  for (let i = 0; i < SIGNATURE_DIGITS; i++) {
+    const digit = DIGIT_VALUES[bytes[at + i]!]!
+    if (digit < 0) return false
+    if (missing > 6) {
+      word = (word << 6) | digit
+      missing -= 6
+    } else {
+      const spare = 6 - missing
+      words[done++] = (word << missing) | (digit >> spare)
+      word = digit & ((1 << spare) - 1)
+      missing = 32 - spare
+    }
+  }
+  return word === 0
 }
 
 /** Copies the value of field `i` without its escapes. Returns its size; −1 for an invalid escape. */
@@ -178,26 +210,43 @@ function copyValue(
   const start = fieldSpans[i * 4 + 2]!
   const end = fieldSpans[i * 4 + 3]!
   if (fieldEscaped[i] !== 0) return unescapeJson(buffer, start, end, to, at)
-  if (end - start > 48) return buffer.copy(to, at, start, end)
+  if (end - start > LOOP_COPY_MAX) return buffer.copy(to, at, start, end)
   for (let k = start; k < end; k++) to[at + k - start] = buffer[k]!
   return end - start
 }
 
+/** The first two bytes of each name in `order`, as a number. They decide nearly every comparison. */
+const ranks = new Int32Array(FIELDS_MAX)
+
 /** Writes the indexes of the fields in the order of their names. Fields with one name keep their order. */
 function sortFields(frame: Frame, order: Uint8Array): void {
-  for (let i = 0; i < frame.fieldCount; i++) {
-    let low = 0
-    let high = i
-    // Most clients send most fields in order.
-    if (i > 0 && !isBefore(frame, i, order[i - 1]!)) low = i
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if (isBefore(frame, i, order[middle]!)) high = middle
-      else low = middle + 1
+  const { buffer, fieldCount, fieldSpans } = frame
+  for (let i = 0; i < fieldCount; i++) {
+    const start = fieldSpans[i * 4]!
+    const size = fieldSpans[i * 4 + 1]! - start
+    const rank = (size > 0 ? buffer[start]! << 8 : 0) | (size > 1 ? buffer[start + 1]! : 0)
+    let low = i
+    while (low > 0 && ranks[low - 1]! > rank) low--
+    if (low > 0 && ranks[low - 1] === rank) low = placeOf(frame, i, order, low)
+    for (let k = i; k > low; k--) {
+      order[k] = order[k - 1]!
+      ranks[k] = ranks[k - 1]!
     }
-    for (let k = i; k > low; k--) order[k] = order[k - 1]!
     order[low] = i
+    ranks[low] = rank
   }
+}
+
+/** Finds the place of field `i` among the first `count` of `order`, by whole names. */
+function placeOf(frame: Frame, i: number, order: Uint8Array, count: number): number {
+  let low = 0
+  let high = count
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if (isBefore(frame, i, order[middle]!)) high = middle
+    else low = middle + 1
+  }
+  return low
 }
 
 function isBefore({ buffer, fieldSpans }: Frame, a: number, b: number): boolean {
