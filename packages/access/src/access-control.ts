@@ -6,7 +6,7 @@ import {
   type Caller,
   type ResourceType,
   refuse,
-  Signer,
+  ServerSigner,
   type SigningCredentials,
 } from '@apogee/remoting'
 import { type AccessValues, credentialsOf, PROCESS_USER, whitelistOf } from './access-keys.ts'
@@ -55,7 +55,7 @@ export class AccessControl {
   readonly refusals: Refusals
   /** The user as which this server signs; null when none is configured. */
   readonly inner: SigningCredentials | null
-  readonly signer: Signer | null
+  readonly signer: ServerSigner | null
   /** Users from the files of ACL 1.0. They hide users of the table with the same name. */
   fileUsers: ReadonlyMap<string, User> = new Map()
   /** The lines of these files whose meaning differs from that in ACL 1.0, each with its file and line. */
@@ -84,7 +84,7 @@ export class AccessControl {
     this.unauthenticated = whitelistOf(values.authenticationWhitelist)
     this.unauthorized = whitelistOf(values.authorizationWhitelist)
     this.inner = configured(values, 'innerClientAuthenticationCredentials')
-    this.signer = this.inner && new Signer(this.inner)
+    this.signer = this.inner && new ServerSigner(this.inner)
     const first = configured(values, 'initAuthenticationUser')
     // The inner credentials stay out of the table, so that they end when the configuration no longer has them.
     if (first === null || JSON.stringify(first) === JSON.stringify(this.inner)) return

@@ -215,3 +215,31 @@ test('many refusals make one log line a second and a bounded table, and all are 
   equal(server.warnings.length, 2)
   ok(JSON.stringify([text, server.warnings, refusals.list()[0]]).length < 2000)
 })
+
+test("a server's signature is valid for its own request code only, however its content is divided", () => {
+  const server = shop()
+  const fields = server.control.signer!.of(106).sign(null, null)
+  equal(server.refusal('super', { code: 106, fields: [...fields] }), null)
+  const signature = ['Signature', fields.get('Signature')!] as const
+  const content = fields.get('AccessKeyFor')!
+  for (let cut = 0; cut <= content.length; cut++) {
+    const moved: Fields = [['AccessKey', 'server'], ['other', content.slice(0, cut)], signature]
+    const request = { fields: moved, body: Buffer.from(content.slice(cut)) }
+    equal(server.refusal('super', { ...request, code: 106 }), null)
+    for (const code of [3005, 10, 1060]) {
+      match(server.refusal('super', { ...request, code }) ?? '', /^check signature failed/)
+    }
+  }
+  // Old Java clients leave this field out of their signatures.
+  const padded: Fields = [
+    ['AccessKey', 'server'],
+    ['_UNIQUE_KEY_QUERY', 'true'],
+    ['other', content],
+    signature,
+  ]
+  equal(server.refusal('super', { code: 106, version: 399, fields: padded }), null)
+  match(
+    server.refusal('super', { code: 12, version: 399, fields: padded }) ?? '',
+    /^check signature failed/,
+  )
+})

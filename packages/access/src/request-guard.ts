@@ -27,7 +27,7 @@ const UNDECLARED: Denial = { reason: 'undeclared' }
 const USERS_PENDING: Denial = { reason: 'users_pending' }
 const BAD_ESCAPE: Denial = { reason: 'malformed', detail: 'a field has an invalid JSON escape' }
 
-/** The signature of an unknown user is checked against this key, so that its refusal takes as long as that of a known one. */
+/** The signature of an unknown user is checked against this key, so that its refusal takes as long as any other. */
 const NO_KEY = new SigningKey('')
 const NO_BODY = Buffer.alloc(0)
 const NO_HOST = new Uint8Array(0)
@@ -163,7 +163,7 @@ export class RequestGuard implements Guard {
     const name = signed.text(Field.ACCESS_KEY)
     if (name === null || name === '') return UNSIGNED
     this.account = control.account(name)
-    const isSigned = this.isSignedBy(this.account, frame)
+    const isSigned = this.isSignedBy(this.account, frame) && !signed.isBoundToOtherCode(frame)
     if (control.awaitsUsers && !(isSigned && name === control.innerUser)) return USERS_PENDING
     if (!isSigned) return BAD_SIGNATURE
     if (!this.account!.user.isEnabled) return DISABLED

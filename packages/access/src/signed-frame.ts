@@ -1,6 +1,7 @@
 import { createHmac, hash } from 'node:crypto'
 import { InternedText } from '@apogee/base'
 import { FIELDS_MAX, FieldKeys, type Frame, unescapeJson } from '@apogee/protocol'
+import { BOUND_CODE_MARK, boundCodeText } from '@apogee/remoting'
 import { outerHash, outerState } from './outer-hash.ts'
 
 /** Fields with which a server names the client for which it sends a request: its user, and its IP address. */
@@ -68,6 +69,9 @@ export class SignedFrame {
   private readonly indexes = new Int16Array(Object.keys(Field).length)
   private readonly signature = new Int32Array(DIGEST_WORDS)
   private hasSignature = false
+  /** The part of `bytes` that the signature which was computed last leaves out. */
+  private unsignedAt = 0
+  private unsignedSize = 0
   private readonly expected = new Int32Array(DIGEST_WORDS)
   /** Views of the start of `bytes`, by their length. */
   private views: (Buffer | undefined)[] = new Array<Buffer | undefined>(ONE_CALL_MAX + 1)
@@ -125,21 +129,40 @@ export class SignedFrame {
     return this.bytes.toString('utf8', this.spans[i * 2], this.spans[i * 2 + 1])
   }
 
-  /** Returns `size` bytes from the start of the signed content, wherever the borders of its fields are. */
-  contentStart(frame: Frame, size: number): string {
-    const values = this.bytes.toString('latin1', BLOCK, Math.min(this.valuesEnd, BLOCK + size))
-    const end = Math.min(frame.end, frame.bodyStart + size - values.length)
-    return values + frame.buffer.toString('latin1', frame.bodyStart, end)
+  /**
+   * Whether a server has signed this content for another request code: see ServerSigner. A replay can move the borders of
+   * the fields and of the body, so only the bytes of the content count.
+   */
+  isBoundToOtherCode(frame: Frame): boolean {
+    const i = this.indexes[Field.ACCESS_KEY]!
+    const at = this.spans[i * 2 + 1]! - this.spans[i * 2]!
+    return (
+      this.hasAt(frame, at, BOUND_CODE_MARK) && !this.hasAt(frame, at, boundCodeText(frame.code))
+    )
+  }
+
+  private hasAt(frame: Frame, at: number, text: string): boolean {
+    for (let i = 0; i < text.length; i++) {
+      const inValues = BLOCK + at + i + (BLOCK + at + i >= this.unsignedAt ? this.unsignedSize : 0)
+      const inBody = frame.bodyStart + inValues - this.valuesEnd
+      if (inBody >= frame.end) return false
+      const byte = inValues < this.valuesEnd ? this.bytes[inValues] : frame.buffer[inBody]
+      if (byte !== text.charCodeAt(i)) return false
+    }
+    return true
   }
 
   /** Whether the frame that was read last is signed with this key. */
   isSignedWith(key: SigningKey, frame: Frame): boolean {
+    this.unsignedSize = 0
     if (this.valuesEnd + frame.bodySize <= ONE_CALL_MAX) this.signSmall(key, frame)
-    else this.sign(key, frame, -1)
+    else this.sign(key, frame)
     if (this.isExpected()) return true
     const unsigned = this.indexes[Field.UNIQUE_KEY_QUERY]!
     if (unsigned < 0 || frame.version > UNSIGNED_QUERY_VERSION_MAX) return false
-    this.sign(key, frame, unsigned)
+    this.unsignedAt = this.spans[unsigned * 2]!
+    this.unsignedSize = this.spans[unsigned * 2 + 1]! - this.unsignedAt
+    this.sign(key, frame)
     return this.isExpected()
   }
 
@@ -152,12 +175,12 @@ export class SignedFrame {
     outerHash(key.outer, hash('sha1', this.views[end], 'latin1'), this.expected)
   }
 
-  /** `without` is the index of a field that is left out, or −1. */
-  private sign(key: SigningKey, frame: Frame, without: number): void {
-    const { bytes, spans, valuesEnd } = this
+  private sign(key: SigningKey, frame: Frame): void {
+    const { bytes, unsignedSize, valuesEnd } = this
+    const gapAt = unsignedSize === 0 ? valuesEnd : this.unsignedAt
     const mac = createHmac('sha1', key.password)
-      .update(bytes.subarray(BLOCK, without < 0 ? valuesEnd : spans[without * 2]))
-      .update(bytes.subarray(without < 0 ? valuesEnd : spans[without * 2 + 1], valuesEnd))
+      .update(bytes.subarray(BLOCK, gapAt))
+      .update(bytes.subarray(gapAt + unsignedSize, valuesEnd))
       .update(frame.body())
       .digest()
     for (let i = 0; i < DIGEST_WORDS; i++) this.expected[i] = mac.readInt32BE(i * 4)

@@ -1,6 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { ConnectOptions, Env } from '@apogee/env'
-import { HandlerRegistry, Signer } from '@apogee/remoting'
+import { HandlerRegistry, ServerSigner } from '@apogee/remoting'
 import type { ProxyAccess } from './access/guarded-call.ts'
 import { guardedService } from './access/guarded-service.ts'
 import { CallGate } from './calls/call-gate.ts'
@@ -60,7 +60,7 @@ export function createProxy(options: ProxyOptions, proxyDeps: ProxyDeps): GrpcPr
   clients.onGone = (client) => brokers.gone(client)
   const remote = new Remote(options.nameServers, limits.timeoutMs, {
     ...proxyDeps,
-    signer: access?.inner ? new Signer(access.inner) : null,
+    signer: access?.inner ? new ServerSigner(access.inner) : null,
     registry: new HandlerRegistry().add(
       orphanHandler({ log, clients, topics: () => topics }),
       unsubscribeHandler(clients),

@@ -10,7 +10,7 @@ import type { ConnectionLimits } from './options.ts'
 import { Dispatcher, type RequestObserver } from './requests/dispatcher.ts'
 import type { HandlerRegistry } from './requests/handler.ts'
 import { Inbound } from './requests/inbound.ts'
-import type { Signer } from './requests/signer.ts'
+import type { ServerSigner } from './requests/signer.ts'
 import type { UnsupportedCodes } from './requests/unsupported-codes.ts'
 
 /** Part of inFlightBytesMax that the waiting input of all connections together may take. */
@@ -30,7 +30,7 @@ interface ConnectionLoopDeps {
   memory?: PeerMemory | undefined
   unsupported?: UnsupportedCodes | undefined
   liveness?: Liveness | undefined
-  signer?: Signer | null
+  signer?: ServerSigner | null
 }
 
 interface ConnectionLoopOptions {
@@ -55,7 +55,7 @@ export class ConnectionLoop implements ConnectionHost {
   readonly clock: Clock
   readonly pausesPeers: boolean
   readonly language: number
-  readonly signer: Signer | null
+  readonly signer: ServerSigner | null
   readonly log: LimitedLog
   unanswered = 0
   /** Number of closed connections by reason: peer_closed, idle, frame_malformed, … */

@@ -54,6 +54,13 @@ export {
   type Request,
   type RequestFacts,
 } from './requests/handler.ts'
-export { Signer, type SigningCredentials, withoutSignature } from './requests/signer.ts'
+export {
+  BOUND_CODE_MARK,
+  boundCodeText,
+  ServerSigner,
+  Signer,
+  type SigningCredentials,
+  withoutSignature,
+} from './requests/signer.ts'
 export { UnsupportedCodes } from './requests/unsupported-codes.ts'
 export { ReloadableTlsIdentity, type TlsFiles, tlsIdentityFromFiles } from './tls-identity.ts'

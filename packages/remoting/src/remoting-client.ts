@@ -9,7 +9,7 @@ import { Liveness, type MakePing, routePing } from './liveness.ts'
 import { type RemotingClientOptions, remotingClientDefaults } from './options.ts'
 import type { RequestObserver } from './requests/dispatcher.ts'
 import { HandlerRegistry } from './requests/handler.ts'
-import type { Signer } from './requests/signer.ts'
+import type { ServerSigner } from './requests/signer.ts'
 
 /** How long `close` waits for servers to close their side. */
 const CLOSE_GRACE_MS = 1_000
@@ -27,7 +27,7 @@ interface RemotingClientDeps {
   /** The request with which the option `liveness` pings. By default one that NameServers and brokers both answer. */
   ping?: MakePing
   /** Signs every request whose frame the caller does not write itself. */
-  signer?: Signer | null
+  signer?: ServerSigner | null
 }
 
 export interface ClientRequest {

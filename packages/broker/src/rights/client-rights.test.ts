@@ -10,7 +10,7 @@ import {
   ResponseCode,
   SystemTopic,
 } from '@apogee/protocol'
-import { type RemotingClient, Signer } from '@apogee/remoting'
+import { type RemotingClient, ServerSigner } from '@apogee/remoting'
 import { properties, sendRequest, textsOf, topicUpdate } from '../testing/requests.ts'
 import { addUser, credentialsFor, signedClient } from '../testing/secured.ts'
 import { TestTransactionProducer } from '../testing/transactions.ts'
@@ -20,7 +20,7 @@ const { MESSAGE_ILLEGAL, NO_PERMISSION, SUCCESS } = ResponseCode
 const OFTEN = { transactionCheckInterval: 1000, transactionTimeOut: 1000 }
 
 function producerOf(it: RightsScene, host: string, user: string): TestTransactionProducer {
-  return new TestTransactionProducer(it, host, new Signer(credentialsFor(user)))
+  return new TestTransactionProducer(it, host, new ServerSigner(credentialsFor(user)))
 }
 
 test('a transaction is ended and resumed only by users of its topic', async () => {

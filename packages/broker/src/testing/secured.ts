@@ -8,7 +8,7 @@ import {
   type Rule,
 } from '@apogee/access'
 import { isMalformed, silentLogger } from '@apogee/base'
-import { RemotingClient, Signer, type SigningCredentials } from '@apogee/remoting'
+import { RemotingClient, ServerSigner, type SigningCredentials } from '@apogee/remoting'
 import type { ServerWorld } from './server-world.ts'
 
 /** Returns the credentials that a user of this name has in tests. */
@@ -34,7 +34,7 @@ export function signedClient(
   user: string | SigningCredentials,
   serializeType: 0 | 1 = 0,
 ): RemotingClient {
-  const signer = new Signer(typeof user === 'string' ? credentialsFor(user) : user)
+  const signer = new ServerSigner(typeof user === 'string' ? credentialsFor(user) : user)
   const deps = { env: world.host(host).boot(), log: silentLogger, signer }
   return new RemotingClient({ serializeType }, deps)
 }

@@ -16,7 +16,7 @@ import {
   handler,
   RemotingClient,
   type Response,
-  type Signer,
+  type ServerSigner,
   success,
 } from '@apogee/remoting'
 import type { BrokerConfigValues } from '../config/config-table.ts'
@@ -53,7 +53,7 @@ export class TestTransactionProducer {
   clockErrorMs = 0
   private readonly world: BrokerWorld
 
-  constructor(world: BrokerWorld, address: string, signer: Signer | null = null) {
+  constructor(world: BrokerWorld, address: string, signer: ServerSigner | null = null) {
     this.world = world
     const registry = new HandlerRegistry().add(
       handler({

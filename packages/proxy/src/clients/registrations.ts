@@ -154,7 +154,9 @@ export class Registrations {
     if (opaque === null) return
     const serializeType = SerializeType.ROCKETMQ
     const fields =
-      signer?.sign(content.fields ?? null, content.body ?? null) ?? content.fields ?? null
+      signer?.of(content.code).sign(content.fields ?? null, content.body ?? null) ??
+      content.fields ??
+      null
     const frame = { ...content, fields, opaque, flag: 0, language, version, serializeType }
     const size = frameSize(frame)
     writeFrameInto(connection.reserve(size), connection.outputEnd, frame)

@@ -14,7 +14,7 @@ import {
   type HandlerRegistry,
   RemotingClient,
   type Response,
-  type Signer,
+  type ServerSigner,
 } from '@apogee/remoting'
 import { CallError, isAccessRefusal, refusedBy } from '../calls/status.ts'
 import { Code } from '../proto/mod.ts'
@@ -40,7 +40,7 @@ export interface RemoteDeps {
   /** TLS of the connections to brokers and NameServers; without it they are plain. */
   clientTls?: NonNullable<ConnectOptions['tls']>
   /** Signs all requests; null while the proxy has no access control. */
-  signer?: Signer | null
+  signer?: ServerSigner | null
   /** Handles the requests of brokers to their clients. */
   registry: HandlerRegistry
   /** Called with each new connection, before anything else is sent over it. */
@@ -51,7 +51,7 @@ export interface RemoteDeps {
 export class Remote {
   readonly timeoutMs: number
   /** Callers that write a frame themselves must sign it with this. */
-  readonly signer: Signer | null
+  readonly signer: ServerSigner | null
   private readonly log: LimitedLog
   readonly client: RemotingClient
   private readonly nameServers: () => readonly string[]

@@ -6,7 +6,7 @@ import {
   type SharedSendFields,
   SystemTopic,
 } from '@apogee/protocol'
-import type { Connection, Signer } from '@apogee/remoting'
+import type { Connection, ServerSigner } from '@apogee/remoting'
 import type { Sender } from '../grpc-call.ts'
 import { withSender } from '../remote/sender-fields.ts'
 import type { WriteQueue } from '../routes/topic-route.ts'
@@ -35,11 +35,11 @@ export function sharedFields(topic: string, queue: WriteQueue, batch: boolean): 
 
 /** The templates of the requests that send one message. With a signer, each sender has templates of its own. */
 export class SendTemplates {
-  private readonly signer: Signer | null
+  private readonly signer: ServerSigner | null
   private readonly unsigned = new WeakMap<WriteQueue, SendTemplate>()
   private readonly signed = new Map<string, SendTemplate>()
 
-  constructor(signer: Signer | null) {
+  constructor(signer: ServerSigner | null) {
     this.signer = signer
   }
 
@@ -57,7 +57,7 @@ export class SendTemplates {
     topic: string,
     queue: WriteQueue,
     sender: Sender | undefined,
-    signer: Signer,
+    signer: ServerSigner,
   ): SendTemplate {
     const whose = sender === undefined ? '' : `${sender.host}/${sender.user}`
     const key = `${topic}/${queue.queueId}/${queue.brokerName}/${whose}`
@@ -75,7 +75,8 @@ export class SendTemplates {
   }
 }
 
-function signerFor(signer: Signer, sender: Sender | undefined): SendSigner {
+function signerFor(server: ServerSigner, sender: Sender | undefined): SendSigner {
+  const signer = server.of(RequestCode.SEND_MESSAGE_V2)
   return {
     fields: withSender(new Map(signer.fields), sender),
     signatureOf: (values, body) => signer.signatureOf(values, body),

@@ -12,7 +12,7 @@ import {
 } from '@apogee/protocol'
 import { addressBytes, hostAndPort, ofPeer, parseAddress } from '../host-address.ts'
 import type { ConnectionLimits } from '../options.ts'
-import type { Signer } from '../requests/signer.ts'
+import type { ServerSigner } from '../requests/signer.ts'
 import { type Answer, responseContent, tooLarge } from './answer.ts'
 import { ConnectionMemory } from './connection-memory.ts'
 import type { OutputPool } from './output-pool.ts'
@@ -38,7 +38,7 @@ export interface ConnectionHost {
   /** LanguageCode in the frames that we write. */
   readonly language: number
   /** Signs the requests that we send; null when they go unsigned. */
-  readonly signer: Signer | null
+  readonly signer: ServerSigner | null
   /** Requests of all connections that are not answered yet. */
   unanswered: number
   /** The connection has output: flush it at the end of this turn. */
@@ -240,7 +240,7 @@ export class Connection extends ConnectionMemory {
       language: this.host.language,
       version: CURRENT_VERSION,
       serializeType: this.serializeType,
-      fields: this.host.signer?.sign(fields, body) ?? fields,
+      fields: this.host.signer?.of(code).sign(fields, body) ?? fields,
       body,
     }
     this.writeFrame(content, frameSize(content))

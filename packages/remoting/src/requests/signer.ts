@@ -9,6 +9,8 @@ export interface SigningCredentials {
 }
 
 const ACCESS_KEY = 'AccessKey'
+/** This name sorts directly behind ACCESS_KEY, so the signed content begins with the user and the code. */
+const BOUND_CODE = 'AccessKeyFor'
 const SECURITY_TOKEN = 'SecurityToken'
 const SIGNATURE = 'Signature'
 
@@ -20,9 +22,14 @@ export class Signer implements SendSigner {
   readonly fields: ReadonlyMap<string, string>
   private readonly secretKey: Buffer
 
-  constructor({ accessKey, secretKey, securityToken = '' }: SigningCredentials) {
+  /** With `boundCode`, Apogee's servers accept the signatures for that request code only. */
+  constructor(
+    { accessKey, secretKey, securityToken = '' }: SigningCredentials,
+    boundCode?: number,
+  ) {
     const fields = [
       [ACCESS_KEY, accessKey],
+      [BOUND_CODE, boundCode === undefined ? '' : boundCodeText(boundCode)],
       [SECURITY_TOKEN, securityToken],
     ] as const
     this.fields = new Map(fields.filter(([, value]) => value !== ''))
@@ -52,10 +59,40 @@ export class Signer implements SendSigner {
   }
 }
 
+/**
+ * Signs the requests of a server. A signature does not cover the request code, so whoever receives a harmless request
+ * could use its signature for any other. Servers therefore put the code into a signed field.
+ */
+export class ServerSigner {
+  private readonly credentials: SigningCredentials
+  private readonly byCode = new Map<number, Signer>()
+
+  constructor(credentials: SigningCredentials) {
+    this.credentials = credentials
+  }
+
+  of(code: number): Signer {
+    let signer = this.byCode.get(code)
+    if (signer === undefined) {
+      signer = new Signer(this.credentials, code)
+      this.byCode.set(code, signer)
+    }
+    return signer
+  }
+}
+
+/** The start of every `boundCodeText`. */
+export const BOUND_CODE_MARK = '@code='
+
+/** Returns the value that follows the name of the user in the content that a ServerSigner signs. */
+export function boundCodeText(code: number): string {
+  return `${BOUND_CODE_MARK}${code};`
+}
+
 /** Returns the fields of a request without those that a Signer adds. */
 export function withoutSignature(fields: ExtFields): ExtFields {
   const unsigned = new Map(fields)
-  for (const name of [ACCESS_KEY, SECURITY_TOKEN, SIGNATURE]) unsigned.delete(name)
+  for (const name of [ACCESS_KEY, BOUND_CODE, SECURITY_TOKEN, SIGNATURE]) unsigned.delete(name)
   return unsigned
 }
 

@@ -7,7 +7,7 @@ import {
   RemotingClient,
   type Request,
   type Response,
-  Signer,
+  ServerSigner,
   success,
 } from '@apogee/remoting'
 import type { Broker } from '../../broker.ts'
@@ -76,7 +76,7 @@ export class RightsScene extends BrokerWorld {
     }
     const registry = new HandlerRegistry().add(handler({ code, lane: 'admin', header: {}, handle }))
     const env = this.world.host(host).boot()
-    const signer = new Signer(credentialsFor(user))
+    const signer = new ServerSigner(credentialsFor(user))
     return { client: new RemotingClient({}, { env, log: silentLogger, registry, signer }), got }
   }
 }
