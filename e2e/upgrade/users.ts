@@ -3,7 +3,7 @@ import { deepEqual, equal } from 'node:assert/strict'
 import { silentLogger } from '@apogee/base'
 import { nodeEnv } from '@apogee/env/node'
 import { EXPLAIN_ACCESS, GET_AUDIT_LOG, RequestCode } from '@apogee/protocol'
-import { RemotingClient, type Response, Signer } from '@apogee/remoting'
+import { RemotingClient, type Response, ServerSigner } from '@apogee/remoting'
 
 export const SECURED: Readonly<Record<string, string>> = {
   authenticationEnabled: 'true',
@@ -24,7 +24,7 @@ async function ask(
   body?: object,
 ): Promise<Response> {
   const [accessKey = '', secretKey = ''] = as.split(':')
-  const signer = new Signer({ accessKey, secretKey })
+  const signer = new ServerSigner({ accessKey, secretKey })
   const client = new RemotingClient({}, { env: nodeEnv(), log: silentLogger, signer })
   const request = {
     code,

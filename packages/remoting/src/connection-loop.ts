@@ -10,8 +10,8 @@ import type { ConnectionLimits } from './options.ts'
 import { Dispatcher, type RequestObserver } from './requests/dispatcher.ts'
 import type { HandlerRegistry } from './requests/handler.ts'
 import { Inbound } from './requests/inbound.ts'
-import type { ServerSigner } from './requests/signer.ts'
 import type { UnsupportedCodes } from './requests/unsupported-codes.ts'
+import type { ServerSigner } from './signer.ts'
 
 /** Part of inFlightBytesMax that the waiting input of all connections together may take. */
 const INPUT_PART = 0.5

@@ -54,6 +54,7 @@ export {
   type Request,
   type RequestFacts,
 } from './requests/handler.ts'
+export { UnsupportedCodes } from './requests/unsupported-codes.ts'
 export {
   BOUND_CODE_MARK,
   boundCodeText,
@@ -61,6 +62,5 @@ export {
   Signer,
   type SigningCredentials,
   withoutSignature,
-} from './requests/signer.ts'
-export { UnsupportedCodes } from './requests/unsupported-codes.ts'
+} from './signer.ts'
 export { ReloadableTlsIdentity, type TlsFiles, tlsIdentityFromFiles } from './tls-identity.ts'

@@ -9,7 +9,7 @@ import { Liveness, type MakePing, routePing } from './liveness.ts'
 import { type RemotingClientOptions, remotingClientDefaults } from './options.ts'
 import type { RequestObserver } from './requests/dispatcher.ts'
 import { HandlerRegistry } from './requests/handler.ts'
-import type { ServerSigner } from './requests/signer.ts'
+import type { ServerSigner } from './signer.ts'
 
 /** How long `close` waits for servers to close their side. */
 const CLOSE_GRACE_MS = 1_000

@@ -12,7 +12,7 @@ import {
 } from '@apogee/protocol'
 import { addressBytes, hostAndPort, ofPeer, parseAddress } from '../host-address.ts'
 import type { ConnectionLimits } from '../options.ts'
-import type { ServerSigner } from '../requests/signer.ts'
+import type { ServerSigner } from '../signer.ts'
 import { type Answer, responseContent, tooLarge } from './answer.ts'
 import { ConnectionMemory } from './connection-memory.ts'
 import type { OutputPool } from './output-pool.ts'
