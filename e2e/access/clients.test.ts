@@ -1,4 +1,5 @@
 // Unmodified clients, and Apogee's own, against one cluster of INTEROP_TARGET with access control.
+import { getPriority, setPriority } from 'node:os'
 import { after, before, describe, test } from 'node:test'
 import { languages, Sdk } from '../grpc/sdks.ts'
 import { type GrpcServers, startTogether } from '../grpc/servers.ts'
@@ -24,7 +25,8 @@ import { isApogee, type Scenario, Scene } from './scene.ts'
 const SCENARIO_MS = 120_000
 /** Scenarios mostly wait, so several of each client run at the same time. */
 const SCENARIOS_AT_ONCE = 5
-const CLIENTS_AT_ONCE = 5
+const CLIENTS_AT_ONCE = 4
+const CLIENT_NICENESS = 10
 
 interface Cast<Client> {
   start(): Promise<Client>
@@ -83,6 +85,8 @@ describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }
       proxy: apacheProxyAccessConf,
     })
     operator = await Operator.connect(servers.brokerAddr)
+    // The clients inherit this priority. Their hundreds of threads would otherwise leave the broker too little of the cores.
+    setPriority(Math.max(getPriority(), CLIENT_NICENESS))
   })
   after(async () => {
     operator.close()

@@ -1,6 +1,7 @@
 // One request for each code whose verdict is compared with that of Apache's broker. Each names one topic and one group.
 import { RequestCode as Code, MessageSysFlag } from '@apogee/protocol'
 import type { Fields } from '../harness/raw-client.ts'
+import { CLUSTER_NAME } from '../harness/target.ts'
 
 /** A stored message: where it is, by the answer to its send. */
 export interface Stored {
@@ -28,6 +29,8 @@ export interface JudgedRequest {
 /** Apogee also asks for a right to the group whose offsets are cloned. Every user has it. */
 export const SOURCE_GROUP = 'source'
 
+export const REPLY_TOPIC: string = `${CLUSTER_NAME}_REPLY_TOPIC`
+
 const CLIENT = '127.0.0.1@judged'
 const NOBODY = 'nobody'
 
@@ -48,7 +51,7 @@ export function sendFields(topic: string, properties = '', sysFlag = 0): Fields 
 function sends({ group, half, message, topic }: Names): JudgedRequest[] {
   const long = {
     producerGroup: 'producers',
-    topic,
+    topic: REPLY_TOPIC,
     defaultTopic: 'TBW102',
     defaultTopicQueueNums: 1,
     queueId: 0,
@@ -84,7 +87,7 @@ function sends({ group, half, message, topic }: Names): JudgedRequest[] {
     { code: Code.RESUME_CHECK_HALF_MESSAGE, fields: { topic, msgId: half.msgId } },
     { code: Code.END_TRANSACTION, fields: ending },
     { code: Code.SEND_REPLY_MESSAGE, fields: long, like: Code.SEND_MESSAGE },
-    { code: Code.SEND_REPLY_MESSAGE_V2, fields: sendFields(topic), like: Code.SEND_MESSAGE },
+    { code: Code.SEND_REPLY_MESSAGE_V2, fields: sendFields(REPLY_TOPIC), like: Code.SEND_MESSAGE },
     { code: Code.CONSUMER_SEND_MSG_BACK, fields: back, like: Code.PULL_MESSAGE },
   ]
 }

@@ -15,6 +15,7 @@ import {
   type JudgedRequest,
   judgedRequests,
   type Names,
+  REPLY_TOPIC,
   SOURCE_GROUP,
   type Stored,
   sendFields,
@@ -29,7 +30,9 @@ const SCOPES = [
   { topic: 'orders-eu', group: 'mail' },
 ]
 const RESOURCES = [
-  ...['orders', 'orders-eu', 'Orders', 'orders*', 'ord*', '*'].map((name) => `Topic:${name}`),
+  ...['orders', 'orders-eu', 'Orders', 'orders*', 'ord*', REPLY_TOPIC, '*'].map(
+    (name) => `Topic:${name}`,
+  ),
   ...['billing', 'mail', 'orders', 'bill*', '*'].map((name) => `Group:${name}`),
   ...[CLUSTER_NAME, 'Other', '*'].map((name) => `Cluster:${name}`),
   '*',
