@@ -1,9 +1,10 @@
 import { deepEqual, equal, match, throws } from 'node:assert/strict'
 import { test } from 'node:test'
-import { ResponseCode } from '@apogee/protocol'
+import { type AccessStatus, GET_ACCESS_STATUS, ResponseCode } from '@apogee/protocol'
 import { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerConfigValues } from '../config/config-table.ts'
-import { SECURED } from '../testing/secured.ts'
+import { SECURED, signedClient } from '../testing/secured.ts'
+import type { ServerWorld } from '../testing/server-world.ts'
 import { RaftBrokers } from './raft/testing/raft-brokers.ts'
 import type { BrokerNode } from './slave/testing/cluster-world.ts'
 import { ReplicaPair, SLAVE_HOST } from './testing/replica-pair.ts'
@@ -37,6 +38,12 @@ function enforce(node: BrokerNode): void {
 function unproven({ services }: BrokerNode): string[] {
   const refusals = services.access!.refusals.list()
   return refusals.filter(({ request }) => request === 'REPLICATION').map(({ host }) => host)
+}
+
+async function proofOf(world: ServerWorld, { address }: BrokerNode): Promise<string | null> {
+  const client = signedClient(world, '10.0.8.2', 'admin')
+  const { body } = await world.settle(client.invoke(address, { code: GET_ACCESS_STATUS }, 1000))
+  return (JSON.parse(body.toString()) as AccessStatus).replicationProof
 }
 
 async function replicates(pair: ReplicaPair): Promise<void> {
@@ -97,6 +104,7 @@ test('without any secret a master admits nobody, and a slave or a member of a Ra
   const none: Values = { ...ON, innerClientAuthenticationCredentials: '' }
   const pair = new ReplicaPair(4, none, { haPeerProtocol: 'apogee' })
   await pair.startMaster()
+  equal(await proofOf(pair.cluster, pair.master), 'nobody')
   await pair.slave.start()
   match(await staysOut(pair), /neither haSharedSecret nor/)
   const raft = { enableDLegerCommitLog: true, dLegerPeers: 'n0-10.0.0.1:1', dLegerSelfId: 'n0' }
@@ -109,6 +117,7 @@ test('without any secret a master admits nobody, and a slave or a member of a Ra
 test('a master with an empty disk recovers its log from a slave that has proven itself', async () => {
   const pair = await new ReplicaPair(5, ON, ON).start()
   await replicates(pair)
+  equal(await proofOf(pair.cluster, pair.master), 'credentials')
   const { appended } = pair.master.services.store.watermarks
   await pair.master.stop()
   await pair.master.start({ storePathRootDir: '/empty' })

@@ -47,8 +47,9 @@ function secretsOf(values: BrokerConfigValues, access: AccessControl | null): st
 
 /** The configured password comes first. During a rotation, the table of users has another one. */
 function innerPasswords(access: AccessControl): readonly string[] {
-  const name = access.inner?.accessKey ?? PROCESS_USER
-  return name === PROCESS_USER ? [] : access.account(name)!.user.passwords
+  const { inner } = access
+  if (inner === null || inner.accessKey === PROCESS_USER) return []
+  return [...new Set([inner.secretKey, ...access.account(inner.accessKey)!.user.passwords])]
 }
 
 /** The peers that the operator has named one by one. Neither a network nor the default names a peer. */
