@@ -202,7 +202,7 @@ export interface ConnectOptions {
   /** An address, or a name. A name is resolved for each connection, as by `lookup`, and all its addresses are tried. */
   host: string
   port: number
-  /** Marks a connection to a replication or Raft port, for a Net that applies TLS settings. Apache's protocol has no TLS. */
+  /** Marks a connection to a replication or Raft port, for a Net that applies TLS settings. Apache's has no TLS. */
   purpose?: 'replication' | 'apache-replication'
   /** Time to connect, from the end of the lookup on. Default 3,000. */
   timeoutMs?: number

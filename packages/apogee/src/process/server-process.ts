@@ -123,7 +123,7 @@ export class ServerProcess {
     process.exit(ExitCode.CONFIG)
   }
 
-  /** Makes what every part needs. With `encrypt`, connections to other servers use TLS even when no TLS option was given. */
+  /** Makes what every part needs. With `encrypt`, connections to other servers use TLS even without a TLS option. */
   async partDeps(encrypt: boolean): Promise<PartDeps> {
     const { log } = this
     const configured = await this.configuredTls(encrypt)

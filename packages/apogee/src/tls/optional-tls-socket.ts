@@ -11,7 +11,7 @@ export interface PlainWatcher {
   ended(): void
 }
 
-/** A connection that tries TLS, and connects again in plain text when the handshake fails. Its owner sees one connection. */
+/** A connection that tries TLS, and connects again in plain text when the handshake fails. */
 export class OptionalTlsSocket extends ForwardingSocket {
   private readonly watcher: PlainWatcher
   /** Connects without TLS. Null once it is too late for that. */

@@ -41,8 +41,8 @@ export interface TlsSettings {
   /** Files of the server's certificate. Null when the mode is `disabled` or the certificate is self-signed. */
   server: TlsFiles | null
   /**
-   * Whether to make a certificate at the first handshake, because the mode needs one and there are no files. It is an error when
-   * `tls.test.mode.enable` is false.
+   * Whether to make a certificate at the first handshake, because the mode needs one and there are no files. It is an
+   * error when `tls.test.mode.enable` is false.
    */
   selfSigned: boolean
   /** Whether connections to other servers are encrypted (`tls.enable`). */
@@ -106,8 +106,8 @@ class TlsReader {
   }
 
   /**
-   * A server without a client certificate shows its server certificate to other servers when it requires certificates itself,
-   * and with `showsOwn`.
+   * A server without a client certificate shows its server certificate to other servers when it requires certificates
+   * itself, and with `showsOwn`.
    */
   settings(showsOwn: boolean): TlsSettings {
     const server = this.pair('server')
