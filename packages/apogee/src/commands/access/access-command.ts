@@ -67,6 +67,12 @@ function addResetPassword(access: Command, session: Session): void {
 read the broker's configuration and store. The broker may run or be stopped.`,
     )
     .option('--store <folder>', 'the store (default: ./store)')
+    .addOption(
+      new Option('--dir <folder>', 'the folder of `apogee cluster start`').conflicts([
+        'store',
+        'config',
+      ]),
+    )
     .option('-c, --config <file>', "the broker's broker.conf")
     .option(
       '--password-file <file>',

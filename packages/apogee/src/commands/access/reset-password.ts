@@ -1,4 +1,4 @@
-import { readFileSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { credentialsOf } from '@apogee/access'
 import { AdminErrorCode, type Problem } from '@apogee/admin'
@@ -18,9 +18,12 @@ import { brokerSettings } from '../../config/broker-settings.ts'
 import { flagsOf } from '../../process/server-options.ts'
 import { commandSecrets, updateContexts } from '../../secure/command-secrets.ts'
 import { descriptionOf, keepContext, nameserversOfPlace } from '../../secure/keep-context.ts'
+import { readNodes } from '../cluster/node-folders.ts'
+import { NodeProcess } from '../cluster/node-process.ts'
 
 export interface ResetFlags extends ConnectionFlags, OutputFlags {
   readonly store?: string
+  readonly dir?: string
   readonly config?: string
   readonly passwordFile?: string
   readonly askPassword?: boolean
@@ -30,8 +33,9 @@ export interface ResetFlags extends ConnectionFlags, OutputFlags {
 export async function resetLostPassword(
   io: CliIo,
   name: string | null,
-  flags: ResetFlags,
+  given: ResetFlags,
 ): Promise<number> {
+  const flags = withClusterFile(given)
   const values = valuesOf(io, flags)
   const store = values.storePathRootDir
   const first = keysIn(values, 'initAuthenticationUser')?.accessKey ?? 'admin'
@@ -75,6 +79,20 @@ export async function resetLostPassword(
     await io.err.write(`The command line signs as ${user} (context ${context}).\n`)
   }
   return code
+}
+
+/**
+ * Chooses a broker of the cluster in `--dir`, or in ./cluster when there is no ./store. A broker that runs is preferred,
+ * because it shares the change at once.
+ */
+function withClusterFile(flags: ResetFlags): ResetFlags {
+  const { config, dir, store } = flags
+  if (dir === undefined && ((config ?? store) !== undefined || existsSync('store'))) return flags
+  const brokers = readNodes(resolve(dir ?? 'cluster')).filter(({ kind }) => kind === 'broker')
+  const chosen = brokers.find((node) => new NodeProcess(node).state === 'running') ?? brokers[0]
+  if (chosen !== undefined) return { ...flags, config: chosen.conf }
+  if (dir === undefined) return flags
+  throw usageError(`there is no cluster in ${resolve(dir)}`)
 }
 
 /** Reads the configuration as `apogee start` does, or with a file as `apogee broker` does. */

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import {
@@ -110,6 +111,8 @@ async function writeWithFolder(
 ): Promise<void> {
   await mkdir(dirname(path), { recursive: true })
   // An existing file would keep its mode, and others may have it open.
+  if (isSecret && existsSync(path))
+    throw new Error('it exists, and secrets go only into a new file')
   await writeFile(path, bytes, isSecret ? { mode: 0o600, flag: 'wx' } : {})
 }
 
