@@ -301,7 +301,7 @@ test('every schema is used here', () => {
   )
   deepEqual(
     files.sort(),
-    ['bench', 'cluster', 'config', 'doctor', 'error', 'message', 'output', 'send'].map(
+    ['access', 'bench', 'cluster', 'config', 'doctor', 'error', 'message', 'output', 'send'].map(
       (name) => `${name}.schema.json`,
     ),
   )

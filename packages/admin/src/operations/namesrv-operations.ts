@@ -97,7 +97,7 @@ export class NamesrvOperations {
     })
   }
 
-  /** UPDATE_NAMESRV_CONFIG (318) at every NameServer, or at those in `only`. Rejects with ADMIN_NO_PERMISSION, ADMIN_REFUSED. */
+  /** UPDATE_NAMESRV_CONFIG (318) at all NameServers, or `only` at some. Rejects with ADMIN_NO_PERMISSION, ADMIN_REFUSED. */
   setConfig(
     entries: ReadonlyMap<string, string>,
     only?: readonly string[],

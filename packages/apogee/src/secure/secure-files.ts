@@ -1,4 +1,4 @@
-// Turns access control on in a store or in configuration files. Secrets that exist are kept, so a repetition changes nothing.
+// Turns access control on in a store or in configuration files. Existing secrets stay, so a repetition changes nothing.
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { type AccessValues, credentialsOf } from '@apogee/access'

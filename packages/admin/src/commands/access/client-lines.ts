@@ -1,4 +1,4 @@
-/** Returns the code with which each client signs as this user. The password is a variable, so that it is shown only once. */
+/** Returns the code with which each client signs as this user. The password is a variable, so it is shown only once. */
 export function clientLines(user: string): string[] {
   const name = JSON.stringify(user)
   return [

@@ -155,7 +155,7 @@ export class UserOperations {
     })
   }
 
-  /** Reads all users of a broker with their passwords and rules. Rejects with ADMIN_NO_PERMISSION unless a Super user asks. */
+  /** Reads a broker's users with their passwords and rules. Rejects with ADMIN_NO_PERMISSION unless a Super user asks. */
   export(where: Where = {}): Promise<ExportedUser[]> {
     return this.brokers.first(where, async (broker) => {
       const users = await broker.users(null)
