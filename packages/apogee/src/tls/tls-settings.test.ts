@@ -41,7 +41,7 @@ test("RocketMQ's file says where the certificates are, and whose clients may com
   deepEqual(problems, [])
   deepEqual(tls, {
     mode: 'permissive',
-    refusesPlainClients: true,
+    refusesPlainClients: false,
     server: {
       key: '/tls/server.key',
       cert: '/tls/server.pem',
@@ -130,6 +130,9 @@ test('--tls-peer-ca switches verified TLS between servers on, with the certifica
 test('required client certificates refuse plain clients unless permissive is named, and need a certificate', (t) => {
   const flags = { tlsCert: '/c', tlsKey: '/k', tlsCa: '/ca' }
   equal(settings(t, '', flags).tls.refusesPlainClients, true)
+  const { tlsCa, ...pair } = flags
+  const keys = `tls.server.need.client.auth=require\ntls.server.trustCertPath=${tlsCa}`
+  equal(settings(t, keys, pair).tls.refusesPlainClients, false)
   equal(settings(t, 'tls.server.mode=permissive', flags).tls.refusesPlainClients, false)
   const [problem] = settings(t, '', { tlsCa: '/ca' }).problems
   deepEqual([problem?.key, problem?.severity], ['tls.server.need.client.auth', 'warning'])

@@ -33,10 +33,7 @@ export interface TlsClientFiles {
 
 export interface TlsSettings {
   mode: TlsMode
-  /**
-   * Whether the ports for clients take only TLS: when the mode is `enforcing`, and when client certificates are required
-   * and no mode is named.
-   */
+  /** Whether the ports for clients take only TLS: when the mode is `enforcing`, and with `--tls-ca` when no mode is named. */
   refusesPlainClients: boolean
   /** Files of the server's certificate. Null when the mode is `disabled` or the certificate is self-signed. */
   server: TlsFiles | null
@@ -76,7 +73,7 @@ export function tlsSettings(flags: TlsFlags): { tls: TlsSettings; problems: Plac
     reader.put('tls.client.authServer', 'true', '--tls-peer-ca')
     reader.put('tls.enable', 'true', '--tls-peer-ca')
   }
-  return { tls: reader.settings(flags.tlsPeerCa !== undefined), problems: reader.problems }
+  return { tls: reader.settings(flags), problems: reader.problems }
 }
 
 function ownHashOf(key: string): OwnHash {
@@ -107,9 +104,9 @@ class TlsReader {
 
   /**
    * A server without a client certificate shows its server certificate to other servers when it requires certificates
-   * itself, and with `showsOwn`.
+   * itself, and with `--tls-peer-ca`.
    */
-  settings(showsOwn: boolean): TlsSettings {
+  settings({ tlsCa, tlsPeerCa }: TlsFlags): TlsSettings {
     const server = this.pair('server')
     const mode = this.mode(server !== null)
     const selfSigned = server === null && mode !== 'disabled'
@@ -119,13 +116,14 @@ class TlsReader {
     const ownPair = this.pair('client')
     const clientAuth = mode === 'disabled' ? {} : this.clientAuth(server !== null)
     const isMutual = clientAuth.requireClientCert === true
-    const client = ownPair ?? (isMutual || showsOwn ? server : null)
+    const client = ownPair ?? (isMutual || tlsPeerCa !== undefined ? server : null)
     const ca = this.text('tls.client.trustCertPath')
     const authServer = this.flag('tls.client.authServer') === true
     return {
       mode,
       refusesPlainClients:
-        mode === 'enforcing' || (isMutual && this.text('tls.server.mode') === ''),
+        mode === 'enforcing' ||
+        (isMutual && tlsCa !== undefined && this.text('tls.server.mode') === ''),
       server: mode === 'disabled' || server === null ? null : { ...server, ...clientAuth },
       selfSigned,
       clientEnabled: this.flag('tls.enable') === true,
