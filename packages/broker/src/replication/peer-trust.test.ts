@@ -81,6 +81,14 @@ test('a pair goes through a dry run to enforcing, and a slave without a proof is
   deepEqual(unproven(slave), [])
 })
 
+test('a dry run admits no slave that haSharedSecret keeps out', async () => {
+  const master: Values = { ...DRY_RUN, haSharedSecret: 'secret' }
+  const pair = new ReplicaPair(8, master, { haPeerProtocol: 'apogee' })
+  await pair.startMaster()
+  await pair.slave.start()
+  match(await staysOut(pair), /does not know/)
+})
+
 test('a slave in a dry run follows a master without a proof until it enforces', async () => {
   const pair = await new ReplicaPair(2, {}, DRY_RUN).start()
   deepEqual(unproven(pair.slave), [pair.master.host])
@@ -140,8 +148,7 @@ test('a Raft group stays connected through a dry run, enforcing, and two kinds o
   for (const { services } of group.nodes)
     services.access!.table.create('server', { passwords, isSuper: true, isEnabled: true })
   await roll({ accessControlDryRun: false, ...withPassword('new password') })
-  for (const node of group.nodes) setDryRun(node, true)
-  await roll({ accessControlDryRun: true, haSharedSecret: 'first' })
+  await roll({ accessControlDryRun: false, haSharedSecret: 'first' })
   await roll({
     accessControlDryRun: false,
     haSharedSecret: 'second',

@@ -13,7 +13,8 @@ export function peerTrust(config: BrokerConfig, access: AccessControl | null, en
   const listed = access && new PeerFilter(listedPeers(values), env)
   const trust = new PeerTrust({
     secrets: () => secretsOf(values, access),
-    isDryRun: () => access?.isDryRun ?? false,
+    // A dry run does not open what haSharedSecret protects without access control.
+    isDryRun: () => access?.isDryRun === true && values.haSharedSecret === '',
     admitsApache: (host) => listed?.allows(host) ?? true,
     onUnproven: (host) => {
       access?.refuse({ user: '', host, request: 'REPLICATION' }, { reason: 'unsigned' })
@@ -38,11 +39,10 @@ export function replicationProof(
 
 function secretsOf(values: BrokerConfigValues, access: AccessControl | null): string[] {
   const { haSharedSecret, haSharedSecretPrevious } = values
-  const own =
-    haSharedSecret !== '' || access === null
-      ? [haSharedSecret]
-      : innerPasswords(access).map((password) => `inner credentials\0${password}`)
-  return haSharedSecretPrevious === '' ? own : [...own, haSharedSecretPrevious]
+  const previous = haSharedSecretPrevious === '' ? [] : [haSharedSecretPrevious]
+  if (access === null) return [haSharedSecret, ...previous]
+  const derived = innerPasswords(access).map((password) => `inner credentials\0${password}`)
+  return [...(haSharedSecret === '' ? [] : [haSharedSecret]), ...derived, ...previous]
 }
 
 /** The configured password comes first. During a rotation, the table of users has another one. */
