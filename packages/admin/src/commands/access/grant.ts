@@ -75,7 +75,11 @@ export const accessRevoke: AdminCommand = command<RoleOptions>({
   summary: 'Take rights away from a user; --reads and --as count separately',
   options: [...ALL_ROLES, ...WHERE],
   arguments: [USER_ARGUMENT],
-  examples: ['access revoke shop --sends-to orders', 'access revoke billing --reads refunds'],
+  examples: [
+    'access revoke shop --sends-to orders',
+    'access revoke billing --reads refunds',
+    'access revoke billing --reads %DLQ%billing',
+  ],
   async run(context, options) {
     const { user } = options
     const rights = await rightsOf(context, options)

@@ -9,6 +9,7 @@ import {
 import {
   AccessExplanation,
   type AccessStatus,
+  AUDIT_ENTRIES_MAX,
   type AuditEntry,
   AuditLogEntries,
   AuditLogHeader,
@@ -168,6 +169,8 @@ export class AccessOperations {
     } = {},
   ): Promise<Answers<AuditEntry & { readonly server: string }>> {
     const { limit = 100, outcome = null, user = null } = options
+    if (!(limit >= 1 && limit <= AUDIT_ENTRIES_MAX))
+      throw usageError(`the limit is 1 to ${AUDIT_ENTRIES_MAX}`)
     const request = {
       code: GET_AUDIT_LOG,
       header: AuditLogHeader,

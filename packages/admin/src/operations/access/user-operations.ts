@@ -167,8 +167,7 @@ export class UserOperations {
             const message = `${broker.address} shows passwords to Super users only`
             throw new AdminError(AdminErrorCode.NO_PERMISSION, message, { address: broker.address })
           }
-          const own = (rules.get(name) ?? []).map(({ user: _, ...rule }) => rule)
-          return { name, password, isSuper, isEnabled, rules: own }
+          return { name, password, isSuper, isEnabled, rules: rules.get(name) ?? [] }
         })
     })
   }
