@@ -85,7 +85,7 @@ describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }
       proxy: apacheProxyAccessConf,
     })
     operator = await Operator.connect(servers.brokerAddr)
-    // The clients inherit this priority. Their hundreds of threads would otherwise leave the broker too little of the cores.
+    // The clients inherit this priority. Their hundreds of threads would otherwise keep the broker from the cores.
     setPriority(Math.max(getPriority(), CLIENT_NICENESS))
   })
   after(async () => {

@@ -37,7 +37,7 @@ export async function until(what: string, isDone: () => boolean | Promise<boolea
   }
 }
 
-/** Repeats `attempt` until it succeeds. A JVM that does something for the first time may miss the time limits of its client. */
+/** Repeats `attempt` until it succeeds. A JVM may miss the time limits of its client when it runs new code. */
 export async function insist(attempt: () => Promise<unknown>): Promise<void> {
   const deadline = Date.now() + WAIT_MS
   for (;;) {

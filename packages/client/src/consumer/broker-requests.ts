@@ -163,8 +163,8 @@ export class BrokerRequests {
 
   /**
    * Lets the broker compile the expression of a subscription with CHECK_CLIENT_CONFIG (46). Rejects with
-   * RMQ_BAD_EXPRESSION when it is not valid, and with RMQ_NO_PERMISSION when the broker does not accept the credentials: the
-   * request needs no right.
+   * RMQ_BAD_EXPRESSION when it is not valid, and with RMQ_NO_PERMISSION when the broker does not accept the credentials:
+   * the request needs no right.
    */
   async checkSubscription(
     address: string,

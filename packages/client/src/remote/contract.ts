@@ -131,7 +131,7 @@ export interface ConsumerMember {
   readonly group: string
   /** Returns the description of the consumer for heartbeats (34). */
   heartbeat(): ConsumerData
-  /** Called when a broker has answered a heartbeat. `refusal` is null unless its access control has refused this consumer. */
+  /** Called when a broker has answered a heartbeat. `refusal` is null unless access control has refused this consumer. */
   heartbeatAnswered(address: string, refusal: RocketMQError | null): void
   /** Called when the members of the group have changed (NOTIFY_CONSUMER_IDS_CHANGED, 40), to rebalance now. */
   membersChanged(): void
