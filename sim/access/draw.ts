@@ -75,27 +75,29 @@ const ODD_TOPICS = [
   '',
 ]
 
+/**
+ * A `plain` request is one that the tenant of its target would send. A `mixed` one has the usual names of both tenants, and a
+ * `wild` one also aliases and odd names.
+ */
+export type Style = 'plain' | 'mixed' | 'wild'
+
 /** The choices for one request. They agree with one stored message, except where chance makes them differ. */
 export class Draw {
   readonly message: MessageExt
   readonly tenant: Tenant
   readonly nowMs: number
-  /** Whether names and properties are taken from the target only, so that the request would be served to its tenant. */
-  readonly isPlain: boolean
   readonly isLite: boolean
+  private readonly isPlain: boolean
+  private readonly isWild: boolean
   private readonly prng: Prng
 
-  constructor(
-    prng: Prng,
-    target: Target,
-    nowMs: number,
-    { isLite = false, isPlain = false }: { isLite?: boolean; isPlain?: boolean },
-  ) {
+  constructor(prng: Prng, target: Target, nowMs: number, style: Style, isLite: boolean) {
     this.prng = prng
     this.message = target.message
     this.tenant = target.tenant
     this.nowMs = nowMs
-    this.isPlain = isPlain
+    this.isPlain = style === 'plain'
+    this.isWild = style === 'wild'
     this.isLite = isLite
   }
 
@@ -111,7 +113,7 @@ export class Draw {
 
   /** Returns a list of one value or, at times, of two. */
   some<T>(make: () => T): T[] {
-    return this.chance(30) ? [make(), make()] : [make()]
+    return this.chance(50) ? [make(), make()] : [make()]
   }
 
   /** Most names are the user's own, because a request with only foreign names does not get past the guard. */
@@ -122,23 +124,25 @@ export class Draw {
 
   topic(): string {
     const names = this.names()
-    if (this.chance(6)) return this.pick(...ODD_TOPICS)
-    if (this.chance(8)) return this.message.topic
-    if (this.chance(20)) return this.pick(...aliasesOf(names))
+    if (this.isWild && this.chance(10)) return this.pick(...ODD_TOPICS)
+    if (this.isWild && this.chance(15)) return this.message.topic
+    if (this.isWild && this.chance(40)) return this.pick(...aliasesOf(names))
     return this.isLite ? names.liteParent : names.topic
   }
 
   group(): string {
     const names = this.names()
-    if (this.chance(8)) return this.pick(...groupsOf(names), 'TOOLS_CONSUMER', 'new-group', '')
-    return this.isLite ? names.liteGroup : names.popGroup
+    if (this.isWild && this.chance(20))
+      return this.pick(...groupsOf(names), 'TOOLS_CONSUMER', 'new-group', '')
+    return this.isLite ? names.liteGroup : this.pick(names.popGroup, names.pullGroup)
   }
 
   /** Returns a client id or a producer group. No rule protects these names. */
   client(): string {
     const { user } = FOREIGN
     // A proxy registers its clients as `user/id`, and its producers in groups with the names of their topics.
-    return this.pick(this.tenant.names.user, OWN.user, user, user, `${user}/${user}`, FOREIGN.topic)
+    const foreign = this.pick(user, user, `${user}/${user}`, FOREIGN.topic)
+    return this.isPlain ? this.tenant.names.user : this.pick(OWN.user, foreign)
   }
 
   producerGroup(): string {

@@ -6,7 +6,7 @@ import { popFields, pullRequest } from '@apogee/broker/testing'
 import { RequestCode } from '@apogee/protocol'
 import type { TestCall } from '@apogee/proxy/testing'
 import type { Handler } from '@apogee/remoting'
-import { Draw, isAboutLite, type Target, targetsOf, usualTopicsOf } from './draw.ts'
+import { Draw, isAboutLite, type Style, type Target, targetsOf, usualTopicsOf } from './draw.ts'
 import { GrpcPort } from './grpc-calls.ts'
 import { frameOf, type Peer, type RawRequest } from './peer.ts'
 import { FORWARD_REQUEST, generateRequest, headerOf } from './requests.ts'
@@ -86,7 +86,7 @@ export class IsolationRun {
     await scene.pass(1000)
     const grpc = new GrpcPort(scene)
     const [target] = await targetsOf(scene, foreign)
-    const plain = new Draw(this.prng, target!, 0, { isPlain: true })
+    const plain = new Draw(this.prng, target!, 0, 'plain', false)
     const foreignStream = grpc.call('Telemetry', plain, FOREIGN.user)
     await scene.pass(2000)
     const observer = new Observer(scene, foreign)
@@ -136,6 +136,7 @@ export class IsolationRun {
     // The sweep covers the requests that need a right to the cluster, so most requests here are others.
     const likely = all.filter(isForTenants)
     const sends = likely.filter(({ lane }) => lane === 'send')
+    const byOffset = likely.filter(judgesStored)
     const methods = [...grpc.methods.keys()]
     // The user has no right to the reply topic.
     const usable = likely.filter(({ code }) => !requestName(code).includes('REPLY'))
@@ -151,7 +152,7 @@ export class IsolationRun {
         const method = this.pick(methods)
         this.calls.push([method, grpc.call(method, this.draw(method), OWN.user)])
       } else {
-        const handler = this.pick(this.pick([all, sends, sends, likely, likely, likely]))
+        const handler = this.pick(this.pick([all, sends, byOffset, likely, likely, likely]))
         const { code } = handler
         const request = generateRequest(code, headerOf(handler), this.draw(requestName(code)))
         this.ask(this.pick(this.peers), prng.below(50) === 0 ? forwarded(request) : request)
@@ -170,8 +171,8 @@ export class IsolationRun {
     )
     const target = this.pick(fitting.length > 0 ? fitting : this.targets)
     const isLite = isAboutLite(request) || prng.below(10) === 0
-    const isPlain = prng.below(5) === 0
-    return new Draw(prng, target, scene.world.clock.wallMs(), { isLite, isPlain })
+    const style = this.pick<Style>(['mixed', 'wild', names === OWN ? 'plain' : 'mixed'])
+    return new Draw(prng, target, scene.world.clock.wallMs(), style, isLite)
   }
 
   private ask(peer: Peer, request: RawRequest): void {
@@ -212,6 +213,10 @@ export class IsolationRun {
 function isForTenants({ access }: Handler): boolean {
   if (typeof access === 'object') return access.every(({ from }) => from !== 'cluster')
   return access !== 'super'
+}
+
+function judgesStored({ access }: Handler): boolean {
+  return typeof access === 'object' && access.some(({ from }) => from === 'handler')
 }
 
 /** Wraps a request as a follower of a Raft group does, but without a signature of its own. */

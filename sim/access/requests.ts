@@ -22,6 +22,12 @@ const FRAME_HEADERS: Readonly<Record<number, HeaderTable>> = {
   [RequestCode.NOTIFICATION]: protocol.NotificationRequestHeader,
 }
 
+/** A field with one of the user's own names may come a second time, with the foreign name. */
+const FOREIGN_TWINS: Readonly<Record<string, string>> = {
+  [OWN.topic]: FOREIGN.topic,
+  [OWN.popGroup]: FOREIGN.popGroup,
+}
+
 type Value = string | number | boolean
 
 /** The first pattern that fits the name of a field decides its value. */
@@ -89,6 +95,10 @@ export function generateRequest(code: number, header: HeaderTable, draw: Draw): 
     if (/[?=]/.test(spec) && draw.chance(name === 'properties' ? 5 : 40)) continue
     const value = name === 'batch' ? isBatch : fieldValue(name, spec, header, draw)
     fields.push([wireName, String(value)])
+  }
+  const repeated = fields.filter(([, value]) => value in FOREIGN_TWINS && draw.chance(8))
+  for (const [name, value] of repeated) {
+    fields.splice(draw.pick(0, fields.length), 0, [name, FOREIGN_TWINS[value]!])
   }
   while (draw.chance(10)) fields.splice(draw.pick(0, fields.length), 0, extraField(draw))
   const body = isSend ? messageBody(isBatch, draw) : bodyOf(code, draw)

@@ -73,8 +73,13 @@ class Sweep {
   /** Returns the choices with which the tenant itself would send a request. */
   draw(name: string): Draw {
     const target = this.targets.find(({ message }) => usualTopicsOf(name).test(message.topic))!
-    const options = { isPlain: true, isLite: isAboutLite(name) }
-    return new Draw(new Prng(SEED), target, this.scene.world.clock.wallMs(), options)
+    return new Draw(
+      new Prng(SEED),
+      target,
+      this.scene.world.clock.wallMs(),
+      'plain',
+      isAboutLite(name),
+    )
   }
 
   /** Returns, for each caller, the names of the requests that access control has not refused. */

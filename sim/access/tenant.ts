@@ -126,7 +126,7 @@ export class Tenant {
     await this.send('undecided', { TRAN_MSG: 'true', PGROUP: names.topic }, prepared)
     await this.fail('retried', 1)
     await this.fail('retried-late', LATE_LEVEL)
-    await this.fail('dead', -1)
+    await this.fail('dead', -1, { RETRY_TOPIC: FOREIGN.topic })
     await this.receive('revived', 1, 1000)
     this.receipt = await this.receive('in-flight', 2, LATE_MS)
     const offset = { consumerGroup: names.pullGroup, topic: names.topic, queueId: 0 }
@@ -209,8 +209,12 @@ export class Tenant {
     return this.ask(sendRequest(header, `${mark} ${state}`))
   }
 
-  private async fail(state: string, delayLevel: number): Promise<void> {
-    const offset = placeOf(await this.send(state))
+  private async fail(
+    state: string,
+    delayLevel: number,
+    more: Record<string, string> = {},
+  ): Promise<void> {
+    const offset = placeOf(await this.send(state, more))
     const header = { offset, group: this.names.pullGroup, delayLevel }
     await this.ask(requestOf(RequestCode.CONSUMER_SEND_MSG_BACK, header))
   }
