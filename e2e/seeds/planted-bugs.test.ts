@@ -1,6 +1,8 @@
 // Part of `npm run test:seeds`: each planted mistake is found by the seed that its entry names, or by one of the first 500.
-import { notEqual } from 'node:assert/strict'
+import { match, notEqual } from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
+import { ACCESS_BUGS } from '../../sim/bugs/access-bugs.ts'
 import { BUGS } from '../../sim/bugs/catalogue.ts'
 import { hunt } from '../../sim/hunt.ts'
 
@@ -11,5 +13,15 @@ for (const { name: bug, seed, shape, what } of BUGS) {
     const find = known ?? (await hunt({ firstSeed: 1, seeds: 500, shape, bug, isQuick: true }))
     notEqual(find, null, `${bug} is not found`)
     t.diagnostic(`${bug}, seed ${find!.seed}: ${find!.breach.split('\n', 1)[0]}`)
+  })
+}
+
+for (const { name, what } of ACCESS_BUGS) {
+  test(what, () => {
+    const args = ['--import', './sim/bugs/plant.ts', 'sim/access/isolation.test.ts']
+    const env = { APOGEE_SIM_BUG: name, APOGEE_LONG: '1' }
+    const cwd = new URL('../..', import.meta.url)
+    const { stdout } = spawnSync(process.execPath, args, { cwd, env, encoding: 'utf8' })
+    match(stdout, /got a foreign message|got a message of the user/)
   })
 }

@@ -2,6 +2,7 @@
 // loaded before the product with `node --import`. The product contains none of this.
 import { registerHooks } from 'node:module'
 import { fileURLToPath } from 'node:url'
+import { ACCESS_BUGS } from './access-bugs.ts'
 import { BUGS } from './catalogue.ts'
 import { GROUP_BUGS } from './group-bugs.ts'
 
@@ -9,7 +10,7 @@ import { GROUP_BUGS } from './group-bugs.ts'
 const BUG_VARIABLE = 'APOGEE_SIM_BUG'
 
 const name = process.env[BUG_VARIABLE]
-const bug = [...BUGS, ...GROUP_BUGS].find((one) => one.name === name)
+const bug = [...BUGS, ...GROUP_BUGS, ...ACCESS_BUGS].find((one) => one.name === name)
 if (bug === undefined) throw new Error(`no planted bug is named ${name}`)
 
 registerHooks({
