@@ -1,5 +1,5 @@
-// A NameServer, a Raft group, a master with its slave, and a proxy, with access control and the most verbose log. The servers
-// listen on 127.0.0.1 and announce 127.0.0.2, where a recorder passes their traffic on.
+// A NameServer, a Raft group, a master with its slave, and a proxy, with access control and the most verbose log. The
+// servers listen on 127.0.0.1 and announce 127.0.0.2, where a recorder passes their traffic on.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

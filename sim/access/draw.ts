@@ -76,8 +76,8 @@ const ODD_TOPICS = [
 ]
 
 /**
- * A `plain` request is one that the tenant of its target would send. A `mixed` one has the usual names of both tenants, and a
- * `wild` one also aliases and odd names.
+ * A `plain` request is one that the tenant of its target would send. A `mixed` one has the usual names of both tenants,
+ * and a `wild` one also aliases and odd names.
  */
 export type Style = 'plain' | 'mixed' | 'wild'
 

@@ -1,4 +1,4 @@
-// Generates a call of any gRPC method from the table of its request message. The values are chosen by the names of the fields.
+// Generates a call of any gRPC method from the table of its request message. The names of the fields decide the values.
 
 import { credentialsFor } from '@apogee/broker/testing'
 import {

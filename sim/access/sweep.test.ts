@@ -1,4 +1,4 @@
-// Every request that a server has a handler for is sent without a signature, with a wrong one, and by a user without rights.
+// Each request that a server has a handler for is sent unsigned, with a wrong signature, and by a user without rights.
 // The requests come from the registries, so a new handler is part of the sweep without a change here.
 
 import { deepEqual, equal, ok } from 'node:assert/strict'

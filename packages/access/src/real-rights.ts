@@ -47,7 +47,7 @@ export function rightsOfAlias(
     topic: null,
   }
   const onGroup = (actions & Action.Pub) === 0 ? actions : (actions & ~Action.Pub) | Action.Sub
-  // A send goes to the group that the name spells, whoever else owns the topic: it can create that group and its dead letters.
+  // A send can create the group that the name spells, and its dead letters, whoever else owns the topic.
   const isNamed =
     actions === Action.Pub
       ? !recorded.some(({ group }) => group === named.group)
