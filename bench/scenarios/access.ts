@@ -1,4 +1,4 @@
-// Measures what access control costs: signed sends against unsigned ones, and a verdict with many rules against one with few.
+// Measures the cost of access control: signed sends against unsigned ones, and a verdict with many rules against few.
 import { join } from 'node:path'
 import { AccessControl, type AccessValues, accessKeys, type Rule } from '@apogee/access'
 import { silentLogger } from '@apogee/base'

@@ -33,7 +33,7 @@ export interface TlsClientFiles {
 
 export interface TlsSettings {
   mode: TlsMode
-  /** Whether the ports for clients take only TLS: when the mode is `enforcing`, and with `--tls-ca` when no mode is named. */
+  /** Whether the ports for clients take only TLS: in the mode `enforcing`, and with `--tls-ca` when no mode is named. */
   refusesPlainClients: boolean
   /** Files of the server's certificate. Null when the mode is `disabled` or the certificate is self-signed. */
   server: TlsFiles | null

@@ -36,6 +36,19 @@ export interface OffsetAdminDeps extends CloneDeps {
   schedule: ScheduleMessageService
 }
 
+const TO_CORRECT = [
+  needs.topic(Action.Get, 'topic'),
+  needs.group(Action.Get, 'compareGroup'),
+  listedIn('Group', Action.Get, 'filterGroups', ','),
+]
+
+const TO_CLONE = [
+  needs.group(Action.Update, 'destGroup'),
+  needs.group(Action.Sub | Action.Get | Action.Update, 'srcGroup'),
+  needs.optionalTopic(Action.Update, 'topic'),
+  needs.inHandler('Topic', Action.Update),
+]
+
 /**
  * GET_ALL_CONSUMER_OFFSET (43), GET_ALL_DELAY_OFFSET (45), INVOKE_BROKER_TO_RESET_OFFSET (222),
  * INVOKE_BROKER_TO_GET_CONSUMER_STATUS (223), QUERY_CORRECTION_OFFSET (308), CLONE_GROUP_OFFSET (314); Java:
@@ -91,23 +104,14 @@ export function offsetAdminHandlers(deps: OffsetAdminDeps): Handler[] {
     handler({
       code: RequestCode.QUERY_CORRECTION_OFFSET,
       lane: 'admin',
-      access: [
-        needs.topic(Action.Get, 'topic'),
-        needs.group(Action.Get, 'compareGroup'),
-        listedIn('Group', Action.Get, 'filterGroups', ','),
-      ],
+      access: TO_CORRECT,
       header: QueryCorrectionOffsetHeader,
       handle: ({ header }) => correctionOffsets(deps, header),
     }),
     handler({
       code: RequestCode.CLONE_GROUP_OFFSET,
       lane: 'admin',
-      access: [
-        needs.group(Action.Update, 'destGroup'),
-        needs.group(Action.Sub | Action.Get | Action.Update, 'srcGroup'),
-        needs.optionalTopic(Action.Update, 'topic'),
-        needs.inHandler('Topic', Action.Update),
-      ],
+      access: TO_CLONE,
       masterOnly: AT_MASTER.offsets,
       header: CloneGroupOffsetRequestHeader,
       handle: ({ caller, header }) => cloneOffsets(deps, header, caller),

@@ -46,7 +46,7 @@ export type Need =
       rights(body: Buffer, fields: ExtFields): Decoded<Iterable<Right>>
     }
 
-/** `anybody` needs no signature, `user` a valid one, and `super` that of a Super user. Of a list, every need must be met. */
+/** `anybody` needs no signature, `user` a valid one, and `super` that of a Super user. A list needs all its entries. */
 export type Access = 'anybody' | 'user' | 'super' | readonly Need[]
 
 type FieldNeedMaker = (actions: number, ...fields: [string, ...string[]]) => Need
