@@ -28,14 +28,16 @@ test('no key that names a place, and none that is not in use, can change at runt
 test('every key that may hold a secret is marked, and its value is told to nobody', () => {
   const secrets = namesrvConfigTable.keys.filter(({ secret }) => secret)
   const named = namesrvConfigTable.keys.filter(({ key }) =>
-    /secret|passw|credential|token|header$|proxyConfig/i.test(key),
+    /secret|passw|credential|token|header$|proxyConfig|authenticationUser/i.test(key),
   )
   deepEqual(secrets, named)
   ok(secrets.length > 0)
-  for (const { key } of secrets) {
+  for (const { effect, key } of secrets) {
     const { problem } = namesrvConfigTable.check(key, 'swordfish')
-    equal(problem?.value, '******', key)
+    equal(problem?.value, effect === 'used' ? undefined : '******', key)
   }
+  const settings = new NamesrvSettings({ initAuthenticationUser: 'swordfish' })
+  equal(new Map(settings.entries()).get('initAuthenticationUser'), '******')
 })
 
 test('changes at runtime are typed, allow-listed, and all or nothing', () => {
