@@ -17,6 +17,12 @@ import { matchesAddress } from './plain-acl/address-pattern.ts'
 import { type Denial, type Refused, requestName } from './refusals.ts'
 import { Field, SignedFrame, SigningKey } from './signed-frame.ts'
 
+/** The fields of a need. `initials` has a 1 for the first byte of each name, which rules most fields out. */
+interface FieldNames {
+  readonly keys: FieldKeys
+  readonly initials: Uint8Array
+}
+
 type FieldNeed = Extract<Need, { from: 'field' }>
 
 const UNSIGNED: Denial = { reason: 'unsigned' }
@@ -36,7 +42,7 @@ const NO_HOST = new Uint8Array(0)
 export class RequestGuard implements Guard {
   private readonly control: AccessControl
   private readonly signed = new SignedFrame()
-  private readonly fieldKeys = new WeakMap<FieldNeed, FieldKeys>()
+  private readonly fieldKeys = new WeakMap<FieldNeed, FieldNames>()
 
   // The members below describe the request that was checked last.
   private code = 0
@@ -219,10 +225,12 @@ export class RequestGuard implements Guard {
   private authorizeFields(account: Account, need: FieldNeed, frame: Frame): Denial | null {
     const { actions, optional, type } = need
     const { buffer, fieldCount, fieldSpans } = frame
-    const keys = this.keysOf(need)
+    const { initials, keys } = this.namesOf(need)
     let isNamed = false
     for (let i = 0; i < fieldCount; i++) {
-      if (keys.slotOf(buffer, fieldSpans[i * 4]!, fieldSpans[i * 4 + 1]!) < 0) continue
+      const start = fieldSpans[i * 4]!
+      if (initials[buffer[start]!] === 0 || keys.slotOf(buffer, start, fieldSpans[i * 4 + 1]!) < 0)
+        continue
       let name = this.signed.nameAt(i)
       if (need.ofRetryTopic && isRetryTopic(name))
         name = need.ofRetryTopic(name, this.fieldsOf(frame))
@@ -234,13 +242,18 @@ export class RequestGuard implements Guard {
     return isNamed || optional ? null : this.control.denial(account, type, '', actions, this.host)
   }
 
-  private keysOf(need: FieldNeed): FieldKeys {
-    let keys = this.fieldKeys.get(need)
-    if (keys === undefined) {
-      keys = new FieldKeys(Object.fromEntries(need.fields.map((name) => [name, 0])))
-      this.fieldKeys.set(need, keys)
+  private namesOf(need: FieldNeed): FieldNames {
+    let names = this.fieldKeys.get(need)
+    if (names === undefined) {
+      const initials = new Uint8Array(256)
+      for (const name of need.fields) initials[name.charCodeAt(0)] = 1
+      names = {
+        initials,
+        keys: new FieldKeys(Object.fromEntries(need.fields.map((name) => [name, 0]))),
+      }
+      this.fieldKeys.set(need, names)
     }
-    return keys
+    return names
   }
 
   /** Returns the same as `frame.fields()`, which would remove the escapes from the frame's own bytes. */

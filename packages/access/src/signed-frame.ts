@@ -30,8 +30,11 @@ const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/
 const DIGIT_VALUES = Int8Array.from({ length: 256 }, (_, byte) =>
   DIGITS.indexOf(String.fromCharCode(byte)),
 )
+/** An entry of the order of fields has the first two bytes of the name, and below them the index of the field. */
+const INDEX_BITS = 8
+const INDEX_MASK = (1 << INDEX_BITS) - 1
 /** A shorter value is copied faster by a loop than by a call. */
-const LOOP_COPY_MAX = 128
+const LOOP_COPY_MAX = 48
 /** A request up to this size is copied and hashed in one call, which costs less than an Hmac object. */
 const ONE_CALL_MAX = 8 * 1024
 /** Longer values are not interned. */
@@ -64,7 +67,7 @@ export class SignedFrame {
   /** Start and end in `bytes` of the value of each field of the frame, without JSON escapes. */
   readonly spans: Int32Array = new Int32Array(FIELDS_MAX * 2)
   private valuesEnd = BLOCK
-  private readonly order = new Uint8Array(FIELDS_MAX)
+  private readonly order = new Int32Array(FIELDS_MAX)
   /** The index in the frame of each `Field`; −1 when it is absent. */
   private readonly indexes = new Int16Array(Object.keys(Field).length)
   private readonly signature = new Int32Array(DIGEST_WORDS)
@@ -88,7 +91,7 @@ export class SignedFrame {
     sortFields(frame, order)
     let at = BLOCK
     for (let place = 0; place < fieldCount; place++) {
-      const i = order[place]!
+      const i = order[place]! & INDEX_MASK
       const keyStart = fieldSpans[i * 4]!
       // All names of `Field` begin with a capital or `_`, and few others do.
       const slot =
@@ -224,49 +227,42 @@ function decodeSignature(bytes: Buffer, at: number, size: number, words: Int32Ar
 }
 
 /** Copies the value of field `i` without its escapes. Returns its size; −1 for an invalid escape. */
-function copyValue(
-  { buffer, fieldEscaped, fieldSpans }: Frame,
-  i: number,
-  to: Buffer,
-  at: number,
-): number {
+function copyValue(frame: Frame, i: number, to: Buffer, at: number): number {
+  const { buffer, fieldSpans } = frame
   const start = fieldSpans[i * 4 + 2]!
-  const end = fieldSpans[i * 4 + 3]!
-  if (fieldEscaped[i] !== 0) return unescapeJson(buffer, start, end, to, at)
-  if (end - start > LOOP_COPY_MAX) return buffer.copy(to, at, start, end)
-  for (let k = start; k < end; k++) to[at + k - start] = buffer[k]!
-  return end - start
+  const size = fieldSpans[i * 4 + 3]! - start
+  if (frame.fieldEscaped[i] !== 0) return unescapeJson(buffer, start, start + size, to, at)
+  if (size > LOOP_COPY_MAX) return buffer.copy(to, at, start, start + size)
+  for (let k = 0; k < size; k++) to[at + k] = buffer[start + k]!
+  return size
 }
 
-/** The first two bytes of each name in `order`, as a number. They decide nearly every comparison. */
-const ranks = new Int32Array(FIELDS_MAX)
-
-/** Writes the indexes of the fields in the order of their names. Fields with one name keep their order. */
-function sortFields(frame: Frame, order: Uint8Array): void {
+/** Sorts the fields by their names. Fields with one name keep their order. Two bytes decide nearly every comparison. */
+function sortFields(frame: Frame, order: Int32Array): void {
   const { buffer, fieldCount, fieldSpans } = frame
   for (let i = 0; i < fieldCount; i++) {
     const start = fieldSpans[i * 4]!
     const size = fieldSpans[i * 4 + 1]! - start
     const rank = (size > 0 ? buffer[start]! << 8 : 0) | (size > 1 ? buffer[start + 1]! : 0)
-    let low = i
-    while (low > 0 && ranks[low - 1]! > rank) low--
-    if (low > 0 && ranks[low - 1] === rank) low = placeOf(frame, i, order, low)
-    for (let k = i; k > low; k--) {
-      order[k] = order[k - 1]!
-      ranks[k] = ranks[k - 1]!
+    const entry = (rank << INDEX_BITS) | i
+    let at = i
+    for (; at > 0 && order[at - 1]! > entry; at--) order[at] = order[at - 1]!
+    if (at > 0 && order[at - 1]! >> INDEX_BITS === rank) {
+      const place = placeOf(frame, i, order, at)
+      order.copyWithin(place + 1, place, at)
+      at = place
     }
-    order[low] = i
-    ranks[low] = rank
+    order[at] = entry
   }
 }
 
 /** Finds the place of field `i` among the first `count` of `order`, by whole names. */
-function placeOf(frame: Frame, i: number, order: Uint8Array, count: number): number {
+function placeOf(frame: Frame, i: number, order: Int32Array, count: number): number {
   let low = 0
   let high = count
   while (low < high) {
     const middle = (low + high) >> 1
-    if (isBefore(frame, i, order[middle]!)) high = middle
+    if (isBefore(frame, i, order[middle]! & INDEX_MASK)) high = middle
     else low = middle + 1
   }
   return low
