@@ -26,6 +26,7 @@ const DEFAULTS = {
   'due-over': '0',
   batch: '0',
   user: '',
+  keys: '0',
 } as const
 
 export type LoadOptionName = keyof typeof DEFAULTS
@@ -64,8 +65,10 @@ export interface LoadOptions {
   dueOverMs: number
   /** Whether one request acknowledges several messages. */
   batch: boolean
-  /** The user as which sends are signed, with BENCH_PASSWORD; empty for unsigned sends. */
+  /** The user as which sends are signed, with BENCH_PASSWORD; empty for unsigned sends. It needs `keys`. */
   user: string
+  /** With a number above 0, each queue gets this many different messages in turn, which are made in advance. */
+  keys: number
 }
 
 export function loadOptions(): LoadOptions {
@@ -83,6 +86,7 @@ export function loadOptions(): LoadOptions {
     return value
   }
   if (values.form !== 'binary' && values.form !== 'json') throw new Error('--form: binary or json')
+  if (values.user !== '' && number('keys') === 0) throw new Error('--user needs --keys')
   return {
     host: values.host,
     port: number('port'),
@@ -106,5 +110,6 @@ export function loadOptions(): LoadOptions {
     dueOverMs: number('due-over'),
     batch: number('batch') > 0,
     user: values.user,
+    keys: number('keys'),
   }
 }

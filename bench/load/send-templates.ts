@@ -12,6 +12,7 @@ interface TemplateOptions {
   dueAtMs?: number
   dueOverMs?: number
   user?: string
+  keys?: number
 }
 
 export interface SendTemplate {
@@ -20,7 +21,7 @@ export interface SendTemplate {
   opaqueAt: number
   /**
    * Position of eight hexadecimal digits in the UNIQ_KEY. They are changed for each message, because real clients use
-   * unique keys. −1 in a signed template, which cannot be changed.
+   * unique keys. −1 in a template with a key of its own.
    */
   keyAt: number
   /** Size of the head and the body together. */
@@ -32,8 +33,6 @@ const KEY_MARK = 'KKKKKKKK'
 const DUE_TIMES = 1000
 /** Adjacent messages get times that lie far apart: this number and DUE_TIMES have no common factor. */
 const DUE_STEP = 387
-/** Signed templates differ in their UNIQ_KEY. They are signed in advance, so that the load does not limit the rate. */
-const SIGNED_KEYS = 8192
 const HEX = Buffer.from('0123456789ABCDEF')
 
 /** Returns the name of a topic. A single topic has the name `prefix`; several topics get a number after it. */
@@ -46,11 +45,9 @@ export function sendBody(size: number): Buffer {
 }
 
 export function sendTemplates(options: TemplateOptions): SendTemplate[] {
-  const { dueAtMs = 0, dueOverMs = 0, user = '' } = options
-  if (user !== '')
-    return Array.from({ length: SIGNED_KEYS }, (_, key) =>
-      templatesWith(options, '', { user, key }),
-    ).flat()
+  const { dueAtMs = 0, dueOverMs = 0, keys = 0 } = options
+  if (keys > 0)
+    return Array.from({ length: keys }, (_, key) => templatesWith(options, '', key)).flat()
   if (dueAtMs === 0) return templatesWith(options, '')
   return Array.from({ length: DUE_TIMES }, (_, index) => {
     const share = ((index * DUE_STEP) % DUE_TIMES) / DUE_TIMES
@@ -62,25 +59,25 @@ export function sendTemplates(options: TemplateOptions): SendTemplate[] {
 function templatesWith(
   options: TemplateOptions,
   properties: string,
-  signed?: { user: string; key: number },
+  ownKey?: number,
 ): SendTemplate[] {
+  const { bodySize, user = '' } = options
   const templates: SendTemplate[] = []
   for (let topic = 0; topic < options.topics; topic++) {
     const name = topicName(options.topicPrefix, options.topics, topic)
     for (let queue = 0; queue < options.queues; queue++) {
       const key =
-        signed === undefined
+        ownKey === undefined
           ? KEY_MARK
-          : String(signed.key * options.queues + queue).padStart(KEY_MARK.length, '0')
+          : String(ownKey * options.queues + queue).padStart(KEY_MARK.length, '0')
       const plain = sendFields(name, queue, options.queues, key, properties)
-      const fields =
-        signed === undefined ? plain : signFields(plain, sendBody(options.bodySize), signed.user)
+      const fields = user === '' ? plain : signFields(plain, sendBody(bodySize), user)
       const { bytes, opaqueAt } = encodeFrame({
         code: RequestCode.SEND_MESSAGE_V2,
         fields,
         form: options.form,
       })
-      const size = bytes.length + options.bodySize
+      const size = bytes.length + bodySize
       bytes.writeInt32BE(size - 4, 0)
       templates.push({ head: bytes, opaqueAt, keyAt: bytes.indexOf(KEY_MARK), size })
     }

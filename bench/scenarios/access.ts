@@ -22,6 +22,8 @@ import { measureSends, SHAPES } from './send.ts'
 
 const USER = 'producer'
 const TOPIC = 'BenchTopic'
+/** Messages are signed in advance, so that the load does not limit the rate. The unsigned ones are made in the same way. */
+const KEYS = 2048
 const CREATE_USER = 3001
 const CREATE_ACL = 3006
 const PROVIDERS = 'org.apache.rocketmq.auth'
@@ -76,6 +78,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const candidates = [...open]
   const loadOf = (candidate: Candidate) => ({
     topic: TOPIC,
+    keys: KEYS,
     seconds: options.seconds,
     user: open.includes(candidate) ? '' : USER,
   })
