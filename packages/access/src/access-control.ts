@@ -33,6 +33,14 @@ export class Account {
   readonly user: User
   readonly keys: readonly SigningKey[]
   private rules: RuleIndex | null = null
+  /** The last question with its answer. A producer asks the same one for each message. */
+  private readonly last = {
+    type: '',
+    name: '',
+    actions: 0,
+    host: NO_HOST as Uint8Array,
+    rule: null as Rule | null,
+  }
 
   constructor(user: User) {
     this.user = user
@@ -41,8 +49,22 @@ export class Account {
 
   /** Returns the rule that decides about a resource that is no alias; null when none matches. */
   ruleFor(type: ResourceType, name: string, actions: number, host: Uint8Array): Rule | null {
+    const { last } = this
+    if (last.name === name && last.type === type && last.actions === actions && last.host === host)
+      return last.rule
     this.rules ??= new RuleIndex(this.user.rules)
-    return this.rules.find(type, name, actions, host, type === 'Topic' && isInternalTopic(name))
+    last.rule = this.rules.find(
+      type,
+      name,
+      actions,
+      host,
+      type === 'Topic' && isInternalTopic(name),
+    )
+    last.type = type
+    last.name = name
+    last.actions = actions
+    last.host = host
+    return last.rule
   }
 }
 

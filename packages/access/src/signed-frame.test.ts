@@ -144,3 +144,28 @@ test('a value with an invalid escape cannot be read', () => {
   bytes.write('\\q', bytes.indexOf('\\n'))
   equal(content.read(frameOf(bytes)), false)
 })
+
+test('the order of one frame is not used for the next, whose names differ only in a byte or a border', () => {
+  const reused = new SignedFrame()
+  const key = new SigningKey('secret')
+  const long = 'n'.repeat(300)
+  const pairs = [
+    ['a', 'b'],
+    ['c', 'b'],
+    ['ab', 'c'],
+    ['a', 'bc'],
+    ['c', 'ab'],
+    ['ca', 'b'],
+    [`${long}a`, `${long}b`],
+    [`${long}c`, `${long}b`],
+  ] as const
+  for (const [first, second] of pairs) {
+    const frame = frameOf({
+      fields: signed('shop', 'secret', [
+        [first, '1'],
+        [second, '2'],
+      ]),
+    })
+    ok(reused.read(frame) && reused.isSignedWith(key, frame), `${first} ${second}`)
+  }
+})

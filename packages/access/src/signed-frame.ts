@@ -2,6 +2,7 @@ import { createHmac, hash } from 'node:crypto'
 import { InternedText } from '@apogee/base'
 import { FIELDS_MAX, FieldKeys, type Frame, unescapeJson } from '@apogee/protocol'
 import { BOUND_CODE_MARK, boundCodeText } from '@apogee/remoting'
+import { FieldOrder } from './field-order.ts'
 import { outerHash, outerState } from './outer-hash.ts'
 
 /** Fields with which a server names the client for which it sends a request: its user, and its IP address. */
@@ -30,9 +31,6 @@ const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/
 const DIGIT_VALUES = Int8Array.from({ length: 256 }, (_, byte) =>
   DIGITS.indexOf(String.fromCharCode(byte)),
 )
-/** An entry of the order of fields has the first two bytes of the name, and below them the index of the field. */
-const INDEX_BITS = 8
-const INDEX_MASK = (1 << INDEX_BITS) - 1
 /** A shorter value is copied faster by a loop than by a call. */
 const LOOP_COPY_MAX = 48
 /** A request up to this size is copied and hashed in one call, which costs less than an Hmac object. */
@@ -67,7 +65,7 @@ export class SignedFrame {
   /** Start and end in `bytes` of the value of each field of the frame, without JSON escapes. */
   readonly spans: Int32Array = new Int32Array(FIELDS_MAX * 2)
   private valuesEnd = BLOCK
-  private readonly order = new Int32Array(FIELDS_MAX)
+  private readonly order = new FieldOrder(KEYS)
   /** The index in the frame of each `Field`; −1 when it is absent. */
   private readonly indexes = new Int16Array(Object.keys(Field).length)
   private readonly signature = new Int32Array(DIGEST_WORDS)
@@ -85,17 +83,14 @@ export class SignedFrame {
   read(frame: Frame): boolean {
     this.reserve(BLOCK + frame.headerEnd - frame.headerStart)
     const { bytes, indexes, order, spans } = this
-    const { buffer, fieldCount, fieldSpans } = frame
     for (let slot = 0; slot < indexes.length; slot++) indexes[slot] = -1
     this.hasSignature = false
-    sortFields(frame, order)
+    order.read(frame)
+    const { slots, sorted } = order
     let at = BLOCK
-    for (let place = 0; place < fieldCount; place++) {
-      const i = order[place]! & INDEX_MASK
-      const keyStart = fieldSpans[i * 4]!
-      // All names of `Field` begin with a capital or `_`, and few others do.
-      const slot =
-        buffer[keyStart]! < 0x61 ? KEYS.slotOf(buffer, keyStart, fieldSpans[i * 4 + 1]!) : -1
+    for (let place = 0; place < frame.fieldCount; place++) {
+      const i = sorted[place]!
+      const slot = slots[i]!
       if (slot >= 0) indexes[slot] = i
       const size = copyValue(frame, i, bytes, at)
       if (size < 0) return false
@@ -235,46 +230,4 @@ function copyValue(frame: Frame, i: number, to: Buffer, at: number): number {
   if (size > LOOP_COPY_MAX) return buffer.copy(to, at, start, start + size)
   for (let k = 0; k < size; k++) to[at + k] = buffer[start + k]!
   return size
-}
-
-/** Sorts the fields by their names. Fields with one name keep their order. Two bytes decide nearly every comparison. */
-function sortFields(frame: Frame, order: Int32Array): void {
-  const { buffer, fieldCount, fieldSpans } = frame
-  for (let i = 0; i < fieldCount; i++) {
-    const start = fieldSpans[i * 4]!
-    const size = fieldSpans[i * 4 + 1]! - start
-    const rank = (size > 0 ? buffer[start]! << 8 : 0) | (size > 1 ? buffer[start + 1]! : 0)
-    const entry = (rank << INDEX_BITS) | i
-    let at = i
-    for (; at > 0 && order[at - 1]! > entry; at--) order[at] = order[at - 1]!
-    if (at > 0 && order[at - 1]! >> INDEX_BITS === rank) {
-      const place = placeOf(frame, i, order, at)
-      order.copyWithin(place + 1, place, at)
-      at = place
-    }
-    order[at] = entry
-  }
-}
-
-/** Finds the place of field `i` among the first `count` of `order`, by whole names. */
-function placeOf(frame: Frame, i: number, order: Int32Array, count: number): number {
-  let low = 0
-  let high = count
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (isBefore(frame, i, order[middle]! & INDEX_MASK)) high = middle
-    else low = middle + 1
-  }
-  return low
-}
-
-function isBefore({ buffer, fieldSpans }: Frame, a: number, b: number): boolean {
-  let atA = fieldSpans[a * 4]!
-  let atB = fieldSpans[b * 4]!
-  const endA = fieldSpans[a * 4 + 1]!
-  const endB = fieldSpans[b * 4 + 1]!
-  for (; atA < endA && atB < endB; atA++, atB++) {
-    if (buffer[atA] !== buffer[atB]) return buffer[atA]! < buffer[atB]!
-  }
-  return atB < endB
 }
