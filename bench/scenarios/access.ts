@@ -18,7 +18,7 @@ import {
   stopAll,
   warmUp,
 } from './scenario.ts'
-import { measureSends, SHAPES } from './send.ts'
+import { measureSends } from './send.ts'
 
 const USER = 'producer'
 const TOPIC = 'BenchTopic'
@@ -38,7 +38,11 @@ const SECURED = {
     secretKey: BENCH_PASSWORD,
   }),
 }
-const SEND_SHAPES = SHAPES.filter(({ shape }) => shape !== '1x1')
+const SEND_SHAPES = [
+  { shape: '1x64', connections: 1, inflight: 64, form: 'binary' },
+  { shape: '16x4', connections: 16, inflight: 4, form: 'binary' },
+  { shape: '1x64 JSON', connections: 1, inflight: 64, form: 'json' },
+] as const
 const RULE_COUNTS = [10, 10_000] as const
 const VERDICTS = 1_000_000
 
@@ -87,9 +91,9 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
       if (name !== 'floor') candidates.push(await startSecured(name, options))
     for (const candidate of candidates)
       await warmUp(candidate, options, { ...loadOf(candidate), connections: 4, inflight: 16 })
-    for (const { shape, connections, inflight } of SEND_SHAPES) {
+    for (const { shape, ...shaped } of SEND_SHAPES) {
       await interleave(candidates, options.rounds, async (candidate, round) => {
-        const load = { ...loadOf(candidate), warmup: options.warmupSeconds, connections, inflight }
+        const load = { ...loadOf(candidate), warmup: options.warmupSeconds, ...shaped }
         const name = load.user === '' ? candidate.name : `${candidate.name} signed`
         samples.add(name, shape, round, await measureSends(candidate, load, options))
       })
