@@ -3,6 +3,7 @@ import { CREDENTIAL_KEYS } from '@apogee/access'
 import { ApogeeError, decodeText } from '@apogee/base'
 import { isFilterEntry } from '@apogee/ha/peer-filter'
 import { type ProxyConfig, proxyConfigTable } from '@apogee/proxy/config'
+import { shownValue } from '@apogee/remoting'
 import { lineAt, membersOf, parseJsonTree, writtenText } from '../cli/json-text.ts'
 import { withServerAccess } from './access-settings.ts'
 import { type ConfEntry, lastOfEachKey } from './conf-file.ts'
@@ -62,6 +63,16 @@ export function proxySettings({ environment, flags, path }: ProxySources): Proxy
   const all = withServerAccess(problems, typed, sourced, how)
   const settings = { config: typed, ...sourced }
   return { ...settings, problems: isLocal ? inLocalMode(all, settings) : all }
+}
+
+/** Returns all values as people may see them. */
+export function shownSettings({ config }: ProxySettings): Map<string, string> {
+  return new Map(
+    Object.entries(config).map(([key, value]) => [
+      key,
+      shownValue(proxyConfigTable.get(key)!, String(value)),
+    ]),
+  )
 }
 
 /**

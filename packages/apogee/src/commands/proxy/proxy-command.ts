@@ -55,7 +55,7 @@ export function addProxyCommand(program: Command): void {
 }
 
 async function run(options: ProxyCommandOptions, output: ProcessLog): Promise<void> {
-  const { proxySettings } = await import('../../config/proxy-settings.ts')
+  const { proxySettings, shownSettings } = await import('../../config/proxy-settings.ts')
   const settings = proxySettings({
     path: options.proxyConfigPath,
     flags: proxyFlags(options),
@@ -64,14 +64,7 @@ async function run(options: ProxyCommandOptions, output: ProcessLog): Promise<vo
   const format = printFormat(options)
   if (format !== null) {
     const { printConfig } = await import('../../config/print-config.ts')
-    const { proxyConfigTable } = await import('@apogee/proxy/config')
-    const { shownValue } = await import('@apogee/remoting')
-    const dump = new Map(
-      Object.entries(settings.config).map(([key, value]) => {
-        return [key, shownValue(proxyConfigTable.get(key)!, String(value))]
-      }),
-    )
-    printConfig(dump, settings.origins, format)
+    printConfig(shownSettings(settings), settings.origins, format)
     return
   }
   if (settings.config.proxyMode.toUpperCase() === 'LOCAL') await runLocal(options, settings, output)
