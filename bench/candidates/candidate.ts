@@ -2,6 +2,7 @@
 // get the same load.
 import { spawnSync } from 'node:child_process'
 import type { RunningProcess } from '../../e2e/harness/processes.ts'
+import type { BrokerConf } from '../../e2e/harness/target.ts'
 
 export const candidateNames = ['floor', 'apogee', 'apache'] as const
 export type CandidateName = (typeof candidateNames)[number]
@@ -16,7 +17,7 @@ export interface CandidateOptions {
   /** Folder into which Node writes a CPU profile when Apogee ends; null for no profile. */
   profileFolder: string | null
   /** Further keys of broker.conf. */
-  conf?: Readonly<Record<string, string | boolean>>
+  conf?: BrokerConf
 }
 
 /** Name of the broker of each candidate. */

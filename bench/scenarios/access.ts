@@ -1,13 +1,15 @@
 // Measures the cost of access control: signed sends against unsigned ones, and a verdict with many rules against few.
 import { join } from 'node:path'
-import { AccessControl, type AccessValues, accessKeys, type Rule } from '@apogee/access'
+import { AccessControl, accessDefaults, type Rule } from '@apogee/access'
 import { silentLogger } from '@apogee/base'
 import { nodeEnv } from '@apogee/env/node'
+import { RequestCode } from '@apogee/protocol'
 import { Action } from '@apogee/remoting'
+import { ADMIN, brokerAccessConf } from '../../e2e/access/conf.ts'
 import { RawClient } from '../../e2e/harness/raw-client.ts'
 import type { Candidate } from '../candidates/candidate.ts'
 import { startCandidate } from '../candidates/start-candidate.ts'
-import { BENCH_PASSWORD, signFields } from '../load/frames.ts'
+import { BENCH_PASSWORD } from '../load/frames.ts'
 import { type Row, rowOf, type Samples } from '../report/result.ts'
 import {
   type BenchOptions,
@@ -24,20 +26,6 @@ const USER = 'producer'
 const TOPIC = 'BenchTopic'
 /** Messages are signed in advance, so that the load does not limit the rate. The unsigned ones are made in the same way. */
 const KEYS = 2048
-const CREATE_USER = 3001
-const CREATE_ACL = 3006
-const PROVIDERS = 'org.apache.rocketmq.auth'
-const SECURED = {
-  authenticationEnabled: true,
-  authorizationEnabled: true,
-  authenticationMetadataProvider: `${PROVIDERS}.authentication.provider.LocalAuthenticationMetadataProvider`,
-  authorizationMetadataProvider: `${PROVIDERS}.authorization.provider.LocalAuthorizationMetadataProvider`,
-  initAuthenticationUser: JSON.stringify({ username: 'admin', password: BENCH_PASSWORD }),
-  innerClientAuthenticationCredentials: JSON.stringify({
-    accessKey: 'server',
-    secretKey: BENCH_PASSWORD,
-  }),
-}
 const SEND_SHAPES = [
   { shape: '1x64', connections: 1, inflight: 64, form: 'binary' },
   { shape: '16x4', connections: 16, inflight: 4, form: 'binary' },
@@ -53,26 +41,27 @@ async function startSecured(name: 'apogee' | 'apache', options: BenchOptions): P
     ...options,
     flush: 'async',
     folder,
-    conf: SECURED,
+    conf: brokerAccessConf,
   })
   const client = await RawClient.connect(candidate.address)
+  client.keys = ADMIN
   const ask = async (
     code: number,
     fields: Record<string, string>,
     content: object,
   ): Promise<void> => {
     const body = Buffer.from(JSON.stringify(content))
-    const answer = await client.request(code, signFields(fields, body, 'admin'), body)
+    const answer = await client.request(code, fields, body)
     if (answer.code !== 0) throw new Error(`${name} refuses request ${code}: ${answer.remark}`)
   }
   const subject = `User:${USER}`
   const entries = [{ resource: `Topic:${TOPIC}`, actions: ['Pub'], decision: 'Allow' }]
   await ask(
-    CREATE_USER,
+    RequestCode.AUTH_CREATE_USER,
     { username: USER },
     { username: USER, password: BENCH_PASSWORD, userType: 'Normal' },
   )
-  await ask(CREATE_ACL, { subject }, { subject, policies: [{ entries }] })
+  await ask(RequestCode.AUTH_CREATE_ACL, { subject }, { subject, policies: [{ entries }] })
   client.close()
   return candidate
 }
@@ -120,11 +109,8 @@ function rulesOf(count: number): Rule[] {
 }
 
 function measureVerdicts({ rounds }: BenchOptions, samples: Samples): void {
-  const defaults = Object.fromEntries(
-    Object.entries(accessKeys).map(([key, row]) => [key, row.default]),
-  )
   const values = {
-    ...(defaults as AccessValues),
+    ...accessDefaults(),
     authenticationEnabled: true,
     authorizationEnabled: true,
   }

@@ -60,10 +60,20 @@ export const CREDENTIAL_KEYS = [
   'innerClientAuthenticationCredentials',
 ] as const
 
+/** The user as which the servers sign when Apogee has made their credentials. */
+export const SERVER_USER = 'apogee-server'
+
 /** The user as which the servers of one process sign when no inner credentials are configured. No table has it. */
 export const PROCESS_USER = 'apogee:process'
 
 export type AccessValues = ConfigValuesOf<typeof accessKeys>
+
+/** Returns the default of each key. */
+export function accessDefaults(): AccessValues {
+  return Object.fromEntries(
+    Object.entries(accessKeys).map(([key, row]) => [key, row.default]),
+  ) as AccessValues
+}
 
 /** Reads the value of a key with a user and its password; null when it is empty. Malformed: ACCESS_CREDENTIALS_INVALID. */
 export function credentialsOf(

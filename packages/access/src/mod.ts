@@ -1,10 +1,12 @@
 export { AccessControl, type AccessDeps, type Account } from './access-control.ts'
 export {
   type AccessValues,
+  accessDefaults,
   accessKeys,
   CREDENTIAL_KEYS,
   credentialsOf,
   PROCESS_USER,
+  SERVER_USER,
 } from './access-keys.ts'
 export { accessProblems, providerKeys } from './access-problems.ts'
 export { auditedFields, auditedKeys } from './audit/audited-request.ts'

@@ -4,6 +4,7 @@ import { type Decoded, isMalformed, Malformed } from '@apogee/base'
 import { dlqTopicOf, replyTopicOf, SystemTopic, TOOLS_GROUP } from '@apogee/protocol'
 import { Action } from '@apogee/remoting'
 import { ALL_ACTIONS, parseResource, parseSourceIps, type Rule } from './model.ts'
+import { ruleKey } from './user-table.ts'
 
 /** A topic that a group consumes. A name that ends in `*` is a prefix. */
 export interface Reading {
@@ -114,7 +115,7 @@ export function withRevoked(existing: readonly Rule[], revoked: readonly Rule[])
 
 /** Returns the writes that turn `before` into `after`; none when the two are equal. */
 export function ruleChange(before: readonly Rule[], after: readonly Rule[]): RuleChange {
-  const [old, next] = [Map.groupBy(before, keyOf), Map.groupBy(after, keyOf)]
+  const [old, next] = [Map.groupBy(before, ruleKey), Map.groupBy(after, ruleKey)]
   return {
     put: [...next].flatMap(([key, rules]) => (textOf(rules) === textOf(old.get(key)) ? [] : rules)),
     removed: [...old].flatMap(([key, rules]) => (next.has(key) ? [] : [rules[0]!])),
@@ -131,12 +132,8 @@ function without(rules: Rule[], actions: number, isMeant: (rule: Rule) => boolea
     .filter((rule) => rule.actions !== 0)
 }
 
-function keyOf({ policy, resource }: Rule): string {
-  return `${policy} ${resource}`
-}
-
 function isSameResource(a: Rule, b: Rule): boolean {
-  return keyOf(a) === keyOf(b)
+  return ruleKey(a) === ruleKey(b)
 }
 
 function isSameSource(a: Rule, b: Rule): boolean {

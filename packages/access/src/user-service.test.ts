@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import { SimWorld } from '@apogee/env/sim'
 import { AccessControl } from './access-control.ts'
-import { type AccessValues, accessKeys } from './access-keys.ts'
+import { accessDefaults } from './access-keys.ts'
 import { AUDIT_FILE_BYTES } from './audit/audit-file.ts'
 import { AUDITED_REFUSALS_PER_SECOND, AuditLog } from './audit/audit-log.ts'
 import { UserChanges, type UserLimits, userLimits } from './handlers/user-changes.ts'
@@ -15,9 +15,8 @@ const ENTRY = { host: '10.0.0.1', request: 'R', resources: [], detail: '' }
 const ALL = { limit: 1000, user: null, outcome: null }
 
 function changesWith(limits: Partial<UserLimits>): UserChanges {
-  const defaults = Object.entries(accessKeys).map(([name, key]) => [name, key.default])
   const deps = { clock: new SimWorld(1).clock, log: silentLogger, clusterNames: () => [] }
-  const control = new AccessControl(Object.fromEntries(defaults) as AccessValues, deps)
+  const control = new AccessControl(accessDefaults(), deps)
   const changes = new UserChanges(control, new UserRecords(control.table), {
     ...userLimits,
     ...limits,

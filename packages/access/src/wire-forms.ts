@@ -1,12 +1,7 @@
 // Converts between users and rules and the bodies of the requests 3001 to 3010.
 
 import { type Decoded, isMalformed, Malformed } from '@apogee/base'
-import {
-  type AclInfo,
-  type PolicyEntryInfo,
-  USER_SUBJECT_PREFIX,
-  type UserInfo,
-} from '@apogee/protocol'
+import { type AclInfo, type PolicyEntryInfo, subjectOf, type UserInfo } from '@apogee/protocol'
 import {
   actionNames,
   type PolicyType,
@@ -60,7 +55,7 @@ export function aclInfoOf(user: string, rules: readonly Rule[]): AclInfo {
       })),
   }))
   return {
-    subject: `${USER_SUBJECT_PREFIX}${user}`,
+    subject: subjectOf(user),
     policies: policies.filter(({ entries }) => entries.length > 0),
   }
 }

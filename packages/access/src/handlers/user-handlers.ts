@@ -15,7 +15,7 @@ import {
   ListUsersRequestHeader,
   RequestCode,
   ResponseCode,
-  USER_SUBJECT_PREFIX,
+  subjectOf,
   UserInfo,
   UserInfoList,
   UserRequestHeader,
@@ -256,8 +256,4 @@ function listAcls(
 
 function listed<T>(codec: BodyCodec<T[]>, items: T[]): Answer {
   return items.length === 0 ? success() : success(encodeBody(codec, items))
-}
-
-function subjectOf(name: string): string {
-  return USER_SUBJECT_PREFIX + name
 }

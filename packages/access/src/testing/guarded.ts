@@ -2,14 +2,10 @@ import { isMalformed, type Logger, parseIpAddress, silentLogger } from '@apogee/
 import { ManualClock } from '@apogee/env/testing'
 import type { Access, Connection } from '@apogee/remoting'
 import { AccessControl, type AccessDeps } from '../access-control.ts'
-import { type AccessValues, accessKeys } from '../access-keys.ts'
+import { type AccessValues, accessDefaults } from '../access-keys.ts'
 import { parseActions, type Rule } from '../model.ts'
 import { RequestGuard } from '../request-guard.ts'
 import { type Fields, frameOf, signed, type TestRequest } from './frames.ts'
-
-const DEFAULTS = Object.fromEntries(
-  Object.entries(accessKeys).map(([key, spec]) => [key, spec.default]),
-) as AccessValues
 
 /** Reads a rule such as `Allow Pub,Sub Topic:orders 10.0.0.0/8`. */
 export function ruleOf(text: string, policy: Rule['policy'] = 'Custom'): Rule {
@@ -34,7 +30,7 @@ export class Guarded {
 
   constructor(values: Partial<AccessValues> = {}, deps: Partial<AccessDeps> = {}) {
     this.values = {
-      ...DEFAULTS,
+      ...accessDefaults(),
       authenticationEnabled: true,
       authorizationEnabled: true,
       initAuthenticationUser: '{"username":"admin","password":"admin-password"}',

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { type AccessValues, accessKeys } from '@apogee/access'
+import { type AccessValues, accessDefaults } from '@apogee/access'
 import { type NamesrvConfig, namesrvConfigTable } from '@apogee/namesrv'
 import type { ConfigValue } from '@apogee/remoting'
 import { withServerAccess } from './access-settings.ts'
@@ -38,9 +38,7 @@ export function namesrvSettings({ environment, flags, path }: NamesrvSources): N
   const secrets = resolveSecrets(sourced, namesrvConfigTable, environment)
   // Settings that are changed at runtime are written to the file that the NameServer was started with, as Apache's
   // NameServer does.
-  const config: Record<string, ConfigValue> = Object.fromEntries(
-    Object.entries(accessKeys).map(([key, row]) => [key, row.default]),
-  )
+  const config: Record<string, ConfigValue> = accessDefaults()
   if (path !== undefined) config['configStorePath'] = resolve(path)
   const problems: PlacedProblem[] = []
   for (const [key, text] of entries) {

@@ -1,5 +1,7 @@
 // Takes the values of secret keys from files and from the environment.
+
 import { readFileSync, statSync } from 'node:fs'
+import { SERVER_USER } from '@apogee/access'
 import { ApogeeError, decodeText } from '@apogee/base'
 import { type ConfigTable, SECRET_SHOWN } from '@apogee/remoting'
 import type { Origin, PlacedProblem } from './placed-problem.ts'
@@ -22,7 +24,7 @@ const VARIABLES = [
   {
     name: 'APOGEE_CLUSTER_SECRET',
     key: 'innerClientAuthenticationCredentials',
-    json: (secretKey: string) => ({ accessKey: 'apogee-server', secretKey }),
+    json: (secretKey: string) => ({ accessKey: SERVER_USER, secretKey }),
   },
 ] as const
 

@@ -1,7 +1,8 @@
 // Turns access control on in a store or in configuration files. Existing secrets stay, so a repetition changes nothing.
+
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { type AccessValues, credentialsOf } from '@apogee/access'
+import { type AccessValues, credentialsOf, SERVER_USER } from '@apogee/access'
 import { ApogeeError, isMalformed } from '@apogee/base'
 import { nodeEnv } from '@apogee/env/node'
 import type { SigningCredentials } from '@apogee/remoting'
@@ -46,7 +47,7 @@ const CREDENTIALS = [
   {
     key: SERVER_KEY,
     file: 'cluster.secret',
-    json: (secretKey: string) => JSON.stringify({ accessKey: 'apogee-server', secretKey }),
+    json: (secretKey: string) => JSON.stringify({ accessKey: SERVER_USER, secretKey }),
   },
 ] as const
 

@@ -31,8 +31,10 @@ export const ListAclsRequestHeader = {
 /** For `decodeBody`: bodies with users or rules can have more values than it reads by default. */
 export const ACL_BODY_LIMITS = { valuesMax: 1_000_000 } as const
 
-/** The start of the subject of an ACL. */
-export const USER_SUBJECT_PREFIX = 'User:'
+/** Returns the subject of a user's ACL. */
+export function subjectOf(user: string): string {
+  return `User:${user}`
+}
 
 const ROTATION_STEPS = ['begin', 'finish'] as const
 

@@ -1,5 +1,6 @@
+import { subjectOf } from '@apogee/protocol'
 import { usageError } from '../../admin-error.ts'
-import { nameInSubject, subjectOf, type UserRule } from '../../operations/access/wire-forms.ts'
+import { nameInSubject, type UserRule } from '../../operations/access/wire-forms.ts'
 import { askEach } from '../../operations/answers.ts'
 import { type AdminCommand, type AdminOption, command, type TableOutput } from '../command.ts'
 import { optional, type WhereOptions } from '../shared/options.ts'

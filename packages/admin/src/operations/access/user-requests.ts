@@ -12,13 +12,14 @@ import {
   ListAclsRequestHeader,
   ListUsersRequestHeader,
   RequestCode,
+  subjectOf,
   UserInfo,
   UserInfoList,
   UserRequestHeader,
 } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import { type AdminTransport, bodyOf } from '../../transport/admin-transport.ts'
-import { type AccessUser, subjectOf, type UserRule, userOf, userRulesOf } from './wire-forms.ts'
+import { type AccessUser, type UserRule, userOf, userRulesOf } from './wire-forms.ts'
 
 /** Sends the requests about users and rules to one server. */
 export class UserRequests {

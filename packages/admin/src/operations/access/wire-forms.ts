@@ -1,7 +1,7 @@
 // Users and rules as the operations return them, and their conversion from and to the bodies on the wire.
 import { actionNames, parseActions, parseResource, parseSourceIps, type Rule } from '@apogee/access'
 import { type Decoded, isMalformed } from '@apogee/base'
-import { type AclInfo, USER_SUBJECT_PREFIX, type UserInfo } from '@apogee/protocol'
+import type { AclInfo, UserInfo } from '@apogee/protocol'
 import { usageError } from '../../admin-error.ts'
 
 /** A user of a cluster. */
@@ -68,10 +68,6 @@ export function userInfoOf(name: string, change: UserChange): UserInfo {
     userType: word(isSuper, 'Super', 'Normal'),
     userStatus: word(isEnabled, 'enable', 'disable'),
   }
-}
-
-export function subjectOf(user: string): string {
-  return `${USER_SUBJECT_PREFIX}${user}`
 }
 
 /** Returns the name in a subject. A name without `User:` is returned as it is. */

@@ -1,4 +1,5 @@
 import { isAbsolute } from 'node:path'
+import { SERVER_USER } from '@apogee/access'
 import { ApogeeError, nearestWord } from '@apogee/base'
 import { BrokerConfig, type BrokerConfigValues } from '@apogee/broker'
 import { readsAclFiles } from '../../config/access-settings.ts'
@@ -12,7 +13,7 @@ import type {
   ClusterStore,
   ClusterTopicOptions,
 } from './cluster-options.ts'
-import { SERVER_USER, userList } from './user-list.ts'
+import { userList } from './user-list.ts'
 
 /** Letters of broker-a … broker-z. */
 const BROKERS_MAX = 26

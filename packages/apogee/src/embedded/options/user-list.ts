@@ -1,11 +1,17 @@
 // Checks the option `users`, and turns roles into rules.
-import { newUserProblem, type Rule, ruleOfEntry, rulesOfRoles, type User } from '@apogee/access'
+import {
+  newUserProblem,
+  type Rule,
+  ruleOfEntry,
+  rulesOfRoles,
+  SERVER_USER,
+  type User,
+} from '@apogee/access'
 import { ApogeeError, type Decoded, isMalformed, nearestWord } from '@apogee/base'
 import type { ClusterRule, ClusterUser } from './cluster-options.ts'
 
-/** The users that every cluster with the option `users` has. */
+/** Every cluster with the option `users` has this administrator, and SERVER_USER. */
 export const ADMIN_USER = 'apogee-admin'
-export const SERVER_USER = 'apogee-server'
 
 type Kind = 'text' | 'flag' | 'texts' | 'objects'
 
