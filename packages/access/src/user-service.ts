@@ -44,14 +44,14 @@ export class UserService {
     return this.file?.save() ?? Promise.resolve(null)
   }
 
-  /** Serves only the inner user until `settle` is called, for `limitMs` at most. */
+  /** Serves only the inner user until `stopAwaitingUsers` is called, for `limitMs` at most. */
   awaitUsers(limitMs: number): void {
     this.control.awaitsUsers = true
-    this.waiting = this.control.deps.clock.after(limitMs, () => this.settle())
+    this.waiting = this.control.deps.clock.after(limitMs, () => this.stopAwaitingUsers())
   }
 
   /** Called when the table is as complete as it can be made now. */
-  settle(): void {
+  stopAwaitingUsers(): void {
     this.waiting?.cancel()
     this.control.awaitsUsers = false
     void this.save()

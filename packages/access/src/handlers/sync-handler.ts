@@ -49,7 +49,8 @@ async function sync(
       users.audit.add({ ...who, resources, outcome: 'served', detail: '' })
     }
     // A broker ends each exchange that has changed a table with the comparison of the digests.
-    if (control.awaitsUsers && document.head.digest === users.records.digest) users.settle()
+    if (control.awaitsUsers && document.head.digest === users.records.digest)
+      users.stopAwaitingUsers()
     const error = document.registers.length === 0 ? null : await users.save()
     if (error !== null)
       return refuse(ResponseCode.SYSTEM_ERROR, `[USERS_NOT_SAVED] ${error.message}`)

@@ -82,13 +82,13 @@ export class UserExchange {
     return { ...document.head, registers: document.registers }
   }
 
-  /** Passes the registers of these buckets to `take`, page by page. */
-  async pull(buckets: readonly number[], take: (registers: Register[]) => void): Promise<void> {
+  /** Passes the registers of these buckets to `onPage`, page by page. */
+  async pull(buckets: readonly number[], onPage: (registers: Register[]) => void): Promise<void> {
     let after: string | null = ''
     for (let pages = 0; buckets.length > 0 && after !== null; pages++) {
       if (pages === PAGES_MAX) throw invalid(`the table has more than ${PAGES_MAX} pages`)
       const reply: Awaited<ReturnType<UserExchange['ask']>> = await this.ask({ buckets, after })
-      take(reply.registers)
+      onPage(reply.registers)
       after = reply.next
     }
   }

@@ -27,7 +27,7 @@ export class SyncPeer {
   failure: { reason: string; sinceMs: number } | null = null
   /** The monotonic time of the next exchange. */
   dueMs: number = Number.POSITIVE_INFINITY
-  underWay = 0
+  inFlight = 0
 
   constructor(address: string, isNameServer: boolean) {
     this.address = address

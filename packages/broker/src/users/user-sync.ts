@@ -125,7 +125,7 @@ export class UserSync implements SyncState {
     const round = (this.ticks++ * TICK_MS) / ROUND_MS
     if (Number.isInteger(round)) void this.beginRound(round % ROUNDS_PER_LIST === 0)
     for (const peer of peers.all()) {
-      if (peer.underWay === 0 && peer.dueMs <= clock.monotonicMs()) void this.exchange(peer)
+      if (peer.inFlight === 0 && peer.dueMs <= clock.monotonicMs()) void this.exchange(peer)
     }
     this.tickLater()
   }
@@ -177,7 +177,7 @@ export class UserSync implements SyncState {
     const startedMs = clock.monotonicMs()
     const deps = { client, clock, password: users.control.inner!.secretKey }
     peer.dueMs = peer.isNameServer ? startedMs + ROUND_MS : Number.POSITIVE_INFINITY
-    peer.underWay++
+    peer.inFlight++
     try {
       const { isEqual, member } = await run(new UserExchange(peer.address, peer.fields, deps))
       if (!isEqual) peer.dueMs = 0
@@ -188,7 +188,7 @@ export class UserSync implements SyncState {
       else if (!this.isStopped) this.failed(peer, error as ApogeeError, startedMs)
       return null
     } finally {
-      peer.underWay--
+      peer.inFlight--
     }
   }
 

@@ -233,7 +233,7 @@ function memberGroup(
   const replicaSet = routes.table.brokers.replicaSet(brokerName)
   const master = replicaSet?.members.get(MASTER_ID)
   const brokerAddr = fields.get(CLAIMANT_ADDR)
-  // A claim is recorded, so it needs the right of a registration.
+  // A claim is recorded, so it needs the right to change the cluster.
   const refusal =
     brokerAddr === undefined ? null : caller.refusal('Cluster', clusterName, Action.Update)
   if (refusal !== null) return refusal
