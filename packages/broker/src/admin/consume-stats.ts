@@ -3,6 +3,7 @@ import {
   ConsumeStats,
   ConsumeStatsList,
   encodeBody,
+  GET_GROUP_SUMS,
   GetConsumeStatsInBrokerHeader,
   GetConsumeStatsRequestHeader,
   GetTopicStatsInfoRequestHeader,
@@ -38,6 +39,7 @@ import {
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { QueueLag } from '../lag/consumer-lag.ts'
+import { type GroupReading, groupSumsBody } from '../lag/group-sums.ts'
 import { consumeStatsOf, lagOfTopics, type StatsOfDeps, type TopicLag } from '../lag/lag-answers.ts'
 import { fateOf, type MessageFateDeps } from '../lag/message-fate.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
@@ -58,8 +60,8 @@ export interface ConsumeStatsDeps extends StatsOfDeps, MessageFateDeps {
 
 /**
  * GET_TOPIC_STATS_INFO (202), GET_CONSUME_STATS (208), QUERY_TOPIC_CONSUME_BY_WHO (300), QUERY_CONSUME_TIME_SPAN (303),
- * GET_BROKER_CONSUME_STATS (317), QUERY_TOPICS_BY_CONSUMER (343), QUERY_SUBSCRIPTION_BY_CONSUMER (345): which groups read
- * which topics, and how far they are. Java: AdminBrokerProcessor.
+ * GET_BROKER_CONSUME_STATS (317), QUERY_TOPICS_BY_CONSUMER (343), QUERY_SUBSCRIPTION_BY_CONSUMER (345), GET_GROUP_SUMS:
+ * which groups read which topics, and how far they are. Java: AdminBrokerProcessor.
  */
 export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
   return [
@@ -101,6 +103,13 @@ export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
       access: CLUSTER_GET,
       header: GetConsumeStatsInBrokerHeader,
       handle: ({ header }) => allGroupStats(deps, header),
+    }),
+    handler({
+      code: GET_GROUP_SUMS,
+      lane: 'admin',
+      access: CLUSTER_GET,
+      header: {},
+      handle: () => groupSums(deps),
     }),
     handler({
       code: RequestCode.QUERY_TOPICS_BY_CONSUMER,
@@ -253,6 +262,24 @@ async function allGroupStats(
   const brokerAddr = deps.brokerAddr()
   const body = { consumeStatsList, brokerAddr, totalDiff, totalInflightDiff }
   return success(encodeBody(ConsumeStatsList, body))
+}
+
+async function groupSums(deps: ConsumeStatsDeps): Promise<Answer> {
+  await deps.lag.whenLoaded()
+  return success(await groupSumsBody(deps, readingsOf(deps)))
+}
+
+/** Yields each group when the caller comes to it, so that the caller can do the work in time slices. */
+function* readingsOf(deps: ConsumeStatsDeps): Generator<GroupReading> {
+  const left = new Set(Array.from(deps.groups.all(), ({ groupName }) => groupName))
+  const readingOf = (group: string, topics: string[]): GroupReading => {
+    const members = deps.consumers.get(group)?.channels.size ?? 0
+    return { group, members, topics: withSubscribed(deps, group, topics) }
+  }
+  for (const [group, topics] of deps.lag.topicsOfEach()) {
+    if (left.delete(group)) yield readingOf(group, topics)
+  }
+  for (const group of left) yield readingOf(group, [])
 }
 
 async function timeSpan(deps: ConsumeStatsDeps, topic: string, group: string): Promise<Answer> {

@@ -1,5 +1,8 @@
 import {
   encodeHeader,
+  LIST_WAITING_MESSAGES,
+  ListWaitingRequestHeader,
+  ListWaitingResponseHeader,
   QueryMessageRequestHeader,
   QueryMessageResponseHeader,
   RequestCode,
@@ -18,6 +21,7 @@ import {
 } from '@apogee/remoting'
 import type { KeyQueryResult } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { listWaiting } from '../lag/waiting-list.ts'
 import {
   findWaiting,
   type WaitingMessagesDeps,
@@ -39,7 +43,7 @@ const UNIQUE_KEY_QUERY = '_UNIQUE_KEY_QUERY'
 /** Index type of lookups by tag (Java: MessageConst.INDEX_TAG_TYPE). */
 const BY_TAG = 'T'
 
-/** QUERY_MESSAGE (12), VIEW_MESSAGE_BY_ID (33); Java: QueryMessageProcessor. */
+/** QUERY_MESSAGE (12), VIEW_MESSAGE_BY_ID (33), LIST_WAITING_MESSAGES; Java: QueryMessageProcessor. */
 export function queryMessageHandlers(deps: QueryMessageDeps): Handler[] {
   return [
     handler({
@@ -56,7 +60,28 @@ export function queryMessageHandlers(deps: QueryMessageDeps): Handler[] {
       header: ViewMessageRequestHeader,
       handle: (request) => viewMessage(deps, request),
     }),
+    handler({
+      code: LIST_WAITING_MESSAGES,
+      lane: 'admin',
+      access: [needs.topic(Action.Sub | Action.Get, 'topic')],
+      header: ListWaitingRequestHeader,
+      handle: ({ header }) => waitingMessages(deps, header.topic, header.belowOffset),
+    }),
   ]
+}
+
+async function waitingMessages(
+  deps: QueryMessageDeps,
+  topic: string,
+  belowOffset: number | null,
+): Promise<Answer> {
+  if (deps.config.values.brokerRole === 'SLAVE') {
+    return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, 'only a master knows which messages wait')
+  }
+  const below = belowOffset ?? Number.POSITIVE_INFINITY
+  const { records, restBelowOffset } = await listWaiting(deps, topic, below)
+  const fields = encodeHeader(ListWaitingResponseHeader, { restBelowOffset })
+  return { code: ResponseCode.SUCCESS, fields, body: Buffer.concat(records) }
 }
 
 async function viewMessage(

@@ -191,7 +191,7 @@ export class ScheduleMessageService {
   }
 
   /** Returns, for each queue of a level, the first queue offset that is not delivered. */
-  private waiting(): { topic: string; queueId: number; from: number }[] {
+  waiting(): { topic: string; queueId: number; from: number }[] {
     const topic = SystemTopic.SCHEDULE
     const offsets = this.offsets()
     const queueIds = this.deps.store.queuesOf(topic)

@@ -105,6 +105,13 @@ export class TimerMessageService {
     return Math.max(0, this.delivery?.topics.counts.get(topic)?.count ?? 0)
   }
 
+  /** Calls `each` with the offset in the log of every record that waits. A broker that is not the master knows none. */
+  forEachPosition(each: (position: number) => void): void {
+    this.delivery?.waiting.forEach((_dueMs, _flags, position) => {
+      each(position)
+    })
+  }
+
   /**
    * Returns when the message of a record of the timer topic is due. Null when it is delivered, recalled or renewed, or when
    * the record is a recall. `later` are the later records with its unique key, by which a slave can tell that, too.

@@ -164,6 +164,13 @@ export class TransactionalMessageService {
     return false
   }
 
+  /** Yields the offsets in the log of a topic's undecided half messages, as of the last `refresh`. */
+  *undecidedOf(topic: string): Generator<number> {
+    for (const half of this.parts.checks.ledger.pendingHalves) {
+      if (half.topic === topic) yield half.physicalOffset
+    }
+  }
+
   /** Counts the undecided half messages of each topic, as of the last round of checks or the last `refresh`. */
   halfMessages(): Map<string, number> {
     const counts = new Map<string, number>()
