@@ -1,3 +1,4 @@
+import { createHmac, timingSafeEqual } from 'node:crypto'
 import { ApogeeError, compareText, isMalformed, type Logger, parseIpAddress } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { type AccessMode, ResponseCode, type RetryOwner } from '@apogee/protocol'
@@ -153,6 +154,27 @@ export class AccessControl {
     return [...byName.values()].sort((a, b) => compareText(a.name, b.name))
   }
 
+  /**
+   * Returns the proof that this server has seen a client at an IP address. The console of a server signs requests with the
+   * keys of its user, and adds the voucher, so that rules and audit logs go by the address of the browser. Null without
+   * inner credentials.
+   */
+  voucherFor(host: string): string | null {
+    return this.inner && voucherOf(this.inner.secretKey, host)
+  }
+
+  /** Returns the address in a voucher; null unless a server with the same inner credentials has made it. */
+  vouchedHost(voucher: string): string | null {
+    const host = voucher.slice(0, voucher.indexOf(' '))
+    const given = Buffer.from(voucher)
+    const passwords = this.inner === null ? [] : this.accountOfInner(this.inner).user.passwords
+    const isValid = passwords.some((password) => {
+      const expected = Buffer.from(voucherOf(password, host))
+      return expected.length === given.length && timingSafeEqual(expected, given)
+    })
+    return isValid ? host : null
+  }
+
   /** Called when a user has signed with another password than its current one. */
   notePreviousPassword(name: string): void {
     const passwords = this.account(name)?.user.passwords
@@ -229,6 +251,10 @@ export class AccessControl {
     }
     return this.innerAccount.account
   }
+}
+
+function voucherOf(secretKey: string, host: string): string {
+  return `${host} ${createHmac('sha256', secretKey).update(`voucher ${host}`).digest('base64url')}`
 }
 
 function denialOf(

@@ -43,7 +43,8 @@ export {
   withGranted,
   withRevoked,
 } from './roles.ts'
-export { CALLER_FIELDS } from './signed-frame.ts'
+export { RuleIndex } from './rule-index.ts'
+export { CALLER_FIELDS, VOUCHER_FIELD } from './signed-frame.ts'
 export { seal, unseal } from './table/sealed-body.ts'
 export { SYNC_TIMEOUT_MS, SYNC_UNSUPPORTED, UserExchange } from './table/user-exchange.ts'
 export { UserFetcher } from './table/user-fetcher.ts'

@@ -87,8 +87,12 @@ export class RequestGuard implements Guard {
     if (audit === null || !isAudited(declared)) return null
     const who = this.audited()
     const { detail, resources } = subjectOf(declared, fields, body, deps.clusterNames())
-    const signer = this.namedHost === null ? '' : `signed by ${this.signed.text(Field.ACCESS_KEY)}`
-    const change = [signer, detail].filter((part) => part !== '').join('; ')
+    const signer = this.signed.text(Field.ACCESS_KEY)
+    const isOfConsole = signer === who.user && this.signed.indexOf(Field.VOUCHER) >= 0
+    const way = isOfConsole ? 'in the console' : `signed by ${signer}`
+    const change = [this.namedHost === null ? '' : way, detail]
+      .filter((part) => part !== '')
+      .join('; ')
     return (answer) => audit.add({ ...who, resources, ...outcomeOf(answer, change) })
   }
 
@@ -185,6 +189,10 @@ export class RequestGuard implements Guard {
       // A proxy in a dry run names only the address of a client without a valid signature.
       if (this.account === undefined) return named === '' ? UNSIGNED : BAD_SIGNATURE
       if (!this.account.user.isEnabled) return DISABLED
+    } else if (signed.indexOf(Field.VOUCHER) >= 0) {
+      // A voucher of a server with other inner credentials counts as none.
+      this.namedHost = control.vouchedHost(signed.text(Field.VOUCHER) ?? '')
+      if (this.namedHost !== null) this.host = parseIpAddress(this.namedHost) ?? NO_HOST
     }
     this.isVerified = true
     return null

@@ -8,14 +8,25 @@ import { outerHash, outerState } from './outer-hash.ts'
 /** Fields with which a server names the client for which it sends a request: its user, and its IP address. */
 export const CALLER_FIELDS = { user: 'ApogeeUser', host: 'ApogeeHost' } as const
 
+/** The field in which a console passes on the address of a browser: see `AccessControl.voucherFor`. */
+export const VOUCHER_FIELD = 'ApogeeVoucher'
+
 /** The fields that `SignedFrame.text` returns. */
-export const Field = { ACCESS_KEY: 0, SIGNATURE: 1, USER: 2, HOST: 3, UNIQUE_KEY_QUERY: 4 } as const
+export const Field = {
+  ACCESS_KEY: 0,
+  SIGNATURE: 1,
+  USER: 2,
+  HOST: 3,
+  UNIQUE_KEY_QUERY: 4,
+  VOUCHER: 5,
+} as const
 
 const KEYS = new FieldKeys({
   AccessKey: Field.ACCESS_KEY,
   Signature: Field.SIGNATURE,
   [CALLER_FIELDS.user]: Field.USER,
   [CALLER_FIELDS.host]: Field.HOST,
+  [VOUCHER_FIELD]: Field.VOUCHER,
   _UNIQUE_KEY_QUERY: Field.UNIQUE_KEY_QUERY,
 })
 
