@@ -12,6 +12,7 @@ import { MessageOperations } from './operations/message/message-operations.ts'
 import { NamesrvOperations } from './operations/namesrv-operations.ts'
 import { OffsetOperations } from './operations/offset-operations.ts'
 import { RaftOperations } from './operations/raft-operations.ts'
+import { MessageSearch } from './operations/search/message-search.ts'
 import { TopicOperations } from './operations/topic/topic-operations.ts'
 import { AdminTransport, type AdminTransportOptions } from './transport/admin-transport.ts'
 
@@ -34,6 +35,7 @@ export class Admin {
   readonly groups: GroupAdmin
   readonly offsets: OffsetOperations
   readonly messages: MessageOperations
+  readonly search: MessageSearch
   readonly deadLetters: DeadLetterOperations
   readonly clients: ClientOperations
   readonly namesrv: NamesrvOperations
@@ -53,6 +55,7 @@ export class Admin {
     this.offsets = new OffsetOperations(transport, this.topics)
     this.namesrv = new NamesrvOperations(transport)
     this.messages = new MessageOperations(transport, this.cluster, this.topics, this.offsets)
+    this.search = new MessageSearch(this)
     this.groups = new GroupAdmin(transport, this)
     this.deadLetters = new DeadLetterOperations(this)
     this.users = new UserOperations(transport, this.cluster)

@@ -5,6 +5,7 @@ import type { GroupSnapshot } from './diagnosis/snapshot.ts'
 import type { Answers } from './operations/answers.ts'
 import type { ClientOperations, GroupConnections } from './operations/client-operations.ts'
 import { GroupOperations } from './operations/group-operations.ts'
+import { type GroupOverview, groupOverviews } from './operations/group-sums.ts'
 import type {
   OffsetOperations,
   ResetAnswers,
@@ -49,6 +50,14 @@ export class GroupAdmin extends GroupOperations {
   ) {
     super(transport, deps)
     this.deps = { ...deps, transport }
+  }
+
+  /**
+   * Returns every group with its lag in each topic, sorted by name. Unlike `list`, it sends at most three requests to each
+   * broker, however many groups there are; a lag that would take more is returned as a lower bound.
+   */
+  overview(where: Where = {}): Promise<Answers<GroupOverview>> {
+    return groupOverviews(this.deps, where)
   }
 
   /**

@@ -19,11 +19,15 @@ export {
 export { formatCell, outputToJson } from './commands/format-output.ts'
 export { readOptions } from './commands/read-options.ts'
 export { resolveBrokerNames, splitLabel } from './commands/shared/named-brokers.ts'
+export { diskUsed, runtimeNumber, runtimeRate } from './commands/shared/runtime-values.ts'
 export { type UnsupportedCommand, unsupportedCommands } from './commands/unsupported.ts'
 export { connectAdmin } from './connect-admin.ts'
 export { expiryRemedy, expiryText } from './diagnosis/find-expiry.ts'
+export type { Finding } from './diagnosis/finding.ts'
 export type { ServerAccess } from './operations/access/access-operations.ts'
-export type { Problem } from './operations/answers.ts'
+export type { RightQuestion } from './operations/access/own-rights.ts'
+export type { AccessRule, AccessUser, UserRule } from './operations/access/wire-forms.ts'
+export { inParallel, type Problem } from './operations/answers.ts'
 export {
   brokerIdentity,
   mixedSoftwareText,
@@ -31,9 +35,16 @@ export {
   raftRoleOf,
   softwareOf,
 } from './operations/broker-identity.ts'
+export type { QueueLag } from './operations/group-lag.ts'
+export type { GroupOverview } from './operations/group-sums.ts'
+export type { FoundMessage } from './operations/message/found-message.ts'
 export type { QueueAt } from './operations/offset-operations.ts'
 export { raftProblems, runningMembers } from './operations/raft-operations.ts'
 export { raftMembers } from './operations/raft-peers.ts'
 export { type ReplicaStatus, replicaStatuses } from './operations/replica-status.ts'
-export type { BrokerTarget } from './operations/where.ts'
+export type { LogPosition } from './operations/search/message-search.ts'
+export type { MessageFilter, QueuePosition } from './operations/search/queue-ends.ts'
+export { lossText } from './operations/topic/topic-loss.ts'
+export type { TopicSettings } from './operations/topic/topic-settings.ts'
+export type { BrokerStatus, BrokerTarget } from './operations/where.ts'
 export { AdminTransport, type AdminTransportOptions } from './transport/admin-transport.ts'

@@ -16,6 +16,7 @@ import {
 import { type AdminTransport, bodyOf, invalidAnswer } from '../transport/admin-transport.ts'
 import { type Answers, askEach, orNull } from './answers.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
+import { TABLE_LIMITS } from './table-pages.ts'
 import type { BrokerTarget, Where } from './where.ts'
 
 /** The answer of one broker. */
@@ -137,7 +138,7 @@ export class BrokerOperations {
       values: { isOrder, withFigures: true },
       timeoutMs,
     })
-    return bodyOf(ConsumeStatsList, body, address)
+    return bodyOf(ConsumeStatsList, body, address, TABLE_LIMITS)
   }
 
   /** GET_ALL_PRODUCER_INFO (328): the producers that are connected to one broker, by group. */

@@ -227,11 +227,14 @@ export class AdminTransport {
     return new AdminTransport(options, this.env, new SparingConnections(this.connections))
   }
 
-  /** Returns a transport with the same connections that signs as another user. Closing either closes both. */
-  signingWith(credentials: SigningCredentials): AdminTransport {
+  /**
+   * Returns a transport with the same connections that signs as another user, and adds the fields of `added` to each
+   * request. Closing either closes both.
+   */
+  signingWith(credentials: SigningCredentials, added: ExtFields = new Map()): AdminTransport {
     const signer = new Signer(credentials)
     const sign = ({ body, fields }: ClientRequest): ExtFields =>
-      signer.sign(fields ?? null, body ?? null)
+      new Map([...added, ...signer.sign(new Map([...(fields ?? []), ...added]), body ?? null)])
     const { namesrvAddrs, timeoutMs } = this
     return new AdminTransport({ namesrvAddrs, timeoutMs, sign }, this.env, this.connections)
   }

@@ -21,3 +21,14 @@ export function runtimeDifference(runtime: RuntimeInfo, more: string, less: stri
   const [a, b] = [runtimeNumber(runtime, more), runtimeNumber(runtime, less)]
   return a === null || b === null ? null : a - b
 }
+
+/** Returns the used part of the fullest disk of a broker, from 0 to 1; null when the broker does not tell it. */
+export function diskUsed(runtime: RuntimeInfo): number | null {
+  const ratios: number[] = []
+  for (const [key, value] of runtime ?? []) {
+    if (!/^(?:commitLogDiskRatio|consumeQueueDiskRatio)/.test(key)) continue
+    const ratio = Number(value)
+    if (value !== '' && Number.isFinite(ratio) && ratio >= 0) ratios.push(ratio)
+  }
+  return ratios.length === 0 ? null : Math.max(...ratios)
+}

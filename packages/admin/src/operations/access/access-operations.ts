@@ -24,6 +24,7 @@ import type { BrokerOperations, OfBroker } from '../broker-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
 import type { NamesrvOperations } from '../namesrv-operations.ts'
 import type { BrokerTarget, Where } from '../where.ts'
+import { hasRight, type KeysVerdict, keysVerdict, type RightQuestion } from './own-rights.ts'
 import { UserBrokers } from './user-brokers.ts'
 import { type UserRequests, userNotFound } from './user-requests.ts'
 import {
@@ -74,8 +75,8 @@ export interface ServerAccess extends AccessServer {
 const DRY_RUN_KEY = 'accessControlDryRun'
 
 /**
- * Grants rights by role, explains verdicts, rotates passwords, and reads the state of access control. `grant` and `revoke`
- * work on Apache's brokers too; the others reject there with ADMIN_NOT_SUPPORTED.
+ * Grants rights by role, explains verdicts, rotates passwords, and reads the state of access control. `grant`, `revoke`,
+ * `verifyKeys` and `may` work on Apache's brokers too; the others reject there with ADMIN_NOT_SUPPORTED.
  *
  *     await admin.access.grant('shop', { sendsTo: ['orders'] }, { password })
  *     const { allowed, rule } = await admin.access.check('shop', { resource: 'Topic:orders', actions: ['Pub'] })
@@ -150,6 +151,23 @@ export class AccessOperations {
         this.transport.callBody(broker.address, request, AccessExplanation),
       ),
     )
+  }
+
+  /** Returns the verdict of each broker on the keys with which this Admin signs, or on their absence. */
+  async verifyKeys(where: Where = {}): Promise<Answers<OfBroker<KeysVerdict>>> {
+    return await askEach(
+      await this.cluster.readers(where),
+      ({ address }) => address,
+      async (broker) => ({ broker, value: await keysVerdict(this.transport, broker.address) }),
+    )
+  }
+
+  /**
+   * Whether `user`, as whom this Admin signs, has a right. Apache's brokers cannot be asked that, so the answer comes from
+   * the user's rules there, and is false when the user may not read them.
+   */
+  may(user: string, question: RightQuestion, where: Where = {}): Promise<boolean> {
+    return this.brokers.first(where, (broker) => hasRight(this.transport, broker, user, question))
   }
 
   /** GET_ACCESS_STATUS of every broker and NameServer: mode, users, rotations, refusals, TLS. */

@@ -4,6 +4,7 @@ import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
 import { askEach, type Problem } from '../answers.ts'
 import type { FoundMessage } from '../message/found-message.ts'
 import type { QueueAt } from '../offset-operations.ts'
+import { newestFirst, Positions, type QueuePosition } from '../search/queue-ends.ts'
 import { DeadLetterQueue, type DeadLetterState } from './dead-letter-queue.ts'
 import {
   type DeadLetterOutcomes,
@@ -23,6 +24,8 @@ export interface DeadLetterFilter {
   readonly topic?: string | undefined
   /** Only those with one of these message ids or offset ids. */
   readonly ids?: readonly string[] | undefined
+  /** Only those at these offsets of the dead-letter topic. */
+  readonly positions?: readonly QueuePosition[] | undefined
   /** Also those that were resent or resolved. */
   readonly includesResolved?: boolean | undefined
   /** At most so many, the oldest of each broker first. */
@@ -44,6 +47,13 @@ export interface DeadLetter extends FoundMessage {
   /** The topic to which the message was sent; null when the dead letter does not say. */
   readonly originTopic: string | null
   readonly state: DeadLetterState
+}
+
+/** One page of dead letters, newest first. */
+export interface DeadLetterPage {
+  readonly letters: readonly DeadLetter[]
+  /** The cursor of the next page; null behind the last one. */
+  readonly next: readonly QueuePosition[] | null
 }
 
 /**
@@ -97,13 +107,34 @@ export class DeadLetterOperations {
   async *read({ group, parts }: DeadLetterSelection): AsyncGenerator<DeadLetter> {
     for (const { offsets, queue } of parts) {
       for await (const message of queue.read(offsets)) {
-        yield {
-          ...message,
+        // A copy of the message would decompress its body.
+        yield Object.assign(message, {
           originTopic: originTopicOf(message.properties, group),
           state: queue.stateOf(message.queueOffset),
-        }
+        })
       }
     }
+  }
+
+  /** Returns the newest `max` of the selected dead letters that lie below the cursor. */
+  async newest(
+    selection: DeadLetterSelection,
+    max: number,
+    cursor: readonly QueuePosition[] = [],
+  ): Promise<DeadLetterPage> {
+    const positions = new Positions(cursor)
+    let left = 0
+    const parts = selection.parts.map(({ offsets, queue }) => {
+      const shown = new OffsetRanges([positions.get(queue.queue) ?? Infinity, Infinity])
+      const rest = offsets.without(shown)
+      left += rest.size
+      return { queue, offsets: rest.without(rest.first(Math.max(0, rest.size - max))) }
+    })
+    const read: DeadLetter[] = []
+    for await (const letter of this.read({ ...selection, parts })) read.push(letter)
+    const letters = read.sort(newestFirst).slice(0, max)
+    for (const letter of letters) positions.set(letter, letter.queueOffset)
+    return { letters, next: left > letters.length && read.length > 0 ? positions.list() : null }
   }
 
   /**
@@ -143,8 +174,8 @@ async function matching(
   filter: DeadLetterFilter,
   missingIds: Set<string>,
 ): Promise<OffsetRanges> {
-  const { beginMs, endMs, ids, includesResolved, signal, topic } = filter
-  const stored = await queue.stored(beginMs, endMs)
+  const { beginMs, endMs, ids, includesResolved, positions, signal, topic } = filter
+  const stored = atPositions(await queue.stored(beginMs, endMs), queue.queue, positions)
   const candidates = includesResolved === true ? stored : queue.openAmong(stored)
   if (topic === undefined && ids === undefined) return candidates
   const wanted = new Set(ids)
@@ -158,4 +189,15 @@ async function matching(
     offsets.add(queueOffset)
   }
   return offsets
+}
+
+function atPositions(
+  offsets: OffsetRanges,
+  { brokerName, queueId }: QueueAt,
+  positions: readonly QueuePosition[] | undefined,
+): OffsetRanges {
+  if (positions === undefined) return offsets
+  const own = positions.filter((one) => one.brokerName === brokerName && one.queueId === queueId)
+  const found = own.filter(({ offset }) => offsets.has(offset))
+  return new OffsetRanges(found.flatMap(({ offset }) => [offset, offset + 1]))
 }

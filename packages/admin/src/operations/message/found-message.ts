@@ -43,8 +43,12 @@ export interface FoundMessage {
   readonly dueMs?: number
 }
 
+/** A body that decompresses to more than this is decompressed at each use, so that a list of such messages stays small. */
+const CACHED_BODY_MAX = 1024 * 1024
+
 function foundMessage(message: MessageExt, brokerName = ''): FoundMessage {
   const { properties } = message
+  let cached: Uint8Array | null = null
   const offsetMsgId = offsetMsgIdOf(message)
   return {
     msgId: properties.get(MessageConst.UNIQ_KEY) ?? offsetMsgId,
@@ -63,7 +67,11 @@ function foundMessage(message: MessageExt, brokerName = ''): FoundMessage {
     reconsumeTimes: message.reconsumeTimes,
     flag: message.flag,
     sysFlag: message.sysFlag,
-    body: shownBody(message.sysFlag, message.body),
+    get body() {
+      const body = cached ?? shownBody(message.sysFlag, message.body)
+      if (body.length <= CACHED_BODY_MAX) cached = body
+      return body
+    },
     properties,
     ...waitingOf(properties),
   }

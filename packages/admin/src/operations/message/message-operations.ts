@@ -221,6 +221,11 @@ export class MessageOperations {
     return this.sender.placeFor(topic, brokerName, queueId)
   }
 
+  /** See `MessageSender.placeOfGroup`: the queue of a message group. */
+  placeOfGroup(topic: string, messageGroup: string): Promise<SendPlace> {
+    return this.sender.placeOfGroup(topic, messageGroup)
+  }
+
   /** QUERY_MESSAGE (12) in the trace topic: what clients have recorded about a message, oldest first. */
   async traces(
     msgId: string,

@@ -1,4 +1,4 @@
-import { shellWord } from '@apogee/base'
+import { javaHash, shellWord } from '@apogee/base'
 import {
   formatProperties,
   type HeaderInput,
@@ -111,10 +111,14 @@ export class MessageSender {
     if (place !== undefined) return place
     const where = `${brokerName === undefined ? '' : ` on ${brokerName}`}`
     const which = queueId === undefined ? 'queue' : `queue ${queueId}`
-    const message = `topic ${topic} has no writable ${which}${where}`
-    throw new AdminError(AdminErrorCode.QUEUE_NOT_FOUND, message, {
-      hint: `\`apogee topic route ${shellWord(topic)}\` shows its queues and their permission`,
-    })
+    throw noWritable(topic, `${which}${where}`)
+  }
+
+  /** Returns the queue that producers of the remoting protocol choose for a message group. Rejects like `placeFor`. */
+  async placeOfGroup(topic: string, messageGroup: string): Promise<SendPlace> {
+    const places = writablePlaces(await this.routeForSend(topic))
+    if (places.length === 0) throw noWritable(topic, 'queue')
+    return places[Math.abs(javaHash(messageGroup) % places.length)]!
   }
 
   private async routeForSend(topic: string): Promise<TopicRouteData> {
@@ -137,6 +141,12 @@ export class MessageSender {
       }
     }
   }
+}
+
+function noWritable(topic: string, which: string): AdminError {
+  return new AdminError(AdminErrorCode.QUEUE_NOT_FOUND, `topic ${topic} has no writable ${which}`, {
+    hint: `\`apogee topic route ${shellWord(topic)}\` shows its queues and their permission`,
+  })
 }
 
 /** Returns the queues that can be written to, sorted by broker and id as producers sort them. */

@@ -21,7 +21,7 @@ type TrackType =
   | 'WAITING_FOR_RETRY'
   | 'DEAD_LETTERED'
 
-interface MessageTrack {
+export interface MessageTrack {
   readonly group: string
   readonly trackType: TrackType
   /** The group's offset in the message's queue; null when it has none there. */
@@ -47,7 +47,7 @@ const TYPES: Partial<Record<MessageFate['state'], TrackType>> = {
   'dead-lettered': 'DEAD_LETTERED',
 }
 
-interface TrackDeps {
+export interface TrackDeps {
   topics: TopicOperations
   cluster: ClusterOperations
   transport: AdminTransport
@@ -68,7 +68,8 @@ export async function trackMessage(
   return { results: tracks.results, problems: [...groups.problems, ...tracks.problems] }
 }
 
-async function trackIn(
+/** Finds out what one group has done with a message. */
+export async function trackIn(
   deps: TrackDeps,
   group: string,
   message: FoundMessage,

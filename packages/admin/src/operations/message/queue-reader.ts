@@ -43,6 +43,8 @@ interface QueuePage {
   readonly nextOffset: number
   readonly minOffset: number
   readonly maxOffset: number
+  /** Size of the records as they are stored. */
+  readonly bytes: number
 }
 
 /** Reads one queue by PULL_MESSAGE (11) without committing. */
@@ -89,6 +91,7 @@ export class QueueReader {
       nextOffset: header.nextBeginOffset,
       minOffset: header.minOffset,
       maxOffset: header.maxOffset,
+      bytes: response.body.length,
     }
   }
 }

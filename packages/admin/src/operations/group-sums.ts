@@ -1,0 +1,154 @@
+// The lag of all groups, with a number of requests that does not depend on the number of groups.
+import { compareText } from '@apogee/base'
+import {
+  type ConsumeStats,
+  GET_GROUP_SUMS,
+  GroupSumsList,
+  isRetryTopic,
+  ResponseCode,
+  type TopicSums,
+} from '@apogee/protocol'
+import { type AdminTransport, bodyOf } from '../transport/admin-transport.ts'
+import { type Answers, askEach, orNull } from './answers.ts'
+import type { BrokerOperations } from './broker-operations.ts'
+import type { ClusterOperations } from './cluster-operations.ts'
+import { lagOf } from './group-lag.ts'
+import { isBuiltInGroup } from './group-operations.ts'
+import { TABLE_LIMITS } from './table-pages.ts'
+import type { TopicOperations } from './topic/topic-operations.ts'
+import type { Where } from './where.ts'
+
+/** A lag, summed over queues and brokers. */
+export interface LagSum {
+  /** Null when nothing of it is known, for example because the group has no offsets. */
+  readonly lag: number | null
+  /** False when `lag` is a lower bound. */
+  readonly isLagExact: boolean
+}
+
+/** The figures of a group on all brokers. Its retries count for the group, but for none of its topics. */
+export interface GroupOverview extends LagSum {
+  readonly group: string
+  readonly isSystem: boolean
+  /** Null when the lag is not known. */
+  readonly inflight: number | null
+  /** Messages a second in the last minute. */
+  readonly consumeTps: number
+  /** The most consumers that are connected to one broker. Null unless all brokers tell it, which Apache's do not. */
+  readonly members: number | null
+  readonly topics: readonly (LagSum & { readonly topic: string })[]
+}
+
+export interface GroupSumsDeps {
+  readonly transport: AdminTransport
+  readonly cluster: ClusterOperations
+  readonly brokers: BrokerOperations
+  readonly topics: TopicOperations
+}
+
+/** The answer of one broker about one group. */
+interface AtBroker {
+  readonly group: string
+  readonly brokerName: string
+  readonly members: number | null
+  readonly topics: readonly TopicSums[]
+}
+
+/** Returns every group with its lag in each topic, sorted by name. */
+export async function groupOverviews(
+  deps: GroupSumsDeps,
+  where: Where,
+): Promise<Answers<GroupOverview>> {
+  const targets = await deps.cluster.readers(where)
+  const [answers, absent, topics] = await Promise.all([
+    askEach(
+      targets,
+      ({ address }) => address,
+      async ({ address, brokerName }) =>
+        (await sumsAt(deps, address)).map((sums) => ({ ...sums, brokerName })),
+    ),
+    deps.cluster.absent(where),
+    targets.length > 1 ? deps.topics.list(where) : null,
+  ])
+  const problems = [...answers.problems, ...absent]
+  const brokersOf = new Map(topics?.results.map(({ brokers, topic }) => [topic, brokers]))
+  const isComplete = problems.length === 0 && (topics?.problems.length ?? 0) === 0
+  const results = Array.from(
+    Map.groupBy(answers.results.flat(), ({ group }) => group),
+    ([group, parts]) => overviewOf(group, parts, brokersOf, isComplete),
+  )
+  return { results: results.sort((a, b) => compareText(a.group, b.group)), problems }
+}
+
+/** GET_GROUP_SUMS, or GET_BROKER_CONSUME_STATS (317) at a broker that does not know that request. */
+async function sumsAt(
+  { brokers, transport }: GroupSumsDeps,
+  address: string,
+): Promise<Omit<AtBroker, 'brokerName'>[]> {
+  const request = { code: GET_GROUP_SUMS, header: {}, values: {}, timeoutMs: 30_000 }
+  const answer = await orNull(
+    transport.call(address, request),
+    ResponseCode.REQUEST_CODE_NOT_SUPPORTED,
+  )
+  if (answer !== null) return bodyOf(GroupSumsList, answer.body, address, TABLE_LIMITS)
+  const { consumeStatsList } = await brokers.consumeStats(address)
+  return consumeStatsList.flatMap((byGroup) =>
+    Array.from(byGroup, ([group, stats]) => ({
+      group,
+      members: null,
+      topics: stats.flatMap((ofTopic) => topicSumsOf(group, ofTopic)),
+    })),
+  )
+}
+
+function topicSumsOf(group: string, stats: ConsumeStats): TopicSums[] {
+  const { consumeTps, queues, totalInflight, totalLag } = lagOf(group, [stats])
+  if (queues.length === 0) return []
+  const hasOffsets = queues.some(({ unknown }) => unknown !== 'no-offset')
+  const isExact = queues.every(
+    ({ lag, unknown }) => !unknown || (unknown === 'no-offset' && lag === 0),
+  )
+  const { topic } = queues[0]!
+  return [{ topic, lag: totalLag, inflight: totalInflight, consumeTps, hasOffsets, isExact }]
+}
+
+function overviewOf(
+  group: string,
+  parts: readonly AtBroker[],
+  brokersOf: ReadonlyMap<string, readonly string[]>,
+  isComplete: boolean,
+): GroupOverview {
+  const all = parts.flatMap(({ topics }) => topics)
+  const topics = Array.from(
+    Map.groupBy(
+      all.filter(({ topic }) => !isRetryTopic(topic)),
+      ({ topic }) => topic,
+    ),
+    ([topic, sums]) => {
+      // A broker does not list a topic in which an offline group has no offsets, although it may have messages of it.
+      const isEverywhere = sums.length >= (brokersOf.get(topic)?.length ?? 0)
+      return { topic, isEverywhere, ...lagSumOf(sums, isComplete && isEverywhere) }
+    },
+  )
+  const sum = lagSumOf(all, isComplete && topics.every(({ isEverywhere }) => isEverywhere))
+  const members = parts.map((part) => part.members)
+  return {
+    group,
+    isSystem: isBuiltInGroup(group),
+    ...sum,
+    inflight: sum.lag === null ? null : all.reduce((total, { inflight }) => total + inflight, 0),
+    consumeTps: all.reduce((total, { consumeTps }) => total + consumeTps, 0),
+    members: members.includes(null) ? null : Math.max(...(members as number[])),
+    topics: topics
+      .map(({ isLagExact, lag, topic }) => ({ topic, lag, isLagExact }))
+      .sort((a, b) => compareText(a.topic, b.topic)),
+  }
+}
+
+function lagSumOf(sums: readonly TopicSums[], isComplete: boolean): LagSum {
+  const lag = sums.reduce((total, one) => total + one.lag, 0)
+  // A group has an offset in its retry topic from its first heartbeat on.
+  const hasOffsets = lag > 0 || sums.some((one) => one.hasOffsets && !isRetryTopic(one.topic))
+  const isLagExact = isComplete && hasOffsets && sums.every(({ isExact }) => isExact)
+  return { lag: isLagExact || lag > 0 ? lag : null, isLagExact }
+}

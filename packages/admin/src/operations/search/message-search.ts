@@ -1,0 +1,178 @@
+import { isMalformed } from '@apogee/base'
+import {
+  formatHost,
+  LIST_WAITING_MESSAGES,
+  ListWaitingRequestHeader,
+  ListWaitingResponseHeader,
+  parseOffsetMsgId,
+  RequestCode,
+  ResponseCode,
+  ViewMessageRequestHeader,
+} from '@apogee/protocol'
+import { AdminError, AdminErrorCode } from '../../admin-error.ts'
+import { headerOf } from '../../transport/admin-transport.ts'
+import { type Answers, askEach, orNull, tryEach } from '../answers.ts'
+import { type FoundMessage, foundMessages } from '../message/found-message.ts'
+import type { Matches } from '../message/key-query.ts'
+import { notAnId } from '../message/message-operations.ts'
+import type { BrokerTarget } from '../where.ts'
+import { type MessageSample, messageSample, type SampleQuery } from './message-sample.ts'
+import {
+  type MessageTimeline,
+  messageTimeline,
+  orNone,
+  type TimelineDeps,
+} from './message-timeline.ts'
+import { type MessagePage, type NewestQuery, newestMessages } from './newest-messages.ts'
+import { newestFirst, type QueueEndsDeps } from './queue-ends.ts'
+
+/** An offset in the commit log of a broker. A list of them is the cursor of `waiting`. */
+export interface LogPosition {
+  readonly brokerName: string
+  readonly offset: number
+}
+
+/** One page of waiting messages, newest first. It can be empty although more follow, because its work is limited. */
+export interface WaitingPage extends Answers<FoundMessage> {
+  /** The cursor of the next page; null when the list is complete. */
+  readonly next: readonly LogPosition[] | null
+}
+
+/** The requests to one broker for one page of waiting messages. Each reads up to 1,024 records. */
+const WAITING_REQUESTS_MAX = 20
+const ID = /^(?:[0-9A-F]{32}|01[0-9A-F]{32}|[0-9A-F]{56})$/
+
+/**
+ * Searches for messages as a person does: newest first, page by page, and with a limited amount of work for each call.
+ * Unlike `messages.byOffsetId`, it connects only to registered brokers, whatever address an id names.
+ */
+export class MessageSearch {
+  private readonly deps: QueueEndsDeps & TimelineDeps
+
+  constructor(deps: QueueEndsDeps & TimelineDeps) {
+    this.deps = deps
+  }
+
+  /** Returns the newest messages of a topic that match. Rejects with ADMIN_TOPIC_NOT_FOUND, ADMIN_QUEUE_NOT_FOUND. */
+  newest(topic: string, query: NewestQuery = {}): Promise<MessagePage> {
+    return newestMessages(this.deps, topic, query)
+  }
+
+  /** Returns the messages that have arrived since the previous call, or a sample of many. Rejects like `newest`. */
+  sample(topic: string, query: SampleQuery = {}): Promise<MessageSample> {
+    return messageSample(this.deps, topic, query)
+  }
+
+  /** Returns what has happened to a message: from its send to each group, with retries and dead letters. */
+  timeline(message: FoundMessage): Promise<MessageTimeline> {
+    return messageTimeline(this.deps, message)
+  }
+
+  /**
+   * Finds the messages with an id of any kind. Without a topic, the id of a producer is looked up in every topic of users.
+   * Rejects with ADMIN_USAGE when the text is no id.
+   */
+  async byId(text: string, topic?: string): Promise<Matches<FoundMessage>> {
+    const { messages, topics } = this.deps
+    const id = text.trim().toUpperCase()
+    if (!ID.test(id)) throw notAnId(text)
+    const inTopic = topic === undefined ? null : await orNone(messages.byUniqKey(topic, id))
+    if (inTopic !== null && inTopic.results.length > 0) return inTopic
+    const stored = await this.byOffsetId(id)
+    if (stored.results.length > 0) return stored
+    if (inTopic !== null) return inTopic
+    const all = await topics.list()
+    const names = all.results.flatMap((one) => (one.kind === 'normal' ? [one.topic] : []))
+    let isFound = false
+    const answers = await tryEach(names, String, async (name) => {
+      const found = isFound ? null : await orNone(messages.byUniqKey(name, id))
+      isFound ||= found !== null && found.results.length > 0
+      return found?.results ?? []
+    })
+    const results = answers.results.flat()
+    return { results, problems: isFound ? [] : [...all.problems, ...answers.problems] }
+  }
+
+  /** VIEW_MESSAGE_BY_ID (33) at a broker that is given by its name. Rejects with ADMIN_MESSAGE_NOT_FOUND. */
+  async at(brokerName: string, offsetMsgId: string): Promise<FoundMessage> {
+    const [broker] = await this.deps.cluster.readers({ brokerName })
+    const message = await this.readAt(broker!, offsetMsgId)
+    if (message !== null) return message
+    const text = `${brokerName} has no message ${offsetMsgId}`
+    throw new AdminError(AdminErrorCode.MESSAGE_NOT_FOUND, text, { hint: 'it may have expired' })
+  }
+
+  /**
+   * LIST_WAITING_MESSAGES: the messages of a topic that wait for their time or for the end of their transaction. Rejects
+   * with ADMIN_TOPIC_NOT_FOUND, and with ADMIN_NOT_SUPPORTED at Apache's brokers.
+   */
+  async waiting(topic: string, cursor?: readonly LogPosition[]): Promise<WaitingPage> {
+    const below = new Map(cursor?.map(({ brokerName, offset }) => [brokerName, offset]))
+    const brokers = await this.deps.topics.brokersOf(topic)
+    const { problems, results } = await askEach(
+      brokers.filter(({ brokerName }) => cursor === undefined || below.has(brokerName)),
+      ({ address }) => address,
+      (broker) => this.waitingAt(broker, topic, below.get(broker.brokerName) ?? null),
+    )
+    const next = results.map(({ rest }) => rest).filter(({ offset }) => offset > 0)
+    const messages = results.flatMap(({ found }) => found).sort(newestFirst)
+    return { results: messages, problems, next: next.length === 0 ? null : next }
+  }
+
+  private async waitingAt(
+    { address, brokerName }: BrokerTarget,
+    topic: string,
+    first: number | null,
+  ): Promise<{ found: FoundMessage[]; rest: LogPosition }> {
+    let belowOffset = first
+    for (let requests = 1; ; requests++) {
+      const answer = await this.deps.transport.call(address, {
+        code: LIST_WAITING_MESSAGES,
+        header: ListWaitingRequestHeader,
+        values: { topic, belowOffset },
+      })
+      const found = foundMessages(answer.body, address, brokerName)
+      belowOffset = headerOf(ListWaitingResponseHeader, answer, address).restBelowOffset
+      if (found.length > 0 || belowOffset === 0 || requests === WAITING_REQUESTS_MAX) {
+        return { found, rest: { brokerName, offset: belowOffset } }
+      }
+    }
+  }
+
+  /**
+   * Asks the replica set that has the address in the id. When there is none, as after a failover, asks all brokers of
+   * Apogee's, because they check whether a record begins at an offset.
+   */
+  private async byOffsetId(offsetMsgId: string): Promise<Answers<FoundMessage>> {
+    const { cluster } = this.deps
+    const id = parseOffsetMsgId(offsetMsgId)
+    if (isMalformed(id)) return { results: [], problems: [] }
+    const address = await cluster.shownAddress(formatHost(id.storeHost))
+    const owner = (await cluster.brokers()).find((one) => one.address === address)
+    const readers = await cluster.readers({ brokerName: owner?.brokerName })
+    const statuses = owner === undefined ? await cluster.withRuntimes(readers) : null
+    const { problems, results } = await tryEach(
+      statuses?.results.filter(({ runtime }) => runtime?.has('apogeeHaVersion')) ?? readers,
+      (broker) => broker.address,
+      (broker) => this.readAt(broker, offsetMsgId),
+    )
+    return { results: results.filter((one) => one !== null), problems }
+  }
+
+  private async readAt(
+    { address, brokerName }: BrokerTarget,
+    offsetMsgId: string,
+  ): Promise<FoundMessage | null> {
+    const id = parseOffsetMsgId(offsetMsgId)
+    if (isMalformed(id)) throw notAnId(offsetMsgId)
+    const request = {
+      code: RequestCode.VIEW_MESSAGE_BY_ID,
+      header: ViewMessageRequestHeader,
+      values: { offset: id.physicalOffset, asWaiting: true },
+    }
+    const call = this.deps.transport.call(address, request)
+    const answer = await orNull(call, ResponseCode.SYSTEM_ERROR)
+    const [message] = answer === null ? [] : foundMessages(answer.body, address, brokerName)
+    return message?.offsetMsgId === offsetMsgId.toUpperCase() ? message : null
+  }
+}

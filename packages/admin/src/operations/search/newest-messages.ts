@@ -1,0 +1,125 @@
+// Reads a topic backwards: merges its queues by store time, and reads a queue only when its turn can have come.
+import { type Answers, inParallel } from '../answers.ts'
+import type { FoundMessage } from '../message/found-message.ts'
+import {
+  isMatch,
+  type MessageFilter,
+  Positions,
+  type QueueEnd,
+  type QueueEndsDeps,
+  type QueuePosition,
+  queueEnds,
+  readRange,
+} from './queue-ends.ts'
+
+export interface NewestQuery extends MessageFilter {
+  /** Only messages stored at this time or later, milliseconds. */
+  readonly beginMs?: number | undefined
+  /** Only messages stored before this time, milliseconds. */
+  readonly endMs?: number | undefined
+  /** The `next` of the previous page. */
+  readonly cursor?: readonly QueuePosition[] | undefined
+  /** Default 50. */
+  readonly max?: number | undefined
+}
+
+/** One page of a search. It can have fewer than `max` messages although more follow, because its work is limited. */
+export interface MessagePage extends Answers<FoundMessage> {
+  /** Number of the messages that were compared with the filter. */
+  readonly scanned: number
+  /** The store time of the last of them; null when there was none. */
+  readonly reachedMs: number | null
+  /** The cursor of the next page; null when the search is complete. */
+  readonly next: readonly QueuePosition[] | null
+}
+
+/** The limits of the work for one page. */
+const SCANNED_MAX = 50_000
+const BYTES_MAX = 32 * 1024 * 1024
+const TIME_MAX_MS = 1500
+/** The messages of one read. A queue begins with one, and reads more at a time while its messages are small. */
+const WINDOW_MAX = 32
+const WINDOW_BYTES = 256 * 1024
+
+interface Lane {
+  readonly queue: QueueEnd
+  /** The messages below this offset are not scanned yet. */
+  below: number
+  /** The newest of these, if they are read; the newest comes last. */
+  ahead: FoundMessage[]
+  /** No message of the lane is newer than this. */
+  newestMs: number
+  window: number
+}
+
+export async function newestMessages(
+  deps: QueueEndsDeps,
+  topic: string,
+  query: NewestQuery,
+): Promise<MessagePage> {
+  const { beginMs = 0, endMs = Number.POSITIVE_INFINITY, max = 50 } = query
+  const { clock } = deps.transport
+  const untilMs = clock.monotonicMs() + TIME_MAX_MS
+  const { problems, results: queues } = await queueEnds(deps, topic, query)
+  const positions = new Positions(query.cursor)
+  const lanes = await inParallel(queues, (queue) => laneOf(deps, queue, positions, endMs))
+  const results: FoundMessage[] = []
+  let scanned = 0
+  let reachedMs: number | null = null
+  let bytes = 0
+  for (let lane = newestOf(lanes, beginMs); lane !== null; lane = newestOf(lanes, beginMs)) {
+    const isSpent = scanned >= SCANNED_MAX || bytes >= BYTES_MAX || clock.monotonicMs() >= untilMs
+    if (results.length >= max || (isSpent && scanned > 0)) {
+      for (const { below, queue } of lanes) positions.set(queue, below)
+      return { results, problems, scanned, reachedMs, next: positions.list() }
+    }
+    const message = lane.ahead.pop()
+    if (message === undefined) {
+      bytes += await readAhead(deps, lane)
+      continue
+    }
+    lane.below = message.queueOffset
+    lane.newestMs = lane.ahead.at(-1)?.storeMs ?? message.storeMs
+    scanned++
+    reachedMs = message.storeMs
+    if (message.storeMs < endMs && isMatch(message, query)) results.push(message)
+  }
+  return { results, problems, scanned, reachedMs, next: null }
+}
+
+async function laneOf(
+  { offsets }: QueueEndsDeps,
+  queue: QueueEnd,
+  positions: Positions,
+  endMs: number,
+): Promise<Lane> {
+  const { lastUpdateMs, maxOffset } = queue
+  let below = positions.get(queue) ?? maxOffset
+  if (positions.get(queue) === undefined && lastUpdateMs >= endMs) {
+    // Some brokers answer with the message before the time.
+    below = (await offsets.search(queue, endMs)) + 1
+  }
+  const newestMs = lastUpdateMs > 0 ? lastUpdateMs : Number.POSITIVE_INFINITY
+  return { queue, below: Math.min(below, maxOffset), ahead: [], newestMs, window: 1 }
+}
+
+function newestOf(lanes: readonly Lane[], beginMs: number): Lane | null {
+  let newest: Lane | null = null
+  for (const lane of lanes) {
+    if (lane.below <= lane.queue.minOffset || lane.newestMs < beginMs) continue
+    if (newest === null || lane.newestMs > newest.newestMs) newest = lane
+  }
+  return newest
+}
+
+/** Returns the number of bytes that were read. */
+async function readAhead({ transport }: QueueEndsDeps, lane: Lane): Promise<number> {
+  const from = Math.max(lane.queue.minOffset, lane.below - lane.window)
+  const { bytes, messages } = await readRange(transport, lane.queue, [from, lane.below])
+  lane.ahead = messages
+  lane.window = bytes < WINDOW_BYTES ? Math.min(WINDOW_MAX, lane.window * 4) : 1
+  // Messages that have expired or are damaged are missing.
+  if (messages.length === 0) lane.below = from
+  else lane.newestMs = messages.at(-1)!.storeMs
+  return bytes
+}
