@@ -3,6 +3,7 @@
 /** The tests of `npm test`. */
 export const QUICK_PATTERNS: readonly string[] = [
   'packages/*/src/**/*.test.ts',
+  'packages/console/web/**/*.test.ts',
   'scripts/**/*.test.ts',
   'bench/**/*.test.ts',
   'sim/**/*.test.ts',

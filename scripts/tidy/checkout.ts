@@ -26,7 +26,8 @@ export interface Checkout {
   readonly packages: ReadonlyMap<string, PackageInfo>
 }
 
-const TEXT_FILE = /\.(?:ts|js|mjs|cjs|json|jsonc|md|sh|java|go|xml|yml|yaml|conf|properties|toml)$/
+const TEXT_FILE =
+  /\.(?:tsx?|css|js|mjs|cjs|json|jsonc|md|sh|java|go|xml|yml|yaml|conf|properties|toml)$/
 const NO_EXTENSION = /(?:^|\/)[^./]+$/
 const LOCKFILE = /package-lock\.json$|go\.sum$/
 

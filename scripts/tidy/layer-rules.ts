@@ -19,6 +19,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   client: ['base', 'env', 'protocol', 'remoting'],
   admin: ['base', 'env', 'protocol', 'remoting', 'access', 'client'],
   proxy: ['base', 'env', 'protocol', 'remoting', 'access'],
+  console: ['base', 'env', 'protocol', 'access', 'admin'],
   apogee: [
     'base',
     'env',
@@ -32,6 +33,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'client',
     'admin',
     'proxy',
+    'console',
   ],
 }
 
@@ -41,6 +43,7 @@ const TEST_LAYERS: Readonly<Record<string, readonly string[]>> = {
   client: ['broker'],
   admin: ['broker'],
   proxy: ['broker'],
+  console: ['broker'],
 }
 
 /** The client's fallback when the user passes no ports: this is the only file of the client that uses the real machine. */

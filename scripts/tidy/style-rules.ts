@@ -8,8 +8,8 @@ const FUNCTION_LINES_ADVISED = 50
 const FUNCTION_LINES_MAX = 70
 const COMMENT_COLUMNS_MAX = 124
 
-const SOURCE = /\.(?:ts|js|mjs|cjs)$/
-const KEBAB_FILE = /^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.(?:test|fixture|config|d))?\.(?:ts|js|mjs|cjs)$/
+const SOURCE = /\.(?:tsx?|js|mjs|cjs)$/
+const KEBAB_FILE = /^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.(?:test|fixture|config|d))?\.(?:tsx?|js|mjs|cjs)$/
 const KEBAB_FOLDER = /^[a-z0-9]+(?:-[a-z0-9]+)*(?:-\d+(?:\.\d+)+)?$/
 const COMMENT_LINE = /^\s*(?:\/\/|\/?\*)|\s\/\/\s/
 const LINE_COMMENT = /^\s*\/\//

@@ -18,6 +18,8 @@ const RANDOM_CRYPTO = /^(?:random|generateKey|webcrypto|getRandomValues|scrypt$|
 /** Exports of node:crypto that only compute. */
 const PURE_CRYPTO = new Set(['createHash', 'hash'])
 const PURE_PACKAGES = new Set(['base', 'protocol'])
+/** See docs/adr/0015-console.md. */
+const CONSOLE_DEPENDENCY = '@cfworker/json-schema'
 
 /** Lets promises continue between the events of a simulation, and needs `nextTick` for that. */
 const DRAIN = 'packages/env/src/sim/drain-promises.ts'
@@ -57,6 +59,7 @@ function moduleProblem(path: string, fact: ImportFact): string | null {
   const { specifier } = fact
   if (specifier.startsWith('.') || specifier.startsWith('@apogee/')) return null
   if (PURE_MODULES.has(specifier)) return null
+  if (packageOf(path) === 'console' && specifier === CONSOLE_DEPENDENCY) return null
   if (!specifier.startsWith('node:')) {
     return `${specifier}: packages below apogee have no dependency at run time`
   }

@@ -1,0 +1,75 @@
+import {
+  Admin,
+  AdminError,
+  AdminErrorCode,
+  type BrokerStatus,
+  diskUsed,
+  type Problem,
+  raftMembers,
+  replicaStatuses,
+  runtimeNumber,
+  runtimeRate,
+  softwareOf,
+} from '@apogee/admin'
+import type { ReplicaView } from './views.ts'
+
+/** The picture of a cluster must follow a failover, so it does not wait long for a broker that hangs. */
+const STATUS_TIMEOUT_MS = 2000
+
+/** Selects a broker by its address. The console connects to no address that the NameServer does not know. */
+export async function brokerAt(admin: Admin, address: string): Promise<{ brokerAddr: string }> {
+  if ((await admin.cluster.brokers()).some((one) => one.address === address)) {
+    return { brokerAddr: address }
+  }
+  throw new AdminError(AdminErrorCode.BROKER_NOT_FOUND, `no broker is registered at ${address}`)
+}
+
+/** Returns every broker with its runtime info. Rejects when a broker refuses the caller. */
+export async function brokerStatuses(
+  admin: Admin,
+): Promise<{ results: readonly BrokerStatus[]; problems: readonly Problem[] }> {
+  const { cluster } = new Admin(admin.transport.sparing(STATUS_TIMEOUT_MS))
+  const statuses = await cluster.withRuntimes(await admin.cluster.brokers())
+  const refusal = statuses.problems.find(({ code }) => code === AdminErrorCode.NO_PERMISSION)
+  if (refusal !== undefined) throw new AdminError(AdminErrorCode.NO_PERMISSION, refusal.message)
+  return statuses
+}
+
+export async function replicaViews(
+  admin: Admin,
+): Promise<{ results: ReplicaView[]; problems: readonly Problem[] }> {
+  const [statuses, absent] = await Promise.all([brokerStatuses(admin), admin.cluster.absent({})])
+  const views = replicaStatuses(statuses.results).map((replica, index): ReplicaView => {
+    const { runtime } = statuses.results[index]!
+    return {
+      ...replica,
+      memberId: /\/(n\d+)$/.exec(replica.name)?.[1] ?? null,
+      term: runtimeNumber(runtime, 'raftTerm'),
+      software: softwareOf(runtime),
+      diskUsed: diskUsed(runtime),
+      sendTps: runtimeRate(runtime, 'putTps'),
+    }
+  })
+  // A leader that has just stepped down is registered under two ids.
+  const byName = new Map(views.map((view) => [`${view.clusterName} ${view.name}`, view]))
+  for (const [index, { runtime }] of statuses.results.entries()) {
+    for (const memberId of raftMembers(runtime?.get('raftMembers')).keys()) {
+      const member = unregistered(views[index]!, memberId)
+      const key = `${member.clusterName} ${member.name}`
+      if (!byName.has(key)) byName.set(key, member)
+    }
+  }
+  return { results: [...byName.values()], problems: [...statuses.problems, ...absent] }
+}
+
+/** Describes a member of a Raft group that has left the NameServer. */
+function unregistered({ brokerName, clusterName }: ReplicaView, memberId: string): ReplicaView {
+  const broker = { clusterName, brokerName, brokerId: -1, address: '', runtime: null }
+  const unknown = { term: null, software: null, diskUsed: null, sendTps: null }
+  return {
+    ...replicaStatuses([broker])[0]!,
+    ...unknown,
+    name: `${brokerName}/${memberId}`,
+    memberId,
+  }
+}

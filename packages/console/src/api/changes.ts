@@ -1,0 +1,80 @@
+// Mounts the operations of `admin` that change the cluster.
+import { AdminError, AdminErrorCode, type Problem } from '@apogee/admin'
+import { KEY_SEPARATOR, MessageConst } from '@apogee/protocol'
+import { brokerAt } from './brokers.ts'
+import type { Changes } from './contract.ts'
+import type { CallContext, Handlers } from './handler.ts'
+
+export const changes: Handlers<Changes> = {
+  'brokers.setConfig': async ({ admin }, { address, key, value }) =>
+    await changed(admin.brokers.setConfig(await brokerAt(admin, address), new Map([[key, value]]))),
+  'raft.lead': async ({ admin }, { brokerName, id }) => {
+    await admin.raft.lead(brokerName, id)
+    return { problems: [] }
+  },
+  'topics.create': ({ admin }, { brokerName, topic, ...settings }) =>
+    changed(admin.topics.create(topic, settings, { brokerName })),
+  'topics.delete': ({ admin }, { topic }) => changed(admin.topics.delete(topic)),
+  'groups.delete': ({ admin }, { group }) =>
+    changed(admin.groups.delete(group, {}, { removeOffset: true })),
+  'offsets.reset': ({ admin }, request) => admin.offsets.reset(request),
+  'messages.send': send,
+  'deadLetters.resolve': async ({ admin, signal }, { group, max, positions, to }) => {
+    const filter = { positions, max, includesResolved: positions !== undefined }
+    const selection = await admin.deadLetters.select(group, filter)
+    const total = selection.count
+    return (async function* () {
+      yield { total, outcomes: [] }
+      for (const problem of selection.problems) yield { total, outcomes: [], problem }
+      for await (const page of admin.deadLetters.resolve(selection, { to, signal })) {
+        yield { total, ...page }
+      }
+    })()
+  },
+  'users.create': ({ admin }, { user, ...rest }) => changed(admin.users.create(user, rest)),
+  'users.update': ({ admin }, { user, ...rest }) => changed(admin.users.update(user, rest)),
+  'users.delete': ({ admin }, { user }) => changed(admin.users.delete(user)),
+  'users.setRules': ({ admin }, { rules, user }) => changed(admin.users.setRules(user, rules)),
+  'users.deleteRules': ({ admin }, { resources, user }) =>
+    changed(admin.users.deleteRules(user, { resources })),
+  'access.grant': ({ admin }, { rights, user }) => changed(admin.access.grant(user, rights)),
+}
+
+/** Leaves the results out, because those about users have passwords. */
+async function changed(
+  change: Promise<{ problems: readonly Problem[] }>,
+): Promise<{ problems: readonly Problem[] }> {
+  return { problems: (await change).problems }
+}
+
+async function send(
+  { admin, newMessageId }: CallContext,
+  input: Changes['messages.send']['input'],
+): Promise<Changes['messages.send']['output']> {
+  const { deliverAtMs, keys = [], messageGroup, tag, topic } = input
+  const body = Buffer.from(input.body, 'base64')
+  if (body.toString('base64') !== input.body) throw usage('the body is not in base64')
+  if (keys.some((key) => key.includes(KEY_SEPARATOR))) throw usage('a key cannot contain a space')
+  const msgId = newMessageId()
+  const properties = new Map(Object.entries(input.properties ?? {}))
+  const reserved = Object.values(MessageConst).find((name) => properties.has(name))
+  if (reserved !== undefined) throw usage(`the property ${reserved} is reserved for RocketMQ`)
+  properties.set(MessageConst.UNIQ_KEY, msgId)
+  if (messageGroup !== undefined) properties.set(MessageConst.SHARDING_KEY, messageGroup)
+  if (deliverAtMs !== undefined) properties.set(MessageConst.TIMER_DELIVER_MS, String(deliverAtMs))
+  const message = {
+    topic,
+    body,
+    tags: tag,
+    keys: keys.join(KEY_SEPARATOR) || undefined,
+    properties,
+  }
+  const place = await (messageGroup === undefined
+    ? admin.messages.placeFor(topic)
+    : admin.messages.placeOfGroup(topic, messageGroup))
+  return { ...(await admin.messages.send(message, place)), msgId }
+}
+
+function usage(message: string): AdminError {
+  return new AdminError(AdminErrorCode.USAGE, message)
+}

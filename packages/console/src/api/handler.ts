@@ -1,0 +1,31 @@
+import type { Admin } from '@apogee/admin'
+import type { ClusterHistory, DoctorCheck, GroupHistory } from './views.ts'
+
+/** Somebody who uses the console. */
+export interface Caller {
+  /** Signs with the keys of the user, so that the cluster decides about every request. */
+  readonly admin: Admin
+  /** Null without access control. */
+  readonly user: string | null
+  /** False once the session has ended. */
+  isCurrent(): boolean
+}
+
+export interface CallContext extends Caller {
+  /** Aborted when the client has gone. */
+  readonly signal: AbortSignal
+  readonly isReadOnly: boolean
+  readonly history: {
+    ofCluster(caller: Caller): Promise<ClusterHistory>
+    ofGroup(caller: Caller, group: string): Promise<GroupHistory>
+  }
+  readonly examine: (admin: Admin) => Promise<readonly DoctorCheck[]>
+  readonly newMessageId: () => string
+}
+
+/** The implementation of a part of the contract. */
+export type Handlers<Calls> = {
+  readonly [Name in keyof Calls]: Calls[Name] extends { input: infer Input; output: infer Output }
+    ? (context: CallContext, input: Input) => Promise<Output>
+    : never
+}

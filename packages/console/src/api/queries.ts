@@ -1,0 +1,142 @@
+// Mounts the operations of `admin` that change nothing.
+import {
+  type Admin,
+  AdminError,
+  AdminErrorCode,
+  type FoundMessage,
+  inParallel,
+  lossText,
+} from '@apogee/admin'
+import { AUDIT_ENTRIES_MAX } from '@apogee/protocol'
+import { brokerAt, replicaViews } from './brokers.ts'
+import type { Queries } from './contract.ts'
+import type { Handlers } from './handler.ts'
+import { type DeadLetterCount, type MessageView, messageView, type TopicFigures } from './views.ts'
+
+const BODY_BYTES = 256 * 1024
+const KEY_MATCHES_MAX = 500
+const PAGE = 50
+/** The findings that compare two moments. */
+const OVER_TIME = /_(?:STUCK|GROWS)$/
+/** Apache's brokers show these values to everybody who may read the configuration. */
+const SECRET_KEY = /password|secret|credentials$|^initAuthenticationUser$/i
+
+export const queries: Handlers<Queries> = {
+  'access.may': ({ admin, isReadOnly, user }, { rights }) =>
+    inParallel(
+      rights,
+      async (right) => !isReadOnly && (user === null || admin.access.may(user, right)),
+    ),
+  'access.audit': ({ admin }) => admin.access.audit({ limit: AUDIT_ENTRIES_MAX }),
+  'doctor.examine': ({ admin, examine }) => examine(admin),
+  'history.cluster': (context) => context.history.ofCluster(context),
+  'history.group': (context, { group }) => context.history.ofGroup(context, group),
+
+  'cluster.replicas': ({ admin }) => replicaViews(admin),
+  'brokers.config': async ({ admin }, { address }) => {
+    const { results } = await admin.brokers.config(await brokerAt(admin, address))
+    const isSecret = (key: string, value: string): boolean => value !== '' && SECRET_KEY.test(key)
+    const entries = [...results[0]!.value]
+    return new Map(entries.map(([key, value]) => [key, isSecret(key, value) ? '******' : value]))
+  },
+  'clients.producers': ({ admin }) => admin.clients.allProducers(),
+  'clients.consumers': async ({ admin }, { groups }) => {
+    const brokers = await admin.cluster.readers({})
+    return await inParallel(groups, (group) => admin.clients.consumersAt(group, brokers))
+  },
+
+  'topics.list': ({ admin }) => admin.topics.list(),
+  'topics.describe': ({ admin }, { topic }) => admin.topics.describe(topic),
+  'topics.stats': ({ admin }, { topic }) => admin.topics.stats(topic),
+  'topics.figures': ({ admin }, { topics }) => inParallel(topics, (one) => figuresOf(admin, one)),
+  'topics.preview': async ({ admin }, { brokerName, topic, ...settings }) => {
+    const { losses, problems, results } = await admin.topics.preview(topic, settings, {
+      brokerName,
+    })
+    return {
+      exists: results.some(({ before }) => before !== null),
+      loss: lossText(losses),
+      problems,
+    }
+  },
+
+  'groups.overview': ({ admin }) => admin.groups.overview(),
+  'groups.lag': ({ admin }, { group }) => admin.groups.lag(group),
+  'groups.owners': ({ admin }, { group }) => admin.groups.owners(group),
+  'groups.why': async ({ admin, signal }, { group, isQuick = false }) => {
+    const { findings, later } = await admin.groups.why(group, {
+      signal,
+      intervalMs: isQuick ? 0 : undefined,
+    })
+    const results = findings.filter(({ code }) => !isQuick || !OVER_TIME.test(code))
+    return { results, problems: later.problems }
+  },
+  'offsets.preview': ({ admin }, request) => admin.offsets.preview(request),
+
+  'search.newest': ({ admin }, { topic, ...query }) => views(admin.search.newest(topic, query)),
+  'search.sample': ({ admin }, { topic, ...query }) => views(admin.search.sample(topic, query)),
+  'search.byId': ({ admin }, { id, topic }) => views(admin.search.byId(id, topic)),
+  'search.byKey': async ({ admin }, { key, topic, ...times }) => {
+    try {
+      const found = await views(
+        admin.messages.byKey(topic, key, { ...times, max: KEY_MATCHES_MAX }),
+      )
+      return { ...found, results: found.results.toReversed() }
+    } catch (error) {
+      if ((error as AdminError).code !== AdminErrorCode.MESSAGE_NOT_FOUND) throw error
+      return { results: [], problems: [] }
+    }
+  },
+  'search.waiting': ({ admin }, { cursor, topic }) => views(admin.search.waiting(topic, cursor)),
+  'search.at': async ({ admin }, { bodyMax = BODY_BYTES, brokerName, offsetMsgId }) =>
+    messageView(await admin.search.at(brokerName, offsetMsgId), bodyMax),
+  'search.timeline': async ({ admin }, { brokerName, offsetMsgId }) =>
+    await admin.search.timeline(await admin.search.at(brokerName, offsetMsgId)),
+
+  'deadLetters.count': ({ admin }, { groups }) => inParallel(groups, (one) => countOf(admin, one)),
+  'deadLetters.newest': async ({ admin }, { cursor, group, includesResolved, max = PAGE }) => {
+    const selection = await admin.deadLetters.select(group, { includesResolved })
+    const { letters, next } = await admin.deadLetters.newest(selection, max, cursor)
+    const { problems, total } = selection
+    return { results: letters.map((letter) => messageView(letter)), problems, total, next }
+  },
+
+  'users.list': async ({ admin }) =>
+    (await admin.users.list()).map((user) => ({ ...user, password: undefined })),
+  'users.rules': ({ admin }) => admin.users.rules(),
+}
+
+async function views<Page extends { readonly results: readonly FoundMessage[] }>(
+  page: Promise<Page>,
+): Promise<Omit<Page, 'results'> & { results: MessageView[] }> {
+  const { results, ...rest } = await page
+  return { ...rest, results: results.map((message) => messageView(message)) }
+}
+
+async function figuresOf(admin: Admin, topic: string): Promise<TopicFigures> {
+  const unknown = { topic, messages: null, sendTps: null }
+  try {
+    const { problems, putTps, results } = await admin.topics.stats(topic)
+    const messages = results.reduce(
+      (sum, { maxOffset, minOffset }) => sum + maxOffset - minOffset,
+      0,
+    )
+    return problems.length > 0 ? unknown : { topic, messages, sendTps: putTps }
+  } catch (error) {
+    if (error instanceof AdminError) return unknown
+    throw error
+  }
+}
+
+async function countOf(admin: Admin, group: string): Promise<DeadLetterCount> {
+  try {
+    const { problems, total } = await admin.deadLetters.select(group)
+    const [first] = problems
+    return first === undefined
+      ? { group, open: total }
+      : { group, open: null, problem: first.message }
+  } catch (error) {
+    if (error instanceof AdminError) return { group, open: null, problem: error.message }
+    throw error
+  }
+}

@@ -1,0 +1,102 @@
+// The results of the API that differ from those of `admin`, or that `admin` does not have.
+import type { FoundMessage, ReplicaStatus } from '@apogee/admin'
+import { MessageConst } from '@apogee/protocol'
+
+export interface SessionView {
+  /** Whether the cluster has access control. */
+  readonly needsLogin: boolean
+  readonly user: string | null
+  readonly isReadOnly: boolean
+  /** Null until a login that is needed has taken place. */
+  readonly cluster: {
+    readonly nameservers: readonly string[]
+    readonly consoleVersion: string
+  } | null
+}
+
+/** One check of `apogee doctor`. */
+export interface DoctorCheck {
+  readonly id: string
+  readonly status: 'ok' | 'warning' | 'problem' | 'skipped'
+  readonly target: string
+  /** The name of the broker, when the target is one. */
+  readonly name?: string
+  readonly message: string
+  readonly hint?: string
+}
+
+/** One value for each of `timesMs`; null where it is not known. */
+type Series = readonly (number | null)[]
+
+export interface ClusterHistory {
+  readonly timesMs: readonly number[]
+  /** Messages a second that all masters have stored, and that all brokers have delivered. */
+  readonly sent: Series
+  readonly delivered: Series
+  /** The sum of the lags that are known. */
+  readonly lag: Series
+  /** The used part of each broker's disk, from 0 to 1. */
+  readonly disks: ReadonlyMap<string, Series>
+}
+
+export interface GroupHistory {
+  readonly timesMs: readonly number[]
+  readonly lag: Series
+  /** By `topic brokerName queueId`. */
+  readonly queues: ReadonlyMap<string, Series>
+}
+
+export interface ReplicaView extends ReplicaStatus {
+  /** The id in its Raft group, and the term that the broker is in; null outside Raft groups. */
+  readonly memberId: string | null
+  readonly term: number | null
+  readonly software: string | null
+  /** From 0 to 1. */
+  readonly diskUsed: number | null
+  /** Messages a second in the last ten seconds. */
+  readonly sendTps: number | null
+}
+
+/** Figures are null when a broker has not answered. */
+export interface TopicFigures {
+  readonly topic: string
+  readonly messages: number | null
+  readonly sendTps: number | null
+}
+
+export interface DeadLetterCount {
+  readonly group: string
+  /** Null when a broker has not answered; `problem` then says why. */
+  readonly open: number | null
+  readonly problem?: string
+}
+
+export interface MessageView extends Omit<FoundMessage, 'body'> {
+  /** The beginning of the decompressed body. @contentEncoding base64 */
+  readonly body: string
+  /** The size of the whole body. */
+  readonly bodyBytes: number
+  /** The names of the properties that the application has set, and not its client or a broker. */
+  readonly userProperties: readonly string[]
+}
+
+export interface DeadLetterView extends MessageView {
+  readonly originTopic: string | null
+  readonly state: 'open' | 'resent' | 'resolved'
+}
+
+/** Bytes of each body in a list. */
+const PREVIEW_BYTES = 512
+const SYSTEM_PROPERTIES: ReadonlySet<string> = new Set(Object.values(MessageConst))
+
+export function messageView<M extends FoundMessage>(
+  { body, ...message }: M,
+  bodyMax: number = PREVIEW_BYTES,
+): Omit<M, 'body'> & Pick<MessageView, 'body' | 'bodyBytes' | 'userProperties'> {
+  return {
+    ...message,
+    body: Buffer.from(body.subarray(0, bodyMax)).toString('base64'),
+    bodyBytes: body.length,
+    userProperties: [...message.properties.keys()].filter((name) => !SYSTEM_PROPERTIES.has(name)),
+  }
+}

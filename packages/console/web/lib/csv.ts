@@ -1,0 +1,15 @@
+/** The places where a spreadsheet may begin a cell: it splits at semicolons or tabs in some countries, despite quotes. */
+const FORMULA = /(?<=^|[;\t\r\n])(?=[\s"]*[=+\-@＝＋－＠])/g
+/** A spreadsheet would round a long id, drop leading zeros, or read a date. */
+const NUMBER_LIKE = /^\s*[.,]?\d[\d.,:/\se+-]*$/i
+
+/** Returns a table as CSV for spreadsheets. A text that they would run or convert gets an apostrophe in front. */
+export function csvOf(rows: readonly (readonly (string | number)[])[]): string {
+  const cellOf = (value: string | number): string => {
+    if (typeof value === 'number') return String(value)
+    const text = NUMBER_LIKE.test(value) ? `'${value}` : value
+    return `"${text.replace(FORMULA, "'").replaceAll('"', '""')}"`
+  }
+  // Excel reads UTF-8 only behind a byte order mark.
+  return `\ufeff${rows.map((row) => `${row.map(cellOf).join(',')}\r\n`).join('')}`
+}

@@ -1,0 +1,95 @@
+import { useMemo, useState } from 'preact/hooks'
+import { call } from '../lib/api.ts'
+import { useCall, useMay } from '../lib/hooks.ts'
+import { t } from '../lib/i18n.ts'
+import { href } from '../lib/route.ts'
+import { Change, type DialogProps, Loss, Opener } from '../parts/dialog.tsx'
+import { Card, Input, Page } from '../parts/frame.tsx'
+import { Await } from '../parts/notices.tsx'
+import { List } from '../parts/table.tsx'
+
+type Entry = readonly [key: string, value: string]
+
+/** The keys by which a broker deletes old messages. */
+const RETENTION = /^(?:fileReservedTime|deleteWhen|cleanFileForciblyEnable|disk\w+Ratio)$/
+
+export function BrokerPage({ address }: { address: string }) {
+  const config = useCall('brokers.config', { address })
+  const mayChange = useMay({
+    type: 'Cluster',
+    name: config.data?.['brokerClusterName'],
+    action: 'Update',
+  })
+  const rows = useMemo<Entry[]>(() => Object.entries(config.data ?? {}), [config.data])
+  const change = (entry: Entry) => (
+    <Opener kind="small" text={t('Change')} label={t('Change {key}', { key: entry[0] })}>
+      {(onClose) => <KeyDialog address={address} entry={entry} onClose={onClose} />}
+    </Opener>
+  )
+  return (
+    <Page
+      title={t('Configuration of {name}', {
+        name: config.data ? `${config.data['brokerName']} (${address})` : address,
+      })}
+      parent={[t('Cluster'), href(['cluster'])]}
+    >
+      <Await of={config}>
+        {() => (
+          <Card>
+            <List
+              label={t('Configuration')}
+              rows={rows}
+              sortedBy={0}
+              keyOf={([key]) => key}
+              textOf={(entry) => entry.join(' ')}
+              empty=""
+              columns={[
+                { title: t('Key'), cell: ([key]) => key, sort: ([key]) => key },
+                { title: t('Value'), cell: ([, value]) => <code>{value}</code> },
+                mayChange && { title: t('Actions'), kind: 'control', cell: change },
+              ]}
+            />
+          </Card>
+        )}
+      </Await>
+    </Page>
+  )
+}
+
+function KeyDialog({
+  address,
+  entry: [key, old],
+  onClose,
+}: DialogProps & { address: string; entry: Entry }) {
+  const [value, setValue] = useState(old)
+  return (
+    <Change
+      title={t('Change {key}', { key })}
+      verb={t('Save')}
+      done={t('{key} is changed.', { key })}
+      isDestructive={RETENTION.test(key)}
+      isReady={value !== old}
+      run={() => call('brokers.setConfig', { address, key, value })}
+      onClose={onClose}
+    >
+      <Input
+        label={t('Value')}
+        help={t('Only the broker at {address} changes. Its value now is “{value}”.', {
+          address,
+          value: old,
+        })}
+        value={value}
+        onInput={setValue}
+      />
+      {RETENTION.test(key) && (
+        <Loss
+          lines={[
+            t(
+              'This key controls retention. Messages that the new value no longer keeps are deleted, even if they are unread.',
+            ),
+          ]}
+        />
+      )}
+    </Change>
+  )
+}

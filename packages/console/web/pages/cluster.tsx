@@ -1,0 +1,215 @@
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { call, type Row } from '../lib/api.ts'
+import { formatBytes } from '../lib/format.ts'
+import { useCall, useMay } from '../lib/hooks.ts'
+import { type Text, t } from '../lib/i18n.ts'
+import { currentRoute, href } from '../lib/route.ts'
+import { Change, Opener } from '../parts/dialog.tsx'
+import { Badge, Card, Facts, Page, Tabs } from '../parts/frame.tsx'
+import { Await, Sentence } from '../parts/notices.tsx'
+import { Disk, Figure, Time } from '../parts/values.tsx'
+
+type Replica = Row<'cluster.replicas'>
+
+const ROLES: Readonly<Record<NonNullable<Replica['raftRole']>, Text>> = {
+  leader: 'Leader',
+  follower: 'Follower',
+  candidate: 'Candidate',
+  learner: 'Learner',
+}
+const FAILOVERS_MAX = 10
+
+export function ClusterTabs() {
+  const isConnections = currentRoute().path[0] === 'connections'
+  return (
+    <Tabs
+      label="Views"
+      tabs={[
+        [t('Brokers'), href(['cluster']), !isConnections],
+        [t('Connections'), href(['connections']), isConnections],
+      ]}
+    />
+  )
+}
+
+export function ClusterPage() {
+  const replicas = useCall('cluster.replicas', {}, 1000)
+  return (
+    <Page title={t('Cluster')}>
+      <ClusterTabs />
+      <Await of={replicas}>
+        {({ results }) => {
+          const sets = [
+            ...Map.groupBy(
+              results,
+              ({ brokerName, clusterName }) => `${clusterName} / ${brokerName}`,
+            ),
+          ]
+          if (sets.length === 0) return <p class="empty">{t('No broker is registered.')}</p>
+          return sets.map(([name, members]) => (
+            <ReplicaSet key={name} name={name} members={members} />
+          ))
+        }}
+      </Await>
+    </Page>
+  )
+}
+
+/** Returns the member that takes messages. A leader that is cut off still says that it leads, in an older term. */
+function headOf(members: readonly Replica[]): Replica | undefined {
+  const newest = Math.max(...members.map(({ term }) => term ?? 0))
+  const isRaft = members.some(({ memberId }) => memberId !== null)
+  return members.find(({ brokerId, raftRole, term }) =>
+    isRaft ? raftRole === 'leader' && term === newest : brokerId === 0,
+  )
+}
+
+function ReplicaSet({ members, name }: { name: string; members: readonly Replica[] }) {
+  const head = headOf(members)
+  const others = members.filter((one) => one !== head).sort((a, b) => a.name.localeCompare(b.name))
+  const isRaft = members.some(({ memberId }) => memberId !== null)
+  const mayLead = useMay({ type: 'Cluster', name: members[0]!.clusterName, action: 'Update' })
+  const lastHead = useRef(head?.name)
+  const [failovers, setFailovers] = useState<readonly { atMs: number; from: string; to: string }[]>(
+    [],
+  )
+  useEffect(() => {
+    const [from, to] = [lastHead.current, head?.name]
+    lastHead.current = to ?? from
+    if (from && to && from !== to)
+      setFailovers([{ atMs: Date.now(), from, to }, ...failovers].slice(0, FAILOVERS_MAX))
+  }, [head?.name])
+  const shape = (
+    <Badge>
+      {t(isRaft ? 'Raft group' : others.length > 0 ? 'Master and slaves' : 'Single master')}
+    </Badge>
+  )
+  return (
+    <Card title={name} actions={shape}>
+      <div class="picture">
+        {head ? (
+          <Node replica={head} isHead />
+        ) : (
+          <div class="node bad missing">
+            {t(
+              isRaft
+                ? 'No leader: the group takes no messages'
+                : 'No master: these brokers take no messages',
+            )}
+          </div>
+        )}
+        {others.length > 0 && (
+          <ul>
+            {others.map((one) => (
+              <li key={one.name}>
+                <Link replica={one} hasHead={head?.isUp ?? false} />
+                <Node
+                  replica={one}
+                  canLead={mayLead && head !== undefined && one.raftRole === 'follower'}
+                />
+              </li>
+            ))}
+          </ul>
+        )}
+      </div>
+      <div role="log">
+        {failovers.map(({ atMs, from, to }) => (
+          <p key={atMs}>
+            <Time ms={atMs} /> {t('The leadership has moved from {from} to {to}.', { from, to })}
+          </p>
+        ))}
+      </div>
+    </Card>
+  )
+}
+
+function Link({
+  hasHead,
+  replica: { inSync, isUp, lagBytes },
+}: {
+  replica: Replica
+  hasHead: boolean
+}) {
+  if (!isUp || !hasHead) return <div class="link broken" />
+  return (
+    <div class="link">
+      <Badge tone={inSync === false ? 'warning' : lagBytes === null ? 'plain' : 'good'}>
+        {lagBytes === null ? t('unknown') : t('{size} behind', { size: formatBytes(lagBytes) })}
+        {inSync === false && ` · ${t('not in sync')}`}
+      </Badge>
+    </div>
+  )
+}
+
+function Node({
+  canLead,
+  isHead,
+  replica,
+}: {
+  replica: Replica
+  isHead?: boolean
+  canLead?: boolean
+}) {
+  const { address, brokerId, diskUsed, isUp, name, problem, raftRole, sendTps, software, term } =
+    replica
+  const role = !isUp
+    ? 'Unreachable'
+    : raftRole !== null
+      ? ROLES[raftRole]
+      : brokerId === 0
+        ? 'Master'
+        : 'Slave'
+  const tone = !isUp ? 'bad' : isHead ? 'info' : 'plain'
+  return (
+    <div class={`node ${tone}`}>
+      <div class="node-head">
+        <h3>{name}</h3>
+        <Badge tone={tone}>{t(role)}</Badge>
+      </div>
+      <p class="muted">{[address, software].filter(Boolean).join(' · ')}</p>
+      {isUp && (
+        <Facts
+          facts={[
+            ...(term === null ? [] : [[t('Term'), term] as const]),
+            ...(isHead
+              ? [[t('Sent per second'), <Figure key="rate" value={sendTps} />] as const]
+              : []),
+            [t('Disk'), <Disk key="disk" used={diskUsed} />],
+          ]}
+        />
+      )}
+      <Sentence text={problem} />
+      {isUp && (
+        <div class="actions">
+          <a href={href(['cluster', address])} aria-label={t('Configuration of {name}', { name })}>
+            {t('Configuration')}
+          </a>
+          {canLead && <LeadButton replica={replica} />}
+        </div>
+      )}
+    </div>
+  )
+}
+
+function LeadButton({ replica: { brokerName, memberId, name } }: { replica: Replica }) {
+  const title = t('Make leader: {name}', { name })
+  return (
+    <Opener kind="small" text={t('Make leader')} label={title}>
+      {(onClose) => (
+        <Change
+          title={title}
+          verb={t('Transfer the leadership')}
+          done={t('{name} is the leader.', { name })}
+          run={() => call('raft.lead', { brokerName, id: memberId! })}
+          onClose={onClose}
+        >
+          <p>
+            {t(
+              'No acknowledged message is lost. Sends pause for a moment, and consumers may get the messages in flight again.',
+            )}
+          </p>
+        </Change>
+      )}
+    </Opener>
+  )
+}

@@ -1,0 +1,247 @@
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
+import { formatTime, parseTime, wallTime, zoneAt } from '../lib/format.ts'
+import { useCall, usePages } from '../lib/hooks.ts'
+import { t } from '../lib/i18n.ts'
+import { currentRoute, hrefWith, messageHref, numberParam, param } from '../lib/route.ts'
+import { Card, Input, Page, Tabs } from '../parts/frame.tsx'
+import { MessagesFoot, MessageTable } from '../parts/messages.tsx'
+import { Await, Failure, Loading, Notice, Problems } from '../parts/notices.tsx'
+import { SendButton } from '../parts/send.tsx'
+import { TopicLink } from '../parts/values.tsx'
+import { LiveTail } from './live-tail.tsx'
+
+const ID = /^(?:[\da-f]{32}|01[\da-f]{32}|[\da-f]{56})$/i
+
+export function MessagesPage() {
+  const [view, topic, key] = [param('view'), param('topic'), param('key')]
+  const [round, setRound] = useState(0)
+  const filter = {
+    tag: param('tag'),
+    text: param('text'),
+    brokerName: param('broker'),
+    queueId: numberParam('queue'),
+  }
+  const times = { beginMs: numberParam('from'), endMs: numberParam('until') }
+  const results = () => {
+    if (view === undefined && key !== undefined && (topic !== undefined || ID.test(key))) {
+      return <ByKey key={round} text={key} topic={topic} times={times} />
+    }
+    if (topic === undefined) {
+      return (
+        <p class="empty">
+          {t(
+            key === undefined || view !== undefined
+              ? 'Choose a topic, or enter the id of a message.'
+              : 'A key needs its topic.',
+          )}
+        </p>
+      )
+    }
+    if (view === 'tail')
+      return <LiveTail key={JSON.stringify([topic, filter])} query={{ topic, ...filter }} />
+    return view === 'waiting' ? (
+      <Waiting topic={topic} round={round} />
+    ) : (
+      <Newest query={{ topic, ...filter, ...times }} round={round} />
+    )
+  }
+  return (
+    <Page title={t('Messages')} actions={<SendButton topic={topic} />}>
+      <Tabs
+        label="Views"
+        tabs={[
+          [t('Search'), hrefWith({ view: null }), view === undefined],
+          [t('Live tail'), hrefWith({ view: 'tail' }), view === 'tail'],
+          [t('Waiting'), hrefWith({ view: 'waiting' }), view === 'waiting'],
+        ]}
+      />
+      <Card>
+        <SearchForm view={view} onSearch={() => setRound(round + 1)} />
+      </Card>
+      <Card>{results()}</Card>
+    </Page>
+  )
+}
+
+function formValues() {
+  const text = (name: string): string => param(name) ?? ''
+  const time = (name: string): string =>
+    numberParam(name) === undefined ? '' : wallTime(numberParam(name)!).slice(0, 19)
+  return {
+    topic: text('topic'),
+    key: text('key'),
+    tag: text('tag'),
+    text: text('text'),
+    from: time('from'),
+    until: time('until'),
+  }
+}
+
+function SearchForm({ onSearch, view }: { view: string | undefined; onSearch: () => void }) {
+  const topics = useCall('topics.list', {}).data?.results.filter(({ kind }) => kind === 'normal')
+  const [values, setValues] = useState(formValues)
+  // An ordinary effect runs a frame later, and would overwrite what is typed in between.
+  useLayoutEffect(() => setValues(formValues()), [currentRoute().params.toString(), zoneAt()])
+  const field = (name: keyof typeof values) => ({
+    value: values[name],
+    onInput: (value: string) => setValues({ ...values, [name]: value }),
+  })
+  const isByKey = view === undefined && values.key.trim() !== ''
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    const queue = values.topic === param('topic') ? {} : { broker: null, queue: null }
+    const names = { topic: values.topic.trim(), key: values.key.trim() }
+    const address = hrefWith({
+      ...values,
+      ...names,
+      from: parseTime(values.from),
+      until: parseTime(values.until),
+      ...queue,
+    })
+    if (address === hrefWith({})) onSearch()
+    else location.hash = address
+  }
+  const zone = { zone: zoneAt() }
+  return (
+    <form class="search" onSubmit={submit}>
+      <Input
+        label={t('Topic')}
+        {...field('topic')}
+        suggestions={topics?.map(({ topic }) => topic)}
+      />
+      {view === undefined && <Input label={t('Id or key')} {...field('key')} />}
+      {view !== 'waiting' && <Input label={t('Tag')} {...field('tag')} disabled={isByKey} />}
+      {view !== 'waiting' && (
+        <Input label={t('Text in the body or a property')} {...field('text')} disabled={isByKey} />
+      )}
+      {view === undefined && (
+        <Input label={t('From ({zone})', zone)} type="datetime-local" {...field('from')} />
+      )}
+      {view === undefined && (
+        <Input label={t('Until ({zone})', zone)} type="datetime-local" {...field('until')} />
+      )}
+      <div class="actions">
+        <button type="submit" class="primary">
+          {t(view === 'tail' ? 'Follow' : 'Search')}
+        </button>
+        {param('broker') !== undefined && view !== 'waiting' && !isByKey && (
+          <a href={hrefWith({ broker: null, queue: null })}>
+            {t('Only {queue}: show all queues', {
+              queue: `${param('broker')} · ${param('queue')}`,
+            })}
+          </a>
+        )}
+      </div>
+    </form>
+  )
+}
+
+function Newest({
+  query,
+  round,
+}: {
+  query: Parameters<typeof usePages<'search.newest'>>[1]
+  round: number
+}) {
+  const { data, error, isLoading, more, pages, rows } = usePages('search.newest', query, round)
+  if (data === undefined) return error ? <Failure error={error} /> : <Loading text="Searching…" />
+  const counts = { n: rows.length, scanned: pages.reduce((sum, { scanned }) => sum + scanned, 0) }
+  const summary =
+    data.next === null || data.reachedMs === null
+      ? t('{n} found among all {scanned}.', counts)
+      : t('{n} found among the newest {scanned}, back to {time}.', {
+          ...counts,
+          time: formatTime(data.reachedMs),
+        })
+  return (
+    <>
+      <Failure error={error} />
+      <Problems problems={pages.flatMap(({ problems }) => problems)} />
+      <MessageTable
+        rows={rows}
+        empty={t(
+          data.next === null
+            ? 'No message matches.'
+            : 'No message matches so far. Older ones are not searched yet.',
+        )}
+      />
+      <MessagesFoot rows={rows} summary={summary} more={more} isLoading={isLoading} />
+    </>
+  )
+}
+
+/** A text that has the form of an id can be a key too, such as a UUID without its dashes. */
+function ByKey({
+  text,
+  times,
+  topic,
+}: {
+  text: string
+  topic: string | undefined
+  times: { beginMs: number | undefined; endMs: number | undefined }
+}) {
+  const byId = useCall('search.byId', ID.test(text) ? { id: text, topic } : null)
+  const isKey = topic !== undefined && (!ID.test(text) || byId.data?.results.length === 0)
+  const byKey = useCall('search.byKey', isKey ? { topic, key: text, ...times } : null)
+  const [only, second] = byId.data?.results ?? []
+  useEffect(() => {
+    if (only !== undefined && second === undefined) location.replace(messageHref(only))
+  }, [only, second])
+  return (
+    <Await of={isKey ? byKey : byId}>
+      {({ cutBy, results }) => (
+        <>
+          {cutBy !== undefined && (
+            <Notice
+              tone="info"
+              title={t('There may be more matches. Narrow the time to see them.')}
+            />
+          )}
+          <MessageTable
+            rows={results}
+            empty={t(
+              'No message has this id or key. It may belong to another topic, or have expired.',
+            )}
+            {...(topic === undefined && {
+              middle: [{ title: t('Topic'), cell: (row) => <TopicLink topic={row.topic} /> }],
+            })}
+          />
+          <MessagesFoot rows={results} summary={t('{n} found.', { n: results.length })} />
+        </>
+      )}
+    </Await>
+  )
+}
+
+function Waiting({ round, topic }: { topic: string; round: number }) {
+  const { data, error, isLoading, more, pages, rows } = usePages('search.waiting', { topic }, round)
+  if (error?.code === 'ADMIN_NOT_SUPPORTED') {
+    return (
+      <Notice
+        tone="info"
+        title={t('Only the brokers of Apogee 0.5 and later list the messages that wait.')}
+      />
+    )
+  }
+  if (data === undefined) return error ? <Failure error={error} /> : <Loading text="Searching…" />
+  return (
+    <>
+      <Failure error={error} />
+      <Problems problems={pages.flatMap(({ problems }) => problems)} />
+      <MessageTable
+        rows={rows}
+        empty={t(
+          data.next === null
+            ? 'No message of this topic waits for its time or its transaction.'
+            : 'No message matches so far. Older ones are not searched yet.',
+        )}
+      />
+      <MessagesFoot
+        rows={rows}
+        summary={t('{n} found.', { n: rows.length })}
+        more={more}
+        isLoading={isLoading}
+      />
+    </>
+  )
+}

@@ -1,0 +1,161 @@
+import type { Output, Row } from '../lib/api.ts'
+import { type Loaded, useCall } from '../lib/hooks.ts'
+import { type Text, t } from '../lib/i18n.ts'
+import { href } from '../lib/route.ts'
+import { state } from '../lib/state.ts'
+import { Chart } from '../parts/chart.tsx'
+import { Card, Facts, Page } from '../parts/frame.tsx'
+import { Await, Notice, Sentence } from '../parts/notices.tsx'
+import { SendButton } from '../parts/send.tsx'
+import { Table } from '../parts/table.tsx'
+import { Figure } from '../parts/values.tsx'
+import { groupColumns } from './groups.tsx'
+
+const CHECK_TITLES: Readonly<Record<string, Text>> = {
+  nameserver: 'NameServer',
+  'nameservers-agree': 'NameServer',
+  cluster: 'Cluster',
+  master: 'Master',
+  'broker-address': 'Address',
+  'external-address': 'Address',
+  'internal-address': 'Address',
+  'fast-port': 'Address',
+  clock: 'Clock',
+  disk: 'Disk',
+  retention: 'Retention',
+  'write-permission': 'Permission',
+  'topic-queues': 'Queues',
+  versions: 'Version',
+  replication: 'Replication',
+  tls: 'Encryption',
+}
+const GROUPS_SHOWN = 5
+/** More disks than colours could not be told apart, so the chart has the fullest. */
+const DISKS_SHOWN = 8
+
+export function OverviewPage() {
+  const history = useCall('history.cluster', {}, 5000)
+  const topics = useCall('topics.list', {}, 30_000)
+  const groups = useCall('groups.overview', {}, 10_000)
+  const checks = useCall('doctor.examine', {}, 30_000)
+  const topicCount = topics.data?.results.filter(({ kind }) => kind === 'normal').length
+  const ofUsers = groups.data?.results.filter(({ isSystem }) => !isSystem)
+  const behind = ofUsers?.filter(({ lag }) => lag).sort((a, b) => b.lag! - a.lag!) ?? []
+  const or = (value: number | null | undefined, { error }: Loaded<unknown>) => (
+    <Figure value={error ? null : value} />
+  )
+  return (
+    <Page title={t('Overview')}>
+      <Await of={checks}>{(all) => <Checks checks={all} />}</Await>
+      {topicCount === 0 && <FirstMessage />}
+      <Facts
+        isTiles
+        facts={[
+          [t('Sent per second'), or(history.data?.sent.at(-1), history)],
+          [t('Delivered per second'), or(history.data?.delivered.at(-1), history)],
+          [t('Lag'), or(history.data?.lag.at(-1), history)],
+          [t('Topics'), or(topicCount, topics)],
+          [t('Groups'), or(ofUsers?.length, groups)],
+        ]}
+      />
+      <Await of={history}>{(data) => <Charts history={data} />}</Await>
+      {behind.length > 0 && (
+        <Card
+          title={t('Groups with the most lag')}
+          actions={<a href={href(['groups'])}>{t('All groups')}</a>}
+        >
+          <Table
+            label={t('Groups')}
+            rows={behind.slice(0, GROUPS_SHOWN)}
+            columns={groupColumns()}
+            keyOf={({ group }) => group}
+            empty=""
+          />
+        </Card>
+      )}
+    </Page>
+  )
+}
+
+function Checks({ checks }: { checks: readonly Row<'doctor.examine'>[] }) {
+  const having = (wanted: string) => checks.filter(({ status }) => status === wanted)
+  const notices = (wanted: string, tone: 'bad' | 'warning' | 'plain') =>
+    having(wanted).map(({ hint, id, message, name, target }) => (
+      <Notice
+        key={`${id} ${target} ${message}`}
+        tone={tone}
+        title={`${t(CHECK_TITLES[id] ?? 'Access control')}: ${name ?? target}`}
+      >
+        <Sentence text={message} />
+        <Sentence text={hint} />
+      </Notice>
+    ))
+  const skipped = having('skipped').length
+  return (
+    <section class="stack" aria-label={t('Problems')}>
+      {notices('problem', 'bad')}
+      {notices('warning', 'warning')}
+      {having('problem').length + having('warning').length === 0 && (
+        <Notice
+          tone="good"
+          title={t('No problems: {n} {n|check has|checks have} passed.', {
+            n: having('ok').length,
+          })}
+        />
+      )}
+      {skipped > 0 && (
+        <details>
+          <summary>{t('{n} {n|check|checks} could not be made', { n: skipped })}</summary>
+          <div class="stack">{notices('skipped', 'plain')}</div>
+        </details>
+      )}
+    </section>
+  )
+}
+
+function FirstMessage() {
+  const nameservers = state.session!.cluster!.nameservers.join(';')
+  return (
+    <Card title={t('Send your first message')} actions={<SendButton />}>
+      <p>
+        {t(
+          'The cluster has no topic yet. Give any RocketMQ client the NameServer {address}, or try the command line:',
+          { address: nameservers },
+        )}
+      </p>
+      <pre>{`apogee send orders "hello" -n '${nameservers}'\napogee consume orders --group billing -n '${nameservers}'`}</pre>
+    </Card>
+  )
+}
+
+function Charts({
+  history: { delivered, disks, lag, sent, timesMs },
+}: {
+  history: Output<'history.cluster'>
+}) {
+  const fullest = Object.entries(disks).sort(([, a], [, b]) => (b.at(-1) ?? 0) - (a.at(-1) ?? 0))
+  const shown = fullest.slice(0, DISKS_SHOWN).sort(([a], [b]) => a.localeCompare(b))
+  return (
+    <div class="charts">
+      <Card title={t('Messages per second')}>
+        <Chart
+          timesMs={timesMs}
+          series={[
+            [t('Sent'), sent],
+            [t('Delivered'), delivered],
+          ]}
+        />
+      </Card>
+      <Card title={t('Lag')}>
+        <Chart timesMs={timesMs} series={[[t('All groups'), lag]]} />
+      </Card>
+      <Card
+        title={
+          fullest.length > DISKS_SHOWN ? t('The {n} fullest disks', { n: DISKS_SHOWN }) : t('Disks')
+        }
+      >
+        <Chart timesMs={timesMs} series={shown} isRatio />
+      </Card>
+    </div>
+  )
+}

@@ -1,0 +1,114 @@
+import type { Message, Output } from '../lib/api.ts'
+import { formatSpan, formatTime } from '../lib/format.ts'
+import { useCall } from '../lib/hooks.ts'
+import { type Text, t } from '../lib/i18n.ts'
+import { messageHref } from '../lib/route.ts'
+import { Badge, Card, type Tone } from '../parts/frame.tsx'
+import { Await } from '../parts/notices.tsx'
+import { Table } from '../parts/table.tsx'
+import { GroupLink, Time } from '../parts/values.tsx'
+
+type Event = Output<'search.timeline'>['events'][number]
+type Track = Output<'search.timeline'>['groups'][number]
+
+const EVENTS: Readonly<Record<Event['kind'], readonly [Text, Tone]>> = {
+  sent: ['Sent from {place}', 'plain'],
+  stored: ['Stored on {place}', 'info'],
+  scheduled: ['Stored on {place}, to wait for its time', 'warning'],
+  prepared: ['Stored on {place}, to wait for its transaction', 'warning'],
+  released: ['Released to its consumers', 'info'],
+  committed: ['Committed on {place}', 'info'],
+  delivered: ['Delivered', 'info'],
+  consumed: ['Consumed', 'good'],
+  failed: ['Failed', 'bad'],
+  'retry-due': ['Retry {n} is due', 'warning'],
+  retried: ['Retry {n}', 'warning'],
+  'dead-lettered': ['Dead-lettered', 'bad'],
+}
+
+const STATES: Readonly<Record<Track['trackType'], readonly [Text, Tone]>> = {
+  CONSUMED: ['Consumed', 'good'],
+  CONSUMED_BUT_FILTERED: ['Filtered out', 'plain'],
+  CONSUME_BROADCASTING: ['Not known: the group broadcasts', 'plain'],
+  NOT_CONSUME_YET: ['Not delivered yet', 'info'],
+  NOT_ONLINE: ['Not delivered: the group is offline', 'warning'],
+  PULL: ['Not committed yet', 'info'],
+  UNKNOWN: ['unknown', 'plain'],
+  IN_FLIGHT: ['In flight', 'info'],
+  WAITING_FOR_RETRY: ['Waits for a retry', 'warning'],
+  DEAD_LETTERED: ['Dead-lettered', 'bad'],
+}
+
+export function Timeline({ message }: { message: Message }) {
+  const { brokerName, offsetMsgId } = message
+  const timeline = useCall('search.timeline', { brokerName, offsetMsgId }, 5000)
+  return (
+    <Card title={t('Timeline')}>
+      <Await of={timeline}>
+        {({ events, groups, groupsLeftOut }) => (
+          <>
+            <ol class="timeline">
+              {events.map((event, at) => (
+                <Step key={at} event={event} firstMs={events[0]!.atMs} />
+              ))}
+            </ol>
+            <Table
+              label={t('Groups')}
+              rows={groups}
+              keyOf={({ group }) => group}
+              empty={t('No group reads this topic.')}
+              columns={[
+                { title: t('Group'), cell: ({ group }) => <GroupLink group={group} /> },
+                { title: t('State now'), cell: (track) => <State track={track} /> },
+              ]}
+            />
+            {groupsLeftOut > 0 && <p class="muted">{t('and {n} more', { n: groupsLeftOut })}</p>}
+          </>
+        )}
+      </Await>
+    </Card>
+  )
+}
+
+function Step({ event, firstMs }: { event: Event; firstMs: number | null }) {
+  const { atMs, group, kind, offsetMsgId, place = '', retries = 0, untilMs } = event
+  const [text, tone] = EVENTS[kind]
+  const title = t(text, { place, n: retries })
+  return (
+    <li class={tone}>
+      <div class="words">
+        <b>
+          {offsetMsgId === undefined ? (
+            title
+          ) : (
+            <a href={messageHref({ brokerName: place, offsetMsgId })}>{title}</a>
+          )}
+        </b>
+        {group !== undefined && <Badge>{group}</Badge>}
+      </div>
+      {untilMs !== undefined && <div>{t('until {time}', { time: formatTime(untilMs) })}</div>}
+      {atMs !== null && (
+        <div>
+          <Time ms={atMs} />
+          {firstMs !== null && atMs > firstMs && (
+            <span class="muted"> · +{formatSpan(atMs - firstMs)}</span>
+          )}
+        </div>
+      )}
+    </li>
+  )
+}
+
+function State({ track: { againAtMs, isPassed, trackType } }: { track: Track }) {
+  // Of a group that is offline or pulls by itself, a broker knows only that its offset has passed the message.
+  const isOnlyPassed = isPassed && (trackType === 'NOT_ONLINE' || trackType === 'PULL')
+  const [text, tone] = isOnlyPassed ? (['Consumed or skipped', 'good'] as const) : STATES[trackType]
+  return (
+    <span class="words">
+      <Badge tone={tone}>{t(text)}</Badge>
+      {againAtMs !== undefined && (
+        <span class="muted">{t('until {time}', { time: formatTime(againAtMs) })}</span>
+      )}
+    </span>
+  )
+}

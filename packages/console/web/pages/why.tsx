@@ -1,0 +1,83 @@
+import { useMemo } from 'preact/hooks'
+import type { Row } from '../lib/api.ts'
+import { formatTime } from '../lib/format.ts'
+import { useCall } from '../lib/hooks.ts'
+import { type Text, t } from '../lib/i18n.ts'
+import { Await, Loading, Notice, Sentence } from '../parts/notices.tsx'
+
+const FINDINGS: Readonly<Record<Row<'groups.why'>['code'], Text>> = {
+  NO_CONSUMER: 'No consumer is online',
+  CONSUME_DISABLED: 'Consuming is switched off',
+  SUBSCRIPTION_MISMATCH: 'The members subscribe differently',
+  BROKER_NOT_IN_ROUTE: 'A broker is missing from the route',
+  BROKER_UNREACHABLE: 'A broker does not answer',
+  QUEUE_WITHOUT_OWNER: 'A queue has no owner',
+  QUEUE_OWNED_TWICE: 'A queue has two owners',
+  OFFSET_OUT_OF_RANGE: 'An offset is outside its queue',
+  MESSAGES_EXPIRING: 'Unread messages are about to expire',
+  QUEUE_STUCK: 'A queue is stuck',
+  CLIENT_SILENT: 'A consumer does not answer',
+  SLOW_HANDLER: 'The handler is slow',
+  FAILING_HANDLER: 'The handler fails',
+  RETRY_GROWS: 'Retries are growing',
+  DLQ_GROWS: 'Dead letters are growing',
+  LAG_GROWS: 'The lag is growing',
+}
+const TONES = { error: 'bad', warning: 'warning', info: 'info' } as const
+const FINDINGS_SHOWN = 4
+
+/** Shows the causes that are plain at once, and adds the others when the group has been watched. */
+export function Why({ group }: { group: string }) {
+  const quick = useCall('groups.why', { group, isQuick: true })
+  const whole = useCall('groups.why', { group })
+  const isWatching = whole.data === undefined && whole.error === undefined
+  const endedMs = useMemo(() => Date.now(), [whole.data])
+  if (isWatching) {
+    return (
+      <>
+        <Findings findings={quick.data?.results ?? []} />
+        <Loading text="Watching the group for six seconds…" />
+      </>
+    )
+  }
+  return (
+    <Await of={whole}>
+      {({ results }) => (
+        <>
+          {results.length === 0 && (
+            <Notice
+              tone="good"
+              title={t('No cause was found: no queue was stuck, and the lag did not grow.')}
+            />
+          )}
+          <Findings findings={results} />
+          <p class="muted">
+            {t('The group was watched for the six seconds before {time}.', {
+              time: formatTime(endedMs),
+            })}
+          </p>
+        </>
+      )}
+    </Await>
+  )
+}
+
+function Findings({ findings }: { findings: readonly Row<'groups.why'>[] }) {
+  const notices = findings.map(({ code, hint, message, severity }) => (
+    <Notice key={message} tone={TONES[severity]} title={t(FINDINGS[code])}>
+      <Sentence text={message} />
+      <Sentence text={hint} />
+    </Notice>
+  ))
+  return (
+    <>
+      {notices.slice(0, FINDINGS_SHOWN)}
+      {notices.length > FINDINGS_SHOWN && (
+        <details>
+          <summary>{t('and {n} more', { n: notices.length - FINDINGS_SHOWN })}</summary>
+          <div class="stack">{notices.slice(FINDINGS_SHOWN)}</div>
+        </details>
+      )}
+    </>
+  )
+}
