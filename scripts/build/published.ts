@@ -24,7 +24,11 @@ export const PUBLISHED: readonly PublishedPackage[] = [
     source: 'apogee',
     description: 'A message broker cluster that every RocketMQ client can use unchanged',
     keywords: ['rocketmq', 'message-broker', 'message-queue', 'mq', 'test-server', 'embedded'],
-    programs: { main: 'apogee/src/main.ts', 'disk-worker': 'env/src/node/disk-worker.ts' },
+    programs: {
+      main: 'apogee/src/main.ts',
+      'console-worker': 'apogee/src/console-worker.ts',
+      'disk-worker': 'env/src/node/disk-worker.ts',
+    },
     copied: ['conf', 'bin/apache-options.js'],
     readme: 'readme/apogee.md',
   },

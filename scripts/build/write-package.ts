@@ -3,6 +3,7 @@ import { chmodSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } fro
 import { dirname, join, posix } from 'node:path'
 import { gitCommit } from 'apogee/git-commit'
 import { bundle } from './bundle.ts'
+import { consoleFiles } from './console-files.ts'
 import { writeDeclarations } from './declarations.ts'
 import { IMPORT_TYPES, importEntry, requireEntry, requireTypes } from './entries.ts'
 import { manifestOf } from './manifest.ts'
@@ -21,8 +22,12 @@ export async function writePackage(
   rmSync(target, { recursive: true, force: true })
   const code = join(target, 'dist')
   const { version, bin = {}, dependencies = {} } = readWorkspaceManifest(root, published.source)
-  // packages/apogee/src/own-package.ts reads this value.
-  const define = { APOGEE_BUILD: JSON.stringify({ version, commit: gitCommit(root) }) }
+  // packages/apogee/src/own-package.ts reads the first value, and console-worker.ts the second.
+  const hasConsole = 'console-worker' in published.programs
+  const define = {
+    APOGEE_BUILD: JSON.stringify({ version, commit: gitCommit(root) }),
+    ...(hasConsole ? { APOGEE_CONSOLE_FILES: JSON.stringify(await consoleFiles(root)) } : {}),
+  }
   const { names, externals } = await bundle(root, code, published, define)
   writeFileSync(join(code, 'mod.js'), requireEntry(published.name))
   writeFileSync(join(code, 'mod.mjs'), importEntry(names))

@@ -37,3 +37,9 @@ export function programVersion(): string {
 export function launcherPath(): string {
   return fileURLToPath(new URL('../bin/apogee.js', import.meta.url))
 }
+
+/** Returns the program of the console's thread: a file of its own, which bundlers do not find by an import. */
+export function consoleWorkerUrl(): URL {
+  const isSource = import.meta.url.endsWith('.ts')
+  return new URL(isSource ? './console-worker.ts' : './console-worker.js', import.meta.url)
+}

@@ -29,6 +29,8 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Read `err`: the installation may be incomplete, or the limit of open files reached. The next gRPC connection tries again.',
   grpc_port_taken:
     'Set `grpcServerPort` to a free port, or to -1 when there are no gRPC clients. Clients of the remoting protocol are served as usual.',
+  console_failed:
+    'The next visit starts the console again, with new logins and an empty history. With ERR_WORKER_OUT_OF_MEMORY, give the process more memory or run `apogee console` elsewhere. Any other error is a bug: please report it.',
   http_port_taken:
     'Set `--http-port`, or `metricsPromExporterPort` in place of 5557, when probes or Prometheus need a fixed port.',
   inner_credentials_missing:

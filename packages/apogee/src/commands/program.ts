@@ -17,6 +17,7 @@ import { addBrokerCommand } from './broker/broker-command.ts'
 import { addClusterCommand } from './cluster/cluster-command.ts'
 import { addCompletionCommand } from './completion/completion-command.ts'
 import { addConfigCommand } from './config/config-command.ts'
+import { addConsoleCommand } from './console/console-command.ts'
 import { addContextCommand } from './context/context-command.ts'
 import { addDoctorCommand } from './doctor/doctor-command.ts'
 import { addConsumeCommand } from './message/consume/consume-command.ts'
@@ -89,6 +90,7 @@ export async function createProgram(words: readonly string[], session: Session):
   addNamesrvCommand(program)
   addBrokerCommand(program)
   addProxyCommand(program)
+  addConsoleCommand(program)
   addClusterCommand(program, session)
   addConfigCommand(program)
   program.commandsGroup('Messages:')

@@ -22,21 +22,28 @@ export interface AdminHttpSources {
   metrics(): Promise<readonly Buffer[]>
   /** Only with access control. Returns null while the server that has the users starts. */
   access?: (() => AccessControl | null) | undefined
+  /** Answers the requests for the console, which has a login of its own. Missing on a port without a console. */
+  console?: ((request: IncomingMessage, response: ServerResponse) => Promise<void>) | undefined
+  /** Whether the console is all that this process serves, so that / leads to it. */
+  isOnlyConsole?: boolean
 }
 
-/** Time limit for sending a request, and limit of open connections. Probes and scrapers are few and fast. */
+/** Time limit for sending a request, and limit of open connections. A browser with the console keeps up to six. */
 const REQUEST_TIMEOUT_MS = 10_000
-const CONNECTIONS_MAX = 64
+const CONNECTIONS_MAX = 512
 /** Limits of the scrapes under way, and of the time to read a page: each holds its page in memory until it has ended. */
 const SCRAPES_MAX = 8
 const PAGE_TIMEOUT_MS = 30_000
 
+const CONSOLE_PATH = /^\/(?:api\/|console(?:\/|$))/
 const PROBES: ReadonlySet<string> = new Set(['/readyz', '/healthz'])
 /** The reasons for not being ready that strangers may read. The others name servers and their addresses. */
 const PUBLIC_REASONS: ReadonlySet<string> = new Set(['starting', 'leaving', 'stopping'])
 
+const CONSOLE_LINK = '<li><a href="/console/">/console/</a> shows topics, groups and messages.\n'
+
 /** For people who open the address in a browser. */
-const INDEX = `<!doctype html>
+const indexPage = (hasConsole: boolean): string => `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width">
@@ -45,7 +52,7 @@ const INDEX = `<!doctype html>
 <h1>Apogee runs here</h1>
 <p>This port is for probes and metrics. Clients connect to the NameServer instead.</p>
 <ul>
-<li><a href="/readyz">/readyz</a> says whether it serves, or why not (also <a href="/healthz">/healthz</a>).
+${hasConsole ? CONSOLE_LINK : ''}<li><a href="/readyz">/readyz</a> says whether it serves, or why not (also <a href="/healthz">/healthz</a>).
 <li><a href="/livez">/livez</a> says that the process is alive.
 <li><a href="/metrics">/metrics</a> has its figures for Prometheus.
 </ul>
@@ -54,8 +61,9 @@ const INDEX = `<!doctype html>
 `
 
 /**
- * Serves probes and metrics: GET /livez, /readyz, /healthz and /metrics, with links to them at /. No request changes
- * anything. With access control, every path but the probes needs a user with the right Get on the cluster.
+ * Serves probes and metrics: GET /livez, /readyz, /healthz and /metrics, with links to them at /. None of them changes
+ * anything. With access control, all but the probes need a user with the right Get on the cluster. The requests for
+ * /console/ and /api/ are passed on.
  */
 export class AdminHttp {
   private readonly server: Server
@@ -130,6 +138,7 @@ export class AdminHttp {
     try {
       await this.answer(request, response)
     } catch (error) {
+      if (response.headersSent) return void response.destroy()
       const isPublic = this.sources.access !== undefined && pathOf(request) !== '/metrics'
       send(response, 500, `${isPublic ? 'failed' : (error as Error).message}\n`)
     }
@@ -137,6 +146,11 @@ export class AdminHttp {
 
   private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const path = pathOf(request)
+    const { console: serveConsole, isOnlyConsole } = this.sources
+    if (serveConsole !== undefined && CONSOLE_PATH.test(path))
+      return await serveConsole(request, response)
+    if (path === '/' && isOnlyConsole === true)
+      return void response.writeHead(302, { location: 'console/' }).end()
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return send(response, 405, 'only GET\n')
     if (path === '/livez') return send(response, 200, 'ok\n')
@@ -146,7 +160,8 @@ export class AdminHttp {
       response.setHeader('www-authenticate', 'Basic realm="Apogee", charset="UTF-8"')
     if (refusal !== null) return send(response, refusal.status, `${refusal.text}\n`)
     if (path === '/metrics') return await this.scrape(response)
-    if (path === '/') return send(response, 200, INDEX, 'text/html; charset=utf-8')
+    if (path === '/')
+      return send(response, 200, indexPage(serveConsole !== undefined), 'text/html; charset=utf-8')
     send(response, 404, 'not found; try /livez, /readyz, /healthz, /metrics\n')
   }
 

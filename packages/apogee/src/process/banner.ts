@@ -8,13 +8,16 @@ import type { AccessNotice } from './access-notice.ts'
 import { printStartLines } from './container.ts'
 import type { LogFormat } from './logging.ts'
 
+export type ProcessRole = FileRole | 'console'
+
 export interface Started {
   /** The kind and the name of the server that has started, for example `broker broker-a` or `namesrv`. */
   name: string
   /** Addresses for clients and browsers. */
   addresses: readonly { what: string; address: string }[]
   store: string | null
-  access: AccessNotice
+  /** Null for a process that has no users of its own to protect. */
+  access: AccessNotice | null
   notes: readonly { what: string; text: string }[]
   readyMs: number
   /** The lines that RocketMQ's servers print at their start. */
@@ -27,7 +30,7 @@ export interface Started {
  */
 export function announceServer(
   { startLines: ofParts = [], ...started }: Started,
-  roles: readonly FileRole[],
+  roles: readonly ProcessRole[],
   log: Logger,
   format: LogFormat,
 ): void {
@@ -64,7 +67,7 @@ export function announce(
         ...programBuild(),
         ...places,
         ...(store === null ? {} : { store }),
-        accessControl: access.mode,
+        accessControl: access?.mode,
         ...Object.fromEntries(notes.map(({ what, text }) => [what, text])),
         readyMs: Math.round(readyMs),
         startLines,
@@ -76,7 +79,14 @@ export function announce(
   const rows = [
     ...addresses.map(({ what, address }) => ({ what, text: address })),
     ...(store === null ? [] : [{ what: 'store', text: store }]),
-    { what: 'access', text: access.isWarning ? styleText('yellow', access.text) : access.text },
+    ...(access === null
+      ? []
+      : [
+          {
+            what: 'access',
+            text: access.isWarning ? styleText('yellow', access.text) : access.text,
+          },
+        ]),
     ...notes,
   ]
   const width = Math.max(...rows.map(({ what }) => what.length))

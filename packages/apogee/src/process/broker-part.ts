@@ -90,6 +90,9 @@ export async function startBroker(
     get access() {
       return running.broker.access
     },
+    get nameservers() {
+      return running.broker.config.values.namesrvAddr.split(/[;,\s]+/).filter((one) => one !== '')
+    },
     name: `broker ${values.brokerName}`,
     addresses: brokerAddresses(running.broker),
     startLine: startLine(running.broker),

@@ -16,11 +16,15 @@ export type AskedPorts = Readonly<Record<PortName, boolean>>
 
 const PATHS = { http: '/readyz', metrics: '/metrics' } as const
 
-/** The HTTP ports of a process. They serve the same paths, with the same access control and certificate. */
+/**
+ * The HTTP ports of a process. They serve the same paths, with the same access control and certificate, but only httpPort
+ * has the console.
+ */
 export class HttpPorts {
   private readonly open = new Map<PortName, { host: string; server: AdminHttp }>()
   /** The default ports that were in use. */
   private readonly taken = new Map<PortName, number>()
+  private hasConsole = false
 
   get isOpen(): boolean {
     return this.open.size > 0
@@ -31,9 +35,14 @@ export class HttpPorts {
   }
 
   get addresses(): { what: string; address: string }[] {
-    return Array.from(this.open, ([what, { host, server }]) => {
-      const shown = host.includes(':') ? `[${host}]` : host
-      return { what, address: `http://${shown}:${server.port}${PATHS[what]}` }
+    const urlOf = (host: string, port: number, path: string): string =>
+      `http://${host.includes(':') ? `[${host}]` : host}:${port}${path}`
+    return [...this.open].flatMap(([what, { host, server }]) => {
+      const own = { what, address: urlOf(host, server.port, PATHS[what]) }
+      if (what !== 'http' || !this.hasConsole) return [own]
+      // The console does not answer under the address that stands for all interfaces.
+      const name = host === '0.0.0.0' || host === '::' ? 'localhost' : host
+      return [own, { what: 'console', address: urlOf(name, server.port, '/console/') }]
     })
   }
 
@@ -47,8 +56,15 @@ export class HttpPorts {
     if (main === null && exporter === null) return
     // Load HTTP only when it is needed: loading it takes a good part of the time to start.
     const { startAdminHttp } = await import('../http/admin-http.ts')
+    this.hasConsole = sources.console !== undefined
+    const isSameAsked =
+      main !== null &&
+      main.port !== 0 &&
+      main.port === exporter?.port &&
+      main.host === exporter.host
     const open = async (name: PortName, options: AdminHttpOptions): Promise<void> => {
-      const server = await startAdminHttp(options, sources, asked[name])
+      const own = name === 'http' || isSameAsked ? sources : { ...sources, console: undefined }
+      const server = await startAdminHttp(options, own, asked[name])
       this.open.set(name, { ...options, server })
       if (!asked[name] && server.port !== options.port) this.taken.set(name, options.port)
     }

@@ -7,6 +7,7 @@ import {
   namesrvSettings,
 } from '../config/namesrv-settings.ts'
 import { ConfigReload } from '../config/reload.ts'
+import { loopback } from './loopback.ts'
 import { checkOpenFiles } from './open-files.ts'
 import { fillOwnCredentials, logOwnCredentials } from './own-credentials.ts'
 import type { Part, PartDeps } from './server-process.ts'
@@ -66,6 +67,7 @@ export async function startNamesrv(
   return {
     server,
     access: server.access,
+    nameservers: [`${loopback(bindAddress)}:${port}`],
     name: 'namesrv',
     addresses: Object.entries(listening).map(([what, at]) => ({
       what,

@@ -24,7 +24,7 @@ export async function startProxy({ config }: ProxySettings, deps: PartDeps): Pro
   }
   const balancers = config.proxyProtocolAllowedPeers
   const part = await startGrpcPort({ host, port, isPortAsked: true, balancers }, deps, load)
-  return withAccess(part!, access)
+  return withAccess({ ...part!, nameservers: nameServers }, access)
 }
 
 function withAccess(port: Part, access: FetchedAccess | undefined): Part {

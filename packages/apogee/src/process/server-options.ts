@@ -12,6 +12,8 @@ export interface ServerOptions extends TlsFlags {
   portsFile?: string
   httpPort?: number
   httpHost?: string
+  consoleMode?: string
+  consoleHosts?: string
   shutdownTimeout: number
   strict: boolean
   set: { key: string; value: string }[]
@@ -50,10 +52,15 @@ export function addServerOptions(command: Command): Command {
     )
     .option(
       '--http-port <port>',
-      'port for probes and metrics over HTTP; 0 takes any free one (httpPort)',
+      'port for probes, metrics and the console; 0 takes any free one (httpPort)',
       port,
     )
     .option('--http-host <address>', 'address that the HTTP port listens on (httpHost; 127.0.0.1)')
+    .option('--console-mode <mode>', 'the web console: ON, READ_ONLY or OFF (consoleMode; ON)')
+    .option(
+      '--console-hosts <names>',
+      'host names under which the console answers other machines without access control (consoleHosts)',
+    )
     .addOption(
       new Option('--log-level <level>', 'log events of this importance and above')
         .choices(['debug', 'info', 'warn', 'error'])
@@ -116,10 +123,13 @@ export function flagsOf(
 }
 
 /** Returns the options of the HTTP port, for `flagsOf`. */
-export function httpFlags({ httpHost, httpPort }: ServerOptions): Parameters<typeof flagsOf>[1] {
+export function httpFlags(options: ServerOptions): Parameters<typeof flagsOf>[1] {
+  const { consoleHosts, consoleMode, httpHost, httpPort } = options
   return [
     ['httpPort', httpPort, '--http-port'],
     ['httpHost', httpHost, '--http-host'],
+    ['consoleMode', consoleMode, '--console-mode'],
+    ['consoleHosts', consoleHosts, '--console-hosts'],
   ]
 }
 

@@ -9,16 +9,18 @@ import { LocalNet } from '@apogee/env/local'
 import { nodeEnv } from '@apogee/env/node'
 import { ExitCode } from '../cli/exit-codes.ts'
 import { addedLabels } from '../config/exporter-settings.ts'
-import type { FileRole } from '../config/file-role.ts'
 import { formatProblem, isFatal, type PlacedProblem } from '../config/placed-problem.ts'
 import { isInContainer } from '../config/sources.ts'
 import { logUnusedVariables } from '../config/unused-variables.ts'
+import type { ConsoleHost } from '../console/console-host.ts'
+import type { AdminHttpSources } from '../http/admin-http.ts'
 import { EventLoopLag } from '../metrics/event-loop-lag.ts'
 import { sharedRuns } from '../metrics/shared-runs.ts'
+import type { ConnectTls } from '../tls/client-tls.ts'
 import { defaultTls, type TlsPorts } from '../tls/default-tls.ts'
 import type { ProcessTls } from '../tls/process-tls.ts'
 import { accessNotice } from './access-notice.ts'
-import { announceServer } from './banner.ts'
+import { announceServer, type ProcessRole } from './banner.ts'
 import { recordServer } from './container.ts'
 import { type AskedPorts, HttpPorts, type HttpValues } from './http-ports.ts'
 import { lookupLog } from './lookup-log.ts'
@@ -53,6 +55,8 @@ export interface Part extends Stoppable {
   store: string | null
   /** Null while access control is off. A gRPC port beside a broker has none of its own. */
   readonly access?: AccessControl | null
+  /** The NameServers through which a console finds the cluster of this part. */
+  readonly nameservers?: readonly string[]
   /** Returns null when the part serves, else the reason why it does not. */
   notReady(): string | null
   /** Reads the metrics that need the disk. It is called before each `metrics`. */
@@ -80,13 +84,15 @@ type ServerValues = HttpValues & { authenticationEnabled: boolean }
 interface Run {
   name: string
   /** The role of the main server comes first. */
-  roles: readonly [FileRole, ...FileRole[]]
+  roles: readonly [ProcessRole, ...ProcessRole[]]
   /** The configuration of the main server of the process. */
   values: ServerValues
   /** The keys that were set. */
   entries: ReadonlyMap<string, string>
   /** Whether the process serves HTTP when httpPort is not set. In the image, every process does. */
   hasHttpByDefault?: boolean
+  /** The cluster of a process that serves only the console, with the TLS of its context. */
+  cluster?: { nameservers: readonly string[]; clientTls: ConnectTls | null }
 }
 
 type CollectGarbage = (options: { type: string; execution: string; flavor: string }) => void
@@ -112,6 +118,8 @@ export class ServerProcess {
   private starting: Promise<void> | null = null
   private readonly http = new HttpPorts()
   private tls: ProcessTls | null = null
+  private tlsPorts: TlsPorts | null = null
+  private console: Promise<ConsoleHost> | null = null
   private readonly eventLoop = new EventLoopLag()
   private isStarted = false
   private left = false
@@ -157,6 +165,7 @@ export class ServerProcess {
     const { log } = this
     const configured = await this.configuredTls(encrypt)
     const ports = configured ?? defaultTls(this.env, log)
+    this.tlsPorts = ports
     if (ports.hasCertificate && ports.tls !== undefined) await this.http.offerTls(ports.tls)
     const localNet = new LocalNet(ports.env)
     // Servers of one process reach each other without a socket, so that they need no certificates for each other.
@@ -196,18 +205,22 @@ export class ServerProcess {
     if (!this.shutdown.stopping) this.serving(run)
   }
 
-  private async prepare({ entries, hasHttpByDefault = false, roles, values }: Run): Promise<void> {
+  private async prepare(run: Run): Promise<void> {
+    const { entries, hasHttpByDefault = false, roles, values } = run
     const isContained = isInContainer(process.env)
-    await logUnusedVariables(process.env, roles[0], this.log)
+    if (roles[0] !== 'console') await logUnusedVariables(process.env, roles[0], this.log)
     const hasDefaultPort = (hasHttpByDefault || isContained) && !entries.has('httpPort')
     const asked = { http: !hasDefaultPort, metrics: entries.has('metricsPromExporterPort') }
-    await this.startHttp(hasDefaultPort ? { ...values, httpPort: HTTP_PORT } : values, asked)
+    await this.startHttp(
+      hasDefaultPort ? { ...run, values: { ...values, httpPort: HTTP_PORT } } : run,
+      asked,
+    )
     if (!isContained) return
     const { http: port } = this.http.ports
     recordServer(roles, port === undefined ? null : { host: values.httpHost, port }, this.log)
   }
 
-  private serving({ name, roles }: Run): void {
+  private serving({ cluster, name, roles }: Run): void {
     this.isStarted = true
     const ports: Ports = Object.assign({}, ...this.parts.map((part) => part.ports), this.http.ports)
     const addresses = [...this.parts.flatMap((part) => part.addresses), ...this.http.addresses]
@@ -215,7 +228,7 @@ export class ServerProcess {
     if (this.http.isOpen) this.eventLoop.start()
     this.http.warnIfTaken(this.log)
     if (this.options.portsFile !== undefined) writePortsFile(this.options.portsFile, ports)
-    const access = accessNotice(this.access(), this.parts, this.log)
+    const access = cluster === undefined ? accessNotice(this.access(), this.parts, this.log) : null
     const startLines = this.parts.flatMap((part) => part.startLine ?? [])
     const started = {
       name,
@@ -249,18 +262,52 @@ export class ServerProcess {
     setFlagsFromString('--no-expose-gc')
   }
 
-  private async startHttp(values: ServerValues, asked: AskedPorts): Promise<void> {
+  private async startHttp(run: Run, asked: AskedPorts): Promise<void> {
+    const { values } = run
     const { labels } = addedLabels(
       values.metricsExporterType === undefined ? '' : values.metricsLabel,
     )
-    const sources = {
+    const sources: AdminHttpSources = {
       notReady: () => this.notReady(),
       access: values.authenticationEnabled ? () => this.access() : undefined,
       metrics: sharedRuns(() => this.metricsPage(labels)),
+      isOnlyConsole: run.cluster !== undefined,
+    }
+    if (values.consoleMode !== 'OFF') {
+      sources.console = async (request, response) => {
+        this.console ??= this.consoleHost(run)
+        await (await this.console).handle(request, response)
+      }
     }
     await this.http.start(values, asked, sources)
     if (!this.http.isOpen) return
-    this.add({ ...NO_PART, name: 'http', host: values.httpHost, stop: () => this.http.stop() })
+    const stop = async (): Promise<void> => {
+      await this.http.stop()
+      await (await this.console)?.stop()
+    }
+    this.add({ ...NO_PART, name: 'http', host: values.httpHost, stop })
+  }
+
+  /** The first visit loads the console. */
+  private async consoleHost({ cluster, values }: Run): Promise<ConsoleHost> {
+    const { ConsoleHost: Host } = await import('../console/console-host.ts')
+    const { consoleSetup } = await import('./console-setup.ts')
+    const { log, parts } = this
+    return new Host({
+      log,
+      voucherFor: (peer) => this.access()?.voucherFor(peer) ?? null,
+      setup: () => {
+        if (!this.isStarted || this.tlsPorts === null) return null
+        const ofContext = cluster?.clientTls ? { clientTls: cluster.clientTls } : {}
+        return consoleSetup({
+          values,
+          hasAccessControl: cluster === undefined ? values.authenticationEnabled : null,
+          nameservers: (cluster ?? parts.findLast((part) => part.nameservers))?.nameservers ?? [],
+          ownPorts: parts.flatMap((part) => Object.values(part.ports)),
+          tls: { ...ofContext, ...this.tlsPorts },
+        })
+      },
+    })
   }
 
   /** The broker of `apogee start` starts after its NameServer, and decides from then on. */

@@ -7,6 +7,7 @@ export type TextForm =
   | 'name'
   | 'topic'
   | 'host'
+  | 'hosts'
   | 'address'
   | 'addresses'
   | 'networks'

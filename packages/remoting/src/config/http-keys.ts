@@ -6,7 +6,7 @@ export const httpKeys = {
     min: -1,
     max: 65_535,
     own: true,
-    help: 'Probes and metrics are served over HTTP on this port (`--http-port`). With 0 the server takes any free port, and with -1 none. `apogee start` takes 8082 unless the key is set.',
+    help: 'Probes, metrics and the console are served over HTTP on this port (`--http-port`). With 0 the server takes any free port, and with -1 none. `apogee start` takes 8082 unless the key is set.',
   },
   httpHost: {
     type: 'string',
@@ -14,6 +14,21 @@ export const httpKeys = {
     default: '127.0.0.1',
     own: true,
     help: 'The HTTP port listens on this address only (`--http-host`). With 0.0.0.0 it listens on all interfaces.',
+  },
+  consoleMode: {
+    type: 'enum',
+    choices: ['ON', 'READ_ONLY', 'OFF'],
+    default: 'ON',
+    own: true,
+    protects: true,
+    help: 'Whether httpPort serves the web console, and whether that can change anything (`--console-mode`).',
+  },
+  consoleHosts: {
+    type: 'string',
+    form: 'hosts',
+    default: '',
+    own: true,
+    help: 'Without access control the console answers only on loopback. Under these host names it answers everybody who can reach httpPort (`--console-hosts`).',
   },
 } as const
 

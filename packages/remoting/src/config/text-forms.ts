@@ -36,6 +36,11 @@ const FORMS: Readonly<Record<TextForm, FormRule>> = {
     accepts: isHost,
     expected: 'a host name or an address without a port, such as 10.0.0.7',
   },
+  hosts: {
+    kind: 'host,host',
+    accepts: (text) => listOf(text, /[;,\s]/).every((one) => isHost(one) && !one.includes('*')),
+    expected: 'host names or addresses without ports and wildcards, such as mq.example,10.0.0.7',
+  },
   address: {
     kind: 'host:port',
     accepts: isAddress,

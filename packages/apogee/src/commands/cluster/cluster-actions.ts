@@ -162,6 +162,7 @@ async function addressesOf(
     })),
     ...(grpc.length === 0 ? [] : [{ what: 'grpc', address: grpc.join(';') }]),
     ...(http.length === 0 ? [] : [{ what: 'http', address: http.join(';') }]),
+    ...(http.length === 0 ? [] : [{ what: 'console', address: `http://${http[0]}/console/` }]),
     { what: 'folder', address: dir },
   ]
 }

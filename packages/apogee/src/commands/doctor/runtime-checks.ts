@@ -1,5 +1,5 @@
 // Checks what a broker reports about itself (GET_BROKER_RUNTIME_INFO).
-import { mixedSoftwareText } from '@apogee/admin'
+import { diskUsed, mixedSoftwareText } from '@apogee/admin'
 import { type Check, ok, problem, skipped, warning } from './check.ts'
 
 export type RuntimeInfo = ReadonlyMap<string, string>
@@ -83,16 +83,6 @@ export function checkDisk(
     )
   }
   return ok('disk', target, text)
-}
-
-function diskUsed(runtime: RuntimeInfo): number | null {
-  const ratios: number[] = []
-  for (const [key, value] of runtime) {
-    if (!/^(?:commitLogDiskRatio|consumeQueueDiskRatio)/.test(key)) continue
-    const ratio = Number(value)
-    if (value !== '' && Number.isFinite(ratio) && ratio >= 0) ratios.push(ratio)
-  }
-  return ratios.length === 0 ? null : Math.max(...ratios)
 }
 
 /** Checks that all brokers run the same build. `versions` has the software of each broker by its name. */

@@ -9,6 +9,7 @@ import type { BrokerSources } from '../../config/broker-settings.ts'
 import type { NamesrvSources } from '../../config/namesrv-settings.ts'
 import { environmentName, isInContainer, isKeyVariable } from '../../config/sources.ts'
 import type { ProcessLog } from '../../process/logging.ts'
+import { loopback } from '../../process/loopback.ts'
 import {
   addServerOptions,
   flagsOf,
@@ -180,10 +181,4 @@ async function startItsBroker(
   server.add(part)
   const grpc = await startBrokerGrpc(settings, part, deps)
   if (grpc !== null) server.add(grpc)
-}
-
-/** Returns an address at which this process reaches its own servers. */
-function loopback(host: string): string {
-  if (host === '::') return '[::1]'
-  return host === '0.0.0.0' ? '127.0.0.1' : host
 }

@@ -1,0 +1,104 @@
+// The program of the console's thread. It reaches the cluster over TCP like any other tool, also its own server.
+import { execFile } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { networkInterfaces } from 'node:os'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { parentPort, workerData } from 'node:worker_threads'
+import { Admin } from '@apogee/admin'
+import { silentLogger } from '@apogee/base'
+import { ConsoleApp, type ConsoleDeps, type ConsoleRequest } from '@apogee/console'
+import type { Net } from '@apogee/env'
+import { nodeEnv } from '@apogee/env/node'
+import { examine } from './commands/doctor/examine.ts'
+import type { ConsoleSetup, FromWorker, ToWorker } from './console/worker-messages.ts'
+import { TlsNet } from './tls/tls-net.ts'
+
+type Files = Awaited<ReturnType<ConsoleDeps['files']>>
+
+/** scripts/build/write-package.ts puts the built pages into published code. */
+declare const APOGEE_CONSOLE_FILES: Files | undefined
+
+const DOCTOR_TIMEOUT_MS = 3000
+const NOTHING = new Uint8Array(0)
+
+const setup = workerData as ConsoleSetup
+const post = (message: FromWorker): void => parentPort!.postMessage(message)
+const { clock, net } = nodeEnv()
+let files =
+  typeof APOGEE_CONSOLE_FILES === 'undefined' ? null : Promise.resolve(APOGEE_CONSOLE_FILES)
+
+const app = new ConsoleApp(setup.settings, {
+  admin: Admin.connect({ namesrvAddrs: setup.nameservers }, { clock, net: withTls(net) }),
+  examine: (admin) => {
+    const cards = Object.values(networkInterfaces()).flatMap((all) => all ?? [])
+    const ownHosts = cards.map(({ address }) => address)
+    const { nameservers } = setup
+    return examine({ admin, nameservers, timeoutMs: DOCTOR_TIMEOUT_MS, ownHosts, now: Date.now })
+  },
+  files: () => (files ??= buildFiles()),
+  randomBytes,
+  failed: (bug) => post({ bug }),
+})
+
+const open = new Map<number, { stop: AbortController; chunks?: AsyncIterator<Uint8Array> }>()
+
+parentPort!.on('message', (message: ToWorker) => {
+  if (message.kind === 'request') void answer(message.id, message.request)
+  else if (message.kind === 'next') void answerNext(message.id)
+  else open.get(message.id)?.stop.abort()
+})
+
+async function answer(id: number, request: ConsoleRequest): Promise<void> {
+  const stop = new AbortController()
+  open.set(id, { stop })
+  const { body, ...head } = await app.handle(request, stop.signal)
+  const isLast = body instanceof Uint8Array
+  if (isLast) open.delete(id)
+  else open.set(id, { stop, chunks: body[Symbol.asyncIterator]() })
+  post({ id, head, chunk: isLast ? body : NOTHING, isLast })
+}
+
+async function answerNext(id: number): Promise<void> {
+  const next = await open.get(id)!.chunks!.next()
+  const isLast = next.done === true
+  if (isLast) open.delete(id)
+  post({ id, chunk: isLast ? NOTHING : next.value, isLast })
+}
+
+/** Connects as the server itself does: see TlsNet. */
+function withTls(plain: Net): Net {
+  const { clientTls, ownPorts, requiredTls } = setup
+  const identity = requiredTls && (() => requiredTls)
+  const policy = {
+    identity,
+    client: null,
+    isEnforcing: false,
+    refusesPlainClients: identity !== null,
+  }
+  const tlsNet = new TlsNet(policy, { clock, net: plain }, silentLogger)
+  return {
+    lookup: (host, done) => tlsNet.lookup(host, done),
+    listen: (options, accept, ready) => tlsNet.listen(options, accept, ready),
+    connect: (options) => {
+      if (clientTls === null) return tlsNet.connect(options)
+      const isOwn = ['127.0.0.1', '::1'].includes(options.host) && ownPorts.includes(options.port)
+      return tlsNet.connect({
+        ...options,
+        tls: isOwn ? { ...clientTls, rejectUnauthorized: false } : clientTls,
+      })
+    },
+  }
+}
+
+/** A checkout builds the pages at the first visit, in another process, so that the bundler's memory ends with it. */
+async function buildFiles(): Promise<Files> {
+  const script = fileURLToPath(new URL('../../../scripts/console.ts', import.meta.url))
+  try {
+    const { stdout } = await promisify(execFile)(process.execPath, [script], { maxBuffer: 2 ** 24 })
+    return JSON.parse(stdout) as Files
+  } catch (error) {
+    files = null
+    throw error
+  }
+}
