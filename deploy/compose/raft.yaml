@@ -39,7 +39,8 @@ x-group: &group
 services:
   namesrv-0:
     <<: *namesrv
-    ports: ["${APOGEE_HOST:-127.0.0.1}:9876:19876"]
+    # The console is at http://localhost:8082/console/.
+    ports: ["${APOGEE_HOST:-127.0.0.1}:9876:19876", "${APOGEE_HOST:-127.0.0.1}:8082:8082"]
     volumes: ["namesrv-0:/home/rocketmq/store"]
   namesrv-1:
     <<: *namesrv

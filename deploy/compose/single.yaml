@@ -11,9 +11,11 @@ services:
       - 127.0.0.1:9876:19876
       - 127.0.0.1:10911:10911
       - 127.0.0.1:8081:8081 # gRPC
-      - 127.0.0.1:8082:8082 # probes and metrics
+      - 127.0.0.1:8082:8082 # the console at http://localhost:8082/console/, probes and metrics
     environment:
       ROCKETMQ_BROKER_IP1: apogee
+      # A published port does not come from the container's loopback.
+      ROCKETMQ_CONSOLE_HOSTS: localhost,127.0.0.1
     volumes:
       - store:/home/rocketmq/store
     read_only: true

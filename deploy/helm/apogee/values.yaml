@@ -112,6 +112,14 @@ grpc:
     nodePort: 0
     annotations: {}
 
+# The web console. Its Service leads to the first NameServer, because a session lives in one pod.
+console:
+  enabled: true
+  readOnly: false
+  # Without access control, or with mutual TLS, the console answers only through `kubectl port-forward`. Under these host
+  # names it answers everybody who reaches a pod. So does plain HTTP behind an Ingress when TLS is enforced.
+  hosts: []
+
 # Access from outside the cluster for clients of the remoting protocol: a Service for each broker pod, and one for the
 # NameServers.
 external:

@@ -7,16 +7,26 @@
 {{- end }}
 {{- end -}}
 
+{{/* The keys of the console as JSON. An upgrade with --reuse-values from an earlier chart has no values for it. */}}
+{{- define "apogee.consoleKeys" -}}
+{{- $console := .Values.console | default dict -}}
+{{- $keys := dict -}}
+{{- if $console.readOnly }}{{ $_ := set $keys "consoleMode" "READ_ONLY" }}{{ end -}}
+{{- if not (dig "enabled" true $console) }}{{ $_ := set $keys "consoleMode" "OFF" }}{{ end -}}
+{{- with $console.hosts }}{{ $_ := set $keys "consoleHosts" (join "," .) }}{{ end -}}
+{{- toJson $keys -}}
+{{- end -}}
+
 {{/* The keys that all brokers share. files/start-broker.sh adds those of each pod. */}}
 {{- define "apogee.brokerConf" -}}
 {{- $keys := dict "brokerClusterName" .Values.clusterName "bindAddress" "0.0.0.0" "grpcServerPort" 8081 -}}
 {{- $_ := set $keys "haAllowedPeers" (include "apogee.host" (list . "brokers")) -}}
 {{- if eq .Values.mode "raft" }}{{ $_ = set $keys "enableDLegerCommitLog" true }}{{ end -}}
-{{- include "apogee.properties" (mergeOverwrite $keys .Values.broker.config) | trim -}}
+{{- include "apogee.properties" (mergeOverwrite $keys (omit (include "apogee.consoleKeys" . | fromJson) "consoleHosts") .Values.broker.config) | trim -}}
 {{- end -}}
 
 {{- define "apogee.namesrvConf" -}}
 {{- $keys := dict "bindAddress" "0.0.0.0" "kvConfigPath" "/home/rocketmq/store/kvConfig.json" -}}
 {{- if .Values.external.enabled }}{{ $_ := set $keys "externalListenPort" 19876 }}{{ end -}}
-{{- include "apogee.properties" (mergeOverwrite $keys .Values.nameserver.config) | trim -}}
+{{- include "apogee.properties" (mergeOverwrite $keys (include "apogee.consoleKeys" . | fromJson) .Values.nameserver.config) | trim -}}
 {{- end -}}

@@ -41,3 +41,14 @@ spec:
       {{- with .Values.grpc.service.nodePort }}
       nodePort: {{ . }}
       {{- end }}
+{{- if dig "enabled" true (.Values.console | default dict) }}
+---
+apiVersion: v1
+kind: Service
+metadata: {{- include "apogee.metadata" (list . "namesrv" (print $name "-console")) | nindent 2 }}
+spec:
+  selector: {{- include "apogee.selector" (list . "namesrv") | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ $name }}-namesrv-0
+  ports:
+    - { name: http, port: 8082, targetPort: http }
+{{- end }}
