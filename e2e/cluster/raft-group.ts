@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startApogeeBrokerIn, startApogeeNamesrv } from '../harness/apogee.ts'
 import { freePorts, type RunningProcess } from '../harness/processes.ts'
-import { createTopic, waitForRoute } from '../harness/raw-client.ts'
+import { createTopic, type Keys, waitForRoute } from '../harness/raw-client.ts'
 import { Server } from '../harness/server.ts'
 import { type BrokerConf, commonBrokerConf } from '../harness/target.ts'
 import { sendOnce } from './one-send.ts'
@@ -41,6 +41,9 @@ interface RaftGroupOptions {
   dir: string
   size?: number
   conf?: BrokerConf
+  namesrvConf?: BrokerConf
+  /** With access control: the keys with which `leader` asks the nodes. */
+  keys?: Keys
   /** Folder for the stores, for example on a volume that can lose its power. The default is `dir`. */
   stores?: string
   /** By default, all nodes use the loopback address. */
@@ -51,6 +54,7 @@ export class RaftGroup {
   readonly namesrv: Server
   private readonly dir: string
   private currentNodes: readonly RaftMember[]
+  private keys: Keys | undefined
 
   constructor(dir: string, namesrv: Server, nodes: readonly RaftMember[]) {
     this.dir = dir
@@ -66,6 +70,8 @@ export class RaftGroup {
   static async start({
     conf = {},
     dir,
+    keys,
+    namesrvConf = {},
     network,
     size = 3,
     stores = dir,
@@ -73,7 +79,8 @@ export class RaftGroup {
     const port = await freePorts(1)
     const startNamesrv = async (): Promise<RunningProcess> => {
       const bind = network === undefined ? {} : { bindAddress: '0.0.0.0' }
-      return (await startApogeeNamesrv(join(dir, 'namesrv'), port, bind)).running
+      return (await startApogeeNamesrv(join(dir, 'namesrv'), port, { ...bind, ...namesrvConf }))
+        .running
     }
     const namesrv = new Server('namesrv', port, startNamesrv, network?.hostAddress)
     await namesrv.start()
@@ -87,6 +94,7 @@ export class RaftGroup {
       nodes.push(await makeNode(room, peer, namesrv.address, { ...keysOf(peers), ...conf }))
     }
     const group = new RaftGroup(dir, namesrv, nodes)
+    group.keys = keys
     try {
       await Promise.all(nodes.map(({ server }) => server.start()))
       await group.leader()
@@ -103,7 +111,7 @@ export class RaftGroup {
     while (Date.now() < until) {
       for (const node of nodes) {
         if (!node.server.isRunning) continue
-        const status = await haStatus(node.server.address).catch(() => null)
+        const status = await haStatus(node.server.address, this.keys).catch(() => null)
         if (status?.master === true) return node
       }
       await sleep(POLL_MS)

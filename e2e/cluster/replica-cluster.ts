@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startApogeeBroker, startApogeeNamesrv } from '../harness/apogee.ts'
 import { freePorts } from '../harness/processes.ts'
-import { createTopic, RawClient, waitForRoute } from '../harness/raw-client.ts'
+import { createTopic, type Keys, RawClient, waitForRoute } from '../harness/raw-client.ts'
 import { Server } from '../harness/server.ts'
 import { type BrokerConf, commonBrokerConf } from '../harness/target.ts'
 
@@ -164,8 +164,9 @@ async function makeNode(
   return node
 }
 
-export async function haStatus(address: string): Promise<HaStatus> {
+export async function haStatus(address: string, keys?: Keys): Promise<HaStatus> {
   const client = await RawClient.connect(address)
+  client.keys = keys ?? null
   try {
     const answer = await client.request(HA_STATUS, {})
     if (answer.code !== 0) throw new Error(`HA status: ${answer.code} ${answer.remark}`)

@@ -37,6 +37,16 @@ function healthy(...containers: string[]): Promise<string> {
   return host.until(containers.map((name) => `docker healthcheck run ${name}`).join(' && '))
 }
 
+/** Returns the answer of the console to the host's question for the topics. */
+function consoleTopics(headers: Record<string, string> = {}): Promise<string> {
+  const request = JSON.stringify({
+    method: 'POST',
+    headers: { 'content-type': 'application/json', ...headers },
+  })
+  const program = `fetch('http://127.0.0.1:8082/api/topics.list', ${request}).then((one) => one.text()).then(console.log)`
+  return host.run(`${shellWord(process.execPath)} -e ${shellWord(program)}`)
+}
+
 test('single.yaml serves the host and other containers', async (t) => {
   await up(t, join(rootFolder, 'deploy/compose/single.yaml'))
   await healthy('apogee-apogee-1')
@@ -45,6 +55,7 @@ test('single.yaml serves the host and other containers', async (t) => {
   )
   const args = { namesrv: '127.0.0.1:9876', topic: 'orders' }
   deepEqual(await sendAndRead(java, args, 2), ['inside', 'java-0'])
+  match(await consoleTopics(), /"topic":"orders"/)
 })
 
 test('raft.yaml refuses strangers, and serves the host and other containers when its leader is killed', async (t) => {
@@ -63,6 +74,11 @@ test('raft.yaml refuses strangers, and serves the host and other containers when
   const inside = `${keys} docker run --rm --network apogee-raft_default -e APOGEE_ACCESS_KEY -e APOGEE_SECRET_KEY $IMAGE`
   await host.run(`${keys} apogee topic create orders -n '${namesrv}'`)
   await host.run(`${inside} apogee send -n namesrv-0:9876 orders inside`)
+  match(await consoleTopics(), /CONSOLE_LOGIN_NEEDED/)
+  match(
+    await consoleTopics({ authorization: `Basic ${btoa(`admin:${PASSWORD}`)}` }),
+    /"topic":"orders"/,
+  )
   const leader = `${keys} apogee admin topicRoute -t orders -n '${namesrv}' | grep -oP '\\b0\\W+127.0.0.1:109\\K\\d'`
   const first = Number(await host.run(leader))
   await host.run(`docker stop --time 0 apogee-raft-broker-${first - 1}-1`)

@@ -20,7 +20,7 @@ const INPUTS = [
   '{Dockerfile,.dockerignore,package-lock.json}',
   '{deploy/image,scripts/build}/**',
   'scripts/image.ts',
-  'packages/*/{src,bin,conf}/**',
+  'packages/*/{src,web,bin,conf}/**',
 ]
 
 mkdirSync(join(cacheFolder, 'podman'), { recursive: true })

@@ -34,7 +34,7 @@ export interface ApogeeProcess {
 
 /** `apogee COMMAND ...`, without waiting for anything. */
 function launch(
-  command: 'start' | 'namesrv' | 'broker' | 'proxy',
+  command: 'start' | 'namesrv' | 'broker' | 'proxy' | 'console',
   args: readonly string[],
   dir: string,
   inside: readonly string[] = [],
@@ -56,7 +56,7 @@ function launch(
 
 /** `apogee COMMAND ...` until it says that it is ready; gives the ports it took. */
 export async function startApogeeProcess(
-  command: 'start' | 'namesrv' | 'broker' | 'proxy',
+  command: 'start' | 'namesrv' | 'broker' | 'proxy' | 'console',
   args: readonly string[],
   dir: string,
 ): Promise<ApogeeProcess> {

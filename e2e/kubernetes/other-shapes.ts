@@ -1,10 +1,11 @@
 // Installs the four other shapes, each with other options of the chart, and sends and reads a message in each.
-import { deepEqual, equal, match, rejects } from 'node:assert/strict'
+import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { connectAdmin } from 'apogee'
 import { until } from '../harness/broker-facts.ts'
 import { apogeeBin } from '../harness/builds.ts'
+import { callConsole, openConsole } from '../harness/console.ts'
 import { mustRun } from '../harness/processes.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import { NODE_ADDRESS } from './cluster/network.ts'
@@ -21,7 +22,11 @@ const SHAPES: [mode: string, title: string, run: Scenario][] = [
     'a client outside the cluster uses both masters through node ports',
     sendFromOutside,
   ],
-  ['async-replica', 'the user of the ServiceMonitor reads the metrics', readMetrics],
+  [
+    'async-replica',
+    'the user of the ServiceMonitor reads the metrics, and the console is read-only',
+    readMetrics,
+  ],
   [
     'sync-replica',
     'with mutual TLS, a send waits for the slave, and plain text is refused',
@@ -40,6 +45,10 @@ export function testOtherShapes(cluster: Cluster): void {
   }
 }
 
+function consoleOf({ name, prefix }: Release): string {
+  return `http://${prefix}-console.${name}:8082`
+}
+
 async function runAsAnyUser(release: Release, settings: string[]): Promise<void> {
   const ids = ['runAsUser=1000660000', 'runAsGroup=0', 'fsGroup=1000660000']
   await release.install(
@@ -48,10 +57,15 @@ async function runAsAnyUser(release: Release, settings: string[]): Promise<void>
     ...ids.map((id) => `podSecurityContext.${id}`),
   )
   await release.test()
+  match(await (await fetch(`${consoleOf(release)}/console/`)).text(), /CONSOLE_NOT_OPEN/)
 }
 
 async function readMetrics(release: Release, settings: string[]): Promise<void> {
-  await release.install(...settings, 'monitoring.serviceMonitor.enabled=true')
+  await release.install(
+    ...settings,
+    'monitoring.serviceMonitor.enabled=true',
+    'console.readOnly=true',
+  )
   await release.test()
   const { accessKey, secretKey } = await release.credentials('metrics')
   const headers = { authorization: `Basic ${btoa(`${accessKey}:${secretKey}`)}` }
@@ -64,17 +78,23 @@ async function readMetrics(release: Release, settings: string[]): Promise<void> 
     equal((await fetch(url)).status, 401)
     await until(`the metrics of ${pod}`, WAIT_MS, async () => (await fetch(url, { headers })).ok)
   }
+  const admin = await release.credentials('admin')
+  ok((await openConsole(consoleOf(release), admin)).includes('apogee-helm-test'))
+  const change = await callConsole(consoleOf(release), 'topics.create', { topic: 'orders' }, admin)
+  match(await change.text(), /CONSOLE_READ_ONLY/)
 }
 
 async function sendWithTls(release: Release, settings: string[], cluster: Cluster): Promise<void> {
   await createCertificate(cluster, release)
-  await release.install(...settings, 'tls.existingSecret=certificate', 'tls.mutual=true')
+  const hosts = `console.hosts={${new URL(consoleOf(release)).hostname}}`
+  await release.install(...settings, 'tls.existingSecret=certificate', 'tls.mutual=true', hosts)
   await release.test()
   match(
     await release.admin('broker-0', 'send', 'apogee-helm-test', 'twice', '--output=json'),
     /SEND_OK/,
   )
   const credentials = await release.credentials('admin')
+  ok((await openConsole(consoleOf(release), credentials)).includes('apogee-helm-test'))
   await using plain = await connectAdmin({ nameservers: release.nameservers, credentials })
   await rejects(plain.topics.list(), { code: 'ADMIN_NAMESRV_UNREACHABLE' })
 }

@@ -4,6 +4,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { openConsole } from '../harness/console.ts'
 import { type CommandResult, mustRun, runCommand, temporaryFolder } from '../harness/processes.ts'
 import { builtCommit, builtPackage, project, projectWith, type Source, sources } from './built.ts'
 import { startInstalled } from './server.ts'
@@ -43,13 +44,14 @@ class User {
 }
 
 function brokerTests(user: User): void {
-  test('a broker starts, serves both module systems, and ends', async () => {
+  test('a broker starts, serves both module systems and its console, and ends', async () => {
     await using server = await startInstalled(user.version, await project(user.source))
     for (const program of ['send.mjs', 'send.cjs']) {
       match(await user.says('node', program, server.nameserver), /20 messages came back/)
     }
     const topics = await user.run('npx', 'mqadmin', 'topicList', '-n', server.nameserver)
     match(topics.stdout, /orders/)
+    ok((await openConsole(server.http)).includes('orders'))
   })
 }
 

@@ -13,6 +13,8 @@ const FREE_PORTS = ['--port', '0', '--namesrv-port', '0', '--http-port', '0']
 interface InstalledServer extends AsyncDisposable {
   /** Address of its NameServer, as `host:port`. */
   readonly nameserver: string
+  /** The origin of its HTTP port. */
+  readonly http: string
 }
 
 /** Starts an installed broker. Disposing it stops the broker, and fails when the shutdown has reported an error. */
@@ -35,9 +37,10 @@ export async function startInstalled(
   })
   // The broker writes the file with its ports before this line.
   await server.waitForLine(/boot success/, START_LIMIT_MS)
-  const { namesrv } = JSON.parse(readFileSync(portsFile, 'utf8')) as { namesrv: number }
+  const { http, namesrv } = JSON.parse(readFileSync(portsFile, 'utf8')) as Record<string, number>
   return {
     nameserver: `127.0.0.1:${namesrv}`,
+    http: `http://127.0.0.1:${http}`,
     async [Symbol.asyncDispose](): Promise<void> {
       const { code, signal } = await server.interrupt()
       const log = readFileSync(logFile, 'utf8')

@@ -1,0 +1,50 @@
+// The console of a NameServer, before a Raft group with access control. The walk uses only the keyboard.
+import { equal } from 'node:assert/strict'
+import { after, before, describe, test } from 'node:test'
+import type { Browser } from 'playwright-core'
+import { ADMIN } from '../access/conf.ts'
+import type { RaftGroup } from '../cluster/raft-group.ts'
+import { endAllProcesses } from '../harness/processes.ts'
+import { type Scene, startRaft } from './clusters.ts'
+import { startChromium, Visitor } from './visitor.ts'
+import { testWalk } from './walk.ts'
+
+let scene: Scene
+let group: RaftGroup
+let browser: Browser
+
+before(async () => {
+  ;[{ group, scene }, browser] = await Promise.all([startRaft(), startChromium()])
+})
+after(async () => {
+  await Promise.all([browser.close(), scene.close()])
+  await endAllProcesses()
+})
+
+describe('by keyboard', () =>
+  testWalk(() => ({ scene, browser }), { prefix: 'keys', isApache: false, usesKeyboard: true }))
+
+test('the picture follows a transfer of the leadership, and a failover', async () => {
+  const visitor = await Visitor.arrive(browser, `${scene.url}#/cluster`, { usesKeyboard: true })
+  await visitor.logIn(ADMIN)
+  const first = await group.leader()
+  const second = group.nodes.find((node) => node !== first)!
+  const nodeOf = ({ id }: typeof first, role: string): Promise<void> =>
+    visitor.page
+      .locator('.node', { hasText: `broker-a/${id}` })
+      .getByText(role, { exact: true })
+      .waitFor()
+  await nodeOf(first, 'Leader')
+  await visitor.press(`Make leader: broker-a/${second.id}`)
+  await visitor.sees('No acknowledged message is lost.')
+  await visitor.press('Transfer the leadership')
+  await visitor.sees(`The leadership has moved from broker-a/${first.id} to broker-a/${second.id}.`)
+  await visitor.sees(`broker-a/${second.id} is the leader.`)
+  equal(await group.leader(), second)
+  await second.server.kill()
+  await nodeOf(await group.leader(), 'Leader')
+  await nodeOf(second, 'Unreachable')
+  await visitor.check()
+  await second.server.start()
+  await nodeOf(second, 'Follower')
+})
