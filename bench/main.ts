@@ -11,6 +11,7 @@ import { access } from './scenarios/access.ts'
 import { catchUp } from './scenarios/catch-up.ts'
 import { clients } from './scenarios/clients.ts'
 import { clusterStart } from './scenarios/cluster-start.ts'
+import { webConsole } from './scenarios/console.ts'
 import { failoverRead, failoverSend } from './scenarios/failover.ts'
 import { grpc, grpcIdle } from './scenarios/grpc.ts'
 import { grpcTransport } from './scenarios/grpc-transport.ts'
@@ -48,6 +49,7 @@ const scenarios: readonly Scenario[] = [
   offsets,
   timers,
   scrape,
+  webConsole,
   start,
   restart,
   memory,
