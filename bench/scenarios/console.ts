@@ -20,7 +20,7 @@ const START_LIMIT_MS = 60_000
 /** The address of each list, and a text that shows when its rows have their figures. */
 const LISTS = {
   groups: ['groups', 'group-1234'],
-  topics: ['topics', /^1–25 of 1,00\d$/],
+  topics: ['topics', '1–25 of 1,00'],
   connections: ['connections', 'No producer is connected.'],
   messages: ['messages?topic=topic-234', '4 found among all 4.'],
 } as const
@@ -80,19 +80,33 @@ async function measureStarts(
   }
 }
 
-/** Returns the time from entering an address in a new tab until the list shows, and the bytes that were loaded. */
+/**
+ * Returns the seconds until a list shows: in a new tab with an empty cache, and from another page of the console. The page
+ * takes the times itself, because the driver polls only every half second.
+ */
 async function openList(
   browser: Browser,
   url: string,
-  text: string | RegExp,
+  view: string,
+  text: string,
 ): Promise<Record<string, number>> {
-  const visitor = await Visitor.arrive(browser, url)
-  await visitor.sees(text)
-  const [seconds, kilobytes] = await visitor.page.evaluate<[number, number]>(
-    `[performance.now() / 1000, performance.getEntries().reduce((sum, { transferSize = 0 }) => sum + transferSize, 0) / 1000]`,
+  const { page } = await Visitor.arrive(browser, 'about:blank')
+  await page.addInitScript(`window.shown = () => new Promise((resolve) => {
+    const check = () => document.body?.textContent.includes(${JSON.stringify(text)}) ? resolve(performance.now()) : requestAnimationFrame(check)
+    requestAnimationFrame(check)
+  }); window.first = shown()`)
+  await page.goto(`${url}#/${view}`)
+  const coldSeconds = (await page.evaluate<number>('first')) / 1000
+  const bytes = await page.evaluate<number>(
+    'performance.getEntries().reduce((sum, { transferSize = 0 }) => sum + transferSize, 0)',
   )
-  await visitor.page.context().close()
-  return { seconds, kilobytes }
+  await page.goto(`${url}#/users`)
+  await page.getByText('Access control is off').waitFor()
+  const warmMs = await page.evaluate<number>(
+    `{ const from = performance.now(); location.hash = '/${view}'; shown().then((at) => at - from) }`,
+  )
+  await page.context().close()
+  return { coldSeconds, seconds: warmMs / 1000, kilobytes: bytes / 1000 }
 }
 
 /** Measures sends, while the calls of `views` are repeated without a pause: many times the work of an open page. */
@@ -148,7 +162,7 @@ async function measurePages(
     await scene.topic('BenchTopic', 4)
     for (let round = 0; round < options.rounds; round++) {
       for (const [name, [view, text]] of Object.entries(LISTS)) {
-        samples.add('apogee', name, round, await openList(browser, `${scene.url}#/${view}`, text))
+        samples.add('apogee', name, round, await openList(browser, scene.url, view, text))
       }
     }
     const views: [string, object][] = [
