@@ -1,5 +1,5 @@
-// Measures the web console of the published package in a real Chromium: its lists at 1,000 topics and 2,300 groups, its live
-// tail, and what it costs the broker before and after the first visit.
+// Measures the web console of the published package in a real Chromium: its lists at 1,000 topics and 2,300 groups, its
+// live tail, and what it costs the broker before and after the first visit.
 import { join } from 'node:path'
 import type { Browser } from 'playwright-core'
 import { Scene } from '../../e2e/browser/clusters.ts'
