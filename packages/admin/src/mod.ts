@@ -1,5 +1,5 @@
 export { Admin } from './admin.ts'
-export { AdminError, AdminErrorCode } from './admin-error.ts'
+export { AdminError, AdminErrorCode, usageError } from './admin-error.ts'
 export { adminCommands } from './commands/all-commands.ts'
 export {
   type AdminCommand,

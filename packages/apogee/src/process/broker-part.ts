@@ -6,6 +6,7 @@ import {
   type BrokerConfigValues,
   type BrokerPorts,
   configKey,
+  nameServers,
 } from '@apogee/broker'
 import type { Env } from '@apogee/env'
 import type { NameServer } from '@apogee/namesrv'
@@ -91,7 +92,7 @@ export async function startBroker(
       return running.broker.access
     },
     get nameservers() {
-      return running.broker.config.values.namesrvAddr.split(/[;,\s]+/).filter((one) => one !== '')
+      return nameServers(running.broker.config.values.namesrvAddr)
     },
     name: `broker ${values.brokerName}`,
     addresses: brokerAddresses(running.broker),

@@ -1,5 +1,5 @@
 // Mounts the operations of `admin` that change the cluster.
-import { AdminError, AdminErrorCode, type Problem } from '@apogee/admin'
+import { type Problem, usageError } from '@apogee/admin'
 import { KEY_SEPARATOR, MessageConst } from '@apogee/protocol'
 import { brokerAt } from './brokers.ts'
 import type { Changes } from './contract.ts'
@@ -53,12 +53,13 @@ async function send(
 ): Promise<Changes['messages.send']['output']> {
   const { deliverAtMs, keys = [], messageGroup, tag, topic } = input
   const body = Buffer.from(input.body, 'base64')
-  if (body.toString('base64') !== input.body) throw usage('the body is not in base64')
-  if (keys.some((key) => key.includes(KEY_SEPARATOR))) throw usage('a key cannot contain a space')
+  if (body.toString('base64') !== input.body) throw usageError('the body is not in base64')
+  if (keys.some((key) => key.includes(KEY_SEPARATOR)))
+    throw usageError('a key cannot contain a space')
   const msgId = newMessageId()
   const properties = new Map(Object.entries(input.properties ?? {}))
   const reserved = Object.values(MessageConst).find((name) => properties.has(name))
-  if (reserved !== undefined) throw usage(`the property ${reserved} is reserved for RocketMQ`)
+  if (reserved !== undefined) throw usageError(`the property ${reserved} is reserved for RocketMQ`)
   properties.set(MessageConst.UNIQ_KEY, msgId)
   if (messageGroup !== undefined) properties.set(MessageConst.SHARDING_KEY, messageGroup)
   if (deliverAtMs !== undefined) properties.set(MessageConst.TIMER_DELIVER_MS, String(deliverAtMs))
@@ -73,8 +74,4 @@ async function send(
     ? admin.messages.placeFor(topic)
     : admin.messages.placeOfGroup(topic, messageGroup))
   return { ...(await admin.messages.send(message, place)), msgId }
-}
-
-function usage(message: string): AdminError {
-  return new AdminError(AdminErrorCode.USAGE, message)
 }
