@@ -41,13 +41,13 @@ const TIME_MAX_MS = 1500
 const WINDOW_MAX = 32
 const WINDOW_BYTES = 256 * 1024
 
-interface Lane {
+interface QueueScan {
   readonly queue: QueueEnd
   /** The messages below this offset are not scanned yet. */
   below: number
   /** The newest of these, if they are read; the newest comes last. */
   ahead: FoundMessage[]
-  /** No message of the lane is newer than this. */
+  /** No message below `below` is newer than this. */
   newestMs: number
   window: number
 }
@@ -62,24 +62,24 @@ export async function newestMessages(
   const untilMs = clock.monotonicMs() + TIME_MAX_MS
   const { problems, results: queues } = await queueEnds(deps, topic, query)
   const positions = new Positions(query.cursor)
-  const lanes = await inParallel(queues, (queue) => laneOf(deps, queue, positions, endMs))
+  const scans = await inParallel(queues, (queue) => scanOf(deps, queue, positions, endMs))
   const results: FoundMessage[] = []
   let scanned = 0
   let reachedMs: number | null = null
   let bytes = 0
-  for (let lane = newestOf(lanes, beginMs); lane !== null; lane = newestOf(lanes, beginMs)) {
+  for (let scan = newestOf(scans, beginMs); scan !== null; scan = newestOf(scans, beginMs)) {
     const isSpent = scanned >= SCANNED_MAX || bytes >= BYTES_MAX || clock.monotonicMs() >= untilMs
     if (results.length >= max || (isSpent && scanned > 0)) {
-      for (const { below, queue } of lanes) positions.set(queue, below)
+      for (const { below, queue } of scans) positions.set(queue, below)
       return { results, problems, scanned, reachedMs, next: positions.list() }
     }
-    const message = lane.ahead.pop()
+    const message = scan.ahead.pop()
     if (message === undefined) {
-      bytes += await readAhead(deps, lane)
+      bytes += await readAhead(deps, scan)
       continue
     }
-    lane.below = message.queueOffset
-    lane.newestMs = lane.ahead.at(-1)?.storeMs ?? message.storeMs
+    scan.below = message.queueOffset
+    scan.newestMs = scan.ahead.at(-1)?.storeMs ?? message.storeMs
     scanned++
     reachedMs = message.storeMs
     if (message.storeMs < endMs && isMatch(message, query)) results.push(message)
@@ -87,12 +87,12 @@ export async function newestMessages(
   return { results, problems, scanned, reachedMs, next: null }
 }
 
-async function laneOf(
+async function scanOf(
   { offsets }: QueueEndsDeps,
   queue: QueueEnd,
   positions: Positions,
   endMs: number,
-): Promise<Lane> {
+): Promise<QueueScan> {
   const { lastUpdateMs, maxOffset } = queue
   let below = positions.get(queue) ?? maxOffset
   if (positions.get(queue) === undefined && lastUpdateMs >= endMs) {
@@ -103,23 +103,23 @@ async function laneOf(
   return { queue, below: Math.min(below, maxOffset), ahead: [], newestMs, window: 1 }
 }
 
-function newestOf(lanes: readonly Lane[], beginMs: number): Lane | null {
-  let newest: Lane | null = null
-  for (const lane of lanes) {
-    if (lane.below <= lane.queue.minOffset || lane.newestMs < beginMs) continue
-    if (newest === null || lane.newestMs > newest.newestMs) newest = lane
+function newestOf(scans: readonly QueueScan[], beginMs: number): QueueScan | null {
+  let newest: QueueScan | null = null
+  for (const scan of scans) {
+    if (scan.below <= scan.queue.minOffset || scan.newestMs < beginMs) continue
+    if (newest === null || scan.newestMs > newest.newestMs) newest = scan
   }
   return newest
 }
 
 /** Returns the number of bytes that were read. */
-async function readAhead({ transport }: QueueEndsDeps, lane: Lane): Promise<number> {
-  const from = Math.max(lane.queue.minOffset, lane.below - lane.window)
-  const { bytes, messages } = await readRange(transport, lane.queue, [from, lane.below])
-  lane.ahead = messages
-  lane.window = bytes < WINDOW_BYTES ? Math.min(WINDOW_MAX, lane.window * 4) : 1
+async function readAhead({ transport }: QueueEndsDeps, scan: QueueScan): Promise<number> {
+  const from = Math.max(scan.queue.minOffset, scan.below - scan.window)
+  const { bytes, messages } = await readRange(transport, scan.queue, [from, scan.below])
+  scan.ahead = messages
+  scan.window = bytes < WINDOW_BYTES ? Math.min(WINDOW_MAX, scan.window * 4) : 1
   // Messages that have expired or are damaged are missing.
-  if (messages.length === 0) lane.below = from
-  else lane.newestMs = messages.at(-1)!.storeMs
+  if (messages.length === 0) scan.below = from
+  else scan.newestMs = messages.at(-1)!.storeMs
   return bytes
 }
