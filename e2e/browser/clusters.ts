@@ -4,7 +4,7 @@ import { type Admin, connectAdmin, RocketMQ } from 'apogee'
 import { ADMIN, accessConf, brokerAccessConf } from '../access/conf.ts'
 import { RaftGroup } from '../cluster/raft-group.ts'
 import { startApache } from '../harness/apache.ts'
-import { startApogeeProcess } from '../harness/apogee.ts'
+import { type ApogeeProcess, startApogeeProcess } from '../harness/apogee.ts'
 import { until } from '../harness/broker-facts.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
 
@@ -69,27 +69,17 @@ export class Scene {
   }
 }
 
-/** `apogee start`, without access control. */
-export async function startSingle(
-  words: readonly string[] = [],
-): Promise<{ scene: Scene; pid: number }> {
+/** Runs `apogee start` on free ports, without access control. */
+export function startServer(...words: string[]): Promise<ApogeeProcess> {
   const dir = temporaryFolder('browser')
-  const free = [
-    '--port',
-    '0',
-    '--namesrv-port',
-    '0',
-    '--http-port',
-    '0',
-    '--set',
-    'grpcServerPort=-1',
-  ]
-  const { ports, running } = await startApogeeProcess(
-    'start',
-    [...free, '--store', dir, ...words],
-    dir,
-  )
-  return { scene: await Scene.open(ports.http!, `127.0.0.1:${ports.namesrv}`), pid: running.pid }
+  const ports = ['--port', '0', '--namesrv-port', '0', '--http-port', '0']
+  const rest = ['--set', 'grpcServerPort=-1', '--store', dir, ...words]
+  return startApogeeProcess('start', [...ports, ...rest], dir)
+}
+
+export async function startSingle(): Promise<Scene> {
+  const { ports } = await startServer()
+  return await Scene.open(ports.http!, `127.0.0.1:${ports.namesrv}`)
 }
 
 /** A Raft group with access control. The console is that of its NameServer, which outlives a failover. */

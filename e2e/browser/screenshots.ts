@@ -13,7 +13,7 @@ import { startChromium, Visitor } from './visitor.ts'
 const { values } = parseArgs({
   options: { all: { type: 'string' }, seconds: { type: 'string', default: '240' } },
 })
-const LOOKS = [
+const VARIANTS = [
   {
     name: 'wide-light',
     viewport: { width: 1440, height: 900 },
@@ -77,7 +77,7 @@ if (values.all === undefined) {
   }
   const storageState = await first.page.context().storageState()
   await Promise.all(
-    LOOKS.map(async ({ name, ...look }) => {
+    VARIANTS.map(async ({ name, ...look }) => {
       const visitor = await Visitor.arrive(browser, scene.url, { ...look, storageState })
       for (const [title, view] of Object.entries(views)) {
         await visitor.open(view)

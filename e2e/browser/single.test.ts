@@ -8,7 +8,7 @@ import type { Browser } from 'playwright-core'
 import { startApogeeProcess } from '../harness/apogee.ts'
 import { callConsole, openConsole } from '../harness/console.ts'
 import { endAllProcesses, temporaryFolder } from '../harness/processes.ts'
-import { type Scene, startSingle } from './clusters.ts'
+import { type Scene, startServer, startSingle } from './clusters.ts'
 import { createMany } from './many.ts'
 import { startChromium, Visitor } from './visitor.ts'
 
@@ -18,7 +18,7 @@ let scene: Scene
 let browser: Browser
 
 before(async () => {
-  ;[{ scene }, browser] = await Promise.all([startSingle(), startChromium()])
+  ;[scene, browser] = await Promise.all([startSingle(), startChromium()])
 })
 after(async () => {
   await Promise.all([browser.close(), scene.close()])
@@ -136,22 +136,7 @@ test('a read-only console shows no buttons and refuses changes, under the name t
 })
 
 test('the console reaches its own servers when they take only TLS', async () => {
-  const dir = temporaryFolder('browser')
-  const free = [
-    '--port',
-    '0',
-    '--namesrv-port',
-    '0',
-    '--http-port',
-    '0',
-    '--set',
-    'grpcServerPort=-1',
-  ]
-  const { ports, running } = await startApogeeProcess(
-    'start',
-    [...free, '--store', dir, '--tls-mode', 'enforcing'],
-    dir,
-  )
+  const { ports, running } = await startServer('--tls-mode', 'enforcing')
   ok((await openConsole(`http://127.0.0.1:${ports.http}`)).includes('TBW102'))
   equal((await running.stop()).code, 0)
 })

@@ -83,7 +83,7 @@ const STEPS: readonly [string, (walk: Walk) => Promise<void>][] = [
   ['dead letters are resent and dismissed, each with its outcome', resolveDeadLetters],
   ['the cluster shows brokers and connections, and a key is changed', inspectCluster],
   ['a user is created, given rules, changed and deleted', manageUsers],
-  ['a user who may only look sees no buttons', lookOnly],
+  ['a user who may only look sees no buttons', observeOnly],
   ['a change of queues, and deleting a group and a topic, say what is lost', deleteAll],
 ]
 
@@ -389,7 +389,7 @@ async function manageUsers({ options, scene, topic, visitor }: Walk): Promise<vo
   await visitor.check()
 }
 
-async function lookOnly({
+async function observeOnly({
   browser,
   failing,
   firstId,
