@@ -133,6 +133,20 @@ async function measureSends(
   return { maxMs, p50Ms, p99Ms, calls }
 }
 
+/** Measures sends while a tab shows `url` and refreshes it as it does for a person. */
+async function measureSendsBesidePage(
+  browser: Browser,
+  server: Server,
+  url: string,
+  options: BenchOptions,
+): Promise<Record<string, number>> {
+  const visitor = await Visitor.arrive(browser, url)
+  await visitor.sees(LISTS.groups[1])
+  const figures = await measureSends(server, [], options)
+  await visitor.page.context().close()
+  return figures
+}
+
 async function measureTail(
   browser: Browser,
   server: Server,
@@ -172,6 +186,13 @@ async function measurePages(
     ]
     for (let round = 0; round < options.rounds; round++) {
       samples.add('apogee', 'quiet', round, await measureSends(server, [], options))
+      const list = `${scene.url}#/${LISTS.groups[0]}`
+      samples.add(
+        'apogee',
+        'open',
+        round,
+        await measureSendsBesidePage(browser, server, list, options),
+      )
       samples.add('apogee', 'busy', round, await measureSends(server, views, options))
     }
     for (let round = 0; round < options.rounds; round++) {
@@ -219,6 +240,11 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
         goal('first load with the list of groups', 'KB', 150, 100),
         median('groups', 'kilobytes'),
         'limit',
+      ),
+      rowOf(
+        goal('p99 of sends beside an open list of groups, against none', 'ms', 2, 1.2),
+        median('open', 'p99Ms'),
+        median('quiet', 'p99Ms'),
       ),
       rowOf(
         goal('p99 of sends beside a busy console, against none', 'ms', 5, 2),
