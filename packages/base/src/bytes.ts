@@ -36,5 +36,24 @@ export function writeInt32(bytes: Uint8Array, at: number, value: number): void {
 export function writeInt64(bytes: Uint8Array, at: number, value: number): void {
   assert(Number.isSafeInteger(value), 'int64 beyond 2^53', value)
   writeInt32(bytes, at, Math.floor(value / 0x1_0000_0000))
-  writeInt32(bytes, at + 4, value % 0x1_0000_0000)
+  writeInt32(bytes, at + 4, value | 0)
+}
+
+/** For fewer bytes, the call of a native copy costs more than a loop. */
+const NATIVE_COPY_FROM_SIZE = 24
+const nativeCopy = Buffer.prototype.copy
+
+/** Copies [start, end) of `source` to `at` and returns the position after the copy. If both overlap, `at` must come first. */
+export function copyBytes(
+  into: Uint8Array,
+  at: number,
+  source: Uint8Array,
+  start: number,
+  end: number,
+): number {
+  if (end - start >= NATIVE_COPY_FROM_SIZE)
+    return at + nativeCopy.call(source, into, at, start, end)
+  let to = at
+  for (let i = start; i < end; i++) into[to++] = source[i]!
+  return to
 }

@@ -1,6 +1,14 @@
 export { AssertionError, assert, unreachable } from './assert.ts'
 export { brokerLabel } from './broker-label.ts'
-export { readInt16, readInt32, readInt64, writeInt16, writeInt32, writeInt64 } from './bytes.ts'
+export {
+  copyBytes,
+  readInt16,
+  readInt32,
+  readInt64,
+  writeInt16,
+  writeInt32,
+  writeInt64,
+} from './bytes.ts'
 export { consistentHash } from './consistent-hash.ts'
 export { decodeText, TextDecoding, TextEncodingError } from './decode-text.ts'
 export { ApogeeError, type Decoded, isMalformed, Malformed } from './errors.ts'
@@ -13,4 +21,5 @@ export { type Logger, silentLogger, type UserLogger } from './logger.ts'
 export type { MetricSample } from './metric-sample.ts'
 export { Prng } from './prng.ts'
 export { RingQueue } from './ring-queue.ts'
+export { findByte, getInt64, setInt64, WordCache, wordsOf } from './word-access.ts'
 export { compareText, nearestWord, shellWord } from './words.ts'

@@ -1,4 +1,4 @@
-import { assert } from '@apogee/base'
+import { assert, copyBytes } from '@apogee/base'
 import {
   type Frame,
   ResponseCode,
@@ -124,8 +124,7 @@ export class PendingSends implements AckSink {
       return
     }
     this.keySizes[token] = start < 0 ? -1 : size
-    const at = token * KEY_SLOT_SIZE
-    for (let i = 0; i < size; i++) this.keys[at + i] = keys[start + i]!
+    copyBytes(this.keys, token * KEY_SLOT_SIZE, keys, start, end)
   }
 
   /** Records that the message waits until after `outMs`, and that its producer gets a handle to recall it. */

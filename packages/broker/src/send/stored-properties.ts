@@ -1,3 +1,4 @@
+import { copyBytes } from '@apogee/base'
 import {
   copyProperties,
   MessageConst,
@@ -240,7 +241,7 @@ export class StoredProperties {
       this.end = 0
     } else this.end = copyProperties(source, start, end, bytes, 0, drop, spans)
     if (spans.has(PropertySlot.UNIQ_KEY)) this.noteUniqKey(source)
-    for (let i = 0; i < suffix.length; i++) bytes[this.end++] = suffix[i]!
+    this.end = copyBytes(bytes, this.end, suffix, 0, suffix.length)
   }
 
   /** Remembers where the client's own unique key is in the receive buffer. */

@@ -1,6 +1,6 @@
-import { writeInt16, writeInt32 } from '@apogee/base'
+import { copyBytes, writeInt16, writeInt32 } from '@apogee/base'
 import { CURRENT_VERSION } from '../code/version.ts'
-import { copyBytes, writeAsciiInteger } from '../text/ascii.ts'
+import { writeAsciiInteger } from '../text/ascii.ts'
 import { escapeJson } from '../text/json-text.ts'
 import { writeFrameHead } from './encode.ts'
 import { EMPTY, FrameFlag, SerializeType } from './frame.ts'

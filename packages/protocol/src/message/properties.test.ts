@@ -160,9 +160,10 @@ test('a name set knows its names and no others', () => {
   fc.assert(
     fc.property(names, fc.string({ unit: 'grapheme' }), (known, other) => {
       const set = new PropertyNameSet(known)
-      for (const name of known) ok(set.placeOf(name) >= 0)
-      equal(set.placeOf(other) >= 0, known.includes(other))
-      equal(new Set(known.map((name) => set.placeOf(name))).size, known.length)
+      const has = (name: string): boolean =>
+        set.has(Buffer.from(`x${name}`), 1, 1 + Buffer.byteLength(name))
+      for (const name of known) ok(has(name))
+      equal(has(other), known.includes(other))
     }),
   )
 })

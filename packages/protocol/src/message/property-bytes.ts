@@ -1,3 +1,5 @@
+import { copyBytes, findByte, WordCache } from '@apogee/base'
+import { FieldKeys } from '../frame/field-keys.ts'
 import { MessageConst } from './message-const.ts'
 import { NAME_VALUE_SEPARATOR, PROPERTY_SEPARATOR } from './properties.ts'
 
@@ -46,66 +48,16 @@ export function findProperty(
 
 /** A set of property names that can be searched with bytes instead of strings. */
 export class PropertyNameSet {
-  private readonly names: Uint8Array[]
-  private readonly hashes: Int32Array
-  private readonly mask: number
+  private readonly keys: FieldKeys
 
   constructor(names: readonly string[]) {
-    let size = 8
-    while (size < names.length * 4) size *= 2
-    this.mask = size - 1
-    this.names = Array.from({ length: size }, () => NO_NAME)
-    this.hashes = new Int32Array(size)
-    for (const name of names) this.add(new Uint8Array(Buffer.from(name, 'utf8')))
+    const named = names.filter((name) => name !== '')
+    this.keys = new FieldKeys(Object.fromEntries(named.map((name) => [name, 0])))
   }
 
-  /**
-   * Tells whether a name is in the set. `hash` is Java's string hash of the bytes; the scanners below compute it anyway.
-   */
-  has(buffer: Uint8Array, start: number, end: number, hash: number): boolean {
-    return this.indexOf(buffer, start, end, hash) >= 0
+  has(buffer: Uint8Array, start: number, end: number): boolean {
+    return this.keys.slotOf(buffer, start, end) >= 0
   }
-
-  /** Returns the position of a name in the hash table, or −1. It never changes. */
-  indexOf(buffer: Uint8Array, start: number, end: number, hash: number): number {
-    let index = hash & this.mask
-    while (this.names[index] !== NO_NAME) {
-      if (this.hashes[index] === hash && sameBytes(this.names[index]!, buffer, start, end)) {
-        return index
-      }
-      index = (index + 1) & this.mask
-    }
-    return -1
-  }
-
-  /** Returns the position of a name given as a string, or −1. */
-  placeOf(name: string): number {
-    const bytes = new Uint8Array(Buffer.from(name, 'utf8'))
-    return this.indexOf(bytes, 0, bytes.length, hashOf(bytes))
-  }
-
-  private add(name: Uint8Array): void {
-    const hash = hashOf(name)
-    if (name.length === 0 || this.has(name, 0, name.length, hash)) return
-    let index = hash & this.mask
-    while (this.names[index] !== NO_NAME) index = (index + 1) & this.mask
-    this.names[index] = name
-    this.hashes[index] = hash
-  }
-}
-
-const NO_NAME: Uint8Array = new Uint8Array(0)
-
-function hashOf(bytes: Uint8Array): number {
-  let hash = 0
-  for (let i = 0; i < bytes.length; i++) hash = (Math.imul(hash, 31) + bytes[i]!) | 0
-  return hash
-}
-
-function sameBytes(name: Uint8Array, buffer: Uint8Array, start: number, end: number): boolean {
-  if (name.length !== end - start) return false
-  for (let i = 0; i < name.length; i++) if (buffer[start + i] !== name[i]) return false
-  return true
 }
 
 /** Properties whose values `copyProperties` and `scanProperties` record. The number is the index in `PropertySpans`. */
@@ -164,29 +116,25 @@ const SLOT_NAMES: readonly string[] = [
   MessageConst.LITE_TOPIC,
 ]
 
-const SLOTS: PropertyNameSet = new PropertyNameSet(SLOT_NAMES)
-const SLOT_OF_PLACE: Int8Array = slotOfPlace()
-
-function slotOfPlace(): Int8Array {
-  const slots = new Int8Array(128).fill(-1)
-  for (const [slot, name] of SLOT_NAMES.entries()) slots[SLOTS.placeOf(name)] = slot
-  return slots
-}
+const SLOTS = new FieldKeys(Object.fromEntries(SLOT_NAMES.map((name, slot) => [name, slot])))
+const cache = new WordCache()
 
 /**
  * Ranges of the values found by a scan, as positions in the scanned buffer. `start` is −1 for a missing property. One
  * object is reused.
  */
 export class PropertySpans {
-  readonly starts: Int32Array = new Int32Array(SLOT_NAMES.length).fill(-1)
-  readonly ends: Int32Array = new Int32Array(SLOT_NAMES.length)
+  private readonly starts = new Int32Array(SLOT_NAMES.length)
+  private readonly ends = new Int32Array(SLOT_NAMES.length)
+  /** One bit for each slot that was found, so there can be 32 slots. */
+  private found = 0
 
   has(slot: PropertySlot): boolean {
-    return this.starts[slot]! >= 0
+    return (this.found & (1 << slot)) !== 0
   }
 
   start(slot: PropertySlot): number {
-    return this.starts[slot]!
+    return this.has(slot) ? this.starts[slot]! : -1
   }
 
   end(slot: PropertySlot): number {
@@ -194,7 +142,16 @@ export class PropertySpans {
   }
 
   clear(): void {
-    this.starts.fill(-1)
+    this.found = 0
+  }
+
+  /** Records the value of the entry in [entry, end) if its name, which ends at `nameEnd`, has a slot. */
+  note(buffer: Uint8Array, entry: number, nameEnd: number, end: number): void {
+    const slot = SLOTS.slotOf(buffer, entry, nameEnd)
+    if (slot < 0) return
+    this.found |= 1 << slot
+    this.starts[slot] = nameEnd + 1
+    this.ends[slot] = end
   }
 }
 
@@ -214,38 +171,26 @@ export function copyProperties(
   drop: PropertyNameSet,
   spans: PropertySpans,
 ): number {
+  const words = cache.of(source)
   spans.clear()
-  let entry = start
-  while (entry < end) {
-    const entryAt = at
-    let hash = 0
-    let i = entry
-    let byte = 0
-    while (i < end) {
-      byte = source[i]!
-      if (byte === NAME_VALUE_SEPARATOR || byte === PROPERTY_SEPARATOR) break
-      hash = (Math.imul(hash, 31) + byte) | 0
-      into[at++] = byte
-      i++
+  let to = at
+  // Consecutive entries that stay are copied together. Mostly these are all entries.
+  let runStart = start
+  for (let entry = start; entry < end; ) {
+    const entryEnd = findByte(words, entry, end, PROPERTY_SEPARATOR)
+    const nameEnd = findByte(words, entry, entryEnd, NAME_VALUE_SEPARATOR)
+    const isValid = nameEnd > entry && entryEnd > nameEnd + 1
+    if (isValid) spans.note(source, entry, nameEnd, entryEnd)
+    if (!isValid || drop.has(source, entry, nameEnd)) {
+      to = copyBytes(into, to, source, runStart, entry)
+      runStart = entryEnd + 1
     }
-    const nameEnd = i
-    const named = i < end && byte === NAME_VALUE_SEPARATOR && nameEnd > entry
-    while (i < end) {
-      byte = source[i]!
-      if (byte === PROPERTY_SEPARATOR) break
-      into[at++] = byte
-      i++
-    }
-    if (!named || i === nameEnd + 1) {
-      at = entryAt
-    } else {
-      noteSlot(source, entry, nameEnd, i, hash, spans)
-      if (drop.has(source, entry, nameEnd, hash)) at = entryAt
-      else into[at++] = PROPERTY_SEPARATOR
-    }
-    entry = i + 1
+    entry = entryEnd + 1
   }
-  return at
+  if (runStart >= end) return to
+  to = copyBytes(into, to, source, runStart, end)
+  if (into[to - 1] !== PROPERTY_SEPARATOR) into[to++] = PROPERTY_SEPARATOR
+  return to
 }
 
 /** Records in `spans` the values that have a slot, without copying anything. */
@@ -255,37 +200,12 @@ export function scanProperties(
   end: number,
   spans: PropertySpans,
 ): void {
+  const words = cache.of(buffer)
   spans.clear()
-  let entry = start
-  while (entry < end) {
-    let hash = 0
-    let i = entry
-    let byte = 0
-    while (i < end) {
-      byte = buffer[i]!
-      if (byte === NAME_VALUE_SEPARATOR || byte === PROPERTY_SEPARATOR) break
-      hash = (Math.imul(hash, 31) + byte) | 0
-      i++
-    }
-    const nameEnd = i
-    const named = i < end && byte === NAME_VALUE_SEPARATOR && nameEnd > entry
-    while (i < end && buffer[i] !== PROPERTY_SEPARATOR) i++
-    if (named && i > nameEnd + 1) noteSlot(buffer, entry, nameEnd, i, hash, spans)
-    entry = i + 1
+  for (let entry = start; entry < end; ) {
+    const entryEnd = findByte(words, entry, end, PROPERTY_SEPARATOR)
+    const nameEnd = findByte(words, entry, entryEnd, NAME_VALUE_SEPARATOR)
+    if (nameEnd > entry && entryEnd > nameEnd + 1) spans.note(buffer, entry, nameEnd, entryEnd)
+    entry = entryEnd + 1
   }
-}
-
-function noteSlot(
-  buffer: Uint8Array,
-  nameStart: number,
-  nameEnd: number,
-  valueEnd: number,
-  hash: number,
-  spans: PropertySpans,
-): void {
-  const place = SLOTS.indexOf(buffer, nameStart, nameEnd, hash)
-  if (place < 0) return
-  const slot = SLOT_OF_PLACE[place]!
-  spans.starts[slot] = nameEnd + 1
-  spans.ends[slot] = valueEnd
 }

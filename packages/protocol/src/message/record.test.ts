@@ -209,7 +209,7 @@ test('any bytes give a status or a coded error, and spans inside the record', ()
 test('the checksum is CRC-32 without its sign, below and above the native threshold', () => {
   equal(bodyCrc(Buffer.from('123456789'), 0, 9), 0xcbf43926 & 0x7fffffff)
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 120 }), fc.nat(10), (bytes, start) => {
+    fc.property(fc.uint8Array({ maxLength: 400, size: 'max' }), fc.nat(10), (bytes, start) => {
       const from = Math.min(start, bytes.length)
       equal(bodyCrc(bytes, from, bytes.length), crc32(bytes.subarray(from)) & 0x7fffffff)
     }),

@@ -109,16 +109,3 @@ export function writeHex(
   }
   return to
 }
-
-/** Copies a few bytes. Below a few dozen bytes this loop is faster than a call of `Buffer.copy`. */
-export function copyBytes(
-  bytes: Uint8Array,
-  at: number,
-  source: Uint8Array,
-  start: number,
-  end: number,
-): number {
-  let to = at
-  for (let i = start; i < end; i++) bytes[to++] = source[i]!
-  return to
-}

@@ -41,7 +41,7 @@ export class CommitLog extends LogPipeline {
 
   /**
    * Appends `draft`. `sink.stored(token, …)` follows; see AckSink. This is a hot path: it allocates nothing but one view
-   * of the body.
+   * of a large body.
    *
    * A batch is a run of records without a sink and a last one with it, all in one event. A device without room for all of
    * them stores none.

@@ -1,6 +1,6 @@
-import { crc32 } from 'node:zlib'
-import { writeInt16, writeInt32, writeInt64 } from '@apogee/base'
+import { copyBytes, setInt64, WordCache, writeInt32 } from '@apogee/base'
 import {
+  bodyCrc,
   MessageSysFlag,
   RECORD_MAGIC_BLANK,
   RECORD_MAGIC_V1,
@@ -17,6 +17,7 @@ const { BORN_HOST_V6, STORE_HOST_V6 } = MessageSysFlag
 const FIXED_SIZE = 48 + 8 + 4 + 8 + 4 + 2
 
 const NOTHING = new Uint8Array(0)
+const cache = new WordCache()
 
 /**
  * The record to append next. There is one draft per store, so that a message costs no object: the caller fills it, and
@@ -100,28 +101,32 @@ export function encodeDraft(
   into: Uint8Array,
   at: number,
 ): void {
-  const wideTopic = draft.topicBytes.length > RECORD_V1_TOPIC_MAX_SIZE
-  writeInt32(into, at, size)
-  writeInt32(into, at + 4, wideTopic ? RECORD_MAGIC_V2 : RECORD_MAGIC_V1)
-  writeInt32(into, at + 12, draft.queueId)
-  writeInt32(into, at + 16, draft.flag)
-  writeInt64(into, at + 20, draft.queueOffset)
-  writeInt64(into, at + 28, draft.physicalOffset)
-  writeInt32(into, at + 36, hostFlags(draft, storeHost))
-  writeInt64(into, at + 40, draft.bornTimestamp)
-  let p = copy(draft.bornHost, 0, draft.bornHost.length, into, at + 48)
-  writeInt32(into, p, draft.bornPort)
-  writeInt64(into, p + 4, draft.storeTimestamp)
-  p = copy(storeHost, 0, storeHost.length, into, p + 12)
-  writeInt32(into, p, draft.reconsumeTimes)
-  writeInt64(into, p + 4, draft.preparedTransactionOffset)
-  writeInt32(into, p + 12, draft.bodyEnd - draft.bodyStart)
-  p = writeBody(draft, into, at, p + 16)
-  if (wideTopic) into[p++] = draft.topicBytes.length >> 8
-  into[p++] = draft.topicBytes.length
-  p = copy(draft.topicBytes, 0, draft.topicBytes.length, into, p)
-  writeInt16(into, p, draft.propertiesEnd - draft.propertiesStart)
-  copy(draft.properties, draft.propertiesStart, draft.propertiesEnd, into, p + 2)
+  const { bodyEnd, bodyStart, bornHost, propertiesEnd, propertiesStart, topicBytes } = draft
+  const words = cache.of(into)
+  const wideTopic = topicBytes.length > RECORD_V1_TOPIC_MAX_SIZE
+  words.setInt32(at, size)
+  words.setInt32(at + 4, wideTopic ? RECORD_MAGIC_V2 : RECORD_MAGIC_V1)
+  words.setInt32(at + 12, draft.queueId)
+  words.setInt32(at + 16, draft.flag)
+  setInt64(words, at + 20, draft.queueOffset)
+  setInt64(words, at + 28, draft.physicalOffset)
+  words.setInt32(at + 36, hostFlags(draft, storeHost))
+  setInt64(words, at + 40, draft.bornTimestamp)
+  let p = copyBytes(into, at + 48, bornHost, 0, bornHost.length)
+  words.setInt32(p, draft.bornPort)
+  setInt64(words, p + 4, draft.storeTimestamp)
+  p = copyBytes(into, p + 12, storeHost, 0, storeHost.length)
+  words.setInt32(p, draft.reconsumeTimes)
+  setInt64(words, p + 4, draft.preparedTransactionOffset)
+  words.setInt32(p + 12, bodyEnd - bodyStart)
+  const bodyAt = p + 16
+  p = copyBytes(into, bodyAt, draft.body, bodyStart, bodyEnd)
+  words.setInt32(at + 8, bodyCrc(into, bodyAt, p))
+  if (wideTopic) into[p++] = topicBytes.length >> 8
+  into[p++] = topicBytes.length
+  p = copyBytes(into, p, topicBytes, 0, topicBytes.length)
+  words.setInt16(p, propertiesEnd - propertiesStart)
+  copyBytes(into, p + 2, draft.properties, propertiesStart, propertiesEnd)
 }
 
 /** Writes the head of the blank record that fills the last `left` bytes of a file. The rest of it stays unwritten. */
@@ -134,21 +139,4 @@ function hostFlags(draft: RecordDraft, storeHost: Uint8Array): number {
   const born = draft.bornHost.length === 16 ? BORN_HOST_V6 : 0
   const store = storeHost.length === 20 ? STORE_HOST_V6 : 0
   return (draft.sysFlag & ~(BORN_HOST_V6 | STORE_HOST_V6)) | born | store
-}
-
-function writeBody(draft: RecordDraft, into: Uint8Array, at: number, p: number): number {
-  const body = draft.body.subarray(draft.bodyStart, draft.bodyEnd)
-  into.set(body, p)
-  writeInt32(into, at + 8, crc32(body) & 0x7fffffff)
-  return p + body.length
-}
-
-/** Copies with a loop up to 192 bytes: for such short spans the call of a native copy costs more than the copy. */
-function copy(from: Uint8Array, start: number, end: number, into: Uint8Array, at: number): number {
-  if (end - start > 192) {
-    into.set(from.subarray(start, end), at)
-    return at + end - start
-  }
-  for (let i = start; i < end; i++) into[at++] = from[i]!
-  return at
 }
