@@ -150,9 +150,11 @@ export {
   BatchEntryView,
   type BatchLimits,
   type BatchMessage,
+  batchEntrySize,
   checkBatch,
   encodeBatch,
   inspectBatchEntry,
+  joinBatch,
 } from './message/batch.ts'
 export { bodyCrc } from './message/body-crc.ts'
 export {

@@ -1,11 +1,4 @@
-import {
-  BATCH_ENTRY_MIN_SIZE,
-  type BatchMessage,
-  encodeBatch,
-  MessageConst,
-  parseProperties,
-  type SendContent,
-} from '@apogee/protocol'
+import { batchEntrySize, joinBatch, MessageConst, type SendContent } from '@apogee/protocol'
 import type { SendResult } from '../api/message.ts'
 import { splitBatch } from '../core/batch-split.ts'
 import type { PreparedMessage } from './prepare-message.ts'
@@ -35,7 +28,7 @@ export function batchFrames(
 ): BatchFrame[] {
   const frames: BatchFrame[] = []
   for (const row of rowsOf(messages)) {
-    const sizes = row.indexes.map((index) => entrySize(messages[index]!))
+    const sizes = row.indexes.map((index) => batchEntrySize(messages[index]!))
     for (const [from, to] of splitBatch(sizes, maxBatchSize)) {
       const indexes = row.indexes.slice(from, to)
       frames.push({ topicName: row.topicName, content: frameOf(row, indexes, messages), indexes })
@@ -46,12 +39,12 @@ export function batchFrames(
 
 function rowsOf(messages: readonly PreparedMessage[]): Row[] {
   const rows = new Map<string, Row>()
+  let row: Row | undefined
   messages.forEach(({ message }, index) => {
     const waitStoreOk = message.waitStoreOk !== false
-    const key = `${waitStoreOk} ${message.topic}`
-    let row = rows.get(key)
-    if (row === undefined) {
-      row = { topicName: message.topic, waitStoreOk, indexes: [] }
+    if (row?.topicName !== message.topic || row.waitStoreOk !== waitStoreOk) {
+      const key = `${waitStoreOk} ${message.topic}`
+      row = rows.get(key) ?? { topicName: message.topic, waitStoreOk, indexes: [] }
       rows.set(key, row)
     }
     row.indexes.push(index)
@@ -59,26 +52,18 @@ function rowsOf(messages: readonly PreparedMessage[]): Row[] {
   return [...rows.values()]
 }
 
-function entrySize(message: PreparedMessage): number {
-  return BATCH_ENTRY_MIN_SIZE + message.body.length + message.propertiesSize
-}
-
 function frameOf(
   row: Row,
   indexes: readonly number[],
   messages: readonly PreparedMessage[],
 ): SendContent {
-  const entries: BatchMessage[] = indexes.map((index) => {
-    const { flag, body, properties } = messages[index]!
-    return { flag, body, properties: parseProperties(properties) }
-  })
   const properties = row.waitStoreOk ? '' : `${MessageConst.WAIT_STORE_MSG_OK}\x01false\x02`
   return {
     sysFlag: 0,
     flag: 0,
     properties,
     propertiesSize: properties.length,
-    body: encodeBatch(entries),
+    body: joinBatch(indexes.map((index) => messages[index]!)),
   }
 }
 

@@ -1,12 +1,4 @@
-import {
-  assert,
-  type Decoded,
-  Malformed,
-  readInt16,
-  readInt32,
-  writeInt16,
-  writeInt32,
-} from '@apogee/base'
+import { assert, type Decoded, Malformed, readInt16, readInt32, wordsOf } from '@apogee/base'
 import { formatProperties, parseProperties } from './properties.ts'
 import { PROPERTIES_MAX_SIZE } from './record.ts'
 
@@ -128,17 +120,47 @@ export function decodeBatch(bytes: Uint8Array, limits: BatchLimits = {}): Decode
  * in 32,767 bytes (assertion).
  */
 export function encodeBatch(messages: readonly BatchMessage[]): Buffer {
-  const entries = messages.map((message) => {
-    const properties = Buffer.from(formatProperties(message.properties), 'utf8')
-    assert(properties.length <= PROPERTIES_MAX_SIZE, 'properties fit', properties.length)
-    const entry = Buffer.alloc(BATCH_ENTRY_MIN_SIZE + message.body.length + properties.length)
-    writeInt32(entry, 0, entry.length)
-    writeInt32(entry, 12, message.flag)
-    writeInt32(entry, 16, message.body.length)
-    entry.set(message.body, 20)
-    writeInt16(entry, 20 + message.body.length, properties.length)
-    entry.set(properties, 22 + message.body.length)
-    return entry
-  })
-  return Buffer.concat(entries)
+  return joinBatch(
+    messages.map(({ flag, body, properties: map }) => {
+      const properties = formatProperties(map)
+      return { flag, body, properties, propertiesSize: Buffer.byteLength(properties) }
+    }),
+  )
+}
+
+/** A message of a batch whose properties are encoded as text already. */
+interface EncodedEntry {
+  readonly flag: number
+  readonly body: Uint8Array
+  readonly properties: string
+  /** Size of the properties as UTF-8, in bytes. */
+  readonly propertiesSize: number
+}
+
+export function batchEntrySize({ body, propertiesSize }: EncodedEntry): number {
+  return BATCH_ENTRY_MIN_SIZE + body.length + propertiesSize
+}
+
+/** Like `encodeBatch`, for messages whose properties are encoded already. */
+export function joinBatch(entries: readonly EncodedEntry[]): Buffer {
+  let size = 0
+  for (const entry of entries) size += batchEntrySize(entry)
+  const batch = Buffer.allocUnsafe(size)
+  const words = wordsOf(batch)
+  let at = 0
+  for (const entry of entries) {
+    const { body, properties, propertiesSize } = entry
+    assert(propertiesSize <= PROPERTIES_MAX_SIZE, 'properties fit', propertiesSize)
+    words.setInt32(at, batchEntrySize(entry))
+    words.setInt32(at + 4, 0)
+    words.setInt32(at + 8, 0)
+    words.setInt32(at + 12, entry.flag)
+    words.setInt32(at + 16, body.length)
+    batch.set(body, at + 20)
+    at += 20 + body.length
+    words.setInt16(at, propertiesSize)
+    at += 2 + batch.write(properties, at + 2)
+  }
+  assert(at === size, 'the sizes of the properties are right', at, size)
+  return batch
 }

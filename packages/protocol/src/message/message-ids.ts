@@ -2,6 +2,9 @@ import { assert, type Decoded, isMalformed, Malformed, readInt32, readInt64 } fr
 import { type Host, hostBytes, readHost } from './host.ts'
 
 const DIGITS: Uint8Array = new Uint8Array(Buffer.from('0123456789ABCDEF', 'latin1'))
+const HEX_PAIRS: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
+  byte.toString(16).toUpperCase().padStart(2, '0'),
+)
 
 // An offsetMsgId in upper-case hex: address of the store host (4 or 16 bytes) | port i32 | physicalOffset i64. It has 32
 // characters, or 56 with an IPv6 address (Java MessageDecoder.createMessageId).
@@ -77,6 +80,9 @@ export class UniqKeySource {
   private monthStartMs = 0
   private nextMonthStartMs = 0
   private counter = 0
+  /** The part of a key before the counter, and the wall time for which it was made. */
+  private head = ''
+  private headMs = Number.NaN
 
   /**
    * `ip` has 4 or 16 bytes. `pid` and `hash` distinguish the processes of one host. Months begin at midnight UTC plus
@@ -102,9 +108,16 @@ export class UniqKeySource {
 
   /** Returns the next key as a string. */
   next(nowMs: number): string {
-    const text = Buffer.alloc(this.size)
-    this.write(text, 0, nowMs)
-    return text.toString('latin1')
+    if (nowMs !== this.headMs) {
+      const text = Buffer.alloc(this.size)
+      this.write(text, 0, nowMs)
+      this.head = text.toString('latin1', 0, this.size - 4)
+      this.headMs = nowMs
+      return text.toString('latin1')
+    }
+    const { counter } = this
+    this.counter = (counter + 1) & 0xffff
+    return this.head + (HEX_PAIRS[counter >> 8]! + HEX_PAIRS[counter & 0xff]!)
   }
 
   /**
