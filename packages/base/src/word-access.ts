@@ -30,8 +30,9 @@ export function getInt64(words: DataView, at: number): number {
 
 /** Writes a safe integer as a big-endian int64. */
 export function setInt64(words: DataView, at: number, value: number): void {
-  words.setInt32(at, Math.floor(value / TWO_TO_32))
-  words.setInt32(at + 4, value)
+  // Without `| 0`, the first value beyond 32 bits would make V8 call the setter instead of inlining it, for good.
+  words.setInt32(at, Math.floor(value / TWO_TO_32) | 0)
+  words.setInt32(at + 4, value | 0)
 }
 
 /** Returns the position of the first `byte` in [start, end), or `end`. Tests four bytes at a time. */

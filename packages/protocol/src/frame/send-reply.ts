@@ -1,5 +1,5 @@
-import { assert, writeInt64 } from '@apogee/base'
-import { writeHex } from '../text/ascii.ts'
+import { assert, readInt32, WordCache } from '@apogee/base'
+import { setHex32 } from '../text/ascii.ts'
 import { EMPTY, type SerializeType } from './frame.ts'
 import { REPLY_OVERHEAD, ReplyFieldName, ReplyWriter } from './reply-writer.ts'
 
@@ -49,7 +49,7 @@ export class SendReply {
 }
 
 const writer = new ReplyWriter()
-const offsetBytes = new Uint8Array(8)
+const cache = new WordCache()
 
 /** Returns the most bytes that {@link writeSendReply} can need. */
 export function sendReplySizeMax(reply: SendReply): number {
@@ -91,12 +91,14 @@ export function writeSendReply(
 
 function writeMessageIds(into: Uint8Array, reply: SendReply): void {
   const host = reply.storeHost
+  const words = cache.of(into)
   let at = writer.at
   for (let i = 0; i < reply.messageCount; i++) {
     if (i > 0) into[at++] = COMMA
-    at = writeHex(into, at, host, 0, host.length)
-    writeInt64(offsetBytes, 0, reply.physicalOffsets[i]!)
-    at = writeHex(into, at, offsetBytes, 0, 8)
+    for (let j = 0; j < host.length; j += 4) at = setHex32(words, at, readInt32(host, j))
+    const offset = reply.physicalOffsets[i]!
+    at = setHex32(words, at, Math.floor(offset / 0x1_0000_0000))
+    at = setHex32(words, at, offset | 0)
   }
   writer.at = at
 }

@@ -1,4 +1,12 @@
-import { readInt16, readInt32, readInt64, writeInt16, writeInt32, writeInt64 } from '@apogee/base'
+import {
+  getInt64,
+  readInt16,
+  readInt32,
+  WordCache,
+  writeInt16,
+  writeInt32,
+  writeInt64,
+} from '@apogee/base'
 import { bodyCrc } from './body-crc.ts'
 import { MessageSysFlag } from './sys-flag.ts'
 
@@ -117,6 +125,8 @@ export class RecordView {
   propertiesEnd = 0
 }
 
+const cache = new WordCache()
+
 /**
  * Reads the fields of the record at `at` into `into`, without looking at bytes from `limit` on. Accepts any input,
  * allocates nothing and returns one of the RECORD_ codes. Unless the code is RECORD_OK, only `totalSize` and `magic` are
@@ -131,35 +141,36 @@ export function inspectRecord(
   into.totalSize = 0
   into.magic = 0
   if (limit - at < 4) return RECORD_SHORT
-  const totalSize = readInt32(buffer, at)
+  const words = cache.of(buffer)
+  const totalSize = words.getInt32(at)
   into.totalSize = totalSize
   if (limit - at < 8) return RECORD_SHORT
-  const magic = readInt32(buffer, at + RECORD_MAGIC)
+  const magic = words.getInt32(at + RECORD_MAGIC)
   into.magic = magic
   if (magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2) return notARecord(totalSize, magic)
   if (totalSize < RECORD_MIN_SIZE) return RECORD_BAD_SIZE
   if (totalSize > limit - at) return RECORD_SHORT
 
-  const sysFlag = readInt32(buffer, at + RECORD_SYS_FLAG)
+  const sysFlag = words.getInt32(at + RECORD_SYS_FLAG)
   const bornHostLength = bornHostSize(sysFlag)
   const storeHostLength = storeHostSize(sysFlag)
   if (totalSize < RECORD_MIN_SIZE - 16 + bornHostLength + storeHostLength) return RECORD_BAD_SIZE
-  into.bodyCrc = readInt32(buffer, at + RECORD_BODY_CRC)
-  into.queueId = readInt32(buffer, at + RECORD_QUEUE_ID)
-  into.flag = readInt32(buffer, at + RECORD_FLAG)
-  into.queueOffset = readInt64(buffer, at + RECORD_QUEUE_OFFSET)
-  into.physicalOffset = readInt64(buffer, at + RECORD_PHYSICAL_OFFSET)
+  into.bodyCrc = words.getInt32(at + RECORD_BODY_CRC)
+  into.queueId = words.getInt32(at + RECORD_QUEUE_ID)
+  into.flag = words.getInt32(at + RECORD_FLAG)
+  into.queueOffset = getInt64(words, at + RECORD_QUEUE_OFFSET)
+  into.physicalOffset = getInt64(words, at + RECORD_PHYSICAL_OFFSET)
   into.sysFlag = sysFlag
-  into.bornTimestamp = readInt64(buffer, at + RECORD_BORN_TIMESTAMP)
+  into.bornTimestamp = getInt64(words, at + RECORD_BORN_TIMESTAMP)
   into.bornHostStart = at + RECORD_BORN_HOST
   into.bornHostLength = bornHostLength
   const storeAt = at + RECORD_BORN_HOST + bornHostLength
-  into.storeTimestamp = readInt64(buffer, storeAt)
+  into.storeTimestamp = getInt64(words, storeAt)
   into.storeHostStart = storeAt + 8
   into.storeHostLength = storeHostLength
   const tail = storeAt + 8 + storeHostLength
-  into.reconsumeTimes = readInt32(buffer, tail)
-  into.preparedTransactionOffset = readInt64(buffer, tail + 4)
+  into.reconsumeTimes = words.getInt32(tail)
+  into.preparedTransactionOffset = getInt64(words, tail + 4)
   return inspectTail(buffer, tail + 12, at + totalSize, into)
 }
 

@@ -6,8 +6,8 @@ import {
   parseAsciiBoolean,
   parseAsciiInt,
   parseAsciiLong,
+  setHex32,
   writeAsciiInteger,
-  writeHex,
 } from './ascii.ts'
 import { escapeJson, unescapeJson } from './json-text.ts'
 
@@ -48,7 +48,7 @@ test('booleans read as Java reads them', () => {
 
 test('hexadecimal is upper case', () => {
   const bytes = Buffer.alloc(8)
-  equal(writeHex(bytes, 0, Buffer.from([0xc0, 0xa8, 0, 0x1f]), 0, 4), 8)
+  equal(setHex32(new DataView(bytes.buffer, bytes.byteOffset), 0, 0xc0a8001f | 0), 8)
   equal(bytes.toString('latin1'), 'C0A8001F')
 })
 

@@ -91,21 +91,15 @@ export function writeAsciiInteger(bytes: Uint8Array, at: number, value: number):
   return end
 }
 
-const HEX = Buffer.from('0123456789ABCDEF', 'latin1')
+/** The two upper-case hex digits of each byte, as a big-endian number. */
+const HEX_PAIRS = Uint16Array.from({ length: 256 }, (_, byte) => {
+  const digits = byte.toString(16).toUpperCase().padStart(2, '0')
+  return (digits.charCodeAt(0) << 8) | digits.charCodeAt(1)
+})
 
-/** Writes the bytes `[start, end)` of `source` as upper-case hex digits; returns the position after them. */
-export function writeHex(
-  bytes: Uint8Array,
-  at: number,
-  source: Uint8Array,
-  start: number,
-  end: number,
-): number {
-  let to = at
-  for (let i = start; i < end; i++) {
-    const byte = source[i]!
-    bytes[to++] = HEX[byte >> 4]!
-    bytes[to++] = HEX[byte & 15]!
-  }
-  return to
+/** Writes a 32-bit number as eight upper-case hex digits; returns the position after them. */
+export function setHex32(words: DataView, at: number, value: number): number {
+  words.setInt32(at, (HEX_PAIRS[value >>> 24]! << 16) | HEX_PAIRS[(value >>> 16) & 0xff]!)
+  words.setInt32(at + 4, (HEX_PAIRS[(value >>> 8) & 0xff]! << 16) | HEX_PAIRS[value & 0xff]!)
+  return at + 8
 }

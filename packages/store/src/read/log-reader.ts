@@ -1,4 +1,4 @@
-import { assert } from '@apogee/base'
+import { assert, copyBytes } from '@apogee/base'
 import type { DiskError } from '@apogee/env'
 import { type LogFiles, notInLog } from '../commit-log/log-files.ts'
 import type { Tail } from '../commit-log/tail.ts'
@@ -136,7 +136,7 @@ export class LogReader {
       if (source === null) return false
       const end = chunk?.end ?? block!.start + block!.valid
       const take = Math.min(size - done, end - from)
-      into.set(source.buffer.subarray(from - source.start, from - source.start + take), at + done)
+      copyBytes(into, at + done, source.buffer, from - source.start, from - source.start + take)
       done += take
     }
     return true
