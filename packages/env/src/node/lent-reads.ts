@@ -32,15 +32,18 @@ export class LentReads {
       readable: true,
       writable: true,
       allowHalfOpen: false,
-      onread: {
-        buffer: this.buffer,
-        callback: (size: number): boolean => {
-          lent(this.buffer.subarray(0, size))
-          return true
-        },
-      },
     }
-    const socket = new StreamSocket(options as unknown as SocketConstructorOpts)
+    return this.create(lent, options)
+  }
+
+  /** Returns a socket that passes its reads to `lent`, in the shared buffer. */
+  create(lent: (bytes: Buffer) => void, options: object = {}): StreamSocket {
+    const callback = (size: number): boolean => {
+      lent(this.buffer.subarray(0, size))
+      return true
+    }
+    const onread = { buffer: this.buffer, callback }
+    const socket = new StreamSocket({ ...options, onread } as SocketConstructorOpts)
     socket.setNoDelay(true)
     return socket
   }

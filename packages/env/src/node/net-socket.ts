@@ -1,6 +1,7 @@
 import type { Socket as StreamSocket } from 'node:net'
 import { NO_EVENTS } from '../discard-socket.ts'
 import type { Socket, SocketEvents } from '../ports.ts'
+import { writeDirectly } from './direct-write.ts'
 import type { LentReads } from './lent-reads.ts'
 import type { ProxyHeader } from './proxy-header.ts'
 
@@ -65,7 +66,9 @@ export class NodeSocket implements Socket {
       this.held.push({ bytes, sent })
       this.heldBytes += bytes.length
     } else {
-      this.stream.write(bytes, sent)
+      const taken = this.encrypted ? 0 : writeDirectly(this.stream, bytes)
+      if (taken < bytes.length) this.stream.write(taken === 0 ? bytes : bytes.subarray(taken), sent)
+      else if (sent !== undefined) process.nextTick(sent)
     }
     if (this.pendingBytes < this.options.highWaterMark) return true
     // Node emits 'drain' only after its own high-water mark was exceeded. Below it, returning false would make the caller
@@ -124,6 +127,12 @@ export class NodeSocket implements Socket {
       }
     }
     this.open(this.transport)
+  }
+
+  /** Passes bytes in the shared read buffer to the owner, as a copy if it has no `lent` handler. */
+  received(bytes: Buffer): void {
+    if (this.events.lent === undefined) this.events.data(Buffer.from(bytes))
+    else this.events.lent(bytes)
   }
 
   /** Holds back writes until `openTls` or `openPlain`. */

@@ -1,10 +1,4 @@
-import {
-  connect as connectTcp,
-  createServer,
-  isIP,
-  type Server,
-  Socket as StreamSocket,
-} from 'node:net'
+import { createServer, isIP, type Server, Socket as StreamSocket } from 'node:net'
 import { type ConnectionOptions, connect as connectTls, createSecureContext } from 'node:tls'
 import { LimitedLog, type Logger, silentLogger } from '@apogee/base'
 import { NetFailure } from '../failures.ts'
@@ -112,9 +106,9 @@ export class NodeNet implements Net {
     const { host, port, tls, timeoutMs = CONNECT_TIMEOUT_MS } = options
     const target = { host, port, timeoutMs }
     const isName = isIP(host) === 0
-    const stream = isName ? new StreamSocket() : connectStream(options)
+    const stream = this.outgoingStream(options, isName, (bytes) => socket.received(bytes))
     stream.setNoDelay(true)
-    const socket = new NodeSocket(stream, this.socketOptions)
+    const socket: NodeSocket = new NodeSocket(stream, this.socketOptions)
     let timer = isName ? undefined : limitConnect(socket, target)
     stream.once('close', () => clearTimeout(timer))
     const connected = (): void => {
@@ -157,6 +151,19 @@ export class NodeNet implements Net {
     return socket
   }
 
+  /** Returns the stream of a connection. It connects at once to an address, and to a name after the lookup. */
+  private outgoingStream(
+    { host, port, tls }: ConnectOptions,
+    isName: boolean,
+    lent: (bytes: Buffer) => void,
+  ): StreamSocket {
+    if (tls !== undefined) {
+      return isName ? new StreamSocket() : connectTls({ host, port, ...tlsOptions(tls) })
+    }
+    const stream = this.reads.create(lent)
+    return isName ? stream : stream.connect({ host, port })
+  }
+
   /** Returns the function that gives a new connection to the owner of a listener. */
   private opener(
     options: ListenOptions,
@@ -179,11 +186,6 @@ export class NodeNet implements Net {
 function limitConnect(socket: Socket, { host, port, timeoutMs }: ConnectOptions): NodeJS.Timeout {
   const text = `no connection to ${host}:${port} in ${timeoutMs} ms`
   return setTimeout(() => socket.destroy(new NetFailure('ETIMEDOUT', text)), timeoutMs).unref()
-}
-
-function connectStream({ host, port, tls }: ConnectOptions): StreamSocket {
-  if (tls === undefined) return connectTcp({ host, port, noDelay: true })
-  return connectTls({ host, port, ...tlsOptions(tls) })
 }
 
 class NodeListener implements Listener {

@@ -116,6 +116,13 @@ export class ApogeeSession extends SlaveSession {
     this.write(encodeHaFrame(HaFrameType.VERDICT, 0, encodeHaNote(verdict)))
   }
 
+  /** The frames of the log are appended straight from the lent bytes. */
+  override readLent(bytes: Buffer): void {
+    if (!this.hasFollowed || this.isPaused) return super.readLent(bytes)
+    this.read(bytes)
+    this.reader.keep()
+  }
+
   override end(): void {
     this.hasher?.stop()
     if (this.master !== null) this.trust.release(this.master)

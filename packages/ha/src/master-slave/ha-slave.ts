@@ -235,6 +235,10 @@ export class HaSlave {
         this.lastReadTimestamp = env.clock.wallMs()
         session.read(bytes)
       },
+      lent: (bytes) => {
+        this.lastReadTimestamp = env.clock.wallMs()
+        session.readLent(bytes)
+      },
       drained() {},
       closed: (error) => {
         const message = error?.message ?? 'the master closed the connection'

@@ -76,6 +76,11 @@ export abstract class SlaveSession {
     else this.parse(bytes)
   }
 
+  /** Like `read`, for bytes that are valid only during the call. */
+  readLent(bytes: Buffer): void {
+    this.read(Buffer.from(bytes))
+  }
+
   /** Ends the pause if the store has room again. */
   resume(): void {
     if (!this.isPaused || this.isOver || this.host.replication.replica.full) return
