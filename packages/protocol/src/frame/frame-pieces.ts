@@ -1,7 +1,7 @@
 import { freeBuffer } from '@apogee/base'
 
 /** Memory for a part of a frame. Valid until `release`. */
-interface FramePiece {
+export interface FramePiece {
   readonly buffer: Buffer
   readonly release: () => void
 }
@@ -12,7 +12,7 @@ export interface PieceSource {
 }
 
 const PIECE_MIN = 64 * 1024
-const PIECE_MAX = 512 * 1024
+export const PIECE_MAX: number = 512 * 1024
 
 /**
  * The source for scanners without a pool. It frees memory on `release` instead of leaving that to the garbage collector.
@@ -50,9 +50,8 @@ export class FramePieces {
     }
   }
 
-  /** Returns the whole frame in one buffer and releases the pieces. */
-  join(size: number): Buffer {
-    const whole = Buffer.allocUnsafe(size)
+  /** Copies the frame of `size` bytes into `whole`, which it returns, and releases the pieces. */
+  join(size: number, whole: Buffer): Buffer {
     let at = 0
     for (const { buffer } of this.pieces) at += buffer.copy(whole, at, 0, size - at)
     this.drop()

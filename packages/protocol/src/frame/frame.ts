@@ -16,8 +16,8 @@ export const EMPTY: Buffer = Buffer.alloc(0)
 
 /**
  * One frame, described by positions in the buffer that holds it. Nothing is copied, and strings are created only when
- * someone asks for them. A scanner reuses the object for the next frame. It never reuses the buffer, so positions and
- * views of the body stay valid as long as someone keeps the buffer.
+ * someone asks for them. A scanner reuses the object for the next frame. A connection reuses the buffer too, so a
+ * handler copies the bytes that it needs after its call.
  *
  *   start                                                                              end
  *   | length i32 | type u8, header length u24 | header                | body             |

@@ -1,7 +1,13 @@
 import { assert, Malformed, readInt32 } from '@apogee/base'
 import { readBinaryHeader } from './binary-header.ts'
 import { EMPTY, type Frame, SerializeType } from './frame.ts'
-import { FramePieces, type PieceSource, plainPieces } from './frame-pieces.ts'
+import {
+  type FramePiece,
+  FramePieces,
+  PIECE_MAX,
+  type PieceSource,
+  plainPieces,
+} from './frame-pieces.ts'
 import { readJsonHeader } from './json-header.ts'
 import { readUnusualHeader } from './unusual-header.ts'
 
@@ -15,7 +21,10 @@ interface FrameScannerOptions {
    * for each separator in them.
    */
   readonly headerMax?: number
-  /** Provides the memory for large frames that arrive in several chunks. */
+  /**
+   * Provides the memory for large frames that arrive in several chunks. With such a source, a frame is valid only until the
+   * next call of `next` or `drop`.
+   */
   readonly pieces?: PieceSource
 }
 
@@ -27,6 +36,9 @@ const HEAD = 8
  * its data arrives.
  */
 const AT_ONCE_MAX = 64 * 1024
+
+/** Frames from this size on are assembled in a piece. New buffers for them would keep the garbage collector busy. */
+const PIECE_FROM_SIZE = 32 * 1024
 
 /**
  * Finds the frames in the data of one connection (Java: NettyDecoder). A frame that lies completely in one chunk is not
@@ -46,7 +58,9 @@ export class FrameScanner {
   private assembly: Buffer | null = null
   private assembled = 0
   private large: FramePieces | null = null
-  private readonly pieces: PieceSource
+  private readonly pieces: PieceSource | undefined
+  /** The piece in which a frame is being assembled, or in which the last one lies. */
+  private piece: FramePiece | null = null
   /** Size of the frame being assembled; 0 until its first eight bytes are complete. */
   private frameSize = 0
   private broken: Malformed | null = null
@@ -54,7 +68,7 @@ export class FrameScanner {
   constructor(options: FrameScannerOptions = {}) {
     this.frameMax = options.frameMax ?? 16 * 1024 * 1024
     this.headerMax = options.headerMax ?? 256 * 1024
-    this.pieces = options.pieces ?? plainPieces
+    this.pieces = options.pieces
     assert(this.frameMax >= HEAD && this.headerMax > 0, 'scanner limits', this.frameMax)
   }
 
@@ -73,7 +87,8 @@ export class FrameScanner {
    * all its data has arrived.
    */
   get memory(): number {
-    return (this.large?.memory ?? this.assembly?.length ?? 0) + this.chunk.length - this.at
+    const held = this.large?.memory ?? (this.piece?.buffer ?? this.assembly)?.length ?? 0
+    return held + this.chunk.length - this.at
   }
 
   /**
@@ -103,6 +118,7 @@ export class FrameScanner {
   next(into: Frame): boolean | Malformed {
     if (this.broken !== null) return this.broken
     if (this.assembly !== null) return this.assemble(into)
+    if (this.piece !== null) this.releasePiece()
     const available = this.chunk.length - this.at
     if (available === 0) {
       this.chunk = EMPTY
@@ -135,7 +151,7 @@ export class FrameScanner {
       }
       if (this.frameSize !== 0) {
         const size = this.frameSize
-        const whole = this.large?.join(size) ?? this.assembly!
+        const whole = this.large?.join(size, this.allocate(size)) ?? this.assembly!
         this.assembly = null
         this.large = null
         this.assembled = 0
@@ -153,21 +169,35 @@ export class FrameScanner {
     const end = this.at + count
     if (want > AT_ONCE_MAX) {
       if (this.large === null) {
-        this.large = new FramePieces(this.pieces)
+        this.large = new FramePieces(this.pieces ?? plainPieces)
         this.large.append(begun, 0, this.assembled)
       }
       this.large.append(this.chunk, this.at, end)
       return
     }
     if (begun.length < want) {
-      this.assembly = Buffer.allocUnsafe(want)
+      this.assembly = this.allocate(want)
       begun.copy(this.assembly, 0, 0, this.assembled)
     }
     this.chunk.copy(this.assembly!, this.assembled, this.at, end)
   }
 
+  /** Returns a buffer of at least `size` bytes for a whole frame. */
+  private allocate(size: number): Buffer {
+    const isPiece = size >= PIECE_FROM_SIZE && size <= PIECE_MAX
+    if (!isPiece || this.pieces === undefined) return Buffer.allocUnsafe(size)
+    this.piece = this.pieces.take(size)
+    return this.piece.buffer
+  }
+
+  private releasePiece(): void {
+    this.piece?.release()
+    this.piece = null
+  }
+
   /** Frees the memory of an incomplete frame after the connection has closed. */
   drop(): void {
+    this.releasePiece()
     this.large?.drop()
     this.large = null
     this.assembly = null
