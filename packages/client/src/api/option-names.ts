@@ -45,6 +45,7 @@ const PRODUCER: Names<ProducerOptions> = {
   compress: true,
   maxMessageSize: true,
   maxBatchSize: true,
+  autoBatch: true,
   maxInFlight: true,
   latencyFaultTolerance: true,
   createTopics: true,

@@ -181,6 +181,14 @@ export interface ProducerOptions extends StartOptions {
    */
   maxBatchSize?: number
   /**
+   * Whether messages of one topic that are sent in the same turn of the event loop share a request of up to 64 KiB
+   * (Java: autoBatch). Each `send` still gets its own result, and no message waits for a timer. The messages of a
+   * request go to one queue, in the order of the calls, and fail together. A message goes alone when its `send` has
+   * options, or when it is delayed, compressed or has `waitStoreOk: false`. Do not change a body before its send has
+   * ended. Default false.
+   */
+  autoBatch?: boolean
+  /**
    * Number of sends that may wait for an answer at the same time. Further sends reject with RMQ_TOO_MANY_IN_FLIGHT.
    * Default 10,000.
    */
@@ -334,7 +342,10 @@ export interface ConsumerOptions<T = Buffer> extends StartOptions {
    * messages more than `concurrency`, because other members cannot have messages that wait here.
    */
   prefetch?: { messages?: number; bytes?: number; span?: number }
-  /** Largest number of messages to read with one request. Default 32, which is also the most with `mode: 'pop'`. */
+  /**
+   * Largest number of messages to read with one request. Default: a quarter of `prefetch.messages`, from 32 to 160.
+   * With `mode: 'pop'`, 32 is the default and the most.
+   */
   pullBatchSize?: number
   /**
    * Pause of a queue after a handler of `runOrdered` has failed, before the same message comes again. Values are
@@ -442,7 +453,7 @@ export interface PullConsumerOptions<T = Buffer> extends StartOptions {
    * messages, 100 MiB, a span of 2,000.
    */
   prefetch?: ConsumerOptions['prefetch']
-  /** Largest number of messages to read with one request. Default 32. */
+  /** Largest number of messages to read with one request. Default: a quarter of `prefetch.messages`, from 32 to 160. */
   pullBatchSize?: number
   /** Strategy that shares the queues of `subscriptions` among the members of the group. Default 'AVG'. */
   allocate?: ConsumerOptions['allocate']

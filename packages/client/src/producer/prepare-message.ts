@@ -127,6 +127,11 @@ export function checkBatchable(message: Message): void {
   if (message.topic.startsWith('%RETRY%')) throw invalidArgument('a retry topic takes no batches')
 }
 
+/** Whether `checkBatchable` accepts the message. */
+export function isBatchable(message: Message): boolean {
+  return !isDelayed(message) && !message.topic.startsWith('%RETRY%')
+}
+
 function tooLarge(text: string): RocketMQError {
   return new RocketMQError(ErrorCode.MESSAGE_TOO_LARGE, text)
 }

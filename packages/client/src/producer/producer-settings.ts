@@ -24,6 +24,7 @@ export interface ProducerSettings {
   } | null
   readonly maxMessageSize: number
   readonly maxBatchSize: number
+  readonly autoBatch: boolean
   readonly maxInFlight: number
   readonly latencyFaultTolerance: boolean
   readonly createTopics: boolean
@@ -46,6 +47,7 @@ export function producerSettings(options: ProducerOptions, group: string): Produ
     compress: compressionOf(options.compress),
     maxMessageSize,
     maxBatchSize: atLeast(options.maxBatchSize ?? maxMessageSize, 1, 'maxBatchSize'),
+    autoBatch: options.autoBatch ?? false,
     maxInFlight: atLeast(options.maxInFlight ?? 10_000, 1, 'maxInFlight'),
     latencyFaultTolerance: options.latencyFaultTolerance ?? false,
     createTopics: options.createTopics ?? true,

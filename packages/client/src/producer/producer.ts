@@ -6,6 +6,7 @@ import type { SendOptions } from '../api/options.ts'
 import { type Channels, type SendContext, sendContext } from '../observe/channels.ts'
 import type { Client } from '../remote/contract.ts'
 import { abortedError, closedError, mayBeStored } from '../remote/errors.ts'
+import { AutoBatch } from './auto-batch.ts'
 import { chooserOf, shardingProperties, storedShardingKey } from './choose-queue.ts'
 import type { OnewaySender } from './oneway-sender.ts'
 import {
@@ -20,7 +21,7 @@ import type { ProducerSettings } from './producer-settings.ts'
 import { recallMessage } from './recall.ts'
 import { receivedMessage } from './received-message.ts'
 import { noReply, replyAddressOf, requestProperties } from './request-reply.ts'
-import { type BatchFrame, batchFrames, batchResults } from './send-batch.ts'
+import { type BatchFrame, batchContent, batchFrames, batchResults } from './send-batch.ts'
 import { type SendJob, type SendWork, type Stored, sendResultOf } from './send-job.ts'
 import type { SendTrace } from './send-trace.ts'
 import type { Sender } from './sender.ts'
@@ -49,6 +50,7 @@ export class Producer {
   readonly group: string
   protected readonly parts: ProducerParts
   private readonly end: PromiseWithResolvers<void> = Promise.withResolvers()
+  private readonly autoBatch: AutoBatch | null
   private closing: Promise<void> | null = null
   private hasSeenMessage = false
   private hasSeenOptions = false
@@ -56,6 +58,9 @@ export class Producer {
   constructor(group: string, parts: ProducerParts) {
     this.group = group
     this.parts = parts
+    this.autoBatch = parts.settings.autoBatch
+      ? new AutoBatch(parts.sender, (frame, done) => this.sendFrame(frame, null, done))
+      : null
   }
 
   /**
@@ -244,6 +249,9 @@ export class Producer {
       const topic = this.parts.sender.topic(message.topic)
       const prepared = this.prepare(message, more, sysFlag)
       const shorter = compressBody(prepared, this.parts.settings)
+      const isPlain = options === NO_OPTIONS && shorter === prepared
+      if (isPlain && this.autoBatch?.accepts(prepared) === true) return this.autoBatch.add(prepared)
+      this.autoBatch?.flush()
       const choose = chooserOf(options, topic)
       const code = RequestCode.SEND_MESSAGE_V2
       return shorter instanceof Promise
@@ -292,6 +300,7 @@ export class Producer {
     const { sender, oneway } = this.parts
     const topic = sender.topic(message.topic)
     const prepared = this.prepare(message, shardingProperties(options), 0)
+    this.autoBatch?.flush()
     return oneway.send(topic, chooserOf(options, topic), prepared)
   }
 
@@ -398,45 +407,55 @@ export class Producer {
       checkBatchable(message)
     }
     const more = shardingProperties(options)
+    const results = new Array<SendResult | RocketMQError>(messages.length)
+    this.autoBatch?.flush()
     const prepared = messages.map((message) => this.prepare(message, more, 0))
-    const results: (SendResult | RocketMQError)[] = []
-    const frames = batchFrames(prepared, settings.maxBatchSize)
-    await Promise.all(frames.map((frame) => this.sendFrame(frame, prepared, options, results)))
+    const sends = batchFrames(prepared, settings.maxBatchSize).map(
+      (frame) =>
+        new Promise<void>((resolve) => {
+          this.sendFrame(frame, options, (outcome) => {
+            frame.indexes.forEach((index, i) => {
+              results[index] = Array.isArray(outcome) ? outcome[i]! : outcome
+            })
+            resolve()
+          })
+        }),
+    )
+    await Promise.all(sends)
     if (results.some((result) => result instanceof RocketMQError))
       throw new PartialSendError(results)
     return results as SendResult[]
   }
 
-  /** Sends one frame of a batch and puts the result of each of its messages into `results`. Never rejects. */
+  /** Implements SendFrame. `options` is null for a batch that AutoBatch has collected. */
   private sendFrame(
     frame: BatchFrame,
-    prepared: readonly PreparedMessage[],
-    options: SendOptions,
-    results: (SendResult | RocketMQError)[],
-  ): Promise<void> {
+    options: SendOptions | null,
+    done: (outcome: RocketMQError | SendResult[]) => void,
+  ): void {
     const { sender, settings, trace, client } = this.parts
-    const { indexes, content, topicName } = frame
+    const { messages } = frame
     const startedMs = client.env.clock.wallMs()
-    return new Promise((resolve) => {
-      const done = (error: RocketMQError | null, stored: Stored | null): void => {
-        const ids = indexes.map((index) => prepared[index]!.messageId)
-        const each = stored === null ? ids.map(() => error!) : batchResults(stored, ids)
-        indexes.forEach((index, i) => {
-          results[index] = each[i]!
-          trace?.sent(prepared[index]!, stored, startedMs, false)
-        })
-        resolve()
+    const ended = (error: RocketMQError | null, stored: Stored | null): void => {
+      if (trace !== null) for (const one of messages) trace.sent(one, stored, startedMs, false)
+      done(stored === null ? error! : batchResults(stored, messages))
+    }
+    try {
+      const topic = sender.topic(frame.topicName)
+      const work = {
+        topic,
+        code: RequestCode.SEND_BATCH_MESSAGE,
+        batch: true,
+        content: batchContent(frame),
+        choose: chooserOf(options ?? NO_OPTIONS, topic),
+        timeoutMs: options?.timeoutMs ?? settings.timeoutMs,
+        isHeld: options === null,
+        sends: options === null ? messages.length : 1,
       }
-      try {
-        const topic = sender.topic(topicName)
-        const choose = chooserOf(options, topic)
-        const timeoutMs = options.timeoutMs ?? settings.timeoutMs
-        const code = RequestCode.SEND_BATCH_MESSAGE
-        this.start(options.signal, { topic, code, batch: true, content, choose, timeoutMs }, done)
-      } catch (error) {
-        done(error as RocketMQError, null)
-      }
-    })
+      this.start(options?.signal, work, ended)
+    } catch (error) {
+      ended(error as RocketMQError, null)
+    }
   }
 }
 

@@ -1,4 +1,5 @@
 import { batchEntrySize, joinBatch, MessageConst, type SendContent } from '@apogee/protocol'
+import type { RocketMQError } from '../api/errors.ts'
 import type { SendResult } from '../api/message.ts'
 import { splitBatch } from '../core/batch-split.ts'
 import type { PreparedMessage } from './prepare-message.ts'
@@ -14,24 +15,28 @@ interface Row {
   readonly indexes: number[]
 }
 
-/** One frame of a batch. `indexes` are the positions of its messages in the list that the caller has passed. */
-export interface BatchFrame {
-  readonly topicName: string
-  readonly content: SendContent
-  readonly indexes: readonly number[]
+/** The messages of one frame. */
+export interface BatchFrame extends Omit<Row, 'indexes'> {
+  readonly messages: readonly PreparedMessage[]
 }
+
+/** Sends a frame. Calls `done` once, with an error or with the result of each message. */
+export type SendFrame = (
+  frame: BatchFrame,
+  done: (outcome: RocketMQError | SendResult[]) => void,
+) => void
 
 /** Distributes the messages over frames. Messages of one topic keep their order, within a frame and from frame to frame. */
 export function batchFrames(
   messages: readonly PreparedMessage[],
   maxBatchSize: number,
-): BatchFrame[] {
-  const frames: BatchFrame[] = []
+): (BatchFrame & Row)[] {
+  const frames: (BatchFrame & Row)[] = []
   for (const row of rowsOf(messages)) {
     const sizes = row.indexes.map((index) => batchEntrySize(messages[index]!))
     for (const [from, to] of splitBatch(sizes, maxBatchSize)) {
       const indexes = row.indexes.slice(from, to)
-      frames.push({ topicName: row.topicName, content: frameOf(row, indexes, messages), indexes })
+      frames.push({ ...row, messages: indexes.map((index) => messages[index]!), indexes })
     }
   }
   return frames
@@ -52,25 +57,21 @@ function rowsOf(messages: readonly PreparedMessage[]): Row[] {
   return [...rows.values()]
 }
 
-function frameOf(
-  row: Row,
-  indexes: readonly number[],
-  messages: readonly PreparedMessage[],
-): SendContent {
-  const properties = row.waitStoreOk ? '' : `${MessageConst.WAIT_STORE_MSG_OK}\x01false\x02`
+export function batchContent({ messages, waitStoreOk }: BatchFrame): SendContent {
+  const properties = waitStoreOk ? '' : `${MessageConst.WAIT_STORE_MSG_OK}\x01false\x02`
   return {
     sysFlag: 0,
     flag: 0,
     properties,
     propertiesSize: properties.length,
-    body: joinBatch(indexes.map((index) => messages[index]!)),
+    body: joinBatch(messages),
   }
 }
 
 /** Returns the result of each message of a stored frame, in the order of the frame. */
-export function batchResults(stored: Stored, messageIds: readonly string[]): SendResult[] {
+export function batchResults(stored: Stored, messages: readonly PreparedMessage[]): SendResult[] {
   const offsetIds = stored.offsetMessageId.split(',')
-  return messageIds.map((messageId, i) => ({
+  return messages.map(({ messageId }, i) => ({
     status: stored.status,
     messageId,
     offsetMessageId: offsetIds[i] ?? '',

@@ -39,6 +39,8 @@ export interface SendWork {
   readonly timeoutMs: number
   /** Whether the message was given to the sender before (`Sender.hold`), so that it is sent even after `stop`. */
   readonly isHeld?: boolean
+  /** Number of the program's sends that the frame carries, for `maxInFlight`. Default 1. */
+  readonly sends?: number
 }
 
 /**

@@ -60,10 +60,11 @@ export class Sender {
       this.masters.soon(() => done(error, null))
       return null
     }
-    this.inFlight++
+    const { sends = 1 } = work
+    this.inFlight += sends
     work.topic.usedMs = this.masters.nowMs
     const job = new SendJob(this.masters, work, (error, stored) => {
-      this.inFlight--
+      this.inFlight -= sends
       if (this.isEmpty && this.emptyListeners.length > 0) this.tellEmpty()
       done(error, stored)
     })
