@@ -62,9 +62,11 @@ export const pullKeys = {
   },
   maxTransferCountOnMessageInMemory: {
     type: 'int',
-    default: 32,
+    default: 160,
     min: 1,
     reloadable: true,
+    apache: 32,
+    why: 'A consumer that asks for more than 32 messages catches up faster, and the limit of bytes bounds the answer.',
     help: 'The answer to a pull of new messages has at most this many messages.',
   },
   maxTransferBytesOnMessageInDisk: {
@@ -79,7 +81,7 @@ export const pullKeys = {
   },
   maxTransferCountOnMessageInDisk: {
     type: 'int',
-    default: 32,
+    default: 160,
     min: 1,
     reloadable: true,
     apache: 8,

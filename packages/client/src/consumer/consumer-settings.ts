@@ -81,7 +81,7 @@ export function resolveSettings<T>(options: ConsumerOptions<T>): ConsumerSetting
     hasOwnPrefetch: options.prefetch?.messages !== undefined,
     pullBatchSize: whole(
       'pullBatchSize',
-      options.pullBatchSize ?? 32,
+      options.pullBatchSize ?? (isPop ? POP_BATCH_MAX : defaultPullBatchSize(options)),
       1,
       isPop ? POP_BATCH_MAX : PULL_BATCH_MAX,
     ),
@@ -95,6 +95,14 @@ export function resolveSettings<T>(options: ConsumerOptions<T>): ConsumerSetting
     isPull: false,
     isOrdered: false,
   }
+}
+
+/**
+ * Brokers answer with at most 160 messages (pullBatchMaxMessageCount). A pull can exceed the limits of `prefetch`, so small
+ * limits get smaller pulls, down to Java's 32.
+ */
+function defaultPullBatchSize({ prefetch }: Pick<ConsumerOptions, 'prefetch'>): number {
+  return Math.max(32, Math.min(160, Math.floor(resolveFlowLimits(prefetch).messages / 4)))
 }
 
 /** Does the same for SimpleConsumerOptions. */
@@ -119,7 +127,12 @@ export function resolvePullSettings<T>(options: PullConsumerOptions<T>): Consume
     maxRetries: -1,
     limits: resolveFlowLimits(options.prefetch),
     hasOwnPrefetch: false,
-    pullBatchSize: whole('pullBatchSize', options.pullBatchSize ?? 32, 1, PULL_BATCH_MAX),
+    pullBatchSize: whole(
+      'pullBatchSize',
+      options.pullBatchSize ?? defaultPullBatchSize(options),
+      1,
+      PULL_BATCH_MAX,
+    ),
     suspendMs: 1_000,
     consumeTimeoutMs: DURATION_MAX_MS,
     strategy: resolveStrategy(options.allocate),
