@@ -1,4 +1,5 @@
 // `npm run bench -- [scenario ...] [options]` runs the given scenarios one after another, or all of them.
+import './candidates/use-built-package.ts'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -8,10 +9,13 @@ import { machineFacts } from './measure/machine.ts'
 import { printResult, writeResult } from './report/print.ts'
 import { Samples, type ScenarioResult } from './report/result.ts'
 import { access } from './scenarios/access.ts'
+import { backlog } from './scenarios/backlog.ts'
+import { batches } from './scenarios/batches.ts'
 import { catchUp } from './scenarios/catch-up.ts'
 import { clients } from './scenarios/clients.ts'
 import { clusterStart } from './scenarios/cluster-start.ts'
 import { webConsole } from './scenarios/console.ts'
+import { cores } from './scenarios/cores.ts'
 import { failoverRead, failoverSend } from './scenarios/failover.ts'
 import { grpc, grpcIdle } from './scenarios/grpc.ts'
 import { grpcTransport } from './scenarios/grpc-transport.ts'
@@ -37,6 +41,9 @@ import { timers } from './scenarios/timers.ts'
 const scenarios: readonly Scenario[] = [
   sendAsync,
   sendSync,
+  batches,
+  backlog,
+  cores,
   header,
   access,
   grpc,

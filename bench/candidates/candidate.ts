@@ -1,10 +1,10 @@
-// A server that is measured: the floor, Apogee or Apache's broker. Scenarios know only this class, so that all of them
-// get the same load.
+// A server that is measured: the floor, Apogee, Apache's broker, NATS or Kafka. Scenarios know only this class, so that
+// all of them get the same load.
 import { spawnSync } from 'node:child_process'
 import type { RunningProcess } from '../../e2e/harness/processes.ts'
 import type { BrokerConf } from '../../e2e/harness/target.ts'
 
-export const candidateNames = ['floor', 'apogee', 'apache'] as const
+export const candidateNames = ['floor', 'apogee', 'apache', 'nats', 'kafka'] as const
 export type CandidateName = (typeof candidateNames)[number]
 export type FlushMode = 'async' | 'sync'
 

@@ -8,6 +8,8 @@ import { javaArguments } from '../../e2e/harness/java.ts'
 import { freePorts, RunningProcess } from '../../e2e/harness/processes.ts'
 import { type BrokerConf, writeConf } from '../../e2e/harness/target.ts'
 import { BROKER_NAME, Candidate, type CandidateName, type CandidateOptions } from './candidate.ts'
+import { startKafka } from './kafka.ts'
+import { startNats } from './nats.ts'
 
 const BOOT_TIMEOUT_MS = 120_000
 const FLOOR_SERVER = fileURLToPath(new URL('../floor/server.ts', import.meta.url))
@@ -19,7 +21,13 @@ export async function startCandidate(
   options: CandidateOptions,
 ): Promise<Candidate> {
   mkdirSync(options.folder, { recursive: true })
-  const starts = { floor: startFloor, apogee: startApogeeBroker, apache: startApacheBroker }
+  const starts = {
+    floor: startFloor,
+    apogee: startApogeeBroker,
+    apache: startApacheBroker,
+    nats: startNats,
+    kafka: startKafka,
+  }
   const candidate = await starts[name](options)
   if (options.pin) candidate.pinToServerCores()
   return candidate

@@ -61,10 +61,14 @@ export async function runClient<Report>(
   return JSON.parse(text.trim().split('\n').at(-1) ?? '') as Report
 }
 
-/** Builds the published packages from the current sources; returns the path of one package's entry file. */
+/** Builds a published package from the current sources, and returns the path of its entry file. */
 export async function publishedEntry(name: 'apogee' | 'client'): Promise<string> {
   const root = join(import.meta.dirname, '..', '..')
-  const args = [join(root, 'scripts', 'build.ts')]
+  const args = [
+    join(root, 'scripts', 'build.ts'),
+    '--folder-only',
+    name === 'client' ? '@apogee/client' : name,
+  ]
   await mustRun({ command: process.execPath, args, cwd: root, timeoutMs: TIMEOUT_MS })
   return join(root, 'dist', 'packages', name, 'dist', 'mod.js')
 }

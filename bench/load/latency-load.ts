@@ -6,10 +6,12 @@
 import { RawClient } from '../../e2e/harness/raw-client.ts'
 import { Histogram, type LatencySummary } from './histogram.ts'
 import { MeasuredWindow, pause, type WindowReport } from './measured-window.ts'
+import { consumeStream } from './nats-connections.ts'
 import { type LoadOptions, loadOptions } from './options.ts'
 import { Pacer } from './pacer.ts'
 import { PullConnection, RECORD_BODY_AT } from './pull-connection.ts'
-import { isStored, type SendConnection, sendConnections } from './send-connection.ts'
+import { isStored, type Sender } from './send-connection.ts'
+import { senders } from './senders.ts'
 
 export interface LatencyReport extends WindowReport {
   /** Number of messages sent during the measured time, and how many of them were received. */
@@ -51,7 +53,8 @@ class LatencyLoad {
     const report = window.report()
     const owed = pacer.owed
     pacer.stop()
-    await pause(STRAGGLERS_SECONDS)
+    const deadlineMs = performance.now() + STRAGGLERS_SECONDS * 1000
+    while (this.isWaiting() && performance.now() < deadlineMs) await pause(0.05)
     this.running = false
     for (const one of [...connections, ...consumers]) one.close()
     return {
@@ -70,7 +73,19 @@ class LatencyLoad {
     return stampMs >= this.fromMs && stampMs < this.untilMs
   }
 
-  private async consume(): Promise<PullConnection[]> {
+  private isWaiting(): boolean {
+    return this.received.count < this.sent || this.acknowledged.count < this.sent
+  }
+
+  private receivedBody(buffer: Buffer, at: number): void {
+    const stampMs = buffer.readDoubleBE(at)
+    if (this.counts(stampMs)) this.received.recordMs(performance.now() - stampMs)
+  }
+
+  private async consume(): Promise<{ close(): void }[]> {
+    if (this.options.protocol === 'nats') {
+      return [await consumeStream(this.options, (buffer, at) => this.receivedBody(buffer, at))]
+    }
     const { host, pullPort: port, topic, queues, consumers: count } = this.options
     const client = await RawClient.connect(`${host}:${port}`)
     const ends: { queueId: number; offset: number }[] = []
@@ -79,10 +94,7 @@ class LatencyLoad {
     }
     client.close()
     const listener = {
-      record: (buffer: Buffer, at: number): void => {
-        const stampMs = buffer.readDoubleBE(at + RECORD_BODY_AT)
-        if (this.counts(stampMs)) this.received.recordMs(performance.now() - stampMs)
-      },
+      record: (buffer: Buffer, at: number): void => this.receivedBody(buffer, at + RECORD_BODY_AT),
       wantsMore: (): boolean => this.running,
     }
     const common = { host, port, topic, group: 'bench_latency', batchMax: PULL_BATCH_MAX }
@@ -94,7 +106,7 @@ class LatencyLoad {
     return connections
   }
 
-  private async produce(): Promise<{ pacer: Pacer; connections: SendConnection[] }> {
+  private async produce(): Promise<{ pacer: Pacer; connections: Sender[] }> {
     const { connections: count, inFlight, rate } = this.options
     const listener = {
       answered: (stampMs: number, nowMs: number, code: number): void => {
@@ -106,7 +118,7 @@ class LatencyLoad {
         if (this.running) throw new Error('the server closed a connection of the producer')
       },
     }
-    const connections = sendConnections(this.options, listener, { stampBodies: true })
+    const connections = senders(this.options, listener, { stampBodies: true })
     await Promise.all(connections.map((connection) => connection.open()))
     let turn = 0
     const pacer = new Pacer(rate, (stampMs) => {

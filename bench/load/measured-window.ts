@@ -1,9 +1,10 @@
 // Measures the duration of the part of a load that counts, and the resources that server and client used during it.
-import { type ProcessUsage, processUsage } from '../measure/process-usage.ts'
+import { mainThreadCpuSeconds, type ProcessUsage, processUsage } from '../measure/process-usage.ts'
 
 export interface WindowReport {
   seconds: number
   serverCpuSeconds: number | null
+  serverMainThreadSeconds: number | null
   serverRssMiB: number | null
   clientCpuSeconds: number
 }
@@ -13,10 +14,12 @@ export class MeasuredWindow {
   private readonly startedMs = performance.now()
   private readonly clientCpu = process.cpuUsage()
   private readonly serverBefore: ProcessUsage | null
+  private readonly mainThreadBefore: number
 
   constructor(serverPid: number) {
     this.pid = serverPid
     this.serverBefore = serverPid === 0 ? null : processUsage(serverPid)
+    this.mainThreadBefore = serverPid === 0 ? 0 : mainThreadCpuSeconds(serverPid)
   }
 
   report(): WindowReport {
@@ -28,6 +31,8 @@ export class MeasuredWindow {
     return {
       seconds,
       serverCpuSeconds: serverCpu,
+      serverMainThreadSeconds:
+        server === null ? null : mainThreadCpuSeconds(this.pid) - this.mainThreadBefore,
       serverRssMiB: server?.rssMiB ?? null,
       clientCpuSeconds: (client.user + client.system) / 1e6,
     }

@@ -16,6 +16,7 @@ const DEFAULTS = {
   queues: '4',
   rate: '0',
   form: 'binary',
+  protocol: 'remoting',
   'server-pid': '0',
   consumers: '1',
   receivers: '0',
@@ -46,6 +47,8 @@ export interface LoadOptions {
   /** Messages per second over all connections; 0 sends as fast as the server answers. */
   rate: number
   form: HeaderForm
+  /** With `nats`, send-load and latency-load use one JetStream stream in place of topics and queues. */
+  protocol: 'remoting' | 'nats'
   /** Id of the process whose CPU time and memory are measured; 0 for none. */
   serverPid: number
   consumers: number
@@ -86,6 +89,8 @@ export function loadOptions(): LoadOptions {
     return value
   }
   if (values.form !== 'binary' && values.form !== 'json') throw new Error('--form: binary or json')
+  if (values.protocol !== 'remoting' && values.protocol !== 'nats')
+    throw new Error('--protocol: remoting or nats')
   if (values.user !== '' && number('keys') === 0) throw new Error('--user needs --keys')
   return {
     host: values.host,
@@ -100,6 +105,7 @@ export function loadOptions(): LoadOptions {
     queues: number('queues'),
     rate: number('rate'),
     form: values.form,
+    protocol: values.protocol,
     serverPid: number('server-pid'),
     consumers: number('consumers'),
     receivers: number('receivers'),

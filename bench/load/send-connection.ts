@@ -28,6 +28,9 @@ export interface SendListener {
   closed(error: Error | null): void
 }
 
+/** The part of a connection that a load uses, in either protocol. */
+export type Sender = Pick<SendConnection, 'inFlight' | 'onAnswers' | 'open' | 'send' | 'close'>
+
 const OPAQUE_MASK = 0xffff
 
 export class SendConnection {

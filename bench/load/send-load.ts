@@ -7,12 +7,8 @@ import { Histogram, type LatencySummary } from './histogram.ts'
 import { MeasuredWindow, pause, type WindowReport } from './measured-window.ts'
 import { type LoadOptions, loadOptions } from './options.ts'
 import { Pacer } from './pacer.ts'
-import {
-  isStored,
-  type SendConnection,
-  type SendListener,
-  sendConnections,
-} from './send-connection.ts'
+import { isStored, type Sender, type SendListener } from './send-connection.ts'
+import { senders } from './senders.ts'
 
 export interface SendReport extends WindowReport {
   perSecond: number
@@ -38,7 +34,7 @@ class SendLoad implements SendListener {
 
   async run(): Promise<SendReport> {
     const { warmupSeconds, seconds, bytes, rate } = this.options
-    const connections = sendConnections(this.options, this)
+    const connections = senders(this.options, this)
     await Promise.all(connections.map((connection) => connection.open()))
     const pacer = rate > 0 ? this.pace(connections) : null
     if (pacer === null) this.fill(connections)
@@ -72,7 +68,7 @@ class SendLoad implements SendListener {
     process.exit(1)
   }
 
-  private fill(connections: readonly SendConnection[]): void {
+  private fill(connections: readonly Sender[]): void {
     for (const connection of connections) {
       connection.onAnswers = (count) => {
         if (this.running) connection.send(count, performance.now())
@@ -81,7 +77,7 @@ class SendLoad implements SendListener {
     }
   }
 
-  private pace(connections: readonly SendConnection[]): Pacer {
+  private pace(connections: readonly Sender[]): Pacer {
     let turn = 0
     const pacer = new Pacer(this.options.rate, (stampMs) => {
       for (let tried = 0; tried < connections.length; tried++) {

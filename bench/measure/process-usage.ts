@@ -11,11 +11,19 @@ export interface ProcessUsage {
 
 /** Returns the user and system time of all threads, and the resident memory. Throws when the process does not exist. */
 export function processUsage(pid: number): ProcessUsage {
-  const fields = statFields(pid)
-  const ticks = Number(fields[11]) + Number(fields[12])
+  const cpuSeconds = cpuSecondsOf(statFields(pid))
   const status = readFileSync(`/proc/${pid}/status`, 'utf8')
   const rssKiB = Number(/^VmRSS:\s+(\d+) kB/m.exec(status)?.[1] ?? 0)
-  return { cpuSeconds: ticks / CLOCK_TICKS_PER_SECOND, rssMiB: Math.round(rssKiB / 102.4) / 10 }
+  return { cpuSeconds, rssMiB: Math.round(rssKiB / 102.4) / 10 }
+}
+
+/** Returns the user and system time of the main thread alone. */
+export function mainThreadCpuSeconds(pid: number): number {
+  return cpuSecondsOf(statFields(`${pid}/task/${pid}`))
+}
+
+function cpuSecondsOf(fields: readonly string[]): number {
+  return (Number(fields[11]) + Number(fields[12])) / CLOCK_TICKS_PER_SECOND
 }
 
 /**
@@ -43,9 +51,9 @@ function parentOf(pid: number): number | null {
   }
 }
 
-/** Returns the fields of /proc/PID/stat from the third one on. */
-function statFields(pid: number): string[] {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
+/** Returns the fields of /proc/ENTRY/stat from the third one on. The entry is a process or a thread. */
+function statFields(entry: number | string): string[] {
+  const stat = readFileSync(`/proc/${entry}/stat`, 'utf8')
   // The second field is the name of the program in parentheses. It can contain spaces and parentheses, so search its end.
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')
 }

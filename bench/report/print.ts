@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { spread } from '../measure/statistics.ts'
 import type { Row, Sample, ScenarioResult } from './result.ts'
@@ -69,11 +69,15 @@ export function printResult(result: ScenarioResult): void {
   for (const note of result.notes) console.log(`  note: ${note}`)
 }
 
-/** Writes the result to bench/results/<date>-<scenario>.json and prints the path. */
+/** Writes the result to bench/results/<date>-<scenario>.json in place of the scenario's older one, and prints the path. */
 export function writeResult(result: ScenarioResult): void {
   const folder = join(import.meta.dirname, '..', 'results')
   mkdirSync(folder, { recursive: true })
   const name = `${result.startedAt.slice(0, 10)}-${result.scenario}.json`
   writeFileSync(join(folder, name), `${JSON.stringify(result, null, 2)}\n`)
+  for (const other of readdirSync(folder)) {
+    const scenario = /^\d{4}-\d\d-\d\d-(.+)\.json$/.exec(other)?.[1]
+    if (scenario === result.scenario && other !== name) rmSync(join(folder, other))
+  }
   console.log(`  written to bench/results/${name}`)
 }

@@ -43,7 +43,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const loaded = samples.all.filter(({ shape }) => shape === 'loaded')
   const highest = Math.max(...loaded.map(({ values }) => values['rssMiB'] ?? 0))
   const goal = { unit: 'MiB', better: 'lower' } as const
-  const idle = { ...goal, measure: 'memory, idle', atLeast: 120, aim: 80 }
+  const idle = { ...goal, measure: 'memory, idle', atLeast: 100, aim: 80 }
   const minutes = Math.round(((loaded.length * SLICE_SECONDS) / 60) * 10) / 10
   const full = {
     ...goal,

@@ -1,4 +1,4 @@
-// Compares sends to 80,000 queues in turn with sends to 8.
+// Compares sends to many topics with sends to few, and sends over many connections with sends over few.
 import { createTopics } from '../../e2e/harness/raw-client.ts'
 import { topicName } from '../load/send-templates.ts'
 import { rowOf, type Samples } from '../report/result.ts'
@@ -14,40 +14,69 @@ import {
 import { measureSends } from './send.ts'
 
 const QUEUES_OF_A_TOPIC = 8
-const SPREADS = [
-  { shape: '8 queues', topic: 'FewQueues', topics: 1 },
-  { shape: '80,000 queues', topic: 'ManyQueues', topics: 10_000 },
-] as const
+const ONE_TOPIC = { topic: 'FewQueues', topics: 1, queues: QUEUES_OF_A_TOPIC }
+const FEW_TOPICS = { ...ONE_TOPIC, topic: 'FewTopics', topics: 8 }
+const MANY_TOPICS = { ...ONE_TOPIC, topic: 'ManyQueues', topics: 10_000 }
+const LOADS = {
+  '1 topic': { ...ONE_TOPIC, connections: 1, inflight: 64 },
+  '8 topics': { ...FEW_TOPICS, connections: 1, inflight: 64 },
+  '10,000 topics': { ...MANY_TOPICS, connections: 1, inflight: 64 },
+  '16x4': { ...ONE_TOPIC, connections: 16, inflight: 4 },
+  '1000x4': { ...ONE_TOPIC, connections: 1000, inflight: 4 },
+  '16x250': { ...ONE_TOPIC, connections: 16, inflight: 250 },
+} as const
+type Shape = keyof typeof LOADS
+
+/**
+ * The rows: the title, the two loads, the limit and the aim. The limit for connections holds with the same number in
+ * flight on each connection, so that one read brings equally many messages. With the same total in flight, 16
+ * connections need far fewer system calls for each message; that row has no limit.
+ */
+const ROWS: readonly (readonly [string, Shape, Shape, number, number])[] = [
+  ['80,000 queues against 8 queues, 1x64', '10,000 topics', '1 topic', 0.8, 0.95],
+  ['10,000 topics against 8 topics, 1x64', '10,000 topics', '8 topics', 0.9, 1],
+  ['1,000 connections against 16, 4 in flight on each', '1000x4', '16x4', 0.9, 1],
+  ['the same with 4,000 in flight in all, to compare', '1000x4', '16x250', 0, 0],
+]
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const [candidate] = await startAll(['apogee'], options, 'async')
   if (candidate === undefined) return ONLY_APOGEE
   try {
     const startedMs = performance.now()
-    for (const { topic, topics } of SPREADS) {
+    const spreads = [ONE_TOPIC, FEW_TOPICS, MANY_TOPICS]
+    for (const { topic, topics } of spreads) {
       const names = Array.from({ length: topics }, (_, index) => topicName(topic, topics, index))
       await createTopics(candidate.address, names, QUEUES_OF_A_TOPIC)
     }
     const createSeconds = (performance.now() - startedMs) / 1000
-    samples.add('apogee', '80,000 queues', 0, { createSeconds })
-    const load = { queues: QUEUES_OF_A_TOPIC, connections: 1, inflight: 64 }
-    const common = { ...load, seconds: options.seconds, warmup: options.warmupSeconds }
-    for (const { topic, topics } of SPREADS) {
-      await warmUp(candidate, options, { ...load, topic, topics })
-    }
-    await interleave([candidate], options.rounds, async (_, round) => {
-      for (const { shape, topic, topics } of SPREADS) {
-        const values = await measureSends(candidate, { ...common, topic, topics }, options)
-        samples.add('apogee', shape, round, values)
+    samples.add('apogee', '10,000 topics', 0, { createSeconds })
+    for (const spread of spreads) await warmUp(candidate, options, spread)
+    const times = { seconds: options.seconds, warmup: options.warmupSeconds }
+    for (let round = 0; round < options.rounds; round++) {
+      for (const [shape, load] of Object.entries(LOADS)) {
+        await interleave([candidate], 1, async () => {
+          samples.add(
+            'apogee',
+            shape,
+            round,
+            await measureSends(candidate, { ...load, ...times }, options),
+          )
+        })
       }
-    })
+    }
   } finally {
     await candidate.stop()
   }
-  const measure = '80,000 queues against 8 queues, 1x64'
-  const goal = { measure, unit: '/s', atLeast: 0.8, aim: 0.95, better: 'higher' } as const
-  const rate = (shape: string): number | null => samples.median('apogee', shape, 'perSecond')
-  return { rows: [rowOf(goal, rate('80,000 queues'), rate('8 queues'))], notes: [] }
+  const rate = (shape: Shape): number | null => samples.median('apogee', shape, 'perSecond')
+  const rows = ROWS.map(([measure, many, few, atLeast, aim]) =>
+    rowOf({ measure, unit: '/s', atLeast, aim, better: 'higher' }, rate(many), rate(few)),
+  )
+  return { rows, notes: [`each topic has ${QUEUES_OF_A_TOPIC} queues`] }
 }
 
-export const queues: Scenario = { name: 'queues', summary: '80,000 queues against 8', run }
+export const queues: Scenario = {
+  name: 'queues',
+  summary: '10,000 topics against 8; 1,000 connections against 16',
+  run,
+}

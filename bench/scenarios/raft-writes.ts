@@ -1,7 +1,8 @@
 // Measures how many messages per second the leader of a Raft group of three acknowledges, compared with Apache's DLedger
-// group and with Apogee's synchronous pair. Apogee's group acknowledges a message when it is on the disks of a majority,
-// and the pair when it is on both disks. Apache's group acknowledges it from the page cache.
+// group, three replicas of NATS and Apogee's synchronous pair. Apogee's group acknowledges a message when it is on the
+// disks of a majority, and the pair when it is on both disks. Apache's group and NATS acknowledge it from the page cache.
 import { join } from 'node:path'
+import { NatsCluster } from '../candidates/nats.ts'
 import { type GroupOptions, type PairName, ReplicaSet } from '../candidates/pair.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import { waitUntilConnected } from './replication-groups.ts'
@@ -9,14 +10,14 @@ import {
   APACHE_WARM_SECONDS,
   type BenchOptions,
   interleave,
-  type LoadArguments,
+  type LoadTarget,
   type Outcome,
   runLoad,
   type Scenario,
 } from './scenario.ts'
 import { measureSends, SHAPES } from './send.ts'
 
-type Kind = 'raft' | 'apache-dledger' | 'sync-pair'
+type Kind = 'raft' | 'apache-dledger' | 'sync-pair' | 'nats'
 
 interface Contender {
   kind: Kind
@@ -39,66 +40,79 @@ const CONTENDERS: readonly Contender[] = [
 ]
 
 const AGAINST: Readonly<Record<string, Partial<Record<Kind, readonly [number, number]>>>> = {
-  '1x64': { 'apache-dledger': [8, 15], 'sync-pair': [0.6, 0.8] },
-  '16x4': { 'apache-dledger': [8, 15], 'sync-pair': [0.6, 0.8] },
+  '1x64': { 'apache-dledger': [8, 15], 'sync-pair': [0.6, 0.8], nats: [0.9, 1.2] },
+  '16x4': { 'apache-dledger': [8, 15], 'sync-pair': [0.6, 0.8], nats: [0.9, 1.2] },
   '1x1': { 'apache-dledger': [1.5, 3] },
 }
 
 interface Started {
   readonly kind: Kind
-  readonly group: ReplicaSet
+  /** Returns the node that accepts messages. The leader can have changed while other groups were measured. */
+  target(): Promise<LoadTarget>
   suspend(): void
   resume(): void
+  end(): Promise<void>
 }
 
-/** Starts a group and sends messages until its code is compiled. */
-async function start(
+async function startGroup(
   { vendor, kind, shape }: Contender,
   options: BenchOptions,
-  load: LoadArguments,
 ): Promise<Started> {
   const folder = join(options.folder, `${kind}-${Date.now()}`)
   const role = 'SYNC_MASTER'
   const group = await ReplicaSet.start(vendor, { folder, role, pin: false, ...shape })
-  const one = { kind, group, suspend: () => group.suspend(), resume: () => group.resume() }
-  try {
-    const seconds = vendor === 'apache' ? APACHE_WARM_SECONDS : options.warmupSeconds
-    const busy = { ...load, connections: 4, inflight: 16, warmup: 0, seconds }
-    await runLoad('send-load', await target(one), busy, options)
-    return one
-  } catch (error) {
-    await group.end()
-    throw error
+  const target = async (): Promise<LoadTarget> => {
+    if (kind !== 'sync-pair') return await group.leader()
+    await waitUntilConnected(group)
+    return group.master
+  }
+  return {
+    kind,
+    target,
+    suspend: () => group.suspend(),
+    resume: () => group.resume(),
+    end: () => group.end(),
+  }
+}
+
+/** NATS is never suspended. Its idle servers only exchange heartbeats, and an election would disturb its next run. */
+async function startNatsCluster(options: BenchOptions): Promise<Started> {
+  const cluster = await NatsCluster.start(join(options.folder, 'nats'))
+  return {
+    kind: 'nats',
+    target: () => cluster.leader(),
+    suspend: () => {},
+    resume: () => {},
+    end: () => cluster.end(),
   }
 }
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const started: Started[] = []
+  const load = { topic: 'BenchTopic', queues: 4, seconds: options.seconds }
+  const warmUp = async (one: Started): Promise<void> => {
+    started.push(one)
+    const seconds = one.kind === 'apache-dledger' ? APACHE_WARM_SECONDS : options.warmupSeconds
+    const busy = { ...load, connections: 4, inflight: 16, warmup: 0, seconds }
+    await runLoad('send-load', await one.target(), busy, options)
+    // Suspend the group, so that it takes no CPU time from those that are warmed up after it.
+    one.suspend()
+  }
   try {
-    const load = { topic: 'BenchTopic', queues: 4, seconds: options.seconds }
     for (const one of CONTENDERS.filter(({ vendor }) => options.candidates.includes(vendor))) {
-      const ready = await start(one, options, load)
-      // Suspend the group, so that it takes no CPU time from those that are warmed up after it.
-      ready.suspend()
-      started.push(ready)
+      await warmUp(await startGroup(one, options))
     }
+    if (options.candidates.includes('nats')) await warmUp(await startNatsCluster(options))
     for (const { connections, inflight, shape } of SHAPES) {
       await interleave(started, options.rounds, async (one, round) => {
         const shaped = { ...load, warmup: options.warmupSeconds, connections, inflight }
-        samples.add(one.kind, shape, round, await measureSends(await target(one), shaped, options))
+        samples.add(one.kind, shape, round, await measureSends(await one.target(), shaped, options))
       })
     }
   } finally {
-    for (const { group } of started) await group.end()
+    for (const one of started) await one.end()
   }
   return { rows: rows(samples), notes: [] }
-}
-
-/** Returns the node that accepts messages. The leader can have changed while other groups were measured. */
-async function target({ group, kind }: Started): Promise<ReplicaSet['master']> {
-  if (kind !== 'sync-pair') return await group.leader()
-  await waitUntilConnected(group)
-  return group.master
 }
 
 function rows(samples: Samples): (Row | null)[] {
@@ -114,6 +128,6 @@ function rows(samples: Samples): (Row | null)[] {
 
 export const raftWrites: Scenario = {
   name: 'raft-writes',
-  summary: "a Raft group of three: sends, beside Apache's DLedger and our synchronous pair",
+  summary: "a Raft group of three: sends, beside Apache's DLedger, NATS and our synchronous pair",
   run,
 }

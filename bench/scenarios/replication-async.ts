@@ -144,7 +144,7 @@ function rows(samples: Samples): (Row | null)[] {
       rate('apache', 'with a slave'),
       rate('apache', 'alone'),
     ),
-    rowOf(limit("CPU of a slave per message, over its master's", 'x', [1, 0.5]), cpu, 'limit'),
+    rowOf(limit("CPU of a slave per message, over its master's", 'x', [0.5, 0.3]), cpu, 'limit'),
     rowOf(limit('send to readable on the slave, p99 at half load', 'ms', [20, 5]), lag, 'limit'),
   ]
 }

@@ -9,10 +9,10 @@ import { interleaveGroups, PIN_NOTE, warmUpGroup } from './replication-groups.ts
 import type { BenchOptions, Outcome, Scenario } from './scenario.ts'
 import { measureSends, SHAPES } from './send.ts'
 
-const LIMITS: Readonly<Record<string, readonly [number, number]>> = {
-  '1x64': [2, 4],
-  '16x4': [2, 4],
-  '1x1': [1, 2],
+/** A single send in flight has a goal only with asynchronous flush. With synchronous flush it would measure the disk. */
+const LIMITS: Readonly<Record<FlushMode, Readonly<Record<string, readonly [number, number]>>>> = {
+  async: { '1x64': [3, 4], '16x4': [3, 4], '1x1': [1.3, 2] },
+  sync: { '1x64': [2, 4], '16x4': [2, 4] },
 }
 
 function syncScenario(flush: FlushMode, name: string): Scenario {
@@ -42,10 +42,7 @@ function syncScenario(flush: FlushMode, name: string): Scenario {
 }
 
 function rows(flush: FlushMode, samples: Samples): (Row | null)[] {
-  // A single send in flight has a goal only with asynchronous flush. With synchronous flush it would measure the disk.
-  const shapes = SHAPES.filter(({ shape }) => shape !== '1x1' || flush === 'async')
-  return shapes.map(({ shape }) => {
-    const [atLeast = 0, aim = 0] = LIMITS[shape] ?? []
+  return Object.entries(LIMITS[flush]).map(([shape, [atLeast, aim]]) => {
     const measure = `sync double write, ${flush} flush, ${shape}, against apache`
     const goal: Goal = { measure, unit: '/s', atLeast, aim, better: 'higher' }
     const rate = (name: string): number | null => samples.median(name, shape, 'perSecond')

@@ -51,6 +51,9 @@ export interface Scenario {
 type LoadProgram = 'send-load' | 'latency-load' | 'catch-up-load' | 'pop-load' | 'grpc-load'
 export type LoadArguments = Partial<Record<LoadOptionName, string | number>>
 
+/** The server that gets a load. Its name selects the protocol. */
+export type LoadTarget = Pick<Candidate, 'port' | 'pid'> & { readonly name?: string }
+
 const LOAD_TIMEOUT_MS = 30 * 60_000
 /** Apache's broker needs this much time under load until the JVM has compiled the code that matters. */
 export const APACHE_WARM_SECONDS = 25
@@ -58,12 +61,13 @@ export const APACHE_WARM_SECONDS = 25
 /** Runs a load program against a candidate and returns its report. */
 export async function runLoad<Report>(
   program: LoadProgram,
-  candidate: Pick<Candidate, 'port' | 'pid'>,
+  candidate: LoadTarget,
   load: LoadArguments,
   options: Pick<BenchOptions, 'pin'>,
 ): Promise<Report> {
   const script = join(import.meta.dirname, '..', 'load', `${program}.ts`)
-  const all = { port: candidate.port, 'server-pid': candidate.pid, ...load }
+  const protocol = candidate.name === 'nats' ? 'nats' : 'remoting'
+  const all = { port: candidate.port, 'server-pid': candidate.pid, protocol, ...load }
   const args = Object.entries(all).flatMap(([name, value]) => [`--${name}`, String(value)])
   const node = [process.execPath, script, ...args]
   const command = options.pin ? ['taskset', '-c', LOAD_CORES, ...node] : node

@@ -1,11 +1,12 @@
-// Compares sends to Apogee with the floor and with Apache's broker, including the CPU time that the broker needs.
-import type { Candidate, FlushMode } from '../candidates/candidate.ts'
+// Compares sends to Apogee with the floor, Apache's broker and NATS, including the CPU time that the broker needs.
+import type { CandidateName, FlushMode } from '../candidates/candidate.ts'
 import type { SendReport } from '../load/send-load.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import {
   type BenchOptions,
   interleave,
   type LoadArguments,
+  type LoadTarget,
   type Outcome,
   runLoad,
   type Scenario,
@@ -20,21 +21,31 @@ export const SHAPES: readonly { shape: string; connections: number; inflight: nu
   { shape: '1x1', connections: 1, inflight: 1 },
 ]
 
-interface Limits {
-  floor: readonly [number, number]
-  floorOneInFlight: readonly [number, number]
-  apache: readonly [number, number]
+const CANDIDATES: Readonly<Record<FlushMode, readonly CandidateName[]>> = {
+  async: ['floor', 'apogee', 'apache', 'nats'],
+  sync: ['floor', 'apogee', 'apache'],
 }
 
-const LIMITS: Readonly<Record<FlushMode, Limits>> = {
-  async: { floor: [0.6, 0.8], floorOneInFlight: [0.8, 0.95], apache: [1.5, 2.5] },
-  sync: { floor: [0.75, 0.9], floorOneInFlight: [0.8, 0.95], apache: [1.8, 2.5] },
+/** The limit and the aim of Apogee's rate over that of another candidate. */
+type Limits = Partial<Record<CandidateName, readonly [number, number]>>
+
+const LIMITS: Readonly<Record<FlushMode, Readonly<Record<string, Limits>>>> = {
+  async: {
+    '1x64': { floor: [0.75, 0.9], apache: [4, 5], nats: [1.1, 1.5] },
+    '16x4': { floor: [0.75, 0.9], apache: [3.2, 5], nats: [1.1, 1.5] },
+    '1x1': { floor: [0.8, 0.95] },
+  },
+  sync: {
+    '1x64': { floor: [0.75, 0.9], apache: [1.8, 2.5] },
+    '16x4': { floor: [0.75, 0.9], apache: [1.8, 2.5] },
+    '1x1': { floor: [0.8, 0.95] },
+  },
 }
 const CPU_LIMITS = [1 / 2, 1 / 3] as const
 
 /** Runs a load once and returns its rate and latencies, and the server's CPU time for each message. */
 export async function measureSends(
-  candidate: Pick<Candidate, 'port' | 'pid'>,
+  candidate: LoadTarget,
   load: LoadArguments,
   options: BenchOptions,
 ): Promise<Record<string, number>> {
@@ -53,7 +64,7 @@ export async function measureSends(
 
 function sendScenario(flush: FlushMode): Scenario {
   const run = async (options: BenchOptions, samples: Samples): Promise<Outcome> => {
-    const candidates = await startAll(['floor', 'apogee', 'apache'], options, flush)
+    const candidates = await startAll(CANDIDATES[flush], options, flush)
     try {
       const load = { topic: 'BenchTopic', queues: 4, seconds: options.seconds }
       for (const candidate of candidates) {
@@ -71,21 +82,22 @@ function sendScenario(flush: FlushMode): Scenario {
     }
     return { rows: rows(flush, samples), notes: [] }
   }
-  return { name: `send-${flush}`, summary: `sends, ${flush} flush: floor, Apogee, Apache`, run }
+  return {
+    name: `send-${flush}`,
+    summary: `sends, ${flush} flush: ${CANDIDATES[flush].join(', ')}`,
+    run,
+  }
 }
 
 function rows(flush: FlushMode, samples: Samples): (Row | null)[] {
-  const limits = LIMITS[flush]
   const all: (Row | null)[] = []
   for (const { shape } of SHAPES) {
     const ours = samples.median('apogee', shape, 'perSecond')
-    const against = (other: string, [atLeast, aim]: readonly [number, number]): void => {
+    for (const [other, [atLeast, aim]] of Object.entries(LIMITS[flush][shape] ?? {})) {
       const measure = `${flush} flush, ${shape}, against ${other}`
       const goal: Goal = { measure, unit: '/s', atLeast, aim, better: 'higher' }
       all.push(rowOf(goal, ours, samples.median(other, shape, 'perSecond')))
     }
-    against('floor', shape === '1x1' ? limits.floorOneInFlight : limits.floor)
-    if (shape !== '1x1') against('apache', limits.apache)
   }
   const [atLeast, aim] = CPU_LIMITS
   const measure = `${flush} flush, broker CPU for each message, against apache`

@@ -49,7 +49,7 @@ function listFiles(folder: string): string[] {
 const underWay = new Map<string, Promise<string>>()
 
 /** Runs `build` into `folder` unless a stamp says that these very inputs were built there already. */
-async function cached(
+export async function cached(
   folder: string,
   inputs: readonly string[],
   build: (folder: string) => Promise<void>,
@@ -118,13 +118,13 @@ function isAbandoned(path: string): boolean {
 }
 
 /** The jars of a Maven project's dependencies. */
-async function copyJars(pom: string, folder: string): Promise<void> {
+export async function copyJars(pom: string, folder: string): Promise<void> {
   const args = ['-q', '-B', '-f', pom, 'dependency:copy-dependencies']
   args.push(`-DoutputDirectory=${folder}`, '-DincludeScope=runtime')
   await mustRun({ command: 'mvn', args, timeoutMs: BUILD_TIMEOUT_MS })
 }
 
-async function compileJava(
+export async function compileJava(
   jars: string,
   sources: readonly string[],
   folder: string,
@@ -134,7 +134,7 @@ async function compileJava(
   await mustRun({ command: 'javac', args, timeoutMs: BUILD_TIMEOUT_MS })
 }
 
-async function buildGo(sources: string, folder: string): Promise<void> {
+export async function buildGo(sources: string, folder: string): Promise<void> {
   const args = ['build', '-o', join(folder, 'client'), '.']
   await mustRun({ command: 'go', args, cwd: sources, timeoutMs: BUILD_TIMEOUT_MS })
 }

@@ -1,0 +1,59 @@
+// Compares sends in batches of 64 KiB: Apogee's client and broker against Kafka's client and broker.
+import type { ClientProcess } from '../clients/client-process.ts'
+import { Products } from '../clients/products.ts'
+import { type Goal, rowOf, type Samples } from '../report/result.ts'
+import { type BenchOptions, interleave, type Outcome, type Scenario } from './scenario.ts'
+
+/** The aim for 1 KiB is the speed of the disk, which is no fixed ratio. Its row therefore repeats the limit. */
+const SIZES = [
+  { shape: '100 bytes', size: 100, atLeast: 0.6, aim: 1 },
+  { shape: '1 KiB', size: 1024, atLeast: 1.3, aim: 1.3 },
+] as const
+/** Kafka's broker and client are warmed up this many times as long as Apogee's, so that the JVM compiles their code. */
+const KAFKA_WARM_FACTOR = 8
+
+async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
+  const { warmupSeconds, seconds } = options
+  const products = new Products(options)
+  const names = new Map<ClientProcess, string>()
+  const warmUp = async (name: string, client: ClientProcess): Promise<void> => {
+    names.set(client, name)
+    client.resume()
+    const warmSeconds = warmupSeconds * (name === 'kafka' ? KAFKA_WARM_FACTOR : 1)
+    for (const { size } of SIZES) await client.run('produce', size, 0, warmSeconds)
+    client.suspend()
+  }
+  try {
+    if (options.candidates.includes('apogee')) {
+      const startClient = await products.apogee()
+      await warmUp('apogee', startClient('lists'))
+      await warmUp('apogee autoBatch', startClient('auto-batch'))
+    }
+    if (options.candidates.includes('kafka')) await warmUp('kafka', await products.kafka())
+    for (const { shape, size } of SIZES) {
+      await interleave([...names.keys()], options.rounds, async (client, round) => {
+        const values = await client.run('produce', size, warmupSeconds, seconds)
+        samples.add(names.get(client) ?? '', shape, round, values)
+      })
+    }
+  } finally {
+    await products.end()
+  }
+  const rows = SIZES.flatMap(({ shape, atLeast, aim }) => {
+    const goal: Omit<Goal, 'measure'> = { unit: '/s', atLeast, aim, better: 'higher' }
+    const rate = (name: string): number | null => samples.median(name, shape, 'perSecond')
+    const lists = { ...goal, measure: `batches, ${shape}, against kafka` }
+    const singles = { ...goal, measure: `single sends with autoBatch, ${shape}, against kafka` }
+    return [
+      rowOf(lists, rate('apogee'), rate('kafka')),
+      rowOf(singles, rate('apogee autoBatch'), rate('kafka')),
+    ]
+  })
+  return { rows, notes: ['the aim for 1 KiB is the speed of the disk; its rows repeat the limit'] }
+}
+
+export const batches: Scenario = {
+  name: 'batches',
+  summary: "sends in batches of 64 KiB: our client and broker, and Kafka's",
+  run,
+}
