@@ -2,59 +2,10 @@ import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
-import {
-  ApogeeProcess,
-  type LogLine,
-  NodeProcess,
-  type NodeStatus,
-  RawClient,
-  readNodes,
-  runToEnd,
-  testFolder,
-} from 'apogee/testing'
+import { test } from 'node:test'
+import { ApogeeProcess, type NodeStatus, RawClient, runToEnd } from 'apogee/testing'
 import { basePort } from './base-port.ts'
-
-interface Run {
-  readonly code: number | NodeJS.Signals
-  readonly text: string
-  readonly log: readonly LogLine[]
-}
-
-/** A folder whose cluster is gone when the test is over, whatever happened. */
-function clusterFolder(t: TestContext): {
-  dir: string
-  run: (...words: string[]) => Promise<Run>
-  status: () => Promise<NodeStatus[]>
-} {
-  let dir = ''
-  // Before the folder goes, which tells who runs.
-  t.after(async () => {
-    const processes = readNodes(dir).map((node) => new NodeProcess(node))
-    await Promise.all(processes.filter(({ pid }) => pid !== null).map((one) => one.kill()))
-  })
-  dir = join(testFolder(t), 'cluster')
-  const run = (...words: string[]): Promise<Run> => runToEnd(['cluster', ...words, '--dir', dir])
-  const status = async (): Promise<NodeStatus[]> => {
-    const { text } = await run('status', '-o', 'json')
-    return (JSON.parse(text) as { items: NodeStatus[] }).items
-  }
-  return { dir, run, status }
-}
-
-async function until(isSo: () => Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + 20_000
-  while (!(await isSo())) {
-    ok(performance.now() < endMs, 'it did not come to that')
-    await sleep(50)
-  }
-}
-
-const seen = (items: readonly NodeStatus[]): string[] =>
-  items.map(({ inSync, node, role, serves, state }) =>
-    [node, role, state, ...(inSync === null ? [] : [`inSync=${inSync}`]), ...serves].join(' '),
-  )
+import { clusterFolder, seen, until } from './cluster-folder.ts'
 
 test('a detached cluster of double writes stays, loses a master, gets it back, and stops in order', async (t) => {
   const { dir, run, status } = clusterFolder(t)

@@ -35,6 +35,8 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Set `--http-port`, or `metricsPromExporterPort` in place of 5557, when probes or Prometheus need a fixed port.',
   inner_credentials_missing:
     'Give all brokers, NameServers and proxies of the cluster the same `innerClientAuthenticationCredentials` or APOGEE_CLUSTER_SECRET. A single broker below a NameServer without access control needs nothing.',
+  masters_differ_from_cores:
+    'Nothing is lost. With fewer `cores` than `masters`, the masters share the cores: check the CPU limit and the affinity of the process. With more, you can [add masters](CLUSTERS.md#a-master-for-each-core).',
   no_access_control:
     'Turn it on with `apogee access enable`, or let only trusted machines reach the address, with a firewall or with client certificates (`--tls-mode enforcing` and `--tls-ca`).',
   notify_failed:
@@ -47,6 +49,10 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Follow `hint` when the line has one; otherwise please report the line as a bug. The next start recovers the store.',
   proxy_header_refused:
     'Read `reason`. `proxyProtocolAllowedPeers` must name the load balancers that send the PROXY header, and only those.',
+  node_restart_failed:
+    'Remove the cause that `err` names, usually a full disk or a limit on processes or open files.',
+  node_restarting:
+    'Read the end of `logFile` for the cause; without an error there, look for the OOM killer in the log of the kernel. `apogee cluster stop NODE` ends the restarts.',
   reboot_failed:
     'Only `startCluster()` logs this. Nothing when the test has killed the node during its restart; otherwise `err` names the cause.',
   server_not_recorded:

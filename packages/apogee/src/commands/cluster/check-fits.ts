@@ -1,7 +1,7 @@
 import { readConfFile } from '../../config/conf-file.ts'
 import { ClusterError } from './cluster-error.ts'
 import type { ClusterStartFlags } from './cluster-flags.ts'
-import { modeNamed } from './cluster-plan.ts'
+import { EACH_CORE, modeNamed } from './cluster-plan.ts'
 import { modeOf, type NodeFolder } from './node-folders.ts'
 
 /**
@@ -17,14 +17,26 @@ export function checkFits(
   const brokers = nodes.filter((node) => node.kind === 'broker')
   const masters = brokers.filter(({ brokerId }) => brokerId === 0).length
   const wrong: string[] = []
+  const isOverridden = ({ kind }: NodeFolder): boolean =>
+    kind === 'broker' && set.some(({ key }) => key === 'bindAddress')
   const check = (name: string, asked: string | number | undefined, is: string | number): void => {
     if (asked !== undefined && asked !== is) wrong.push(`--${name} ${asked}, but it is ${is}`)
   }
-  check('mode', mode && modeNamed(mode), modeOf(nodes))
-  check('masters', flags.masters, masters)
+  // On a machine with one core, `--mode multi-master --masters cores` makes a single master.
+  const isOneOfSeveral =
+    mode === 'multi-master' && modeOf(nodes) === 'single' && flags.masters !== undefined
+  if (!isOneOfSeveral) check('mode', mode && modeNamed(mode), modeOf(nodes))
+  // The cores may have changed since the cluster was made. Each of its masters has messages, and must start anyway.
+  if (flags.masters !== EACH_CORE) check('masters', flags.masters, masters)
   check('slaves', flags.slaves, (brokers.length - masters) / Math.max(1, masters))
   check('nameservers', flags.nameservers, nodes.length - brokers.length)
   check('base-port', basePort, firstPort(nodes))
+  const elsewhere = nodes.find(
+    (node) => flags.host !== undefined && node.host !== flags.host && !isOverridden(node),
+  )
+  if (elsewhere !== undefined) {
+    wrong.push(`--host ${flags.host} is for new clusters: edit bindAddress in ${elsewhere.conf}`)
+  }
   for (const { key, value } of set) {
     const other = brokers.find((broker) => settingOf(broker, key) !== value)
     if (other === undefined) continue

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { credentialsOf } from '@apogee/access'
-import { isMalformed, silentLogger } from '@apogee/base'
+import { isMalformed, type Logger } from '@apogee/base'
 import type { BrokerConfigValues } from '@apogee/broker'
 import { brokerSettings } from '../../config/broker-settings.ts'
 import { readConfFile } from '../../config/conf-file.ts'
@@ -29,12 +29,12 @@ export async function secureCluster(
   return admin === null || isMalformed(admin) ? secured : { ...secured, admin }
 }
 
-/** Describes the access control of a cluster by that of its first broker. */
-export function clusterAccess(nodes: readonly NodeFolder[]): AccessNotice {
+/** Describes the access control of a cluster by that of its first broker, and warns when it refuses nobody. */
+export function clusterAccess(nodes: readonly NodeFolder[], log: Logger): AccessNotice {
   const values = brokerValues(nodes)
   const control = { isDryRun: values.accessControlDryRun, authorizes: values.authorizationEnabled }
   const parts = [{ name: 'broker', host: values.bindAddress }]
-  return accessNotice(values.authenticationEnabled ? control : null, parts, silentLogger)
+  return accessNotice(values.authenticationEnabled ? control : null, parts, log)
 }
 
 function brokerValues(nodes: readonly NodeFolder[]): BrokerConfigValues {

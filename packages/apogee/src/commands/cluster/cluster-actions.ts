@@ -1,5 +1,4 @@
 import { resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type Logger, shellWord } from '@apogee/base'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import type { CliIo } from '../../cli/io.ts'
@@ -14,17 +13,30 @@ import { startContext } from '../../secure/start-context.ts'
 import { checkFits } from './check-fits.ts'
 import { ClusterError } from './cluster-error.ts'
 import type { ClusterFlags, ClusterStartFlags } from './cluster-flags.ts'
-import { CLUSTER_MODES, clusterShape, planNodes, portsOf, usualPortBases } from './cluster-plan.ts'
+import {
+  CLUSTER_MODES,
+  clusterShape,
+  EACH_CORE,
+  mastersForCores,
+  planNodes,
+  portsOf,
+  usualPortBases,
+} from './cluster-plan.ts'
 import { type ClusterStatus, clusterStatus, statusTable } from './cluster-status.ts'
 import { findNode, findRunningNode } from './find-node.ts'
-import { modeOf, type NodeFolder, readNodes, writeNodes } from './node-folders.ts'
-import { NodeProcess, type NodeState } from './node-process.ts'
-import { freeBase } from './port-search.ts'
+import {
+  isWildcard,
+  LOOPBACK,
+  modeOf,
+  type NodeFolder,
+  readNodes,
+  writeNodes,
+} from './node-folders.ts'
+import { NodeProcess } from './node-process.ts'
+import { checkHost, freeBase } from './port-search.ts'
 import { stopNodes } from './stages.ts'
 import { slavesInSync, startNodes } from './start-nodes.ts'
-
-/** How often the command checks its nodes while it runs in the foreground. */
-const WATCH_MS = 500
+import { watchNodes } from './watch-nodes.ts'
 
 /**
  * Creates the cluster if there is none in the folder, and starts the nodes that do not run. Then stays in the
@@ -35,6 +47,12 @@ export async function startCluster(
   flags: ClusterStartFlags,
   signal: AbortSignal,
 ): Promise<number> {
+  if (flags.restart === true && flags.detach === true) {
+    throw new ClusterError(
+      'CLUSTER_OPTION_INVALID',
+      '--restart needs the command to keep running, and --detach ends it',
+    )
+  }
   const dir = resolve(flags.dir)
   const there = readNodes(dir)
   if (there.length === 0) await makeCluster(io, dir, flags)
@@ -62,17 +80,14 @@ export async function startCluster(
     const output = new ProcessLog({ level: 'info', format: 'auto' }, 'cluster')
     const log = output.of()
     await announceCluster(io, { dir, processes, secured }, log)
+    if (flags.masters === EACH_CORE) compareWithCores(nodes, log)
     for (const node of behind) {
       output
         .of(node)
         .warn({ event: 'slave_not_in_sync' }, 'The slave is not in sync with its master yet')
     }
     if (!attached) return ExitCode.OK
-    await watch(processes, signal, (node, state) =>
-      output
-        .of(node)
-        .info({ event: 'node_state', state }, `The process of the node is now ${state}`),
-    )
+    await watchNodes(processes, { restarts: flags.restart === true, signal, output })
     log.info({ event: 'cluster_stopping' }, 'The cluster is stopping')
   } finally {
     if (attached) await stopNodes(processes)
@@ -80,6 +95,18 @@ export async function startCluster(
     else if (signal.aborted) await stopNodes(started)
   }
   return ExitCode.OK
+}
+
+/** Warns when the cluster was made for another number of cores. It keeps its masters, because each has its own queues. */
+function compareWithCores(nodes: readonly NodeFolder[], log: Logger): void {
+  const masters = new Set(nodes.flatMap((node) => (node.kind === 'broker' ? node.brokerName : [])))
+    .size
+  const cores = mastersForCores()
+  if (masters === cores) return
+  log.warn(
+    { event: 'masters_differ_from_cores', masters, cores },
+    'The cluster keeps the masters in its folder, although this process may use another number of cores',
+  )
 }
 
 async function announceCluster(
@@ -94,22 +121,28 @@ async function announceCluster(
     node.kind === 'namesrv' ? address : [],
   )
   const notes = secured === null ? [] : startContext(io.environment, secured, nameservers, log)
-  const access = clusterAccess(nodes)
+  const access = clusterAccess(nodes, log)
   const facts = { name: `cluster ${modeOf(nodes)}`, addresses, store: null, access, notes }
   announce({ ...facts, readyMs: performance.now() }, log, io.out.isTerminal)
 }
 
 /** Writes the folders and configurations of a new cluster. Throws CLUSTER_OPTION_INVALID, CLUSTER_PORT_IN_USE. */
 async function makeCluster(io: CliIo, dir: string, flags: ClusterStartFlags): Promise<void> {
-  const { basePort, mode, set } = flags
+  const { basePort, host = LOOPBACK, mode, set } = flags
   if (mode === undefined) {
     throw new ClusterError('CLUSTER_OPTION_INVALID', `there is no cluster in ${dir} yet`, {
       hint: `--mode makes one: ${CLUSTER_MODES.join(', ')}`,
     })
   }
   const shape = clusterShape(mode, flags)
-  const base = await freeBase(basePort, usualPortBases(), (one) => portsOf(planNodes(shape, one)))
-  writeNodes(dir, planNodes(shape, base), set)
+  await checkHost(host)
+  const base = await freeBase(
+    basePort,
+    usualPortBases(),
+    (one) => portsOf(planNodes(shape, one)),
+    host,
+  )
+  writeNodes(dir, planNodes(shape, base), set, host)
   await tellUnknownKeys(io, set)
 }
 
@@ -163,6 +196,9 @@ async function addressesOf(
     ...(grpc.length === 0 ? [] : [{ what: 'grpc', address: grpc.join(';') }]),
     ...(http.length === 0 ? [] : [{ what: 'http', address: http.join(';') }]),
     ...(http.length === 0 ? [] : [{ what: 'console', address: `http://${http[0]}/console/` }]),
+    ...(processes.every(({ node }) => isWildcard(node.host))
+      ? [{ what: 'listens', address: 'on all interfaces' }]
+      : []),
     { what: 'folder', address: dir },
   ]
 }
@@ -178,27 +214,6 @@ function isMember(node: NodeFolder): boolean {
   return node.kind === 'broker' && node.memberId !== null
 }
 
-/**
- * Reports each change in the state of a node. Resolves when the signal is aborted, or when another command has stopped
- * all nodes.
- */
-async function watch(
-  processes: readonly NodeProcess[],
-  signal: AbortSignal,
-  tell: (node: string, state: NodeState) => void,
-): Promise<void> {
-  const before = new Map(processes.map(({ name, state }) => [name, state]))
-  while (!signal.aborted) {
-    await sleep(WATCH_MS, undefined, { signal }).catch(() => undefined)
-    if (signal.aborted) return
-    for (const { label, name, state } of processes) {
-      if (before.get(name) !== state) tell(label, state)
-      before.set(name, state)
-    }
-    if ([...before.values()].every((state) => state === 'stopped')) return
-  }
-}
-
 /** Starts one node of an existing cluster. The node runs until it is stopped, as with `--detach`. */
 export async function startNode(
   io: CliIo,
@@ -206,9 +221,11 @@ export async function startNode(
   flags: ClusterStartFlags,
   signal: AbortSignal,
 ): Promise<number> {
-  const { mode, masters, nameservers, slaves, basePort, set } = flags
-  const shaped = [mode, masters, nameservers, slaves, basePort].some((one) => one !== undefined)
-  if (shaped || set.length > 0 || flags.secure === true) {
+  const { mode, masters, nameservers, slaves, host, basePort, set } = flags
+  const shaped = [mode, masters, nameservers, slaves, host, basePort].some(
+    (one) => one !== undefined,
+  )
+  if (shaped || set.length > 0 || flags.secure === true || flags.restart === true) {
     throw new ClusterError('CLUSTER_OPTION_INVALID', `${name} starts as it is configured`)
   }
   const processes = allNodes(flags)

@@ -5,7 +5,9 @@ import type { Session } from '../../cli/session.ts'
 import type { ClusterFlags, ClusterStartFlags } from './cluster-flags.ts'
 import {
   CLUSTER_MODES,
+  EACH_CORE,
   MASTERS_MAX,
+  type MasterCount,
   NAME_SERVERS_MAX,
   RAFT_ALIAS,
   SLAVES_MAX,
@@ -56,6 +58,13 @@ A cluster that is in the folder already starts as it is.`,
     )
     .summary('start a cluster, or one of its nodes')
   addShape(start)
+  start
+    .option(
+      '--secure',
+      'turn access control on in all nodes: generate their secrets, and give them to the command line',
+    )
+    .option('--detach', 'return when the cluster serves, and leave it running')
+    .option('--restart', 'start a node again when it ends without being stopped; not with --detach')
   addDir(start)
     .addHelpText(
       'after',
@@ -64,6 +73,7 @@ A cluster that is in the folder already starts as it is.`,
         'apogee cluster start --mode raft --secure',
         'apogee cluster start --mode sync-replica --masters 2 --slaves 1',
         'apogee cluster start --mode async-replica --set flushDiskType=SYNC_FLUSH --detach',
+        'apogee cluster start --mode multi-master --masters cores --host 0.0.0.0 --secure --restart',
         'apogee cluster start broker-a',
       )}
 Nodes are named namesrv-1, broker-a (a master), broker-a/1 (its first slave) and
@@ -90,8 +100,8 @@ function addShape(start: Command): void {
     )
     .option(
       '--masters <number>',
-      'how many masters, or Raft groups, a new cluster has (default: 1 or 2, by the mode)',
-      count(1, MASTERS_MAX),
+      `how many masters, or Raft groups, a new cluster has; "${EACH_CORE}" means one for each core (default: 1 or 2, by the mode)`,
+      masterCount,
     )
     .option(
       '--slaves <number>',
@@ -104,6 +114,10 @@ function addShape(start: Command): void {
       count(1, NAME_SERVERS_MAX),
     )
     .option(
+      '--host <address>',
+      'address that the nodes of a new cluster listen on (bindAddress; 127.0.0.1)',
+    )
+    .option(
       '--base-port <port>',
       'port of the first NameServer; brokers begin 20 above it (9876 and 10911, or others that are free)',
       port,
@@ -114,11 +128,6 @@ function addShape(start: Command): void {
       keyValue,
       [],
     )
-    .option(
-      '--secure',
-      'turn access control on in all nodes: generate their secrets, and give them to the command line',
-    )
-    .option('--detach', 'return when the cluster serves, and leave it running')
 }
 
 function addStatus(cluster: Command, session: Session): void {
@@ -215,10 +224,14 @@ function addDir(command: Command): Command {
   return command.option('--dir <folder>', 'folder of the cluster', 'cluster')
 }
 
-function count(min: number, max: number): (text: string) => number {
+function masterCount(text: string): MasterCount {
+  return text === EACH_CORE ? text : count(1, MASTERS_MAX, ` or "${EACH_CORE}"`)(text)
+}
+
+function count(min: number, max: number, alternative = ''): (text: string) => number {
   return (text) => {
     const value = Number(text)
     if (text.trim() !== '' && Number.isInteger(value) && value >= min && value <= max) return value
-    throw new InvalidArgumentError(`not a whole number (${min} to ${max})`)
+    throw new InvalidArgumentError(`not a whole number (${min} to ${max})${alternative}`)
   }
 }

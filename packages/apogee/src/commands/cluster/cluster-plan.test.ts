@@ -4,6 +4,7 @@ import {
   CLUSTER_MODES,
   clusterShape,
   MASTERS_MAX,
+  mastersForCores,
   NAME_SERVERS_MAX,
   planNodes,
   portBase,
@@ -40,6 +41,18 @@ test('no two nodes share a port, however many there are, and all are ports', () 
     equal(new Set(ports).size, ports.length)
     ok(ports.every((port) => port > 0 && port < 65_536))
   }
+})
+
+test('masters after broker-z get two letters, and a machine with more cores than masters gets the most', () => {
+  const shape = clusterShape('multi-master', { masters: mastersForCores(1024) })
+  const names = planNodes(shape, usualPortBases()[0]!)
+    .slice(1)
+    .map(({ name }) => name)
+  equal(new Set(names).size, MASTERS_MAX)
+  deepEqual(
+    [0, 25, 26, 31, 52, 255].map((index) => names[index]),
+    ['broker-a', 'broker-z', 'broker-aa', 'broker-af', 'broker-ba', 'broker-iv'],
+  )
 })
 
 test('the usual ports are those that RocketMQ people know', () => {

@@ -1,4 +1,5 @@
 // Plans the nodes of a new cluster: their names, roles and ports.
+import { availableParallelism } from 'node:os'
 import { brokerNameOf, nodeNameOf } from '../../node-names.ts'
 import { ClusterError } from './cluster-error.ts'
 
@@ -19,10 +20,19 @@ export function modeNamed(word: string): string {
   return word === RAFT_ALIAS ? 'raft' : word
 }
 
-/** Letters of broker-a … broker-z. */
-export const MASTERS_MAX = 26
+/** A broker creates the topic of a first send on at most this many other masters. */
+export const MASTERS_MAX = 256
 export const SLAVES_MAX = 8
 export const NAME_SERVERS_MAX = 16
+
+/** The value of `--masters` that asks for a master for each core. */
+export const EACH_CORE = 'cores'
+export type MasterCount = number | typeof EACH_CORE
+
+/** Returns the number of masters that `--masters cores` means. Node respects the CPU affinity and the cgroup's limit. */
+export function mastersForCores(cores: number = availableParallelism()): number {
+  return Math.min(cores, MASTERS_MAX)
+}
 
 /** Mode of a cluster and how many nodes of each kind it has. */
 export interface ClusterShape {
@@ -66,7 +76,11 @@ const USUAL: Readonly<Record<ClusterMode, { masters: number; slaves: number }>> 
 /** Checks the options for a new cluster and fills in the defaults of the mode. Throws CLUSTER_OPTION_INVALID. */
 export function clusterShape(
   mode: string,
-  counts: { readonly masters?: number; readonly slaves?: number; readonly nameservers?: number },
+  counts: {
+    readonly masters?: MasterCount
+    readonly slaves?: number
+    readonly nameservers?: number
+  },
 ): ClusterShape {
   const known = CLUSTER_MODES.find((one) => one === modeNamed(mode))
   if (known === undefined) throw wrong(`--mode ${mode}: one of ${CLUSTER_MODES.join(', ')}`)
@@ -77,7 +91,12 @@ export function clusterShape(
     const text = hasSlaves ? `--mode ${known} has slaves` : `--mode ${known} has no slaves`
     throw wrong(`${text}: --slaves ${slaves}`)
   }
-  return { mode: known, masters, slaves, nameservers }
+  return {
+    mode: known,
+    masters: masters === EACH_CORE ? mastersForCores() : masters,
+    slaves,
+    nameservers,
+  }
 }
 
 function wrong(message: string): ClusterError {

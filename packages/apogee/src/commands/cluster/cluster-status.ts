@@ -63,7 +63,7 @@ interface Known {
   readonly processes: readonly NodeProcess[]
   /** Answers by the name of the node. Only nodes that run and have answered are in it. */
   readonly said: ReadonlyMap<string, Said>
-  /** Addresses of the brokers that the NameServers know. */
+  /** The brokers that the NameServers know, each as `registration` writes it. */
   readonly registered: ReadonlySet<string>
 }
 
@@ -96,9 +96,20 @@ export async function clusterStatus(processes: readonly NodeProcess[]): Promise<
       if (answer !== null) said.set(name, answer)
     }),
   )
-  const registered = new Set((await routes)?.map(({ address }) => address))
+  const registered = new Set(
+    (await routes)?.map(({ address, brokerName }) => registration(brokerName, address)),
+  )
   const known: Known = { processes, said, registered }
   return { nodes: processes.map((one) => statusOf(one, known)), problems }
+}
+
+/** Identifies a broker by its name and port, because it may advertise another host than the one at which it is asked. */
+function registration(brokerName: string, address: string): string {
+  return `${brokerName}${address.slice(address.lastIndexOf(':'))}`
+}
+
+function isRegistered({ address, node }: NodeProcess, known: Known): boolean {
+  return node.kind === 'broker' && known.registered.has(registration(node.brokerName, address))
 }
 
 async function ask({ transport }: Admin, address: string): Promise<Said> {
@@ -181,7 +192,7 @@ function masterOf({ brokerName }: BrokerFolder, known: Known): NodeProcess | und
       node.brokerName === brokerName &&
       isLeader(node, known.said.get(name) ?? null),
   )
-  return masters.find(({ address }) => known.registered.has(address)) ?? masters[0]
+  return masters.find((one) => isRegistered(one, known)) ?? masters[0]
 }
 
 /**
@@ -189,10 +200,10 @@ function masterOf({ brokerName }: BrokerFolder, known: Known): NodeProcess | und
  * when its master is not registered.
  */
 function serves(one: NodeProcess, node: BrokerFolder, known: Known): NodeStatus['serves'] {
-  if (!known.registered.has(one.address)) return []
+  if (!isRegistered(one, known)) return []
   if (isLeader(node, known.said.get(one.name) ?? null)) return ['write', 'read']
   const master = masterOf(node, known)
-  return master !== undefined && known.registered.has(master.address) ? [] : ['read']
+  return master !== undefined && isRegistered(master, known) ? [] : ['read']
 }
 
 /** JSON calls every member but the leader a FOLLOWER. The table shows no role for a member that did not answer. */

@@ -4,6 +4,7 @@
 //   DIR/namesrv-1/namesrv.conf            DIR/broker-a/broker.conf      yours to edit
 //                 namesrv.log, pid, …                  broker.log, pid, ports.json, store/
 import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
+import { isIPv6 } from 'node:net'
 import { join } from 'node:path'
 import { brokerLabel } from '@apogee/base'
 import { readConfFile } from '../../config/conf-file.ts'
@@ -27,6 +28,10 @@ interface AnyNode {
   readonly log: string
   /** Address in the node's configuration, as `host:port`. The port is 0 when the node may take any. */
   readonly address: string
+  /** The node's bindAddress. */
+  readonly host: string
+  /** Host at which this machine reaches the node's HTTP port. */
+  readonly httpHost: string
 }
 
 export interface NamesrvFolder extends AnyNode {
@@ -55,6 +60,19 @@ export function nodeLabel(node: NodeFolder): string {
 
 const CONFS = { namesrv: 'namesrv.conf', broker: 'broker.conf' } as const
 const WILDCARDS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '[::1]' }
+/** The address on which nodes listen by default. */
+export const LOOPBACK = '127.0.0.1'
+
+/** Whether a node with this bindAddress listens on all interfaces. */
+export function isWildcard(host: string): boolean {
+  return Object.hasOwn(WILDCARDS, host)
+}
+
+/** Returns the part before `:port` of the address at which this machine reaches a node that listens on `host`. */
+function reachedAt(host: string): string {
+  if (isWildcard(host)) return WILDCARDS[host]!
+  return isIPv6(host) ? `[${host}]` : host
+}
 
 /** Reads the nodes in the folder of a cluster: NameServers first, then brokers by name and id. Throws CLUSTER_FOLDER. */
 export function readNodes(dir: string): NodeFolder[] {
@@ -83,10 +101,11 @@ function readNode(
   conf: string,
 ): NodeFolder {
   const values = new Map(readConfFile(conf).map(({ key, value }) => [key, value]))
-  const host = values.get('bindAddress') || '127.0.0.1'
+  const host = values.get('bindAddress') || LOOPBACK
+  const httpHost = reachedAt(values.get('httpHost') || LOOPBACK)
   const port = values.get('listenPort') || (kind === 'namesrv' ? '9876' : '10911')
-  const address = `${WILDCARDS[host] ?? host}:${port}`
-  const common = { name, folder, conf, address, log: join(folder, `${kind}.log`) }
+  const address = `${reachedAt(host)}:${port}`
+  const common = { name, folder, conf, address, host, httpHost, log: join(folder, `${kind}.log`) }
   if (kind === 'namesrv') return { kind, ...common }
   const brokerName = values.get('brokerName') || 'broker-a'
   if (values.get('enableDLegerCommitLog') === 'true') {
@@ -108,6 +127,8 @@ function readNode(
 function byPlace(a: NodeFolder, b: NodeFolder): number {
   if (a.kind !== b.kind) return a.kind === 'namesrv' ? -1 : 1
   if (a.kind === 'namesrv' || b.kind === 'namesrv') return a.name < b.name ? -1 : 1
+  // The shorter name is first, so that broker-aa follows broker-z.
+  if (a.brokerName.length !== b.brokerName.length) return a.brokerName.length - b.brokerName.length
   if (a.brokerName !== b.brokerName) return a.brokerName < b.brokerName ? -1 : 1
   return a.brokerId - b.brokerId
 }
@@ -128,10 +149,11 @@ export function writeNodes(
   dir: string,
   nodes: readonly PlannedNode[],
   settings: readonly { readonly key: string; readonly value: string }[],
+  host: string = LOOPBACK,
 ): void {
   const namesrvAddr = nodes
     .filter(({ kind }) => kind === 'namesrv')
-    .map(({ port }) => `127.0.0.1:${port}`)
+    .map(({ port }) => `${reachedAt(host)}:${port}`)
     .join(';')
   for (const node of nodes) {
     const folder = join(dir, node.name)
@@ -139,12 +161,13 @@ export function writeNodes(
     const conf = join(folder, CONFS[node.kind])
     const text =
       node.kind === 'namesrv'
-        ? namesrvConf(node, folder)
+        ? namesrvConf(node, folder, host)
         : brokerConf(
             node,
             folder,
-            [...roleLines(node, nodes), `namesrvAddr = ${namesrvAddr}`],
+            [...roleLines(node, nodes, host), `namesrvAddr = ${namesrvAddr}`],
             settings,
+            host,
           )
     writeOnce(conf, text)
   }
@@ -164,12 +187,12 @@ function writeOnce(path: string, text: string): void {
 
 const YOURS = 'Yours to edit: apogee cluster writes this file only where there is none.'
 
-function namesrvConf({ httpPort, port }: PlannedNode, folder: string): string {
+function namesrvConf({ httpPort, port }: PlannedNode, folder: string, host: string): string {
   return lines([
     `# A NameServer. ${YOURS}`,
     `listenPort = ${port}`,
     `httpPort = ${httpPort}`,
-    'bindAddress = 127.0.0.1',
+    `bindAddress = ${host}`,
     `kvConfigPath = ${propertyValue(join(folder, 'kvConfig.json'))}`,
   ])
 }
@@ -179,6 +202,7 @@ function brokerConf(
   folder: string,
   about: readonly string[],
   settings: readonly { readonly key: string; readonly value: string }[],
+  host: string,
 ): string {
   const { brokerName, port } = node
   const usual = [
@@ -191,7 +215,7 @@ function brokerConf(
     `haListenPort = ${port + 1}`,
     `grpcServerPort = ${port + GRPC_OFFSET}`,
     `httpPort = ${node.httpPort}`,
-    'bindAddress = 127.0.0.1',
+    `bindAddress = ${host}`,
     `storePathRootDir = ${propertyValue(join(folder, 'store'))}`,
   ]
   // A setting replaces the usual line of its key, because brokers warn of a key that stands twice.
@@ -207,14 +231,20 @@ function whoIs({ brokerId, brokerName, brokerRole }: PlannedBroker): string {
 }
 
 /** Returns the lines of the configuration that give the broker its role. */
-function roleLines(node: PlannedBroker, nodes: readonly PlannedNode[]): string[] {
+function roleLines(node: PlannedBroker, nodes: readonly PlannedNode[], host: string): string[] {
   const { brokerId, brokerName, brokerRole } = node
   if (brokerRole !== 'DLEDGER') {
-    return [`brokerId = ${brokerId}`, `brokerRole = ${brokerRole}`, 'flushDiskType = ASYNC_FLUSH']
+    const hasSlaves = nodes.some((one) => one.kind === 'broker' && one.brokerRole === 'SLAVE')
+    return [
+      `brokerId = ${brokerId}`,
+      `brokerRole = ${brokerRole}`,
+      'flushDiskType = ASYNC_FLUSH',
+      ...(hasSlaves ? replicationLines(host) : []),
+    ]
   }
   const peers = nodes.flatMap((one) =>
     one.kind === 'broker' && one.brokerName === brokerName
-      ? [`n${one.brokerId}-127.0.0.1:${one.port + 1}`]
+      ? [`n${one.brokerId}-${reachedAt(host)}:${one.port + 1}`]
       : [],
   )
   return [
@@ -223,6 +253,12 @@ function roleLines(node: PlannedBroker, nodes: readonly PlannedNode[]): string[]
     `dLegerPeers = ${peers.join(';')}`,
     `dLegerSelfId = n${brokerId}`,
   ]
+}
+
+/** Returns the lines with which a master admits the slaves on its machine. By default it admits only loopback. */
+function replicationLines(host: string): string[] {
+  if (host === LOOPBACK) return []
+  return [isWildcard(host) ? `brokerIP2 = ${LOOPBACK}` : `haAllowedPeers = 127.0.0.0/8,::1,${host}`]
 }
 
 function lines(all: readonly string[]): string {

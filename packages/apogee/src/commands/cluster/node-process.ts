@@ -78,12 +78,14 @@ export class NodeProcess {
 
   /** Address for gRPC clients; null when the node has not reported one. */
   get grpcAddress(): string | null {
-    return this.addressOf('grpc')
+    const port = this.ports()?.['grpc']
+    return port === undefined ? null : this.node.address.replace(/:\d+$/, `:${port}`)
   }
 
   /** Address for probes and metrics; null when the node has not reported one. */
   get httpAddress(): string | null {
-    return this.addressOf('http')
+    const port = this.ports()?.['http']
+    return port === undefined ? null : `${this.node.httpHost}:${port}`
   }
 
   /** Whether the node has reported, since its last start, that it serves. */
@@ -170,11 +172,6 @@ export class NodeProcess {
     // This event only ends the list of the problems, which are more useful.
     const wrong = errors.findLast((line) => !line.includes('"event":"config_invalid"'))
     return messageOf(wrong ?? lines.at(-1) ?? '')
-  }
-
-  private addressOf(name: string): string | null {
-    const port = this.ports()?.[name]
-    return port === undefined ? null : this.node.address.replace(/:\d+$/, `:${port}`)
   }
 
   private needPid(): number {

@@ -1,5 +1,6 @@
 // Starts NameServers, then masters, then slaves. Nodes of one kind start at the same time.
 import type { ChildProcess } from 'node:child_process'
+import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import { throwIfInterrupted } from '../../cli/session.ts'
@@ -9,6 +10,7 @@ import type { NodeProcess } from './node-process.ts'
 import { START_STAGES, stopNodes } from './stages.ts'
 
 const POLL_MS = 10
+/** How long a node with a core of its own may need to serve. Nodes that share a core get this time for each of them. */
 const SERVING_LIMIT_MS = 60_000
 /**
  * How long a start waits for slaves to be in sync. A slave that has much to copy follows its master, but is not in sync
@@ -40,10 +42,11 @@ export async function startNodes(
       const stage = idle.filter(isMeant)
       if (stage.length > 0)
         options.progress?.(`starting ${stage.map(({ label }) => label).join(', ')}`)
+      const limitMs = SERVING_LIMIT_MS * Math.ceil(stage.length / availableParallelism())
       const children = stage.map((one) => {
         const child = one.spawn(options.attached)
         started.push(one)
-        return serving(one, child, options.signal)
+        return serving(one, child, limitMs, options.signal)
       })
       await Promise.all(children)
     }
@@ -54,8 +57,13 @@ export async function startNodes(
   }
 }
 
-async function serving(one: NodeProcess, child: ChildProcess, signal: AbortSignal): Promise<void> {
-  const endMs = performance.now() + SERVING_LIMIT_MS
+async function serving(
+  one: NodeProcess,
+  child: ChildProcess,
+  limitMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const endMs = performance.now() + limitMs
   let failure: Error | null = null
   child.on('error', (error) => {
     failure = error
@@ -66,7 +74,7 @@ async function serving(one: NodeProcess, child: ChildProcess, signal: AbortSigna
       throw failed(one, failure ?? new Error(one.lastWords()), child.exitCode)
     }
     if (performance.now() > endMs) {
-      throw failed(one, new Error(`does not serve after ${SERVING_LIMIT_MS / 1000} s`), null)
+      throw failed(one, new Error(`does not serve after ${limitMs / 1000} s`), null)
     }
     await sleep(POLL_MS)
   }
