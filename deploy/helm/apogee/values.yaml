@@ -8,7 +8,8 @@ mode: raft
 # members: 3
 
 # With the other modes: the number of masters (2 with multi-master, else 1), and of slaves for each master (1 with
-# async-replica and sync-replica, else 0).
+# async-replica and sync-replica, else 0). Each master is a pod that uses about one core, so `masters` is the number of
+# cores that take messages, up to 256.
 # masters: 1
 # slaves: 1
 

@@ -8,14 +8,18 @@ store=/home/rocketmq/store
 conf=/tmp/broker.conf
 cat /etc/apogee/broker.conf >"$conf"
 put() { printf '%s=%s\n' "$1" "$2" >>"$conf"; }
+letter() { echo abcdefghijklmnopqrstuvwxyz | cut -c "$1"; }
 
 if [ -n "${RAFT_GROUP:-}" ]; then
   name=$RAFT_GROUP
   put dLegerSelfId "n$ordinal"
   put dLegerPeers "$(cat "/etc/apogee/$name.peers")"
 else
-  letter=$(echo abcdefghijklmnopqrstuvwxyz | cut -c $((ordinal / (SLAVES + 1) + 1)))
-  name=broker-$letter
+  # The masters are broker-a to broker-z, then broker-aa, broker-ab and so on.
+  index=$((ordinal / (SLAVES + 1)))
+  name=broker-
+  if [ "$index" -ge 26 ]; then name=$name$(letter $((index / 26))); fi
+  name=$name$(letter $((index % 26 + 1)))
   id=$((ordinal % (SLAVES + 1)))
   put brokerId "$id"
   if [ "$id" = 0 ]; then put brokerRole "$MASTER_ROLE"; else put brokerRole SLAVE; fi

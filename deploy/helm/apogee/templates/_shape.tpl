@@ -10,6 +10,12 @@
 {{- toJson (dict "mode" $v.mode "sets" $sets "size" $size) -}}
 {{- end -}}
 
+{{/* The end of a brokerName: a to z, then aa, ab and so on. Takes the index. files/start-broker.sh repeats the rule. */}}
+{{- define "apogee.letters" -}}
+{{- $alphabet := splitList "" "abcdefghijklmnopqrstuvwxyz" -}}
+{{- if ge . 26 }}{{ index $alphabet (sub (div . 26) 1) }}{{ end }}{{ index $alphabet (mod . 26) -}}
+{{- end -}}
+
 {{/*
 The brokers' StatefulSets as a JSON list. Each Raft group has its own, so that its members can change. All masters and
 slaves share one, with each master before its slaves. Kubernetes restarts the pods from the last to the first, so only
@@ -22,13 +28,13 @@ one master is away at a time, and its slaves have the new version before it.
 {{- $sets := list -}}
 {{- if eq $shape.mode "raft" -}}
 {{- range $index := until (int $shape.sets) -}}
-{{- $letter := substr $index (int (add1 $index)) "abcdefghijklmnopqrstuvwxyz" -}}
-{{- $set := printf "%s-raft-%s" $name $letter -}}
+{{- $letters := include "apogee.letters" $index -}}
+{{- $set := printf "%s-raft-%s" $name $letters -}}
 {{- $peers := list -}}
 {{- range until (int $shape.size) -}}
 {{- $peers = append $peers (printf "n%d-%s-%d.%s:40911" . $set . (include "apogee.host" (list $ "brokers"))) -}}
 {{- end -}}
-{{- $group := dict "group" (print "broker-" $letter) "peers" (join ";" $peers) -}}
+{{- $group := dict "group" (print "broker-" $letters) "peers" (join ";" $peers) -}}
 {{- $sets = append $sets (merge $group (dict "name" $set "pods" $shape.size "firstNodePort" (add $port (mul 10 $index)))) -}}
 {{- end -}}
 {{- else -}}
