@@ -13,6 +13,8 @@ import { publishedEntry } from './run-client.ts'
 export const PRODUCT_TOPIC = 'BenchTopic'
 /** Number of Apogee's queues and of Kafka's partitions. */
 export const PRODUCT_QUEUES = 4
+/** On two cores, the rate of Kafka rises for about 15 s of load, until the JVM has compiled the broker and the client. */
+export const KAFKA_WARM_SECONDS = 24
 const OUR_LOAD = fileURLToPath(new URL('./apogee-load.ts', import.meta.url))
 const KAFKA_CLIENT_HEAP = ['-Xms1g', '-Xmx1g']
 

@@ -1,6 +1,6 @@
 // Compares how fast the clients of Apogee, Kafka and NATS consume a backlog from the page cache of their own servers.
 import type { ClientProcess } from '../clients/client-process.ts'
-import { PRODUCT_QUEUES, PRODUCT_TOPIC, Products } from '../clients/products.ts'
+import { KAFKA_WARM_SECONDS, PRODUCT_QUEUES, PRODUCT_TOPIC, Products } from '../clients/products.ts'
 import { type Goal, rowOf, type Samples } from '../report/result.ts'
 import { type BenchOptions, interleave, type Outcome, runLoad, type Scenario } from './scenario.ts'
 
@@ -11,8 +11,6 @@ const MESSAGES_PER_SECOND = 400_000
 const MESSAGES_MAX = 2_000_000
 /** The messages before the measured part, as a share of that part. They cover the start of the consumer. */
 const SKIPPED_SHARE = 0.2
-/** Number of reads of the whole backlog before the first round. The JVM needs several to compile its code. */
-const WARM_READS: Readonly<Record<string, number>> = { apogee: 1, kafka: 5, nats: 0 }
 const LIMITS = { kafka: { atLeast: 0.8, aim: 1.2 }, nats: { atLeast: 1.5, aim: 3 } } as const
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
@@ -30,7 +28,8 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
       if (!options.candidates.some((one) => one === name)) continue
       const client = await start()
       await fill(client, skipped + count, options)
-      for (let read = 0; read < (WARM_READS[name] ?? 0); read++) {
+      const untilMs = performance.now() + (name === 'kafka' ? KAFKA_WARM_SECONDS * 1000 : 0)
+      for (let read = 0; read === 0 || performance.now() < untilMs; read++) {
         await client.run('consume', `warm_${read}`, skipped, count)
       }
       client.suspend()

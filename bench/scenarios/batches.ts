@@ -1,6 +1,7 @@
 // Compares sends in batches of 64 KiB: Apogee's client and broker against Kafka's client and broker.
 import type { ClientProcess } from '../clients/client-process.ts'
-import { Products } from '../clients/products.ts'
+import { KAFKA_WARM_SECONDS, Products } from '../clients/products.ts'
+import { freeGiB } from '../measure/machine.ts'
 import { type Goal, rowOf, type Samples } from '../report/result.ts'
 import { type BenchOptions, interleave, type Outcome, type Scenario } from './scenario.ts'
 
@@ -9,18 +10,23 @@ const SIZES = [
   { shape: '100 bytes', size: 100, atLeast: 0.6, aim: 1 },
   { shape: '1 KiB', size: 1024, atLeast: 1.3, aim: 1.3 },
 ] as const
-/** Kafka's broker and client are warmed up this many times as long as Apogee's, so that the JVM compiles their code. */
-const KAFKA_WARM_FACTOR = 8
+/** The warm-up alternates between the sizes in runs of this length, because the JVM compiles again for a new size. */
+const WARM_RUN_SECONDS = 2
+/** No further round begins when less disk space than this is free. */
+const FREE_GIB_MIN = 25
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const { warmupSeconds, seconds } = options
   const products = new Products(options)
+  const notes = ['the aim for 1 KiB is the speed of the disk; its rows repeat the limit']
   const names = new Map<ClientProcess, string>()
   const warmUp = async (name: string, client: ClientProcess): Promise<void> => {
     names.set(client, name)
     client.resume()
-    const warmSeconds = warmupSeconds * (name === 'kafka' ? KAFKA_WARM_FACTOR : 1)
-    for (const { size } of SIZES) await client.run('produce', size, 0, warmSeconds)
+    const untilMs = performance.now() + (name === 'kafka' ? KAFKA_WARM_SECONDS * 1000 : 0)
+    do {
+      for (const { size } of SIZES) await client.run('produce', size, 0, WARM_RUN_SECONDS)
+    } while (performance.now() < untilMs)
     client.suspend()
   }
   try {
@@ -30,11 +36,17 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
       await warmUp('apogee autoBatch', startClient('auto-batch'))
     }
     if (options.candidates.includes('kafka')) await warmUp('kafka', await products.kafka())
-    for (const { shape, size } of SIZES) {
-      await interleave([...names.keys()], options.rounds, async (client, round) => {
-        const values = await client.run('produce', size, warmupSeconds, seconds)
-        samples.add(names.get(client) ?? '', shape, round, values)
-      })
+    for (let round = 0; round < options.rounds; round++) {
+      if (freeGiB(options.folder) < FREE_GIB_MIN) {
+        notes.push(`ended after ${round} rounds: the disk is nearly full`)
+        break
+      }
+      for (const { shape, size } of SIZES) {
+        await interleave([...names.keys()], 1, async (client) => {
+          const values = await client.run('produce', size, warmupSeconds, seconds)
+          samples.add(names.get(client) ?? '', shape, round, values)
+        })
+      }
     }
   } finally {
     await products.end()
@@ -49,7 +61,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
       rowOf(singles, rate('apogee autoBatch'), rate('kafka')),
     ]
   })
-  return { rows, notes: ['the aim for 1 KiB is the speed of the disk; its rows repeat the limit'] }
+  return { rows, notes }
 }
 
 export const batches: Scenario = {

@@ -17,6 +17,8 @@ const QUEUES_OF_A_TOPIC = 8
 const ONE_TOPIC = { topic: 'FewQueues', topics: 1, queues: QUEUES_OF_A_TOPIC }
 const FEW_TOPICS = { ...ONE_TOPIC, topic: 'FewTopics', topics: 8 }
 const MANY_TOPICS = { ...ONE_TOPIC, topic: 'ManyQueues', topics: 10_000 }
+/** The warm-up sends two messages of 1 KiB to each queue, so that no measured send is the first of its queue. */
+const WARM_BYTES = 2 * 1024 * MANY_TOPICS.topics * QUEUES_OF_A_TOPIC
 const LOADS = {
   '1 topic': { ...ONE_TOPIC, connections: 1, inflight: 64 },
   '8 topics': { ...FEW_TOPICS, connections: 1, inflight: 64 },
@@ -51,7 +53,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
     }
     const createSeconds = (performance.now() - startedMs) / 1000
     samples.add('apogee', '10,000 topics', 0, { createSeconds })
-    for (const spread of spreads) await warmUp(candidate, options, spread)
+    for (const spread of spreads) await warmUp(candidate, options, { ...spread, bytes: WARM_BYTES })
     const times = { seconds: options.seconds, warmup: options.warmupSeconds }
     for (let round = 0; round < options.rounds; round++) {
       for (const [shape, load] of Object.entries(LOADS)) {
