@@ -77,7 +77,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   })
   try {
     for (const name of options.candidates)
-      if (name !== 'floor') candidates.push(await startSecured(name, options))
+      if (name === 'apogee' || name === 'apache') candidates.push(await startSecured(name, options))
     for (const candidate of candidates)
       await warmUp(candidate, options, { ...loadOf(candidate), connections: 4, inflight: 16 })
     for (const { shape, ...shaped } of SEND_SHAPES) {
