@@ -6,7 +6,7 @@ import { type Sender, type SendListener, sendConnections } from './send-connecti
 export function senders(
   options: LoadOptions,
   listener: SendListener,
-  { stampBodies = false } = {},
+  { stampBodies = false }: { stampBodies?: boolean } = {},
 ): Sender[] {
   if (options.protocol === 'remoting') return sendConnections(options, listener, { stampBodies })
   return Array.from(
