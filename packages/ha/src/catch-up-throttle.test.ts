@@ -29,3 +29,15 @@ test('while messages come in a copy is slower, and still faster than the log gro
     ok(copiedInASecond(growth) > 1.2 * 1000 * growth, `${growth} bytes a millisecond`)
   }
 })
+
+test('the lag shrinks by 32 KiB in a millisecond or a quarter of the growth, and not much faster', () => {
+  for (const [growth, surplus] of [
+    [20_000, 32_768],
+    [200_000, 50_000],
+  ] as const) {
+    // The first 50 ms are not throttled, because the growth is not known yet.
+    const unthrottled = 100 * FRAME
+    const perMs = (copiedInASecond(growth) - unthrottled) / 950 - growth
+    ok(perMs > surplus && perMs < 1.15 * surplus, `${perMs} at a growth of ${growth}`)
+  }
+})

@@ -2,10 +2,12 @@ import type { Clock } from '@apogee/env'
 
 /** A node that lacks less than this is nearly up to date, and is not slowed down: acknowledgements may wait for it. */
 const NEAR_BYTES = 8 << 20
-/** The limit for a lagging node is never below this, however busy the producers are, bytes per millisecond. */
-const BYTES_PER_MS = 32 * 1024
-/** The limit is at least this many times the growth of the log: otherwise the node would never catch up. */
-const GROWTH = 2
+/** A lagging node gets this much more than the log grows, so that its lag shrinks at least so fast, bytes per millisecond. */
+const SURPLUS_BYTES_PER_MS = 32 * 1024
+/** The surplus is at least this share of the growth of the log. */
+const SURPLUS_SHARE = 0.25
+/** Later frames make up for a timer or a read that was late by up to this much, ms. */
+const LATE_MAX_MS = 10
 /** Interval over which the growth of the log is measured, ms. */
 const SAMPLE_MS = 50
 
@@ -21,6 +23,8 @@ export class CatchUpThrottle {
   private lastSample: { readonly atMs: number; readonly end: number } | null = null
   /** Growth of the log, bytes per millisecond. */
   private growth = 0
+  /** The time at which the next frame is due. */
+  private dueMs = Number.NEGATIVE_INFINITY
 
   /** Calls `resume` when the next frame may go out. */
   constructor(clock: Clock, resume: () => void) {
@@ -28,9 +32,12 @@ export class CatchUpThrottle {
     this.resume = resume
   }
 
-  /** Notes that a frame of `bytes` was sent to a node that lacks `gap` bytes of a log that ends at `end`. */
-  sent(bytes: number, log: { end: number; gap: number }): void {
-    const waitMs = this.waitMs(bytes, log, this.clock.monotonicMs())
+  /**
+   * Notes that a frame of `bytes` was sent to a node that lacks `gap` bytes of a log that ends at `end`. The next frame
+   * waits for `leastMs` at least.
+   */
+  sent(bytes: number, log: { end: number; gap: number }, leastMs = 0): void {
+    const waitMs = Math.max(leastMs, this.waitMs(bytes, log, this.clock.monotonicMs()))
     if (waitMs === 0) return
     this.isPaused = true
     this.clock.after(waitMs, () => {
@@ -50,6 +57,8 @@ export class CatchUpThrottle {
       this.lastSample = { atMs: nowMs, end }
     }
     if (gap < NEAR_BYTES || this.growth <= 0) return 0
-    return bytes / Math.max(BYTES_PER_MS, GROWTH * this.growth)
+    const bytesPerMs = this.growth + Math.max(SURPLUS_BYTES_PER_MS, SURPLUS_SHARE * this.growth)
+    this.dueMs = Math.max(this.dueMs, nowMs - LATE_MAX_MS) + bytes / bytesPerMs
+    return Math.max(0, this.dueMs - nowMs)
   }
 }

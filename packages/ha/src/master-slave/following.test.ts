@@ -106,3 +106,22 @@ test('a slave is in sync only once its master has saved that it follows', async 
   master.stop()
   slave.stop()
 })
+
+test('under load, writes are gathered for a slave only if no acknowledgement waits for it', () => {
+  const framesOf = (inSyncReplicas: number): number => {
+    const it = new Drivers(1, 1 << 22)
+    it.m.master({ inSyncReplicas, frameBytes: 1 << 20 })
+    const slave = it.s.slave()
+    ok(it.until(() => slave.status.state === 'following'))
+    const before = it.m.log.reads
+    for (let i = 0; i < 50; i++) {
+      it.m.log.put(20_000, i)
+      it.run(0.2)
+    }
+    ok(it.until(() => it.s.log.written === it.m.log.written, 1000))
+    deepEqual(it.s.log.content(), it.m.log.content())
+    return it.m.log.reads - before
+  }
+  const [gathered, awaited] = [framesOf(1), framesOf(2)]
+  ok(gathered <= 12 && awaited > 1.5 * gathered, `${gathered} and ${awaited} frames`)
+})

@@ -13,6 +13,13 @@ import type { Peer } from './core/peer.ts'
 /** Most frames that are being read or sent for one slave at a time. They bound the memory that a slow slave takes. */
 const BUFFERS_MAX = 4
 
+/**
+ * Under load, the next frame for a slave that no acknowledgement waits for gathers the writes of this long, ms. Each frame
+ * costs both brokers several system calls and changes of thread. A frame of GATHER_FROM_BYTES or more shows such a load.
+ */
+const GATHER_MS = 1
+const GATHER_FROM_BYTES = 16 * 1024
+
 interface FrameBuffer {
   readonly bytes: Buffer
   /** Called when the socket no longer needs the bytes. Created once for each buffer, not for each frame. */
@@ -27,6 +34,8 @@ interface LogSenderDeps {
   readonly replication: LogReplication
   /** Most bytes of the log in a frame of this peer's protocol. */
   readonly frameBytes: number
+  /** Whether acknowledgements to producers may wait for this peer. */
+  isAwaited(): boolean
   /** The log could not be read at the offset that the peer needs. `null`: there was no error, but no bytes came either. */
   failed(error: DiskError | null): void
 }
@@ -114,7 +123,9 @@ export class LogSender {
     core.sent(peer, size, clock.monotonicMs())
     if (!socket.write(buffer.bytes.subarray(0, frameSize), buffer.sent)) this.blocked = true
     const { written: end } = replication
-    this.throttle.sent(size, { end, gap: end - peer.sent })
+    const gap = end - peer.sent
+    const gathers = gap === 0 && size >= GATHER_FROM_BYTES && !this.deps.isAwaited()
+    this.throttle.sent(size, { end, gap }, gathers ? GATHER_MS : 0)
   }
 
   private takeBuffer(): FrameBuffer | null {

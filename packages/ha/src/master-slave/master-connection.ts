@@ -369,6 +369,7 @@ export class MasterConnection {
     const { core, env, replication, options } = this.host
     const { peer, socket } = this
     this.sender = new LogSender({
+      isAwaited: () => options.inSyncReplicas > 1,
       core,
       peer,
       socket,
