@@ -219,15 +219,17 @@ export class GetResult {
   }
 
   private loadChosen(): void {
+    const { pins, reader } = this
     this.loading = 1
     this.attempts++
     for (let i = 0; i < this.count; i++) {
       const unit = this.chosen[i]!
       const offset = this.units.physicalOffset[unit]!
-      if (this.reader.holds(offset, this.units.size[unit]!, this.pins)) continue
+      const size = this.units.size[unit]!
+      if (reader.awaits(offset, size, pins) || reader.holds(offset, size, pins)) continue
       this.fromMemory = false
       this.loading++
-      this.reader.load(offset, this.units.size[unit]!, this.pins, this.loaded)
+      reader.load(offset, size, pins, this.loaded)
     }
     this.loaded(null)
   }

@@ -13,6 +13,8 @@ export const LOAD_ATTEMPTS_MAX = 4
 export class LogBlock {
   start = 0
   valid = 0
+  /** End of the bytes that the read of the block has asked for. */
+  end = 0
   pins = 0
   loading = true
   readonly waiting: ((error: DiskError | null) => void)[] = []
@@ -73,7 +75,7 @@ export class LogReader {
 
   /** Returns the pinned block that contains all of [offset, offset + size), or `null` when no single block does. */
   blockOf(offset: number, size: number, pins: LogBlock[]): LogBlock | null {
-    const block = findPinned(pins, this.blockStart(offset), offset)
+    const block = findPinned(pins, offset)
     return block !== null && offset + size <= block.start + block.valid ? block : null
   }
 
@@ -81,11 +83,17 @@ export class LogReader {
   holds(offset: number, size: number, pins: LogBlock[]): boolean {
     for (let at = offset; at < offset + size; ) {
       const chunk = this.tail.holding(at)
-      const block = chunk === null ? findPinned(pins, this.blockStart(at), at) : null
+      const block = chunk === null ? findPinned(pins, at) : null
       if (chunk === null && block === null) return false
       at = chunk?.end ?? block!.start + block!.valid
     }
     return true
+  }
+
+  /** Whether the range lies in the block that the caller has pinned last and waits for, so that it needs no `load`. */
+  awaits(offset: number, size: number, pins: LogBlock[]): boolean {
+    const last = pins.at(-1)
+    return last?.loading === true && offset >= last.start && offset + size <= last.end
   }
 
   /**
@@ -131,7 +139,7 @@ export class LogReader {
     while (done < size) {
       const from = offset + done
       const chunk = this.tail.holding(from)
-      const block = chunk === null ? findPinned(pins, this.blockStart(from), from) : null
+      const block = chunk === null ? findPinned(pins, from) : null
       const source = chunk ?? block
       if (source === null) return false
       const end = chunk?.end ?? block!.start + block!.valid
@@ -267,6 +275,7 @@ export class LogReader {
     const length = Math.min(this.options.blockSize, this.written() - start, fileEnd - start)
     if (file === null || length <= 0) return this.loaded(block, notInLog(start))
     this.blocksRead++
+    block.end = start + length
     file.read(block.buffer, 0, length, start - fileStart, (error, bytesRead) => {
       block.valid = error === null ? bytesRead : 0
       this.loaded(block, error)
@@ -294,12 +303,12 @@ export class LogReader {
 }
 
 /**
- * Returns the pinned block at `start` that contains `offset`. There can be two blocks with this start if the log has
- * grown since the first was read.
+ * Returns the pinned block that contains `offset`. There can be two blocks with one start if the log has grown since the
+ * first was read.
  */
-function findPinned(pins: LogBlock[], start: number, offset: number): LogBlock | null {
+function findPinned(pins: LogBlock[], offset: number): LogBlock | null {
   for (const block of pins) {
-    if (block.start === start && !block.loading && offset < start + block.valid) return block
+    if (offset >= block.start && offset < block.start + block.valid && !block.loading) return block
   }
   return null
 }
