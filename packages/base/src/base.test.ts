@@ -2,6 +2,7 @@ import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import {
+  InternedText,
   javaHash,
   javaHashAscii,
   Prng,
@@ -72,4 +73,21 @@ test('a ring queue keeps order through growth', () => {
       }
     }),
   )
+})
+
+test('interned texts stay right while their table grows, and thousands of names are mostly found', () => {
+  const names = new InternedText()
+  const texts = Array.from({ length: 10_000 }, (_, i) => Buffer.from(`topic_${i}`))
+  let decoded = 0
+  for (const [i, text] of texts.entries()) {
+    text.toString = (): string => {
+      decoded++
+      return `topic_${i}`
+    }
+  }
+  for (let round = 0; round < 20; round++) {
+    decoded = 0
+    for (const [i, text] of texts.entries()) equal(names.at(text, 0, text.length), `topic_${i}`)
+  }
+  equal(decoded < texts.length / 4, true, `${decoded} texts were decoded again`)
 })

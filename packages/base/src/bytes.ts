@@ -43,7 +43,7 @@ export function writeInt64(bytes: Uint8Array, at: number, value: number): void {
 const NATIVE_COPY_FROM_SIZE = 24
 const nativeCopy = Buffer.prototype.copy
 
-/** Copies [start, end) of `source` to `at` and returns the position after the copy. If both overlap, `at` must come first. */
+/** Copies [start, end) of `source` to `at`; returns the position after the copy. If both overlap, `at` must come first. */
 export function copyBytes(
   into: Uint8Array,
   at: number,

@@ -1,7 +1,7 @@
 const TWO_TO_32 = 0x1_0000_0000
 const NO_BYTES = new Uint8Array(0)
 
-/** Returns a view that reads and writes `bytes` by words. V8 compiles each access to one bounds check and one instruction. */
+/** Returns a view that reads and writes `bytes` by words. V8 compiles an access to a bounds check and one instruction. */
 export function wordsOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 }
