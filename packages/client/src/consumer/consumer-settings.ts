@@ -81,7 +81,7 @@ export function resolveSettings<T>(options: ConsumerOptions<T>): ConsumerSetting
     hasOwnPrefetch: options.prefetch?.messages !== undefined,
     pullBatchSize: whole(
       'pullBatchSize',
-      options.pullBatchSize ?? (isPop ? POP_BATCH_MAX : defaultPullBatchSize(options)),
+      options.pullBatchSize ?? (isPop ? POP_BATCH_MAX : defaultPullBatchSize(options.prefetch)),
       1,
       isPop ? POP_BATCH_MAX : PULL_BATCH_MAX,
     ),
@@ -101,7 +101,7 @@ export function resolveSettings<T>(options: ConsumerOptions<T>): ConsumerSetting
  * Brokers answer with at most 160 messages (pullBatchMaxMessageCount). A pull can exceed the limits of `prefetch`, so small
  * limits get smaller pulls, down to Java's 32.
  */
-function defaultPullBatchSize({ prefetch }: Pick<ConsumerOptions, 'prefetch'>): number {
+function defaultPullBatchSize(prefetch: ConsumerOptions['prefetch']): number {
   return Math.max(32, Math.min(160, Math.floor(resolveFlowLimits(prefetch).messages / 4)))
 }
 
@@ -129,7 +129,7 @@ export function resolvePullSettings<T>(options: PullConsumerOptions<T>): Consume
     hasOwnPrefetch: false,
     pullBatchSize: whole(
       'pullBatchSize',
-      options.pullBatchSize ?? defaultPullBatchSize(options),
+      options.pullBatchSize ?? defaultPullBatchSize(options.prefetch),
       1,
       PULL_BATCH_MAX,
     ),

@@ -94,6 +94,38 @@ test('a large frame in small pieces arrives whole', () => {
   scan(frameOf({ body }), [7919], [contentOf(body)])
 })
 
+test('frames that are assembled in pooled memory arrive whole, and all of it goes back', () => {
+  const sizes = fc.array(fc.constantFrom(10, 40_000, 70_000, 600_000), { maxLength: 5 })
+  fc.assert(
+    fc.property(sizes, fc.integer({ min: 5000, max: 90_000 }), fc.nat(1), (list, step, cut) => {
+      let lent = 0
+      const take = (bytes: number): { buffer: Buffer; release: () => void } => {
+        const buffer = Buffer.alloc(bytes + 100)
+        lent++
+        const release = (): void => {
+          lent--
+          buffer.fill(0xee)
+        }
+        return { buffer, release }
+      }
+      const scanner = new FrameScanner({ pieces: { take } })
+      const bodies = list.map((size, i) => Buffer.alloc(size, i + 1))
+      const whole = Buffer.concat(bodies.map((body) => frameOf({ body })))
+      const stream = whole.subarray(0, Math.max(0, whole.length - cut))
+      const frame = new Frame()
+      let count = 0
+      for (let at = 0; at < stream.length; at += step) {
+        scanner.push(stream.subarray(at, at + step))
+        while (scanner.next(frame) === true) ok(frame.body().equals(bodies[count++]!))
+      }
+      equal(count, cut === 0 ? bodies.length : Math.max(0, bodies.length - 1))
+      if (cut > 0) scanner.drop()
+      equal(lent, 0)
+    }),
+    { numRuns: 60 },
+  )
+})
+
 function contentOf(body: Buffer): FrameContent {
   return { code: 310, opaque: 1, flag: 0, language: 0, version: 479, serializeType: 0, body }
 }
