@@ -2,7 +2,7 @@ import type { Clock } from '@apogee/env'
 
 /** A node that lacks less than this is nearly up to date, and is not slowed down: acknowledgements may wait for it. */
 const NEAR_BYTES = 8 << 20
-/** A lagging node gets this much more than the log grows, so that its lag shrinks at least so fast, bytes per millisecond. */
+/** A lagging node gets at least this much more than the log grows, bytes per millisecond. */
 const SURPLUS_BYTES_PER_MS = 32 * 1024
 /** The surplus is at least this share of the growth of the log. */
 const SURPLUS_SHARE = 0.25

@@ -151,10 +151,11 @@ export {
   type BatchLimits,
   type BatchMessage,
   batchEntrySize,
+  batchSize,
   checkBatch,
   encodeBatch,
   inspectBatchEntry,
-  joinBatch,
+  writeBatch,
 } from './message/batch.ts'
 export { bodyCrc } from './message/body-crc.ts'
 export {

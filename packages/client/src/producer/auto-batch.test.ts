@@ -88,3 +88,18 @@ test('maxInFlight counts the messages of a batch, and all messages of a refused 
     [...Array(3).fill('SEND_OK'), ...Array(3).fill(ErrorCode.TOO_MANY_IN_FLIGHT)],
   )
 })
+
+test('batches that reuse the memory of earlier ones keep their own bodies, also while they wait for a route', async () => {
+  const { world, client, producer } = await startedProducer(SEED + 5, AUTO)
+  await world.createTopic(client, 'U')
+  const send = (topic: string, letter: string): Promise<SendResult[]> =>
+    producer.send([1, 2].map(() => ({ topic, body: letter.repeat(3000) })))
+  await world.settle(send('T', 'a'))
+  await world.settle(Promise.all([send('U', 'b'), send('T', 'c'), send('U', 'd')]))
+  const lettersIn = async (topic: string): Promise<string> =>
+    (await messagesIn(world, client, topic))
+      .map(({ body }) => [...new Set(body.toString())].join(''))
+      .toSorted()
+      .join('')
+  deepEqual([await lettersIn('T'), await lettersIn('U')], ['aacc', 'bbdd'])
+})

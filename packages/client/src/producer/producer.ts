@@ -1,4 +1,4 @@
-import { MessageSysFlag, RequestCode } from '@apogee/protocol'
+import { batchSize, MessageSysFlag, RequestCode } from '@apogee/protocol'
 import { checkOptions } from '../api/check-options.ts'
 import { invalidArgument, PartialSendError, RocketMQError } from '../api/errors.ts'
 import type { Body, Message, MessageQueue, ReceivedMessage, SendResult } from '../api/message.ts'
@@ -7,6 +7,7 @@ import { type Channels, type SendContext, sendContext } from '../observe/channel
 import type { Client } from '../remote/contract.ts'
 import { abortedError, closedError, mayBeStored } from '../remote/errors.ts'
 import { AutoBatch } from './auto-batch.ts'
+import { BatchBuffers } from './batch-buffers.ts'
 import { chooserOf, shardingProperties, storedShardingKey } from './choose-queue.ts'
 import type { OnewaySender } from './oneway-sender.ts'
 import {
@@ -51,6 +52,7 @@ export class Producer {
   protected readonly parts: ProducerParts
   private readonly end: PromiseWithResolvers<void> = Promise.withResolvers()
   private readonly autoBatch: AutoBatch | null
+  private readonly buffers = new BatchBuffers()
   private closing: Promise<void> | null = null
   private hasSeenMessage = false
   private hasSeenOptions = false
@@ -410,17 +412,17 @@ export class Producer {
     const results = new Array<SendResult | RocketMQError>(messages.length)
     this.autoBatch?.flush()
     const prepared = messages.map((message) => this.prepare(message, more, 0))
-    const sends = batchFrames(prepared, settings.maxBatchSize).map(
-      (frame) =>
-        new Promise<void>((resolve) => {
-          this.sendFrame(frame, options, (outcome) => {
-            frame.indexes.forEach((index, i) => {
-              results[index] = Array.isArray(outcome) ? outcome[i]! : outcome
-            })
-            resolve()
-          })
-        }),
-    )
+    const sends = batchFrames(prepared, settings.maxBatchSize).map((frame) => {
+      const { indexes } = frame
+      const { promise, resolve } = Promise.withResolvers<void>()
+      this.sendFrame(frame, options, (outcome) => {
+        indexes.forEach((index, i) => {
+          results[index] = Array.isArray(outcome) ? outcome[i]! : outcome
+        })
+        resolve()
+      })
+      return promise
+    })
     await Promise.all(sends)
     if (results.some((result) => result instanceof RocketMQError))
       throw new PartialSendError(results)
@@ -436,9 +438,14 @@ export class Producer {
     const { sender, settings, trace, client } = this.parts
     const { messages } = frame
     const startedMs = client.env.clock.wallMs()
+    const buffer = this.buffers.take(batchSize(messages))
+    // Only the ids stay in memory until the answer comes, because the garbage collector copies what stays.
+    const ids = messages.map(({ messageId }) => messageId)
+    const traced = trace === null ? [] : messages
     const ended = (error: RocketMQError | null, stored: Stored | null): void => {
-      if (trace !== null) for (const one of messages) trace.sent(one, stored, startedMs, false)
-      done(stored === null ? error! : batchResults(stored, messages))
+      this.buffers.release(buffer)
+      for (const one of traced) trace?.sent(one, stored, startedMs, false)
+      done(stored === null ? error! : batchResults(stored, ids))
     }
     try {
       const topic = sender.topic(frame.topicName)
@@ -446,7 +453,7 @@ export class Producer {
         topic,
         code: RequestCode.SEND_BATCH_MESSAGE,
         batch: true,
-        content: batchContent(frame),
+        content: batchContent(frame, buffer),
         choose: chooserOf(options ?? NO_OPTIONS, topic),
         timeoutMs: options?.timeoutMs ?? settings.timeoutMs,
         isHeld: options === null,

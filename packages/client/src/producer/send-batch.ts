@@ -1,4 +1,4 @@
-import { batchEntrySize, joinBatch, MessageConst, type SendContent } from '@apogee/protocol'
+import { batchEntrySize, MessageConst, type SendContent, writeBatch } from '@apogee/protocol'
 import type { RocketMQError } from '../api/errors.ts'
 import type { SendResult } from '../api/message.ts'
 import { splitBatch } from '../core/batch-split.ts'
@@ -57,21 +57,22 @@ function rowsOf(messages: readonly PreparedMessage[]): Row[] {
   return [...rows.values()]
 }
 
-export function batchContent({ messages, waitStoreOk }: BatchFrame): SendContent {
+/** Encodes a frame. `into` has room for its body. */
+export function batchContent({ messages, waitStoreOk }: BatchFrame, into: Buffer): SendContent {
   const properties = waitStoreOk ? '' : `${MessageConst.WAIT_STORE_MSG_OK}\x01false\x02`
   return {
     sysFlag: 0,
     flag: 0,
     properties,
     propertiesSize: properties.length,
-    body: joinBatch(messages),
+    body: writeBatch(into, messages),
   }
 }
 
 /** Returns the result of each message of a stored frame, in the order of the frame. */
-export function batchResults(stored: Stored, messages: readonly PreparedMessage[]): SendResult[] {
+export function batchResults(stored: Stored, messageIds: readonly string[]): SendResult[] {
   const offsetIds = stored.offsetMessageId.split(',')
-  return messages.map(({ messageId }, i) => ({
+  return messageIds.map((messageId, i) => ({
     status: stored.status,
     messageId,
     offsetMessageId: offsetIds[i] ?? '',

@@ -120,12 +120,11 @@ export function decodeBatch(bytes: Uint8Array, limits: BatchLimits = {}): Decode
  * in 32,767 bytes (assertion).
  */
 export function encodeBatch(messages: readonly BatchMessage[]): Buffer {
-  return joinBatch(
-    messages.map(({ flag, body, properties: map }) => {
-      const properties = formatProperties(map)
-      return { flag, body, properties, propertiesSize: Buffer.byteLength(properties) }
-    }),
-  )
+  const entries = messages.map(({ flag, body, properties: map }) => {
+    const properties = formatProperties(map)
+    return { flag, body, properties, propertiesSize: Buffer.byteLength(properties) }
+  })
+  return writeBatch(Buffer.allocUnsafe(batchSize(entries)), entries)
 }
 
 /** A message of a batch whose properties are encoded as text already. */
@@ -141,11 +140,14 @@ export function batchEntrySize({ body, propertiesSize }: EncodedEntry): number {
   return BATCH_ENTRY_MIN_SIZE + body.length + propertiesSize
 }
 
-/** Like `encodeBatch`, for messages whose properties are encoded already. */
-export function joinBatch(entries: readonly EncodedEntry[]): Buffer {
+export function batchSize(entries: readonly EncodedEntry[]): number {
   let size = 0
   for (const entry of entries) size += batchEntrySize(entry)
-  const batch = Buffer.allocUnsafe(size)
+  return size
+}
+
+/** Writes a batch at the start of `batch`, which must have room for `batchSize` bytes. Returns a view of these bytes. */
+export function writeBatch(batch: Buffer, entries: readonly EncodedEntry[]): Buffer {
   const words = wordsOf(batch)
   let at = 0
   for (const entry of entries) {
@@ -159,8 +161,8 @@ export function joinBatch(entries: readonly EncodedEntry[]): Buffer {
     batch.set(body, at + 20)
     at += 20 + body.length
     words.setInt16(at, propertiesSize)
-    at += 2 + batch.write(properties, at + 2)
+    const isAscii = propertiesSize === properties.length
+    at += 2 + batch.write(properties, at + 2, propertiesSize, isAscii ? 'latin1' : 'utf8')
   }
-  assert(at === size, 'the sizes of the properties are right', at, size)
-  return batch
+  return batch.subarray(0, at)
 }
