@@ -33,8 +33,10 @@ export const RemotingError = {
 interface InFlight {
   readonly code: number
   readonly deadlineMs: number
-  readonly done: RequestDone | RequestSink
+  done: RequestDone | RequestSink
 }
+
+function answeredAlready(): void {}
 
 /** The requests that we sent over one connection and that wait for their response, by opaque (Java: responseTable). */
 export class RequestsInFlight {
@@ -75,6 +77,9 @@ export class RequestsInFlight {
     if (request === undefined) return false
     this.waiting.delete(frame.opaque)
     const { done } = request
+    // The tables that a Map has outgrown still refer to their entries until a full garbage collection. Through `done`, they
+    // would hold the messages of all requests since the last one, which every minor collection would copy.
+    request.done = answeredAlready
     if (typeof done !== 'function') {
       try {
         done.answered(frame)
@@ -87,10 +92,10 @@ export class RequestsInFlight {
     const remark = frame.remark()
     if (isMalformed(fields) || isMalformed(remark)) {
       const detail = isMalformed(fields) ? fields.detail : (remark as { detail: string }).detail
-      this.finish(request, new ApogeeError(RemotingError.RESPONSE_MALFORMED, detail), null)
+      this.finish(done, new ApogeeError(RemotingError.RESPONSE_MALFORMED, detail), null)
     } else {
       const body = Buffer.from(frame.body())
-      this.finish(request, null, { code: frame.code, remark, fields, body })
+      this.finish(done, null, { code: frame.code, remark, fields, body })
     }
     return true
   }
@@ -109,7 +114,7 @@ export class RequestsInFlight {
     this.earliestMs = earliestMs
     for (const request of due) {
       const message = `no response from ${peer} to request ${request.code} in time`
-      this.finish(request, new ApogeeError(RemotingError.TIMEOUT, message), null)
+      this.finish(request.done, new ApogeeError(RemotingError.TIMEOUT, message), null)
     }
   }
 
@@ -117,12 +122,15 @@ export class RequestsInFlight {
     const all = [...this.waiting.values()]
     this.waiting.clear()
     this.earliestMs = Number.POSITIVE_INFINITY
-    for (const request of all) this.finish(request, error, null)
+    for (const request of all) this.finish(request.done, error, null)
   }
 
-  private finish(request: InFlight, error: ApogeeError | null, response: Response | null): void {
+  private finish(
+    done: InFlight['done'],
+    error: ApogeeError | null,
+    response: Response | null,
+  ): void {
     try {
-      const { done } = request
       if (typeof done === 'function') done(error, response)
       else done.failed(error!)
     } catch (failure) {
