@@ -1,8 +1,9 @@
-import { Malformed, readInt16, readInt32 } from '@apogee/base'
+import { Malformed, readInt16, readInt32, WordCache } from '@apogee/base'
 import type { Frame } from './frame.ts'
 
 /** Size of the smallest binary header: the fixed fields, an empty remark and no extension fields. */
 const BINARY_HEADER_MIN = 21
+const cache = new WordCache()
 
 /**
  * Reads a ROCKETMQ header (Java: RocketMQSerializable). The frame must have been prepared with `open`.
@@ -40,15 +41,15 @@ export function readBinaryHeader(frame: Frame): Malformed | null {
 }
 
 function readFields(frame: Frame): Malformed | null {
-  const bytes = frame.buffer
+  const words = cache.of(frame.buffer)
   const end = frame.extEnd
   let at = frame.extStart
   while (at < end) {
     if (end - at < 6) return invalid('field head of', end - at)
-    const keySize = readInt16(bytes, at)
+    const keySize = words.getInt16(at)
     if (keySize < 0 || keySize > end - at - 6) return invalid('key of', keySize)
     const keyEnd = at + 2 + keySize
-    const valueSize = readInt32(bytes, keyEnd)
+    const valueSize = words.getInt32(keyEnd)
     if (valueSize < 0 || valueSize > end - keyEnd - 4) return invalid('value of', valueSize)
     const valueStart = keyEnd + 4
     const valueEnd = valueStart + valueSize
