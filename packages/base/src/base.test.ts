@@ -39,6 +39,14 @@ test('javaHash gives the values Java gives', () => {
   equal(javaHash('polygenelubricants'), -2147483648)
   equal(javaHashAscii(Buffer.from('xTagAx'), 1, 5), 2598919)
   equal(javaHashAscii(Buffer.from('é'), 0, 2), null)
+  fc.assert(
+    fc.property(fc.string({ unit: 'binary-ascii', size: 'medium' }), fc.nat(), (text, place) => {
+      const bytes = Buffer.from(`x${text}`)
+      equal(javaHashAscii(bytes, 1, bytes.length, javaHash('x')), javaHash(`x${text}`))
+      bytes[place % bytes.length] = 0x80
+      equal(javaHashAscii(bytes, 0, bytes.length), null)
+    }),
+  )
 })
 
 test('a word for a shell is quoted when it has to be', () => {
