@@ -22,11 +22,11 @@ const LOAD = { topic: TOPIC, queues: 4, connections: 1, inflight: 64 }
 const CATCH_UP_MS = 120_000
 const POLL_MS = 10
 /**
- * Size of one run of sends, and the most runs while the slave copies. Together they must not fill the master's first
- * file.
+ * Size of the sends before the slave starts, which must not fill the master's first file, and of those while it copies.
+ * Apogee's copy is throttled, so it outlasts them; Apache's may not, which favours Apache.
  */
-const SEND_BYTES = 0.05e9
-const RUNS_MAX = 3
+const ALONE_BYTES = 0.15e9
+const DURING_BYTES = 0.3e9
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const notes = options.pin ? [PIN_NOTE] : []
@@ -97,27 +97,18 @@ async function copyUnderLoad(
   const group = await startFilled(name, options)
   try {
     if (name === 'apache' && round === 0) await warmUpGroup(group, options, { ...LOAD, rate: 500 })
-    const send = async (): Promise<number> => {
-      const load = { ...LOAD, warmup: 0, bytes: SEND_BYTES }
+    const send = async (bytes: number): Promise<number> => {
+      const load = { ...LOAD, warmup: 0, bytes }
       return (await runLoad<SendReport>('send-load', group.master, load, options)).perSecond
     }
-    const alone = await send()
+    const alone = await send(ALONE_BYTES)
     await group.slave.start()
     await copyBegins(group.slave)
-    let copying = true
     const end = (await logRange(group.master.address)).max
-    const copy = measureCopy(group.slave, () => Promise.resolve(end)).finally(() => {
-      copying = false
-    })
-    // A run counts only when the copy lasted until its end; otherwise its rate is too high. The first run always counts,
-    // because a very fast copy leaves no other.
-    const during = [await send()]
-    while (copying && during.length < RUNS_MAX) {
-      const rate = await send()
-      if (copying) during.push(rate)
-    }
-    const mbPerSecond = await copy
-    const meanwhile = during.reduce((sum, one) => sum + one, 0) / during.length
+    const [mbPerSecond, meanwhile] = await Promise.all([
+      measureCopy(group.slave, () => Promise.resolve(end)),
+      send(DURING_BYTES),
+    ])
     samples.add(name, 'from empty under load', round, {
       mbPerSecond,
       alonePerSecond: alone,
