@@ -17,6 +17,8 @@ const COMMAND_TIMEOUT_MS = 300_000
 
 export class ClientProcess {
   readonly server: Candidate
+  /** Resolves when the server is ready for a command after it has been suspended. */
+  ready: () => Promise<void> = () => Promise.resolve()
   private readonly running: RunningProcess
   private commands = 0
 
@@ -34,6 +36,7 @@ export class ClientProcess {
 
   /** Runs a command. Returns the rate of its measured part, and the CPU time of both sides for each message. */
   async run(...words: readonly (string | number)[]): Promise<Record<string, number>> {
+    await this.ready()
     let values: Record<string, number> = {}
     let before = { server: 0, client: 0 }
     const unwatch = this.running.onLine((line) => {

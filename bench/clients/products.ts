@@ -15,6 +15,7 @@ export const PRODUCT_TOPIC = 'BenchTopic'
 export const PRODUCT_QUEUES = 4
 /** On two cores, the rate of Kafka rises for about 15 s of load, until the JVM has compiled the broker and the client. */
 export const KAFKA_WARM_SECONDS = 24
+const ROUTE_TIMEOUT_MS = 60_000
 const OUR_LOAD = fileURLToPath(new URL('./apogee-load.ts', import.meta.url))
 const KAFKA_CLIENT_HEAP = ['-Xms1g', '-Xmx1g']
 
@@ -37,9 +38,13 @@ export class Products {
     const namesrvAddr = `127.0.0.1:${ports.namesrv}`
     const server = await this.server('apogee', { namesrvAddr })
     await createTopic(server.address, PRODUCT_TOPIC, PRODUCT_QUEUES)
-    await waitForRoute(namesrvAddr, PRODUCT_TOPIC)
-    return (mode) =>
-      this.client(server, [process.execPath, OUR_LOAD, module, namesrvAddr, PRODUCT_TOPIC, mode])
+    const words = [process.execPath, OUR_LOAD, module, namesrvAddr, PRODUCT_TOPIC]
+    return (mode) => {
+      const client = this.client(server, [...words, mode])
+      // The NameServer drops a broker that is suspended for long, until that broker registers again.
+      client.ready = () => waitForRoute(namesrvAddr, PRODUCT_TOPIC, ROUTE_TIMEOUT_MS)
+      return client
+    }
   }
 
   async kafka(): Promise<ClientProcess> {
