@@ -1,4 +1,5 @@
 import { NO_EVENTS } from './discard-socket.ts'
+import { deliverLent } from './lent-bytes.ts'
 import type { Socket, SocketEvents } from './ports.ts'
 
 /** A socket that wraps another one and forwards all calls and events. Subclasses override what they want to change. */
@@ -87,7 +88,6 @@ export class ForwardingSocket implements Socket {
   /** Hands bytes to the owner of this socket. Copies lent bytes when the owner does not take such. */
   protected deliver(bytes: Buffer, isLent: boolean): void {
     if (!isLent) this.events.data(bytes)
-    else if (this.events.lent === undefined) this.events.data(Buffer.from(bytes))
-    else this.events.lent(bytes)
+    else deliverLent(this.events, bytes)
   }
 }

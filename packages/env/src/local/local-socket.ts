@@ -1,6 +1,7 @@
 import { RingQueue } from '@apogee/base'
 import { NO_EVENTS } from '../discard-socket.ts'
 import { NetFailure } from '../failures.ts'
+import { deliverLent } from '../lent-bytes.ts'
 import type { Clock, Socket, SocketEvents, Timer } from '../ports.ts'
 
 interface Endpoint {
@@ -145,8 +146,7 @@ export class LocalSocket implements Socket {
     const sent = peer.waitingSent.shift()
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
     peer.pendingBytes -= bytes.length
-    if (this.events.lent === undefined) this.events.data(Buffer.from(buffer))
-    else this.events.lent(buffer)
+    deliverLent(this.events, buffer)
     sent?.()
     if (!peer.blocked || peer.waiting.size > 0 || peer.closed) return
     peer.blocked = false

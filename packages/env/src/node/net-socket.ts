@@ -129,12 +129,6 @@ export class NodeSocket implements Socket {
     this.open(this.transport)
   }
 
-  /** Passes bytes in the shared read buffer to the owner, as a copy if it has no `lent` handler. */
-  received(bytes: Buffer): void {
-    if (this.events.lent === undefined) this.events.data(Buffer.from(bytes))
-    else this.events.lent(bytes)
-  }
-
   /** Holds back writes until `openTls` or `openPlain`. */
   startHandshake(): void {
     this.stream = null

@@ -2,6 +2,7 @@ import { createServer, isIP, type Server, Socket as StreamSocket } from 'node:ne
 import { type ConnectionOptions, connect as connectTls, createSecureContext } from 'node:tls'
 import { LimitedLog, type Logger, silentLogger } from '@apogee/base'
 import { NetFailure } from '../failures.ts'
+import { deliverLent } from '../lent-bytes.ts'
 import type { ConnectOptions, Listener, ListenOptions, LookupDone, Net, Socket } from '../ports.ts'
 import { type LookupProblem, Resolver } from '../resolver.ts'
 import { NodeClock } from './clock.ts'
@@ -106,7 +107,9 @@ export class NodeNet implements Net {
     const { host, port, tls, timeoutMs = CONNECT_TIMEOUT_MS } = options
     const target = { host, port, timeoutMs }
     const isName = isIP(host) === 0
-    const stream = this.outgoingStream(options, isName, (bytes) => socket.received(bytes))
+    const stream = this.outgoingStream(options, isName, (bytes) =>
+      deliverLent(socket.events, bytes),
+    )
     stream.setNoDelay(true)
     const socket: NodeSocket = new NodeSocket(stream, this.socketOptions)
     let timer = isName ? undefined : limitConnect(socket, target)
