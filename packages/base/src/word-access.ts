@@ -7,7 +7,7 @@ export function wordsOf(bytes: Uint8Array): DataView {
 }
 
 /**
- * Gives word access to buffers that come without a view. A new view costs as much as a hundred accesses, and consecutive
+ * Gives word access to buffers that come without a view. A new view costs far more than an access, and consecutive
  * messages mostly lie in one buffer, so the view of the last buffer is reused. That buffer stays in memory until the next.
  */
 export class WordCache {

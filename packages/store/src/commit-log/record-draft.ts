@@ -1,4 +1,4 @@
-import { copyBytes, setInt64, WordCache, writeInt32 } from '@apogee/base'
+import { assert, copyBytes, setInt64, WordCache, writeInt32 } from '@apogee/base'
 import {
   bodyCrc,
   MessageSysFlag,
@@ -102,6 +102,14 @@ export function encodeDraft(
   at: number,
 ): void {
   const { bodyEnd, bodyStart, bornHost, propertiesEnd, propertiesStart, topicBytes } = draft
+  // `setInt64` checks nothing. These two values come from the caller, and the others from the log itself.
+  assert(Number.isSafeInteger(draft.bornTimestamp), 'int64 beyond 2^53', draft.bornTimestamp)
+  const { preparedTransactionOffset } = draft
+  assert(
+    Number.isSafeInteger(preparedTransactionOffset),
+    'int64 beyond 2^53',
+    preparedTransactionOffset,
+  )
   const words = cache.of(into)
   const wideTopic = topicBytes.length > RECORD_V1_TOPIC_MAX_SIZE
   words.setInt32(at, size)
@@ -117,7 +125,7 @@ export function encodeDraft(
   setInt64(words, p + 4, draft.storeTimestamp)
   p = copyBytes(into, p + 12, storeHost, 0, storeHost.length)
   words.setInt32(p, draft.reconsumeTimes)
-  setInt64(words, p + 4, draft.preparedTransactionOffset)
+  setInt64(words, p + 4, preparedTransactionOffset)
   words.setInt32(p + 12, bodyEnd - bodyStart)
   const bodyAt = p + 16
   p = copyBytes(into, bodyAt, draft.body, bodyStart, bodyEnd)
