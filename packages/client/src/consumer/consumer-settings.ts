@@ -70,6 +70,7 @@ export function resolveSettings<T>(options: ConsumerOptions<T>): ConsumerSetting
     whole(String(name), (options[name] as number | undefined) ?? otherwise, 1, DURATION_MAX_MS)
   checkPopOptions(options)
   const isPop = options.mode === 'pop'
+  const limits = resolveFlowLimits(options.prefetch)
   return {
     model,
     isPop,
@@ -77,11 +78,11 @@ export function resolveSettings<T>(options: ConsumerOptions<T>): ConsumerSetting
     from: checkFrom(options.from ?? 'last'),
     concurrency: whole('concurrency', options.concurrency ?? 20, 1, CONCURRENCY_MAX),
     maxRetries: whole('maxRetries', options.maxRetries ?? -1, -1, 2 ** 31 - 1),
-    limits: resolveFlowLimits(options.prefetch),
+    limits,
     hasOwnPrefetch: options.prefetch?.messages !== undefined,
     pullBatchSize: whole(
       'pullBatchSize',
-      options.pullBatchSize ?? (isPop ? POP_BATCH_MAX : defaultPullBatchSize(options.prefetch)),
+      options.pullBatchSize ?? (isPop ? POP_BATCH_MAX : defaultPullBatchSize(limits)),
       1,
       isPop ? POP_BATCH_MAX : PULL_BATCH_MAX,
     ),
@@ -101,8 +102,8 @@ export function resolveSettings<T>(options: ConsumerOptions<T>): ConsumerSetting
  * Brokers answer with at most 160 messages (pullBatchMaxMessageCount). A pull can exceed the limits of `prefetch`, so small
  * limits get smaller pulls, down to Java's 32.
  */
-function defaultPullBatchSize(prefetch: ConsumerOptions['prefetch']): number {
-  return Math.max(32, Math.min(160, Math.floor(resolveFlowLimits(prefetch).messages / 4)))
+function defaultPullBatchSize({ messages }: FlowLimits): number {
+  return Math.max(32, Math.min(160, Math.floor(messages / 4)))
 }
 
 /** Does the same for SimpleConsumerOptions. */
@@ -118,6 +119,7 @@ export function resolvePullSettings<T>(options: PullConsumerOptions<T>): Consume
   if (autoCommitIntervalMs !== false) {
     whole('autoCommitIntervalMs', autoCommitIntervalMs, 1, DURATION_MAX_MS)
   }
+  const limits = resolveFlowLimits(options.prefetch)
   return {
     model: 'clustering',
     isPop: false,
@@ -125,11 +127,11 @@ export function resolvePullSettings<T>(options: PullConsumerOptions<T>): Consume
     from: checkFrom(options.from ?? 'last'),
     concurrency: 1,
     maxRetries: -1,
-    limits: resolveFlowLimits(options.prefetch),
+    limits,
     hasOwnPrefetch: false,
     pullBatchSize: whole(
       'pullBatchSize',
-      options.pullBatchSize ?? defaultPullBatchSize(options.prefetch),
+      options.pullBatchSize ?? defaultPullBatchSize(limits),
       1,
       PULL_BATCH_MAX,
     ),

@@ -1,11 +1,11 @@
 import { batchEntrySize } from '@apogee/protocol'
 import type { RocketMQError } from '../api/errors.ts'
 import type { SendResult } from '../api/message.ts'
-import { isBatchable, type PreparedMessage } from './prepare-message.ts'
+import { batchProblem, type PreparedMessage } from './prepare-message.ts'
 import type { SendFrame } from './send-batch.ts'
 import type { Sender } from './sender.ts'
 
-/** Largest size of a batch. Larger ones are no faster, and would spread the messages less evenly over the queues. */
+/** Largest size of a batch. Larger ones would spread the messages less evenly over the queues. */
 const BATCH_BYTES_MAX = 64 * 1024
 
 class Batch {
@@ -36,7 +36,7 @@ export class AutoBatch {
   /** Whether the message can be part of a batch without a change in how it is stored or acknowledged. */
   accepts(prepared: PreparedMessage): boolean {
     const { message, sysFlag } = prepared
-    const isPlain = sysFlag === 0 && message.waitStoreOk !== false && isBatchable(message)
+    const isPlain = sysFlag === 0 && message.waitStoreOk !== false && batchProblem(message) === null
     return isPlain && batchEntrySize(prepared) <= this.bytesMax && !this.sender.isClosed
   }
 

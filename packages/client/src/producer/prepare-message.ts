@@ -2,6 +2,7 @@ import * as zlib from 'node:zlib'
 import {
   CompressionType,
   compress,
+  isRetryTopic,
   PROPERTIES_MAX_SIZE,
   type SendContent,
   withCompression,
@@ -123,13 +124,14 @@ function compressOffLoop(
  * none of its messages may need a treatment of its own, as delayed messages and those of retry topics do.
  */
 export function checkBatchable(message: Message): void {
-  if (isDelayed(message)) throw invalidArgument('a message with a delay cannot be part of a batch')
-  if (message.topic.startsWith('%RETRY%')) throw invalidArgument('a retry topic takes no batches')
+  const problem = batchProblem(message)
+  if (problem !== null) throw invalidArgument(problem)
 }
 
-/** Whether `checkBatchable` accepts the message. */
-export function isBatchable(message: Message): boolean {
-  return !isDelayed(message) && !message.topic.startsWith('%RETRY%')
+/** Returns why the message cannot be part of a batch; null when it can. */
+export function batchProblem(message: Message): string | null {
+  if (isDelayed(message)) return 'a message with a delay cannot be part of a batch'
+  return isRetryTopic(message.topic) ? 'a retry topic takes no batches' : null
 }
 
 function tooLarge(text: string): RocketMQError {
