@@ -78,6 +78,11 @@ function send(server: string, keys: Keys): Promise<number> {
   return ask(server, keys, RequestCode.SEND_MESSAGE_V2, fields, 'hello')
 }
 
+function getPage(httpPort: number, path: string, keys: Keys): Promise<Response> {
+  const authorization = `Basic ${btoa(`${keys.accessKey}:${keys.secretKey}`)}`
+  return fetch(`http://127.0.0.1:${httpPort}${path}`, { headers: { authorization } })
+}
+
 async function administer(): Promise<void> {
   const change = (server: string, code: number, body: object): Promise<void> =>
     until(`request ${code}`, async () => (await ask(server, ADMIN, code, {}, body)) === 0)
@@ -101,6 +106,12 @@ async function administer(): Promise<void> {
     }
     for (const keys of MISTAKES) equal(await send(server, keys), 16)
   }
+  // A change does not wait for proxies, which fetch the users and rules once a second.
+  await until('the rights of the manager at the proxy', async () => {
+    const response = await getPage(cluster.server('proxy').httpPort, '/metrics', MANAGER)
+    outputs.push(['proxy, /metrics', await response.text()])
+    return response.ok
+  })
 }
 
 /** Sends changes that contain a password and must fail, because error texts like to quote their input. */
@@ -137,11 +148,8 @@ async function readEverything(): Promise<void> {
   for (const { httpPort, name, running } of cluster.servers) {
     outputs.push([`${name}, arguments`, readFileSync(`/proc/${running.pid}/cmdline`)])
     for (const keys of [MANAGER, ...MISTAKES]) {
-      const authorization = `Basic ${btoa(`${keys.accessKey}:${keys.secretKey}`)}`
       for (const path of ['/', '/metrics', '/readyz']) {
-        const response = await fetch(`http://127.0.0.1:${httpPort}${path}`, {
-          headers: { authorization },
-        })
+        const response = await getPage(httpPort, path, keys)
         outputs.push([`${name}, ${path}`, await response.text()])
         if (path === '/metrics') equal(response.status, keys === MANAGER ? 200 : 401, name)
       }
