@@ -7,8 +7,8 @@ import { type BenchOptions, interleave, type Outcome, type Scenario } from './sc
 
 /** The aim for 1 KiB is the speed of the disk, which is no fixed ratio. Its row therefore repeats the limit. */
 const SIZES = [
-  { shape: '100 bytes', size: 100, atLeast: 0.6, aim: 1 },
-  { shape: '1 KiB', size: 1024, atLeast: 1.3, aim: 1.3 },
+  { shape: '100 bytes', size: 100, gibPerSecond: 0.5, atLeast: 0.6, aim: 1 },
+  { shape: '1 KiB', size: 1024, gibPerSecond: 1.2, atLeast: 1.3, aim: 1.3 },
 ] as const
 /** The warm-up alternates between the sizes in runs of this length, because the JVM compiles again for a new size. */
 const WARM_RUN_SECONDS = 2
@@ -41,11 +41,12 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
         notes.push(`ended after ${round} rounds: the disk is nearly full`)
         break
       }
-      for (const { shape, size } of SIZES) {
-        await interleave([...names.keys()], 1, async (client) => {
+      for (const { shape, size, gibPerSecond } of SIZES) {
+        const measure = async (client: ClientProcess): Promise<void> => {
           const values = await client.run('produce', size, warmupSeconds, seconds)
           samples.add(names.get(client) ?? '', shape, round, values)
-        })
+        }
+        await interleave([...names.keys()], 1, measure, gibPerSecond * (warmupSeconds + seconds))
       }
     }
   } finally {

@@ -10,6 +10,7 @@ import {
 } from '../candidates/candidate.ts'
 import { startCandidate } from '../candidates/start-candidate.ts'
 import type { LoadOptionName } from '../load/options.ts'
+import { primePageCache } from '../measure/page-cache.ts'
 import type { Row, Samples } from '../report/result.ts'
 
 export interface BenchOptions {
@@ -102,16 +103,19 @@ export async function warmUp(
 /**
  * Measures the candidates one after another, in several rounds (A B A B). All others are suspended meanwhile. Dirty pages
  * are written out before each measurement, so that no candidate is slowed down by the writes of another.
+ * `writtenGiB` is about as much as one measurement writes.
  */
 export async function interleave<T extends { suspend(): void; resume(): void }>(
   candidates: readonly T[],
   rounds: number,
   measure: (candidate: T, round: number) => Promise<void>,
+  writtenGiB = 1,
 ): Promise<void> {
   for (const candidate of candidates) candidate.suspend()
   for (let round = 0; round < rounds; round++) {
     for (const candidate of candidates) {
       spawnSync('sync')
+      primePageCache(writtenGiB)
       candidate.resume()
       await measure(candidate, round)
       candidate.suspend()
