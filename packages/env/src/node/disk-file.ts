@@ -21,6 +21,14 @@ import type { DiskError, DiskFile, Done } from '../ports.ts'
  */
 const ZEROS = Buffer.alloc(256 * 1024)
 
+/**
+ * The event loop polls for the end of a write up to this size, for at most POLL_TURNS_MAX turns of a few microseconds. Such a
+ * write reaches the page cache in less time than it takes to wake a loop that sleeps. Under load the writes are larger, and
+ * polling would take the core from other threads.
+ */
+const POLLED_SIZE_MAX = 4096
+const POLL_TURNS_MAX = 64
+
 type ReadDone = (error: DiskError | null, bytesRead: number) => void
 
 /**
@@ -37,6 +45,8 @@ export class NodeDiskFile implements DiskFile {
   private readonly zerosMax: number
   /** Everything before this position has been written, with data or with zeros. */
   private zeroedTo = 0
+  private pollTurnsLeft = 0
+  private isPolling = false
 
   constructor(path: string, fd: number, zerosMax = 0) {
     this.path = path
@@ -89,6 +99,9 @@ export class NodeDiskFile implements DiskFile {
       this.writeRest([...chunks, ZEROS.subarray(0, zeros)], total, position, done)
     } else if (chunks.length === 1 && first !== undefined) this.writeOne(first, 0, position, done)
     else this.writeRest(chunks, total, position, done)
+    if (total > POLLED_SIZE_MAX) return
+    this.pollTurnsLeft = POLL_TURNS_MAX
+    if (!this.isPolling) this.poll()
   }
 
   writeNow(bytes: Uint8Array, position: number): void {
@@ -176,7 +189,14 @@ export class NodeDiskFile implements DiskFile {
     })
   }
 
+  /** The loop does not sleep while an immediate is pending, and serves sockets and timers in each turn as always. */
+  private readonly poll = (): void => {
+    this.isPolling = this.pollTurnsLeft-- > 0
+    if (this.isPolling) setImmediate(this.poll)
+  }
+
   private written(error: NodeJS.ErrnoException | null, count: number, done: Done): void {
+    this.pollTurnsLeft = 0
     this.returned()
     if (error !== null) done(diskFailure(error, 'write', this.path))
     else if (count === 0) done(new DiskFailure('EIO', 'write', this.path))

@@ -1,8 +1,10 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
-import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import fs, { chmodSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { DiskFile } from '../ports.ts'
 import { NodeDisk, readBootId, spaceOf } from './disk.ts'
 
@@ -19,6 +21,28 @@ test('free space counts in fragments where the system tells them', () => {
   deepEqual(spaceOf({ ...stat, frsize: 4096 }), { total: 4_096_000, free: 40_960 })
   deepEqual(spaceOf({ ...stat, frsize: 0 }), { total: 1000 << 20, free: 10 << 20 })
   deepEqual(spaceOf(stat), { total: 1000 << 20, free: 10 << 20 })
+})
+
+test('the event loop polls for a small write, and sleeps again when the disk hangs', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'apogee-disk-'))
+  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const file = new NodeDisk().open(join(folder, 'log'), { create: true })
+  t.after(() => file.close())
+  const { write } = fs
+  const hanging = t.mock.method(fs, 'write', () => {})
+  syncBuiltinESMExports()
+  const isPolling = (): boolean => process.getActiveResourcesInfo().includes('Immediate')
+  while (isPolling()) await sleep(1)
+  const large = written(file, [Buffer.alloc(64 * 1024)], 0)
+  const pollsForLarge = isPolling()
+  const small = written(file, [Buffer.alloc(1024)], 64 * 1024)
+  hanging.mock.restore()
+  syncBuiltinESMExports()
+  deepEqual([pollsForLarge, isPolling()], [false, true])
+  while (isPolling()) await sleep(1)
+  for (const call of hanging.mock.calls) write(...call.arguments)
+  await Promise.all([large, small])
+  equal(file.size(), 65 * 1024)
 })
 
 test('synced appends find blocks that were written before, and the file keeps its size', async (t) => {
