@@ -40,7 +40,7 @@ test('the event loop polls for a small write, and sleeps again when the disk han
   syncBuiltinESMExports()
   deepEqual([pollsForLarge, isPolling()], [false, true])
   while (isPolling()) await sleep(1)
-  for (const call of hanging.mock.calls) write(...call.arguments)
+  for (const call of hanging.mock.calls) Reflect.apply(write, fs, call.arguments)
   await Promise.all([large, small])
   equal(file.size(), 65 * 1024)
 })
