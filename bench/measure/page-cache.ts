@@ -7,7 +7,7 @@ const MIB = Buffer.alloc(2 ** 20)
 
 /**
  * Writes a file of `sizeGiB` and deletes it, so that the next writes get its pages. A virtual machine gets free memory from
- * its host only at the first access, which can make writes ten times slower. A server that has run for a while reuses pages.
+ * its host only at the first access, which can make writes ten times slower. A long-running server reuses pages.
  */
 export function primePageCache(sizeGiB: number): void {
   const sizeMiB = Math.min(sizeGiB * 1024, freemem() / 2 / MIB.length)

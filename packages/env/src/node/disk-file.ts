@@ -22,7 +22,7 @@ import type { DiskError, DiskFile, Done } from '../ports.ts'
 const ZEROS = Buffer.alloc(256 * 1024)
 
 /**
- * The event loop polls for the end of a write up to this size, for at most POLL_TURNS_MAX turns of a few microseconds. Such a
+ * The event loop polls for the end of a write up to this size, for at most POLL_TURNS_MAX short turns. Such a
  * write reaches the page cache in less time than it takes to wake a loop that sleeps. Under load the writes are larger, and
  * polling would take the core from other threads.
  */
