@@ -11,8 +11,6 @@ export class RecentEntries {
   /** The number behind the last entry held. */
   end: number
   private chunks: Buffer[] = []
-  /** The chunks of the last flush, for reuse: new ones for all entries would keep the garbage collector busy. */
-  private spare: Buffer[] = []
   private firstChunk: number
   /** The chunk that takes the next entry. */
   private last: Buffer | null = null
@@ -35,7 +33,7 @@ export class RecentEntries {
     const inChunk = this.end % CHUNK_ENTRIES
     let chunk = this.last
     if (chunk === null || inChunk === 0) {
-      chunk = this.spare.pop() ?? Buffer.allocUnsafeSlow(CHUNK_SIZE)
+      chunk = Buffer.allocUnsafeSlow(CHUNK_SIZE)
       this.chunks.push(chunk)
       this.last = chunk
     }
@@ -98,7 +96,7 @@ export class RecentEntries {
   dropBelow(entry: number): void {
     this.start = entry
     const keep = Math.floor(entry / CHUNK_ENTRIES)
-    this.spare = this.chunks.splice(0, keep - this.firstChunk)
+    this.chunks.splice(0, keep - this.firstChunk)
     this.firstChunk = keep
     if (this.chunks.length === 0) this.last = null
   }
