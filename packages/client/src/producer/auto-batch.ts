@@ -2,7 +2,7 @@ import { batchEntrySize } from '@apogee/protocol'
 import type { RocketMQError } from '../api/errors.ts'
 import type { SendResult } from '../api/message.ts'
 import { batchProblem, type PreparedMessage } from './prepare-message.ts'
-import type { SendFrame } from './send-batch.ts'
+import type { BatchSender } from './send-batch.ts'
 import type { Sender } from './sender.ts'
 
 /** Largest size of a batch. Larger ones would spread the messages less evenly over the queues. */
@@ -21,15 +21,15 @@ class Batch {
  */
 export class AutoBatch {
   private readonly sender: Sender
-  private readonly send: SendFrame
+  private readonly batchSender: BatchSender
   private readonly bytesMax: number
   private readonly batches = new Map<string, Batch>()
   /** Ends the hold that makes a closing producer wait for the batches; null when no flush is scheduled. */
   private release: (() => void) | null = null
 
-  constructor(sender: Sender, send: SendFrame) {
+  constructor(sender: Sender, batchSender: BatchSender) {
     this.sender = sender
-    this.send = send
+    this.batchSender = batchSender
     this.bytesMax = Math.min(BATCH_BYTES_MAX, sender.settings.maxBatchSize)
   }
 
@@ -78,9 +78,14 @@ export class AutoBatch {
 
   private sendBatch(topic: string, { messages, rejects, resolves }: Batch): void {
     this.batches.delete(topic)
-    this.send({ topicName: topic, waitStoreOk: true, messages }, (outcome) => {
-      if (Array.isArray(outcome)) for (const [i, result] of outcome.entries()) resolves[i]!(result)
-      else for (const reject of rejects) reject(outcome)
-    })
+    this.batchSender.sendFrame(
+      { topicName: topic, waitStoreOk: true, messages },
+      null,
+      (outcome) => {
+        if (Array.isArray(outcome))
+          for (const [i, result] of outcome.entries()) resolves[i]!(result)
+        else for (const reject of rejects) reject(outcome)
+      },
+    )
   }
 }

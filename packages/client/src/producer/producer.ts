@@ -1,13 +1,12 @@
-import { batchSize, MessageSysFlag, RequestCode } from '@apogee/protocol'
+import { MessageSysFlag, RequestCode } from '@apogee/protocol'
 import { checkOptions } from '../api/check-options.ts'
-import { invalidArgument, PartialSendError, RocketMQError } from '../api/errors.ts'
+import { invalidArgument } from '../api/errors.ts'
 import type { Body, Message, MessageQueue, ReceivedMessage, SendResult } from '../api/message.ts'
 import type { SendOptions } from '../api/options.ts'
 import { type Channels, type SendContext, sendContext } from '../observe/channels.ts'
 import type { Client } from '../remote/contract.ts'
 import { abortedError, closedError, mayBeStored } from '../remote/errors.ts'
 import { AutoBatch } from './auto-batch.ts'
-import { BatchBuffers } from './batch-buffers.ts'
 import { chooserOf, shardingProperties, storedShardingKey } from './choose-queue.ts'
 import type { OnewaySender } from './oneway-sender.ts'
 import {
@@ -22,8 +21,8 @@ import type { ProducerSettings } from './producer-settings.ts'
 import { recallMessage } from './recall.ts'
 import { receivedMessage } from './received-message.ts'
 import { noReply, replyAddressOf, requestProperties } from './request-reply.ts'
-import { type BatchFrame, batchContent, batchFrames, batchResults } from './send-batch.ts'
-import { type SendJob, type SendWork, type Stored, sendResultOf } from './send-job.ts'
+import { BatchSender } from './send-batch.ts'
+import { type SendWork, sendResultOf } from './send-job.ts'
 import type { SendTrace } from './send-trace.ts'
 import type { Sender } from './sender.ts'
 import type { TopicTarget } from './topic-target.ts'
@@ -52,7 +51,7 @@ export class Producer {
   protected readonly parts: ProducerParts
   private readonly end: PromiseWithResolvers<void> = Promise.withResolvers()
   private readonly autoBatch: AutoBatch | null
-  private readonly buffers = new BatchBuffers()
+  private readonly batches: BatchSender
   private closing: Promise<void> | null = null
   private hasSeenMessage = false
   private hasSeenOptions = false
@@ -60,9 +59,8 @@ export class Producer {
   constructor(group: string, parts: ProducerParts) {
     this.group = group
     this.parts = parts
-    this.autoBatch = parts.settings.autoBatch
-      ? new AutoBatch(parts.sender, (frame, done) => this.sendFrame(frame, null, done))
-      : null
+    this.batches = new BatchSender(parts.sender, parts.trace)
+    this.autoBatch = parts.settings.autoBatch ? new AutoBatch(parts.sender, this.batches) : null
   }
 
   /**
@@ -354,11 +352,11 @@ export class Producer {
     choose: SendWork['choose'],
     isHeld = false,
   ): Promise<SendResult> {
-    const { settings, trace, client } = this.parts
+    const { sender, settings, trace, client } = this.parts
     const timeoutMs = options.timeoutMs ?? settings.timeoutMs
     const startedMs = trace === null ? 0 : client.env.clock.wallMs()
     return new Promise((resolve, reject) => {
-      this.start(
+      sender.sendAbortable(
         options.signal,
         { topic, code, batch: false, content, choose, timeoutMs, isHeld },
         (error, stored) => {
@@ -373,96 +371,19 @@ export class Producer {
     })
   }
 
-  private start(
-    signal: AbortSignal | undefined,
-    work: SendWork,
-    done: (error: RocketMQError | null, stored: Stored | null) => void,
-  ): void {
-    const { sender } = this.parts
-    if (signal === undefined) {
-      sender.send(work, done)
-      return
-    }
-    if (signal.aborted) throw abortedError(signal, 'the send')
-    let job: SendJob | null = null
-    const onAbort = (): void => job?.abort(abortedError(signal, 'the send'))
-    signal.addEventListener('abort', onAbort, { once: true })
-    try {
-      job = sender.send(work, (error, stored) => {
-        signal.removeEventListener('abort', onAbort)
-        done(error, stored)
-      })
-    } catch (error) {
-      signal.removeEventListener('abort', onAbort)
-      throw error
-    }
-  }
-
   private async sendBatch(
     messages: readonly Message[],
     options: SendOptions,
   ): Promise<SendResult[]> {
-    const { settings } = this.parts
     if (messages.length === 0) throw invalidArgument('no messages')
     for (const message of messages) {
       checkMessage(message)
       checkBatchable(message)
     }
     const more = shardingProperties(options)
-    const results = new Array<SendResult | RocketMQError>(messages.length)
     this.autoBatch?.flush()
     const prepared = messages.map((message) => this.prepare(message, more, 0))
-    const sends = batchFrames(prepared, settings.maxBatchSize).map((frame) => {
-      const { indexes } = frame
-      const { promise, resolve } = Promise.withResolvers<void>()
-      this.sendFrame(frame, options, (outcome) => {
-        indexes.forEach((index, i) => {
-          results[index] = Array.isArray(outcome) ? outcome[i]! : outcome
-        })
-        resolve()
-      })
-      return promise
-    })
-    await Promise.all(sends)
-    if (results.some((result) => result instanceof RocketMQError))
-      throw new PartialSendError(results)
-    return results as SendResult[]
-  }
-
-  /** Implements SendFrame. `options` is null for a batch that AutoBatch has collected. */
-  private sendFrame(
-    frame: BatchFrame,
-    options: SendOptions | null,
-    done: (outcome: RocketMQError | SendResult[]) => void,
-  ): void {
-    const { sender, settings, trace, client } = this.parts
-    const { messages } = frame
-    const startedMs = client.env.clock.wallMs()
-    const buffer = this.buffers.take(batchSize(messages))
-    // Only the ids stay in memory until the answer comes, because the garbage collector copies what stays.
-    const ids = messages.map(({ messageId }) => messageId)
-    const traced = trace === null ? [] : messages
-    const ended = (error: RocketMQError | null, stored: Stored | null): void => {
-      this.buffers.release(buffer)
-      for (const one of traced) trace?.sent(one, stored, startedMs, false)
-      done(stored === null ? error! : batchResults(stored, ids))
-    }
-    try {
-      const topic = sender.topic(frame.topicName)
-      const work = {
-        topic,
-        code: RequestCode.SEND_BATCH_MESSAGE,
-        batch: true,
-        content: batchContent(frame, buffer),
-        choose: chooserOf(options ?? NO_OPTIONS, topic),
-        timeoutMs: options?.timeoutMs ?? settings.timeoutMs,
-        isHeld: options === null,
-        sends: options === null ? messages.length : 1,
-      }
-      this.start(options?.signal, work, ended)
-    } catch (error) {
-      ended(error as RocketMQError, null)
-    }
+    return this.batches.sendList(prepared, options)
   }
 }
 

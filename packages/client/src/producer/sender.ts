@@ -1,7 +1,7 @@
 import { withNamespace } from '@apogee/protocol'
 import { ErrorCode, RocketMQError } from '../api/errors.ts'
 import type { Client } from '../remote/contract.ts'
-import { producerClosedError } from '../remote/errors.ts'
+import { abortedError, producerClosedError } from '../remote/errors.ts'
 import { Masters } from './masters.ts'
 import type { ProducerSettings } from './producer-settings.ts'
 import { SendJob, type SendWork, type Stored } from './send-job.ts'
@@ -70,6 +70,31 @@ export class Sender {
     })
     job.start()
     return job
+  }
+
+  /** Like `send`, but `signal` aborts the send. Throws RMQ_ABORTED when the signal is aborted already. */
+  sendAbortable(
+    signal: AbortSignal | undefined,
+    work: SendWork,
+    done: (error: RocketMQError | null, stored: Stored | null) => void,
+  ): void {
+    if (signal === undefined) {
+      this.send(work, done)
+      return
+    }
+    if (signal.aborted) throw abortedError(signal, 'the send')
+    let job: SendJob | null = null
+    const onAbort = (): void => job?.abort(abortedError(signal, 'the send'))
+    signal.addEventListener('abort', onAbort, { once: true })
+    try {
+      job = this.send(work, (error, stored) => {
+        signal.removeEventListener('abort', onAbort)
+        done(error, stored)
+      })
+    } catch (error) {
+      signal.removeEventListener('abort', onAbort)
+      throw error
+    }
   }
 
   /**
