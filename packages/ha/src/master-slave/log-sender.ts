@@ -6,7 +6,7 @@ import {
   writeApacheTransferHeader,
 } from '@apogee/protocol'
 import type { LogReplication } from '@apogee/store'
-import { CatchUpThrottle } from '../catch-up-throttle.ts'
+import { FrameThrottle } from '../frame-throttle.ts'
 import type { MasterCore } from './core/master-core.ts'
 import type { Peer } from './core/peer.ts'
 
@@ -56,11 +56,11 @@ export class LogSender {
   private pumping = false
   private blocked = false
   private stopped = false
-  private readonly throttle: CatchUpThrottle
+  private readonly throttle: FrameThrottle
 
   constructor(deps: LogSenderDeps) {
     this.deps = deps
-    this.throttle = new CatchUpThrottle(deps.clock, () => this.pump())
+    this.throttle = new FrameThrottle(deps.clock, () => this.pump())
     this.headSize = deps.peer.protocol === 'apache' ? APACHE_TRANSFER_HEADER_SIZE : HA_DATA_AT
     deps.replication.resumeAt?.(deps.peer.sent)
   }

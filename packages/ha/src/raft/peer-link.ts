@@ -8,7 +8,7 @@ import {
   splitHaWelcome,
 } from '@apogee/protocol'
 import type { NodeId, RaftMessage, Refusal } from '@apogee/raft'
-import { CatchUpThrottle } from '../catch-up-throttle.ts'
+import { FrameThrottle } from '../frame-throttle.ts'
 import { type PeerConnection, SECRET_KEYS, UNPROVEN } from '../peer-trust.ts'
 import { haProof } from '../proof.ts'
 import { FramePool } from './frame-pool.ts'
@@ -71,7 +71,7 @@ export class PeerLink {
   /** The end of the last bytes of the log that were sent. */
   private sentEnd = -1
   private isStopped = false
-  private readonly throttle: CatchUpThrottle
+  private readonly throttle: FrameThrottle
   /** Time since which messages were sent without a heartbeat in return; −1: none are. */
   private waitingSinceMs = -1
   private readonly queue: RaftMessage[] = []
@@ -108,7 +108,7 @@ export class PeerLink {
     this.id = id
     this.endpoints = endpoints
     this.host = host
-    this.throttle = new CatchUpThrottle(host.env.clock, () => this.pump())
+    this.throttle = new FrameThrottle(host.env.clock, () => this.pump())
   }
 
   connect(): void {

@@ -1,14 +1,14 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '@apogee/env/sim'
-import { CatchUpThrottle } from './catch-up-throttle.ts'
+import { FrameThrottle } from './frame-throttle.ts'
 
 const FRAME = 256 * 1024
 const FAR = 1 << 30
 
 /** How many bytes go out in a second, when the log grows by `growth` bytes a millisecond. */
 function copiedInASecond(growth: number, gap = FAR): number {
-  const pace = new CatchUpThrottle(new SimClock(), () => {})
+  const pace = new FrameThrottle(new SimClock(), () => {})
   let copied = 0
   // A frame takes half a millisecond by itself.
   for (let nowMs = 0; nowMs < 1000; nowMs += 0.5) {

@@ -13,9 +13,9 @@ const SAMPLE_MS = 50
 
 /**
  * Slows down the copy of old parts of the log to a node that was away, while producers send. At full speed the copy would
- * take half of the broker's capacity until the node has caught up.
+ * take half of the broker's capacity until the node has caught up. The sender may also ask for a pause of its own.
  */
-export class CatchUpThrottle {
+export class FrameThrottle {
   /** Whether the next frame has to wait. */
   isPaused = false
   private readonly clock: Clock
