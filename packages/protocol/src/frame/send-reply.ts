@@ -1,5 +1,5 @@
-import { assert, readInt32, WordCache } from '@apogee/base'
-import { setHex32 } from '../text/ascii.ts'
+import { assert, WordCache } from '@apogee/base'
+import { offsetMsgIdSize, writeOffsetMsgId } from '../message/message-ids.ts'
 import { EMPTY, type SerializeType } from './frame.ts'
 import { REPLY_OVERHEAD, ReplyFieldName, ReplyWriter } from './reply-writer.ts'
 
@@ -58,7 +58,7 @@ export function sendReplySizeMax(reply: SendReply): number {
     reply.region.length +
     (reply.recallHandle?.length ?? 0) +
     Math.max(0, reply.transactionIdEnd - reply.transactionIdStart)
-  const id = (reply.storeHost.length + 8) * 2 + 1
+  const id = offsetMsgIdSize(reply.storeHost.length) + 1
   return REPLY_OVERHEAD + 256 + texts * 6 + id * reply.messageCount
 }
 
@@ -90,15 +90,11 @@ export function writeSendReply(
 }
 
 function writeMessageIds(into: Uint8Array, reply: SendReply): void {
-  const host = reply.storeHost
   const words = cache.of(into)
   let at = writer.at
   for (let i = 0; i < reply.messageCount; i++) {
     if (i > 0) into[at++] = COMMA
-    for (let j = 0; j < host.length; j += 4) at = setHex32(words, at, readInt32(host, j))
-    const offset = reply.physicalOffsets[i]!
-    at = setHex32(words, at, Math.floor(offset / 0x1_0000_0000))
-    at = setHex32(words, at, offset | 0)
+    at = writeOffsetMsgId(words, at, reply.storeHost, reply.physicalOffsets[i]!)
   }
   writer.at = at
 }

@@ -97,7 +97,7 @@ test('an offsetMsgId survives a round trip up to 2^53', () => {
     fc.property(fc.ipV4(), fc.maxSafeNat(), (address, physicalOffset) => {
       const host = hostBytes({ address, port: 1 })!
       const into = Buffer.alloc(offsetMsgIdSize(host.length) + 2)
-      equal(writeOffsetMsgId(into, 1, host, 0, host.length, physicalOffset), 33)
+      equal(writeOffsetMsgId(new DataView(into.buffer), 1, host, physicalOffset), 33)
       const id = parseOffsetMsgId(into.toString('latin1', 1, 33))
       deepEqual(id, { storeHost: { address, port: 1 }, physicalOffset })
     }),

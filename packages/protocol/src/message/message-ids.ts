@@ -1,9 +1,11 @@
 import { assert, type Decoded, isMalformed, Malformed, readInt32, readInt64 } from '@apogee/base'
+import { setHex32 } from '../text/ascii.ts'
 import { type Host, hostBytes, readHost } from './host.ts'
 
 const DIGITS: Uint8Array = new Uint8Array(Buffer.from('0123456789ABCDEF', 'latin1'))
-const HEX_PAIRS: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
-  byte.toString(16).toUpperCase().padStart(2, '0'),
+/** The two hex digits of each byte as a string. */
+const BYTE_TEXTS: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
+  String.fromCharCode(DIGITS[byte >> 4]!, DIGITS[byte & 15]!),
 )
 
 // An offsetMsgId in upper-case hex: address of the store host (4 or 16 bytes) | port i32 | physicalOffset i64. It has 32
@@ -14,18 +16,16 @@ export function offsetMsgIdSize(hostLength: number): number {
   return (hostLength + 8) * 2
 }
 
-/** Writes an offsetMsgId as ASCII at `at`; returns the position after it. `host` contains the store host field. */
+/** Writes an offsetMsgId as ASCII at `at`; returns the position after it. `host` is the store host field. */
 export function writeOffsetMsgId(
-  into: Uint8Array,
+  into: DataView,
   at: number,
   host: Uint8Array,
-  hostStart: number,
-  hostLength: number,
   physicalOffset: number,
 ): number {
-  const next = writeHex(into, at, host, hostStart, hostLength)
-  const high = Math.floor(physicalOffset / 0x1_0000_0000)
-  return writeHexNumber(into, writeHexNumber(into, next, high, 8), physicalOffset | 0, 8)
+  for (let i = 0; i < host.length; i += 4) at = setHex32(into, at, readInt32(host, i))
+  at = setHex32(into, at, Math.floor(physicalOffset / 0x1_0000_0000))
+  return setHex32(into, at, physicalOffset | 0)
 }
 
 /** Returns the offsetMsgId of a message that `host` stores at `physicalOffset`. */
@@ -34,7 +34,7 @@ export function formatOffsetMsgId(host: Host, physicalOffset: number): string {
   assert(bytes !== null, 'store host is an IP address and a port', host.address, host.port)
   assert(Number.isSafeInteger(physicalOffset), 'physical offset', physicalOffset)
   const text = Buffer.alloc(offsetMsgIdSize(bytes.length))
-  writeOffsetMsgId(text, 0, bytes, 0, bytes.length, physicalOffset)
+  writeOffsetMsgId(new DataView(text.buffer, text.byteOffset), 0, bytes, physicalOffset)
   return text.toString('latin1')
 }
 
@@ -91,7 +91,8 @@ export class UniqKeySource {
   constructor(ip: Uint8Array, pid: number, hash: number, zoneOffsetMs = 0) {
     assert(ip.length === 4 || ip.length === 16, 'an address has 4 or 16 bytes', ip.length)
     this.prefix = new Uint8Array(ip.length * 2 + 12)
-    const next = writeHex(this.prefix, 0, ip, 0, ip.length)
+    let next = 0
+    for (const byte of ip) next = writeHexNumber(this.prefix, next, byte, 2)
     writeHexNumber(this.prefix, writeHexNumber(this.prefix, next, pid, 4), hash, 8)
     this.size = this.prefix.length + 12
     this.zoneOffsetMs = zoneOffsetMs
@@ -117,7 +118,7 @@ export class UniqKeySource {
     }
     const { counter } = this
     this.counter = (counter + 1) & 0xffff
-    return this.head + (HEX_PAIRS[counter >> 8]! + HEX_PAIRS[counter & 0xff]!)
+    return this.head + (BYTE_TEXTS[counter >> 8]! + BYTE_TEXTS[counter & 0xff]!)
   }
 
   /**
@@ -201,22 +202,6 @@ function firstDayOf(monthIndex: number): number {
   const dayOfEra =
     yearOfEra * 365 + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100) + dayOfYear
   return era * 146_097 + dayOfEra - 719_468
-}
-
-/** Writes `length` bytes from `start` on as upper-case hex digits at `at`; returns the position after them. */
-function writeHex(
-  into: Uint8Array,
-  at: number,
-  bytes: Uint8Array,
-  start: number,
-  length: number,
-): number {
-  for (let i = start; i < start + length; i++) {
-    const byte = bytes[i]!
-    into[at++] = DIGITS[byte >> 4]!
-    into[at++] = DIGITS[byte & 15]!
-  }
-  return at
 }
 
 /** Writes the lowest `digits` hex digits of a 32-bit number at `at`; returns the position after them. */
