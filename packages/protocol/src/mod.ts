@@ -42,7 +42,6 @@ export {
 } from './filter/subscription.ts'
 export { AckFields, decodeAck } from './frame/ack-request.ts'
 export { encodeFrame, type FrameContent, frameSize, writeFrameInto } from './frame/encode.ts'
-export { FieldKeys } from './frame/field-keys.ts'
 export { FIELDS_MAX, Frame, FrameFlag, SerializeType } from './frame/frame.ts'
 export { PullReply, pullReplySizeMax, writePullReplyHead } from './frame/pull-reply.ts'
 export { decodePull, PullFields } from './frame/pull-request.ts'
@@ -267,4 +266,5 @@ export {
   validateTopic,
 } from './message/topic.ts'
 export * from './message/waiting.ts'
+export { FieldKeys } from './text/field-keys.ts'
 export { unescapeJson } from './text/json-text.ts'

@@ -1,6 +1,6 @@
 import { Malformed } from '@apogee/base'
 import { parseAsciiBoolean, parseAsciiInt, parseAsciiLong } from '../text/ascii.ts'
-import { FieldKeys } from './field-keys.ts'
+import { FieldKeys } from '../text/field-keys.ts'
 import type { Frame } from './frame.ts'
 
 /**

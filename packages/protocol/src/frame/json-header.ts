@@ -1,6 +1,6 @@
 import { LanguageCode } from '../code/language-code.ts'
 import { parseAsciiInt } from '../text/ascii.ts'
-import { FieldKeys } from './field-keys.ts'
+import { FieldKeys } from '../text/field-keys.ts'
 import type { Frame } from './frame.ts'
 
 const QUOTE = 0x22

@@ -1,5 +1,5 @@
 import { copyBytes, findByte, WordCache } from '@apogee/base'
-import { FieldKeys } from '../frame/field-keys.ts'
+import { FieldKeys } from '../text/field-keys.ts'
 import { MessageConst } from './message-const.ts'
 import { NAME_VALUE_SEPARATOR, PROPERTY_SEPARATOR } from './properties.ts'
 
