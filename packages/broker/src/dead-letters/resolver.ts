@@ -199,7 +199,7 @@ export class Resolver {
         : refusal
     }
     const { queueId, queueOffset, size } = store.draft
-    stats.messagePut(topic, 1, size)
+    stats.messagePut(topic, size)
     return { state: 'DONE', reason: '', queueId, queueOffset }
   }
 }

@@ -283,7 +283,7 @@ export class Reviver {
     if (!isIn) return RetryPause.APPEND_FAILED_MS
     inFlight.done(point, bit)
     point.logged |= bit
-    this.deps.stats.messagePut(to.topic, 1, size)
+    this.deps.stats.messagePut(to.topic, size)
     if (isDead) this.dead++
     else this.revived++
     if (isDead) this.deps.stats.sentToDlq++

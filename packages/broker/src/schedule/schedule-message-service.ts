@@ -209,7 +209,7 @@ export class ScheduleMessageService {
     const { stats, topics } = this.deps
     stats.messageGot(stats.group(SystemTopic.SCHEDULE, SCHEDULE_GROUP), 1, bytes)
     const config = topics.select(topic)
-    if (config !== undefined) stats.messagePut(config, 1, bytes)
+    if (config !== undefined) stats.messagePut(config, bytes)
   }
 }
 

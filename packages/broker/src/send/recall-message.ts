@@ -86,7 +86,7 @@ async function recall(
   const { isStored, size } = await appendDraft(store, ROOM_RESERVE)
   if (!isStored) return refuse(SYSTEM_ERROR, 'recall failed, the recall was not stored')
   const topic = topics.select(SystemTopic.TIMER)
-  if (topic !== undefined) stats.messagePut(topic, 1, size)
+  if (topic !== undefined) stats.messagePut(topic, size)
   return succeedWith(RecallMessageResponseHeader, { msgId: handle.uniqKey })
 }
 

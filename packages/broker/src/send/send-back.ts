@@ -215,7 +215,7 @@ class SendBack {
     stats.messageSentBack(originTopic, group)
     if (to.isDead) {
       stats.sentToDlq++
-      stats.messagePut(to.topic, 1, size)
+      stats.messagePut(to.topic, size)
     }
   }
 }

@@ -131,3 +131,18 @@ test('a batch of many small messages is taken', async () => {
   equal(answer.fields.get('msgId')!.split(',').length, 1500)
   equal(world.broker!.services!.store.maxOffset('b5', 0), 1500)
 })
+
+test('a batch counts its messages and bytes, and each record by its own size', async () => {
+  const { topics, stats } = world.broker!.services!
+  const [put, putBytes] = [stats.put.total, stats.putBytes]
+  await sendBatch(
+    { topic: 'b6' },
+    batchOf([{ text: 'a' }, { text: 'b' }, { text: 'x'.repeat(100_000) }]),
+  )
+  const { body } = await pullWith(world, client, { topic: 'b6' })
+  deepEqual([stats.put.total - put, stats.putBytes - putBytes], [3, body.length])
+  deepEqual(
+    [...topics.select('b6')!.counters.sizes!].filter((count) => count > 0),
+    [2, 1],
+  )
+})

@@ -2,7 +2,6 @@ import { Malformed } from '@apogee/base'
 import {
   BATCH_OK,
   BatchEntryView,
-  type BatchLimits,
   checkBatch,
   decodeSend,
   emptyReplySizeMax,
@@ -89,7 +88,6 @@ class Sender {
   private properties: StoredProperties
   private readonly pending: PendingSends
   private readonly entry = new BatchEntryView()
-  private readonly batchLimits: BatchLimits
   private readonly time: EventTime
   /** Delay level of the current message; 0: none. */
   private level = 0
@@ -99,9 +97,8 @@ class Sender {
   private isHalf = false
 
   constructor(deps: SendDeps) {
-    const { brokerName, maxMessageSize, regionId, traceOn } = deps.config.values
+    const { brokerName, regionId, traceOn } = deps.config.values
     this.deps = deps
-    this.batchLimits = { maxBodySize: maxMessageSize }
     this.time = new EventTime(deps.clock)
     this.request = new SendRequest(deps)
     this.properties = addedProperties(deps.config)
@@ -285,7 +282,7 @@ class Sender {
     // A delayed message counts for its own topic when it is delivered, a half message when it is committed.
     const isElsewhere = this.isHalf || this.level > 0 || this.outMs > 0
     const into = isElsewhere ? (topics.select(draft.topic) ?? topic) : topic
-    stats.messagePut(into, 1, draft.size)
+    stats.messagePut(into, draft.size)
     if (this.request.dead) stats.sentToDlq++
   }
 
@@ -307,16 +304,20 @@ class Sender {
     if (this.level > 0 || this.outMs > 0) {
       return request.refuse(ResponseCode.MESSAGE_ILLEGAL, 'a batch cannot be delayed')
     }
-    const count = checkBatch(frame.buffer, frame.bodyStart, frame.end, this.batchLimits)
+    // Store all of a batch or nothing, as far as the limits can be checked before. After a failure in the middle, the
+    // producer would send everything again, and the messages stored so far would come twice.
+    const count = checkBatch(frame.buffer, frame.bodyStart, frame.end, {
+      maxBodySize: this.deps.config.values.maxMessageSize,
+      maxPropertiesSize: PROPERTIES_MAX_SIZE - properties.addedSizeMax,
+    })
     if (count instanceof Malformed) {
+      if (count.code === 'BATCH_PROPERTIES_TOO_LARGE')
+        return this.refuseAppend(APPEND_PROPERTIES_TOO_LARGE)
       return request.refuse(ResponseCode.MESSAGE_ILLEGAL, `${count.code}: ${count.detail}`)
     }
     if (this.hasTimer(frame)) {
       return request.refuse(ResponseCode.MESSAGE_ILLEGAL, 'a batch cannot be delayed')
     }
-    // Store all of a batch or nothing, as far as the limits can be checked before. After a failure in the middle, the
-    // producer would send everything again, and the messages stored so far would come twice.
-    if (!this.batchFits(frame)) return this.refuseAppend(APPEND_PROPERTIES_TOO_LARGE)
     const overhead = RECORD_HEAD_SIZE_MAX + topic.topicBytes.length + properties.addedSizeMax
     const sizeMax = frame.bodySize + count * overhead
     if (this.deps.store.isBusy(sizeMax)) return this.refuseAppend(APPEND_BUSY)
@@ -347,16 +348,6 @@ class Sender {
     return isFound
   }
 
-  private batchFits(frame: Frame): boolean {
-    const { entry, properties } = this
-    const sizeMax = PROPERTIES_MAX_SIZE - properties.addedSizeMax
-    for (let at = frame.bodyStart; at < frame.end; at += entry.totalSize) {
-      if (inspectBatchEntry(frame.buffer, at, frame.end, entry) !== BATCH_OK) return false
-      if (entry.propertiesEnd - entry.propertiesStart > sizeMax) return false
-    }
-    return true
-  }
-
   private appendBatch(
     frame: Frame,
     draft: RecordDraft,
@@ -367,6 +358,8 @@ class Sender {
     const { entry, pending, properties, request, deps } = this
     const { store } = deps
     const offsets: number[] = []
+    let bytes = 0
+    let status: AppendStatus = APPEND_OK
     draft.topic = topic.topicName
     draft.topicBytes = topic.topicBytes
     draft.queueId = request.queueId
@@ -380,12 +373,16 @@ class Sender {
       draft.bodyEnd = entry.bodyEnd
       this.useProperties(draft)
       const last = offsets.length === count - 1 && !frame.isOneway
-      const status = store.append(last ? pending : null, token)
-      if (status !== APPEND_OK) return status
+      status = store.append(last ? pending : null, token)
+      if (status !== APPEND_OK) break
       if (offsets.length === 0) pending.setPlace(token, request.queueId, draft.queueOffset, 0)
       offsets.push(draft.physicalOffset)
-      this.countMessage(topic, draft)
+      bytes += draft.size
+      topic.counters.addSize(draft.size)
     }
+    deps.stats.batchPut(topic, offsets.length, bytes)
+    if (request.dead) deps.stats.sentToDlq += offsets.length
+    if (status !== APPEND_OK) return status
     pending.setBatch(token, offsets)
     pending.setUniqKey(token, EMPTY, -1, -1)
     return APPEND_OK

@@ -185,7 +185,7 @@ class ReplySender {
       stats.putFailed++
       return null
     }
-    stats.messagePut(topic!, 1, size)
+    stats.messagePut(topic!, size)
     return { msgId: formatOffsetMsgId(storeHost, physicalOffset), queueOffset }
   }
 

@@ -75,14 +75,19 @@ export class BrokerStats {
     this.timer = null
   }
 
-  /** Counts `count` messages that were appended to a topic. `bytes` is the total size of their records. */
-  messagePut(topic: CountedTopic, count: number, bytes: number): void {
+  /** Counts a message that was appended to a topic. `bytes` is the size of its record. */
+  messagePut(topic: CountedTopic, bytes: number): void {
+    topic.counters.addSize(bytes)
+    this.batchPut(topic, 1, bytes)
+  }
+
+  /** Counts `count` messages with records of `bytes` in total. The caller adds each size to the topic's histogram. */
+  batchPut(topic: CountedTopic, count: number, bytes: number): void {
     const { tick } = this
     this.put.total += count
     this.putBytes += bytes
     topic.counters.putNums.add(count, tick)
     topic.counters.putSize.add(bytes, tick)
-    topic.counters.addSizes(count, bytes)
     if (!topic.isSystem) this.brokerPut.add(count, tick)
   }
 

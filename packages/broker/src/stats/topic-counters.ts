@@ -32,13 +32,12 @@ export class TopicCounters {
   /** Null until the topic has a message with a delivery time. */
   timers: TimerCounters | null = null
 
-  /** Counts `count` messages with `bytes` bytes in total, all with the average size. */
-  addSizes(count: number, bytes: number): void {
+  /** Adds a record of `size` bytes to the histogram. */
+  addSize(size: number): void {
     this.sizes ??= new Float64Array(MESSAGE_SIZE_BOUNDS.length + 1)
-    const size = bytes / count
     let place = 0
     while (place < MESSAGE_SIZE_BOUNDS.length && size > MESSAGE_SIZE_BOUNDS[place]!) place++
-    this.sizes[place]! += count
+    this.sizes[place]!++
   }
 }
 

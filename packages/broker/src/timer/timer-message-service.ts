@@ -356,7 +356,7 @@ export class TimerMessageService {
     stats.timersDelivered.total++
     const config = topics.select(topic)
     if (config === undefined) return
-    stats.messagePut(config, 1, bytes)
+    stats.messagePut(config, bytes)
     config.counters.timers ??= new TimerCounters()
     config.counters.timers.delivered++
   }

@@ -408,7 +408,7 @@ export class TransactionChecks implements QueueWaiter {
 
   private countPut(name: string, size: number): void {
     const topic = this.deps.topics.select(name)
-    if (topic !== undefined) this.deps.stats.messagePut(topic, 1, size)
+    if (topic !== undefined) this.deps.stats.messagePut(topic, size)
   }
 
   private advance(): void {

@@ -348,7 +348,7 @@ export class TransactionalMessageService {
     if (isStored) {
       if (delayLevelOf(message) > 0) this.countPut(SystemTopic.SCHEDULE, size)
       else if (outMs > 0) this.countPut(SystemTopic.TIMER, size)
-      else stats.messagePut(topic, 1, size)
+      else stats.messagePut(topic, size)
       return null
     }
     if (status !== APPEND_OK) {
@@ -384,7 +384,7 @@ export class TransactionalMessageService {
 
   private countPut(name: string, size: number): void {
     const topic = this.deps.topics.select(name)
-    if (topic !== undefined) this.deps.stats.messagePut(topic, 1, size)
+    if (topic !== undefined) this.deps.stats.messagePut(topic, size)
   }
 }
 

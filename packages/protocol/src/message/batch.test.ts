@@ -75,6 +75,18 @@ test('limits of number and size hold', () => {
   equal(codeOf(decodeBatch(batch, { maxBodySize: 8 })), 'BATCH_BODY_TOO_LARGE')
 })
 
+test('the limit of the properties holds for each message', () => {
+  const entry = (value: string) => ({
+    flag: 0,
+    body: Buffer.alloc(1),
+    properties: new Map([['k', value]]),
+  })
+  const batch = encodeBatch([entry('v'), entry('value')])
+  const size = 'k\u0001value\u0002'.length
+  equal(checkBatch(batch, 0, batch.length, { maxPropertiesSize: size }), 2)
+  equal(codeOf(decodeBatch(batch, { maxPropertiesSize: size - 1 })), 'BATCH_PROPERTIES_TOO_LARGE')
+})
+
 test('any bytes are a batch or a coded error', () => {
   const mutated = fc
     .tuple(messages, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 }))

@@ -14,6 +14,8 @@ export interface BatchLimits {
   readonly maxMessages?: number
   /** Most bytes in the body of one message. Default 4 MiB. */
   readonly maxBodySize?: number
+  /** Most bytes in the properties of one message. Default: what a record can hold. */
+  readonly maxPropertiesSize?: number
 }
 
 const DEFAULT_MAX_MESSAGES = 65_536
@@ -60,7 +62,7 @@ export function inspectBatchEntry(
 
 /**
  * Checks a whole batch, so that nothing of it is stored when a part is bad. Returns the number of messages. Errors:
- * BATCH_EMPTY, BATCH_SHORT, BATCH_BAD_SIZE, BATCH_TOO_MANY_MESSAGES, BATCH_BODY_TOO_LARGE.
+ * BATCH_EMPTY, BATCH_SHORT, BATCH_BAD_SIZE, BATCH_TOO_MANY_MESSAGES, BATCH_BODY_TOO_LARGE, BATCH_PROPERTIES_TOO_LARGE.
  */
 export function checkBatch(
   buffer: Uint8Array,
@@ -70,6 +72,7 @@ export function checkBatch(
 ): Decoded<number> {
   const maxMessages = limits.maxMessages ?? DEFAULT_MAX_MESSAGES
   const maxBodySize = limits.maxBodySize ?? DEFAULT_MAX_BODY_SIZE
+  const maxPropertiesSize = limits.maxPropertiesSize ?? PROPERTIES_MAX_SIZE
   const entry = new BatchEntryView()
   let count = 0
   for (let at = start; at < end; at += entry.totalSize) {
@@ -80,6 +83,10 @@ export function checkBatch(
     }
     if (entry.bodyEnd - entry.bodyStart > maxBodySize) {
       return new Malformed('BATCH_BODY_TOO_LARGE', `message ${count}: over ${maxBodySize} bytes`)
+    }
+    if (entry.propertiesEnd - entry.propertiesStart > maxPropertiesSize) {
+      const detail = `message ${count}: over ${maxPropertiesSize} bytes`
+      return new Malformed('BATCH_PROPERTIES_TOO_LARGE', detail)
     }
     count++
     if (count > maxMessages) {

@@ -125,7 +125,7 @@ class RetryCopier {
     if (to.isShared) properties.set(MessageConst.RETRY_TOPIC, topic)
     draftRetry(deps.store.draft, message, properties, group, to)
     const { isStored, size } = await appendUntilKnown(deps, isOver)
-    if (isStored) deps.stats.messagePut(to.topic, 1, size)
+    if (isStored) deps.stats.messagePut(to.topic, size)
     return isStored
   }
 }
