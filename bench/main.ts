@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { candidateNames } from './candidates/candidate.ts'
 import { hotFunctions, printHotFunctions, readProfiles } from './measure/cpu-profile.ts'
-import { machineFacts } from './measure/machine.ts'
+import { machineFacts, watchSteal } from './measure/machine.ts'
 import { printResult, writeResult } from './report/print.ts'
 import { Samples, type ScenarioResult } from './report/result.ts'
 import { access } from './scenarios/access.ts'
@@ -142,6 +142,7 @@ async function runScenario(scenario: Scenario, options: BenchOptions): Promise<v
   const folder = join(options.folder, `${scenario.name}-${process.pid}`)
   mkdirSync(folder, { recursive: true })
   const samples = new Samples()
+  const steal = watchSteal()
   try {
     const { rows, notes } = await scenario.run({ ...options, folder }, samples)
     const { candidates, sizesGb, folder: _folder, profileFolder, ...plain } = options
@@ -152,7 +153,7 @@ async function runScenario(scenario: Scenario, options: BenchOptions): Promise<v
       options: { ...plain, candidates: candidates.join(','), sizesGb: sizesGb.join(',') },
       samples: samples.all,
       rows: rows.filter((row) => row !== null),
-      notes,
+      notes: [...notes, `steal time: ${(steal() * 100).toFixed(1)} % of the wanted CPU time`],
     }
     printResult(result)
     if (profileFolder !== null) printProfiles(profileFolder)

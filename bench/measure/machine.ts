@@ -51,3 +51,25 @@ export function freeGiB(folder: string): number {
   const { bavail, bsize } = statfsSync(folder)
   return (bavail * bsize) / 2 ** 30
 }
+
+/** Returns the ticks in which the cores have worked, and those in which the host of a virtual machine kept them waiting. */
+function cpuTicks(): { busy: number; stolen: number } {
+  const [user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0, stolen = 0] = readFileSync(
+    '/proc/stat',
+    'utf8',
+  )
+    .split(/\s+/, 9)
+    .slice(1)
+    .map(Number)
+  return { busy: user + nice + system + irq + softirq, stolen }
+}
+
+/** Returns a function that tells which share of the wanted CPU time the host has withheld since this call. */
+export function watchSteal(): () => number {
+  const before = cpuTicks()
+  return () => {
+    const now = cpuTicks()
+    const stolen = now.stolen - before.stolen
+    return stolen / Math.max(1, stolen + now.busy - before.busy)
+  }
+}

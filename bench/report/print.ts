@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { spread } from '../measure/statistics.ts'
+import { median, spread } from '../measure/statistics.ts'
 import type { Row, Sample, ScenarioResult } from './result.ts'
 
 function number(value: number): string {
@@ -46,11 +46,12 @@ function sampleLines(samples: readonly Sample[]): string[][] {
       groups.set(key.join('\0'), group)
     }
   }
-  return [...groups.values()].map(({ numbers, key }) => {
-    const sorted = numbers.toSorted((a, b) => a - b)
-    const middle = sorted[Math.floor((sorted.length - 1) / 2)] ?? 0
-    return [...key, number(middle), number(spread(numbers)), String(numbers.length)]
-  })
+  return [...groups.values()].map(({ numbers, key }) => [
+    ...key,
+    number(median(numbers)),
+    number(spread(numbers)),
+    String(numbers.length),
+  ])
 }
 
 export function printResult(result: ScenarioResult): void {

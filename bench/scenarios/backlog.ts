@@ -35,10 +35,11 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
       client.suspend()
       clients.push(client)
     }
-    await interleave(clients, options.rounds, async (client, round) => {
+    const consume = async (client: (typeof clients)[number], round: number): Promise<void> => {
       const values = await client.run('consume', `round_${round}`, skipped, count)
       samples.add(client.server.name, SHAPE, round, values)
-    })
+    }
+    await interleave(clients, options.rounds, consume, 0)
   } finally {
     await products.end()
   }
