@@ -43,7 +43,8 @@ export function machineFacts(storeFolder: string): Machine {
     java: said('java', ['-version'])?.split('\n')[0] ?? null,
     disk: diskOf(storeFolder),
     commit: said('git', ['rev-parse', '--short', 'HEAD']) ?? 'unknown',
-    dirty: (said('git', ['status', '--porcelain', 'packages', 'bench']) ?? '') !== '',
+    dirty:
+      (said('git', ['status', '--porcelain', 'packages', 'bench', ':!bench/results']) ?? '') !== '',
   }
 }
 
