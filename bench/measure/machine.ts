@@ -55,13 +55,8 @@ export function freeGiB(folder: string): number {
 
 /** Returns the ticks in which the cores have worked, and those in which the host of a virtual machine kept them waiting. */
 function cpuTicks(): { busy: number; stolen: number } {
-  const [user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0, stolen = 0] = readFileSync(
-    '/proc/stat',
-    'utf8',
-  )
-    .split(/\s+/, 9)
-    .slice(1)
-    .map(Number)
+  const ticks = readFileSync('/proc/stat', 'utf8').split(/\s+/, 9).slice(1).map(Number)
+  const [user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0, stolen = 0] = ticks
   return { busy: user + nice + system + irq + softirq, stolen }
 }
 

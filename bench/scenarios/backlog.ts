@@ -35,7 +35,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
       client.suspend()
       clients.push(client)
     }
-    const consume = async (client: (typeof clients)[number], round: number): Promise<void> => {
+    const consume = async (client: ClientProcess, round: number): Promise<void> => {
       const values = await client.run('consume', `round_${round}`, skipped, count)
       samples.add(client.server.name, SHAPE, round, values)
     }
