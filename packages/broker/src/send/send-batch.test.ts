@@ -146,3 +146,13 @@ test('a batch counts its messages and bytes, and each record by its own size', a
     [2, 1],
   )
 })
+
+test('the averages of a topic are per message, also for a batch', async () => {
+  const { topics, stats } = world.broker!.services!
+  await sendBatch({ topic: 'b7' }, two)
+  const { putNums, putSize } = topics.select('b7')!.counters
+  deepEqual(
+    [putNums, putSize].map((one) => one.window('hour', stats.tick).avgpt),
+    [1, putSize.total / 2],
+  )
+})

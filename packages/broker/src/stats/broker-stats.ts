@@ -86,9 +86,9 @@ export class BrokerStats {
     const { tick } = this
     this.put.total += count
     this.putBytes += bytes
-    topic.counters.putNums.add(count, tick)
-    topic.counters.putSize.add(bytes, tick)
-    if (!topic.isSystem) this.brokerPut.add(count, tick)
+    topic.counters.putNums.add(count, tick, count)
+    topic.counters.putSize.add(bytes, tick, count)
+    if (!topic.isSystem) this.brokerPut.add(count, tick, count)
   }
 
   /**

@@ -25,13 +25,13 @@ export class WindowCounter {
   private pendingTimes = 0
   private rings: Rings | null = null
 
-  /** Counts one event. `tick` is the current time in steps of TICK_SECONDS, see BrokerStats.tick. */
-  add(amount: number, tick: number): void {
+  /** Counts events with `amount` in total. `tick` is the current time in steps of TICK_SECONDS, see BrokerStats.tick. */
+  add(amount: number, tick: number, events = 1): void {
     if (tick !== this.tick) this.roll(tick)
     this.total += amount
-    this.times++
+    this.times += events
     this.pendingSum += amount
-    this.pendingTimes++
+    this.pendingTimes += events
   }
 
   /** Returns the sums over the last minute, hour or day. The minute ends with the last full tick. */
