@@ -1,2 +1,3 @@
+export { assertBound, isFullRun } from './full-run.ts'
 export { type Command, replayFolder, type Script } from './script.ts'
 export { byForm, randomSeed, replayOf, runCount, type Seeds, seeds, testSeed } from './seeds.ts'

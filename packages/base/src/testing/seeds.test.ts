@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, rejects, throws } from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { type TestContext, test } from 'node:test'
-import { byForm, replayOf, runCount, seeds } from './seeds.ts'
+import { byForm, replayOf, runCount, runSeed, seeds } from './seeds.ts'
 
 /** Replaces the environment until the test ends. */
 function setVariables(t: TestContext, variables: Readonly<Record<string, string>>): void {
@@ -24,6 +24,18 @@ for (const [variables, expected, count, form] of FORMS) {
     equal(chosen.isReplay, expected.length === 1)
     equal(runCount({ quick: 2, long: 3 }), count)
     equal(byForm({ quick: 'quick', long: 'long' }), form)
+  })
+}
+
+for (const [variables, seed] of [
+  [{}, 1],
+  [{ APOGEE_FULL: '1' }, 4242],
+  [{ APOGEE_FULL: '1', APOGEE_SEED: '7' }, 7],
+] as const) {
+  test(`${JSON.stringify(variables)} gives the run the seed ${seed}`, (t) => {
+    setVariables(t, variables)
+    t.mock.method(Date, 'now', () => 4242)
+    equal(runSeed(), seed)
   })
 }
 
