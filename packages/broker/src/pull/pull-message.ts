@@ -58,6 +58,8 @@ class Puller implements PullResumer {
   private readonly reply = new PullReply()
   private readonly time: EventTime
   private readonly guide: PullGuide
+  /** By group: settles when the Raft log records that the group has picked up its resets, or the leader steps down. */
+  private readonly pickups = new Map<string, Promise<unknown>>()
 
   constructor(deps: PullDeps) {
     this.deps = deps
@@ -139,7 +141,7 @@ class Puller implements PullResumer {
     }
     const { offset, queueId, topic } = pull.query
     const back = deps.offsets.returnedTo(groupName, topic, queueId, offset)
-    if (back === -1) this.read(pull)
+    if (back === -1) this.readAfterPickup(pull)
     else {
       const remark = REMARKS.OFFSET_OVERFLOW_BADLY
       this.answerEmpty(pull, ResponseCode.PULL_OFFSET_MOVED, remark, back)
@@ -172,7 +174,31 @@ class Puller implements PullResumer {
   /** Returns the offset that an operator has set for this queue, and forgets it; −1 when there is none. */
   private takeReset(group: string, topic: string, queueId: number): number {
     if (!this.deps.config.values.useServerSideResetOffset) return -1
-    return this.deps.offsets.queryThenEraseResetOffset(topic, group, queueId)
+    const offset = this.deps.offsets.queryThenEraseResetOffset(topic, group, queueId)
+    if (offset !== -1) this.replicatePickup(group)
+    return offset
+  }
+
+  private replicatePickup(group: string): void {
+    const committed = this.deps.offsets.whenCommitted?.()
+    if (committed === undefined) return
+    this.pickups.set(group, committed)
+    void committed.then(() => {
+      if (this.pickups.get(group) === committed) this.pickups.delete(group)
+    })
+  }
+
+  /**
+   * A leader that does not know of a pickup repeats the reset, and ignores the commits of what was consumed since. The reply
+   * that announces the reset does not wait: if the leader died before sending it, the consumer would miss the reset.
+   */
+  private readAfterPickup(pull: PendingPull): void {
+    const pickup = this.pickups.size === 0 ? undefined : this.pickups.get(pull.group!.groupName)
+    if (pickup === undefined) return this.read(pull)
+    void pickup.then(() => {
+      pull.connection!.requestFinished()
+      this.resumePull(pull.token)
+    })
   }
 
   private read(pull: PendingPull): void {

@@ -177,6 +177,21 @@ test('a reset that was answered holds when the master dies, against the commits 
   await group.stop()
 })
 
+test('a new leader does not repeat a reset after which the consumer has received messages', async () => {
+  const { first, group, others } = await startedAt(SEED + 30, 9)
+  const { cluster } = group
+  equal(await reset(group, first, 3), ResponseCode.SUCCESS)
+  equal(await sentBackTo(group, first), 3)
+  const pull = pullRequest({ topic: 'orders', consumerGroup: 'g', queueOffset: 3 })
+  equal((await cluster.ask(first.address, pull)).code, ResponseCode.SUCCESS)
+  first.kill()
+  const next = await group.leader(others)
+  equal(await cluster.commit(next, 'g', 'orders', 9), ResponseCode.SUCCESS)
+  equal(await cluster.offset(next, 'g', 'orders'), 9)
+  await first.start()
+  await group.stop()
+})
+
 test('offsets that were cloned for another group hold when the master dies', async () => {
   const { first, group, others } = await startedAt(SEED + 13, 6)
   const { cluster } = group
