@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { encodeFrame, type HeaderForm, patchOpaque, ReplyReader, replyField } from './frames.ts'
 
 const forms: readonly HeaderForm[] = ['binary', 'json']

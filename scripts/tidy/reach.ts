@@ -24,7 +24,7 @@ export function reachOf(checkout: Checkout): Reach {
   }
 }
 
-/** The export of a package for tests of other packages. */
+/** The prefix of a package's exports for tests of other packages. */
 const TESTING = './testing'
 
 /** Tells whether production does not reach a file. It is then test support, which may use what a test may use, or dead. */
@@ -38,7 +38,7 @@ function isProductionRoot(checkout: Checkout, path: string): boolean {
   const info = checkout.packages.get(name)
   if (info?.bins.includes(path)) return true
   for (const [key, target] of info?.exports ?? []) {
-    if (key !== TESTING && target === path) return true
+    if (!key.startsWith(TESTING) && target === path) return true
   }
   return /^packages\/[^/]+\/src\/bin\/[^/]+\.ts$/.test(path)
 }

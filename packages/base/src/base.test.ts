@@ -1,6 +1,5 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import {
   InternedText,
   javaHash,
@@ -15,6 +14,7 @@ import {
   writeInt32,
   writeInt64,
 } from './mod.ts'
+import { fc } from './testing/fast-check.ts'
 
 test('integers of every width survive a round trip and agree with Buffer', () => {
   const bytes = Buffer.alloc(8)

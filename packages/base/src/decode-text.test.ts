@@ -1,7 +1,7 @@
 import { deepEqual, equal, throws } from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import fc from 'fast-check'
 import { decodeText, TextDecoding, type TextOptions } from './decode-text.ts'
+import { fc } from './testing/fast-check.ts'
 
 const TEXT = 'name=Grüße\r\nsync=SYNC_FLUSH\n\n你好=1'
 

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { copyBytes } from './bytes.ts'
+import { fc } from './testing/fast-check.ts'
 import { findByte, getInt64, setInt64, WordCache, wordsOf } from './word-access.ts'
 
 /** Bytes that differ from the one searched for in a single bit, or that borrow in a subtraction, come up often. */

@@ -1,8 +1,8 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { fc } from '@apogee/base/testing/fast-check'
 import { RequestCode } from '@apogee/protocol'
-import fc from 'fast-check'
 import { handler, succeedWith, success } from './mod.ts'
 import {
   type FakeServer,

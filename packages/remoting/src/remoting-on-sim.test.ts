@@ -1,9 +1,9 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger as log, Prng } from '@apogee/base'
+import { fc } from '@apogee/base/testing/fast-check'
 import { SimClock, SimNetwork } from '@apogee/env/sim'
 import { RequestCode } from '@apogee/protocol'
-import fc from 'fast-check'
 import {
   type Handler,
   HandlerRegistry,

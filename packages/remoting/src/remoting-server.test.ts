@@ -1,8 +1,8 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ApogeeError } from '@apogee/base'
+import { fc } from '@apogee/base/testing/fast-check'
 import { FrameFlag, RequestCode, ResponseCode, writeEmptyReply } from '@apogee/protocol'
-import fc from 'fast-check'
 import {
   type Answer,
   type FrameHandler,

@@ -1,6 +1,6 @@
 import { equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { WindowCounter } from './window-counter.ts'
 
 test('a window sums what its span saw and forgets the rest', () => {

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { isMalformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import type { MessageQueue } from '../api/message.ts'
 import {
   decodeLocalOffsets,

@@ -1,7 +1,7 @@
 // The ring against a map that is too simple to be wrong.
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { ProcessQueue } from './process-queue.ts'
 
 interface Item {

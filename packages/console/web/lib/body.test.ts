@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { base64Of, bytesOf, bytesOfHex, hexDump, hexOf, jsonTokens, textOf } from './body.ts'
 
 function laidOut(text: string): string | undefined {

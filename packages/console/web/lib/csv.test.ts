@@ -1,7 +1,7 @@
 import { deepEqual, doesNotMatch, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { fc } from '@apogee/base/testing/fast-check'
 import { parse } from 'csv-parse/sync'
-import fc from 'fast-check'
 import { csvOf } from './csv.ts'
 
 const texts = fc.string({ unit: fc.constantFrom(...'=+-@＝;,"\t\r\n a1订'.split('')) })

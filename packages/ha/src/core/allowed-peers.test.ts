@@ -1,7 +1,7 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { type AllowedPeers, parseAllowedPeers } from './allowed-peers.ts'
 
 function allowed(...entries: string[]): AllowedPeers {

@@ -1,6 +1,6 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { queueText, RouteModel } from '../testing/route-model.ts'
 import { externalBrokerData } from './external-view.ts'
 import { registerBroker } from './register-broker.ts'

@@ -1,6 +1,7 @@
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed } from '@apogee/base'
+import { fc } from '@apogee/base/testing/fast-check'
 import {
   DataVersion,
   decodeBody,
@@ -11,7 +12,6 @@ import {
   TopicConfigSerializeWrapper,
 } from '@apogee/protocol'
 import type { Answer } from '@apogee/remoting'
-import fc from 'fast-check'
 import { brokerBody, registerFields } from '../testing/broker-body.ts'
 import { FakeConnection, HandlerBench } from '../testing/handler-bench.ts'
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { OffsetRanges } from './offset-ranges.ts'
 
 const ALL = Array.from({ length: 60 }, (_, offset) => offset)

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed, javaHash, Malformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import type { SubscriptionData } from '../body/heartbeat.ts'
 import { formatProperties } from '../message/properties.ts'
 import { PropertyBytesLookup } from './property-lookup.ts'

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed, Malformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { encodeFrame, type FrameContent, frameSize, writeFrameInto } from './encode.ts'
 import { frameOf, openFrame, rawFrame } from './frame.fixture.ts'
 import { Frame } from './frame.ts'

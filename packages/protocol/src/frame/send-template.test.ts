@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { LanguageCode } from '../code/language-code.ts'
 import { SendMessageRequestHeaderV2 } from '../header/send.ts'
 import { decodeHeader } from '../header/table.ts'

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Malformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import * as protocol from '../mod.ts'
 import { GetMaxOffsetRequestHeader } from './offset.ts'
 import { SendMessageRequestHeaderV2 } from './send.ts'

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed, Malformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { type BatchMessage, checkBatch, decodeBatch, encodeBatch } from './batch.ts'
 
 const messages: fc.Arbitrary<BatchMessage[]> = fc.array(

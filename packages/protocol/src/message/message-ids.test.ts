@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed, Malformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { addressBytes, formatAddress, formatHost, hostBytes, parseHost, readHost } from './host.ts'
 import {
   formatOffsetMsgId,

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed, Malformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { DEFAULT_DELAY_LEVELS, parseDelayLevels } from './delay-level.ts'
 import { formatPerm, isValidPerm, PermName } from './perm-name.ts'
 import {

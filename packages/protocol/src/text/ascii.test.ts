@@ -1,6 +1,6 @@
 import { equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import {
   asciiIntegerSize,
   parseAsciiBoolean,

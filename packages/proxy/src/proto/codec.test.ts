@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { isMalformed, Malformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { decodeMessage, ITEMS_MAX } from './decode.ts'
 import { SettingsTable, SystemPropertiesTable } from './definition-tables.ts'
 import { encodeMessage } from './encode.ts'

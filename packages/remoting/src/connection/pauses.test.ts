@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { fc } from '@apogee/base/testing/fast-check'
 import { RequestCode } from '@apogee/protocol'
-import fc from 'fast-check'
 import {
   frameOf,
   framesIn,

@@ -1,9 +1,9 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { fc } from '@apogee/base/testing/fast-check'
 import { ManualClock } from '@apogee/env/testing'
 import { RequestCode } from '@apogee/protocol'
-import fc from 'fast-check'
 import { HandlerRegistry, PeerMemory, RemotingServer } from '../mod.ts'
 import {
   FakeNet,

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { FrameCutter } from './frame-cutter.ts'
 
 function frameOf(size: number, fill: number): Buffer {

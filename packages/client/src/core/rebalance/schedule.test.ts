@@ -1,6 +1,6 @@
 import { deepEqual, equal, throws } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { RebalanceSchedule } from './schedule.ts'
 
 const LIMITS = { intervalMs: 20_000, minGapMs: 1_000, retryMs: 1_000 }

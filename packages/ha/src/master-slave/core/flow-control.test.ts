@@ -1,6 +1,6 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { FlowControl, RateMeter } from './flow-control.ts'
 
 test('the bytes that go out are never more than the rate allows, plus those of a tenth of a second', () => {

@@ -1,6 +1,6 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { type PrefixBounds, PrefixSearch, type PrefixStep } from './prefix-search.ts'
 
 /** Runs a search over two logs that are the same below `fork`, and differ from there on in every byte. */

@@ -1,6 +1,6 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { Peer } from './peer.ts'
 import { SyncSet } from './sync-set.ts'
 

@@ -2,7 +2,7 @@ import { equal, match, ok } from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { isMalformed, Malformed } from '@apogee/base'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { compileSql, type SqlFilter } from './sql-filter.ts'
 
 /** Recorded from Java 5.5.0 by testdata/RecordSqlCases.java. */

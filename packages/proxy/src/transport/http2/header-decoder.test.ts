@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import fc from 'fast-check'
+import { fc } from '@apogee/base/testing/fast-check'
 import { HeaderDecoder, type HeaderList } from './header-decoder.ts'
 
 const LIMIT = 16_384
