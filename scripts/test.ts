@@ -3,6 +3,9 @@
 // and `-- --others` only the rest. `npm run coverage` (here `--coverage`) is `npm test` with a report of the lines that
 // ran, which it also writes to coverage/lcov.info.
 //
+// A test whose title ends with `[full]` is slow, or needs a quiet machine. It runs with APOGEE_FULL=1, in the long form,
+// and when its file is named on the command line.
+//
 // Starting Node and loading the product takes longer than most test files. So the files of a package share a process, in
 // which each file is a suite. The compiled code is cached for the next run.
 import { spawnSync } from 'node:child_process'
@@ -10,6 +13,7 @@ import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { isFullRun } from '@apogee/base/testing'
 import { ALONE, REAL_TIME } from './test/long-tests.ts'
 import { LONG_PATTERN, QUICK_PATTERNS } from './test/patterns.ts'
 
@@ -89,6 +93,7 @@ const env = { ...cache, ...form, ...process.env }
 const concurrency = Math.max(2, availableParallelism() - 1)
 const flags = ['--test', `--test-concurrency=${concurrency}`, '--test-reporter=spec']
 if (hasCoverage) flags.push(...coverageFlags())
+if (!isFullRun() && !isLong && patterns.length === 0) flags.push('--test-skip-pattern=\\[full\\]$')
 const entries = isLong ? files : writeGroups(files.sort())
 const { status } = spawnSync(process.execPath, [...flags, ...entries], { stdio: 'inherit', env })
 process.exitCode = status ?? 1

@@ -10,6 +10,8 @@ test('a request that is dropped does nothing; the next one is served', async () 
   await using cluster = await startCluster({ topics: { orders: 1 } })
   await using client = new RawClient()
   const { address } = cluster.brokers[0]!
+  // The connection is open before the short timeout starts.
+  await client.heartbeat(address, 'client-1', 'orders')
   const rule = cluster.faults.drop({ code: 'SEND_MESSAGE_V2', topic: 'orders', times: 1 })
   await rejects(client.send(address, 'orders', 'lost', { timeoutMs: 60 }), TIMED_OUT)
   equal((await client.send(address, 'orders', 'there')).code, 0)
@@ -24,6 +26,8 @@ test('a reply that is dropped leaves the message: who tries again makes a duplic
   await using cluster = await startCluster({ topics: { orders: 1 } })
   await using client = new RawClient()
   const { address } = cluster.brokers[0]!
+  // The connection is open before the short timeout starts.
+  await client.heartbeat(address, 'client-1', 'orders')
   cluster.faults.dropReply({ code: RequestCode.SEND_MESSAGE_V2, times: 1 })
   await rejects(client.send(address, 'orders', 'twice', { timeoutMs: 60 }), TIMED_OUT)
   equal((await client.send(address, 'orders', 'twice')).code, 0)

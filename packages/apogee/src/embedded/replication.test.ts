@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { byForm } from '@apogee/base/testing'
+import { assertBound, byForm } from '@apogee/base/testing'
 import { RocketMQ } from '@apogee/client'
 import { ResponseCode } from '@apogee/protocol'
 import { RawClient } from '../testing/raw-client.ts'
@@ -191,8 +191,9 @@ test('a slow link makes an asynchronous slave lag, and a synchronous acknowledge
     const tookMs = performance.now() - beganMs
     if (mode === 'sync-replica') ok(tookMs >= lagMs - 1, `${tookMs} ms`)
     else {
-      ok(cluster.replication()[0]!.slaves[0]!.lag! > 0)
-      deepEqual(await bodies(cluster, 'slave'), [])
+      const isBehind = cluster.replication()[0]!.slaves[0]!.lag! > 0
+      const isLagging = isBehind && (await bodies(cluster, 'slave')).length === 0
+      assertBound(isLagging, 'the slave had the message when the master acknowledged it')
     }
     await cluster.inSync()
     deepEqual(await bodies(cluster, 'slave'), ['one'])

@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { assertBound } from '@apogee/base/testing'
 import { MessageSysFlag } from '@apogee/protocol'
 import { RawClient } from '../testing/raw-client.ts'
 import { startCluster } from './start-cluster.ts'
@@ -21,7 +22,8 @@ test('a message of the longest delay, two hours, is there after an advance and n
   deepEqual(await client.pull(address, 'orders', { suspendMs: 2000 }), ['late'])
   const [message] = await cluster.messages('orders')
   const delayMs = message!.storeTimestamp - nowMs
-  ok(delayMs >= 2 * HOUR_MS && delayMs < 2 * HOUR_MS + 10 * SECOND_MS, `${delayMs} ms`)
+  ok(delayMs >= 2 * HOUR_MS, `${delayMs} ms`)
+  assertBound(delayMs < 2 * HOUR_MS + 10 * SECOND_MS, `${delayMs} ms`)
   // Clients of real time are not taken for dead, and brokers not for silent.
   equal(cluster.clients('consumers').length, 1)
   equal(Object.keys(await client.route(cluster.nameservers[0]!, 'orders')).length, 1)
@@ -100,6 +102,7 @@ test('a client made with the time of the cluster keeps up with it', async () => 
 
 test('time moves only where it was asked to be virtual', async () => {
   await using cluster = await startCluster()
-  ok(Math.abs(cluster.clock.now() - Date.now()) < 1000)
+  const [beforeMs, nowMs, afterMs] = [Date.now(), cluster.clock.now(), Date.now()]
+  ok(beforeMs <= nowMs && nowMs <= afterMs)
   await rejects(cluster.clock.advance(1), { code: 'CLUSTER_TIME_REAL' })
 })

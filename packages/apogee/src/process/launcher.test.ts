@@ -1,9 +1,8 @@
-import { equal, ok } from 'node:assert/strict'
+import { equal, ok, rejects } from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ApogeeProcess } from '../testing/apogee-process.ts'
 
 /** A Node on the PATH that cannot run sources: then the launcher has work to do. */
@@ -36,9 +35,5 @@ test('the program ends when its launcher is killed', options, async (t) => {
   // Its output ends only with the program itself.
   equal(await run.ended, 'SIGKILL')
   await run.event('shutdown_finished')
-  await sleep(10)
-  await fetch(url).then(
-    () => ok(false, 'still answers'),
-    () => ok(true),
-  )
+  await rejects(fetch(url))
 })

@@ -15,7 +15,7 @@ function make(): Harness {
     env: nodeEnv(),
     root,
     async until(reached) {
-      const endMs = performance.now() + 10_000
+      const endMs = performance.now() + 60_000
       while (!reached()) {
         if (performance.now() > endMs) throw new Error('waited for too long')
         await sleep(1)

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { connect } from 'node:net'
 import { test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isMalformed } from '@apogee/base'
 import type { Socket } from '../ports.ts'
 import { nodeEnv } from './mod.ts'
@@ -89,8 +89,10 @@ async function outcomeOf(
   const socket = connect({ port: await listening.promise, host: '127.0.0.1', noDelay: true })
   const closed = new Promise((resolve) => socket.on('error', resolve).on('close', resolve).resume())
   for (const part of parts) {
-    socket.write(part)
-    await sleep(5)
+    await new Promise((resolve) => socket.write(part, resolve))
+    // The listener accepts in one turn of the event loop, and reads this part by itself in the next.
+    await nextTurn()
+    await nextTurn()
   }
   sent.resolve()
   await closed

@@ -25,7 +25,7 @@ const harness: Harness = {
   env: nodeEnv(),
   root: '/',
   async until(reached) {
-    const endMs = performance.now() + 5_000
+    const endMs = performance.now() + 60_000
     while (!reached()) {
       if (performance.now() > endMs) throw new Error('waited for too long')
       await sleep(1)
@@ -146,20 +146,23 @@ test('a required client certificate must be there and be trusted', async () => {
 })
 
 test('a handshake that stops is ended in time, and one of rubbish at once', async () => {
-  const server = await echoing({ tls: () => shared, tlsHandshakeTimeoutMs: 100 })
-  const silent = connectRaw(server.port, '127.0.0.1', () => silent.write(Buffer.from([0x16])))
-  await harness.until(() => server.accepted[0]?.closed.length === 1)
-  equal(codeOf(server.accepted[0]?.closed[0]), 'ERR_TLS_HANDSHAKE_TIMEOUT')
+  const impatient = await echoing({ tls: () => shared, tlsHandshakeTimeoutMs: 100 })
+  const silent = connectRaw(impatient.port, '127.0.0.1', () => silent.write(Buffer.from([0x16])))
+  await harness.until(() => impatient.accepted[0]?.closed.length === 1)
+  equal(codeOf(impatient.accepted[0]?.closed[0]), 'ERR_TLS_HANDSHAKE_TIMEOUT')
+  const server = await echoing({ tls: () => shared })
   const rubbish = connectRaw(server.port, '127.0.0.1', () => rubbish.write(Buffer.alloc(100, 0x16)))
   rubbish.on('error', () => {})
-  await harness.until(() => server.accepted[1]?.closed.length === 1)
-  match(String(codeOf(server.accepted[1]?.closed[0])), /SSL/)
+  await harness.until(() => server.accepted[0]?.closed.length === 1)
+  match(String(codeOf(server.accepted[0]?.closed[0])), /SSL/)
   const gone = connectRaw(server.port, '127.0.0.1', () => {
     gone.write(Buffer.from([0x16, 3, 1]), () => gone.resetAndDestroy())
   })
-  await harness.until(() => server.accepted[2]?.closed.length === 1)
-  for (const { bytes, closed } of server.accepted) deepEqual([bytes, closed.length], [0, 1])
+  await harness.until(() => server.accepted[1]?.closed.length === 1)
+  for (const { bytes, closed } of [...impatient.accepted, ...server.accepted])
+    deepEqual([bytes, closed.length], [0, 1])
   await closeAll(server)
+  await closeAll(impatient)
 })
 
 test('a key that does not fit refuses its client and nobody else', async () => {

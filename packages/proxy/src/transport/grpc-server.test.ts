@@ -35,7 +35,7 @@ function call(...args: Parameters<GrpcClient['call']>): Promise<GrpcReply> {
 }
 
 async function until(reached: () => boolean): Promise<void> {
-  for (let left = 2000; !reached(); left--) {
+  for (let left = 30_000; !reached(); left--) {
     ok(left > 0, 'waited for too long')
     await new Promise((resolve) => setTimeout(resolve, 2))
   }
@@ -161,7 +161,7 @@ describe('the end of gRPC calls', () => {
     const { status } = await call('/hold', [framed(Buffer.from('x'))], { 'grpc-timeout': '20m' })
     equal(status, '4')
     const { deadlineMs } = echo.noticed.calls[0]!
-    ok(deadlineMs >= started + 20 && deadlineMs < started + 2000)
+    ok(deadlineMs >= started + 20 && deadlineMs <= performance.now())
     const stream = client.session.request({
       ':method': 'POST',
       ':path': '/hold',

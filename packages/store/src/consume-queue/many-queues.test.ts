@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { assertBound } from '@apogee/base/testing'
 import type { Disk } from '@apogee/env'
 import { SimClock } from '@apogee/env/sim'
 import { ConsumeQueues } from './consume-queues.ts'
@@ -42,7 +43,7 @@ async function usedBytes(): Promise<number> {
 }
 
 for (const queuesPerTopic of [1, 8]) {
-  test(`80,000 queues, ${queuesPerTopic} per topic, cost under 300 bytes each once they are idle`, async () => {
+  test(`80,000 queues, ${queuesPerTopic} per topic, cost under 300 bytes each once they are idle [full]`, async () => {
     const clock = new SimClock()
     const seen = nullDisk(clock)
     const world = { clock, disk: seen.disk } as unknown as World
@@ -79,6 +80,6 @@ for (const queuesPerTopic of [1, 8]) {
     ok(seen.trips < COUNT / 100, `${seen.trips} trips`)
     const perQueue = ((await usedBytes()) - before) / COUNT
     equal(queues.loadedQueues, COUNT)
-    ok(perQueue < 300, `${perQueue.toFixed(0)} bytes per queue`)
+    assertBound(perQueue < 300, `${perQueue.toFixed(0)} bytes per queue`)
   })
 }

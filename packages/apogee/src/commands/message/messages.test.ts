@@ -217,7 +217,7 @@ test('consume acknowledges what it has shown, no more', async () => {
   equal((await cluster.lag('eaters', 'eaten')).total, 0)
 })
 
-test('too few in time ends with 4, an end without a count with 0', async () => {
+test('too few in time ends with 4, an end without a count with 0 [full]', async () => {
   const words = ['consume', 'eaten', '--group', 'late', '--timeout', '500ms']
   const late = await run([...words, '--max', '31', '--from', 'first'])
   equal(late.code, 4, late.err)

@@ -92,6 +92,16 @@ async function pair(harness: Harness): Promise<{ client: Watched; server: Watche
   return { client, server: all.accepted[0]!, all }
 }
 
+/** Sends a marker over a new connection. Events that were pending on other sockets are delivered before it closes. */
+async function roundTrip(harness: Harness): Promise<void> {
+  const { all, client, server } = await pair(harness)
+  client.socket.write(Buffer.from('marker'))
+  await harness.until(() => server.text === 'marker')
+  client.socket.end()
+  await harness.until(() => client.closed.length > 0 && server.closed.length > 0)
+  all.listener.close()
+}
+
 async function echo(harness: Harness): Promise<void> {
   const all = await serve(harness, {}, (watched) => {
     const { socket } = watched
@@ -114,7 +124,7 @@ async function echo(harness: Harness): Promise<void> {
   ok(Buffer.concat(received).equals(sent))
   client.socket.end()
   await harness.until(() => client.closed.length > 0 && all.accepted[0]!.closed.length > 0)
-  await harness.pass(20)
+  await roundTrip(harness)
   deepEqual([client.closed, all.accepted[0]!.closed], [[null], [null]])
   all.listener.close()
 }
@@ -151,12 +161,12 @@ async function backPressure(harness: Harness): Promise<void> {
   }
   equal(more, false)
   ok(client.socket.pendingBytes >= 1024 * 1024)
-  await harness.pass(50)
+  await roundTrip(harness)
   // Kernels differ in how much they buffer. Write until some bytes stay in our own queue because nobody reads.
   while (client.socket.pendingBytes === 0 && count < 1000) {
     for (let i = 0; i < 20; i++) client.socket.write(chunk, () => sent++)
     count += 20
-    await harness.pass(20)
+    await roundTrip(harness)
   }
   ok(client.socket.pendingBytes > 0)
   equal(server.bytes, 0)
@@ -196,7 +206,7 @@ async function destroying(harness: Harness): Promise<void> {
   client.socket.destroy()
   server.socket.resume()
   await harness.until(() => client.closed.length > 0 && server.closed.length > 0 && sent === 200)
-  await harness.pass(20)
+  await roundTrip(harness)
   deepEqual(client.closed, [null])
   equal(server.closed.length, 1)
   all.listener.close()
@@ -233,12 +243,11 @@ async function writeAfterEnd(harness: Harness): Promise<void> {
 async function refused(harness: Harness): Promise<void> {
   const all = await serve(harness)
   all.listener.close()
-  await harness.pass(10)
   const client = watch(harness.env.net.connect({ host: HOST, port: all.port }))
   let sent = 0
   client.socket.write(Buffer.from('x'), () => sent++)
   await harness.until(() => client.closed.length > 0 && sent === 1)
-  await harness.pass(10)
+  await roundTrip(harness)
   equal(client.connected, 0)
   deepEqual(
     client.closed.map((error) => (error as Error & { code: string }).code),
@@ -289,7 +298,7 @@ async function pausedAtOnce(harness: Harness): Promise<void> {
     const client = watch(harness.env.net.connect({ host: HOST, port: all.port }))
     client.socket.write(Buffer.from('early'))
     await harness.until(() => all.accepted.length === 1)
-    await harness.pass(20)
+    await roundTrip(harness)
     const server = all.accepted[0]!
     equal(server.text, '')
     server.socket.resume()

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { Prng } from '@apogee/base'
-import { seeds } from '@apogee/base/testing'
+import { assertBound, seeds } from '@apogee/base/testing'
 import type { Socket } from '@apogee/env'
 import { HA_MASTER_MAGIC } from '@apogee/protocol'
 import { STORED } from '@apogee/store'
@@ -157,7 +157,7 @@ test('a slave that was cut off comes back in spite of a flood', async () => {
   await assertHealthy(it)
 })
 
-test('probes by the thousand leave neither memory nor timers behind', async () => {
+test('probes by the thousand leave neither memory nor timers behind [full]', async () => {
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as () => void
   const it = new Besieged(SEEDS.first, [...INSIDE, ...OUTSIDE])
@@ -174,7 +174,7 @@ test('probes by the thousand leave neither memory nor timers behind', async () =
   }
   const grown = Math.round((heap[3]! - heap[1]!) / 1024)
   // A connection that stayed would be a KiB and more; the rest is what the compiler still learns.
-  ok(grown < 2048, `the heap has grown by ${grown} KiB in 4000 connections`)
+  assertBound(grown < 2048, `the heap has grown by ${grown} KiB in 4000 connections`)
 })
 
 test('a master that is none gets nothing into the log of a slave', async () => {

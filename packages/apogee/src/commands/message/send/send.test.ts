@@ -139,7 +139,7 @@ test('messages that were sent after a refused message are not sent again', async
   deepEqual((await bodies('gap')).toSorted(byNumber), input.trimEnd().split('\n'))
 })
 
-test('a message without an answer is unclear: it is told apart, and not sent again by itself', async () => {
+test('a message without an answer is unclear: it is told apart, and not sent again by itself [full]', async () => {
   const rule = cluster.faults.drop({ code: 'SEND_MESSAGE_V2', topic: 'hung', after: 2, times: 1 })
   const words = ['send', 'hung', '--lines', '--in-flight', '1', '--timeout', '500ms']
   const input = 'a\nb\nc\nd\n'
@@ -226,7 +226,7 @@ test('blank lines are no messages; those with something behind them are told', a
   deepEqual([empty.code, empty.err], [0, 'apogee: there are no messages in the input\n'])
 })
 
-test('a long run shows how far it is on a terminal, and leaves nothing of it', async () => {
+test('a long run shows how far it is on a terminal, and leaves nothing of it [full]', async () => {
   cluster.faults.delay({ code: 'SEND_MESSAGE_V2', topic: 'shown', after: 3, times: 1 }, 1_500)
   const words = ['send', 'shown', '--lines', '--in-flight', '1', '--file', '-']
   const input = 'a\nb\nc\nd\ne\n'
@@ -237,7 +237,7 @@ test('a long run shows how far it is on a terminal, and leaves nothing of it', a
   equal(err.endsWith('\r\u001b[2K'), true)
 })
 
-test('consume shows how far it is while its messages go into a file', async () => {
+test('consume shows how far it is while its messages go into a file [full]', async () => {
   await run(['send', 'read', 'x', '--count', '3'])
   const words = ['consume', 'read', '--group', 'g', '--from', 'first', '--timeout', '1500ms']
   const { code, err, out } = await run(words, { isOutputFile: true })
