@@ -57,11 +57,13 @@ class Tally {
     for (const kind of faults) this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1)
   }
 
-  print(): void {
+  print(firstSeed: number): void {
     const seconds = Math.round((performance.now() - this.startMs) / 1000)
     const speed = Math.round(this.virtualMs / this.playedMs)
     const kinds = FAULT_KINDS.map((kind) => `${kind} ${this.counts.get(kind) ?? 0}`)
-    console.log(`${this.seeds} seeds in ${seconds} s, ${speed} virtual seconds in one of a core`)
+    console.log(
+      `${this.seeds} seeds from ${firstSeed} on in ${seconds} s, ${speed} virtual seconds in one of a core`,
+    )
     console.log(`${this.acknowledged} messages acknowledged; faults: ${kinds.join(', ')}`)
   }
 }
@@ -101,21 +103,21 @@ async function main(): Promise<number> {
   }
   if (options.bug === 'all') return await findAll(Number(options.seeds ?? 500))
   const shape = options.shape as Shape | undefined
-  const firstSeed = Number(options.seed ?? 1)
+  const isHunt = options.minutes !== undefined
+  const firstSeed = Number(options.seed ?? (isHunt ? Date.now() % 1e9 : 1))
   const isOne = options.seed !== undefined && !options.seeds && !options.minutes && !options.bug
   if (isOne) return await replay(firstSeed, options)
   const endMs = performance.now() + Number(options.minutes ?? 0) * 60_000
-  const isHunt = options.minutes !== undefined
   const tally = new Tally()
   const find = await hunt({
-    firstSeed: isHunt && options.seed === undefined ? Date.now() % 1e9 : firstSeed,
+    firstSeed,
     seeds: isHunt ? Number.POSITIVE_INFINITY : Number(options.seeds ?? 100),
     isOver: () => isHunt && performance.now() > endMs,
     played: tally.add,
     ...(shape === undefined ? {} : { shape }),
     ...(options.bug === undefined ? {} : { bug: options.bug }),
   })
-  tally.print()
+  tally.print(firstSeed)
   if (find === null) return 0
   const all = drawPlan(find.seed, shape).faults
   const places = find.plan.faults.map((fault) => all.findIndex((one) => one.atMs === fault.atMs))

@@ -1,3 +1,12 @@
 export { assertBound, isFullRun } from './full-run.ts'
 export { type Command, replayFolder, type Script } from './script.ts'
-export { byForm, randomSeed, replayOf, runCount, type Seeds, seeds, testSeed } from './seeds.ts'
+export {
+  byForm,
+  randomSeed,
+  replayOf,
+  runCount,
+  runSeed,
+  type Seeds,
+  seeds,
+  testSeed,
+} from './seeds.ts'

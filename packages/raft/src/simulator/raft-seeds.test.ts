@@ -1,7 +1,7 @@
 // Groups of cores in random trouble: `npm run test:seeds` runs many more.
-import { equal, ok } from 'node:assert/strict'
+import { doesNotThrow, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { seeds } from '@apogee/base/testing'
+import { runSeed, seeds } from '@apogee/base/testing'
 import { runHistory } from './history.ts'
 import { runSeeds } from './run-seeds.ts'
 
@@ -42,6 +42,16 @@ test('committed entries stay, and only one leader can prove that it leads, whate
     const count = counts.get(what) ?? 0
     ok(count * every >= SEEDS.count, `${what} were seen ${count} times only`)
   }
+})
+
+test('seeds that have found a bug pass', () => {
+  for (const seed of [46_298, 63_628]) doesNotThrow(() => runSeeds(seed, 1))
+})
+
+test('3,000 new seeds pass [full]', (t) => {
+  const first = runSeed()
+  t.diagnostic(`from seed ${first}`)
+  doesNotThrow(() => runSeeds(first, 3000))
 })
 
 test('a seed gives the same history each time', () => {

@@ -11,6 +11,7 @@ import { startConsumer } from '../start-consumer.ts'
 
 const ROUNDS = runCount({ quick: 3, long: 8 })
 const SEEDS = seeds({ first: 7_802, quick: 1, long: 4 })
+const REGRESSION_SEEDS = [8010]
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f']
 const QUIET_MS = 120_000
 
@@ -96,7 +97,7 @@ async function disturb(world: ConsumerWorld, prng: Prng): Promise<string> {
   return `${['kill', 'pause', 'cut'][kind]} ${number} for ${forMs} ms`
 }
 
-for (const seed of SEEDS) {
+for (const seed of new Set([...SEEDS, ...REGRESSION_SEEDS])) {
   test(`popped messages are handled, keys in their order, whoever dies or hangs (${replayOf(seed)})`, async () => {
     const prng = new Prng(seed)
     const world = new ConsumerWorld(seed)

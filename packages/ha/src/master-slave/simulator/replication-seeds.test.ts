@@ -1,7 +1,7 @@
 // Pairs and trios over logs in memory, in random trouble: `npm run test:seeds` runs thousands.
-import { ok } from 'node:assert/strict'
+import { doesNotReject, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { seeds } from '@apogee/base/testing'
+import { runSeed, seeds } from '@apogee/base/testing'
 import { memoryShape } from './history-plan.ts'
 import { makeMemoryLog } from './memory-node-log.ts'
 import { runSeeds, tellSeeds } from './run-seeds.ts'
@@ -46,4 +46,12 @@ test('through any trouble a slave holds a prefix of its master, and nothing is a
     const count = result.counts.get(what) ?? 0
     ok(count * every >= SEEDS.count, `${what} was seen ${count} times only`)
   }
+})
+
+test('3,000 new seeds pass [full]', async (t) => {
+  const firstSeed = runSeed()
+  t.diagnostic(`from seed ${firstSeed}`)
+  await doesNotReject(
+    runSeeds({ firstSeed, seeds: 3000, shape: memoryShape, makeLog: makeMemoryLog }),
+  )
 })

@@ -1,0 +1,12 @@
+// Seeds that have found a bug in the product or in a checker. The CI gate plays all of them, and `git log --grep=SEED`
+// usually finds the fix. A change to the product can change the history of a seed, so a fix also needs a test of its own.
+
+/** Seeds of `npm run sim`. */
+export const CLUSTER_SEEDS: readonly number[] = [
+  66, 598, 942, 1099, 1318, 1575, 1625, 1648, 101291, 246737730, 248616999, 249263969, 987592141,
+]
+
+/** Seeds of `npm run sim:groups`. */
+export const GROUP_SEEDS: readonly number[] = [
+  170084, 170445, 220511, 220597, 310619, 320049, 330078, 330694, 380532, 514813527,
+]
