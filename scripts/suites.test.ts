@@ -1,4 +1,5 @@
-import { deepEqual } from 'node:assert/strict'
+import { deepEqual, equal, match } from 'node:assert/strict'
+import { type SpawnSyncReturns, spawnSync } from 'node:child_process'
 import { globSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { test } from 'node:test'
@@ -10,9 +11,23 @@ const INSTALLED_PROJECT = 'e2e/package/project/**'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
 
-test('every test file is run by a section of .ci/run', () => {
+function ci(
+  args: readonly string[],
+  variables: Record<string, string> = {},
+): SpawnSyncReturns<string> {
+  const env = { PATH: process.env['PATH'], ...variables }
+  return spawnSync('bash', [join(root, '.ci/run'), ...args], { env, encoding: 'utf8' })
+}
+
+test('the gate rejects a variable that would change its seeds', () => {
+  const { status, stderr } = ci(['--list'], { APOGEE_SEED: '7' })
+  equal(status, 2)
+  match(stderr, /APOGEE_SEED must not be set for the gate/)
+})
+
+test('every test file is run by a section of .ci/run --full', () => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> }
-  const suites = /^readonly suites=\((.+)\)$/m.exec(read('.ci/run'))![1]!.split(' ')
+  const suites = ci(['--full', '--list']).stdout.split('\n')
   const ofSuites = suites.flatMap(
     (suite) => scripts[`test:${suite}`]?.match(/e2e\/\S*\*\.test\.ts/g) ?? [],
   )

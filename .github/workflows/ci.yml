@@ -1,17 +1,23 @@
 # Runs each section of .ci/run as a job of its own. What a section does, and its time limit, stand in that script.
+# Pushes and pull requests run the gate. The nightly run and a manual run are `.ci/run --full`.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *'
   workflow_dispatch:
+
+env:
+  FULL: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '1' || '' }}
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 defaults:
@@ -31,14 +37,14 @@ jobs:
       # `packages` and `install` prepare the machine, so every job runs them.
       - id: list
         run: |
-          sections=$(.ci/run --list | jq --raw-input --null-input --compact-output '[inputs] - ["packages", "install"]')
+          sections=$(.ci/run ${FULL:+--full} --list | jq --raw-input --null-input --compact-output '[inputs] - ["packages", "install"]')
           echo "sections=$sections" >>"$GITHUB_OUTPUT"
 
   section:
     name: ${{ matrix.section }}
     needs: list
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ matrix.section == 'simulator' && 65 || 25 }}
+    timeout-minutes: ${{ matrix.section == 'simulator' && 100 || 40 }}
     strategy:
       fail-fast: false
       matrix:
@@ -64,16 +70,16 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: .cache
-          key: e2e-${{ matrix.section }}-${{ hashFiles('e2e/**') }}
-          restore-keys: e2e-${{ matrix.section }}-
+          key: e2e${{ env.FULL }}-${{ matrix.section }}-${{ hashFiles('e2e/**') }}
+          restore-keys: e2e${{ env.FULL }}-${{ matrix.section }}-
       # The suite installs these load balancers by itself only when it runs as root.
-      - if: ${{ matrix.section == 'grpc' }}
+      - if: ${{ env.FULL && matrix.section == 'grpc' }}
         run: sudo sh e2e/install-tools.sh haproxy nginx /usr/lib/nginx/modules/ngx_stream_module.so=libnginx-mod-stream
       - if: ${{ matrix.section == 'containers' || matrix.section == 'kubernetes' }}
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run packages install "$SECTION"
+      - run: .ci/run ${FULL:+--full} packages install "$SECTION"
         env:
           SECTION: ${{ matrix.section }}
 
