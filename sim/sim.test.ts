@@ -16,7 +16,7 @@ const POP_SEED = 3
 const MANY = 300
 const SEEDS = seeds({ quick: 8, long: MANY })
 
-test('a replay gives the history that a hunt has played', async () => {
+test('a replay gives the history that a hunt has played [full]', async () => {
   const pool = new Pool()
   after(() => pool.close())
   ok(drawPlan(POP_SEED).hasPop)
@@ -31,7 +31,7 @@ test('a replay gives the history that a hunt has played', async () => {
   }
 })
 
-test('a cluster keeps its promises, whatever happens to it', async (t) => {
+test('a cluster keeps its promises, whatever happens to it [full]', async (t) => {
   const fired = new Map<FaultKind, number>()
   let acknowledged = 0
   let virtualMs = 0

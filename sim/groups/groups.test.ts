@@ -14,7 +14,7 @@ const SEEDS = seeds({ quick: 1, long: 100 })
 /** From so many seeds on, each kind of step must have been played. */
 const MANY = 100
 
-test('each group gets its own messages, and its figures are true', async (t) => {
+test('each group gets its own messages, and its figures are true [full]', async (t) => {
   const done = new Map<Step['kind'], number>()
   let deliveries = 0
   const find = await huntGroups({

@@ -229,7 +229,7 @@ class History {
   }
 }
 
-test('a group gets every message that it wants, whatever happens to its broker', async () => {
+test('a group gets every message that it wants, whatever happens to its broker [full]', async () => {
   let judged = 0
   await SEEDS.each(async (seed) => {
     judged += await new History(seed).run()

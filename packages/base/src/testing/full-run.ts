@@ -9,7 +9,7 @@ export function isFullRun(): boolean {
   throw new Error(`APOGEE_FULL must be 1 or unset, but is "${text}"`)
 }
 
-/** Asserts a bound on wall-clock time, throughput or memory. Only the full run checks it, because it needs a quiet machine. */
+/** Asserts a bound on wall-clock time, throughput or memory. Only the full run, on a quiet machine, checks it. */
 export function assertBound(holds: boolean, message: string): void {
   if (isFullRun()) ok(holds, message)
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { byForm, seeds } from '@apogee/base/testing'
 import { BackupHistory, type Tally } from './testing/backup-history.ts'
 
-test('backups under load restore to a part of the log with everything that was acknowledged before them', async (t) => {
+test('backups under load restore to a part of the log with everything that was acknowledged before them [full]', async (t) => {
   const tally: Tally = { backups: 0, killed: 0, crashes: 0, restores: 0, expired: 0 }
   const all = seeds({ quick: 2, long: 12 })
   const [steps, restores] = byForm({ quick: [200, 2], long: [500, 4] })

@@ -238,7 +238,7 @@ function add(sums: Record<string, number>, key: string, value: number): void {
   if (value !== 0) sums[key] = (sums[key] ?? 0) + value
 }
 
-test('the sum over a replica set is the loss of a model, through deletions, restarts and failovers', async () => {
+test('the sum over a replica set is the loss of a model, through deletions, restarts and failovers [full]', async () => {
   const all = seeds({ quick: 3, long: 20 })
   let losses = 0
   await all.each(async (seed) => {

@@ -101,7 +101,7 @@ test('a check point that the timer of Apache delivers to the revive topic of the
   await node.stop()
 })
 
-test('a kill while the check points move to the revive topic of the new name neither loses nor doubles', async () => {
+test('a kill while the check points move to the revive topic of the new name neither loses nor doubles [full]', async () => {
   for (let afterMs = 0; afterMs < 12; afterMs++) {
     const { cluster, consumer, node } = await setUp(46_120 + afterMs)
     for (const text of ['a', 'b', 'c']) await cluster.send(node, 'orders', text)

@@ -104,6 +104,6 @@ test('a killed broker loses no message, and gives none to two consumers at once'
   await run(brokerHistory, SEEDS)
 })
 
-test('nor does a Raft group whose master dies', async () => {
+test('nor does a Raft group whose master dies [full]', async () => {
   await run(groupHistory, RAFT_SEEDS)
 })

@@ -92,7 +92,7 @@ test('an ordered member that does not want the messages of the retry topic leave
   deepEqual([await consumer.texts({ order: true }), copies()], [['red0', 'blue1', 'red2'], 3])
 })
 
-test('without a limit of retries, an unwanted message is copied less and less often', async () => {
+test('without a limit of retries, an unwanted message is copied less and less often [full]', async () => {
   const { consumer, copies, dead, fail, poll, world } = await scene(-1)
   await fail(['red'])
   await poll(tag('blue'), 140_000)

@@ -23,7 +23,7 @@ const WAYS: Record<string, (scene: PopScene) => Promise<void>> = {
 }
 
 for (const [name, prepare] of Object.entries(WAYS)) {
-  test(`${name} that came due during a stop leave room for a producer on a slow disk`, async () => {
+  test(`${name} that came due during a stop leave room for a producer on a slow disk [full]`, async () => {
     const scene = await popScene()
     const { consumer, world } = scene
     await prepare(scene)

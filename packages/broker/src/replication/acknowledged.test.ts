@@ -168,7 +168,7 @@ class History {
   }
 }
 
-test('a message with SEND_OK of a synchronous master is at its place on the brokers that are left, whatever happens', async () => {
+test('a message with SEND_OK of a synchronous master is at its place on the brokers that are left, whatever happens [full]', async () => {
   const codes = new Map<number, number>()
   let safe = 0
   await SEEDS.each(async (seed) => {

@@ -61,7 +61,7 @@ test('copies that a slow disk takes late come once', async () => {
   await world.stop()
 })
 
-test('copies that a full disk has refused late are delivered again', async () => {
+test('copies that a full disk has refused late are delivered again [full]', async () => {
   const { received, world } = await slowScene('ENOSPC')
   await world.pass(10_000)
   deepEqual(await received(), TEXTS)
@@ -69,7 +69,7 @@ test('copies that a full disk has refused late are delivered again', async () =>
   await world.stop()
 })
 
-test('a broker that stops while copies are late loses none of them', async () => {
+test('a broker that stops while copies are late loses none of them [full]', async () => {
   const { received, world } = await slowScene()
   await world.stop()
   await world.start()

@@ -42,7 +42,7 @@ class World extends BrokerWorld {
   }
 }
 
-test('a waiting message on a bad place keeps its file no longer than ten minutes, and the others move', async () => {
+test('a waiting message on a bad place keeps its file no longer than ten minutes, and the others move [full]', async () => {
   const world = new World(SEED, { mappedFileSizeCommitLog: 128 * 1024 })
   await world.start()
   await world.timed('before', 40 * MINUTE_MS)

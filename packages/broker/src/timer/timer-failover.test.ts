@@ -173,7 +173,7 @@ class RaftHistory {
   }
 }
 
-test('whichever node of a group leads, messages come at their time', async (context) => {
+test('whichever node of a group leads, messages come at their time [full]', async (context) => {
   let twice = 0
   await SEEDS.each(async (seed) => {
     twice += await new RaftHistory(seed).run()

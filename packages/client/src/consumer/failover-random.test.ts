@@ -81,7 +81,7 @@ async function fault(world: ConsumerWorld, prng: Prng): Promise<string> {
 
 const SEEDS = seeds({ first: 6_001, quick: 1, long: 2 })
 for (const seed of SEEDS) {
-  test(`acknowledged messages are consumed, keys in their order, whichever broker dies or hangs (${replayOf(seed)})`, async () => {
+  test(`acknowledged messages are consumed, keys in their order, whichever broker dies or hangs (${replayOf(seed)}) [full]`, async () => {
     const prng = new Prng(seed)
     const world = new ConsumerWorld(seed, { values: { haAllowedPeers: '10.0.0.0/24' } })
     await world.startNameServer(1)

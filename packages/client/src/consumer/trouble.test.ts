@@ -152,7 +152,7 @@ test('a broker that left its route and comes back has its queues read on, not ag
   deepEqual(seen, [...texts(10), 'new'])
 })
 
-test('hours of traffic with restarts lose nothing, timers do not grow, and none is left at the end', async () => {
+test('hours of traffic with restarts lose nothing, timers do not grow, and none is left at the end [full]', async () => {
   const seed = SEED + 5
   const random = new Prng(seed)
   const world = await worldOf(seed)

@@ -108,7 +108,7 @@ test('a send with an old route finds the new master, also while the client backs
   equal((await world.settle(next.send({ topic: 'T', body: 'second' }))).status, 'SEND_OK')
 })
 
-test('the master of a Raft group hands over under load: senders find the new one within 100 ms', async () => {
+test('the master of a Raft group hands over under load: senders find the new one within 100 ms [full]', async () => {
   const ids = [1, 2, 3]
   const { world, producer } = await startedGroup(SEED + 4, ids)
   const nodes = () => [...world.brokers.values()].map((it) => it.services!.ha.raft!.node)
@@ -124,7 +124,7 @@ test('the master of a Raft group hands over under load: senders find the new one
   ok(longestGapMs(storedMs) <= 100, `${longestGapMs(storedMs)} ms`)
 })
 
-test('one of three masters hangs under load: most senders go on at the others', async () => {
+test('one of three masters hangs under load: most senders go on at the others [full]', async () => {
   const { world, producer } = await startedProducer(SEED + 3, { brokers: 3 })
   const { stop, storedMs, failures } = load(world, producer, 32)
   await world.pass(500)

@@ -166,7 +166,7 @@ test('clients are seen again after a restart of the broker, and of the proxy', a
   equal(found!.subscriptionTable.get('orders')!.subString, '*')
 })
 
-test('many clients are told one after the other', async () => {
+test('many clients are told one after the other [full]', async () => {
   const world = await start(8, 'orders')
   const count = 1_200
   for (let i = 0; i < count; i++) await world.connect(`c${i}`, consumerOf('g', 'orders'))

@@ -45,7 +45,7 @@ async function others(world: ProxyWorld): Promise<string[]> {
 for (const isOrdered of [false, true]) {
   const kind = isOrdered ? 'an ordered consumer' : 'a consumer'
 
-  test(`${kind} that moves keeps its message, whatever becomes of the first proxy and the broker`, async () => {
+  test(`${kind} that moves keeps its message, whatever becomes of the first proxy and the broker [full]`, async () => {
     for (const event of ['silence', 'stop', 'kill', 'broker restart']) {
       const { first, message, world } = await moved(1, isOrdered, event === 'silence' ? 0 : 2_000)
       if (event === 'stop') await world.settle(first.close(1_000))

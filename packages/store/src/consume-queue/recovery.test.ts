@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { runCount } from '@apogee/base/testing'
 import { powerCut, processKill, SimClock } from '@apogee/env/sim'
 import type { ConsumeQueues } from './consume-queues.ts'
 import {
@@ -120,7 +121,7 @@ function crashOften(seed: number): void {
 }
 
 test('after any crash, dispatching again from syncedThrough gives the queues of the log', () => {
-  for (let seed = 1; seed <= 300; seed++) {
+  for (let seed = 1; seed <= runCount({ quick: 40, long: 300 }); seed++) {
     try {
       crashOften(seed)
     } catch (error) {

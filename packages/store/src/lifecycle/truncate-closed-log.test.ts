@@ -207,7 +207,7 @@ test('a disk that fails before the cut leaves the log as it was', async () => {
   }
 })
 
-test('a crash of a cut leaves a store that opens, with what was cut kept aside', async (t) => {
+test('a crash of a cut leaves a store that opens, with what was cut kept aside [full]', async (t) => {
   let images = 0
   const ends = new Map<string, number>()
   await seeds({ first: 30, quick: 2 }).each(async (seed) => {

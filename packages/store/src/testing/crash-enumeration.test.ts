@@ -132,7 +132,7 @@ const sabotages: [name: string, found: RegExp, options: Partial<EnumerationOptio
 ]
 
 for (const [name, found, broken] of sabotages) {
-  test(`the checker finds a store that breaks its word: ${name}`, async (t) => {
+  test(`the checker finds a store that breaks its word: ${name} [full]`, async (t) => {
     let images = 0
     const { seed: first = 11 } = broken
     for (let seed = first; seed < first + 6; seed++) {

@@ -240,7 +240,7 @@ test('users get passwords from references or generated ones, and an export has t
   doesNotMatch(await operator.export(), /isEnabled/)
 })
 
-test('1,000 topics and 2,300 groups take a few requests', async (t) => {
+test('1,000 topics and 2,300 groups take a few requests [full]', async (t) => {
   await using cluster = await startCluster()
   const operator = new Operator(t, cluster)
   const lines = (count: number, value: string): string =>

@@ -104,7 +104,7 @@ test('a broker that has lost its disk takes the members from the group, and not 
 
 for (const isInterrupted of [false, true]) {
   const how = isInterrupted ? 'restart in' : 'pass through'
-  test(`empty members that ${how} a part of the log in which their leader was no member elect nobody`, async () => {
+  test(`empty members that ${how} a part of the log in which their leader was no member elect nobody [full]`, async () => {
     const stores = await Stores.withMessages(SEED + 3, 3, 'one')
     const [first, survivor, last] = stores.nodes as [BrokerNode, BrokerNode, BrokerNode]
     const lost = [first, last]

@@ -421,7 +421,7 @@ test('of several preferred leaders the first one that runs leads', async () => {
   await group.stop()
 })
 
-test('no planned change of the master needs an election, or leaves clients in doubt, while they send', async () => {
+test('no planned change of the master needs an election, or leaves clients in doubt, while they send [full]', async () => {
   const group = await new RaftBrokers(SEED + 9).start()
   const { cluster, nodes } = group
   const { clock } = cluster.world

@@ -6,7 +6,7 @@ import { runRaftHistory } from './testing/raft-history.ts'
 
 const SEEDS = seeds({ quick: 2, long: 8 })
 
-test('acknowledged messages are on all brokers of a group, whatever happens to the brokers', async (t) => {
+test('acknowledged messages are on all brokers of a group, whatever happens to the brokers [full]', async (t) => {
   const total = new Map<string, number>()
   const startMs = performance.now()
   await SEEDS.each(async (seed) => {

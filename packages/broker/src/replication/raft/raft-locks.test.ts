@@ -124,7 +124,7 @@ test('a lock that no majority knows is not given', async () => {
   await group.stop()
 })
 
-test('a master that was suspended for a minute does not renew locks that others have by now', async () => {
+test('a master that was suspended for a minute does not renew locks that others have by now [full]', async () => {
   const group = await new RaftBrokers(SEED + 7).start()
   const { cluster, nodes } = group
   const first = await group.leader()
@@ -159,7 +159,7 @@ test('locks from before the term of an earlier version, which wrote none to the 
   await group.stop()
 })
 
-test('locks survive a restart of all brokers, and those that have expired do not', async () => {
+test('locks survive a restart of all brokers, and those that have expired do not [full]', async () => {
   const group = await new RaftBrokers(SEED + 4).start()
   const { cluster, nodes } = group
   const first = await group.leader()

@@ -11,7 +11,7 @@ import { isLeader, peersOf, RaftBrokers } from './testing/raft-brokers.ts'
 
 const SEED = 14_000
 
-test('every broker of a group is replaced, one after the other, while clients send', async () => {
+test('every broker of a group is replaced, one after the other, while clients send [full]', async () => {
   const group = await new RaftBrokers(SEED).start()
   const { cluster } = group
   const { clock } = cluster.world

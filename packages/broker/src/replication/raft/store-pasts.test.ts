@@ -117,7 +117,7 @@ class Pasts {
   }
 }
 
-test('brokers of a group neither mix nor lose messages, whatever past their stores have', async () => {
+test('brokers of a group neither mix nor lose messages, whatever past their stores have [full]', async () => {
   await SEEDS.each(async (seed) => {
     await new Pasts(seed).run()
   })

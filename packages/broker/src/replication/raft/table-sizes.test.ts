@@ -27,7 +27,7 @@ function sizesOf({ services: { groups, modes, offsets } }: BrokerNode): number[]
   return [groups.size, [...groups.forbiddenRows()].length, [...modes.all()].length, offsets.size]
 }
 
-test('tables that are many times larger than a file of the log reach a new store, and a change writes only itself', async () => {
+test('tables that are many times larger than a file of the log reach a new store, and a change writes only itself [full]', async () => {
   const group = await new RaftBrokers(SEED, 3, SMALL).start()
   const { cluster, nodes } = group
   const leader = await group.leader()

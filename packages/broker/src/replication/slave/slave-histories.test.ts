@@ -137,7 +137,7 @@ class History {
   }
 }
 
-test('master and slave have the same tables in the end and lose no offset, whatever stops, returns and is cut off', async () => {
+test('master and slave have the same tables in the end and lose no offset, whatever stops, returns and is cut off [full]', async () => {
   await SEEDS.each(async (seed) => {
     await new History(seed).run()
   })

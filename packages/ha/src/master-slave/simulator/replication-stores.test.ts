@@ -12,7 +12,7 @@ const SEEDS = seeds({ quick: 10, long: 2000 })
 /** The long form ends after this time, also when seeds are left. */
 const SECONDS = runCount({ quick: Number.POSITIVE_INFINITY, long: 15 })
 
-test('a message with the outcome STORED can be read from the slave alone, and stores become equal after any trouble', async (t) => {
+test('a message with the outcome STORED can be read from the slave alone, and stores become equal after any trouble [full]', async (t) => {
   const startMs = performance.now()
   const isEnough = (): boolean => performance.now() - startMs > SECONDS * 1000
   const options = { shape: storeShape, makeLog: makeStoreLogs(), drain: drainPromises }

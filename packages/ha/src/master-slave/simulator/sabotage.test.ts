@@ -143,7 +143,7 @@ test('a slave that takes nothing never comes to rest', async () => {
   await found(/does not come to rest/, { plan: OURS, slave })
 })
 
-test('a slave that never says that it is full is found', async () => {
+test('a slave that never says that it is full is found [full]', async () => {
   class Greedy extends ForwardingReplica {
     override get full(): boolean {
       return false
@@ -155,7 +155,7 @@ test('a slave that never says that it is full is found', async () => {
   await found(/takes too much/, { plan, slave, started })
 })
 
-test('a slave that is cut by a record too many is found', async () => {
+test('a slave that is cut by a record too many is found [full]', async () => {
   class Coarse extends ForwardingReplication {
     override async boundaryAtOrBelow(offset: number): Promise<number> {
       const right = await super.boundaryAtOrBelow(offset)
