@@ -17,23 +17,30 @@ import { isFullRun } from '@apogee/base/testing'
 import { ALONE, REAL_TIME } from './test/long-tests.ts'
 import { LONG_PATTERN, QUICK_PATTERNS } from './test/patterns.ts'
 
-/**
- * With more files in a process, less time goes into starting processes. With fewer, they end at about the same time, and a
- * test file which ends its process takes fewer others with it.
- */
-const GROUP_FILES_MAX = 32
+// By default Node runs one test process less than there are cores. On a machine with two cores that is a single one,
+// although most tests only wait.
+const concurrency = Math.max(2, availableParallelism() - 1)
+/** A further process is worth its start for this many files. */
+const GROUP_FILES = 32
+/** These packages test against simulated brokers. They share processes, so that V8 optimizes the broker's code once. */
+const WITH_BROKERS = /^packages\/(?:admin|broker|client|console|proxy)\//
 const CACHE = resolve('node_modules/.cache')
+
+/** Files with the same result share their processes. */
+function placeOf(file: string): string {
+  if (ALONE.has(file)) return file
+  if (WITH_BROKERS.test(file)) return 'brokers'
+  return file.split('/', file.startsWith('packages/') ? 2 : 1).join('/')
+}
 
 /** Writes one module for each process. The module loads the test files of that process. */
 function writeGroups(files: readonly string[]): string[] {
   const folder = join(CACHE, `apogee-tests/${process.pid}`)
   mkdirSync(folder, { recursive: true })
   process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
-  const places = Map.groupBy(files, (file) =>
-    ALONE.has(file) ? file : file.split('/', 2).join('/'),
-  )
+  const places = Map.groupBy(files, placeOf)
   return [...places].flatMap(([place, members]) => {
-    const count = Math.ceil(members.length / GROUP_FILES_MAX)
+    const count = Math.min(concurrency, Math.ceil(members.length / GROUP_FILES))
     return Array.from({ length: count }, (_, number) => {
       const suites = members
         .filter((_file, index) => index % count === number)
@@ -88,9 +95,6 @@ const cache = hasCoverage
   ? { NODE_DISABLE_COMPILE_CACHE: '1' }
   : { NODE_COMPILE_CACHE: join(CACHE, 'apogee') }
 const env = { ...cache, ...form, ...process.env }
-// By default Node runs one test process less than there are cores. On a machine with two cores that is a single one,
-// although most tests only wait.
-const concurrency = Math.max(2, availableParallelism() - 1)
 const flags = ['--test', `--test-concurrency=${concurrency}`, '--test-reporter=spec']
 if (hasCoverage) flags.push(...coverageFlags())
 if (!isFullRun() && !isLong && patterns.length === 0) flags.push('--test-skip-pattern=\\[full\\]$')

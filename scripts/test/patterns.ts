@@ -6,6 +6,7 @@ export const QUICK_PATTERNS: readonly string[] = [
   'packages/console/web/**/*.test.ts',
   'scripts/**/*.test.ts',
   'bench/**/*.test.ts',
+  'e2e/harness/*.test.ts',
   'sim/**/*.test.ts',
 ]
 
