@@ -1,8 +1,9 @@
 import { deepEqual, match, throws } from 'node:assert/strict'
 import { test } from 'node:test'
+import { ApogeeRequestCode, RequestCode } from '@apogee/protocol'
 import { Action, needs } from '@apogee/remoting'
 import { compatibilityPage } from './compatibility/page.ts'
-import type { ServedCode } from './compatibility/registries.ts'
+import { type ServedCode, servedCodes } from './compatibility/registries.ts'
 import { sendingFiles, servingFiles, testingFiles } from './compatibility/sources.ts'
 
 const sources = new Map([
@@ -24,7 +25,7 @@ const sources = new Map([
   ['e2e/harness/names.ts', 'SEND_MESSAGE_V2'],
 ])
 
-const served = (name: 'PULL_MESSAGE' | 'SEND_MESSAGE', code: number): ServedCode => ({
+const served = (name: string, code: number): ServedCode => ({
   server: 'broker',
   name,
   code,
@@ -72,4 +73,16 @@ test('a code that no handler file names is an error, not a row without a source'
   }
   input.sources.delete('packages/broker/src/handlers/send.ts')
   throws(() => compatibilityPage(input), /no handler file of broker names SEND_MESSAGE/)
+})
+
+test("Apogee's own codes have a section, and do not count as RocketMQ's", () => {
+  const input = { served: [served('BEGIN_BACKUP', 16_784)], sources, recorded: new Map() }
+  const page = compatibilityPage(input)
+  match(page, /## Apogee's own request codes[^#]*\| 16784 \| BEGIN_BACKUP \| Broker \|/)
+  match(page, /the Broker serves 0\./)
+})
+
+test("every code that a server registers has a name, and each of Apogee's own is served", async () => {
+  const own = (await servedCodes()).filter(({ name }) => !(name in RequestCode))
+  deepEqual(Object.fromEntries(own.map(({ name, code }) => [name, code])), ApogeeRequestCode)
 })

@@ -1,7 +1,7 @@
 // An administrator who prepares users, rules, topics and groups with signed requests, in the same way for both products.
 import { equal } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { GET_ACCESS_STATUS, RequestCode } from '@apogee/protocol'
+import { ApogeeRequestCode, RequestCode } from '@apogee/protocol'
 import type { Frame } from '../harness/frames.ts'
 import { type Fields, type Keys, RawClient } from '../harness/raw-client.ts'
 import { ADMIN } from './conf.ts'
@@ -122,7 +122,7 @@ export class Operator {
 
   /** Returns the requests that a server of Apogee has refused. */
   async refusals(): Promise<Refusal[]> {
-    const { body } = await this.must(GET_ACCESS_STATUS, {})
+    const { body } = await this.must(ApogeeRequestCode.GET_ACCESS_STATUS, {})
     return (JSON.parse(body.toString()) as { refusals: Refusal[] }).refusals
   }
 

@@ -4,13 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import {
-  EXPLAIN_ACCESS,
-  GET_ACCESS_STATUS,
-  GET_AUDIT_LOG,
-  RequestCode,
-  SYNC_USERS,
-} from '@apogee/protocol'
+import { ApogeeRequestCode, RequestCode } from '@apogee/protocol'
 import { runCli, runToEnd } from 'apogee/testing'
 import { temporaryFolder } from '../harness/processes.ts'
 import { type Fields, type Keys, RawClient } from '../harness/raw-client.ts'
@@ -136,7 +130,12 @@ async function makeMistakes(): Promise<void> {
 
 async function readEverything(): Promise<void> {
   const reads = Object.entries(RequestCode).filter(([name]) => /GET_|QUERY_|LIST_|VIEW_/.test(name))
-  const own = [SYNC_USERS, EXPLAIN_ACCESS, GET_ACCESS_STATUS, GET_AUDIT_LOG]
+  const own = [
+    ApogeeRequestCode.SYNC_USERS,
+    ApogeeRequestCode.EXPLAIN_ACCESS,
+    ApogeeRequestCode.GET_ACCESS_STATUS,
+    ApogeeRequestCode.GET_AUDIT_LOG,
+  ]
   const names = { topic: 'orders', consumerGroup: 'g', group: 'g', queueId: 0, offset: 0 }
   const users = { username: 'shop', user: 'shop', subject: 'User:shop' }
   const fields = { ...names, ...users, resource: 'Topic:orders', actions: 'Pub' }
@@ -213,7 +212,7 @@ describe('the passwords of a cluster', { skip: !isApogee, timeout: 180_000 }, ()
   })
 
   test('do not travel between the servers', () => {
-    ok(cluster.frames.some(({ requestCode }) => requestCode === SYNC_USERS))
+    ok(cluster.frames.some(({ requestCode }) => requestCode === ApogeeRequestCode.SYNC_USERS))
     deepEqual(
       leaksIn(cluster.frames.map((it) => [`request ${it.requestCode}`, it.frame.bytes])),
       [],

@@ -2,7 +2,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { silentLogger } from '@apogee/base'
 import { nodeEnv } from '@apogee/env/node'
-import { EXPLAIN_ACCESS, GET_AUDIT_LOG, RequestCode } from '@apogee/protocol'
+import { ApogeeRequestCode, RequestCode } from '@apogee/protocol'
 import { RemotingClient, type Response, ServerSigner } from '@apogee/remoting'
 
 export const SECURED: Readonly<Record<string, string>> = {
@@ -59,13 +59,16 @@ export async function changeUsers(port: number): Promise<void> {
 /** Checks that a broker has the changes of `changeUsers`, and their audit log. */
 export async function assertUsers(port: number): Promise<void> {
   const verdict = async (as: string, resource = 'Topic:orders'): Promise<string | number> => {
-    const { body, code } = await ask(port, as, EXPLAIN_ACCESS, { resource, actions: 'Pub' })
+    const { body, code } = await ask(port, as, ApogeeRequestCode.EXPLAIN_ACCESS, {
+      resource,
+      actions: 'Pub',
+    })
     return code === 0 ? (JSON.parse(body.toString()) as { reason: string }).reason : code
   }
   const users = ['shop:old', 'shop:new', 'gone:gone', FIRST_ADMIN, ADMIN]
   const verdicts = await Promise.all(users.map((as) => verdict(as)))
   deepEqual(verdicts, ['allowed', 'allowed', 16, 16, 'super_user'])
   equal(await verdict('shop:new', 'Topic:orders-eu'), 'denied')
-  const { body } = await ask(port, ADMIN, GET_AUDIT_LOG, { user: 'admin' })
+  const { body } = await ask(port, ADMIN, ApogeeRequestCode.GET_AUDIT_LOG, { user: 'admin' })
   equal((JSON.parse(body.toString()) as { entries: unknown[] }).entries.length, 6)
 }

@@ -1,15 +1,14 @@
 // One run of the isolation test: the user of one tenant sends generated requests, and the other tenant must notice nothing.
 
-import { requestName } from '@apogee/access'
 import { Prng } from '@apogee/base'
 import { popFields, pullRequest } from '@apogee/broker/testing'
-import { RequestCode } from '@apogee/protocol'
+import { ApogeeRequestCode, RequestCode, requestCodeName } from '@apogee/protocol'
 import type { TestCall } from '@apogee/proxy/testing'
 import type { Handler } from '@apogee/remoting'
 import { Draw, isAboutLite, type Style, type Target, targetsOf, usualTopicsOf } from './draw.ts'
 import { GrpcPort } from './grpc-calls.ts'
 import { frameOf, type Peer, type RawRequest } from './peer.ts'
-import { FORWARD_REQUEST, generateRequest, headerOf } from './requests.ts'
+import { generateRequest, headerOf } from './requests.ts'
 import { LATE_MS, Scene, type Shape } from './scene.ts'
 import { changesBetween, isOwnTopic, Observer } from './snapshot.ts'
 import { FOREIGN, OWN, Tenant } from './tenant.ts'
@@ -110,7 +109,7 @@ export class IsolationRun {
     if (!lite.body.includes(`${FOREIGN.mark} lite`)) findings.push('the lite message is lost')
     const asked = new Set(foreign.peer.asked)
     if (!asked.delete(RequestCode.CHECK_TRANSACTION_STATE)) findings.push('no check has come')
-    for (const code of asked) findings.push(`the foreign client got ${requestName(code)}`)
+    for (const code of asked) findings.push(`the foreign client got ${requestCodeName(code)}`)
     if (!stream.open || !Buffer.concat(stream.answers).includes(`${FOREIGN.mark} undecided`)) {
       findings.push('the foreign gRPC client has lost its stream or its checks')
     }
@@ -139,8 +138,8 @@ export class IsolationRun {
     const byOffset = likely.filter(judgesStored)
     const methods = [...grpc.methods.keys()]
     // The user has no right to the reply topic.
-    const usable = likely.filter(({ code }) => !requestName(code).includes('REPLY'))
-    for (const name of [...usable.map(({ code }) => requestName(code)), ...methods])
+    const usable = likely.filter(({ code }) => !requestCodeName(code).includes('REPLY'))
+    for (const name of [...usable.map(({ code }) => requestCodeName(code)), ...methods])
       this.possible.add(name)
     for (let i = 1; i <= plan.requests; i++) {
       // The user's messages with forged properties become the targets of later requests.
@@ -154,7 +153,7 @@ export class IsolationRun {
       } else {
         const handler = this.pick(this.pick([all, sends, byOffset, likely, likely, likely]))
         const { code } = handler
-        const request = generateRequest(code, headerOf(handler), this.draw(requestName(code)))
+        const request = generateRequest(code, headerOf(handler), this.draw(requestCodeName(code)))
         this.ask(this.pick(this.peers), prng.below(50) === 0 ? forwarded(request) : request)
       }
       if (i % BURST === 0) await scene.pass((REQUESTS_MS * BURST) / plan.requests)
@@ -177,7 +176,7 @@ export class IsolationRun {
 
   private ask(peer: Peer, request: RawRequest): void {
     void peer.ask(request).then(({ body, code }) => {
-      const name = requestName(request.code)
+      const name = requestCodeName(request.code)
       if (code === 0) this.served.add(name)
       if (!body.includes(FOREIGN.mark)) return
       this.findings.push(`${name} returned a foreign message: ${JSON.stringify(request.fields)}`)
@@ -221,5 +220,9 @@ function judgesStored({ access }: Handler): boolean {
 
 /** Wraps a request as a follower of a Raft group does, but without a signature of its own. */
 function forwarded(request: RawRequest): RawRequest {
-  return { code: FORWARD_REQUEST, fields: [['client', '10.0.0.1:1']], body: frameOf(request, null) }
+  return {
+    code: ApogeeRequestCode.FORWARD_REQUEST,
+    fields: [['client', '10.0.0.1:1']],
+    body: frameOf(request, null),
+  }
 }

@@ -1,7 +1,13 @@
 // Generates a request for any code from the header table of its handler. The values are chosen by the names of the fields.
 
 import * as protocol from '@apogee/protocol'
-import { encodeBatch, type HeaderTable, MessageSysFlag, RequestCode } from '@apogee/protocol'
+import {
+  ApogeeRequestCode,
+  encodeBatch,
+  type HeaderTable,
+  MessageSysFlag,
+  RequestCode,
+} from '@apogee/protocol'
 import type { Handler } from '@apogee/remoting'
 import type { Draw } from './draw.ts'
 import type { Fields, RawRequest } from './peer.ts'
@@ -80,11 +86,9 @@ const VALUES: readonly [RegExp, (draw: Draw) => Value][] = [
 export function headerOf(handler: Handler): HeaderTable {
   const header = 'header' in handler ? handler.header : FRAME_HEADERS[handler.code]
   if (header !== undefined) return header
-  if (handler.code === FORWARD_REQUEST) return { client: 'string' }
+  if (handler.code === ApogeeRequestCode.FORWARD_REQUEST) return { client: 'string' }
   throw new Error(`the header of request ${handler.code} is not known: add it to FRAME_HEADERS`)
 }
-
-export const FORWARD_REQUEST = 0x4150
 
 export function generateRequest(code: number, header: HeaderTable, draw: Draw): RawRequest {
   const fields: Fields = []

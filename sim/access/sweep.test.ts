@@ -3,17 +3,22 @@
 
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { requestName } from '@apogee/access'
 import { Prng } from '@apogee/base'
 import { testSeed } from '@apogee/base/testing'
 import { BROKER_PORT, type BrokerNode, credentialsFor, sendRequest } from '@apogee/broker/testing'
-import { type HeaderTable, RequestCode, ResponseCode } from '@apogee/protocol'
+import {
+  ApogeeRequestCode,
+  type HeaderTable,
+  RequestCode,
+  ResponseCode,
+  requestCodeName,
+} from '@apogee/protocol'
 import { statusOfCall } from '@apogee/proxy/testing'
 import { type Handler, handler, type SigningCredentials, success } from '@apogee/remoting'
 import { Draw, isAboutLite, type Target, targetsOf, usualTopicsOf } from './draw.ts'
 import { GrpcPort } from './grpc-calls.ts'
 import type { RawRequest, Reply } from './peer.ts'
-import { FORWARD_REQUEST, generateRequest, headerOf } from './requests.ts'
+import { generateRequest, headerOf } from './requests.ts'
 import { Scene, type Shape } from './scene.ts'
 import { changesBetween, Observer } from './snapshot.ts'
 import { FOREIGN, Tenant } from './tenant.ts'
@@ -97,7 +102,7 @@ class Sweep {
         // A broker that is no master says so before it reads the message whose topic decides.
         const isForMaster =
           !isMaster && caller === 'no rights' && reply.code === one.masterOnly?.code
-        return isRefused(reply) || isForMaster ? [] : [requestName(one.code)]
+        return isRefused(reply) || isForMaster ? [] : [requestCodeName(one.code)]
       })
       result[caller] = (await scene.settle(Promise.all(names))).flat()
     }
@@ -108,7 +113,9 @@ class Sweep {
   async sweepBroker(node: BrokerNode): Promise<void> {
     const handlers = node.broker!.registry.list()
     ok(handlers.length > 80)
-    const onFastPort = handlers.filter((one) => !one.mainPortOnly && one.code !== FORWARD_REQUEST)
+    const onFastPort = handlers.filter(
+      (one) => !one.mainPortOnly && one.code !== ApogeeRequestCode.FORWARD_REQUEST,
+    )
     const isMaster = node === this.scene.master
     const expected = servedTo([], OPEN_TO_USERS)
     deepEqual(await this.unrefused(node.address, handlers, isMaster), expected)
@@ -119,7 +126,7 @@ class Sweep {
   }
 
   private requestFor(one: Handler): RawRequest {
-    const draw = this.draw(requestName(one.code))
+    const draw = this.draw(requestCodeName(one.code))
     return generateRequest(one.code, this.headerFor(one), draw)
   }
 

@@ -32,7 +32,7 @@ export {
   type PlainAclFinding,
   type PlainAclOptions,
 } from './plain-acl/plain-acl.ts'
-export { type Denial, type RefusalCount, type Refused, requestName } from './refusals.ts'
+export type { Denial, RefusalCount, Refused } from './refusals.ts'
 export { RequestGuard } from './request-guard.ts'
 export {
   type Reading,

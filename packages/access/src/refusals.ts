@@ -1,21 +1,5 @@
 import { LimitedLog, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import {
-  BEGIN_BACKUP,
-  COUNT_UNFINISHED,
-  EXPLAIN_ACCESS,
-  GET_ACCESS_STATUS,
-  GET_AUDIT_LOG,
-  GET_GROUP_SUMS,
-  GET_RESOLVED_DEAD_LETTERS,
-  GIVE_UP_DIVERGED_LOG,
-  LEASE_MESSAGES,
-  LIST_WAITING_MESSAGES,
-  READ_BACKUP,
-  RESOLVE_DEAD_LETTERS,
-  requestCodeName,
-  SYNC_USERS,
-} from '@apogee/protocol'
 import type { Right } from '@apogee/remoting'
 import { actionNames, describeRule, type Rule } from './model.ts'
 
@@ -137,27 +121,4 @@ export function refusalText(
 
 function resourceOf({ name, type }: Right): string {
   return `${type}:${name === '' ? '*' : name.slice(0, NAME_MAX)}`
-}
-
-const OWN_NAMES: ReadonlyMap<number, string> = new Map(
-  Object.entries({
-    BEGIN_BACKUP,
-    COUNT_UNFINISHED,
-    EXPLAIN_ACCESS,
-    GET_ACCESS_STATUS,
-    GET_AUDIT_LOG,
-    GET_GROUP_SUMS,
-    GET_RESOLVED_DEAD_LETTERS,
-    GIVE_UP_DIVERGED_LOG,
-    LEASE_MESSAGES,
-    LIST_WAITING_MESSAGES,
-    READ_BACKUP,
-    RESOLVE_DEAD_LETTERS,
-    SYNC_USERS,
-  }).map(([name, code]) => [code, name]),
-)
-
-/** Returns the name of one of RocketMQ's request codes, or of Apogee's own. */
-export function requestName(code: number): string {
-  return OWN_NAMES.get(code) ?? requestCodeName(code)
 }

@@ -1,5 +1,11 @@
 import { isMalformed, parseIpAddress } from '@apogee/base'
-import { type ExtFields, FieldKeys, type Frame, isRetryTopic } from '@apogee/protocol'
+import {
+  type ExtFields,
+  FieldKeys,
+  type Frame,
+  isRetryTopic,
+  requestCodeName,
+} from '@apogee/protocol'
 import {
   type Access,
   type AccessDeclaration,
@@ -14,7 +20,7 @@ import {
 import type { AccessControl, Account } from './access-control.ts'
 import { isAudited, outcomeOf, subjectOf } from './audit/audited-request.ts'
 import { matchesAddress } from './plain-acl/address-pattern.ts'
-import { type Denial, type Refused, requestName } from './refusals.ts'
+import type { Denial, Refused } from './refusals.ts'
 import { Field, SignedFrame, SigningKey } from './signed-frame.ts'
 
 /** The fields of a need. `initials` has a 1 for the first byte of each name, which rules most fields out. */
@@ -132,7 +138,7 @@ export class RequestGuard implements Guard {
 
   private who(): Refused {
     const host = this.namedHost ?? parseAddress(this.address)?.host ?? ''
-    return { user: this.account?.user.name ?? '', host, request: requestName(this.code) }
+    return { user: this.account?.user.name ?? '', host, request: requestCodeName(this.code) }
   }
 
   private denialOf(frame: Frame, access: Exclude<Access, 'anybody'>): Denial | null {

@@ -25,7 +25,13 @@ export * from './body/subscription-group.ts'
 export * from './body/topic-config.ts'
 export * from './body/unread.ts'
 export { LanguageCode, languageCode, languageName } from './code/language-code.ts'
-export { RequestCode, type RequestCodeName, requestCodeName } from './code/request-code.ts'
+export {
+  ApogeeRequestCode,
+  isKnownRequestCode,
+  RequestCode,
+  type RequestCodeName,
+  requestCodeName,
+} from './code/request-code.ts'
 export { ResponseCode, type ResponseCodeName, responseCodeName } from './code/response-code.ts'
 export { CURRENT_VERSION, Version, VersionGate } from './code/version.ts'
 export { OffsetRanges } from './dead-letters/offset-ranges.ts'
@@ -70,7 +76,6 @@ export {
   divergenceHint,
   divergencesOf,
   divergenceText,
-  GIVE_UP_DIVERGED_LOG,
   GiveUpDivergedLogRequestHeader,
   type HaDivergence,
 } from './ha/ha-divergence.ts'

@@ -1,15 +1,13 @@
 import {
   type AccessFacts,
   AccessStatus,
+  ApogeeRequestCode,
   AUDIT_ENTRIES_MAX,
   AUDIT_OUTCOMES,
   AuditLogEntries,
   AuditLogHeader,
-  EXPLAIN_ACCESS,
   ExplainAccessHeader,
   encodeBody,
-  GET_ACCESS_STATUS,
-  GET_AUDIT_LOG,
 } from '@apogee/protocol'
 import { type Answer, CLUSTER_GET, type Handler, handler, success } from '@apogee/remoting'
 import type { AuditQuery } from '../audit/audit-log.ts'
@@ -38,14 +36,14 @@ export function accessHandlers({ facts, member = () => '', users }: AccessHandle
     syncHandler(users, member),
     handler({
       ...FACTS,
-      code: EXPLAIN_ACCESS,
+      code: ApogeeRequestCode.EXPLAIN_ACCESS,
       access: 'user',
       header: ExplainAccessHeader,
       handle: (request) => (users === null ? ACCESS_OFF : explainAccess(users.control, request)),
     }),
     handler({
       ...FACTS,
-      code: GET_ACCESS_STATUS,
+      code: ApogeeRequestCode.GET_ACCESS_STATUS,
       access: CLUSTER_GET,
       header: {},
       handle() {
@@ -55,7 +53,7 @@ export function accessHandlers({ facts, member = () => '', users }: AccessHandle
     }),
     handler({
       ...FACTS,
-      code: GET_AUDIT_LOG,
+      code: ApogeeRequestCode.GET_AUDIT_LOG,
       access: CLUSTER_GET,
       header: AuditLogHeader,
       handle: ({ header }) => (users === null ? ACCESS_OFF : auditEntries(users, header)),

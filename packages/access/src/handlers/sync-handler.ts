@@ -1,7 +1,7 @@
 // The answering side of SYNC_USERS: see user-exchange.ts.
 
 import { isMalformed } from '@apogee/base'
-import { ResponseCode, SYNC_USERS } from '@apogee/protocol'
+import { ApogeeRequestCode, ResponseCode } from '@apogee/protocol'
 import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
 import type { User } from '../model.ts'
 import { answerContext, REQUEST_CONTEXT, seal, unseal } from '../table/sealed-body.ts'
@@ -19,7 +19,7 @@ const fileRecords = new WeakMap<ReadonlyMap<string, User>, UserRecords>()
 /** `member` is that of SyncReply. */
 export function syncHandler(users: UserService | null, member: () => string): Handler {
   return handler({
-    code: SYNC_USERS,
+    code: ApogeeRequestCode.SYNC_USERS,
     lane: 'admin',
     access: 'super',
     alwaysEnforced: true,

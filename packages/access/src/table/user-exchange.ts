@@ -3,7 +3,7 @@
 
 import { ApogeeError, isMalformed } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import { type ExtFields, ResponseCode, SYNC_USERS } from '@apogee/protocol'
+import { ApogeeRequestCode, type ExtFields, ResponseCode } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { Register, UserTable } from '../user-table.ts'
 import { answerContext, REQUEST_CONTEXT, seal, unseal } from './sealed-body.ts'
@@ -67,7 +67,7 @@ export class UserExchange {
     // The times make each request differ from earlier ones, so that an old answer does not fit it.
     const time = [clock.wallMs(), clock.monotonicMs()]
     const body = seal(encodeDocument({ ...question, time }, records), password, REQUEST_CONTEXT)
-    const request = { code: SYNC_USERS, fields: this.fields, body }
+    const request = { code: ApogeeRequestCode.SYNC_USERS, fields: this.fields, body }
     const { code, remark, ...answer } = await client.invoke(this.address, request, SYNC_TIMEOUT_MS)
     if (code !== ResponseCode.SUCCESS) {
       const isUnsupported = code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED

@@ -1,8 +1,8 @@
 import { brokerLabel } from '@apogee/base'
 import {
+  ApogeeRequestCode,
   divergencesOf,
   divergenceText,
-  GIVE_UP_DIVERGED_LOG,
   GiveUpDivergedLogRequestHeader,
   type HaDivergence,
 } from '@apogee/protocol'
@@ -97,7 +97,7 @@ export class DivergenceOperations {
       throw new AdminError(AdminErrorCode.NOT_SUPPORTED, message, { hint: 'upgrade it first' })
     }
     await this.transport.call(loserId === 0 ? masterAddress : slaveAddress, {
-      code: GIVE_UP_DIVERGED_LOG,
+      code: ApogeeRequestCode.GIVE_UP_DIVERGED_LOG,
       header: GiveUpDivergedLogRequestHeader,
       values: { slaveId, from: part.from },
     })

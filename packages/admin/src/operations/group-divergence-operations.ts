@@ -1,4 +1,4 @@
-import { GIVE_UP_DIVERGED_LOG, GiveUpDivergedLogRequestHeader } from '@apogee/protocol'
+import { ApogeeRequestCode, GiveUpDivergedLogRequestHeader } from '@apogee/protocol'
 import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import type { BrokerOperations } from './broker-operations.ts'
@@ -39,7 +39,7 @@ export class GroupDivergenceOperations {
   async resolve(brokerName: string, keep: string): Promise<string[]> {
     const losers = await this.plan(brokerName, keep)
     const request = {
-      code: GIVE_UP_DIVERGED_LOG,
+      code: ApogeeRequestCode.GIVE_UP_DIVERGED_LOG,
       header: GiveUpDivergedLogRequestHeader,
       values: { slaveId: Number(keep.slice(1)) + 1, from: 0 },
     }

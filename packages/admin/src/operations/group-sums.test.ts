@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import { GET_GROUP_SUMS, ResponseCode } from '@apogee/protocol'
+import { ApogeeRequestCode, ResponseCode } from '@apogee/protocol'
 import type { ClientRequest, Response } from '@apogee/remoting'
 import { AdminWorld } from '../testing/admin-world.ts'
 
@@ -32,7 +32,7 @@ function watch({ admin: { transport } }: AdminWorld, knowsSums: boolean): { requ
   ): Promise<Response> => {
     seen.requests++
     const response = await invoke(address, request, timeoutMs)
-    const isUnknown = request.code === GET_GROUP_SUMS && !knowsSums
+    const isUnknown = request.code === ApogeeRequestCode.GET_GROUP_SUMS && !knowsSums
     return isUnknown ? { ...response, code: ResponseCode.REQUEST_CODE_NOT_SUPPORTED } : response
   }
   return seen

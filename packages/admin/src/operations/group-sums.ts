@@ -1,8 +1,8 @@
 // The lag of all groups, with a number of requests that does not depend on the number of groups.
 import { compareText } from '@apogee/base'
 import {
+  ApogeeRequestCode,
   type ConsumeStats,
-  GET_GROUP_SUMS,
   GroupSumsList,
   isRetryTopic,
   ResponseCode,
@@ -85,7 +85,12 @@ async function sumsAt(
   { brokers, transport }: GroupSumsDeps,
   address: string,
 ): Promise<Omit<AtBroker, 'brokerName'>[]> {
-  const request = { code: GET_GROUP_SUMS, header: {}, values: {}, timeoutMs: 30_000 }
+  const request = {
+    code: ApogeeRequestCode.GET_GROUP_SUMS,
+    header: {},
+    values: {},
+    timeoutMs: 30_000,
+  }
   const answer = await orNull(
     transport.call(address, request),
     ResponseCode.REQUEST_CODE_NOT_SUPPORTED,

@@ -1,7 +1,7 @@
 import { compareText, shellWord } from '@apogee/base'
 import {
+  ApogeeRequestCode,
   CloneGroupOffsetRequestHeader,
-  COUNT_UNFINISHED,
   CountUnfinishedRequestHeader,
   GetConsumerStatusBody,
   GetConsumerStatusRequestHeader,
@@ -301,7 +301,11 @@ export class OffsetOperations {
   ): Promise<UnfinishedCounts> {
     const values = { group, topic, queueId }
     try {
-      const request = { code: COUNT_UNFINISHED, header: CountUnfinishedRequestHeader, values }
+      const request = {
+        code: ApogeeRequestCode.COUNT_UNFINISHED,
+        header: CountUnfinishedRequestHeader,
+        values,
+      }
       return unfinishedIn(await this.transport.call(queue.address, request), queue)
     } catch (error) {
       if (!(error instanceof AdminError)) throw error

@@ -1,9 +1,9 @@
 import {
+  ApogeeRequestCode,
   type BodyEntry,
   ConsumeStats,
   ConsumeStatsList,
   encodeBody,
-  GET_GROUP_SUMS,
   GetConsumeStatsInBrokerHeader,
   GetConsumeStatsRequestHeader,
   GetTopicStatsInfoRequestHeader,
@@ -105,7 +105,7 @@ export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
       handle: ({ header }) => allGroupStats(deps, header),
     }),
     handler({
-      code: GET_GROUP_SUMS,
+      code: ApogeeRequestCode.GET_GROUP_SUMS,
       lane: 'admin',
       access: CLUSTER_GET,
       header: {},

@@ -1,6 +1,6 @@
 import {
+  ApogeeRequestCode,
   CloneGroupOffsetRequestHeader,
-  COUNT_UNFINISHED,
   CountUnfinishedRequestHeader,
   DelayOffsetSerializeWrapper,
   type ExtFields,
@@ -84,7 +84,7 @@ export function offsetAdminHandlers(deps: OffsetAdminDeps): Handler[] {
           : resetAtClients(deps, request),
     }),
     handler({
-      code: COUNT_UNFINISHED,
+      code: ApogeeRequestCode.COUNT_UNFINISHED,
       lane: 'admin',
       access: [
         needs.topic(Action.Get | Action.Update, 'topic'),

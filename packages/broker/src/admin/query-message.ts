@@ -1,6 +1,6 @@
 import {
+  ApogeeRequestCode,
   encodeHeader,
-  LIST_WAITING_MESSAGES,
   ListWaitingRequestHeader,
   ListWaitingResponseHeader,
   QueryMessageRequestHeader,
@@ -61,7 +61,7 @@ export function queryMessageHandlers(deps: QueryMessageDeps): Handler[] {
       handle: (request) => viewMessage(deps, request),
     }),
     handler({
-      code: LIST_WAITING_MESSAGES,
+      code: ApogeeRequestCode.LIST_WAITING_MESSAGES,
       lane: 'admin',
       access: [needs.topic(Action.Sub | Action.Get, 'topic')],
       header: ListWaitingRequestHeader,

@@ -1,8 +1,4 @@
-import {
-  GIVE_UP_DIVERGED_LOG,
-  GiveUpDivergedLogRequestHeader,
-  ResponseCode,
-} from '@apogee/protocol'
+import { ApogeeRequestCode, GiveUpDivergedLogRequestHeader, ResponseCode } from '@apogee/protocol'
 import { CLUSTER_UPDATE, type Handler, handler, refuse, success } from '@apogee/remoting'
 import type { HaServices } from '../replication/ha-services.ts'
 
@@ -10,7 +6,7 @@ import type { HaServices } from '../replication/ha-services.ts'
 export function divergenceHandlers({ ha }: { ha: HaServices }): Handler[] {
   return [
     handler({
-      code: GIVE_UP_DIVERGED_LOG,
+      code: ApogeeRequestCode.GIVE_UP_DIVERGED_LOG,
       lane: 'admin',
       access: CLUSTER_UPDATE,
       header: GiveUpDivergedLogRequestHeader,

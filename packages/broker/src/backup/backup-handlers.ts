@@ -1,9 +1,8 @@
 import { crc32 } from 'node:zlib'
 import {
+  ApogeeRequestCode,
   type BackupOffer,
-  BEGIN_BACKUP,
   type HeaderOf,
-  READ_BACKUP,
   ReadBackupRequestHeader,
   ReadBackupResponseHeader,
   ResponseCode,
@@ -43,7 +42,7 @@ export function backupHandlers(deps: SnapshotDeps): Handler[] {
   return [
     handler({
       ...FOR_SUPER_USERS,
-      code: BEGIN_BACKUP,
+      code: ApogeeRequestCode.BEGIN_BACKUP,
       audited: () => ({ resources: [`Cluster:${deps.config.values.brokerClusterName}`] }),
       masterOnly: {
         code: ResponseCode.SLAVE_NOT_AVAILABLE,
@@ -54,7 +53,7 @@ export function backupHandlers(deps: SnapshotDeps): Handler[] {
     }),
     handler({
       ...FOR_SUPER_USERS,
-      code: READ_BACKUP,
+      code: ApogeeRequestCode.READ_BACKUP,
       header: ReadBackupRequestHeader,
       handle: ({ header }) => snapshots.read(header),
     }),

@@ -1,9 +1,8 @@
 import { crc32 } from 'node:zlib'
 import {
+  ApogeeRequestCode,
   type BackupOffer,
-  BEGIN_BACKUP,
   encodeHeader,
-  READ_BACKUP,
   ReadBackupRequestHeader,
   ResponseCode,
 } from '@apogee/protocol'
@@ -52,7 +51,7 @@ export class RemoteSnapshot {
 
   static async begin(source: BackupSource): Promise<RemoteSnapshot> {
     const address = await source.locate().catch(lost)
-    const { body } = await ask(source, address, { code: BEGIN_BACKUP })
+    const { body } = await ask(source, address, { code: ApogeeRequestCode.BEGIN_BACKUP })
     return new RemoteSnapshot(source, address, JSON.parse(body.toString()) as BackupOffer)
   }
 
@@ -91,7 +90,10 @@ export class RemoteSnapshot {
   private async read(isLog: boolean, offset: number, damagedSize: number): Promise<Buffer> {
     const { address, offer, source } = this
     const header = { snapshot: offer.snapshot, isLog, offset, damagedSize }
-    const request = { code: READ_BACKUP, fields: encodeHeader(ReadBackupRequestHeader, header) }
+    const request = {
+      code: ApogeeRequestCode.READ_BACKUP,
+      fields: encodeHeader(ReadBackupRequestHeader, header),
+    }
     const { body, fields } = await ask(source, address, request)
     if (String(crc32(body)) === fields.get('checksum')) return body
     const text = `an answer of ${address} does not match its checksum`

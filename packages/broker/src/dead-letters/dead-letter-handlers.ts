@@ -1,11 +1,10 @@
 import {
+  ApogeeRequestCode,
   DeadLetterQueueHeader,
   dlqTopicOf,
   encodeBody,
-  GET_RESOLVED_DEAD_LETTERS,
   isWriteable,
   RESOLVE_BATCH_MAX,
-  RESOLVE_DEAD_LETTERS,
   ResolveDeadLetters,
   ResolvedDeadLetters,
   ResponseCode,
@@ -36,7 +35,7 @@ export function deadLetterHandlers(deps: DeadLetterDeps): Handler[] {
   const resolver = new Resolver({ ...deps, resolutions })
   return [
     handler({
-      code: GET_RESOLVED_DEAD_LETTERS,
+      code: ApogeeRequestCode.GET_RESOLVED_DEAD_LETTERS,
       lane: 'admin',
       access: [needs.group(Action.Get, 'group')],
       header: DeadLetterQueueHeader,
@@ -53,7 +52,7 @@ export function deadLetterHandlers(deps: DeadLetterDeps): Handler[] {
       },
     }),
     handler({
-      code: RESOLVE_DEAD_LETTERS,
+      code: ApogeeRequestCode.RESOLVE_DEAD_LETTERS,
       lane: 'admin',
       access: [needs.group(Action.Update, 'group'), needs.inHandler('Topic', Action.Pub)],
       masterOnly: AT_MASTER.send,

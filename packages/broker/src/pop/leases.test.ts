@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import { encodeBody, LEASE_MESSAGES, LeaseMessagesRequestBody } from '@apogee/protocol'
+import { ApogeeRequestCode, encodeBody, LeaseMessagesRequestBody } from '@apogee/protocol'
 import { GroupScene, SHAPES } from '../admin/fence/testing/group-scene.ts'
 import type { Popped } from '../testing/pop.ts'
 
@@ -12,7 +12,7 @@ async function report(scene: GroupScene, leased: readonly Popped[] = []): Promis
     messages: leased.map(({ extraInfo }) => ({ ...owner, extraInfo })),
     maxMs: 3_600_000,
   })
-  await scene.call(LEASE_MESSAGES, {}, {}, body)
+  await scene.call(ApogeeRequestCode.LEASE_MESSAGES, {}, {}, body)
 }
 
 for (const shape of SHAPES) {

@@ -1,11 +1,11 @@
 import { isMalformed } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
+  ApogeeRequestCode,
   BatchAckMessageRequestBody,
   ChangeInvisibleTimeRequestHeader,
   decodeBody,
   encodeBody,
-  LEASE_MESSAGES,
   LeaseMessagesRequestBody,
   LeaseMessagesResponseBody,
   liteQueueOf,
@@ -96,7 +96,7 @@ export function popHandlers({ clock, pop, requests }: PopHandlerDeps): Handler[]
 /** LEASE_MESSAGES, which only Apogee's proxies send. */
 function leaseHandler(pop: PopService): Handler {
   return handler({
-    code: LEASE_MESSAGES,
+    code: ApogeeRequestCode.LEASE_MESSAGES,
     lane: 'ack',
     access: 'super',
     masterOnly: AT_MASTER.pop,

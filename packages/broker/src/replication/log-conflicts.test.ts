@@ -2,8 +2,8 @@ import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { testSeed } from '@apogee/base/testing'
 import {
+  ApogeeRequestCode,
   decodeRecords,
-  GIVE_UP_DIVERGED_LOG,
   GiveUpDivergedLogRequestHeader,
   ResponseCode,
 } from '@apogee/protocol'
@@ -76,7 +76,12 @@ test('diverged brokers change nothing, and both say once what each side has and 
   equal(await cluster.offset(slave, 'g', 'orders'), 1)
   const outdated = { slaveId: 1, from: found.slave.from + 1 }
   const header = GiveUpDivergedLogRequestHeader
-  const answer = await cluster.call(slave.address, GIVE_UP_DIVERGED_LOG, header, outdated)
+  const answer = await cluster.call(
+    slave.address,
+    ApogeeRequestCode.GIVE_UP_DIVERGED_LOG,
+    header,
+    outdated,
+  )
   equal(answer.code, ResponseCode.SYSTEM_ERROR)
 })
 

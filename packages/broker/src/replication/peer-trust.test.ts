@@ -1,6 +1,6 @@
 import { deepEqual, equal, match, throws } from 'node:assert/strict'
 import { test } from 'node:test'
-import { type AccessStatus, GET_ACCESS_STATUS, ResponseCode } from '@apogee/protocol'
+import { type AccessStatus, ApogeeRequestCode, ResponseCode } from '@apogee/protocol'
 import { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { SECURED, signedClient } from '../testing/secured.ts'
@@ -42,7 +42,9 @@ function unproven({ services }: BrokerNode): string[] {
 
 async function proofOf(world: ServerWorld, { address }: BrokerNode): Promise<string | null> {
   const client = signedClient(world, '10.0.8.2', 'admin')
-  const { body } = await world.settle(client.invoke(address, { code: GET_ACCESS_STATUS }, 1000))
+  const { body } = await world.settle(
+    client.invoke(address, { code: ApogeeRequestCode.GET_ACCESS_STATUS }, 1000),
+  )
   return (JSON.parse(body.toString()) as AccessStatus).replicationProof
 }
 

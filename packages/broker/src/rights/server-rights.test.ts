@@ -1,9 +1,14 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { NameServer } from '@apogee/namesrv'
-import { CLAIMANT_ADDR, formatProperties, RequestCode, ResponseCode } from '@apogee/protocol'
+import {
+  ApogeeRequestCode,
+  CLAIMANT_ADDR,
+  formatProperties,
+  RequestCode,
+  ResponseCode,
+} from '@apogee/protocol'
 import type { ClientRequest, RemotingClient } from '@apogee/remoting'
-import { FORWARD_REQUEST } from '../replication/raft/forwarded-request.ts'
 import { isLeader } from '../replication/raft/testing/raft-brokers.ts'
 import { messagesOf, pullRequest, sendRequest, topicRequest } from '../testing/requests.ts'
 import { addUser, SECURED, signedClient } from '../testing/secured.ts'
@@ -61,7 +66,10 @@ test('a follower passes on the send of a normal user, which is judged with the a
   deepEqual(refusalsAt(...nodes), [])
   const elsewhere = asker(world, signedClient(world, '10.0.8.8', 'shop'))
   match((await elsewhere(follower.address, send)).remark!, /Topic:orders from 10\.0\.8\.8/)
-  equal((await shop(leader.address, { code: FORWARD_REQUEST })).code, NO_PERMISSION)
+  equal(
+    (await shop(leader.address, { code: ApogeeRequestCode.FORWARD_REQUEST })).code,
+    NO_PERMISSION,
+  )
 })
 
 test('a slave copies tables, and a topic of a normal user spreads, with the credentials of the servers', async () => {

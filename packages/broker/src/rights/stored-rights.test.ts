@@ -1,11 +1,11 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
 import {
+  ApogeeRequestCode,
   decodeBody,
   encodeBody,
   encodeRecord,
   MessageConst,
-  RESOLVE_DEAD_LETTERS,
   RequestCode,
   ResolveDeadLetters,
   ResolveResults,
@@ -125,7 +125,12 @@ test('a dead letter is resent to the topic that it names only with the right to 
       includesResolved: false,
       letters,
     })
-    const answer = await it.request(it.shop, RESOLVE_DEAD_LETTERS, { group: 'g', queueId: 0 }, body)
+    const answer = await it.request(
+      it.shop,
+      ApogeeRequestCode.RESOLVE_DEAD_LETTERS,
+      { group: 'g', queueId: 0 },
+      body,
+    )
     const results = answer.code === SUCCESS ? decodeBody(ResolveResults, answer.body) : {}
     states.push('results' in results ? (results as ResolveResults).results[0]!.state : answer.code)
   }

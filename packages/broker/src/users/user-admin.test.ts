@@ -4,12 +4,10 @@ import {
   AccessExplanation,
   AclInfo,
   AclInfoList,
+  ApogeeRequestCode,
   type AuditEntry,
   AuditLogEntries,
-  EXPLAIN_ACCESS,
-  GET_AUDIT_LOG,
   RequestCode,
-  SYNC_USERS,
   UserInfo,
   UserInfoList,
 } from '@apogee/protocol'
@@ -49,7 +47,10 @@ test('changes of users may be repeated, and mistakes have a code', async () => {
   equal(await outcome(world.delete(at, 'server')), 'USER_IS_INNER')
   equal(await outcome(world.update(at, 'server', { userStatus: 'disable' })), 'USER_IS_INNER')
   equal(await outcome(world.update(at, 'server', { userType: 'Normal' })), 'USER_IS_INNER')
-  equal(await outcome(world.ask(at, SYNC_USERS, {}, Buffer.alloc(99))), 'USER_SYNC_INVALID')
+  equal(
+    await outcome(world.ask(at, ApogeeRequestCode.SYNC_USERS, {}, Buffer.alloc(99))),
+    'USER_SYNC_INVALID',
+  )
   await world.update(at, 'shop', { userStatus: 'disable' })
   const shop = await world.ask(at, RequestCode.AUTH_GET_USER, { username: 'shop' })
   const password = 'password-of-shop'
@@ -81,7 +82,7 @@ test('a rule replaces that of its resource, and the others stay', async () => {
   deepEqual(bodyOf(listed, AclInfoList).map(entries), [['Group:g=Sub']])
   const fields = { resource: 'Topic:%RETRY%g+b', actions: 'Sub' }
   const why = bodyOf(
-    await world.ask(at, EXPLAIN_ACCESS, fields, undefined, 'shop'),
+    await world.ask(at, ApogeeRequestCode.EXPLAIN_ACCESS, fields, undefined, 'shop'),
     AccessExplanation,
   )
   deepEqual([why.allowed, why.reason], [false, 'no_rule'])
@@ -93,7 +94,15 @@ test('a rule replaces that of its resource, and the others stay', async () => {
     ],
   )
   equal(
-    (await world.ask(at, EXPLAIN_ACCESS, { ...fields, user: 'admin' }, undefined, 'shop')).code,
+    (
+      await world.ask(
+        at,
+        ApogeeRequestCode.EXPLAIN_ACCESS,
+        { ...fields, user: 'admin' },
+        undefined,
+        'shop',
+      )
+    ).code,
     16,
   )
   await world.ask(at, RequestCode.AUTH_DELETE_ACL, { subject, resource: 'Topic:a' })
@@ -114,7 +123,7 @@ test('only Super users see passwords and touch Super users, and accounts from fi
     () => world.update(at, 'server', { password: 'mine' }, 'ops'),
     () => world.grant(at, 'admin', ['Topic:t=Pub'], 'ops'),
     () => world.delete(at, 'admin', 'ops'),
-    () => world.ask(at, SYNC_USERS, {}, undefined, 'ops'),
+    () => world.ask(at, ApogeeRequestCode.SYNC_USERS, {}, undefined, 'ops'),
   ]) {
     match((await refused()).remark!, /needs a Super user/)
   }
@@ -157,7 +166,7 @@ test('both passwords are valid during a rotation, and the status tells whether t
 test('the audit log has changes and refusals, but no routine request and no secret', async () => {
   const [world, at, node] = await started()
   const audited = async (address: string): Promise<AuditEntry[]> =>
-    bodyOf(await world.ask(address, GET_AUDIT_LOG), AuditLogEntries).entries
+    bodyOf(await world.ask(address, ApogeeRequestCode.GET_AUDIT_LOG), AuditLogEntries).entries
   const line = ({ detail, outcome, request, resources, user }: AuditEntry): string =>
     [user, request, resources, outcome, detail].join(' | ')
   const topic = Object.fromEntries(topicRequest('orders', 1).fields!)

@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { AccessControl, UserFetcher } from '@apogee/access'
 import { silentLogger } from '@apogee/base'
-import { ResponseCode, SYNC_USERS } from '@apogee/protocol'
+import { ApogeeRequestCode, ResponseCode } from '@apogee/protocol'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { isLeader } from '../replication/raft/testing/raft-brokers.ts'
 import { addUser, SECURED, signedClient } from '../testing/secured.ts'
@@ -179,7 +179,7 @@ test('a table of several pages reaches a new broker and a proxy, and an idle clu
 
   const syncs = (): number =>
     [...a.services.requests.latencies()]
-      .filter(({ requestCode }) => requestCode === SYNC_USERS)
+      .filter(({ requestCode }) => requestCode === ApogeeRequestCode.SYNC_USERS)
       .reduce((sum, { histogram }) => sum + histogram.count, 0)
   await world.until(() => has(b, 'shop'), 20_000, 500)
   await world.pass(2000)
@@ -194,7 +194,7 @@ test('a proxy lists the users of a broker that does not know SYNC_USERS', async 
   addUser(a.services.access!, 'shop', 'Topic:orders=Pub')
   const handle = (): { code: number } => ({ code: ResponseCode.REQUEST_CODE_NOT_SUPPORTED })
   a.broker!.registry.replace({
-    code: SYNC_USERS,
+    code: ApogeeRequestCode.SYNC_USERS,
     lane: 'admin',
     access: 'user',
     header: {},

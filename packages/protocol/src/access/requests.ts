@@ -12,15 +12,6 @@ import {
   text,
 } from '../body/codec.ts'
 
-/** Servers exchange their users and rules. The package `access` has the encrypted body. */
-export const SYNC_USERS = 0x4180
-/** Takes an ExplainAccessHeader, and returns an AccessExplanation. A user may ask about itself; others need Cluster Get. */
-export const EXPLAIN_ACCESS = 0x4181
-/** Returns an AccessStatus, also while access control is off. */
-export const GET_ACCESS_STATUS = 0x4182
-/** Takes an AuditLogHeader, and returns an AuditLogEntries. */
-export const GET_AUDIT_LOG = 0x4183
-
 /**
  * `resource` is as in `Topic:orders`. `actions` are separated by commas, and any one of them is enough. The defaults are
  * the user and the address of the sender.

@@ -1,10 +1,5 @@
 // The requests of `apogee backup`, which Apache's broker does not have.
 
-/** The master takes a snapshot of its tables, and names the part of its log that fits them. Answered with a BackupOffer. */
-export const BEGIN_BACKUP = 0x4190
-/** Reads the next bytes of the tables or of the log of a snapshot. QUERY_NOT_FOUND: the broker no longer has them. */
-export const READ_BACKUP = 0x4191
-
 /** READ_BACKUP. */
 export const ReadBackupRequestHeader = {
   snapshot: 'string',

@@ -2,9 +2,6 @@
 // takes megabytes and reads the disk.
 import { type BodyCodec, bool, double, int, list, long, record, text } from './codec.ts'
 
-/** Returns the GroupSums of every group of a broker. */
-export const GET_GROUP_SUMS = 0x4171
-
 /** The figures of a group in one topic, summed over the queues of a broker. */
 export interface TopicSums {
   topic: string

@@ -1,11 +1,5 @@
 import { type BodyCodec, bool, list, long, record, text } from './codec.ts'
 
-/**
- * Apogee's own request, from proxies to masters. A leased message stays invisible, with the receipt that it has, for as
- * long as any proxy reports that its consumer is alive. Other brokers answer REQUEST_CODE_NOT_SUPPORTED.
- */
-export const LEASE_MESSAGES = 0x4159
-
 /** The `aliveMs` of a client that has terminated. Its messages come again at once. */
 export const LEASE_ENDED = -1
 

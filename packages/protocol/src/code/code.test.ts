@@ -1,7 +1,7 @@
 import { equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { LanguageCode, languageCode, languageName } from './language-code.ts'
-import { RequestCode, requestCodeName } from './request-code.ts'
+import { ApogeeRequestCode, RequestCode, requestCodeName } from './request-code.ts'
 import { ResponseCode, responseCodeName } from './response-code.ts'
 import { CURRENT_VERSION, Version } from './version.ts'
 
@@ -12,6 +12,15 @@ test('all 169 request codes are there, each once, and know their names', () => {
   equal(RequestCode.SEND_MESSAGE_V2, 310)
   equal(requestCodeName(200050), 'POP_MESSAGE')
   equal(requestCodeName(9), 'UNKNOWN_9')
+})
+
+test("Apogee's request codes share no number and no name with any other code", () => {
+  for (const [name, code] of [
+    ...Object.entries(RequestCode),
+    ...Object.entries(ApogeeRequestCode),
+  ]) {
+    equal(requestCodeName(code), name)
+  }
 })
 
 test('response codes are there, each once, and know their names', () => {

@@ -177,13 +177,59 @@ export const RequestCode = {
 export type RequestCodeName = keyof typeof RequestCode
 export type RequestCode = (typeof RequestCode)[RequestCodeName]
 
-let names: Map<number, string> | null = null
+/** The request codes that Apogee adds. Apache's servers answer them with REQUEST_CODE_NOT_SUPPORTED. */
+export const ApogeeRequestCode = {
+  /** A Raft follower forwards a client's request to the leader. The body is the client's frame, unchanged. */
+  FORWARD_REQUEST: 0x4150,
+  /** The broker gives up its side of a divergence. */
+  GIVE_UP_DIVERGED_LOG: 0x4158,
+  /**
+   * From proxies to masters. A leased message stays invisible, with the same receipt, for as long as any proxy reports
+   * that its consumer is alive.
+   */
+  LEASE_MESSAGES: 0x4159,
+  /** Returns the ResolvedDeadLetters of a queue. */
+  GET_RESOLVED_DEAD_LETTERS: 0x4160,
+  /** Takes a ResolveDeadLetters, and returns a ResolveResults. */
+  RESOLVE_DEAD_LETTERS: 0x4161,
+  /** Counts the messages in flight and the retries that an offset reset would drop. */
+  COUNT_UNFINISHED: 0x4170,
+  /** Returns the GroupSums of every group of a broker. */
+  GET_GROUP_SUMS: 0x4171,
+  /**
+   * Returns the records of a topic's timers and open transactions, newest first, in the same form as a search. A response
+   * may be empty although more records follow.
+   */
+  LIST_WAITING_MESSAGES: 0x4172,
+  /** Servers exchange their users and rules. The package `access` defines the encrypted body. */
+  SYNC_USERS: 0x4180,
+  /** Takes an ExplainAccessHeader, and returns an AccessExplanation. Asking about another user needs Cluster Get. */
+  EXPLAIN_ACCESS: 0x4181,
+  /** Returns an AccessStatus, also while access control is off. */
+  GET_ACCESS_STATUS: 0x4182,
+  /** Takes an AuditLogHeader, and returns an AuditLogEntries. */
+  GET_AUDIT_LOG: 0x4183,
+  /** The master takes a snapshot of its tables, and returns a BackupOffer with the matching range of its log. */
+  BEGIN_BACKUP: 0x4190,
+  /** Reads the next bytes of the tables or of the log of a snapshot. QUERY_NOT_FOUND: the broker no longer has them. */
+  READ_BACKUP: 0x4191,
+} as const
 
-/** Returns RocketMQ's name of a request code; `UNKNOWN_<code>` for a code that RocketMQ does not define. */
+let names: ReadonlyMap<number, string> | null = null
+
+function namesByCode(): ReadonlyMap<number, string> {
+  names ??= new Map(
+    Object.entries({ ...RequestCode, ...ApogeeRequestCode }).map(([name, code]) => [code, name]),
+  )
+  return names
+}
+
+/** Whether RocketMQ or Apogee defines a request code. */
+export function isKnownRequestCode(code: number): boolean {
+  return namesByCode().has(code)
+}
+
+/** Returns the name of a request code; `UNKNOWN_<code>` for a code that neither RocketMQ nor Apogee defines. */
 export function requestCodeName(code: number): string {
-  if (names === null) {
-    names = new Map()
-    for (const [name, value] of Object.entries(RequestCode)) names.set(value, name)
-  }
-  return names.get(code) ?? `UNKNOWN_${code}`
+  return namesByCode().get(code) ?? `UNKNOWN_${code}`
 }

@@ -1,10 +1,6 @@
 // Requests of Apogee's own for the dead letters of a group. A dead letter is open until it is resent or dismissed.
 import { type BodyCodec, bool, int, list, long, name, record, text } from '../body/codec.ts'
 
-/** Returns the ResolvedDeadLetters of a queue. */
-export const GET_RESOLVED_DEAD_LETTERS = 0x4160
-/** Takes a ResolveDeadLetters, and returns a ResolveResults. */
-export const RESOLVE_DEAD_LETTERS = 0x4161
 /** Largest number of dead letters in one request. */
 export const RESOLVE_BATCH_MAX = 256
 

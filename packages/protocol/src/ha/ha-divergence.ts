@@ -1,9 +1,6 @@
 import { shellWord } from '@apogee/base'
 import { decodeHaLogPart, type HaLogPart, membersOf } from './ha-notes.ts'
 
-/** Request code of Apogee's own: the broker gives up its side of a divergence. */
-export const GIVE_UP_DIVERGED_LOG = 0x4158
-
 /** GIVE_UP_DIVERGED_LOG. */
 export const GiveUpDivergedLogRequestHeader = {
   slaveId: 'long',

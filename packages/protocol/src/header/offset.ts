@@ -119,9 +119,6 @@ export const CloneGroupOffsetRequestHeader = {
 } as const
 export type CloneGroupOffsetRequestHeader = HeaderOf<typeof CloneGroupOffsetRequestHeader>
 
-/** Request code of Apogee's own: counts the messages in flight and the retries that a reset would drop. */
-export const COUNT_UNFINISHED = 0x4170
-
 /** COUNT_UNFINISHED. A `queueId` of −1 selects all queues. */
 export const CountUnfinishedRequestHeader = {
   group: 'string',

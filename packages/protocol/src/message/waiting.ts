@@ -9,12 +9,6 @@ export const WaitingProperty = {
   UNTIL_MS: 'APOGEE_WAITING_UNTIL_MS',
 } as const
 
-/**
- * Request code of Apogee's own: returns the records of messages that wait for a topic, newest first, in the form in which a
- * search finds them. An answer may have none although more follow.
- */
-export const LIST_WAITING_MESSAGES = 0x4172
-
 /** Only records below `belowOffset` of the commit log are listed. */
 export const ListWaitingRequestHeader = { topic: 'string', belowOffset: 'long?' } as const
 

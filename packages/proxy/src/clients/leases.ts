@@ -1,10 +1,10 @@
 import { isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
+  ApogeeRequestCode,
   decodeBody,
   encodeBody,
   LEASE_ENDED,
-  LEASE_MESSAGES,
   type LeaseClient,
   type LeaseMessage,
   LeaseMessagesRequestBody,
@@ -157,7 +157,7 @@ export class Leases {
     if (this.unsupported.has(connection)) return null
     const maxMs = this.limits.renewMaxMs
     const body = encodeBody(LeaseMessagesRequestBody, { clients, messages, maxMs })
-    const response = await remote.invoke(address, LEASE_MESSAGES, new Map(), body)
+    const response = await remote.invoke(address, ApogeeRequestCode.LEASE_MESSAGES, new Map(), body)
     if (response.code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED) {
       this.unsupported.add(connection)
       return null

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { brokerHost } from '@apogee/broker/testing'
-import { LEASE_MESSAGES, ResponseCode } from '@apogee/protocol'
+import { ApogeeRequestCode, ResponseCode } from '@apogee/protocol'
 import { refuse } from '@apogee/remoting'
 import type { ProxyLimits } from '../options.ts'
 import {
@@ -24,7 +24,7 @@ async function worldWithMessage(
   if (!hasLeases) {
     const { registry } = world.started[0]!
     const handle = () => refuse(ResponseCode.REQUEST_CODE_NOT_SUPPORTED, 'unknown')
-    registry.replace({ ...registry.get(LEASE_MESSAGES)!, handle })
+    registry.replace({ ...registry.get(ApogeeRequestCode.LEASE_MESSAGES)!, handle })
   }
   await world.createTopic('orders')
   await world.send('orders')

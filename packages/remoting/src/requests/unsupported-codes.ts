@@ -1,10 +1,8 @@
 import type { Logger } from '@apogee/base'
-import { RequestCode, requestCodeName } from '@apogee/protocol'
+import { isKnownRequestCode, requestCodeName } from '@apogee/protocol'
 
 /** Peers choose the codes, so only this many codes without a name are remembered and logged. */
 export const UNKNOWN_CODES_MAX = 64
-
-const KNOWN_CODES: ReadonlySet<number> = new Set(Object.values(RequestCode))
 
 /** Logs the first request of each code that a server has no handler for. The ports of one server share an instance. */
 export class UnsupportedCodes {
@@ -18,7 +16,7 @@ export class UnsupportedCodes {
 
   report(code: number, peer: string): void {
     if (this.logged.has(code)) return
-    const isKnown = KNOWN_CODES.has(code)
+    const isKnown = isKnownRequestCode(code)
     if (!isKnown) {
       if (this.unknownCount === UNKNOWN_CODES_MAX) return
       this.unknownCount++

@@ -1,7 +1,7 @@
 import { deepEqual, doesNotMatch, equal, match, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { credentialsFor, SECURED } from '@apogee/broker/testing'
-import { GET_ACCESS_STATUS, RequestCode } from '@apogee/protocol'
+import { ApogeeRequestCode, RequestCode } from '@apogee/protocol'
 import { AdminWorld, BROKER_1, BROKER_2 } from '../../testing/admin-world.ts'
 import { ScriptedServer } from '../../testing/scripted-server.ts'
 import type { CommandOutput, Row } from '../command.ts'
@@ -154,7 +154,7 @@ test('an import through a file brings users and rules, and skips a user with ano
 test('a broker with one rule for each resource gets no second one', async () => {
   const world = new AdminWorld(1)
   const { admin, asked } = new ScriptedServer(world.machine('10.0.2.2').boot(), [], ({ code }) => {
-    if (code === GET_ACCESS_STATUS) return { code: 3 }
+    if (code === ApogeeRequestCode.GET_ACCESS_STATUS) return { code: 3 }
     return code === RequestCode.AUTH_GET_USER ? { body: '{"username":"shop"}' } : {}
   })
   const rule = { resource: 'Topic:a', actions: ['Pub'] }

@@ -1,11 +1,6 @@
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  GET_RESOLVED_DEAD_LETTERS,
-  RESOLVE_DEAD_LETTERS,
-  RequestCode,
-  ResponseCode,
-} from '@apogee/protocol'
+import { ApogeeRequestCode, RequestCode, ResponseCode } from '@apogee/protocol'
 import { AdminError } from '../../admin-error.ts'
 import { DeadLetterWorld, names } from '../../testing/dead-letter-world.ts'
 
@@ -106,7 +101,7 @@ test('two runs at once, and a request whose answer is lost, make one copy of eac
   let lost = 0
   t.mock.method(transport, 'invoke', async (...args: Parameters<typeof invoke>) => {
     const response = await invoke(...args)
-    if (args[1].code !== RESOLVE_DEAD_LETTERS || lost++ > 0) return response
+    if (args[1].code !== ApogeeRequestCode.RESOLVE_DEAD_LETTERS || lost++ > 0) return response
     throw new AdminError('ADMIN_BROKER_UNREACHABLE', 'no answer', { retriable: true })
   })
   const selection = await world.settle(deadLetters.select('billing'))
@@ -152,7 +147,8 @@ test('a broker without resolutions does what it can, and the command says what i
   const { offsets, transport } = world.admin
   const invoke = transport.invoke.bind(transport)
   const older = t.mock.method(transport, 'invoke', async (...args: Parameters<typeof invoke>) => {
-    if (![GET_RESOLVED_DEAD_LETTERS, RESOLVE_DEAD_LETTERS].includes(args[1].code))
+    const { GET_RESOLVED_DEAD_LETTERS, RESOLVE_DEAD_LETTERS } = ApogeeRequestCode
+    if (args[1].code !== GET_RESOLVED_DEAD_LETTERS && args[1].code !== RESOLVE_DEAD_LETTERS)
       return invoke(...args)
     return {
       code: ResponseCode.REQUEST_CODE_NOT_SUPPORTED,

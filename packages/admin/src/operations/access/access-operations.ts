@@ -9,13 +9,12 @@ import {
 import {
   AccessExplanation,
   type AccessStatus,
+  ApogeeRequestCode,
   AUDIT_ENTRIES_MAX,
   type AuditEntry,
   AuditLogEntries,
   AuditLogHeader,
-  EXPLAIN_ACCESS,
   ExplainAccessHeader,
-  GET_AUDIT_LOG,
 } from '@apogee/protocol'
 import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
@@ -142,7 +141,7 @@ export class AccessOperations {
   check(user: string, question: AccessQuestion, where: Where = {}): Promise<AccessExplanation> {
     const { actions, resource, sourceIp = null } = question
     const request = {
-      code: EXPLAIN_ACCESS,
+      code: ApogeeRequestCode.EXPLAIN_ACCESS,
       header: ExplainAccessHeader,
       values: { user, resource, actions: actions.join(','), sourceIp },
     }
@@ -190,7 +189,7 @@ export class AccessOperations {
     if (!(limit >= 1 && limit <= AUDIT_ENTRIES_MAX))
       throw usageError(`the limit is 1 to ${AUDIT_ENTRIES_MAX}`)
     const request = {
-      code: GET_AUDIT_LOG,
+      code: ApogeeRequestCode.GET_AUDIT_LOG,
       header: AuditLogHeader,
       values: { limit, user, outcome },
     }

@@ -3,7 +3,7 @@ import { parseActions, RuleIndex } from '@apogee/access'
 import { parseIpAddress } from '@apogee/base'
 import {
   AccessExplanation,
-  EXPLAIN_ACCESS,
+  ApogeeRequestCode,
   ExplainAccessHeader,
   ResponseCode,
 } from '@apogee/protocol'
@@ -70,7 +70,7 @@ function explain(
   { action, name = 'any', type }: RightQuestion,
 ): Promise<AccessExplanation> {
   const values = { user: '', resource: `${type}:${name}`, actions: action }
-  const request = { code: EXPLAIN_ACCESS, header: ExplainAccessHeader, values }
+  const request = { code: ApogeeRequestCode.EXPLAIN_ACCESS, header: ExplainAccessHeader, values }
   return transport.callBody(address, request, AccessExplanation)
 }
 

@@ -5,10 +5,10 @@ import {
   AclInfo,
   AclInfoList,
   AclRequestHeader,
+  ApogeeRequestCode,
   type BodyCodec,
   DeleteAclRequestHeader,
   encodeBody,
-  GET_ACCESS_STATUS,
   ListAclsRequestHeader,
   ListUsersRequestHeader,
   RequestCode,
@@ -120,7 +120,7 @@ export class UserRequests {
 
   /** GET_ACCESS_STATUS. */
   status(): Promise<AccessStatus> {
-    const request = { code: GET_ACCESS_STATUS, header: {}, values: {} }
+    const request = { code: ApogeeRequestCode.GET_ACCESS_STATUS, header: {}, values: {} }
     return this.onlyApogee('the status of access control', async () =>
       this.decode(AccessStatus, (await this.transport.call(this.address, request)).body),
     )

@@ -1,11 +1,10 @@
 import { isMalformed } from '@apogee/base'
 import {
+  ApogeeRequestCode,
   DeadLetterQueueHeader,
   decodeBody,
   encodeBody,
-  GET_RESOLVED_DEAD_LETTERS,
   OffsetRanges,
-  RESOLVE_DEAD_LETTERS,
   ResolveDeadLetters,
   ResolvedDeadLetters,
   type ResolveResult,
@@ -57,7 +56,7 @@ export class DeadLetterQueue {
     loaded.min = await offsets.min(queue)
     loaded.max = await offsets.max(queue)
     const request = {
-      code: GET_RESOLVED_DEAD_LETTERS,
+      code: ApogeeRequestCode.GET_RESOLVED_DEAD_LETTERS,
       header: DeadLetterQueueHeader,
       values: { group, queueId: queue.queueId },
     }
@@ -107,7 +106,7 @@ export class DeadLetterQueue {
   async resolve(body: ResolveDeadLetters): Promise<ResolveResult[]> {
     const { address, queueId } = this.queue
     const request = {
-      code: RESOLVE_DEAD_LETTERS,
+      code: ApogeeRequestCode.RESOLVE_DEAD_LETTERS,
       header: DeadLetterQueueHeader,
       values: { group: this.group, queueId },
       body: encodeBody(ResolveDeadLetters, body),

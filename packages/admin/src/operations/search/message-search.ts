@@ -1,7 +1,7 @@
 import { isMalformed } from '@apogee/base'
 import {
+  ApogeeRequestCode,
   formatHost,
-  LIST_WAITING_MESSAGES,
   ListWaitingRequestHeader,
   ListWaitingResponseHeader,
   parseOffsetMsgId,
@@ -127,7 +127,7 @@ export class MessageSearch {
     let belowOffset = first
     for (let requests = 1; ; requests++) {
       const answer = await this.deps.transport.call(address, {
-        code: LIST_WAITING_MESSAGES,
+        code: ApogeeRequestCode.LIST_WAITING_MESSAGES,
         header: ListWaitingRequestHeader,
         values: { topic, belowOffset },
       })

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  COUNT_UNFINISHED,
+  ApogeeRequestCode,
   CountUnfinishedRequestHeader,
   RequestCode,
   ResponseCode,
@@ -27,7 +27,7 @@ for (const shape of SHAPES) {
     await scene.produce('e', 1)
     const header = { group: 'g', topic: 'orders' }
     const planned = countsOf(
-      await scene.call(COUNT_UNFINISHED, CountUnfinishedRequestHeader, header),
+      await scene.call(ApogeeRequestCode.COUNT_UNFINISHED, CountUnfinishedRequestHeader, header),
     )
     equal(await scene.reset(), planned)
     ok('text' in (await consumer.change(again, 1000)))

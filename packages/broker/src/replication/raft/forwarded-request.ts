@@ -1,12 +1,6 @@
 import { type ExtFields, type Frame, FrameScanner } from '@apogee/protocol'
 import type { Connection } from '@apogee/remoting'
 
-/**
- * Request code of Apogee's own, between the brokers of a Raft group: a follower passes on the request of a client. The body
- * is the frame of that request, as the client has sent it.
- */
-export const FORWARD_REQUEST = 0x4150
-
 /** Field of FORWARD_REQUEST: host:port of the client. */
 const CLIENT = 'client'
 /** Field of the response to FORWARD_REQUEST: the request was not served, because this broker is not the master. */

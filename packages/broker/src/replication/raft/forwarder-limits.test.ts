@@ -2,7 +2,13 @@ import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger as log } from '@apogee/base'
 import { drainPromises, SimWorld } from '@apogee/env/sim'
-import { encodeFrame, RequestCode, ResponseCode, SerializeType } from '@apogee/protocol'
+import {
+  ApogeeRequestCode,
+  encodeFrame,
+  RequestCode,
+  ResponseCode,
+  SerializeType,
+} from '@apogee/protocol'
 import {
   type Answer,
   HandlerRegistry,
@@ -17,7 +23,7 @@ import { AT_MASTER } from '../../config/at-master.ts'
 import { BrokerConfig } from '../../config/broker-config.ts'
 import { RequestMetrics } from '../../stats/request-metrics.ts'
 import { sendRequest } from '../../testing/requests.ts'
-import { FORWARD_REQUEST, forwardFields } from './forwarded-request.ts'
+import { forwardFields } from './forwarded-request.ts'
 import { type ForwarderLimits, RequestForwarder } from './request-forwarder.ts'
 
 const SEED = 15_000
@@ -228,7 +234,11 @@ test('only brokers of the group are trusted to name the client, and only whole r
     })
   }
   const forward = (body: Buffer): Promise<Response> => {
-    const request = { code: FORWARD_REQUEST, fields: forwardFields('1.2.3.4:5'), body }
+    const request = {
+      code: ApogeeRequestCode.FORWARD_REQUEST,
+      fields: forwardFields('1.2.3.4:5'),
+      body,
+    }
     return scene.settle(scene.client.invoke(second.address, request, 3000))
   }
   equal((await forward(frame(SEND))).code, SUCCESS)
@@ -240,7 +250,7 @@ test('only brokers of the group are trusted to name the client, and only whole r
   const bad = [
     Buffer.alloc(0),
     Buffer.from('junk'),
-    frame(FORWARD_REQUEST),
+    frame(ApogeeRequestCode.FORWARD_REQUEST),
     frame(SEND).subarray(1),
   ]
   for (const body of bad) equal((await forward(body)).code, SYSTEM_ERROR)

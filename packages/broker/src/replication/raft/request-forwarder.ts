@@ -1,6 +1,6 @@
 import { type ApogeeError, isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
-import { Frame, ResponseCode } from '@apogee/protocol'
+import { ApogeeRequestCode, Frame, ResponseCode } from '@apogee/protocol'
 import {
   type Answer,
   type Connection,
@@ -26,7 +26,6 @@ import type { PeerClient } from '../../peers/peer-client.ts'
 import { masterOnlyRefusal } from '../master-only.ts'
 import {
   clientOf,
-  FORWARD_REQUEST,
   forwardFields,
   isFromNoMaster,
   NOT_MASTER_FIELDS,
@@ -136,7 +135,7 @@ export class RequestForwarder {
       if (one.forwarded) this.passing.set(one.code, { ...factsOf(one), handleFrame })
     }
     this.handler = {
-      code: FORWARD_REQUEST,
+      code: ApogeeRequestCode.FORWARD_REQUEST,
       lane: 'send',
       access: 'super',
       handleFrame: (frame, connection) => this.receive(frame, connection),
@@ -309,8 +308,12 @@ export class RequestForwarder {
     member.forwardedRequests++
     const fields = address(forwardFields(one.connection.remoteAddress), anyReplica(this.own))
     const { answerMs } = this.limits
-    connection.request(FORWARD_REQUEST, fields, one.bytes, answerMs, (error, response) =>
-      this.answered(one, error, response),
+    connection.request(
+      ApogeeRequestCode.FORWARD_REQUEST,
+      fields,
+      one.bytes,
+      answerMs,
+      (error, response) => this.answered(one, error, response),
     )
   }
 

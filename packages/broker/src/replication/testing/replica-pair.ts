@@ -1,8 +1,8 @@
 import { isMalformed } from '@apogee/base'
 import {
+  ApogeeRequestCode,
   decodeBody,
   divergencesOf,
-  GIVE_UP_DIVERGED_LOG,
   GiveUpDivergedLogRequestHeader,
   HARuntimeInfo,
   type HaDivergence,
@@ -141,7 +141,10 @@ export class ReplicaPair {
     const { from } = node.values.brokerRole === 'SLAVE' ? slave : master!
     const restarted = this.restartWish(node)
     const header = GiveUpDivergedLogRequestHeader
-    await this.cluster.call(node.address, GIVE_UP_DIVERGED_LOG, header, { slaveId, from })
+    await this.cluster.call(node.address, ApogeeRequestCode.GIVE_UP_DIVERGED_LOG, header, {
+      slaveId,
+      from,
+    })
     await restarted()
   }
 

@@ -3,11 +3,10 @@ import {
   ACL_BODY_LIMITS,
   AccessStatus,
   AclInfo,
+  ApogeeRequestCode,
   type BodyCodec,
   decodeBody,
-  EXPLAIN_ACCESS,
   encodeBody,
-  GET_ACCESS_STATUS,
   RequestCode,
   UserInfo,
 } from '@apogee/protocol'
@@ -101,13 +100,18 @@ export class UserWorld extends ServerWorld {
     const codes: number[] = []
     const fields = { resource: 'Topic:t', actions: 'Pub' }
     for (const address of addresses) {
-      codes.push((await this.ask(address, EXPLAIN_ACCESS, fields, undefined, as)).code)
+      codes.push(
+        (await this.ask(address, ApogeeRequestCode.EXPLAIN_ACCESS, fields, undefined, as)).code,
+      )
     }
     return codes
   }
 
   async status(address: string, as: Signing = 'admin'): Promise<AccessStatus> {
-    return bodyOf(await this.ask(address, GET_ACCESS_STATUS, {}, undefined, as), AccessStatus)
+    return bodyOf(
+      await this.ask(address, ApogeeRequestCode.GET_ACCESS_STATUS, {}, undefined, as),
+      AccessStatus,
+    )
   }
 }
 
