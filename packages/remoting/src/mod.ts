@@ -22,6 +22,7 @@ export { RemotingError, type RequestSink, type Response } from './connection/req
 export { ConnectionCounts } from './connection-counts.ts'
 export { hostAndPort, isLoopbackHost, parseAddress } from './host-address.ts'
 export { routePing } from './liveness.ts'
+export { type NameServerAnswer, NameServerFailover } from './name-server-failover.ts'
 export {
   type Lane,
   type RemotingClientOptions,

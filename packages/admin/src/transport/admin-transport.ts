@@ -16,6 +16,7 @@ import {
 } from '@apogee/protocol'
 import {
   type ClientRequest,
+  NameServerFailover,
   RemotingClient,
   RemotingError,
   type Response,
@@ -65,8 +66,7 @@ export class AdminTransport {
   private readonly connections: AdminConnections
   private readonly sign: AdminTransportOptions['sign']
   private readonly detours: Detours
-  /** Index of the NameServer that answered last. */
-  private current = 0
+  private readonly failover: NameServerFailover
 
   constructor(
     options: AdminTransportOptions,
@@ -76,6 +76,7 @@ export class AdminTransport {
     this.env = env
     this.clock = env.clock
     this.namesrvAddrs = options.namesrvAddrs
+    this.failover = new NameServerFailover(env.clock)
     this.timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
     this.isLimitGiven = options.timeoutMs !== undefined && connections === undefined
     this.sign = options.sign
@@ -180,32 +181,31 @@ export class AdminTransport {
   }
 
   /**
-   * Asks the NameServer that answered last, and the others in turn while one cannot be reached or is busy. Rejects with
+   * Sends a request to the NameServers with failover. All attempts share the timeout of the request. Rejects with
    * ADMIN_NAMESRV_UNREACHABLE when none can be reached, otherwise like `call`.
    */
   async askNamesrv<T extends HeaderTable>(request: AdminRequest<T>): Promise<Response> {
-    const count = this.namesrvAddrs.length
-    if (count === 0) {
+    if (this.namesrvAddrs.length === 0) {
       const hint = 'name one with -n host:port'
       throw new AdminError(AdminErrorCode.NAMESRV_UNREACHABLE, 'no NameServer is named', { hint })
     }
-    let last: AdminError | null = null
-    for (let i = 0; i < count; i++) {
-      const index = (this.current + i) % count
-      const address = this.namesrvAddrs[index]!
-      try {
-        const response = await this.call(address, request)
-        this.current = index
-        return response
-      } catch (error) {
-        const { code } = error as AdminError
-        if (code === AdminErrorCode.NOT_SUPPORTED) throw maybeNoNamesrv(error as AdminError)
-        if (code !== AdminErrorCode.BROKER_UNREACHABLE && code !== AdminErrorCode.BUSY) throw error
-        last = error as AdminError
-      }
-    }
-    // The last NameServer was reached but is busy: the caller may try again.
-    throw last?.code === AdminErrorCode.BUSY ? last : this.noNamesrv(last!)
+    const frame = frameOf(request)
+    const { address, response } = await this.failover.ask(
+      this.namesrvAddrs,
+      this.limitOf(request),
+      {
+        send: async (to, shareMs) => unlessUnavailable(await this.invoke(to, frame, shareMs), to),
+        isFatal: (error) => !isUnavailable(error),
+        allFailed: (errors) => {
+          const last = errors.at(-1) as AdminError
+          // The last NameServer was reached but is busy: the caller may try again.
+          return last.code === AdminErrorCode.BUSY ? last : this.noNamesrv(last)
+        },
+      },
+    )
+    if (response.code === ResponseCode.SUCCESS) return response
+    const error = answerError(response, address)
+    throw error.code === AdminErrorCode.NOT_SUPPORTED ? maybeNoNamesrv(error) : error
   }
 
   async askNamesrvBody<T extends HeaderTable, B>(
@@ -213,7 +213,7 @@ export class AdminTransport {
     codec: BodyCodec<B>,
   ): Promise<B> {
     const { body } = await this.askNamesrv(request)
-    return bodyOf(codec, body, this.namesrvAddrs[this.current]!)
+    return bodyOf(codec, body, this.failover.current)
   }
 
   /**
@@ -263,6 +263,18 @@ export class AdminTransport {
     const details = { cause, retriable: true, hint }
     return new AdminError(AdminErrorCode.NAMESRV_UNREACHABLE, message, details)
   }
+}
+
+function isUnavailable(error: unknown): boolean {
+  const { code } = error as AdminError
+  return code === AdminErrorCode.BROKER_UNREACHABLE || code === AdminErrorCode.BUSY
+}
+
+/** Throws the response of a busy or stopping server as an error, so that the last attempt determines the error code. */
+function unlessUnavailable(response: Response, address: string): Response {
+  const error = response.code === ResponseCode.SUCCESS ? null : answerError(response, address)
+  if (error !== null && isUnavailable(error)) throw error
+  return response
 }
 
 /** Adds a hint to the answer of a server that does not know a request to NameServers: it may be a broker. */

@@ -1,5 +1,10 @@
 import type { Env } from '@apogee/env'
-import { type ClientRequest, parseAddress, type Response } from '@apogee/remoting'
+import {
+  type ClientRequest,
+  type NameServerAnswer,
+  NameServerFailover,
+  parseAddress,
+} from '@apogee/remoting'
 import { kindOf } from '../api/check-options.ts'
 import { ErrorCode, invalidArgument, RocketMQError } from '../api/errors.ts'
 import type { StatusSink } from '../observe/status-hub.ts'
@@ -52,60 +57,38 @@ interface NameServersDeps {
   status?: StatusSink
 }
 
-/**
- * The NameServers of a client. A client starts with a random one and keeps using it while it answers. After a failure
- * it takes the next one, and asks the failed one again only after all others.
- */
+/** The NameServers of a client. Each client starts with a random one, which spreads the load. */
 export class NameServers {
   readonly addresses: readonly string[]
   private readonly deps: NameServersDeps
   private readonly known: ReadonlySet<string>
-  private index: number
+  private readonly failover: NameServerFailover
 
   /** `addresses` has at least one "host:port". */
   constructor(addresses: readonly string[], deps: NameServersDeps) {
     this.addresses = addresses
     this.deps = deps
     this.known = new Set(addresses)
-    this.index = deps.env.random.below(addresses.length)
+    this.failover = new NameServerFailover(deps.env.clock)
+    this.failover.current = addresses[deps.env.random.below(addresses.length)]!
+    this.failover.onChange = (address) => deps.status?.emit({ type: 'nameserver-changed', address })
   }
 
   /** Address of the NameServer that is asked first. */
   get current(): string {
-    return this.addresses[this.index]!
+    return this.failover.current
   }
 
   has(address: string): boolean {
     return this.known.has(address)
   }
 
-  /**
-   * Asks one NameServer after the other until one answers, with any response code. Each gets an equal share of the time
-   * that is left, so that all can be asked within `timeoutMs`. Rejects with RMQ_NAMESERVER_UNREACHABLE and RMQ_CLOSED.
-   */
-  async invoke(request: ClientRequest, timeoutMs: number): Promise<Response> {
-    const { clock } = this.deps.env
-    const deadlineMs = clock.monotonicMs() + timeoutMs
-    const attempts: RocketMQError[] = []
-    const first = this.index
-    for (let i = 0; i < this.addresses.length; i++) {
-      const index = (first + i) % this.addresses.length
-      const shareMs = (deadlineMs - clock.monotonicMs()) / (this.addresses.length - i)
-      try {
-        const response = await this.deps.remote.invoke(this.addresses[index]!, request, shareMs)
-        this.stayWith(index)
-        return response
-      } catch (error) {
-        if (!(error instanceof RocketMQError) || error.code === ErrorCode.CLOSED) throw error
-        attempts.push(error)
-      }
-    }
-    throw noNameServer(attempts)
-  }
-
-  private stayWith(index: number): void {
-    if (index === this.index) return
-    this.index = index
-    this.deps.status?.emit({ type: 'nameserver-changed', address: this.current })
+  /** Sends a request with failover. The response may have any code. Rejects with RMQ_NAMESERVER_UNREACHABLE, RMQ_CLOSED. */
+  invoke(request: ClientRequest, timeoutMs: number): Promise<NameServerAnswer> {
+    return this.failover.ask(this.addresses, timeoutMs, {
+      send: (address, shareMs) => this.deps.remote.invoke(address, request, shareMs),
+      isFatal: (error) => !(error instanceof RocketMQError) || error.code === ErrorCode.CLOSED,
+      allFailed: (errors) => noNameServer(errors as readonly RocketMQError[]),
+    })
   }
 }

@@ -240,13 +240,13 @@ export class RouteTable implements Routes {
     const code = RequestCode.GET_ROUTEINFO_BY_TOPIC
     const fields = encodeHeader(GetRouteInfoRequestHeader, { topic, acceptStandardJsonOnly: true })
     const { nameServers } = this.deps
-    const response = await nameServers.invoke({ code, fields }, this.options.timeoutMs)
+    const { address, response } = await nameServers.invoke({ code, fields }, this.options.timeoutMs)
     if (response.code === ResponseCode.TOPIC_NOT_EXIST) return null
     if (response.code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED) {
-      throw notANameServer(nameServers.current)
+      throw notANameServer(address)
     }
     if (response.code !== ResponseCode.SUCCESS) {
-      throw errorOfResponse(code, response, nameServers.current)
+      throw errorOfResponse(code, response, address)
     }
     const data = decodeBody(TopicRouteData, response.body)
     if (!isMalformed(data)) return data

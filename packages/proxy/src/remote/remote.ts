@@ -12,6 +12,7 @@ import {
 import {
   type Connection,
   type HandlerRegistry,
+  NameServerFailover,
   RemotingClient,
   type Response,
   type ServerSigner,
@@ -55,11 +56,11 @@ export class Remote {
   private readonly log: LimitedLog
   readonly client: RemotingClient
   private readonly nameServers: () => readonly string[]
-  /** The NameServer that has answered last. The next request goes there first. */
-  private nameServer = ''
+  private readonly failover: NameServerFailover
 
   constructor(nameServers: () => readonly string[], timeoutMs: number, deps: RemoteDeps) {
     this.nameServers = nameServers
+    this.failover = new NameServerFailover(deps.env.clock)
     this.timeoutMs = timeoutMs
     this.signer = deps.signer ?? null
     this.log = new LimitedLog(deps.log, () => deps.env.clock.monotonicMs())
@@ -123,23 +124,17 @@ export class Remote {
     throw new CallError(Code.UNAUTHORIZED, `the broker ${address} ${problem}`)
   }
 
-  /** Asks one NameServer after the other until one answers. */
+  /** Sends a request to the NameServers with failover, and returns the response, whatever its code. */
   async askNameServer(code: number, fields: ExtFields): Promise<Response> {
     const addresses = await this.client.expand(this.nameServers())
-    const first = Math.max(0, addresses.indexOf(this.nameServer))
-    let cause: unknown
-    for (let i = 0; i < addresses.length; i++) {
-      const address = addresses[(first + i) % addresses.length]!
-      try {
-        const response = await this.invoke(address, code, fields)
-        this.nameServer = address
-        return response
-      } catch (error) {
-        cause = error
-      }
-    }
-    const message = `no NameServer answers (${addresses.join(', ') || 'none is configured'})`
-    throw new CallError(Code.INTERNAL_SERVER_ERROR, message, { cause })
+    const { response } = await this.failover.ask(addresses, this.timeoutMs, {
+      send: (address, shareMs) => this.invoke(address, code, fields, null, shareMs),
+      allFailed(errors) {
+        const message = `no NameServer answers (${addresses.join(', ') || 'none is configured'})`
+        return new CallError(Code.INTERNAL_SERVER_ERROR, message, { cause: errors.at(-1) })
+      },
+    })
+    return response
   }
 
   /** Returns all brokers that a NameServer knows. Rejects like `ask`. */
