@@ -87,8 +87,7 @@ test('with 256 MB it takes more messages than that, and serves them again', asyn
   const config = await host.run('apogee admin getBrokerConfig -b 127.0.0.1:10911')
   match(config, /connectionMemoryMax\s+33554432/)
   const bench = async (words: string): Promise<{ messages: number; failures: object }> =>
-    // The exit code 5 says that some sends have failed.
-    JSON.parse(await host.run(`apogee bench ${words} -o json || [ $? = 5 ]`))
+    JSON.parse(await host.run(`apogee bench ${words} -o json`))
   const sent = await Promise.all([
     bench('produce --topic small --count 50000 --size 1024 --keys --producers 4 --timeout 60s'),
     bench('produce --topic large --count 260 --size 1000000 --in-flight 8 --timeout 60s'),

@@ -26,12 +26,9 @@ const blocks = [...page.matchAll(/```sh\n +# on (.+)\n([^`]+)```/g)]
 let network: SwitchedNetwork
 let machines: SystemdMachine[] = []
 
-function nextStep(): Promise<string> {
-  return runBlock(blocks.shift()!)
-}
-
-/** Runs a block of the page on the machines that it names. */
-async function runBlock([, where, script]: RegExpExecArray): Promise<string> {
+/** Runs the next block of the page on the machines that it names. */
+async function nextStep(): Promise<string> {
+  const [, where, script] = blocks.shift()!
   const outputs = machines.map(async (machine, index) =>
     where === 'each machine' || where!.includes(HOSTS[index]!)
       ? await machine.run(`MEMBER=n${index}\n${script}`)
@@ -74,9 +71,7 @@ test('the steps of the manual give a cluster that takes messages', async () => {
   const ready = `node -e "fetch('http://127.0.0.1:8082/readyz').then((r) => process.exit(r.ok ? 0 : 1))"`
   for (const one of machines)
     await until('the broker is ready', WAIT_MS, async () => (await one.tryRun(ready)).code === 0)
-  // On a busy machine `doctor` may see an election, and an operator then runs it again.
-  const check = blocks.shift()!
-  await until('doctor finds no problem', WAIT_MS, async () => (await runBlock(check)) !== '')
+  await nextStep()
   await nextStep()
   equal(blocks.length, 0)
   match(await first.run('apogee send orders first'), /SEND_OK/)

@@ -95,8 +95,7 @@ async function upgrade({ cluster, release, admin, traffic }: Scene, t: TestConte
     old.map(({ exitCodes }) => exitCodes),
     [[0], [0], [0], [0], [0]],
   )
-  // There are two transfers or more, unless a busy machine has caused an election in between.
-  ok(transfers() > transfersBefore, 'a leader has named its successor')
+  ok(transfers() - transfersBefore >= 2, 'each leader has named its successor')
   match(
     await release.admin('raft-a-0', 'broker', 'get-config', 'fileReservedTime'),
     /(?:\b168\b.*){3}/s,
