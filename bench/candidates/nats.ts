@@ -2,8 +2,8 @@
 // All other settings are the defaults, so a message is acknowledged from the page cache.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { until } from '../../e2e/harness/broker-facts.ts'
 import { freePorts, RunningProcess } from '../../e2e/harness/processes.ts'
+import { until } from '../../e2e/harness/until.ts'
 import { jetStreamRequest, NATS_STREAM } from '../load/nats-socket.ts'
 import { Candidate, type CandidateOptions } from './candidate.ts'
 import { natsServer } from './peer-builds.ts'

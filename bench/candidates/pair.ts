@@ -7,10 +7,10 @@ import { sendOnce } from '../../e2e/cluster/one-send.ts'
 import { haStatus } from '../../e2e/cluster/replica-cluster.ts'
 import { startApacheNamesrv } from '../../e2e/harness/apache.ts'
 import { startApogeeNamesrv } from '../../e2e/harness/apogee.ts'
-import { until } from '../../e2e/harness/broker-facts.ts'
 import { BrokerNode, type BrokerRole } from '../../e2e/harness/broker-node.ts'
 import { freePorts, type RunningProcess } from '../../e2e/harness/processes.ts'
 import type { BrokerConf, TargetKind } from '../../e2e/harness/target.ts'
+import { until } from '../../e2e/harness/until.ts'
 import { type FlushMode, LOAD_CORES, SERVER_CORES } from './candidate.ts'
 
 export type PairName = Extract<TargetKind, 'apogee' | 'apache'>

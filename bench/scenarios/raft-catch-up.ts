@@ -1,8 +1,9 @@
 // A follower of a Raft group returns after 2 GB were written without it. Measures how fast it copies them, and how much
 // of its send rate the leader keeps meanwhile.
 import { join } from 'node:path'
-import { logRange, until } from '../../e2e/harness/broker-facts.ts'
+import { logRange } from '../../e2e/harness/broker-facts.ts'
 import { createTopic } from '../../e2e/harness/raw-client.ts'
+import { until } from '../../e2e/harness/until.ts'
 import { ReplicaSet } from '../candidates/pair.ts'
 import type { SendReport } from '../load/send-load.ts'
 import { median } from '../measure/statistics.ts'

@@ -1,8 +1,9 @@
 // Measures how much an asynchronous slave slows down its master, how much CPU time it needs itself, and how far it is
 // behind at half load.
 import { join } from 'node:path'
-import { caughtUp, knowsTopic, until } from '../../e2e/harness/broker-facts.ts'
+import { caughtUp, knowsTopic } from '../../e2e/harness/broker-facts.ts'
 import { createTopic } from '../../e2e/harness/raw-client.ts'
+import { until } from '../../e2e/harness/until.ts'
 import { type PairName, pairNames, ReplicaSet } from '../candidates/pair.ts'
 import type { LatencyReport } from '../load/latency-load.ts'
 import { processUsage } from '../measure/process-usage.ts'

@@ -1,7 +1,8 @@
 // Functions that the replication scenarios share: measuring groups in turn, warming up brokers, and waiting for slaves.
-import { logRange, until } from '../../e2e/harness/broker-facts.ts'
+import { logRange } from '../../e2e/harness/broker-facts.ts'
 import type { BrokerNode } from '../../e2e/harness/broker-node.ts'
 import { RawClient } from '../../e2e/harness/raw-client.ts'
+import { until } from '../../e2e/harness/until.ts'
 import type { ReplicaSet } from '../candidates/pair.ts'
 import type { SendReport } from '../load/send-load.ts'
 import {

@@ -1,13 +1,13 @@
 // An administrator who prepares users, rules, topics and groups with signed requests, in the same way for both products.
 import { equal } from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ApogeeRequestCode, RequestCode } from '@apogee/protocol'
 import type { Frame } from '../harness/frames.ts'
 import { type Fields, type Keys, RawClient } from '../harness/raw-client.ts'
+import { type UntilOptions, until } from '../harness/until.ts'
 import { ADMIN } from './conf.ts'
 
-const WAIT_MS = 60_000
-const POLL_MS = 50
+export const WAIT_LIMIT_MS = 60_000
+export const POLLING: UntilOptions = { pollMs: 50, failFast: true }
 
 /** One entry of a policy, as it travels. */
 export interface Entry {
@@ -28,27 +28,9 @@ export interface Refusal {
   count: number
 }
 
-/** Waits until `isDone` is true. `what` names the condition in the error. */
-export async function until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = Date.now() + WAIT_MS
-  while (!(await isDone())) {
-    if (Date.now() > deadline) throw new Error(`waited in vain for ${what}`)
-    await sleep(POLL_MS)
-  }
-}
-
 /** Repeats `attempt` until it succeeds. A JVM may miss the time limits of its client when it runs new code. */
 export async function insist(attempt: () => Promise<unknown>): Promise<void> {
-  const deadline = Date.now() + WAIT_MS
-  for (;;) {
-    try {
-      await attempt()
-      return
-    } catch (error) {
-      if (Date.now() > deadline) throw error
-      await sleep(POLL_MS)
-    }
-  }
+  await until('a successful attempt', WAIT_LIMIT_MS, () => attempt().then(() => true))
 }
 
 export function keysOf(user: string): Keys {
@@ -116,7 +98,9 @@ export class Operator {
   async awaitStored(topic: string, count: number): Promise<void> {
     await until(
       `${count} messages in ${topic}`,
+      WAIT_LIMIT_MS,
       async () => (await this.raw.maxOffset(topic, 0)) === count,
+      POLLING,
     )
   }
 

@@ -9,9 +9,10 @@ import { type ApogeeProcess, startApogeeProcess } from '../harness/apogee.ts'
 import { BrokerNode } from '../harness/broker-node.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
 import { waitForRoute } from '../harness/raw-client.ts'
+import { until } from '../harness/until.ts'
 import { ADMIN, accessConf, apacheProxyAccessConf, brokerAccessConf } from './conf.ts'
 import { grpcScenarios, retryPolicyOf } from './grpc-scenarios.ts'
-import { Operator, until } from './operator.ts'
+import { Operator, POLLING, WAIT_LIMIT_MS } from './operator.ts'
 import { Scene } from './scene.ts'
 
 const SCENARIO_MS = 120_000
@@ -46,7 +47,12 @@ describe('a proxy in a process of its own', { concurrency: true }, () => {
         })
         ends.push(() => broker.kill())
         await broker.start()
-        await until('the users at the proxy', async () => (await fetch(`${http}/readyz`)).ok)
+        await until(
+          'the users at the proxy',
+          WAIT_LIMIT_MS,
+          async () => (await fetch(`${http}/readyz`)).ok,
+          POLLING,
+        )
         const operator = await Operator.connect(broker.address)
         const endpoints = `127.0.0.1:${port}`
         sdk = await Sdk.start('go', endpoints, dir)
@@ -73,12 +79,17 @@ describe('a proxy in a process of its own', { concurrency: true }, () => {
       test('the metrics of the proxy count its refusals', { timeout: SCENARIO_MS }, async () => {
         equal((await fetch(`${http}/metrics`)).status, 401)
         const authorization = `Basic ${btoa(`${ADMIN.accessKey}:${ADMIN.secretKey}`)}`
-        await until('a refusal in the metrics', async () => {
-          const metrics = await fetch(`${http}/metrics`, { headers: { authorization } })
-          return /apogee_access_refusals_total\{[^}]*"bad_signature"[^}]*\} [1-9]/.test(
-            await metrics.text(),
-          )
-        })
+        await until(
+          'a refusal in the metrics',
+          WAIT_LIMIT_MS,
+          async () => {
+            const metrics = await fetch(`${http}/metrics`, { headers: { authorization } })
+            return /apogee_access_refusals_total\{[^}]*"bad_signature"[^}]*\} [1-9]/.test(
+              await metrics.text(),
+            )
+          },
+          POLLING,
+        )
       })
     })
   }

@@ -8,7 +8,8 @@ import { ApogeeRequestCode, RequestCode } from '@apogee/protocol'
 import { runCli, runToEnd } from 'apogee/testing'
 import { temporaryFolder } from '../harness/processes.ts'
 import { type Fields, type Keys, RawClient } from '../harness/raw-client.ts'
-import { until } from './operator.ts'
+import { until } from '../harness/until.ts'
+import { POLLING, WAIT_LIMIT_MS } from './operator.ts'
 import { RecordedCluster } from './recorded-cluster.ts'
 import { isApogee } from './scene.ts'
 
@@ -78,13 +79,18 @@ function getPage(httpPort: number, path: string, keys: Keys): Promise<Response> 
 }
 
 async function administer(): Promise<void> {
-  const change = (server: string, code: number, body: object): Promise<void> =>
-    until(`request ${code}`, async () => (await ask(server, ADMIN, code, {}, body)) === 0)
+  const change = (server: string, code: number, body: object): Promise<number> =>
+    until(
+      `request ${code}`,
+      WAIT_LIMIT_MS,
+      async () => (await ask(server, ADMIN, code, {}, body)) === 0,
+      POLLING,
+    )
   const aclOf = (user: string, resource: string): object => {
     const entries = [{ resource, actions: ['All'], decision: 'Allow' }]
     return { subject: `User:${user}`, policies: [{ entries }] }
   }
-  await until('the leader', async () => (await send('n0', ADMIN)) === 0)
+  await until('the leader', WAIT_LIMIT_MS, async () => (await send('n0', ADMIN)) === 0, POLLING)
   await change('n1', AUTH_CREATE_USER, { username: 'manager', password: SECRETS.manager })
   await change('n1', AUTH_CREATE_ACL, aclOf('manager', '*'))
   await change('slave', AUTH_CREATE_USER, { username: 'shop', password: SECRETS.old })
@@ -96,16 +102,26 @@ async function administer(): Promise<void> {
   })
   for (const server of ['n0', 'n1', 'n2', 'master']) {
     for (const keys of [SHOP, { ...SHOP, secretKey: SECRETS.old }]) {
-      await until(`a send to ${server}`, async () => (await send(server, keys)) === 0)
+      await until(
+        `a send to ${server}`,
+        WAIT_LIMIT_MS,
+        async () => (await send(server, keys)) === 0,
+        POLLING,
+      )
     }
     for (const keys of MISTAKES) equal(await send(server, keys), 16)
   }
   // A change does not wait for proxies, which fetch the users and rules once a second.
-  await until('the rights of the manager at the proxy', async () => {
-    const response = await getPage(cluster.server('proxy').httpPort, '/metrics', MANAGER)
-    outputs.push(['proxy, /metrics', await response.text()])
-    return response.ok
-  })
+  await until(
+    'the rights of the manager at the proxy',
+    WAIT_LIMIT_MS,
+    async () => {
+      const response = await getPage(cluster.server('proxy').httpPort, '/metrics', MANAGER)
+      outputs.push(['proxy, /metrics', await response.text()])
+      return response.ok
+    },
+    POLLING,
+  )
 }
 
 /** Sends changes that contain a password and must fail, because error texts like to quote their input. */

@@ -10,6 +10,7 @@ import { apogeeCommand, startApogee } from '../harness/apogee.ts'
 import { endAllProcesses, temporaryFolder } from '../harness/processes.ts'
 import { RawClient } from '../harness/raw-client.ts'
 import { CLUSTER_NAME, type Target } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 import { ADMIN, accessConf, brokerAccessConf } from './conf.ts'
 import {
   type JudgedRequest,
@@ -20,7 +21,7 @@ import {
   type Stored,
   sendFields,
 } from './judged-requests.ts'
-import { type Entry, keysOf, Operator, until } from './operator.ts'
+import { type Entry, keysOf, Operator, POLLING, WAIT_LIMIT_MS } from './operator.ts'
 
 const SEED = randomSeed()
 const RANDOM_USERS = runCount({ quick: 16 })
@@ -186,10 +187,15 @@ describe(`verdicts of Apache's broker and of Apogee's, seed ${SEED}`, () => {
 
   test("Apache's broker registers at a NameServer with access control", async () => {
     const operator = await Operator.connect(successor.namesrvAddr)
-    await until("Apache's broker in the cluster", async () => {
-      const { body } = await operator.must(RequestCode.GET_BROKER_CLUSTER_INFO, {})
-      return body.includes(apache.brokerAddr)
-    })
+    await until(
+      "Apache's broker in the cluster",
+      WAIT_LIMIT_MS,
+      async () => {
+        const { body } = await operator.must(RequestCode.GET_BROKER_CLUSTER_INFO, {})
+        return body.includes(apache.brokerAddr)
+      },
+      POLLING,
+    )
     deepEqual(await operator.refusals(), [])
     operator.close()
   })

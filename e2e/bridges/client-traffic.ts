@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { judgeDeliveries, unsureBodies, type Verdict } from '../client/group-judge.ts'
 import type { Delivery } from '../client/group-members.ts'
-import { until } from '../harness/broker-facts.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram, SentMessage } from '../harness/client-program.ts'
 import { startJavaClient } from '../harness/java-client.ts'
 import { startApogeeClient, startGoClient } from '../harness/other-clients.ts'
+import { until } from '../harness/until.ts'
 
 export const clientKinds = ['apogee', 'java', 'java4', 'go'] as const
 export type ClientKind = (typeof clientKinds)[number]

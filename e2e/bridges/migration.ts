@@ -10,12 +10,12 @@ import {
   knowsTopic,
   logRange,
   setBrokerConfig,
-  until,
 } from '../harness/broker-facts.ts'
 import { BrokerNode } from '../harness/broker-node.ts'
 import { freePorts, type RunningProcess, temporaryFolder } from '../harness/processes.ts'
 import { codes, createTopic, RawClient, waitForRoute } from '../harness/raw-client.ts'
 import type { TargetKind } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 import { startNamesrv } from './bridge.ts'
 import { ClientTraffic } from './client-traffic.ts'
 import { ours } from './options.ts'

@@ -11,7 +11,6 @@ import {
   knowsGroup,
   knowsTopic,
   logRange,
-  until,
 } from '../harness/broker-facts.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
@@ -19,6 +18,7 @@ import { startJavaClient } from '../harness/java-client.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { createGroup } from '../harness/raw-client.ts'
+import { until } from '../harness/until.ts'
 import { readAll, topic } from '../kill/load.ts'
 import { Bridge } from './bridge.ts'
 import { ours, seed, selfCheck } from './options.ts'

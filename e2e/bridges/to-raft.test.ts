@@ -8,11 +8,12 @@ import { type Admin, connectAdmin } from '@apogee/admin'
 import { RocketMQ } from '@apogee/client'
 import { startApacheNamesrv } from '../harness/apache.ts'
 import { apogeeCommand } from '../harness/apogee.ts'
-import { setBrokerConfig, until } from '../harness/broker-facts.ts'
+import { setBrokerConfig } from '../harness/broker-facts.ts'
 import { BrokerNode } from '../harness/broker-node.ts'
 import { endAllProcesses, freePorts, temporaryFolder } from '../harness/processes.ts'
 import { createTopic, waitForRoute } from '../harness/raw-client.ts'
 import type { BrokerConf, TargetKind } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 
 const timeout = 400_000
 const STEP_MS = 120_000

@@ -4,8 +4,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { ApogeeProcess, type NodeStatus, RawClient, runToEnd } from 'apogee/testing'
+import { until } from '../harness/until.ts'
 import { basePort } from './base-port.ts'
-import { clusterFolder, seen, until } from './cluster-folder.ts'
+import { clusterFolder, POLLING, seen, WAIT_LIMIT_MS } from './cluster-folder.ts'
 
 test('a detached cluster of double writes stays, loses a master, gets it back, and stops in order', async (t) => {
   const { dir, run, status } = clusterFolder(t)
@@ -22,7 +23,12 @@ test('a detached cluster of double writes stays, loses a master, gets it back, a
   const client = new RawClient()
   equal((await client.send(master!.address, 'orders', 'both')).code, 0)
   // The topic is as new as the message, and comes to the slave with the next look at its master's tables.
-  await until(async () => (await client.pullAll(slave!.address, 'orders')).length > 0)
+  await until(
+    'the message is on the slave',
+    WAIT_LIMIT_MS,
+    async () => (await client.pullAll(slave!.address, 'orders')).length > 0,
+    POLLING,
+  )
 
   equal((await run('kill', 'broker-a')).code, 0)
   deepEqual(seen(await status()).slice(1), [
@@ -144,7 +150,12 @@ test('the nodes of a command in the foreground end when it is killed', async (t)
   await command.event('boot_success')
   command.kill('SIGKILL')
   await command.ended
-  await until(async () => (await status()).every(({ state }) => state !== 'running'))
+  await until(
+    'all nodes have stopped',
+    WAIT_LIMIT_MS,
+    async () => (await status()).every(({ state }) => state !== 'running'),
+    POLLING,
+  )
 })
 
 test('a node that cannot start is told with its reason, and nothing is left running', async (t) => {
@@ -216,7 +227,7 @@ test('a Raft group elects another leader when its own is killed, and takes the n
   const client = new RawClient()
   equal((await client.send(first!.address, 'orders', 'before')).code, 0)
   equal((await run('kill', first!.node)).code, 0)
-  await until(async () => (await leaderOf()) !== undefined)
+  await until('a new leader', WAIT_LIMIT_MS, async () => (await leaderOf()) !== undefined, POLLING)
   const next = await leaderOf()
   equal((await client.send(next!.address, 'orders', 'after')).code, 0)
   deepEqual((await client.pullAll(next!.address, 'orders')).toSorted(), ['after', 'before'])

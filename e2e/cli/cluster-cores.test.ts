@@ -5,8 +5,9 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { ApogeeProcess, RawClient, testFolder } from 'apogee/testing'
+import { until } from '../harness/until.ts'
 import { basePort } from './base-port.ts'
-import { clusterFolder, seen, until } from './cluster-folder.ts'
+import { clusterFolder, POLLING, seen, WAIT_LIMIT_MS } from './cluster-folder.ts'
 
 /** This address stands for that of another interface: a server that listens on 127.0.0.1 does not answer there. */
 const OTHER_HOST = '127.0.0.2'
@@ -55,7 +56,12 @@ test('each core gets a master that other machines reach, and fewer cores keep al
   for (const master of masters) equal((await producer.send(master, 'orders', master)).code, 0)
   const routed = async (): Promise<string[]> =>
     await producer.masters(`${OTHER_HOST}:${port}`, 'orders')
-  await until(async () => (await routed()).length === masters.length)
+  await until(
+    'all masters are in the route',
+    WAIT_LIMIT_MS,
+    async () => (await routed()).length === masters.length,
+    POLLING,
+  )
   deepEqual((await routed()).toSorted(), masters)
   deepEqual(await terminate(first), [])
   for (const name of names) {
@@ -81,7 +87,12 @@ test('a cluster that was made on one core starts on more, and --restart revives 
   equal((await run('stop', 'namesrv-1')).code, 0)
   equal((await run('kill', 'broker-a')).code, 0)
   await command.event('node_restarting')
-  await until(async () => typeof (await status())[1]?.offset === 'number')
+  await until(
+    'the broker has restarted',
+    WAIT_LIMIT_MS,
+    async () => typeof (await status())[1]?.offset === 'number',
+    POLLING,
+  )
   deepEqual(seen(await status()), ['namesrv-1 NAMESRV stopped', 'broker-a ASYNC_MASTER running'])
   deepEqual(await terminate(command), [1, 4])
   equal((await status())[1]?.state, 'stopped')

@@ -1,7 +1,5 @@
-import { ok } from 'node:assert/strict'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type LogLine,
   NodeProcess,
@@ -10,6 +8,10 @@ import {
   runToEnd,
   testFolder,
 } from 'apogee/testing'
+import type { UntilOptions } from '../harness/until.ts'
+
+export const WAIT_LIMIT_MS = 20_000
+export const POLLING: UntilOptions = { pollMs: 50, failFast: true }
 
 interface Run {
   readonly code: number | NodeJS.Signals
@@ -36,14 +38,6 @@ export function clusterFolder(t: TestContext): {
     return (JSON.parse(text) as { items: NodeStatus[] }).items
   }
   return { dir, run, status }
-}
-
-export async function until(isSo: () => Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + 20_000
-  while (!(await isSo())) {
-    ok(performance.now() < endMs, 'it did not come to that')
-    await sleep(50)
-  }
 }
 
 export const seen = (items: readonly NodeStatus[]): string[] =>

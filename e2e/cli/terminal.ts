@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { apogeeBin } from '../harness/builds.ts'
+import { until } from '../harness/until.ts'
 
 const run = promisify(execFile)
 const POLL_MS = 50
@@ -64,13 +65,14 @@ export class Terminal {
 
   /** Waits until the screen matches the pattern, and returns its text. */
   async waitFor(pattern: RegExp): Promise<string> {
-    const endMs = performance.now() + WAIT_LIMIT_MS
-    for (;;) {
-      const screen = await this.screen()
-      if (pattern.test(screen)) return screen
-      if (performance.now() > endMs) throw new Error(`no ${pattern} on the screen:\n${screen}`)
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS))
+    let screen = ''
+    const matches = async (): Promise<boolean> => {
+      screen = await this.screen()
+      return pattern.test(screen)
     }
+    const options = { pollMs: POLL_MS, failFast: true, state: () => `it shows:\n${screen}` }
+    await until(`${pattern} on the screen`, WAIT_LIMIT_MS, matches, options)
+    return screen
   }
 
   /** Runs a line to its end. Returns the screen and the exit code of the first program in the line. */

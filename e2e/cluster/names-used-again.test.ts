@@ -2,9 +2,9 @@
 // promoted, and the name of a topic, when it is deleted and created again while messages arrive.
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { afterEach, describe, test } from 'node:test'
-import { until } from '../harness/broker-facts.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
+import { until } from '../harness/until.ts'
 import { readAll, topic } from '../kill/load.ts'
 import { sendOnce, sendWhole } from './one-send.ts'
 import { ReplicaCluster } from './replica-cluster.ts'

@@ -1,17 +1,17 @@
 // Runs a Raft group and its NameServer, with the configuration of Apache's conf/dledger.
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { startApogeeBrokerIn, startApogeeNamesrv } from '../harness/apogee.ts'
 import { freePorts, type RunningProcess } from '../harness/processes.ts'
 import { createTopic, type Keys, waitForRoute } from '../harness/raw-client.ts'
 import { Server } from '../harness/server.ts'
 import { type BrokerConf, commonBrokerConf } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 import { sendOnce } from './one-send.ts'
-import { haStatus } from './replica-cluster.ts'
+import { type HaStatus, haStatus } from './replica-cluster.ts'
 
 export const GROUP = 'RaftNode00'
 const OK = 0
-const POLL_MS = 10
+const POLLING = { pollMs: 10, failFast: true }
 const LEADER_MS = 30_000
 
 export interface RaftMember {
@@ -107,28 +107,34 @@ export class RaftGroup {
 
   /** Waits until a node is the master, and returns it. */
   async leader(nodes: readonly RaftMember[] = this.nodes): Promise<RaftMember> {
-    const until = Date.now() + LEADER_MS
-    while (Date.now() < until) {
-      for (const node of nodes) {
-        if (!node.server.isRunning) continue
-        const status = await haStatus(node.server.address, this.keys).catch(() => null)
-        if (status?.master === true) return node
+    let leader!: RaftMember
+    const isElected = async (): Promise<boolean> => {
+      for (leader of nodes) {
+        if (!leader.server.isRunning) continue
+        const status = await haStatus(leader.server.address, this.keys).catch(() => null)
+        if (status?.master === true) return true
       }
-      await sleep(POLL_MS)
+      return false
     }
-    throw new Error(`no leader within ${LEADER_MS} ms`)
+    await until('a leader', LEADER_MS, isElected, POLLING)
+    return leader
   }
 
   /** Waits until a node acknowledges a message. Returns this node and the time that it took in ms. */
   async waitForLeader(topic: string): Promise<{ leader: RaftMember; tookMs: number }> {
     const startedMs = performance.now()
-    for (;;) {
-      const leader = await this.leader()
-      const code = await sendOnce(leader.server.address, topic).catch(() => -1)
-      if (code === OK) return { leader, tookMs: performance.now() - startedMs }
-      if (performance.now() - startedMs > LEADER_MS) throw new Error(`not writable: ${code}`)
-      await sleep(POLL_MS)
+    let leader!: RaftMember
+    let code = -1
+    const isWritable = async (): Promise<boolean> => {
+      leader = await this.leader()
+      code = await sendOnce(leader.server.address, topic).catch(() => -1)
+      return code === OK
     }
+    await until('a writable leader', LEADER_MS, isWritable, {
+      ...POLLING,
+      state: () => `code ${code}`,
+    })
+    return { leader, tookMs: performance.now() - startedMs }
   }
 
   async createTopic(topic: string, queues: number): Promise<void> {
@@ -138,15 +144,14 @@ export class RaftGroup {
 
   /** Waits until every node has all messages of the leader. */
   async waitForCopies(): Promise<void> {
-    const until = Date.now() + LEADER_MS
-    for (;;) {
+    let status: HaStatus | null = null
+    const isLevel = async (): Promise<boolean> => {
       const leader = await this.leader()
-      const status = await haStatus(leader.server.address).catch(() => null)
-      const isLevel = status?.haConnectionInfo.every(({ diff, inSync }) => inSync && diff === 0)
-      if (isLevel === true) return
-      if (Date.now() > until) throw new Error(`not level: ${JSON.stringify(status)}`)
-      await sleep(POLL_MS)
+      status = await haStatus(leader.server.address).catch(() => null)
+      return status?.haConnectionInfo.every(({ diff, inSync }) => inSync && diff === 0) === true
     }
+    const state = (): string => JSON.stringify(status)
+    await until('all followers are in sync', LEADER_MS, isLevel, { ...POLLING, state })
   }
 
   /** Starts a broker with an empty store, which can then be added to the group. */

@@ -1,15 +1,14 @@
 // Replaces every broker of a Raft group, with the commands that an operator would use, while clients send and consume.
 import { deepEqual } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { apogeeCommand } from '../harness/apogee.ts'
 import { temporaryFolder } from '../harness/processes.ts'
+import { until } from '../harness/until.ts'
 import { GROUP, RaftGroup } from './raft-group.ts'
 import { USERS_TOPIC, Users } from './users.ts'
 
 const SIZE = 3
 const CHANGED_MS = 30_000
-const POLL_MS = 100
 
 interface MemberLine {
   id: string
@@ -25,16 +24,15 @@ async function broker(...words: readonly string[]): Promise<string> {
 
 /** Waits until the group has exactly these members, and no change is under way. */
 async function untilMembers(ids: readonly string[]): Promise<void> {
-  const until = Date.now() + CHANGED_MS
-  for (;;) {
-    const text = await broker('members', '-o', 'json')
+  let text = ''
+  const isSettled = async (): Promise<boolean> => {
+    text = await broker('members', '-o', 'json')
     const { items: members } = JSON.parse(text) as { items: MemberLine[] }
     const settled = members.filter(({ role }) => role === 'leader' || role === 'follower')
     const found = settled.map(({ id }) => id).sort()
-    if (members.length === ids.length && found.join() === [...ids].sort().join()) return
-    if (Date.now() > until) throw new Error(`not ${ids.join()}: ${JSON.stringify(members)}`)
-    await sleep(POLL_MS)
+    return members.length === ids.length && found.join() === [...ids].sort().join()
   }
+  await until(`members ${ids.join()}`, CHANGED_MS, isSettled, { failFast: true, state: () => text })
 }
 
 async function replaceAll(t: TestContext): Promise<void> {

@@ -1,11 +1,11 @@
 // Runs masters with their slaves, and a NameServer. The tests of replication use it.
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { startApogeeBroker, startApogeeNamesrv } from '../harness/apogee.ts'
 import { freePorts } from '../harness/processes.ts'
 import { createTopic, type Keys, RawClient, waitForRoute } from '../harness/raw-client.ts'
 import { Server } from '../harness/server.ts'
 import { type BrokerConf, commonBrokerConf } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 
 const HA_STATUS = 907
 const POLL_MS = 50
@@ -32,7 +32,7 @@ interface ReplicaClusterOptions {
 }
 
 /** The answer of a master to GET_BROKER_HA_STATUS (907). */
-interface HaStatus {
+export interface HaStatus {
   master: boolean
   masterCommitLogMaxOffset: number
   inSyncSlaveNums: number
@@ -112,20 +112,17 @@ export class ReplicaCluster {
 
   /** Waits until every running slave has all messages of its master, and the master counts it as in sync. */
   async waitUntilInSync(): Promise<void> {
-    const until = Date.now() + IN_SYNC_MS
+    const endMs = Date.now() + IN_SYNC_MS
     for (const master of this.masters) {
       const wanted = this.slavesOf(master).filter(({ server }) => server.isRunning).length
-      let status: HaStatus | null = null
-      for (;;) {
-        status = await haStatus(master.server.address).catch(() => null)
-        const level = status?.haConnectionInfo.filter((one) => one.inSync && one.diff === 0)
-        if (status !== null && level !== undefined && level.length >= wanted) break
-        if (Date.now() > until) {
-          const said = JSON.stringify(status)
-          throw new Error(`${master.brokerName} has not ${wanted} slaves in sync: ${said}`)
-        }
-        await sleep(POLL_MS)
+      const isInSync = async (): Promise<boolean> => {
+        const status = await haStatus(master.server.address)
+        const level = status.haConnectionInfo.filter((one) => one.inSync && one.diff === 0)
+        if (level.length < wanted) throw new Error(JSON.stringify(status))
+        return true
       }
+      const what = `${master.brokerName} has ${wanted} slaves in sync`
+      await until(what, endMs - Date.now(), isInSync, { pollMs: POLL_MS })
     }
   }
 

@@ -3,9 +3,9 @@ import { deepEqual, ok } from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { judgeWhenDelivered, unsureBodies } from '../client/group-judge.ts'
 import { GroupMembers } from '../client/group-members.ts'
-import { until } from '../harness/broker-facts.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
+import { until } from '../harness/until.ts'
 
 export const USERS_TOPIC = 'UsersTopic'
 

@@ -2,8 +2,8 @@
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Place } from '../faults/network/switched-network.ts'
-import { until } from '../harness/broker-facts.ts'
 import { type CommandResult, temporaryFolder } from '../harness/processes.ts'
+import { until } from '../harness/until.ts'
 import { podman, tryPodman } from './podman.ts'
 
 const SYSTEMD = '/usr/lib/systemd'

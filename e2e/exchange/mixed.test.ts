@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { startApache, startApacheNamesrv } from '../harness/apache.ts'
 import { startApogee, startApogeeNamesrv } from '../harness/apogee.ts'
-import { until } from '../harness/broker-facts.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import { assertDelivered } from '../harness/expect.ts'
 import { startJavaClient, startMqadmin } from '../harness/java-client.ts'
 import { freePorts, type RunningProcess, temporaryFolder } from '../harness/processes.ts'
 import type { Target, TargetKind } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 
 interface Pair {
   namesrv: TargetKind

@@ -7,12 +7,12 @@ import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startApache } from '../harness/apache.ts'
 import { startApogee } from '../harness/apogee.ts'
-import { until } from '../harness/broker-facts.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram, ReceivedMessage } from '../harness/client-program.ts'
 import { startJavaClient } from '../harness/java-client.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
 import type { Ports, Target, TargetKind } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 
 const chains: readonly (readonly [TargetKind, TargetKind])[] =
   process.env['EXCHANGE_SELF_CHECK'] === undefined

@@ -11,8 +11,8 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { until } from '../harness/broker-facts.ts'
 import { mustRun, RunningProcess, temporaryFolder } from '../harness/processes.ts'
+import { until } from '../harness/until.ts'
 
 export const fileSystems = ['ext4', 'xfs'] as const
 export type FileSystem = (typeof fileSystems)[number]

@@ -3,12 +3,12 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { framed, GrpcClient } from '@apogee/proxy/testing'
 import { type ApogeeProcess, startApogeeProcess } from '../harness/apogee.ts'
 import { rootFolder } from '../harness/builds.ts'
 import { freePorts, mustRun, RunningProcess, temporaryFolder } from '../harness/processes.ts'
 import { RawClient, waitForRoute } from '../harness/raw-client.ts'
+import { until } from '../harness/until.ts'
 import { type Place, ScenarioContext } from './scenario.ts'
 import { Sdk } from './sdks.ts'
 import { assertDelivered } from './send-scenarios.ts'
@@ -57,13 +57,14 @@ async function awaitServing({ port }: Balancer): Promise<void> {
     const reply = await client.call('/grpc.health.v1.Health/Check', [framed(Buffer.alloc(0))])
     return reply.messages[0]?.toString('hex')
   }
-  const endMs = Date.now() + LIMIT_MS / 2
-  for (;;) {
+  await until(`port ${port} is serving`, LIMIT_MS / 2, async () => {
     const statuses = await Promise.all(Array.from({ length: 8 }, () => check().catch(String)))
-    if (statuses.every((status) => status === SERVING)) return
-    ok(Date.now() < endMs, `port ${port} answers ${statuses.join()}`)
-    await sleep(100)
-  }
+    ok(
+      statuses.every((status) => status === SERVING),
+      statuses.join(),
+    )
+    return true
+  })
 }
 
 /** Returns the port to which the listed consumer of a group is connected, according to the kernel. */

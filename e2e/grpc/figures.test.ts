@@ -1,9 +1,9 @@
 // The figures that an operator sees of unacknowledged and waiting messages, with the unmodified SDK for Node.js.
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { until } from '../harness/broker-facts.ts'
 import { createGroup } from '../harness/raw-client.ts'
 import { chosenTarget } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 import { NodeScene } from './node-scene.ts'
 
 const HOUR_MS = 3_600_000

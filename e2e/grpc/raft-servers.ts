@@ -1,11 +1,11 @@
 // A Raft group (DLedger) of Apogee or of Apache, whose nodes all serve gRPC clients.
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { BrokerNode } from '../harness/broker-node.ts'
 import { freePorts } from '../harness/processes.ts'
 import { codes, RawClient, waitForRoute } from '../harness/raw-client.ts'
 import type { Server, ServerProcess } from '../harness/server.ts'
 import type { BrokerConf, TargetKind } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 import { createTypedTopic } from './admin.ts'
 import { grpcConf, placeProxy, startNamesrv } from './servers.ts'
 
@@ -66,19 +66,17 @@ export class GrpcRaftGroup {
   async firstLeads(): Promise<void> {
     const { address } = this.nodes[0]!
     const client = await RawClient.connect(this.namesrv.address)
-    const deadline = Date.now() + LEADER_MS
+    const leads = async (): Promise<boolean> => {
+      const { body } = await client.request(codes.routeByTopic, { topic: SYSTEM_TOPIC })
+      // Apache writes this key without quotes.
+      const master = /[{,]"?0"?:"([^"]+)"/.exec(body.toString())?.[1]
+      return master === address && (await takesTopics(address))
+    }
     try {
-      while (Date.now() < deadline) {
-        const { body } = await client.request(codes.routeByTopic, { topic: SYSTEM_TOPIC })
-        // Apache writes this key without quotes.
-        const master = /[{,]"?0"?:"([^"]+)"/.exec(body.toString())?.[1]
-        if (master === address && (await takesTopics(address))) return
-        await sleep(POLL_MS)
-      }
+      await until('the first node leads', LEADER_MS, leads, { pollMs: POLL_MS, failFast: true })
     } finally {
       client.close()
     }
-    throw new Error(`the first node does not lead within ${LEADER_MS} ms`)
   }
 
   async awaitRoute(topic: string): Promise<void> {

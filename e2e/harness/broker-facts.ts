@@ -1,6 +1,6 @@
 // Asks a broker of either product about its state, over a plain socket.
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type Fields, RawClient } from './raw-client.ts'
+import { until } from './until.ts'
 
 const CODES = {
   queryConsumerOffset: 14,
@@ -10,7 +10,6 @@ const CODES = {
   runtimeInfo: 28,
   allSubscriptionGroups: 201,
 } as const
-const POLL_MS = 100
 
 async function ask(
   address: string,
@@ -87,29 +86,6 @@ export async function setBrokerConfig(address: string, key: string, value: strin
     Buffer.from(`${key}=${value}\n`),
   )
   if (code !== 0) throw new Error(`${key}=${value} at ${address}: ${code} ${remark}`)
-}
-
-/**
- * Waits until the condition is true, and returns the time that it took in ms. `what` describes the condition for the
- * error.
- */
-export async function until(
-  what: string,
-  timeoutMs: number,
-  condition: () => Promise<boolean> | boolean,
-): Promise<number> {
-  const startedMs = performance.now()
-  for (;;) {
-    const passedMs = performance.now() - startedMs
-    let problem = ''
-    try {
-      if (await condition()) return passedMs
-    } catch (error) {
-      problem = ` (${(error as Error).message})`
-    }
-    if (passedMs > timeoutMs) throw new Error(`${what}: not in ${timeoutMs} ms${problem}`)
-    await sleep(POLL_MS)
-  }
 }
 
 /** Waits until the slave's log ends at the same offset as its master's. No messages may be sent meanwhile. */

@@ -4,6 +4,7 @@ import { createHmac } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Frame, FrameSplitter, flagResponse } from './frames.ts'
+import { until } from './until.ts'
 
 export type Fields = Readonly<Record<string, string | number | boolean>>
 
@@ -212,12 +213,10 @@ export async function waitForRoute(
   timeoutMs = 10_000,
 ): Promise<void> {
   const client = await RawClient.connect(namesrvAddr)
-  const deadline = Date.now() + timeoutMs
+  const hasRoute = async (): Promise<boolean> =>
+    (await client.request(codes.routeByTopic, { topic })).code === 0
   try {
-    while ((await client.request(codes.routeByTopic, { topic })).code !== 0) {
-      if (Date.now() > deadline) throw new Error(`no route for ${topic} in ${timeoutMs} ms`)
-      await sleep(50)
-    }
+    await until(`a route for ${topic}`, timeoutMs, hasRoute, { pollMs: 50, failFast: true })
   } finally {
     client.close()
   }

@@ -4,8 +4,8 @@ import { deepEqual, doesNotMatch, equal, ok } from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type Fields, RawClient } from '../harness/raw-client.ts'
+import { until } from '../harness/until.ts'
 import { Victim } from './victim.ts'
 
 const BROKER_CODES = [
@@ -200,11 +200,9 @@ async function assertGoodNameArrives(victim: Victim): Promise<void> {
   await ask(victim.namesrv, NAMESRV_CODES, 'good-name')
   const folder = join(victim.storeDir, 'consumequeue', 'good-name')
   const groups = join(victim.storeDir, 'config', 'subscriptionGroup.json')
-  const deadline = performance.now() + WRITTEN_MS_MAX
-  while (!existsSync(folder) || !readFileSync(groups, 'utf8').includes('"good-name"')) {
-    ok(performance.now() < deadline, 'queues and groups are written')
-    await sleep(50)
-  }
+  const isWritten = (): boolean =>
+    existsSync(folder) && readFileSync(groups, 'utf8').includes('"good-name"')
+  await until('queues and groups are written', WRITTEN_MS_MAX, isWritten, { failFast: true })
   assertNothingEvil(victim)
 }
 

@@ -1,7 +1,6 @@
 // Runs every classic command of Apache's mqadmin against INTEROP_TARGET.
 import { deepEqual, doesNotMatch, match, ok } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { assertAcknowledged } from '../harness/expect.ts'
@@ -9,6 +8,7 @@ import { startJavaClient, startMqadmin } from '../harness/java-client.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { endTarget, startTarget } from '../harness/start-target.ts'
 import { chosenTarget, type Target } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 import {
   type AdminPlace,
   type AdminStep,
@@ -115,15 +115,11 @@ async function untilConsumedTwice(
  * commit, the table is empty.
  */
 async function waitForCommit(admin: ClientProgram): Promise<void> {
-  const deadline = Date.now() + COMMIT_TIMEOUT_MS
   const isCommitted = async (): Promise<boolean> => {
     const { output } = await admin.run('consumerProgress', { g: group })
     return output.includes(topic) && output.includes('Diff Total: 0')
   }
-  while (!(await isCommitted())) {
-    ok(Date.now() < deadline, 'the offsets were not committed in time')
-    await sleep(200)
-  }
+  await until('committed offsets', COMMIT_TIMEOUT_MS, isCommitted, { pollMs: 200, failFast: true })
 }
 
 /** Runs all commands, even when one has failed, so that the report contains the problems of the later ones too. */

@@ -3,7 +3,7 @@
 import { deepEqual, equal, match, notEqual, ok, rejects } from 'node:assert/strict'
 import { after, before, type TestContext, test } from 'node:test'
 import { type Admin, connectAdmin, RocketMQ } from 'apogee'
-import { until } from '../harness/broker-facts.ts'
+import { until } from '../harness/until.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import { type Credentials, Release } from './release.ts'
 import { assertStored, GROUP, type SendReport, TOPIC, Traffic } from './traffic.ts'

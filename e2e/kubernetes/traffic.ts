@@ -2,7 +2,7 @@
 import { deepEqual } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RocketMQ } from 'apogee'
-import { until } from '../harness/broker-facts.ts'
+import { until } from '../harness/until.ts'
 import type { Credentials } from './release.ts'
 
 export const TOPIC = 'orders'

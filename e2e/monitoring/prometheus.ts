@@ -2,8 +2,8 @@
 import { ok } from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { until } from '../harness/broker-facts.ts'
 import { freePorts, RunningProcess } from '../harness/processes.ts'
+import { until } from '../harness/until.ts'
 import { PAGE, RULES } from './rule-file.ts'
 
 export const WAIT_MS = 60_000

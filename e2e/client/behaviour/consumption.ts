@@ -2,7 +2,16 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { sql, tags } from '@apogee/client'
-import { type Behaviour, type BehaviourContext, Inbox, numbered, owning } from './scenario.ts'
+import { until } from '../../harness/until.ts'
+import {
+  type Behaviour,
+  type BehaviourContext,
+  Inbox,
+  numbered,
+  owning,
+  POLLING,
+  WAIT_LIMIT_MS,
+} from './scenario.ts'
 
 async function concurrent(context: BehaviourContext): Promise<void> {
   const { mq, topic, group } = context
@@ -42,17 +51,14 @@ async function batches(context: BehaviourContext): Promise<void> {
     deliveries.push(...bodies)
     const isFirstTime = batch.messages.every(({ reconsumeTimes }) => reconsumeTimes === 0)
     // The second half of each batch fails, but only the first time.
-    const until = isFirstTime ? Math.ceil(bodies.length / 2) - 1 : bodies.length - 1
-    batch.ackUpTo(until)
-    consumed.push(...bodies.slice(0, until + 1))
+    const last = isFirstTime ? Math.ceil(bodies.length / 2) - 1 : bodies.length - 1
+    batch.ackUpTo(last)
+    consumed.push(...bodies.slice(0, last + 1))
   })
-  const inbox = {
-    get length() {
-      return consumed.length
-    },
-  }
-  const limit = Date.now() + 20_000
-  while (inbox.length < 40 && Date.now() < limit) await sleep(20)
+  await until('40 messages', WAIT_LIMIT_MS, () => consumed.length >= 40, {
+    ...POLLING,
+    state: () => consumed.join(),
+  })
   await sleep(500)
   deepEqual(consumed.toSorted(), numbered('m', 40).toSorted())
   ok(Math.max(...sizes) > 1 && Math.max(...sizes) <= 8, `batches of ${sizes.join()}`)

@@ -3,6 +3,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type ClientStatus, json } from '@apogee/client'
+import { until } from '../../harness/until.ts'
 import {
   type Behaviour,
   type BehaviourContext,
@@ -10,7 +11,7 @@ import {
   Inbox,
   numbered,
   owning,
-  until,
+  POLLING,
 } from './scenario.ts'
 
 async function namespaced(context: BehaviourContext): Promise<void> {
@@ -140,7 +141,7 @@ async function status(context: BehaviourContext): Promise<void> {
   await context.send('m')
   const rebalanced = (): boolean =>
     seen.some((one) => one.type === 'rebalanced' && one.topic === topic && one.queues.length === 1)
-  await until(rebalanced, 'rebalance', 10_000, () => JSON.stringify(seen))
+  await until('rebalance', 10_000, rebalanced, { ...POLLING, state: () => JSON.stringify(seen) })
   const connected = seen.filter((one) => one.type === 'connected').map(({ address }) => address)
   ok(connected.includes(target.brokerAddr), connected.join())
   await mq.close()

@@ -2,12 +2,13 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { PullConsumer } from '@apogee/client'
+import { until } from '../../harness/until.ts'
 import {
   type Behaviour,
   type BehaviourContext,
   deliveryOf,
   numbered,
-  until,
+  POLLING,
   WAIT_LIMIT_MS,
 } from './scenario.ts'
 
@@ -139,7 +140,12 @@ async function sharedPulls(context: BehaviourContext): Promise<void> {
       async () => await context.client().pullConsumer({ group, subscriptions: { [topic]: 'red' } }),
     ),
   )
-  await until(() => pulls.every((pull) => pull.queues().length === 2), 'two queues each')
+  await until(
+    'two queues each',
+    WAIT_LIMIT_MS,
+    () => pulls.every((pull) => pull.queues().length === 2),
+    POLLING,
+  )
   const producer = await context.mq.producer({ group: `${topic}_sender` })
   for (const body of numbered('m', 20)) await producer.send({ topic, body, tag: 'red' })
   await producer.send({ topic, body: 'blue', tag: 'blue' })

@@ -2,13 +2,15 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { committedOffset } from '../../harness/broker-facts.ts'
+import { until } from '../../harness/until.ts'
 import {
   type Behaviour,
   type BehaviourContext,
   Inbox,
   numbered,
   owning,
-  until,
+  POLLING,
+  WAIT_LIMIT_MS,
 } from './scenario.ts'
 
 const INVOKE_BROKER_TO_RESET_OFFSET = 222
@@ -30,7 +32,12 @@ async function reset(context: BehaviourContext): Promise<void> {
   // There is something to reset only when the broker has the offsets.
   const committed = (queueId: number): Promise<number> =>
     committedOffset(context.target.brokerAddr, group, topic, queueId)
-  await until(async () => (await committed(0)) + (await committed(1)) === 20, 'committed offsets')
+  await until(
+    'committed offsets',
+    WAIT_LIMIT_MS,
+    async () => (await committed(0)) + (await committed(1)) === 20,
+    POLLING,
+  )
   const fields = { topic, group, timestamp: between, isForce: true }
   await context.admin(INVOKE_BROKER_TO_RESET_OFFSET, fields)
   await inbox.exactly(30, 1500)
@@ -63,7 +70,12 @@ async function drained(context: BehaviourContext): Promise<void> {
   // Each consumer drains in the middle of its work, and the next one goes on where it stopped.
   for (let round = 0; round < 3; round++) {
     const consumer = await join()
-    await until(() => finished.length >= (round + 1) * 40, `${(round + 1) * 40} finished`)
+    await until(
+      `${(round + 1) * 40} finished`,
+      WAIT_LIMIT_MS,
+      () => finished.length >= (round + 1) * 40,
+      POLLING,
+    )
     await consumer.drain()
     equal(begun.length, finished.length, 'no handler runs after a drain')
     const before = finished.length
@@ -71,7 +83,7 @@ async function drained(context: BehaviourContext): Promise<void> {
     equal(finished.length, before)
   }
   await join()
-  await until(() => finished.length >= 200, '200 finished')
+  await until('200 finished', WAIT_LIMIT_MS, () => finished.length >= 200, POLLING)
   await sleep(1000)
   // No message was lost, and no finished message came a second time.
   deepEqual(finished.toSorted(), numbered('m', 200).toSorted())
@@ -93,11 +105,16 @@ async function drainedOrdered(context: BehaviourContext): Promise<void> {
   }
   for (let round = 0; round < 2; round++) {
     const consumer = await join()
-    await until(() => finished.length >= (round + 1) * 20, `${(round + 1) * 20} finished`)
+    await until(
+      `${(round + 1) * 20} finished`,
+      WAIT_LIMIT_MS,
+      () => finished.length >= (round + 1) * 20,
+      POLLING,
+    )
     await consumer.drain()
   }
   await join()
-  await until(() => finished.length >= 100, '100 finished')
+  await until('100 finished', WAIT_LIMIT_MS, () => finished.length >= 100, POLLING)
   await sleep(700)
   deepEqual(finished.toSorted(), numbered('m', 100).toSorted())
 }

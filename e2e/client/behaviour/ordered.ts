@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RetryLater } from '@apogee/client'
+import { until } from '../../harness/until.ts'
 import {
   type Behaviour,
   type BehaviourContext,
@@ -8,7 +9,8 @@ import {
   Inbox,
   numbered,
   owning,
-  until,
+  POLLING,
+  WAIT_LIMIT_MS,
 } from './scenario.ts'
 
 const KEYS = ['a', 'b', 'c']
@@ -72,7 +74,7 @@ async function suspended(context: BehaviourContext): Promise<void> {
       throw new RetryLater({ suspendMs: 50 })
     }
   })
-  await until(() => deliveries.length >= 8, '8 deliveries')
+  await until('8 deliveries', WAIT_LIMIT_MS, () => deliveries.length >= 8, POLLING)
   await sleep(700)
   deepEqual(
     deliveries.map(({ text }) => text),
@@ -99,7 +101,7 @@ async function usedUp(context: BehaviourContext): Promise<void> {
     deliveries.push(deliveryOf(message))
     if (message.body.toString() === 'm-1') throw new Error('never')
   })
-  await until(() => deliveries.length >= 5, '5 deliveries')
+  await until('5 deliveries', WAIT_LIMIT_MS, () => deliveries.length >= 5, POLLING)
   await sleep(700)
   deepEqual(deliveries, ['m-0 0', 'm-1 0', 'm-1 1', 'm-1 2', 'm-2 0'])
   const dead = await context.readAll(1, `%DLQ%${group}`)
@@ -130,12 +132,10 @@ async function handedOver(context: BehaviourContext): Promise<void> {
   await sending
   await first.close()
   await owning(second, 4)
-  await until(
-    () => bodies.length >= 180,
-    '180 messages',
-    30_000,
-    () => String(bodies.length),
-  )
+  await until('180 messages', 30_000, () => bodies.length >= 180, {
+    ...POLLING,
+    state: () => String(bodies.length),
+  })
   assertOrdered(bodies, 60)
 }
 

@@ -2,13 +2,14 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type ConsumerOptions, ErrorCode, RetryLater, Unrecoverable } from '@apogee/client'
+import { until } from '../../harness/until.ts'
 import {
   type Behaviour,
   type BehaviourContext,
   deliveryOf,
   Inbox,
   numbered,
-  until,
+  POLLING,
 } from './scenario.ts'
 
 const INVISIBLE_MS = 5_000
@@ -37,12 +38,10 @@ async function shared(context: BehaviourContext): Promise<void> {
   const bodies = numbered('m', 60)
   await context.send(...bodies)
   const all = (): string[] => inboxes.flatMap((inbox) => inbox.bodies)
-  await until(
-    () => all().length >= bodies.length,
-    '60 messages',
-    30_000,
-    () => `${all().length}`,
-  )
+  await until('60 messages', 30_000, () => all().length >= bodies.length, {
+    ...POLLING,
+    state: () => `${all().length}`,
+  })
   await sleep(INVISIBLE_MS + 2_000)
   deepEqual(all().toSorted(), bodies.toSorted(), 'each message once')
   for (const inbox of inboxes) ok(inbox.bodies.length >= 5, 'one queue serves all members')
@@ -168,10 +167,10 @@ async function givenBack(context: BehaviourContext): Promise<void> {
   await second.run(late.take)
   // Long before the invisible time of the first member is over.
   await until(
-    () => early.bodies.length + late.bodies.length >= bodies.length,
     'all messages',
     20_000,
-    () => `${early.bodies.length} + ${late.bodies.length}`,
+    () => early.bodies.length + late.bodies.length >= bodies.length,
+    { ...POLLING, state: () => `${early.bodies.length} + ${late.bodies.length}` },
   )
   deepEqual([...early.bodies, ...late.bodies].toSorted(), bodies.toSorted())
 }

@@ -2,7 +2,8 @@
 import { AssertionError, equal, ok } from 'node:assert/strict'
 import { RocketMQError } from '@apogee/client'
 import { codes, createGroup } from '../../harness/raw-client.ts'
-import { type Behaviour, type BehaviourContext, Inbox, until } from './scenario.ts'
+import { until } from '../../harness/until.ts'
+import { type Behaviour, type BehaviourContext, Inbox, POLLING, WAIT_LIMIT_MS } from './scenario.ts'
 
 async function errorOf(work: Promise<unknown>): Promise<RocketMQError> {
   try {
@@ -169,7 +170,12 @@ async function twoOfAGroup(context: BehaviourContext): Promise<void> {
   )
   equal(error.code, 'RMQ_INVALID_ARGUMENT')
   await context.send('one')
-  await until(() => inbox.messages.length === 1, 'message of the first consumer')
+  await until(
+    'message of the first consumer',
+    WAIT_LIMIT_MS,
+    () => inbox.messages.length === 1,
+    POLLING,
+  )
 }
 
 export const refusals: readonly Behaviour[] = [

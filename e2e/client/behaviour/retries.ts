@@ -1,13 +1,15 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RetryLater, Unrecoverable } from '@apogee/client'
+import { until } from '../../harness/until.ts'
 import {
   type Behaviour,
   type BehaviourContext,
   deliveryOf,
   Inbox,
   numbered,
-  until,
+  POLLING,
+  WAIT_LIMIT_MS,
 } from './scenario.ts'
 
 async function ladder(context: BehaviourContext): Promise<void> {
@@ -47,7 +49,12 @@ async function later(context: BehaviourContext): Promise<void> {
     // In the configuration of the tests, delay level 1 is one second and level 2 is three.
     if (message.reconsumeTimes === 0) throw new RetryLater({ delayLevel: body === 'one' ? 1 : 2 })
   })
-  await until(() => [...arrivals.values()].flat().length >= 4, '4 deliveries')
+  await until(
+    '4 deliveries',
+    WAIT_LIMIT_MS,
+    () => [...arrivals.values()].flat().length >= 4,
+    POLLING,
+  )
   for (const [body, leastMs] of [
     ['one', 1000],
     ['three', 3000],
@@ -108,7 +115,7 @@ async function timedOut(context: BehaviourContext): Promise<void> {
       abortedWith = signal.reason
     })
   })
-  await until(() => deliveries.length >= 3, '3 deliveries')
+  await until('3 deliveries', WAIT_LIMIT_MS, () => deliveries.length >= 3, POLLING)
   deepEqual(deliveries.toSorted(), ['fine 0', 'stuck 0', 'stuck 1'])
   ok(abortedWith !== null, 'its signal was aborted')
 }

@@ -3,6 +3,7 @@ import { type Consumer, type ReceivedMessage, RocketMQ, type RocketMQOptions } f
 import type { Frame } from '../../harness/frames.ts'
 import { createTopic, type Fields, RawClient, waitForRoute } from '../../harness/raw-client.ts'
 import type { Target } from '../../harness/target.ts'
+import { type UntilOptions, until } from '../../harness/until.ts'
 
 /** One behaviour of the client that users rely on, with either product. */
 export interface Behaviour {
@@ -13,6 +14,7 @@ export interface Behaviour {
 }
 
 export const WAIT_LIMIT_MS = 20_000
+export const POLLING: UntilOptions = { pollMs: 20, failFast: true }
 
 /** The resources of one scenario: a topic, a group, and the clients that are closed at its end. */
 export class BehaviourContext {
@@ -97,12 +99,10 @@ export class Inbox {
 
   /** Waits until `count` messages have come. Fails when the time is up. */
   async count(count: number, limitMs: number = WAIT_LIMIT_MS): Promise<void> {
-    await until(
-      () => this.messages.length >= count,
-      `${count} messages`,
-      limitMs,
-      () => JSON.stringify(this.bodies),
-    )
+    await until(`${count} messages`, limitMs, () => this.messages.length >= count, {
+      ...POLLING,
+      state: () => JSON.stringify(this.bodies),
+    })
   }
 
   /** Waits until `count` messages have come, and checks that no more follow within `quietMs`. */
@@ -115,30 +115,14 @@ export class Inbox {
   }
 }
 
-/** Waits for a condition. The error names what did not happen, and what `there` returns about the current state. */
-export async function until(
-  condition: () => boolean | Promise<boolean>,
-  what: string,
-  limitMs: number = WAIT_LIMIT_MS,
-  there: () => string = () => '',
-): Promise<void> {
-  const deadline = Date.now() + limitMs
-  while (!(await condition())) {
-    if (Date.now() > deadline) throw new Error(`no ${what} within ${limitMs} ms; ${there()}`)
-    await sleep(20)
-  }
-}
-
 /** Waits until a consumer owns this many queues, not counting the one for retries. Its first rebalance is over then. */
 export async function owning(consumer: Consumer, queues: number): Promise<void> {
   const owned = (): number =>
     consumer.queues().filter(({ topic }) => !topic.startsWith('%RETRY%')).length
-  await until(
-    () => owned() === queues,
-    `${queues} queues owned`,
-    WAIT_LIMIT_MS,
-    () => `${owned()} are`,
-  )
+  await until(`${queues} queues owned`, WAIT_LIMIT_MS, () => owned() === queues, {
+    ...POLLING,
+    state: () => `${owned()} are`,
+  })
 }
 
 /** Returns a text that identifies a delivery: the body and the number of retries. */

@@ -2,7 +2,8 @@
 //
 //     message body: record, U+0002 after each; a record: its kind and fields, U+0001 between them.
 import { deepEqual, equal, ok } from 'node:assert/strict'
-import { type Behaviour, type BehaviourContext, Inbox, until, WAIT_LIMIT_MS } from './scenario.ts'
+import { until } from '../../harness/until.ts'
+import { type Behaviour, type BehaviourContext, Inbox, POLLING, WAIT_LIMIT_MS } from './scenario.ts'
 
 const TRACE_TOPIC = 'RMQ_SYS_TRACE_TOPIC'
 
@@ -32,10 +33,10 @@ async function traced(context: BehaviourContext): Promise<void> {
   const ofKind = (kind: string): string[][] =>
     recordsOf(traces, sent.messageId).filter((fields) => fields[0] === kind)
   await until(
-    () => ofKind('Pub').length > 0 && ofKind('SubAfter').length >= 2,
     'traces of the send and of both deliveries',
     WAIT_LIMIT_MS,
-    () => JSON.stringify(recordsOf(traces, sent.messageId)),
+    () => ofKind('Pub').length > 0 && ofKind('SubAfter').length >= 2,
+    { ...POLLING, state: () => JSON.stringify(recordsOf(traces, sent.messageId)) },
   )
   assertPub(context, ofKind('Pub'), senders, sent)
   assertDeliveries(group, sent.messageId, ofKind('SubBefore'), ofKind('SubAfter'))

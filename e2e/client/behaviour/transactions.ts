@@ -1,7 +1,8 @@
 import { deepEqual, equal, rejects } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReceivedMessage, TransactionOutcome } from '@apogee/client'
-import { type Behaviour, type BehaviourContext, Inbox, until } from './scenario.ts'
+import { until } from '../../harness/until.ts'
+import { type Behaviour, type BehaviourContext, Inbox, POLLING, WAIT_LIMIT_MS } from './scenario.ts'
 
 /** Starts a consumer before any message is sent. */
 async function reading(context: BehaviourContext): Promise<Inbox> {
@@ -118,7 +119,7 @@ async function anotherProcess(context: BehaviourContext): Promise<void> {
   })
   await inbox.exactly(1, 1000)
   deepEqual(inbox.bodies, ['orphan'])
-  await until(() => asked.length > 0, 'question')
+  await until('question', WAIT_LIMIT_MS, () => asked.length > 0, POLLING)
 }
 
 export const transactions: readonly Behaviour[] = [

@@ -5,7 +5,7 @@ import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { silentLogger } from '@apogee/base'
 import { RocketMQ } from '@apogee/client'
-import { until } from '../../harness/broker-facts.ts'
+import { until } from '../../harness/until.ts'
 
 const PAUSE_MS = 5
 const WAIT_MS = 90_000

@@ -9,12 +9,13 @@ import { Prng } from '@apogee/base'
 import { randomSeed } from '@apogee/base/testing'
 import { assertSameLogs } from '../../cluster/compare-logs.ts'
 import { sendOnce } from '../../cluster/one-send.ts'
-import { haStatus } from '../../cluster/replica-cluster.ts'
+import { type HaStatus, haStatus } from '../../cluster/replica-cluster.ts'
 import { startApogee, startApogeeBrokerIn } from '../../harness/apogee.ts'
 import { freePorts, type RunningProcess, temporaryFolder } from '../../harness/processes.ts'
 import { createTopic } from '../../harness/raw-client.ts'
 import { endTarget } from '../../harness/start-target.ts'
 import { type BrokerConf, commonBrokerConf, type Target } from '../../harness/target.ts'
+import { until } from '../../harness/until.ts'
 import { History } from '../../kill/history.ts'
 import { Load, queues, readAll, topic } from '../../kill/load.ts'
 import { NetworkNamespace } from './network-namespace.ts'
@@ -81,13 +82,13 @@ async function end(): Promise<void> {
 }
 
 async function level(): Promise<void> {
-  const until = Date.now() + LEVEL_MS
-  for (;;) {
-    const status = await haStatus(pair.master.brokerAddr)
-    if (status.haConnectionInfo.some((one) => one.inSync && one.diff === 0)) return
-    if (Date.now() > until) throw new Error(`the slave is not level: ${JSON.stringify(status)}`)
-    await sleep(50)
+  let status: HaStatus
+  const isLevel = async (): Promise<boolean> => {
+    status = await haStatus(pair.master.brokerAddr)
+    return status.haConnectionInfo.some((one) => one.inSync && one.diff === 0)
   }
+  const options = { pollMs: 50, failFast: true, state: () => JSON.stringify(status) }
+  await until('the slave is in sync', LEVEL_MS, isLevel, options)
 }
 
 async function cutUnderLoad(direction: 'in' | 'out' | 'both', t: TestContext): Promise<void> {

@@ -2,8 +2,8 @@
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { until } from '../../harness/broker-facts.ts'
 import { RunningProcess } from '../../harness/processes.ts'
+import { until } from '../../harness/until.ts'
 import { Api } from './api.ts'
 import { NODE_ADDRESS, SERVICE_RANGE } from './network.ts'
 
