@@ -4,7 +4,8 @@ import { RequestCode, SystemTopic } from '@apogee/protocol'
 import type { ClientProgram, CommandArguments, ReceivedMessage } from '../harness/client-program.ts'
 import { assertSameBodies, bodies, bodiesOf } from '../harness/expect.ts'
 import { CLUSTER_NAME } from '../harness/target.ts'
-import { insist, keysOf, until } from './operator.ts'
+import { until } from '../harness/until.ts'
+import { insist, keysOf, POLLING, WAIT_LIMIT_MS } from './operator.ts'
 import { actingAs, type Scenario, type Scene } from './scene.ts'
 
 const WAIT_MS = 60_000
@@ -118,10 +119,15 @@ async function pop(client: ClientProgram, scene: Scene, fail: 0 | 1): Promise<vo
 function startingAt(from: 'LAST' | 'TIME'): Scenario<ClientProgram>['run'] {
   return async (client, scene) => {
     await client.run('start-consumer', reading(scene, { from }))
-    await until('the queue of the consumer', async () => {
-      const { owned } = await client.run('owned', { name: scene.reader })
-      return owned.some(({ topic }) => topic === scene.topic)
-    })
+    await until(
+      'the queue of the consumer',
+      WAIT_LIMIT_MS,
+      async () => {
+        const { owned } = await client.run('owned', { name: scene.reader })
+        return owned.some(({ topic }) => topic === scene.topic)
+      },
+      POLLING,
+    )
     await client.run('send', sending(scene))
     assertSameBodies(await finish(client, scene, 1), ['message-0'])
   }
@@ -177,11 +183,16 @@ async function traces(client: ClientProgram, scene: Scene): Promise<void> {
     beginTimestamp: 0,
     endTimestamp: Number.MAX_SAFE_INTEGER,
   }
-  await until('the trace', async () => {
-    return (await operator.raw.request(RequestCode.QUERY_MESSAGE, search)).body.includes(
-      scene.topic,
-    )
-  })
+  await until(
+    'the trace',
+    WAIT_LIMIT_MS,
+    async () => {
+      return (await operator.raw.request(RequestCode.QUERY_MESSAGE, search)).body.includes(
+        scene.topic,
+      )
+    },
+    POLLING,
+  )
 }
 
 async function tls(client: ClientProgram, scene: Scene): Promise<void> {

@@ -5,8 +5,8 @@ import { ADMIN, accessConf, brokerAccessConf } from '../access/conf.ts'
 import { RaftGroup } from '../cluster/raft-group.ts'
 import { startApache } from '../harness/apache.ts'
 import { type ApogeeProcess, startApogeeProcess } from '../harness/apogee.ts'
-import { until } from '../harness/broker-facts.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
+import { until } from '../harness/until.ts'
 
 export const WAIT_MS = 60_000
 

@@ -4,7 +4,7 @@ import { after, before, test } from 'node:test'
 import { type Producer, RetryLater, Unrecoverable } from 'apogee'
 import type { Browser } from 'playwright-core'
 import { ADMIN } from '../access/conf.ts'
-import { until } from '../harness/broker-facts.ts'
+import { until } from '../harness/until.ts'
 import { type Scene, WAIT_MS } from './clusters.ts'
 import { Visitor } from './visitor.ts'
 
