@@ -6,6 +6,7 @@ import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram, SentMessage } from '../harness/client-program.ts'
 import { startJavaClient } from '../harness/java-client.ts'
 import { startApogeeClient, startGoClient } from '../harness/other-clients.ts'
+import { requireSendOk, Traffic } from '../harness/traffic.ts'
 import { until } from '../harness/until.ts'
 
 export const clientKinds = ['apogee', 'java', 'java4', 'go'] as const
@@ -41,16 +42,13 @@ const WRITES_MS = 40_000
 class Client {
   readonly kind: ClientKind
   readonly program: ClientProgram
-  readonly sent: SentMessage[] = []
-  readonly failed: string[] = []
+  readonly traffic: Traffic<SentMessage> = new Traffic()
+  readonly sent: readonly SentMessage[] = this.traffic.acknowledged
   /**
    * The messages that each group has received. The Go client is asked for them at the end; the others report each
    * message at once.
    */
   readonly deliveries: Map<string, Delivery[]> = new Map()
-  private sending: Promise<void> | null = null
-  private running = false
-  private next = 0
 
   constructor(kind: ClientKind, program: ClientProgram) {
     this.kind = kind
@@ -65,33 +63,15 @@ class Client {
   }
 
   startSending(topic: string): void {
-    this.running = true
-    this.sending = this.send(topic)
-  }
-
-  async stopSending(): Promise<void> {
-    this.running = false
-    await this.sending
+    const send = async (id: number): Promise<SentMessage> => {
+      const prefix = `${this.kind}-${id}`
+      return requireSendOk((await this.program.run('send', { topic, count: 1, prefix })).sent[0])
+    }
+    this.traffic.start(send, { pauseMs: PAUSE_MS })
   }
 
   async end(): Promise<void> {
-    this.running = false
-    await this.program.kill()
-  }
-
-  private async send(topic: string): Promise<void> {
-    while (this.running) {
-      const prefix = `${this.kind}-${this.next++}`
-      try {
-        const { sent } = await this.program.run('send', { topic, count: 1, prefix })
-        const [message] = sent
-        if (message?.status === 'SEND_OK') this.sent.push(message)
-        else this.failed.push(`${prefix}-0: ${message?.status}`)
-      } catch (error) {
-        this.failed.push(`${prefix}-0: ${(error as Error).message}`)
-      }
-      await sleep(PAUSE_MS)
-    }
+    await Promise.all([this.traffic.stop(), this.program.kill()])
   }
 
   async consume(topic: string, group: string): Promise<void> {
@@ -144,7 +124,7 @@ export class ClientTraffic {
   }
 
   async stopSending(): Promise<void> {
-    await Promise.all(this.clients.map((client) => client.stopSending()))
+    await Promise.all(this.clients.map((client) => client.traffic.stop()))
   }
 
   /** Starts a consumer for each client, in a group of its own, so that each client receives all messages. */
@@ -157,7 +137,9 @@ export class ClientTraffic {
   }
 
   get failed(): string[] {
-    return this.clients.flatMap(({ failed }) => failed)
+    return this.clients.flatMap(({ kind, traffic }) =>
+      traffic.failures.map(({ id, reason }) => `${kind}-${id}-0: ${reason}`),
+    )
   }
 
   /** Returns how many messages a broker has acknowledged to each of these clients so far. */

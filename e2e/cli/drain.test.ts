@@ -5,6 +5,7 @@ import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ResponseCode } from '@apogee/protocol'
 import { ApogeeProcess, RawClient, testFolder } from 'apogee/testing'
+import { Traffic } from '../harness/traffic.ts'
 
 const TOPIC = 'orders'
 
@@ -34,70 +35,30 @@ async function serveBroker(
   return { run, address: `127.0.0.1:${run.ports.broker}`, store }
 }
 
+interface Sent {
+  address: string
+  body: string
+}
+
 /** Sends to every broker of the route, a few at a time, and looks at the route often. */
-class RouteFollower {
-  readonly acknowledged = new Map<string, Set<string>>()
-  readonly failures: string[] = []
-  private readonly client = new RawClient()
-  private readonly namesrv: string
-  private addresses: string[] = []
-  private sent = 0
-  private isOver = false
-  private readonly tasks: Promise<void>[] = []
-
-  constructor(namesrv: string) {
-    this.namesrv = namesrv
+async function followRoute(
+  client: RawClient,
+  namesrv: string,
+): Promise<{ sends: Traffic<Sent>; lookups: Traffic }> {
+  let addresses = await client.masters(namesrv, TOPIC)
+  const lookUp = async (): Promise<void> => {
+    addresses = await client.masters(namesrv, TOPIC)
   }
-
-  async start(): Promise<void> {
-    await this.fetchRoute()
-    this.tasks.push(this.pollRoute())
-    for (let i = 0; i < 16; i++) this.tasks.push(this.sendOn())
+  const send = async (id: number): Promise<Sent> => {
+    const [address, body] = [addresses[id % addresses.length], `message ${id}`]
+    ok(address !== undefined, 'no route')
+    const { code, remark } = await client.send(address, TOPIC, body)
+    equal(code, ResponseCode.SUCCESS, `${address}: ${code} ${remark}`)
+    return { address, body }
   }
-
-  async stop(): Promise<void> {
-    this.isOver = true
-    await Promise.all(this.tasks)
-    await this.client.close()
-  }
-
-  get count(): number {
-    return this.sent
-  }
-
-  private async fetchRoute(): Promise<void> {
-    this.addresses = await this.client.masters(this.namesrv, TOPIC)
-  }
-
-  private async pollRoute(): Promise<void> {
-    while (!this.isOver) {
-      await sleep(20)
-      await this.fetchRoute()
-    }
-  }
-
-  private async sendOn(): Promise<void> {
-    while (!this.isOver) {
-      const number = this.sent++
-      const address = this.addresses[number % this.addresses.length]
-      if (address === undefined) {
-        this.failures.push('no route')
-        return
-      }
-      const body = `message ${number}`
-      try {
-        const { code, remark } = await this.client.send(address, TOPIC, body)
-        if (code === ResponseCode.SUCCESS) this.taken(address, body)
-        else this.failures.push(`${address}: ${code} ${remark}`)
-      } catch (error) {
-        this.failures.push(String(error))
-      }
-    }
-  }
-
-  private taken(address: string, body: string): void {
-    const bodies = this.acknowledged.get(address) ?? new Set<string>()
-    this.acknowledged.set(address, bodies.add(body))
+  return {
+    sends: new Traffic<Sent>().start(send, { inFlight: 16 }),
+    lookups: new Traffic().start(lookUp, { pauseMs: 20 }),
   }
 }
 
@@ -112,29 +73,32 @@ test('TERM under load: who follows routes sees no error, nothing acknowledged is
   for (const { address } of [a, b]) await seeds.send(address, TOPIC, 'seed')
   while ((await seeds.masters(namesrv, TOPIC)).length < 2) await sleep(10)
 
-  const follower = new RouteFollower(namesrv)
-  await follower.start()
+  const client = new RawClient()
+  const { sends, lookups } = await followRoute(client, namesrv)
+  const stop = (): Promise<unknown> => Promise.all([sends.stop(), lookups.stop()])
+  t.after(stop)
   await sleep(300)
   ok(existsSync(join(a.store, 'abort')))
-  const before = follower.count
+  const before = sends.attempts
   a.run.kill('SIGTERM')
   const readiness = fetch(`http://127.0.0.1:${a.run.ports.http}/readyz`)
   equal((await readiness).status, 503)
   equal(await a.run.ended, 0)
   await sleep(100)
-  await follower.stop()
-  deepEqual(follower.failures, [])
-  ok(follower.count > before)
+  await stop()
+  await client.close()
+  deepEqual([...sends.failures, ...lookups.failures], [])
+  ok(sends.attempts > before)
   ok(!existsSync(join(a.store, 'abort')))
   equal(a.run.events('shutdown_finished')[0]?.['clean'], true)
 
   const again = await serveBroker(t, namesrv, 'broker-a', a.store)
   equal(again.run.events('store_open')[0]?.['crashed'], false)
   const stored = new Set(await seeds.pullAll(again.address, TOPIC))
-  const acknowledged = follower.acknowledged.get(a.address)!
-  ok(acknowledged.size > 10)
+  const acknowledged = sends.acknowledged.filter(({ address }) => address === a.address)
+  ok(acknowledged.length > 10)
   deepEqual(
-    [...acknowledged].filter((body) => !stored.has(body)),
+    acknowledged.filter(({ body }) => !stored.has(body)),
     [],
   )
   await seeds.close()

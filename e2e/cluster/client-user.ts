@@ -1,9 +1,9 @@
 // A client program that sends messages all the time, and consumes its own messages.
-import { deepEqual, ok } from 'node:assert/strict'
+import { deepEqual } from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { judgeDeliveries } from '../client/group-judge.ts'
 import type { ClientProgram, CommandArguments, SentMessage } from '../harness/client-program.ts'
+import { requireSendOk, Traffic } from '../harness/traffic.ts'
 
 /** Pause between two sends of a client. */
 const PAUSE_MS = 20
@@ -15,13 +15,11 @@ const SETTLE_MS = 2000
 
 export class ClientUser {
   readonly name: string
-  readonly sent: SentMessage[] = []
   /** Messages whose send failed. They may have been stored or not. */
   readonly unsure: Set<string> = new Set()
   private readonly program: ClientProgram
   private readonly options: CommandArguments
-  private isOver = false
-  private sending: Promise<void> = Promise.resolve()
+  private readonly traffic = new Traffic<SentMessage>()
 
   /** `options` are those of each command. */
   constructor(name: string, program: ClientProgram, options: CommandArguments = {}) {
@@ -38,26 +36,19 @@ export class ClientUser {
     const { name, topic } = this
     const consumer = { name: 'c', instance: `${name}_c`, group: `group_${name}`, topic }
     await this.program.run('start-consumer', { ...this.options, ...consumer, from: 'FIRST' })
-    this.sending = this.send()
+    this.traffic.start((id) => this.send(`${name}-${id}`), { pauseMs: PAUSE_MS })
   }
 
   /** Waits until a message is acknowledged that was sent after this call. Returns the time that it took. */
   async waitForSend(): Promise<number> {
-    const startedMs = performance.now()
-    const before = this.sent.length
-    while (this.sent.length <= before + 1) {
-      const tookMs = performance.now() - startedMs
-      ok(tookMs < NEXT_MASTER_MS, `${this.name} has not found the next master`)
-      await sleep(PAUSE_MS)
-    }
-    return performance.now() - startedMs
+    return await this.traffic.waitForAcknowledged(2, NEXT_MASTER_MS, `sends of ${this.name}`)
   }
 
   /** Stops sending, and checks that everything acknowledged was received, and nothing else. `about` is for the report. */
   async judge(t: TestContext, about: string): Promise<void> {
-    this.isOver = true
-    await this.sending
-    const { name, sent, unsure } = this
+    await this.traffic.stop()
+    const { name, unsure } = this
+    const sent = this.traffic.acknowledged
     const wanted = { name: 'c', expected: sent.length, timeoutMs: DRAIN_MS, settleMs: SETTLE_MS }
     const { received } = await this.program.run('await-consumer', wanted)
     const deliveries = received.map(({ body, queueId, queueOffset, receivedAt }) => {
@@ -70,21 +61,15 @@ export class ClientUser {
   }
 
   async kill(): Promise<void> {
-    this.isOver = true
-    await this.program.kill()
+    await Promise.all([this.traffic.stop(), this.program.kill()])
   }
 
-  private async send(): Promise<void> {
-    for (let number = 0; !this.isOver; number++) {
-      const prefix = `${this.name}-${number}`
-      try {
-        const message = { ...this.options, topic: this.topic, count: 1, prefix }
-        const { sent } = await this.program.run('send', message)
-        this.sent.push(...sent.filter(({ status }) => status === 'SEND_OK'))
-      } catch {
-        this.unsure.add(`${prefix}-0`)
-      }
-      await sleep(PAUSE_MS)
-    }
+  private async send(prefix: string): Promise<SentMessage> {
+    const message = { ...this.options, topic: this.topic, count: 1, prefix }
+    const { sent } = await this.program.run('send', message).catch((error: unknown) => {
+      this.unsure.add(`${prefix}-0`)
+      throw error
+    })
+    return requireSendOk(sent[0])
   }
 }

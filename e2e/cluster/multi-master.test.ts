@@ -3,18 +3,20 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { afterEach, describe, type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { RocketMQ, type SendResult } from '@apogee/client'
 import { apogeeBin } from '../harness/builds.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
+import { Traffic } from '../harness/traffic.ts'
 import { until } from '../harness/until.ts'
 import { ReplicaCluster } from './replica-cluster.ts'
 import { assertSteady } from './steady-sends.ts'
 
 const run = promisify(execFile)
 const SETTLE_MS = 15_000
+/** Enough sends to reach every queue of two masters. */
+const SENDS = 40
 
 let cluster: ReplicaCluster
 let mq: RocketMQ
@@ -73,47 +75,15 @@ async function queuesOnAll(): Promise<void> {
   await untilWritable('BySend', { 'broker-a': 4, 'broker-b': 4 })
 }
 
-/** Sends messages one after another until it is stopped, and records each failure. */
-class Sender {
-  readonly sent: SendResult[] = []
-  readonly bodies: string[] = []
-  readonly failed: string[] = []
-  longestGapMs = 0
-  private readonly ending = new AbortController()
-  private readonly done: Promise<void>
+type Sent = SendResult & { body: string }
 
-  constructor(topic: string) {
-    this.done = this.run(topic)
+async function startSender(topic: string): Promise<Traffic<Sent>> {
+  const producer = await mq.producer({ group: 'P' })
+  const send = async (id: number): Promise<Sent> => {
+    const body = `m-${id}`
+    return { ...(await producer.send({ topic, body })), body }
   }
-
-  /** Waits until enough further messages are acknowledged to reach every queue of two masters. */
-  async goesOn(): Promise<void> {
-    const wanted = this.sent.length + 40
-    await until('the sends go on', SETTLE_MS, () => this.sent.length >= wanted)
-  }
-
-  async stop(): Promise<void> {
-    this.ending.abort()
-    await this.done
-  }
-
-  private async run(topic: string): Promise<void> {
-    const producer = await mq.producer({ group: 'P' })
-    let last = performance.now()
-    for (let index = 0; !this.ending.signal.aborted; index++) {
-      const body = `m-${index}`
-      try {
-        this.sent.push(await producer.send({ topic, body }))
-        this.bodies.push(body)
-        const now = performance.now()
-        this.longestGapMs = Math.max(this.longestGapMs, now - last)
-        last = now
-      } catch (error) {
-        this.failed.push((error as Error).message)
-      }
-      await sleep(1)
-    }
-  }
+  return new Traffic<Sent>().start(send, { pauseMs: 1 })
 }
 
 async function oneDies(t: TestContext): Promise<void> {
@@ -121,15 +91,15 @@ async function oneDies(t: TestContext): Promise<void> {
   await cluster.createTopic('T', 4)
   const [a, b] = cluster.masters
   // These messages are on broker-a, and no consumer has read them when it dies.
-  const sender = new Sender('T')
+  const sender = await startSender('T')
   t.after(() => sender.stop())
-  await sender.goesOn()
-  ok(sender.sent.some(({ queue }) => queue.brokerName === a!.brokerName))
+  await sender.waitForAcknowledged(SENDS, SETTLE_MS)
+  ok(sender.acknowledged.some(({ queue }) => queue.brokerName === a!.brokerName))
   await a!.server.kill()
   t.diagnostic(
     `out of the route after ${Math.round(await untilWritable('T', { 'broker-b': 4 }))} ms`,
   )
-  await sender.goesOn()
+  await sender.waitForAcknowledged(SENDS, SETTLE_MS)
   const got: { body: string; brokerName: string; queueId: number; queueOffset: number }[] = []
   const consumer = await mq.consumer({ group: 'C', subscriptions: { T: '*' }, from: 'first' })
   await consumer.run(async ({ body, queue, queueOffset }) => {
@@ -144,12 +114,12 @@ async function oneDies(t: TestContext): Promise<void> {
   ok(got.every(({ brokerName }) => brokerName === b!.brokerName))
   await a!.server.start()
   await untilWritable('T', { 'broker-a': 4, 'broker-b': 4 })
-  await sender.goesOn()
+  await sender.waitForAcknowledged(SENDS, SETTLE_MS)
   await sender.stop()
-  deepEqual(sender.failed, [])
+  deepEqual(sender.failures, [])
   // The send that is in flight at the kill can be stored on both masters, so a message is named with its place.
-  const acknowledged = sender.sent.map(
-    (one, index) => `${sender.bodies[index]} ${place(one)} ${one.queueOffset}`,
+  const acknowledged = sender.acknowledged.map(
+    (one) => `${one.body} ${place(one)} ${one.queueOffset}`,
   )
   await until('every message is delivered from its place', SETTLE_MS, () => {
     const delivered = new Set(
@@ -170,7 +140,9 @@ async function oneDies(t: TestContext): Promise<void> {
       'in order',
     )
   }
-  t.diagnostic(`${sender.sent.length} sent, longest gap ${Math.round(sender.longestGapMs)} ms`)
+  t.diagnostic(
+    `${sender.acknowledged.length} sent, longest gap ${Math.round(sender.longestGapMs)} ms`,
+  )
 }
 
 async function sharded(): Promise<void> {
@@ -211,15 +183,15 @@ async function plannedStop(t: TestContext): Promise<void> {
   await cluster.createTopic('Planned', 4)
   const { server } = cluster.master
   await untilWritable('Planned', { 'broker-a': 4, 'broker-b': 4 })
-  const sender = new Sender('Planned')
+  const sender = await startSender('Planned')
   t.after(() => sender.stop())
-  await sender.goesOn()
+  await sender.waitForAcknowledged(SENDS, SETTLE_MS)
   const stopped = server.stop()
   await untilWritable('Planned', { 'broker-b': 4 })
   await stopped
-  await sender.goesOn()
+  await sender.waitForAcknowledged(SENDS, SETTLE_MS)
   await sender.stop()
-  deepEqual(sender.failed, [])
+  deepEqual(sender.failures, [])
   assertSteady(t, sender.longestGapMs)
 }
 

@@ -7,7 +7,7 @@ import { GrpcRaftGroup } from './raft-servers.ts'
 import { type Place, ScenarioContext, warmUp } from './scenario.ts'
 import { type Language, languages, Sdk } from './sdks.ts'
 import { type GrpcServers, startApart, startTogether } from './servers.ts'
-import { Traffic } from './traffic.ts'
+import { SdkTraffic } from './traffic.ts'
 
 const TEST_MS = 300_000
 const DOWN_MS = 500
@@ -52,7 +52,7 @@ async function through(t: TestContext, place: Place, trouble: Trouble): Promise<
       const topic = await context.topic({ type: 'MIXED' })
       const ordered = await context.group({ isOrdered: true })
       const pushed = await context.group()
-      return new Traffic({ sdk, topic, pushed, ordered, isAsked: isAskedSoon(sdk, trouble) })
+      return new SdkTraffic({ sdk, topic, pushed, ordered, isAsked: isAskedSoon(sdk, trouble) })
     }),
   )
   await Promise.all(traffic.map((one) => one.start()))

@@ -1,10 +1,12 @@
 // Clients that send messages of every type and consume them without a pause while servers die and come back.
-import { deepEqual, ok } from 'node:assert/strict'
+import { deepEqual } from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { judgeWhenDelivered } from '../client/group-judge.ts'
 import type { CommandArguments } from '../harness/client-program.ts'
 import { bodiesOf } from '../harness/expect.ts'
+import { Traffic } from '../harness/traffic.ts'
+import { until } from '../harness/until.ts'
 import type { Sdk, SdkMessage, SdkReceipt } from './sdks.ts'
 
 /** Pause between two sends of a client. */
@@ -35,16 +37,16 @@ interface TrafficOptions {
 }
 
 /** One client that sends messages, and consumes them with a push consumer and with a simple consumer. */
-export class Traffic {
+export class SdkTraffic {
   private readonly options: TrafficOptions
   private readonly sdk: Sdk
-  private readonly sent: SdkReceipt[] = []
+  private readonly traffic = new Traffic<SdkReceipt[]>()
+  /** The messages of `leaveOpen` that must be delivered. */
+  private readonly open: SdkReceipt[] = []
   /** Bodies that may come or not: of failed sends, and of transactions about which the client is not asked. */
   private readonly unsure = new Set<string>()
   /** The messages of the simple consumer. */
   private readonly received: SdkMessage[] = []
-  private isOver = false
-  private sending: Promise<void> = Promise.resolve()
 
   constructor(options: TrafficOptions) {
     this.options = options
@@ -57,23 +59,25 @@ export class Traffic {
       this.sdk.consume('push', topic, pushed),
       this.sdk.consume('simple', topic, ordered),
     ])
-    this.sending = this.send()
+    const pace = { pauseMs: PAUSE_MS, isClosed: () => this.sdk.isEnded }
+    this.traffic.start((id) => this.sdk.send(topic, messageOf(id)), pace)
     void this.receive()
   }
 
   /** Waits until a message is delivered that is sent from now on. Returns how long that took, ms. */
   async flows(): Promise<number> {
-    const startedMs = performance.now()
-    const before = this.sent.length + 1
+    const { acknowledged } = this.traffic
+    const before = acknowledged.length + 1
     const deliveries = this.sdk.deliveries(this.options.pushed)
-    for (;;) {
-      const later = new Set(this.sent.slice(before).map(({ body }) => body))
-      const tookMs = performance.now() - startedMs
-      if (deliveries.some(({ body }) => later.has(body))) return tookMs
-      const state = `${later.size} sent since, ${deliveries.length} deliveries in all`
-      ok(tookMs < SENDS_AGAIN_MS, `${this.sdk.language}: no message flows (${state})`)
-      await sleep(POLL_MS)
+    const isDelivered = (): boolean => {
+      const later = new Set(bodiesOf(acknowledged.slice(before).flat()))
+      return deliveries.some(({ body }) => later.has(body))
     }
+    return await until(`${this.sdk.language}: a message flows`, SENDS_AGAIN_MS, isDelivered, {
+      pollMs: POLL_MS,
+      state: () =>
+        `${acknowledged.slice(before).length} sent since, ${deliveries.length} deliveries in all`,
+    })
   }
 
   /**
@@ -84,10 +88,10 @@ export class Traffic {
     await this.insist('recalled', { delayMs: RECALLED_MS }, async ([receipt]) => {
       await this.sdk.recall(this.options.topic, receipt!.recallHandle!)
     })
-    await this.insist('delayed', { delayMs: DELAY_MS }, ([receipt]) => this.sent.push(receipt!))
+    await this.insist('delayed', { delayMs: DELAY_MS }, ([receipt]) => this.open.push(receipt!))
     const outcomes = 'commit-later,rollback-later'
     await this.insist('transaction', { count: 2, outcomes }, ([committed]) => {
-      if (this.options.isAsked) this.sent.push(committed!)
+      if (this.options.isAsked) this.open.push(committed!)
       else this.unsure.add(committed!.body)
     })
   }
@@ -97,9 +101,10 @@ export class Traffic {
    * have come in their order.
    */
   async judge(t: TestContext): Promise<void> {
-    this.isOver = true
-    await this.sending
-    const { sdk, sent, unsure } = this
+    const { sdk, traffic, unsure } = this
+    await traffic.stop()
+    const sent = [...traffic.acknowledged.flat(), ...this.open]
+    for (const { id } of traffic.failures) unsure.add(`${messageOf(id)['prefix']}-0`)
     const all = { push: sdk.deliveries(this.options.pushed), simple: this.received }
     for (const [kind, deliveries] of Object.entries(all)) {
       const name = `${sdk.language}, ${kind} consumer`
@@ -134,19 +139,6 @@ export class Traffic {
     }
   }
 
-  private async send(): Promise<void> {
-    for (let number = 0; !this.isOver && !this.sdk.isEnded; number++) {
-      const turn = TURNS[number % TURNS.length]!
-      const prefix = `${turn['groups'] ?? 'plain'}${number}`
-      try {
-        this.sent.push(...(await this.sdk.send(this.options.topic, { prefix, ...turn })))
-      } catch {
-        this.unsure.add(`${prefix}-0`)
-      }
-      await sleep(PAUSE_MS)
-    }
-  }
-
   /** Receives and acknowledges until the client ends. A message whose acknowledgement fails comes again. */
   private async receive(): Promise<void> {
     const { ordered } = this.options
@@ -164,4 +156,9 @@ export class Traffic {
       }
     }
   }
+}
+
+function messageOf(id: number): CommandArguments {
+  const turn = TURNS[id % TURNS.length]!
+  return { prefix: `${turn['groups'] ?? 'plain'}${id}`, ...turn }
 }

@@ -106,7 +106,7 @@ async function whileServing(task: () => Promise<void>): Promise<{ acknowledged: 
   deepEqual(history.judge(await readAll(slave.server.address)), [])
   const status = await haStatus(master.server.address)
   equal(status.haConnectionInfo.length, 1, 'only the slave is listed')
-  return { acknowledged: sender.acknowledged }
+  return { acknowledged: sender.traffic.acknowledged.length }
 }
 
 function assertHeardNothing(peers: readonly HaPeer[], what: string, max = HEARD_MAX): void {

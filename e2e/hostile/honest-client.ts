@@ -1,9 +1,9 @@
 // A normal client, which must be served during an attack: it sends, consumes, asks for routes, sends heartbeats, and
 // opens new connections now and then.
-import { setTimeout as sleep } from 'node:timers/promises'
 import { percentile, SteadySender } from '../faults/steady-sender.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
 import { parseRecords } from '../harness/records.ts'
+import { Traffic } from '../harness/traffic.ts'
 import type { History } from '../kill/history.ts'
 import { queues, topic } from '../kill/load.ts'
 
@@ -29,8 +29,7 @@ export class HonestClient {
   private readonly namesrv: string
   private readonly sender: SteadySender
   private readonly latenciesMs: number[] = []
-  private readonly errors: string[] = []
-  private readonly loops: Promise<void>[] = []
+  private readonly requests = new Traffic()
   private readonly clients: RawClient[] = []
   private running = true
   private consumed = 0
@@ -50,21 +49,23 @@ export class HonestClient {
     const consumer = await RawClient.connect(this.broker)
     const namesrv = await RawClient.connect(this.namesrv)
     this.clients.push(broker, consumer, namesrv)
-    this.repeat(PAUSE_MS, async () => await this.timed(namesrv, codes.routeByTopic, { topic }))
-    this.repeat(200, async () => await this.beat(broker))
+    this.requests.start(() => this.timed(namesrv, codes.routeByTopic, { topic }), {
+      pauseMs: PAUSE_MS,
+    })
+    this.requests.start(() => this.beat(broker), { pauseMs: 200 })
     for (let queueId = 0; queueId < queues; queueId++) this.consume(consumer, queueId)
-    this.repeat(100, async () => await this.comeAnew())
+    this.requests.start(() => this.comeAnew(), { pauseMs: 100 })
   }
 
   async stop(): Promise<HonestReport> {
     this.running = false
-    await this.sender.stop()
-    await Promise.all(this.loops)
+    const errors = this.requests.failures.map(({ reason }) => reason)
+    await Promise.all([this.sender.stop(), this.requests.stop()])
     for (const client of this.clients) client.close()
-    const sends = this.sender.latenciesMs
-    if (this.sender.unanswered > 0) this.errors.push(`${this.sender.unanswered} unanswered`)
+    const sends = this.sender.traffic.latenciesMs
+    if (this.sender.unanswered > 0) errors.push(`${this.sender.unanswered} unanswered`)
     return {
-      acknowledged: this.sender.acknowledged,
+      acknowledged: this.sender.traffic.acknowledged.length,
       refused: this.sender.refused.size,
       consumed: this.consumed,
       newcomers: this.newcomers,
@@ -72,22 +73,8 @@ export class HonestClient {
       sendP99Ms: Math.round(percentile(sends, 0.99)),
       otherP99Ms: Math.round(percentile(this.latenciesMs, 0.99)),
       slowestMs: Math.round(Math.max(...sends, ...this.latenciesMs)),
-      errors: this.errors.slice(0, 5),
+      errors: errors.slice(0, 5),
     }
-  }
-
-  private repeat(pauseMs: number, step: () => Promise<void>): void {
-    const loop = async (): Promise<void> => {
-      while (this.running) {
-        try {
-          await step()
-        } catch (error) {
-          if (this.running) this.errors.push(String(error))
-        }
-        await sleep(pauseMs)
-      }
-    }
-    this.loops.push(loop())
   }
 
   private async timed(

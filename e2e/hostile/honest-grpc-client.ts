@@ -1,7 +1,6 @@
 // A normal client of the gRPC port, which must be served during an attack. It sends small messages, sends, receives and
 // acknowledges large ones, and opens new connections with TLS.
 import { equal } from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { isMalformed } from '@apogee/base'
 import {
   Code,
@@ -11,6 +10,7 @@ import {
   encodeAckMessageRequest,
 } from '@apogee/proxy/proto'
 import { GrpcClient } from '@apogee/proxy/testing'
+import { Traffic } from '../harness/traffic.ts'
 import { grpcMessage, receiveRequest, resource, SERVICE, sendRequest } from './grpc-requests.ts'
 
 export const HONEST = { small: 'honest_small', large: 'honest_large', group: 'honest_group' }
@@ -26,44 +26,40 @@ export async function send(client: GrpcClient, topic: string, size: number): Pro
 }
 
 export class HonestGrpcClient {
-  readonly errors: string[] = []
-  slowestMs = 0
-  /** The number of steps that each loop has finished. */
-  readonly steps = { small: 0, large: 0, newcomer: 0 }
   private readonly client: GrpcClient
-  private readonly loops: readonly Promise<void>[]
-  private running = true
+  private readonly loops: readonly [name: string, traffic: Traffic][]
 
   constructor(address: string) {
     this.client = new GrpcClient(address)
+    const connectAndSend = async (): Promise<void> => {
+      using client = new GrpcClient(address, true)
+      await send(client, HONEST.small, 1000)
+    }
     this.loops = [
-      this.repeat('small', 20, () => send(this.client, HONEST.small, 1000)),
-      this.repeat('large', 200, () => this.passLargeMessage()),
-      this.repeat('newcomer', 100, async () => {
-        using client = new GrpcClient(address, true)
-        await send(client, HONEST.small, 1000)
-      }),
+      ['small', new Traffic().start(() => send(this.client, HONEST.small, 1000), { pauseMs: 20 })],
+      ['large', new Traffic().start(() => this.passLargeMessage(), { pauseMs: 200 })],
+      ['newcomer', new Traffic().start(connectAndSend, { pauseMs: 100 })],
     ]
   }
 
-  async stop(): Promise<void> {
-    this.running = false
-    await Promise.all(this.loops)
-    this.client[Symbol.dispose]()
+  /** The number of steps that each loop has finished. */
+  get steps(): Record<string, number> {
+    return Object.fromEntries(this.loops.map(([name, loop]) => [name, loop.latenciesMs.length]))
   }
 
-  private async repeat(
-    name: keyof HonestGrpcClient['steps'],
-    pauseMs: number,
-    step: () => Promise<void>,
-  ): Promise<void> {
-    while (this.running) {
-      const beganMs = performance.now()
-      await step().catch((error: unknown) => this.errors.push(`${name}: ${String(error)}`))
-      this.slowestMs = Math.max(this.slowestMs, Math.round(performance.now() - beganMs))
-      this.steps[name]++
-      await sleep(pauseMs)
-    }
+  get errors(): string[] {
+    return this.loops.flatMap(([name, loop]) =>
+      loop.failures.map((one) => `${name}: ${one.reason}`),
+    )
+  }
+
+  get slowestMs(): number {
+    return Math.round(Math.max(...this.loops.flatMap(([, loop]) => loop.latenciesMs)))
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.loops.map(([, loop]) => loop.stop()))
+    this.client[Symbol.dispose]()
   }
 
   private async passLargeMessage(): Promise<void> {

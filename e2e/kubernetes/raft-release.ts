@@ -6,7 +6,7 @@ import { type Admin, connectAdmin, RocketMQ } from 'apogee'
 import { until } from '../harness/until.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import { type Credentials, Release } from './release.ts'
-import { assertStored, GROUP, type SendReport, TOPIC, Traffic } from './traffic.ts'
+import { assertStored, GROUP, ReleaseTraffic, type SendReport, TOPIC } from './traffic.ts'
 
 const NAME = 'raft'
 const BROKER_NAME = 'broker-a'
@@ -18,7 +18,7 @@ interface Scene {
   readonly release: Release
   readonly admin: Admin
   readonly administrator: Credentials
-  readonly traffic: Traffic
+  readonly traffic: ReleaseTraffic
 }
 
 export function testRaftRelease(cluster: Cluster): void {
@@ -57,7 +57,7 @@ async function install(cluster: Cluster): Promise<Scene> {
   const roles = ['--sends-to', TOPIC, '--reads', TOPIC, '--as', GROUP, '--output', 'json']
   const granted = await release.admin('raft-a-0', 'access', 'grant', 'shop', ...roles)
   const { password } = JSON.parse(granted) as { password: string }
-  const traffic = new Traffic(nameservers, { accessKey: 'shop', secretKey: password })
+  const traffic = new ReleaseTraffic(nameservers, { accessKey: 'shop', secretKey: password })
   await traffic.start()
   const admin = await connectAdmin({ nameservers, credentials: administrator })
   return { cluster, release, admin, administrator, traffic }

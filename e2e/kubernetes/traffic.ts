@@ -1,7 +1,7 @@
 // Producers and a consumer that work without a pause while a test changes the cluster, and a record of what they saw.
 import { deepEqual } from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { RocketMQ } from 'apogee'
+import { type Failure, requireSendOk, Traffic } from '../harness/traffic.ts'
 import { until } from '../harness/until.ts'
 import type { Credentials } from './release.ts'
 
@@ -15,19 +15,15 @@ const WAIT_MS = 120_000
 
 export interface SendReport {
   readonly acknowledged: number
-  readonly failures: readonly string[]
+  readonly failures: readonly Failure[]
   readonly longestMs: number
 }
 
-export class Traffic {
-  readonly acknowledged: string[] = []
+export class ReleaseTraffic {
+  private readonly traffic = new Traffic<string>()
+  readonly acknowledged: readonly string[] = this.traffic.acknowledged
   private readonly mq: RocketMQ
   private readonly received = new Set<string>()
-  private readonly senders: Promise<void>[] = []
-  private failures: string[] = []
-  private longestMs = 0
-  private sent = 0
-  private isOver = false
 
   constructor(nameservers: string, credentials: Credentials) {
     this.mq = new RocketMQ({ nameservers, credentials })
@@ -36,37 +32,30 @@ export class Traffic {
   async start(): Promise<void> {
     await consume(this.mq, GROUP, this.received)
     const producer = await this.mq.producer({ topics: [TOPIC], timeoutMs: SEND_MS })
-    const send = async (): Promise<void> => {
-      while (!this.isOver) {
-        const [body, startedMs] = [`order ${this.sent++}`, performance.now()]
-        const outcome = await producer
-          .send({ topic: TOPIC, body })
-          .then(({ status }) => status, String)
-        if (outcome === 'SEND_OK') this.acknowledged.push(body)
-        else this.failures.push(`${new Date().toISOString()} ${outcome}`)
-        this.longestMs = Math.max(this.longestMs, performance.now() - startedMs)
-        await sleep(PAUSE_MS)
-      }
+    const send = async (id: number): Promise<string> => {
+      const body = `order ${id}`
+      requireSendOk(await producer.send({ topic: TOPIC, body }))
+      return body
     }
-    for (let count = 0; count < SENDERS; count++) this.senders.push(send())
+    this.traffic.start(send, { inFlight: SENDERS, pauseMs: PAUSE_MS })
   }
 
   /** Runs `change`, and then waits until further messages have been sent and consumed. Returns how the sends went. */
   async during(change: () => Promise<void>): Promise<SendReport> {
-    const before = this.acknowledged.length
-    this.failures = []
-    this.longestMs = 0
+    const { acknowledged, failures, latenciesMs } = this.traffic
+    const [before, failedBefore] = [acknowledged.length, failures.length]
     await change()
-    const wanted = this.acknowledged.length + 5 * SENDERS
-    await until('further sends', WAIT_MS, () => this.acknowledged.length >= wanted)
-    await untilReceived(this.acknowledged.slice(), this.received)
-    const { failures, longestMs } = this
-    return { acknowledged: this.acknowledged.length - before, failures, longestMs }
+    await this.traffic.waitForAcknowledged(5 * SENDERS, WAIT_MS)
+    await untilReceived(acknowledged.slice(), this.received)
+    return {
+      acknowledged: acknowledged.length - before,
+      failures: failures.slice(failedBefore),
+      longestMs: latenciesMs.slice(before + failedBefore).reduce((a, b) => Math.max(a, b)),
+    }
   }
 
   async stop(): Promise<void> {
-    this.isOver = true
-    await Promise.all(this.senders)
+    await this.traffic.stop()
     await this.mq.close()
   }
 }
