@@ -96,12 +96,8 @@ export class Operator {
 
   /** Waits until the first queue of a topic holds that many messages. */
   async awaitStored(topic: string, count: number): Promise<void> {
-    await until(
-      `${count} messages in ${topic}`,
-      WAIT_LIMIT_MS,
-      async () => (await this.raw.maxOffset(topic, 0)) === count,
-      POLLING,
-    )
+    const isStored = async (): Promise<boolean> => (await this.raw.maxOffset(topic, 0)) === count
+    await until(`${count} messages in ${topic}`, WAIT_LIMIT_MS, isStored, POLLING)
   }
 
   /** Returns the requests that a server of Apogee has refused. */

@@ -47,12 +47,8 @@ describe('a proxy in a process of its own', { concurrency: true }, () => {
         })
         ends.push(() => broker.kill())
         await broker.start()
-        await until(
-          'the users at the proxy',
-          WAIT_LIMIT_MS,
-          async () => (await fetch(`${http}/readyz`)).ok,
-          POLLING,
-        )
+        const isReady = async (): Promise<boolean> => (await fetch(`${http}/readyz`)).ok
+        await until('the users at the proxy', WAIT_LIMIT_MS, isReady, POLLING)
         const operator = await Operator.connect(broker.address)
         const endpoints = `127.0.0.1:${port}`
         sdk = await Sdk.start('go', endpoints, dir)
@@ -79,17 +75,13 @@ describe('a proxy in a process of its own', { concurrency: true }, () => {
       test('the metrics of the proxy count its refusals', { timeout: SCENARIO_MS }, async () => {
         equal((await fetch(`${http}/metrics`)).status, 401)
         const authorization = `Basic ${btoa(`${ADMIN.accessKey}:${ADMIN.secretKey}`)}`
-        await until(
-          'a refusal in the metrics',
-          WAIT_LIMIT_MS,
-          async () => {
-            const metrics = await fetch(`${http}/metrics`, { headers: { authorization } })
-            return /apogee_access_refusals_total\{[^}]*"bad_signature"[^}]*\} [1-9]/.test(
-              await metrics.text(),
-            )
-          },
-          POLLING,
-        )
+        const isCounted = async (): Promise<boolean> => {
+          const metrics = await fetch(`${http}/metrics`, { headers: { authorization } })
+          return /apogee_access_refusals_total\{[^}]*"bad_signature"[^}]*\} [1-9]/.test(
+            await metrics.text(),
+          )
+        }
+        await until('a refusal in the metrics', WAIT_LIMIT_MS, isCounted, POLLING)
       })
     })
   }

@@ -102,26 +102,18 @@ async function administer(): Promise<void> {
   })
   for (const server of ['n0', 'n1', 'n2', 'master']) {
     for (const keys of [SHOP, { ...SHOP, secretKey: SECRETS.old }]) {
-      await until(
-        `a send to ${server}`,
-        WAIT_LIMIT_MS,
-        async () => (await send(server, keys)) === 0,
-        POLLING,
-      )
+      const isAccepted = async (): Promise<boolean> => (await send(server, keys)) === 0
+      await until(`a send to ${server}`, WAIT_LIMIT_MS, isAccepted, POLLING)
     }
     for (const keys of MISTAKES) equal(await send(server, keys), 16)
   }
   // A change does not wait for proxies, which fetch the users and rules once a second.
-  await until(
-    'the rights of the manager at the proxy',
-    WAIT_LIMIT_MS,
-    async () => {
-      const response = await getPage(cluster.server('proxy').httpPort, '/metrics', MANAGER)
-      outputs.push(['proxy, /metrics', await response.text()])
-      return response.ok
-    },
-    POLLING,
-  )
+  const isAllowed = async (): Promise<boolean> => {
+    const response = await getPage(cluster.server('proxy').httpPort, '/metrics', MANAGER)
+    outputs.push(['proxy, /metrics', await response.text()])
+    return response.ok
+  }
+  await until('the rights of the manager at the proxy', WAIT_LIMIT_MS, isAllowed, POLLING)
 }
 
 /** Sends changes that contain a password and must fail, because error texts like to quote their input. */

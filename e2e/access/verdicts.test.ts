@@ -187,15 +187,11 @@ describe(`verdicts of Apache's broker and of Apogee's, seed ${SEED}`, () => {
 
   test("Apache's broker registers at a NameServer with access control", async () => {
     const operator = await Operator.connect(successor.namesrvAddr)
-    await until(
-      "Apache's broker in the cluster",
-      WAIT_LIMIT_MS,
-      async () => {
-        const { body } = await operator.must(RequestCode.GET_BROKER_CLUSTER_INFO, {})
-        return body.includes(apache.brokerAddr)
-      },
-      POLLING,
-    )
+    const isListed = async (): Promise<boolean> => {
+      const { body } = await operator.must(RequestCode.GET_BROKER_CLUSTER_INFO, {})
+      return body.includes(apache.brokerAddr)
+    }
+    await until("Apache's broker in the cluster", WAIT_LIMIT_MS, isListed, POLLING)
     deepEqual(await operator.refusals(), [])
     operator.close()
   })

@@ -23,12 +23,9 @@ test('a detached cluster of double writes stays, loses a master, gets it back, a
   const client = new RawClient()
   equal((await client.send(master!.address, 'orders', 'both')).code, 0)
   // The topic is as new as the message, and comes to the slave with the next look at its master's tables.
-  await until(
-    'the message is on the slave',
-    WAIT_LIMIT_MS,
-    async () => (await client.pullAll(slave!.address, 'orders')).length > 0,
-    POLLING,
-  )
+  const isReplicated = async (): Promise<boolean> =>
+    (await client.pullAll(slave!.address, 'orders')).length > 0
+  await until('the message is on the slave', WAIT_LIMIT_MS, isReplicated, POLLING)
 
   equal((await run('kill', 'broker-a')).code, 0)
   deepEqual(seen(await status()).slice(1), [
@@ -150,12 +147,9 @@ test('the nodes of a command in the foreground end when it is killed', async (t)
   await command.event('boot_success')
   command.kill('SIGKILL')
   await command.ended
-  await until(
-    'all nodes have stopped',
-    WAIT_LIMIT_MS,
-    async () => (await status()).every(({ state }) => state !== 'running'),
-    POLLING,
-  )
+  const areStopped = async (): Promise<boolean> =>
+    (await status()).every(({ state }) => state !== 'running')
+  await until('all nodes have stopped', WAIT_LIMIT_MS, areStopped, POLLING)
 })
 
 test('a node that cannot start is told with its reason, and nothing is left running', async (t) => {

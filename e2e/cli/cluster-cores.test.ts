@@ -56,12 +56,8 @@ test('each core gets a master that other machines reach, and fewer cores keep al
   for (const master of masters) equal((await producer.send(master, 'orders', master)).code, 0)
   const routed = async (): Promise<string[]> =>
     await producer.masters(`${OTHER_HOST}:${port}`, 'orders')
-  await until(
-    'all masters are in the route',
-    WAIT_LIMIT_MS,
-    async () => (await routed()).length === masters.length,
-    POLLING,
-  )
+  const areRouted = async (): Promise<boolean> => (await routed()).length === masters.length
+  await until('all masters are in the route', WAIT_LIMIT_MS, areRouted, POLLING)
   deepEqual((await routed()).toSorted(), masters)
   deepEqual(await terminate(first), [])
   for (const name of names) {
@@ -87,12 +83,8 @@ test('a cluster that was made on one core starts on more, and --restart revives 
   equal((await run('stop', 'namesrv-1')).code, 0)
   equal((await run('kill', 'broker-a')).code, 0)
   await command.event('node_restarting')
-  await until(
-    'the broker has restarted',
-    WAIT_LIMIT_MS,
-    async () => typeof (await status())[1]?.offset === 'number',
-    POLLING,
-  )
+  const hasOffset = async (): Promise<boolean> => typeof (await status())[1]?.offset === 'number'
+  await until('the broker has restarted', WAIT_LIMIT_MS, hasOffset, POLLING)
   deepEqual(seen(await status()), ['namesrv-1 NAMESRV stopped', 'broker-a ASYNC_MASTER running'])
   deepEqual(await terminate(command), [1, 4])
   equal((await status())[1]?.state, 'stopped')

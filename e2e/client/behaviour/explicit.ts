@@ -140,12 +140,8 @@ async function sharedPulls(context: BehaviourContext): Promise<void> {
       async () => await context.client().pullConsumer({ group, subscriptions: { [topic]: 'red' } }),
     ),
   )
-  await until(
-    'two queues each',
-    WAIT_LIMIT_MS,
-    () => pulls.every((pull) => pull.queues().length === 2),
-    POLLING,
-  )
+  const isBalanced = (): boolean => pulls.every((pull) => pull.queues().length === 2)
+  await until('two queues each', WAIT_LIMIT_MS, isBalanced, POLLING)
   const producer = await context.mq.producer({ group: `${topic}_sender` })
   for (const body of numbered('m', 20)) await producer.send({ topic, body, tag: 'red' })
   await producer.send({ topic, body: 'blue', tag: 'blue' })

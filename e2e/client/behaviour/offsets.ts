@@ -32,12 +32,9 @@ async function reset(context: BehaviourContext): Promise<void> {
   // There is something to reset only when the broker has the offsets.
   const committed = (queueId: number): Promise<number> =>
     committedOffset(context.target.brokerAddr, group, topic, queueId)
-  await until(
-    'committed offsets',
-    WAIT_LIMIT_MS,
-    async () => (await committed(0)) + (await committed(1)) === 20,
-    POLLING,
-  )
+  const isCommitted = async (): Promise<boolean> =>
+    (await committed(0)) + (await committed(1)) === 20
+  await until('committed offsets', WAIT_LIMIT_MS, isCommitted, POLLING)
   const fields = { topic, group, timestamp: between, isForce: true }
   await context.admin(INVOKE_BROKER_TO_RESET_OFFSET, fields)
   await inbox.exactly(30, 1500)
@@ -70,12 +67,8 @@ async function drained(context: BehaviourContext): Promise<void> {
   // Each consumer drains in the middle of its work, and the next one goes on where it stopped.
   for (let round = 0; round < 3; round++) {
     const consumer = await join()
-    await until(
-      `${(round + 1) * 40} finished`,
-      WAIT_LIMIT_MS,
-      () => finished.length >= (round + 1) * 40,
-      POLLING,
-    )
+    const isRoundOver = (): boolean => finished.length >= (round + 1) * 40
+    await until(`${(round + 1) * 40} finished`, WAIT_LIMIT_MS, isRoundOver, POLLING)
     await consumer.drain()
     equal(begun.length, finished.length, 'no handler runs after a drain')
     const before = finished.length
@@ -105,12 +98,8 @@ async function drainedOrdered(context: BehaviourContext): Promise<void> {
   }
   for (let round = 0; round < 2; round++) {
     const consumer = await join()
-    await until(
-      `${(round + 1) * 20} finished`,
-      WAIT_LIMIT_MS,
-      () => finished.length >= (round + 1) * 20,
-      POLLING,
-    )
+    const isRoundOver = (): boolean => finished.length >= (round + 1) * 20
+    await until(`${(round + 1) * 20} finished`, WAIT_LIMIT_MS, isRoundOver, POLLING)
     await consumer.drain()
   }
   await join()

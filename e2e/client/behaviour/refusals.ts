@@ -170,12 +170,8 @@ async function twoOfAGroup(context: BehaviourContext): Promise<void> {
   )
   equal(error.code, 'RMQ_INVALID_ARGUMENT')
   await context.send('one')
-  await until(
-    'message of the first consumer',
-    WAIT_LIMIT_MS,
-    () => inbox.messages.length === 1,
-    POLLING,
-  )
+  const hasArrived = (): boolean => inbox.messages.length === 1
+  await until('message of the first consumer', WAIT_LIMIT_MS, hasArrived, POLLING)
 }
 
 export const refusals: readonly Behaviour[] = [

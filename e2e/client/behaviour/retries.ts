@@ -49,12 +49,8 @@ async function later(context: BehaviourContext): Promise<void> {
     // In the configuration of the tests, delay level 1 is one second and level 2 is three.
     if (message.reconsumeTimes === 0) throw new RetryLater({ delayLevel: body === 'one' ? 1 : 2 })
   })
-  await until(
-    '4 deliveries',
-    WAIT_LIMIT_MS,
-    () => [...arrivals.values()].flat().length >= 4,
-    POLLING,
-  )
+  const haveArrived = (): boolean => [...arrivals.values()].flat().length >= 4
+  await until('4 deliveries', WAIT_LIMIT_MS, haveArrived, POLLING)
   for (const [body, leastMs] of [
     ['one', 1000],
     ['three', 3000],
