@@ -38,6 +38,7 @@ export {
 export type { QueueLag } from './operations/group-lag.ts'
 export type { GroupOverview } from './operations/group-sums.ts'
 export type { FoundMessage } from './operations/message/found-message.ts'
+export { type PullFilter, QueueReader } from './operations/message/queue-reader.ts'
 export type { QueueAt } from './operations/offset-operations.ts'
 export { raftProblems, runningMembers } from './operations/raft-operations.ts'
 export { raftMembers } from './operations/raft-peers.ts'

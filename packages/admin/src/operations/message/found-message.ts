@@ -46,7 +46,7 @@ export interface FoundMessage {
 /** A body that decompresses to more than this is decompressed at each use, so that a list of such messages stays small. */
 const CACHED_BODY_MAX = 1024 * 1024
 
-function foundMessage(message: MessageExt, brokerName = ''): FoundMessage {
+function foundMessage(message: MessageExt, brokerName: string, isQueued: boolean): FoundMessage {
   const { properties } = message
   let cached: Uint8Array | null = null
   const offsetMsgId = offsetMsgIdOf(message)
@@ -73,7 +73,7 @@ function foundMessage(message: MessageExt, brokerName = ''): FoundMessage {
       return body
     },
     properties,
-    ...waitingOf(properties),
+    ...(isQueued ? {} : waitingOf(properties)),
   }
 }
 
@@ -87,13 +87,17 @@ function waitingOf(stored: ReadonlyMap<string, string>): Partial<FoundMessage> {
   return { queueOffset: -1, properties, waitsFor, ...due }
 }
 
-/** Decodes records that follow each other. Throws ADMIN_ANSWER_INVALID. */
+/**
+ * Decodes records that follow each other. Throws ADMIN_ANSWER_INVALID. With `isQueued`, the records were read from a queue,
+ * so they are not waiting, whatever properties their producer has set.
+ */
 export function foundMessages(
   records: Uint8Array,
   address: string,
   brokerName: string,
+  { isQueued = false }: { readonly isQueued?: boolean } = {},
 ): FoundMessage[] {
   const messages = decodeRecords(records)
   if (isMalformed(messages)) throw invalidAnswer(address, `${messages.code} ${messages.detail}`)
-  return messages.map((message) => foundMessage(message, brokerName))
+  return messages.map((message) => foundMessage(message, brokerName, isQueued))
 }

@@ -1,4 +1,6 @@
 import {
+  encodeHeader,
+  type HeaderInput,
   PullMessageRequestHeader,
   PullMessageResponseHeader,
   PullSysFlag,
@@ -28,6 +30,12 @@ export interface ScanOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+export interface PullFilter {
+  readonly type: 'TAG' | 'SQL92'
+  readonly expression: string
+}
+
+const ALL_MESSAGES: PullFilter = { type: 'TAG', expression: '*' }
 const BATCH_MAX = 32
 const PULL_TIMEOUT_MS = 10_000
 /** The answers to a pull that are no errors: messages, the end of the queue, no match yet, an offset outside the queue. */
@@ -38,6 +46,13 @@ const ANSWERS = {
   [ResponseCode.PULL_OFFSET_MOVED]: 'moved',
 } as const
 
+interface PullRequest {
+  readonly code: number
+  readonly header: typeof PullMessageRequestHeader
+  readonly values: HeaderInput<typeof PullMessageRequestHeader>
+  readonly timeoutMs: number
+}
+
 interface QueuePage {
   readonly messages: readonly FoundMessage[]
   readonly nextOffset: number
@@ -47,43 +62,30 @@ interface QueuePage {
   readonly bytes: number
 }
 
+interface PolledPage {
+  readonly nextOffset: number
+  /** The requested offset is outside the queue. */
+  readonly isOffsetMoved: boolean
+  /** Throws ADMIN_ANSWER_INVALID. The caller can still continue at `nextOffset`. */
+  decode(): FoundMessage[]
+}
+
 /** Reads one queue by PULL_MESSAGE (11) without committing. */
 export class QueueReader {
   private readonly transport: AdminTransport
   private readonly queue: QueueAt
-  private readonly subExpression: string
+  private readonly filter: PullFilter
 
-  constructor(transport: AdminTransport, queue: QueueAt, subExpression = '*') {
+  constructor(transport: AdminTransport, queue: QueueAt, filter: PullFilter = ALL_MESSAGES) {
     this.transport = transport
     this.queue = queue
-    this.subExpression = subExpression
+    this.filter = filter
   }
 
   /** Reads up to `max` messages from `offset` on. The broker may return fewer. */
   async read(offset: number, max: number): Promise<QueuePage> {
-    const { address, topic, queueId, brokerName } = this.queue
-    const response = await this.transport.callFor(
-      address,
-      {
-        code: RequestCode.PULL_MESSAGE,
-        header: PullMessageRequestHeader,
-        values: {
-          consumerGroup: TOOLS_GROUP,
-          topic,
-          queueId,
-          queueOffset: offset,
-          maxMsgNums: Math.min(max, BATCH_MAX),
-          sysFlag: PullSysFlag.SUBSCRIPTION,
-          commitOffset: 0,
-          suspendTimeoutMillis: 0,
-          subscription: this.subExpression,
-          subVersion: 0,
-          expressionType: 'TAG',
-        },
-        timeoutMs: PULL_TIMEOUT_MS,
-      },
-      ANSWERS,
-    )
+    const { address, brokerName } = this.queue
+    const response = await this.transport.callFor(address, this.request(offset, max, 0), ANSWERS)
     const header = headerOf(PullMessageResponseHeader, response, address)
     const isFound = response.code === ResponseCode.SUCCESS
     return {
@@ -92,6 +94,47 @@ export class QueueReader {
       minOffset: header.minOffset,
       maxOffset: header.maxOffset,
       bytes: response.body.length,
+    }
+  }
+
+  /**
+   * Reads one batch from `offset` on, or returns the broker's reason for refusing. The broker holds the request for up to
+   * `waitMs` until there is a message, so the timeout of the transport does not apply.
+   */
+  async poll(offset: number, waitMs: number): Promise<PolledPage | { readonly refusal: string }> {
+    const { address, brokerName } = this.queue
+    const request = this.request(offset, BATCH_MAX, waitMs)
+    const frame = { code: request.code, fields: encodeHeader(request.header, request.values) }
+    const response = await this.transport.invoke(address, frame, request.timeoutMs)
+    const { body, code, remark } = response
+    if (!Object.hasOwn(ANSWERS, code)) return { refusal: remark ?? `code ${code}` }
+    const isFound = code === ResponseCode.SUCCESS
+    return {
+      nextOffset: headerOf(PullMessageResponseHeader, response, address).nextBeginOffset,
+      isOffsetMoved: code === ResponseCode.PULL_OFFSET_MOVED,
+      decode: () => (isFound ? foundMessages(body, address, brokerName, { isQueued: true }) : []),
+    }
+  }
+
+  private request(offset: number, max: number, waitMs: number): PullRequest {
+    const { topic, queueId } = this.queue
+    return {
+      code: RequestCode.PULL_MESSAGE,
+      header: PullMessageRequestHeader,
+      values: {
+        consumerGroup: TOOLS_GROUP,
+        topic,
+        queueId,
+        queueOffset: offset,
+        maxMsgNums: Math.min(max, BATCH_MAX),
+        sysFlag: PullSysFlag.SUBSCRIPTION | (waitMs > 0 ? PullSysFlag.SUSPEND : 0),
+        commitOffset: 0,
+        suspendTimeoutMillis: waitMs,
+        subscription: this.filter.expression,
+        subVersion: 0,
+        expressionType: this.filter.type,
+      },
+      timeoutMs: PULL_TIMEOUT_MS + waitMs,
     }
   }
 }
@@ -120,8 +163,8 @@ async function* scanQueue(
   queue: QueueAt,
   options: ScanOptions,
 ): AsyncGenerator<FoundMessage> {
-  const { beginMs, endMs, signal, max = Number.POSITIVE_INFINITY } = options
-  const reader = new QueueReader(transport, queue, options.subExpression)
+  const { beginMs, endMs, signal, subExpression = '*', max = Number.POSITIVE_INFINITY } = options
+  const reader = new QueueReader(transport, queue, { type: 'TAG', expression: subExpression })
   const first =
     options.offset ??
     (beginMs === undefined ? await offsets.min(queue) : await offsets.search(queue, beginMs))

@@ -1,8 +1,8 @@
-import type { Admin, QueueAt } from '@apogee/admin'
+import type { Admin, PullFilter, QueueAt } from '@apogee/admin'
 import type { StartPoint } from '../../../cli/time-expression.ts'
 import type { BacklogQueue } from './backlog.ts'
 import type { TailSource } from './live-tail.ts'
-import { QueueTail, type TailFilter } from './queue-tail.ts'
+import { QueueTail } from './queue-tail.ts'
 
 /**
  * A queue that is to be read from a start point. The first call of `begin` that succeeds asks the broker for the
@@ -12,10 +12,10 @@ export class StartedQueue implements TailSource {
   private at: QueueAt
   private readonly admin: Admin
   private readonly start: StartPoint
-  private readonly filter: TailFilter
+  private readonly filter: PullFilter
   private started: BacklogQueue | null = null
 
-  constructor(admin: Admin, queue: QueueAt, start: StartPoint, filter: TailFilter) {
+  constructor(admin: Admin, queue: QueueAt, start: StartPoint, filter: PullFilter) {
     this.admin = admin
     this.at = queue
     this.start = start

@@ -1,4 +1,4 @@
-import { type Admin, type QueueAt, splitLabel } from '@apogee/admin'
+import { type Admin, type PullFilter, type QueueAt, splitLabel } from '@apogee/admin'
 import { CliError, CliErrorCode, usageError } from '../../../cli/cli-error.ts'
 import { type ConnectionFlags, resolveConnection } from '../../../cli/context/connection.ts'
 import { openAdmin } from '../../../cli/context/open-admin.ts'
@@ -11,7 +11,6 @@ import type { ShownMessage } from '../message-view.ts'
 import { MessageWriter } from '../message-writer.ts'
 import { type BacklogQueue, mergedBacklog } from './backlog.ts'
 import { LiveTail, type TailTrouble } from './live-tail.ts'
-import type { TailFilter } from './queue-tail.ts'
 import { RouteWatcher } from './route-watcher.ts'
 import { StartedQueue } from './started-queue.ts'
 
@@ -87,7 +86,7 @@ export async function tail(
   return ExitCode.OK
 }
 
-function filterOf({ tag, sql }: TailFlags): TailFilter {
+function filterOf({ tag, sql }: TailFlags): PullFilter {
   if (sql !== undefined) return { type: 'SQL92', expression: sql }
   return { type: 'TAG', expression: tag ?? '*' }
 }
