@@ -19,18 +19,16 @@ export {
 export { formatCell, outputToJson } from './commands/format-output.ts'
 export { readOptions } from './commands/read-options.ts'
 export { resolveBrokerNames, splitLabel } from './commands/shared/named-brokers.ts'
-export { diskUsed, runtimeNumber, runtimeRate } from './commands/shared/runtime-values.ts'
 export { type UnsupportedCommand, unsupportedCommands } from './commands/unsupported.ts'
 export { connectAdmin } from './connect-admin.ts'
-export { expiryRemedy, expiryText } from './diagnosis/find-expiry.ts'
+export type { Check, CheckStatus } from './diagnosis/doctor/check.ts'
+export { examine } from './diagnosis/doctor/examine.ts'
 export type { Finding } from './diagnosis/finding.ts'
-export type { ServerAccess } from './operations/access/access-operations.ts'
 export type { RightQuestion } from './operations/access/own-rights.ts'
 export type { AccessRule, AccessUser, UserRule } from './operations/access/wire-forms.ts'
 export { inParallel, type Problem } from './operations/answers.ts'
 export {
   brokerIdentity,
-  mixedSoftwareText,
   type RaftRole,
   raftRoleOf,
   softwareOf,
@@ -40,12 +38,12 @@ export type { GroupOverview } from './operations/group-sums.ts'
 export type { FoundMessage } from './operations/message/found-message.ts'
 export { type PullFilter, QueueReader } from './operations/message/queue-reader.ts'
 export type { QueueAt } from './operations/offset-operations.ts'
-export { raftProblems, runningMembers } from './operations/raft-operations.ts'
 export { raftMembers } from './operations/raft-peers.ts'
 export { type ReplicaStatus, replicaStatuses } from './operations/replica-status.ts'
+export { diskUsed, runtimeNumber, runtimeRate } from './operations/runtime-values.ts'
 export type { LogPosition } from './operations/search/message-search.ts'
 export type { MessageFilter, QueuePosition } from './operations/search/queue-ends.ts'
 export { lossText } from './operations/topic/topic-loss.ts'
 export type { TopicSettings } from './operations/topic/topic-settings.ts'
-export type { BrokerStatus, BrokerTarget } from './operations/where.ts'
+export type { BrokerStatus } from './operations/where.ts'
 export { AdminTransport, type AdminTransportOptions } from './transport/admin-transport.ts'

@@ -1,4 +1,5 @@
 import { brokerIdentity, mixedSoftwareText, softwareOf } from '../../operations/broker-identity.ts'
+import { runtimeDifference, runtimeNumber, runtimeRate } from '../../operations/runtime-values.ts'
 import type { BrokerStatus } from '../../operations/where.ts'
 import {
   type AdminCommand,
@@ -11,7 +12,6 @@ import { showNames } from '../shared/named-brokers.ts'
 import { CLUSTER_NAME, INTERVAL } from '../shared/options.ts'
 import { column, numbers, table, wide } from '../shared/output.ts'
 import { onceOrRepeated } from '../shared/repeated.ts'
-import { runtimeDifference, runtimeNumber, runtimeRate } from '../shared/runtime-values.ts'
 
 interface Options {
   readonly moreStats?: boolean

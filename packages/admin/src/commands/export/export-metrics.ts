@@ -1,15 +1,15 @@
 import { type BrokerStatsData, SystemTopic } from '@apogee/protocol'
 import { askEach } from '../../operations/answers.ts'
-import { kindOf } from '../../operations/topic/topic-settings.ts'
-import type { BrokerTarget } from '../../operations/where.ts'
-import { type AdminCommand, type CommandContext, command } from '../command.ts'
-import { CLUSTER_NAME } from '../shared/options.ts'
 import {
   type RuntimeInfo,
   runtimeDifference,
   runtimeNumber,
   runtimeRate,
-} from '../shared/runtime-values.ts'
+} from '../../operations/runtime-values.ts'
+import { kindOf } from '../../operations/topic/topic-settings.ts'
+import type { BrokerTarget } from '../../operations/where.ts'
+import { type AdminCommand, type CommandContext, command } from '../command.ts'
+import { CLUSTER_NAME } from '../shared/options.ts'
 import { versionName } from '../shared/version-name.ts'
 import { FILE_PATH, writeExport } from './write-export.ts'
 

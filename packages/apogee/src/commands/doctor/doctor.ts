@@ -1,4 +1,5 @@
 import { networkInterfaces } from 'node:os'
+import { type Check, type CheckStatus, examine } from '@apogee/admin'
 import { type ConnectionFlags, resolveConnection } from '../../cli/context/connection.ts'
 import { contextFilePath, isOpenToOthers } from '../../cli/context/context-file.ts'
 import { openAdmin } from '../../cli/context/open-admin.ts'
@@ -7,8 +8,6 @@ import type { CliIo } from '../../cli/io.ts'
 import { printableLine } from '../../cli/output/printable.ts'
 import { throwIfInterrupted } from '../../cli/session.ts'
 import { readSpan } from '../../cli/time-expression.ts'
-import { type Check, type CheckStatus, warning } from './check.ts'
-import { examine } from './examine.ts'
 
 export interface DoctorFlags extends ConnectionFlags {
   readonly timeout: string
@@ -66,13 +65,9 @@ export async function doctor(io: CliIo, flags: DoctorFlags, signal: AbortSignal)
 function checkContextFile(io: CliIo): Check[] {
   const path = contextFilePath(io.environment)
   if (!isOpenToOthers(path)) return []
+  const message = 'can be read by others, and may hold secret keys'
   return [
-    warning(
-      'context-file',
-      path,
-      'can be read by others, and may hold secret keys',
-      `chmod 600 ${path}`,
-    ),
+    { id: 'context-file', status: 'warning', target: path, message, hint: `chmod 600 ${path}` },
   ]
 }
 

@@ -1,7 +1,8 @@
 // Checks whether retention has deleted messages that a group had not read, or is about to.
-import { type BrokerTarget, expiryRemedy, expiryText } from '@apogee/admin'
 import { isMalformed, shellWord } from '@apogee/base'
 import { decodeBody, UNREAD_REPORT_KEY, type UnreadGroup, UnreadReport } from '@apogee/protocol'
+import type { BrokerTarget } from '../../operations/where.ts'
+import { expiryRemedy, expiryText } from '../find-expiry.ts'
 import { brokerTarget, type Check, ok, skipped, warning } from './check.ts'
 import type { RuntimeInfo } from './runtime-checks.ts'
 

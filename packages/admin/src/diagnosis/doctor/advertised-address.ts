@@ -1,5 +1,5 @@
 // Explains why an address that a broker advertises may not work on this machine.
-import { isIP } from 'node:net'
+import { parseIpAddress } from '@apogee/base'
 import { hostAndPort, parseAddress } from '@apogee/remoting'
 import type { RuntimeInfo } from './runtime-checks.ts'
 
@@ -11,17 +11,11 @@ export type AddressKind = 'name' | 'loopback' | 'container' | 'private' | 'publi
  */
 export function addressKind(host: string): AddressKind {
   if (host === 'localhost') return 'loopback'
-  switch (isIP(host)) {
-    case 4:
-      return ipv4Kind(host.split('.').map(Number))
-    case 6: {
-      if (host === '::1') return 'loopback'
-      if (host === '::') return 'unspecified'
-      return /^f[cde]/i.test(host) ? 'private' : 'public'
-    }
-    default:
-      return 'name'
-  }
+  if (parseIpAddress(host) === null) return 'name'
+  if (!host.includes(':')) return ipv4Kind(host.split('.').map(Number))
+  if (host === '::1') return 'loopback'
+  if (host === '::') return 'unspecified'
+  return /^f[cde]/i.test(host) ? 'private' : 'public'
 }
 
 function ipv4Kind([a, b]: readonly number[]): AddressKind {

@@ -1,11 +1,11 @@
 // The checks of `apogee doctor` for brokers that share a brokerName without being copies of each other.
-import type { BrokerTarget } from '@apogee/admin'
 import {
   type BrokerConflict,
   type BrokerMemberGroup,
   type ConflictSide,
   divergencesOf,
 } from '@apogee/protocol'
+import type { BrokerTarget } from '../../operations/where.ts'
 import { type Check, problem } from './check.ts'
 import type { RuntimeInfo } from './runtime-checks.ts'
 

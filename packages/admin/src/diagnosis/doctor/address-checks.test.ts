@@ -1,8 +1,8 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
-import { Admin } from '@apogee/admin'
 import type { BrokerConfigValues } from '@apogee/broker'
 import { mapPort, ServerWorld } from '@apogee/broker/testing'
+import { Admin } from '../../admin.ts'
 import type { Check } from './check.ts'
 import { examine } from './examine.ts'
 

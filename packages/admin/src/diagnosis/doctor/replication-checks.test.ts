@@ -1,7 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ReplicaStatus } from '@apogee/admin'
 import { divergenceHint } from '@apogee/protocol'
+import type { ReplicaStatus } from '../../operations/replica-status.ts'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 
 function replica(more: Partial<ReplicaStatus>): ReplicaStatus {

@@ -1,7 +1,9 @@
 // Tries every address that a broker advertises, and checks which broker answers there.
-import { type Admin, AdminError, AdminErrorCode, type BrokerTarget } from '@apogee/admin'
 import type { BrokerAddressInfo, ClusterAddresses } from '@apogee/protocol'
 import { hostAndPort, isLoopbackHost, parseAddress } from '@apogee/remoting'
+import type { Admin } from '../../admin.ts'
+import { AdminError, AdminErrorCode } from '../../admin-error.ts'
+import type { BrokerTarget } from '../../operations/where.ts'
 import { fastAddress, isLoopbackOfElsewhere, unreachableHint } from './advertised-address.ts'
 import { brokerTarget, type Check, ok, problem, skipped, warning } from './check.ts'
 import type { RuntimeInfo } from './runtime-checks.ts'

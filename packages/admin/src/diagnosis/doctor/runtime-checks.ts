@@ -1,5 +1,6 @@
 // Checks what a broker reports about itself (GET_BROKER_RUNTIME_INFO).
-import { diskUsed, mixedSoftwareText } from '@apogee/admin'
+import { mixedSoftwareText } from '../../operations/broker-identity.ts'
+import { diskUsed } from '../../operations/runtime-values.ts'
 import { type Check, ok, problem, skipped, warning } from './check.ts'
 
 export type RuntimeInfo = ReadonlyMap<string, string>

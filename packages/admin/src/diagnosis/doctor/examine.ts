@@ -1,13 +1,4 @@
 // The checks of `apogee doctor`. A server that fails becomes a result of its check, and rejects none.
-import {
-  type Admin,
-  AdminError,
-  AdminErrorCode,
-  type BrokerTarget,
-  type ReplicaStatus,
-  replicaStatuses,
-  softwareOf,
-} from '@apogee/admin'
 import { shellWord } from '@apogee/base'
 import {
   ClusterInfo,
@@ -20,6 +11,11 @@ import {
   RequestCode,
   type TopicRouteData,
 } from '@apogee/protocol'
+import type { Admin } from '../../admin.ts'
+import { AdminError, AdminErrorCode } from '../../admin-error.ts'
+import { softwareOf } from '../../operations/broker-identity.ts'
+import { type ReplicaStatus, replicaStatuses } from '../../operations/replica-status.ts'
+import type { BrokerTarget } from '../../operations/where.ts'
 import { examineAccess, keysCheck } from './access-checks.ts'
 import {
   type AddressDeps,

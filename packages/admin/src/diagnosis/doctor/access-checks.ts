@@ -1,6 +1,8 @@
 // The checks of access control and TLS. An open door is a warning, not a problem, because the cluster works with it.
-import { type Admin, AdminError, AdminErrorCode, type ServerAccess } from '@apogee/admin'
 import type { AccessStatus } from '@apogee/protocol'
+import type { Admin } from '../../admin.ts'
+import { AdminError, AdminErrorCode } from '../../admin-error.ts'
+import type { ServerAccess } from '../../operations/access/access-operations.ts'
 import { brokerTarget, type Check, ok, problem, warning } from './check.ts'
 
 /** Refusals of this age are still reported. */

@@ -1,8 +1,10 @@
 // Checks masters and slaves by what they report about each other.
-import { type ReplicaStatus, raftMembers, raftProblems, runningMembers } from '@apogee/admin'
 import { brokerLabel } from '@apogee/base'
 import { divergenceHint } from '@apogee/protocol'
 import { parseAddress } from '@apogee/remoting'
+import { raftProblems, runningMembers } from '../../operations/raft-operations.ts'
+import { raftMembers } from '../../operations/raft-peers.ts'
+import type { ReplicaStatus } from '../../operations/replica-status.ts'
 import { addressKind } from './advertised-address.ts'
 import { brokerTarget, type Check, ok, problem, skipped, warning } from './check.ts'
 
