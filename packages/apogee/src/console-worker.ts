@@ -5,7 +5,7 @@ import { networkInterfaces } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { parentPort, workerData } from 'node:worker_threads'
-import { Admin, examine } from '@apogee/admin'
+import { Admin } from '@apogee/admin'
 import { silentLogger } from '@apogee/base'
 import { ConsoleApp, type ConsoleDeps, type ConsoleRequest } from '@apogee/console'
 import type { Net } from '@apogee/env'
@@ -18,7 +18,6 @@ type Files = Awaited<ReturnType<ConsoleDeps['files']>>
 /** scripts/build/write-package.ts puts the built pages into published code. */
 declare const APOGEE_CONSOLE_FILES: Files | undefined
 
-const DOCTOR_TIMEOUT_MS = 3000
 const NOTHING = new Uint8Array(0)
 
 const setup = workerData as ConsoleSetup
@@ -29,12 +28,8 @@ let files =
 
 const app = new ConsoleApp(setup.settings, {
   admin: Admin.connect({ namesrvAddrs: setup.nameservers }, { clock, net: withTls(net) }),
-  examine: (admin) => {
-    const cards = Object.values(networkInterfaces()).flatMap((all) => all ?? [])
-    const ownHosts = cards.map(({ address }) => address)
-    const { nameservers } = setup
-    return examine({ admin, nameservers, timeoutMs: DOCTOR_TIMEOUT_MS, ownHosts, now: Date.now })
-  },
+  ownHosts: () =>
+    Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address)),
   files: () => (files ??= buildFiles()),
   randomBytes,
   failed: (bug) => post({ bug }),

@@ -26,7 +26,7 @@ export interface ConsoleSettings extends GateRules {
   readonly version: string
 }
 
-export interface ConsoleDeps extends Pick<CallContext, 'examine'> {
+export interface ConsoleDeps extends Pick<CallContext, 'ownHosts'> {
   /** Has no keys. */
   readonly admin: Admin
   /** Returns the files of the pages by their names. */
@@ -197,8 +197,8 @@ export class ConsoleApp {
   private contextOf(caller: Caller, signal: AbortSignal): CallContext {
     const { history, ids, settings } = this
     const newMessageId = (): string => ids.next(caller.admin.transport.clock.wallMs())
-    const { examine } = this.deps
-    return { ...caller, signal, isReadOnly: settings.isReadOnly, history, examine, newMessageId }
+    const { ownHosts } = this.deps
+    return { ...caller, signal, isReadOnly: settings.isReadOnly, history, ownHosts, newMessageId }
   }
 
   private describe(error: unknown): Failure {

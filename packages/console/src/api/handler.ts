@@ -1,5 +1,5 @@
 import type { Admin } from '@apogee/admin'
-import type { ClusterHistory, DoctorCheck, GroupHistory } from './views.ts'
+import type { ClusterHistory, GroupHistory } from './views.ts'
 
 /** Somebody who uses the console. */
 export interface Caller {
@@ -19,7 +19,8 @@ export interface CallContext extends Caller {
     ofCluster(caller: Caller): Promise<ClusterHistory>
     ofGroup(caller: Caller, group: string): Promise<GroupHistory>
   }
-  readonly examine: (admin: Admin) => Promise<readonly DoctorCheck[]>
+  /** Returns the IP addresses of this machine. */
+  readonly ownHosts: () => readonly string[]
   readonly newMessageId: () => string
 }
 

@@ -3,6 +3,7 @@ import {
   type Admin,
   AdminError,
   AdminErrorCode,
+  examine,
   type FoundMessage,
   inParallel,
   lossText,
@@ -14,6 +15,7 @@ import type { Handlers } from './handler.ts'
 import { type DeadLetterCount, type MessageView, messageView, type TopicFigures } from './views.ts'
 
 const BODY_BYTES = 256 * 1024
+const DOCTOR_TIMEOUT_MS = 3000
 const KEY_MATCHES_MAX = 500
 const PAGE = 50
 /** The findings that compare two moments. */
@@ -28,7 +30,14 @@ export const queries: Handlers<Queries> = {
       async (right) => !isReadOnly && (user === null || admin.access.may(user, right)),
     ),
   'access.audit': ({ admin }) => admin.access.audit({ limit: AUDIT_ENTRIES_MAX }),
-  'doctor.examine': ({ admin, examine }) => examine(admin),
+  'doctor.examine': ({ admin, ownHosts }) =>
+    examine({
+      admin,
+      nameservers: admin.transport.namesrvAddrs,
+      timeoutMs: DOCTOR_TIMEOUT_MS,
+      ownHosts: ownHosts(),
+      now: () => admin.transport.clock.wallMs(),
+    }),
   'history.cluster': (context) => context.history.ofCluster(context),
   'history.group': (context, { group }) => context.history.ofGroup(context, group),
 

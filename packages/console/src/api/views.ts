@@ -1,5 +1,5 @@
 // The results of the API that differ from those of `admin`, or that `admin` does not have.
-import type { FoundMessage, ReplicaStatus } from '@apogee/admin'
+import type { Check, FoundMessage, ReplicaStatus } from '@apogee/admin'
 import { MessageConst } from '@apogee/protocol'
 
 export interface SessionView {
@@ -14,15 +14,9 @@ export interface SessionView {
   } | null
 }
 
-/** One check of `apogee doctor`. */
-export interface DoctorCheck {
+/** One check of `apogee doctor`. The API does not enumerate the ids, so that a new check breaks no generated client. */
+export interface DoctorCheck extends Omit<Check, 'id'> {
   readonly id: string
-  readonly status: 'ok' | 'warning' | 'problem' | 'skipped'
-  readonly target: string
-  /** The name of the broker, when the target is one. */
-  readonly name?: string
-  readonly message: string
-  readonly hint?: string
 }
 
 /** One value for each of `timesMs`; null where it is not known. */

@@ -55,7 +55,7 @@ export class ConsoleWorld extends DeadLetterWorld {
       { ...usual, ...settings },
       {
         admin: Admin.connect({ namesrvAddrs: world.nameservers }, world.machine('10.0.2.2').boot()),
-        examine: async () => [],
+        ownHosts: () => ['10.0.2.2'],
         files: async () => ({ 'index.html': '<p>hello'.repeat(500) }),
         randomBytes: (size) => Buffer.from(Array.from({ length: size }, () => random.below(256))),
         failed: (bug) => world.bugs.push(bug),
