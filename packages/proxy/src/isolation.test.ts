@@ -12,7 +12,7 @@ import {
   encodeReceiveMessageRequest,
   encodeSendMessageRequest,
   Permission,
-} from './proto/mod.ts'
+} from './testing/client-proto.ts'
 import { ProxyWorld, received, textsOf } from './testing/proxy-world.ts'
 import { TestCall } from './testing/test-call.ts'
 

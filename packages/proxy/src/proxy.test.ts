@@ -9,7 +9,7 @@ import {
   encodeQueryAssignmentRequest,
   encodeQueryRouteRequest,
   MessageType,
-} from './proto/mod.ts'
+} from './testing/client-proto.ts'
 import { ProxyWorld, textsOf } from './testing/proxy-world.ts'
 
 const resource = (name: string) => ({ resourceNamespace: '', name })

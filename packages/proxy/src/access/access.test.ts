@@ -6,13 +6,13 @@ import { addUser, brokerHost, credentialsFor, SECURED } from '@apogee/broker/tes
 import { RequestCode } from '@apogee/protocol'
 import { Names } from '../calls/names.ts'
 import { GrpcStatus } from '../grpc-call.ts'
-import * as proto from '../proto/mod.ts'
 import {
   accessOfBroker,
   sampleRequests,
   signedHeaders,
   statusOfCall,
 } from '../testing/access-calls.ts'
+import * as proto from '../testing/client-proto.ts'
 import { ProxyWorld, received, textsOf } from '../testing/proxy-world.ts'
 import { TestCall } from '../testing/test-call.ts'
 import { FetchedAccess } from './fetched-access.ts'

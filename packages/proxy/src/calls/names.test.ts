@@ -17,7 +17,7 @@ import {
   MessageType,
   TransactionResolution,
   TransactionSource,
-} from '../proto/mod.ts'
+} from '../testing/client-proto.ts'
 import { ProxyWorld, textsOf } from '../testing/proxy-world.ts'
 
 const plain = (name: string) => ({ resourceNamespace: '', name })

@@ -18,7 +18,7 @@ import {
   FilterType,
   Language,
   type Settings,
-} from '../proto/mod.ts'
+} from '../testing/client-proto.ts'
 import { PROXY_HOST, ProxyWorld } from '../testing/proxy-world.ts'
 
 const resource = (name: string) => ({ resourceNamespace: '', name })

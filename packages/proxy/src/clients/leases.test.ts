@@ -7,7 +7,7 @@ import {
   encodeNotifyClientTerminationRequest,
   encodeSyncLiteSubscriptionRequest,
   LiteSubscriptionAction,
-} from '../proto/mod.ts'
+} from '../testing/client-proto.ts'
 import { PROXY_HOST, ProxyWorld, textsOf } from '../testing/proxy-world.ts'
 
 const SECOND_HOST = '10.0.2.9'

@@ -10,7 +10,7 @@ import {
   encodeTelemetryCommand,
   Language,
   type Settings,
-} from '../proto/mod.ts'
+} from '../testing/client-proto.ts'
 import { ProxyWorld, textsOf } from '../testing/proxy-world.ts'
 
 const resource = (name: string) => ({ resourceNamespace: '', name })

@@ -12,7 +12,7 @@ import {
   encodeSyncLiteSubscriptionRequest,
   LiteSubscriptionAction,
   type OffsetOption,
-} from '../proto/mod.ts'
+} from '../testing/client-proto.ts'
 import { ProxyWorld, received, textsOf } from '../testing/proxy-world.ts'
 
 const { COMPLETE_ADD, PARTIAL_ADD, PARTIAL_REMOVE } = LiteSubscriptionAction

@@ -2,9 +2,6 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { isMalformed, Malformed } from '@apogee/base'
 import { fc } from '@apogee/base/testing/fast-check'
-import { decodeMessage, ITEMS_MAX } from './decode.ts'
-import { SettingsTable, SystemPropertiesTable } from './definition-tables.ts'
-import { encodeMessage } from './encode.ts'
 import {
   decodeAckMessageRequest,
   decodeQueryRouteResponse,
@@ -18,7 +15,10 @@ import {
   type Message,
   MessageType,
   type SystemProperties,
-} from './mod.ts'
+} from '../testing/client-proto.ts'
+import { decodeMessage, ITEMS_MAX } from './decode.ts'
+import { SettingsTable, SystemPropertiesTable } from './definition-tables.ts'
+import { encodeMessage } from './encode.ts'
 
 const SYSTEM: SystemProperties = {
   keys: [],

@@ -11,7 +11,7 @@
 // | `optional`, oneof, sub-messages | an optional field, which is undefined when it is missing           |
 // | everything else                 | a required field: 0, '', false or an empty list when it is missing |
 //
-// For each message X of a method, `decodeX(bytes)` returns an X, or a Malformed that says what is wrong. `encodeX(value)`
+// For a message X of a method, `decodeX(bytes)` returns an X, or a Malformed that says what is wrong. `encodeX(value)`
 // returns the bytes in pieces, of which the body of a message is one: GrpcCall.send takes them as they are.
 export * from './codec.ts'
 export type * from './definition.ts'

@@ -10,7 +10,7 @@ import {
   Encoding,
   encodeHeartbeatRequest,
   encodeNotifyClientTerminationRequest,
-} from '../proto/mod.ts'
+} from '../testing/client-proto.ts'
 import { ProxyWorld, received, textsOf } from '../testing/proxy-world.ts'
 import { answerWith } from './client-message.ts'
 

@@ -6,7 +6,7 @@ import {
   encodeForwardMessageToDeadLetterQueueRequest,
   FilterType,
   type Message,
-} from '../proto/mod.ts'
+} from '../testing/client-proto.ts'
 import { PROXY_HOST, ProxyWorld, received, textsOf } from '../testing/proxy-world.ts'
 
 const resource = (name: string) => ({ resourceNamespace: '', name })

@@ -9,7 +9,7 @@ import {
   Code,
   encodeHeartbeatRequest,
   encodeNotifyClientTerminationRequest,
-} from '../proto/mod.ts'
+} from '../testing/client-proto.ts'
 import { PROXY_HOST, ProxyWorld, textsOf } from '../testing/proxy-world.ts'
 
 const RENEWED = { autoRenew: true }

@@ -10,7 +10,7 @@ import {
   encodeSendMessageRequest,
   type Message,
   type SystemProperties,
-} from '../proto/mod.ts'
+} from '../testing/client-proto.ts'
 import { ProxyWorld, textsOf } from '../testing/proxy-world.ts'
 
 test('a message that breaks a rule is refused with the code for it', async () => {

@@ -2,7 +2,7 @@
 import { createHmac } from 'node:crypto'
 import type { AccessControl } from '@apogee/access'
 import type { ProxyAccess } from '../access/guarded-call.ts'
-import * as proto from '../proto/mod.ts'
+import * as proto from './client-proto.ts'
 import type { TestCall } from './test-call.ts'
 
 const DATE = '20260101T120000Z'

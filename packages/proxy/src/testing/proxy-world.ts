@@ -13,6 +13,9 @@ import {
 import { RemotingClient, type Response } from '@apogee/remoting'
 import type { ProxyAccess } from '../access/guarded-call.ts'
 import type { ProxyOptions } from '../options.ts'
+import { createProxy, type GrpcProxy } from '../proxy.ts'
+import { defaultGroupConfig } from '../routes/groups.ts'
+import { accessOfBroker } from './access-calls.ts'
 import {
   type AckMessageResponse,
   type ChangeInvisibleDurationResponse,
@@ -36,10 +39,7 @@ import {
   type Settings,
   type Status,
   type SystemProperties,
-} from '../proto/mod.ts'
-import { createProxy, type GrpcProxy } from '../proxy.ts'
-import { defaultGroupConfig } from '../routes/groups.ts'
-import { accessOfBroker } from './access-calls.ts'
+} from './client-proto.ts'
 import { TestCall } from './test-call.ts'
 
 export const PROXY_HOST = '10.0.2.1'

@@ -9,7 +9,7 @@ import {
   MessageType,
   TransactionResolution,
   TransactionSource,
-} from '../proto/mod.ts'
+} from '../testing/client-proto.ts'
 import { ProxyWorld, received, textsOf } from '../testing/proxy-world.ts'
 
 const QUICK = { transactionTimeOut: 2_000, transactionCheckInterval: 3_000 }
