@@ -2,7 +2,15 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed, Malformed } from '@apogee/base'
 import { fc } from '@apogee/base/testing/fast-check'
-import { type BatchMessage, checkBatch, decodeBatch, encodeBatch } from './batch.ts'
+import {
+  BatchEntryView,
+  type BatchLimits,
+  type BatchMessage,
+  checkBatch,
+  encodeBatch,
+  inspectBatchEntry,
+} from './batch.ts'
+import { parseProperties } from './properties.ts'
 
 const messages: fc.Arbitrary<BatchMessage[]> = fc.array(
   fc.record({
@@ -12,6 +20,24 @@ const messages: fc.Arbitrary<BatchMessage[]> = fc.array(
   }),
   { minLength: 1, maxLength: 8 },
 )
+
+/** Reads a batch. Errors as for `checkBatch`. */
+function decodeBatch(bytes: Uint8Array, limits: BatchLimits = {}): BatchMessage[] | Malformed {
+  const count = checkBatch(bytes, 0, bytes.length, limits)
+  if (count instanceof Malformed) return count
+  const entry = new BatchEntryView()
+  const messages: BatchMessage[] = []
+  for (let at = 0; at < bytes.length; at += entry.totalSize) {
+    inspectBatchEntry(bytes, at, bytes.length, entry)
+    const properties = bytes.subarray(entry.propertiesStart, entry.propertiesEnd)
+    messages.push({
+      flag: entry.flag,
+      body: bytes.subarray(entry.bodyStart, entry.bodyEnd),
+      properties: parseProperties(Buffer.from(properties).toString('utf8')),
+    })
+  }
+  return messages
+}
 
 function plain(batch: readonly BatchMessage[]): unknown {
   return batch.map(({ flag, body, properties }) => [

@@ -1,5 +1,5 @@
 import { assert, type Decoded, Malformed, readInt16, readInt32, wordsOf } from '@apogee/base'
-import { formatProperties, parseProperties } from './properties.ts'
+import { formatProperties } from './properties.ts'
 import { PROPERTIES_MAX_SIZE } from './record.ts'
 
 // Body of SEND_BATCH_MESSAGE (320; Java MessageDecoder.encodeMessages). The entries follow each other:
@@ -99,27 +99,8 @@ export function checkBatch(
 /** One message of a batch. */
 export interface BatchMessage {
   readonly flag: number
-  /** In a decoded message this is a view of the input. */
   readonly body: Uint8Array
   readonly properties: ReadonlyMap<string, string>
-}
-
-/** Reads a batch. Errors as for `checkBatch`. */
-export function decodeBatch(bytes: Uint8Array, limits: BatchLimits = {}): Decoded<BatchMessage[]> {
-  const count = checkBatch(bytes, 0, bytes.length, limits)
-  if (count instanceof Malformed) return count
-  const entry = new BatchEntryView()
-  const messages: BatchMessage[] = []
-  for (let at = 0; at < bytes.length; at += entry.totalSize) {
-    inspectBatchEntry(bytes, at, bytes.length, entry)
-    const properties = bytes.subarray(entry.propertiesStart, entry.propertiesEnd)
-    messages.push({
-      flag: entry.flag,
-      body: bytes.subarray(entry.bodyStart, entry.bodyEnd),
-      properties: parseProperties(Buffer.from(properties).toString('utf8')),
-    })
-  }
-  return messages
 }
 
 /**
