@@ -40,7 +40,7 @@ function isProductionRoot(checkout: Checkout, path: string): boolean {
   for (const [key, target] of info?.exports ?? []) {
     if (!key.startsWith(TESTING) && target === path) return true
   }
-  return /^packages\/[^/]+\/src\/bin\/[^/]+\.ts$/.test(path)
+  return false
 }
 
 /**
