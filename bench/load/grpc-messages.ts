@@ -1,7 +1,7 @@
 // The few messages of apache.rocketmq.v2 that a load needs, written and read by hand.
 
 /** Encodes a field with a length: text, bytes or a message, given as its encoded fields. */
-export function bytesField(number: number, value: string | Buffer | readonly Buffer[]): Buffer {
+function bytesField(number: number, value: string | Buffer | readonly Buffer[]): Buffer {
   const bytes =
     typeof value === 'string'
       ? Buffer.from(value)
@@ -11,7 +11,7 @@ export function bytesField(number: number, value: string | Buffer | readonly Buf
   return Buffer.concat([varint((number << 3) | 2), varint(bytes.length), bytes])
 }
 
-export function numberField(number: number, value: number): Buffer {
+function numberField(number: number, value: number): Buffer {
   return Buffer.concat([varint(number << 3), varint(value)])
 }
 
@@ -61,7 +61,7 @@ export function statusCode(status: Buffer): number {
 }
 
 /** A Resource: the name of a topic or a group. */
-export function resource(name: string): Buffer {
+function resource(name: string): Buffer {
   return bytesField(2, name)
 }
 

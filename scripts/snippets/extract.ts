@@ -19,7 +19,7 @@ export interface Program {
   readonly code: string
 }
 
-export interface Commands {
+interface Commands {
   readonly kind: 'commands'
   readonly page: string
   readonly line: number

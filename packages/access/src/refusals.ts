@@ -3,7 +3,7 @@ import type { Clock } from '@apogee/env'
 import type { Right } from '@apogee/remoting'
 import { actionNames, describeRule, type Rule } from './model.ts'
 
-export const REFUSAL_REASONS = [
+const REFUSAL_REASONS = [
   'unsigned',
   'bad_signature',
   'user_disabled',

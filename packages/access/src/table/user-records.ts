@@ -6,7 +6,7 @@ import { encodeRecord } from './user-document.ts'
 /** The names are spread over this many buckets. Two servers send each other only the buckets whose digests differ. */
 export const BUCKETS = 256
 /** A page ends with the record that reaches this size. */
-export const PAGE_BYTES: number = 1024 * 1024
+const PAGE_BYTES: number = 1024 * 1024
 /** Length of the digest of a record or a bucket, in hexadecimal digits. */
 const DIGEST_DIGITS = 24
 

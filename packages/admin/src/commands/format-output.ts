@@ -63,7 +63,7 @@ function setOwn(target: Record<string, PlainValue>, key: string, value: PlainVal
 const TIME_MAX_MS = 8.64e15
 
 /** Formats a time as ISO 8601 in UTC. Returns null for 0 and below, which stand for "never" or "unknown". */
-export function isoTime(ms: number): string | null {
+function isoTime(ms: number): string | null {
   return ms > 0 && ms <= TIME_MAX_MS ? new Date(ms).toISOString() : null
 }
 

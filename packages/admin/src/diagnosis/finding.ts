@@ -19,7 +19,7 @@ export const FindingCode = {
 } as const
 export type FindingCode = (typeof FindingCode)[keyof typeof FindingCode]
 
-export type Severity = 'error' | 'warning' | 'info'
+type Severity = 'error' | 'warning' | 'info'
 
 /** One cause: what is wrong, where, with which client, and what to do. */
 export interface Finding {

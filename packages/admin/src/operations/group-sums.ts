@@ -19,7 +19,7 @@ import type { TopicOperations } from './topic/topic-operations.ts'
 import type { Where } from './where.ts'
 
 /** A lag, summed over queues and brokers. */
-export interface LagSum {
+interface LagSum {
   /** Null when nothing of it is known, for example because the group has no offsets. */
   readonly lag: number | null
   /** False when `lag` is a lower bound. */

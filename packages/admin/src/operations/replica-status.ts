@@ -2,7 +2,7 @@ import { type BrokerIdentity, brokerIdentity } from './broker-identity.ts'
 import type { BrokerStatus } from './where.ts'
 
 /** The kinds of requests that a broker serves to clients. */
-export type Served = 'write' | 'read'
+type Served = 'write' | 'read'
 
 /** The replication state of one broker. Members that nobody reports are null: Apache's brokers report less than ours. */
 export interface ReplicaStatus extends BrokerIdentity {

@@ -6,7 +6,7 @@ import type { Clock, Timer } from '@apogee/env'
 import { type AclPlaces, listAclFiles, readAclPlaces } from './read-acl-files.ts'
 
 /** How often the files are looked at. A change counts when it is the same twice, so that no half-written file is read. */
-export const ACL_POLL_MS = 1000
+const ACL_POLL_MS = 1000
 /** Notes that the log and the status show. `apogee config check` shows all. */
 const NOTES_MAX = 200
 

@@ -16,7 +16,7 @@ export interface Output {
   readonly closed: AbortSignal
 }
 
-export interface Input {
+interface Input {
   readonly isTerminal: boolean
   /** The bytes of the input. */
   readonly stream: Readable
@@ -35,7 +35,7 @@ export interface CliIo {
   onSignal(listener: (signal: 'SIGINT' | 'SIGTERM') => void): () => void
 }
 
-export const DEFAULT_COLUMNS = 80
+const DEFAULT_COLUMNS = 80
 
 /** Whether to use colors. FORCE_COLOR wins over NO_COLOR, and both win over the kind of the output, as in Node itself. */
 export function usesColor(environment: CliIo['environment'], isTerminal: boolean): boolean {

@@ -192,7 +192,7 @@ function describeUsage(error: CommanderError): DescribedError {
 }
 
 /** Returns the exit code for a stable error code. */
-export function exitCodeOf(error: unknown, code: string): number {
+function exitCodeOf(error: unknown, code: string): number {
   if (USAGE_CODES.has(code)) return ExitCode.USAGE
   if (UNREACHABLE_CODES.has(code)) return ExitCode.UNREACHABLE
   if (ABORTED_CODES.has(code)) return ExitCode.INTERRUPTED

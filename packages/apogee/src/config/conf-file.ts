@@ -17,7 +17,7 @@ export interface ConfEntry {
  * Text behind a value that begins with a space and a `#`. In Java's properties it is a part of the value, so whether it
  * is a comment depends on the key. A `#` that is written as `\#` does not begin a comment.
  */
-export interface TrailingComment {
+interface TrailingComment {
   /** The value together with this text, as Java reads it. */
   readonly whole: string
   /** Whether a space follows the `#`, which makes it unlikely that the text belongs to the value. */

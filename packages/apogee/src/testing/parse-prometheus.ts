@@ -1,6 +1,6 @@
 import { equal, ok } from 'node:assert/strict'
 
-export interface Sample {
+interface Sample {
   name: string
   labels: Record<string, string>
   value: number

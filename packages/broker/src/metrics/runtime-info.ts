@@ -167,7 +167,7 @@ export function versionDesc(version: number): string {
 }
 
 /** Formats a size, for example as `1.5 GiB` (Java: MixAll.humanReadableByteCount). */
-export function readableBytes(bytes: number): string {
+function readableBytes(bytes: number): string {
   if (bytes < 1024) return `${bytes} B`
   const exponent = Math.min(6, Math.floor(Math.log2(bytes) / 10))
   return `${(bytes / 1024 ** exponent).toFixed(1)} ${'KMGTPE'[exponent - 1]}iB`

@@ -50,7 +50,7 @@ export function topicTable(topics: TopicConfigManager): PersistedTable {
 }
 
 /** Returns all topics in the form for files and for other brokers. */
-export function topicWrapper(topics: TopicConfigManager): TopicConfigSerializeWrapper {
+function topicWrapper(topics: TopicConfigManager): TopicConfigSerializeWrapper {
   const topicConfigTable = new Map([...topics.all()].map((topic) => [topic.topicName, topic]))
   return { topicConfigTable, dataVersion: topics.dataVersion }
 }

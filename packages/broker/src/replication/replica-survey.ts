@@ -24,7 +24,7 @@ export interface StoreFacts {
   readonly firstMs: number
 }
 
-export interface ListedSlave {
+interface ListedSlave {
   readonly brokerId: number
   readonly address: string
   /** Null when the slave does not answer. */

@@ -23,7 +23,7 @@ export interface ResetFence {
 }
 
 /** A consumer has been sent to the offset of the last reset of a queue. */
-export interface PickedUp {
+interface PickedUp {
   readonly kind: 'picked-up'
   readonly group: string
   readonly topic: string
@@ -39,7 +39,7 @@ export interface DeleteFence {
 }
 
 /** Written outside of Raft groups, for a slave that becomes the master before it has copied DeletedTopics. */
-export interface TopicsFence {
+interface TopicsFence {
   readonly kind: 'delete-topics'
   readonly topics: readonly string[]
 }

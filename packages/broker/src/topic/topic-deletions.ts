@@ -8,7 +8,7 @@ import type { TopicConfigManager } from './topic-config-manager.ts'
 /** Request: the end of the master's log at the slave's last comparison; 0 for none. Apache ignores the field. */
 export const DELETED_SINCE_FIELD = 'deletedSince'
 /** Response: existing topics deleted since then, with the end of the log at the deletion: `orders=4096;jobs=8192`. */
-export const DELETIONS_FIELD = 'deletedTopics'
+const DELETIONS_FIELD = 'deletedTopics'
 
 /** Deletions in one response, at most: the newest ones. With the longest names, they take 75 KB of the header. */
 const DELETIONS_MAX = 500

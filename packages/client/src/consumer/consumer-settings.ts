@@ -11,7 +11,7 @@ import { POP_BATCH_MAX } from './pop/pop-calls.ts'
 /** Largest value of `concurrency`. */
 const CONCURRENCY_MAX = 10_000
 /** Largest number of messages of one pull, as in Java (pullBatchSize). */
-export const PULL_BATCH_MAX = 1_024
+const PULL_BATCH_MAX = 1_024
 /**
  * Shortest and longest invisible time. It is prolonged when half of it is over, which takes a moment. The longest is that
  * of Apache's proxy.

@@ -17,7 +17,7 @@ import { PullIntake } from './pull-intake.ts'
 import { SendBack } from './send-back.ts'
 
 /** Largest number of messages that a batch handler can get with one call. */
-export const BATCH_MAX = 1_024
+const BATCH_MAX = 1_024
 
 /**
  * A member of a consumer group. It joins the group with the first call of `run`, `runBatch`, `runOrdered` or

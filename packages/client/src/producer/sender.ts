@@ -8,7 +8,7 @@ import { SendJob, type SendWork, type Stored } from './send-job.ts'
 import { TopicTarget } from './topic-target.ts'
 
 /** Number of topics that a producer remembers. Beyond it, the topic that was not used for the longest time is forgotten. */
-export const TOPICS_MAX = 10_000
+const TOPICS_MAX = 10_000
 
 /** Sends the frames of one producer. Keeps its topics, and counts the sends under way. */
 export class Sender {

@@ -25,7 +25,7 @@ const INNER_PRODUCER_GROUP = 'CLIENT_INNER_PRODUCER'
 /** Time limit for the answers to UNREGISTER_CLIENT. */
 const UNREGISTER_TIMEOUT_MS = 1_000
 /** Largest number of calls of `producer.request` that may wait for a reply. */
-export const REPLIES_EXPECTED_MAX = 65_536
+const REPLIES_EXPECTED_MAX = 65_536
 
 interface MemberTableOptions {
   clientId: string

@@ -34,7 +34,7 @@ export function hrefWith(change: Params): string {
 }
 
 /** Shows another view without an entry in the browser's history. */
-export function replaceRoute(address: string): void {
+function replaceRoute(address: string): void {
   history.replaceState(null, '', address)
   update()
 }

@@ -12,7 +12,7 @@ type Group = Row<'groups.overview'>
 
 const TOPICS_SHOWN = 3
 /** The index of the lag in `groupColumns`. */
-export const LAG_COLUMN = 2
+const LAG_COLUMN = 2
 
 export function groupColumns(): Column<Group>[] {
   return [

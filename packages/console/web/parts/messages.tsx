@@ -22,7 +22,7 @@ function previewOf({ body, bodyBytes }: Message): string {
   return (textOf(bytes, isTruncated) ?? hexOf(bytes)) + (isTruncated ? '…' : '')
 }
 
-export function Waits({ message: { dueMs, waitsFor } }: { message: Message }) {
+function Waits({ message: { dueMs, waitsFor } }: { message: Message }) {
   if (waitsFor === undefined) return null
   return dueMs === undefined ? (
     <Badge tone="warning">{t('Open transaction')}</Badge>

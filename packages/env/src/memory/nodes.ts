@@ -1,7 +1,7 @@
 import { DiskFailure } from '../failures.ts'
 
 /** Files take memory in pages of this size; holes take none. */
-export const PAGE_SIZE = 4096
+const PAGE_SIZE = 4096
 
 /** Memory taken by all files of a disk together. */
 export class MemoryBudget {

@@ -47,7 +47,7 @@ export function masterOptions(changes: Partial<HaMasterOptions> = {}): HaMasterO
   }
 }
 
-export function slaveOptions(changes: Partial<HaSlaveOptions> = {}): HaSlaveOptions {
+function slaveOptions(changes: Partial<HaSlaveOptions> = {}): HaSlaveOptions {
   return {
     identity: { clusterName: 'c', brokerName: 'a', brokerId: 1 },
     sharedSecret: 's3cret',

@@ -20,7 +20,7 @@ import { decodeMessage } from './wire.ts'
 const CONNECTIONS_MAX = 64
 const GREETING_TIMEOUT_MS = 5000
 /** Messages of another node are answered with a heartbeat at most this often, which shows that node that they arrive. */
-export const HEARTBEAT_MS = 200
+const HEARTBEAT_MS = 200
 
 const REFUSED = 'A connection to the Raft port was refused and closed'
 

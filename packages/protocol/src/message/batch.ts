@@ -23,9 +23,9 @@ const DEFAULT_MAX_BODY_SIZE = 4 * 1024 * 1024
 
 export const BATCH_OK = 0
 /** An entry goes on beyond the end of the batch. */
-export const BATCH_SHORT = 1
+const BATCH_SHORT = 1
 /** The sizes in an entry are negative or do not add up. */
-export const BATCH_BAD_SIZE = 2
+const BATCH_BAD_SIZE = 2
 
 /** The fields of one entry. One object is reused. Positions refer to the inspected buffer. */
 export class BatchEntryView {

@@ -14,7 +14,7 @@ const MAX_DISTANCE = 65_535
 const HASH_BITS = 13
 
 /** The block is not valid LZ4, or a match begins before `floor`. */
-export const LZ4_CORRUPT = -1
+const LZ4_CORRUPT = -1
 /** The decoded block does not fit in the output. */
 export const LZ4_NO_ROOM = -2
 

@@ -43,7 +43,7 @@ const CODES = new Map<number, Code>([
 ])
 
 /** Returns the code that stands for a ResponseCode of a broker. */
-export function codeOf(responseCode: number): Code {
+function codeOf(responseCode: number): Code {
   return CODES.get(responseCode) ?? Code.INTERNAL_SERVER_ERROR
 }
 

@@ -51,10 +51,10 @@ type SpecOf<T> = undefined extends T ? OptionalSpec<Exclude<T, undefined>> : Req
 
 type FieldSpecs<T> = { readonly [K in keyof T]-?: readonly [number, SpecOf<T[K]>] }
 
-export type FieldKind = ScalarKind | 'map' | 'message'
+type FieldKind = ScalarKind | 'map' | 'message'
 
 /** How often a field may occur, and whether its default value is written. */
-export type Presence = 'required' | 'optional' | 'repeated'
+type Presence = 'required' | 'optional' | 'repeated'
 
 export interface FieldPlan {
   readonly name: string

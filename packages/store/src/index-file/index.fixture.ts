@@ -5,7 +5,7 @@ import { IndexService, type IndexServiceOptions } from './index-service.ts'
 
 export const FOREVER: number = Number.MAX_SAFE_INTEGER
 export const LOAD = { crashed: false, sidecar: null, indexMsgTimestamp: 0 }
-export const SIZES = { slots: 1500, entries: 120, flushAfterMs: 0, flushBatchBytes: 4096 }
+const SIZES = { slots: 1500, entries: 120, flushAfterMs: 0, flushBatchBytes: 4096 }
 
 export interface Message {
   physicalOffset: number
@@ -45,7 +45,7 @@ export function put(index: IndexService, message: Message): void {
   for (const hash of message.hashes) index.put(hash, message.physicalOffset, message.timestamp)
 }
 
-export function expected(messages: readonly Message[], hash: number, maxCount = 64): number[] {
+function expected(messages: readonly Message[], hash: number, maxCount = 64): number[] {
   const found = messages.filter((message) => message.hashes.includes(hash))
   return found
     .map((message) => message.physicalOffset)

@@ -14,7 +14,7 @@ import { readInt32, readInt64, writeInt32, writeInt64 } from '@apogee/base'
 // is one, it is the end time of the file before, and the seconds of the first entry count from that.
 
 export const HEADER_SIZE = 40
-export const SLOT_SIZE = 4
+const SLOT_SIZE = 4
 export const ENTRY_SIZE = 20
 
 export interface IndexSizes {

@@ -32,7 +32,7 @@ function mergedRefusals(servers: readonly ServerAccess[]): RefusalKind[] {
 }
 
 /** Returns the latest refusals, without those whose right has been granted since. */
-export async function openRefusals(
+async function openRefusals(
   admin: Admin,
   servers: readonly ServerAccess[],
 ): Promise<{ open: RefusalKind[]; leftOut: number }> {

@@ -154,7 +154,7 @@ export const groupForm: RecordForm<GroupEntry> = recordOf<GroupEntry>(
 const texts = listOf(text)
 
 /** Rules are read into the spelling in which brokers return them, so that equal rules compare as equal. */
-export const ruleForm: RecordForm<AccessRule> = recordOf<AccessRule>(
+const ruleForm: RecordForm<AccessRule> = recordOf<AccessRule>(
   {
     resource: plain((member) => member.checked(parseResource(member.text()))),
     actions: plain((member) => actionNames(member.checked(parseActions(texts.read(member))))),

@@ -15,32 +15,30 @@ export interface Check {
   readonly hint?: string
 }
 
-export const CHECK_IDS = [
-  'context-file',
-  'nameserver',
-  'nameservers-agree',
-  'cluster',
-  'master',
-  'broker-address',
-  'external-address',
-  'internal-address',
-  'fast-port',
-  'clock',
-  'disk',
-  'retention',
-  'write-permission',
-  'topic-queues',
-  'versions',
-  'replication',
-  'keys',
-  'access-control',
-  'tls',
-  'users',
-  'acl-files',
-  'rotation',
-  'refusals',
-] as const
-export type CheckId = (typeof CHECK_IDS)[number]
+type CheckId =
+  | 'context-file'
+  | 'nameserver'
+  | 'nameservers-agree'
+  | 'cluster'
+  | 'master'
+  | 'broker-address'
+  | 'external-address'
+  | 'internal-address'
+  | 'fast-port'
+  | 'clock'
+  | 'disk'
+  | 'retention'
+  | 'write-permission'
+  | 'topic-queues'
+  | 'versions'
+  | 'replication'
+  | 'keys'
+  | 'access-control'
+  | 'tls'
+  | 'users'
+  | 'acl-files'
+  | 'rotation'
+  | 'refusals'
 
 /** Returns the target of a check of one broker. Scripts read it in the JSON output. */
 export function brokerTarget(broker: {

@@ -29,11 +29,7 @@ export interface OutgoingMessage {
 }
 
 /** The result of a send. `FLUSH_…` and `SLAVE_…`: the message is stored, but it was not flushed or replicated in time. */
-export type SendStatus =
-  | 'SEND_OK'
-  | 'FLUSH_DISK_TIMEOUT'
-  | 'FLUSH_SLAVE_TIMEOUT'
-  | 'SLAVE_NOT_AVAILABLE'
+type SendStatus = 'SEND_OK' | 'FLUSH_DISK_TIMEOUT' | 'FLUSH_SLAVE_TIMEOUT' | 'SLAVE_NOT_AVAILABLE'
 
 export interface SentMessage {
   readonly status: SendStatus

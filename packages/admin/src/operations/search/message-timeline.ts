@@ -18,7 +18,7 @@ import type { TraceRecord } from '../message/message-trace.ts'
 import { type MessageTrack, type TrackDeps, trackIn } from '../message/message-track.ts'
 
 /** One step in the life of a message. Only the traces of clients tell `delivered`, `consumed` and `failed`. */
-export interface TimelineEvent {
+interface TimelineEvent {
   readonly kind:
     | 'sent'
     | 'stored'

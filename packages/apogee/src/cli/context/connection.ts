@@ -8,7 +8,7 @@ import type { CliIo } from '../io.ts'
 import { DEFAULT_NAMESERVER } from './connection-options.ts'
 import { type Context, type Contexts, contextFilePath, loadContexts } from './context-file.ts'
 
-export const DEFAULT_NAMESRV_PORT = 9876
+const DEFAULT_NAMESRV_PORT = 9876
 const NAMESERVERS_MAX = 64
 
 export interface ConnectionFlags {
@@ -32,7 +32,7 @@ export interface Connection {
 }
 
 /** Contents of PEM files. */
-export interface TlsSettings {
+interface TlsSettings {
   readonly ca?: string
   readonly cert?: string
   readonly key?: string

@@ -34,7 +34,7 @@ interface AnyNode {
   readonly httpHost: string
 }
 
-export interface NamesrvFolder extends AnyNode {
+interface NamesrvFolder extends AnyNode {
   readonly kind: 'namesrv'
 }
 

@@ -68,7 +68,7 @@ export interface ReplicatedTable {
 export const ROWS_MAX = 500
 
 /** Yields the rows in lists of at most ROWS_MAX. No row is read before the list in front of it has been used. */
-export function* batches<T>(rows: Iterable<T>): Generator<T[]> {
+function* batches<T>(rows: Iterable<T>): Generator<T[]> {
   let batch: T[] = []
   for (const row of rows) {
     if (batch.push(row) < ROWS_MAX) continue

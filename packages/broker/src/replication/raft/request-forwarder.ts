@@ -51,7 +51,7 @@ export interface ForwarderLimits {
 
 const MIB = 1024 * 1024
 
-export const forwarderDefaults: ForwarderLimits = {
+const forwarderDefaults: ForwarderLimits = {
   requestsMax: 10_000,
   bytesMax: 32 * MIB,
   requestBytesMax: remotingClientDefaults.frameSizeMax - 1024,

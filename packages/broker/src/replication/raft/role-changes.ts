@@ -20,7 +20,7 @@ import type { RequestForwarder } from './request-forwarder.ts'
 export type RaftMemberRole = 'joining' | 'follower' | 'leader'
 
 /** The services that run differently on a master and on a follower. */
-export interface RoleServices extends Omit<TopicRecoveryDeps, 'log'> {
+interface RoleServices extends Omit<TopicRecoveryDeps, 'log'> {
   config: BrokerConfig
   outer: BrokerOuterApi
   claim: { readonly hasMessages: boolean }

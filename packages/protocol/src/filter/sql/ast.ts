@@ -15,7 +15,7 @@ export interface Literal {
   readonly value: string | boolean | null | SqlNumber
 }
 
-export interface Property {
+interface Property {
   readonly kind: 'property'
   readonly name: string
 }
@@ -27,7 +27,7 @@ export interface Negate {
   readonly value: SqlNumber | null
 }
 
-export interface Not {
+interface Not {
   readonly kind: 'not'
   readonly operand: BooleanExpression
 }
@@ -39,7 +39,7 @@ interface BooleanCast {
 }
 
 /** A chain of ANDs or of ORs, from left to right. */
-export interface Logic {
+interface Logic {
   readonly kind: 'and' | 'or'
   readonly terms: readonly BooleanExpression[]
 }
@@ -60,7 +60,7 @@ export interface Comparison {
   readonly right: Expression
 }
 
-export interface In {
+interface In {
   readonly kind: 'in'
   readonly property: Property
   readonly values: ReadonlySet<string>

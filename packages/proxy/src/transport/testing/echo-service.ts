@@ -1,7 +1,7 @@
 import type { GrpcCall, GrpcMethod } from '../../grpc-call.ts'
 
 /** The events that the methods of the service have noticed. */
-export interface Noticed {
+interface Noticed {
   calls: GrpcCall[]
   messages: number
   closed: number

@@ -8,7 +8,7 @@ import { runnable } from '../../../cli/runnable.ts'
 import type { Fate } from './send-ledger.ts'
 
 /** The member `sent` in the JSON error of `apogee send`: see docs/cli/error.schema.json. */
-export interface SentReport {
+interface SentReport {
   readonly stored: number
   /** Messages for which no answer came. They may be stored or not. */
   readonly unclear: number

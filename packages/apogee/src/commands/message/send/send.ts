@@ -21,7 +21,7 @@ interface Sender {
 export type SameCommand = (changes: Readonly<Record<string, string | null>>) => string
 
 /** One line of `-o json`: see docs/cli/send.schema.json. */
-export interface SentJson {
+interface SentJson {
   /** Place among the stored messages, from 0. */
   readonly index: number
   /** Line in the input, from 1, or place in a JSON array; null when the whole input is one message. */
