@@ -1,9 +1,16 @@
-import type { PlantedBug } from './planted-bug.ts'
+import type { Detector, SourceChange } from './planted-bug.ts'
+
+const ISOLATION: Detector = {
+  file: 'sim/access/isolation.test.ts',
+  name: 'a user gets no byte of a foreign topic and changes nothing foreign, whatever it asks',
+  error: /got a foreign message|got a message of the user/,
+}
 
 /** Missing checks of access control that sim/access/isolation.test.ts must find. */
-export const ACCESS_BUGS: readonly Omit<PlantedBug, 'seed' | 'shape'>[] = [
+export const ACCESS_BUGS: readonly (SourceChange & { readonly test: Detector })[] = [
   {
     name: 'stored-topic-unchecked',
+    test: ISOLATION,
     what: 'a request that names a message by its offset needs no right to the topic of that message',
     file: 'packages/broker/src/rights/stored-rights.ts',
     find: "caller.refusal('Topic', real ?? topic, actions)",
@@ -11,6 +18,7 @@ export const ACCESS_BUGS: readonly Omit<PlantedBug, 'seed' | 'shape'>[] = [
   },
   {
     name: 'checks-to-any-producer',
+    test: ISOLATION,
     what: 'every member of a producer group gets the half messages of that group',
     file: 'packages/broker/src/clients/producer-manager.ts',
     find: "caller.may('Topic', topic, Action.Pub)",
@@ -18,6 +26,7 @@ export const ACCESS_BUGS: readonly Omit<PlantedBug, 'seed' | 'shape'>[] = [
   },
   {
     name: 'proxy-hides-its-caller',
+    test: ISOLATION,
     what: 'the proxy passes a call on with its own rights',
     file: 'packages/proxy/src/access/guarded-call.ts',
     find: 'this.sender = isNamed ?',

@@ -1,17 +1,24 @@
 import { DELIVERY_BUGS } from './delivery-bugs.ts'
 import { OPERATION_BUGS } from './operation-bugs.ts'
-import type { PlantedBug } from './planted-bug.ts'
+import type { Detector, PlantedBug } from './planted-bug.ts'
 
 const CORE = 'packages/raft/src/core'
 const RAFT_DRIVER = 'packages/ha/src/raft'
 const STORE = 'packages/store/src'
 const BROKER = 'packages/broker/src'
 
+function coreScript(name: string): Detector {
+  return { file: `${CORE}/scripts.test.ts`, name: `raft core: ${name}` }
+}
+
 export const BUGS: readonly PlantedBug[] = [
   {
     name: 'vote-forgotten',
     shape: 'dledger',
-    seed: 0,
+    test: {
+      file: `${RAFT_DRIVER}/restore-core.test.ts`,
+      name: 'states that the disk does not take leave the last one as it is',
+    },
     what: 'a node forgets its vote when it starts again',
     file: `${RAFT_DRIVER}/state-files.ts`,
     find: 'newest = found.state',
@@ -38,7 +45,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'older-term-wins',
     shape: 'dledger',
-    seed: 0,
+    test: coreScript('up to date logs'),
     what: 'logs are compared by their length alone (dledger#52)',
     file: `${CORE}/candidacy.ts`,
     find: 'if (candidate.lastTerm !== lastTerm) return candidate.lastTerm > lastTerm',
@@ -47,7 +54,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'leader-not-kept',
     shape: 'dledger',
-    seed: 0,
+    test: coreScript('lease'),
     what: 'nodes that hear their leader vote for another one, so that its lease means nothing',
     file: `${CORE}/raft-core.ts`,
     find: 'const isInLease = hasLeader && !isTransfer',
@@ -56,7 +63,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'old-terms-by-counting',
     shape: 'dledger',
-    seed: 0,
+    test: coreScript('old terms'),
     what: 'entries of older terms are committed by counting copies (figure 8 of the paper, dledger#4)',
     file: `${CORE}/leadership.ts`,
     find: 'if (reached > this.from) this.state.commitTo(reached)',
@@ -65,7 +72,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'commit-not-compared',
     shape: 'dledger',
-    seed: 0,
+    test: coreScript('follower commits'),
     what: 'a follower commits what it has not compared with the log of its leader (dledger#278)',
     file: `${CORE}/state.ts`,
     find: 'Math.min(this.heardCommit, this.matched, this.stored)',
@@ -74,7 +81,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'terms-not-compared',
     shape: 'dledger',
-    seed: 0,
+    test: coreScript('figure 7'),
     what: 'a follower appends behind bytes of another term',
     file: `${CORE}/follow-log.ts`,
     find: '(from <= end && terms.termBefore(from) === prevTerm)',
@@ -110,7 +117,10 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'other-bytes-sent',
     shape: 'dledger',
-    seed: 0,
+    test: {
+      file: `${RAFT_DRIVER}/peer-link.test.ts`,
+      name: 'an append is dropped when the log is truncated during its read',
+    },
     what: 'bytes of a log that was cut meanwhile go out under the old term',
     file: `${RAFT_DRIVER}/peer-link.ts`,
     find: 'logVersion !== this.host.logVersion',
@@ -137,7 +147,10 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'offsets-not-taken-back',
     shape: 'dledger',
-    seed: 0,
+    test: {
+      file: `${STORE}/raft-log.test.ts`,
+      name: 'a former leader reuses the queue offsets of truncated messages',
+    },
     what: 'queue offsets of messages that were cut are not given again',
     file: `${STORE}/raft-log.ts`,
     find: 'rollBackOffsets(tail, queues, tailDispatcher.dispatched, log.appended)',
@@ -146,7 +159,10 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'leads-before-its-queues',
     shape: 'dledger',
-    seed: 0,
+    test: {
+      file: `${STORE}/raft-log.test.ts`,
+      name: 'a follower leads only after its whole log is dispatched',
+    },
     what: 'a new leader takes messages before it knows where its queues end (rocketmq#7689)',
     file: `${STORE}/raft-log.ts`,
     find: 'if (tailDispatcher.dispatched < log.appended) return false',
@@ -218,7 +234,10 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'slave-keeps-its-end',
     shape: 'async-replica',
-    seed: 0,
+    test: {
+      file: 'packages/ha/src/master-slave/divergence.test.ts',
+      name: 'logs that parted are cut at the last record that both hold, wherever the difference is',
+    },
     what: "a slave does not notice that its log is another one than its master's",
     file: 'packages/ha/src/master-slave/core/slave-core.ts',
     find: 'search.answer(isSame)',
@@ -236,7 +255,10 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'doubt-forgotten',
     shape: 'dledger',
-    seed: 0,
+    test: {
+      file: `${STORE}/raft-log.test.ts`,
+      name: 'a log is doubtful after recovery truncates its synced records',
+    },
     what: 'a node votes although its disk may have lost what it had acknowledged',
     file: `${STORE}/raft-log.ts`,
     find: 'return this.parts.report.endDoubtful',
@@ -284,7 +306,10 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'not-known-is-stored',
     shape: 'dledger',
-    seed: 0,
+    test: {
+      file: `${BROKER}/schedule/delay-level-delivery.test.ts`,
+      name: 'a stop ends the wait for copies that were not confirmed in time',
+    },
     what: 'a delayed message whose copy a new leader may not have counts as delivered',
     file: `${STORE}/commit-log/ack-queue.ts`,
     find: 'outcome === STORED_NO_SLAVE\n',
@@ -293,7 +318,10 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'leader-not-recognised',
     shape: 'dledger',
-    seed: 0,
+    test: {
+      file: `${BROKER}/replication/raft/newcomers.test.ts`,
+      name: 'a broker that was down while another one joined follows the new one when that leads',
+    },
     what: 'a node that was away refuses a leader that has joined meanwhile',
     file: `${RAFT_DRIVER}/peers.ts`,
     find: 'host.leader === null && Object.hasOwn(this.newcomers, other)',
@@ -320,7 +348,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'leader-counts-its-memory',
     shape: 'dledger',
-    seed: 0,
+    test: coreScript('old terms'),
     what: 'a leader counts itself before its own disk has the messages',
     file: `${CORE}/leadership.ts`,
     find: 'this.quorumValue((peer) => peer.match, this.state.stored)',
@@ -329,7 +357,10 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'slave-not-awaited',
     shape: 'sync-replica',
-    seed: 0,
+    test: {
+      file: `${STORE}/replication/replica-acks.test.ts`,
+      name: 'SYNC_FLUSH: with slaves a message waits for them, in log order',
+    },
     what: 'a SYNC_MASTER acknowledges before its slave has the message',
     file: `${STORE}/commit-log/ack-gate.ts`,
     find: 'const replicated = Math.min(local, this.replicated)',
@@ -356,7 +387,10 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'locks-for-everybody',
     shape: 'multi-master',
-    seed: 0,
+    test: {
+      file: `${BROKER}/clients/rebalance-lock-manager.test.ts`,
+      name: 'a queue has one holder in a group, and groups do not meet',
+    },
     what: 'two consumers read an ordered queue at one time',
     file: `${BROKER}/clients/rebalance-lock-manager.ts`,
     find: 'if (entry.clientId !== clientId && !this.isExpired(entry, nowMs)) return false',
@@ -365,7 +399,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'vote-taken-back',
     shape: 'dledger',
-    seed: 0,
+    test: coreScript('election'),
     what: 'a node that hears a candidate or leader again forgets its vote (camunda#5356)',
     file: `${CORE}/raft-core.ts`,
     find: 'if (term > state.term) state.save(term, null)',

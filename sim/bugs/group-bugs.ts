@@ -1,9 +1,9 @@
-import type { PlantedBug } from './planted-bug.ts'
+import type { SourceChange } from './planted-bug.ts'
 
 const BROKER = 'packages/broker/src'
 
 /** Mistakes that the model of consumer groups must find: see `npm run sim:groups`. */
-export const GROUP_BUGS: readonly Omit<PlantedBug, 'seed' | 'shape'>[] = [
+export const GROUP_BUGS: readonly SourceChange[] = [
   {
     name: 'owner-by-name',
     what: 'a group gets the retries of groups whose names begin with its own',
