@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ClientVersion, javaProgram, rocketmqVersions } from './builds.ts'
-import { ClientProgram } from './client-program.ts'
+import { ClientProgram, requestTimeout } from './client-program.ts'
 import { javaArguments } from './java.ts'
 import { RunningProcess } from './processes.ts'
 
@@ -38,7 +38,7 @@ export async function startJavaClient(options: JavaClientOptions): Promise<Clien
     logFile: join(home, 'client.out'),
   })
   await running.waitForLine(/"ready":true/, 30_000)
-  return new ClientProgram(running, { namesrv: options.namesrvAddr })
+  return new ClientProgram(running, { namesrv: options.namesrvAddr, ...requestTimeout })
 }
 
 /**

@@ -1,5 +1,9 @@
 // Scenarios for filters, groups, retries, pulls and lookups, for all versions of the Java client.
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
+import { assertBound } from '@apogee/base/testing'
+import { until } from '../harness/broker-facts.ts'
+import type { CommandArguments } from '../harness/client-program.ts'
+import { awaitDrained, quietMs } from '../harness/drained.ts'
 import {
   assertAcknowledged,
   assertDelivered,
@@ -10,13 +14,26 @@ import {
 } from '../harness/expect.ts'
 import { chosenTarget } from '../harness/target.ts'
 import type { Scenario, ScenarioContext } from './scenario.ts'
-import { consume } from './send-scenarios.ts'
+import { awaitMessages, consume, WAIT_MS } from './send-scenarios.ts'
+
+/**
+ * Appends a marker to both queues of the topic, and returns their bodies. A consumer with a filter commits the end of a
+ * queue promptly only if the last message matches.
+ */
+async function sendMarkers(
+  { client, topic }: ScenarioContext,
+  args: CommandArguments,
+): Promise<string[]> {
+  await client.run('send', { topic, count: 2, prefix: 'marker', ...args })
+  return bodies('marker', 2)
+}
 
 export async function tags(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   await client.run('create-topic', { topic, queues: 2 })
   await client.run('send', { topic, count: 12, tags: 'red,green,blue' })
   const wanted = bodies('message', 12).filter((_, index) => index % 3 !== 1)
+  wanted.push(...(await sendMarkers(context, { tags: 'red' })))
   const filtered = { group: `${topic}_two`, expected: wanted.length, expression: 'red || blue' }
   assertSameBodies(await consume(context, filtered), wanted)
   const none = await consume(context, { group: `${topic}_none`, expected: 0, expression: 'grey' })
@@ -30,14 +47,23 @@ export async function sql(context: ScenarioContext): Promise<void> {
   await client.run('send', { ...red, prefix: 'red', tags: 'x' })
   await client.run('send', { ...red, prefix: 'blue', 'property.colour': 'blue' })
   await client.run('send', { topic, count: 3, prefix: 'bare' })
-  const cases: [string, string[]][] = [
-    ["colour = 'red' AND number BETWEEN 3 AND 6", ['red-3', 'red-4', 'red-5', 'red-6']],
-    ["colour IN ('red', 'blue') AND number > 8", ['red-9', 'blue-9']],
-    ['colour IS NULL', bodies('bare', 3)],
-    ["TAGS = 'x' AND NOT (number < 9)", ['red-9']],
-    ["colour <> 'red' AND (number = 1 OR number = 2)", ['blue-1', 'blue-2']],
+  const marker = (colour: string, number: number): CommandArguments => {
+    return { 'property.colour': colour, 'property.number': number }
+  }
+  // Each marker matches only its own expression.
+  const cases: [string, string[], CommandArguments][] = [
+    [
+      "colour = 'red' AND number BETWEEN 3 AND 6",
+      ['red-3', 'red-4', 'red-5', 'red-6'],
+      marker('red', 4),
+    ],
+    ["colour IN ('red', 'blue') AND number > 8", ['red-9', 'blue-9'], marker('blue', 9)],
+    ['colour IS NULL', bodies('bare', 3), {}],
+    ["TAGS = 'x' AND NOT (number < 9)", ['red-9'], { ...marker('green', 9), tags: 'x' }],
+    ["colour <> 'red' AND (number = 1 OR number = 2)", ['blue-1', 'blue-2'], marker('green', 1)],
   ]
-  for (const [index, [expression, wanted]] of cases.entries()) {
+  for (const [index, [expression, matching, markerArgs]] of cases.entries()) {
+    const wanted = [...matching, ...(await sendMarkers(context, markerArgs))]
     const group = `${topic}_sql${index}`
     const args = { group, expected: wanted.length, type: 'SQL92', expression }
     assertSameBodies(await consume(context, args), wanted)
@@ -60,17 +86,23 @@ export async function delayed(context: ScenarioContext): Promise<void> {
   await client.run('start-consumer', { name, topic, group: `${topic}_group` })
   // When this message has arrived, the consumer owns its queue.
   await client.run('send', { topic, prefix: 'now' })
-  await client.run('await-consumer', { name, expected: 1 })
+  await awaitMessages(context, name, 1)
   // In the configuration of the tests, delay level 1 is one second and level 2 is three.
   await client.run('send', { topic, prefix: 'three', delayLevel: 2 })
   await client.run('send', { topic, prefix: 'one', delayLevel: 1 })
-  await client.run('await-consumer', { name, expected: 3 })
+  await awaitMessages(context, name, 3)
+  await awaitDrained(context.target.brokerAddr, `${topic}_group`)
   const { received } = await client.run('stop-consumer', { name })
-  deepEqual(bodiesOf(received), ['now-0', 'one-0', 'three-0'])
-  const waits = received.map((message) => message.receivedAt - message.bornTimestamp)
-  for (const [index, least] of [1000, 3000].entries()) {
-    const waited = waits[index + 1] ?? -1
-    ok(waited >= least && waited < least + 2500, `waited ${waited} ms instead of ${least}`)
+  assertSameBodies(received, ['now-0', 'one-0', 'three-0'])
+  // This order requires the two sends to be less than two seconds apart.
+  const order = bodiesOf(received).join()
+  assertBound(order === 'now-0,one-0,three-0', `received ${order}`)
+  for (const [body, least] of Object.entries({ 'one-0': 1000, 'three-0': 3000 })) {
+    const { bornTimestamp, receivedAt } = received.find((message) => message.body === body)!
+    const waited = receivedAt - bornTimestamp
+    const problem = `waited ${waited} ms instead of ${least}`
+    ok(waited >= least, problem)
+    assertBound(waited < least + 2500, problem)
   }
   for (const message of received) equal(message.topic, topic)
 }
@@ -115,8 +147,11 @@ export async function broadcast(context: ScenarioContext): Promise<void> {
     await client.run('start-consumer', args)
   }
   const { sent } = await client.run('send', { topic, count: 10 })
+  for (const name of names) await awaitMessages(context, name, sent.length, 0)
+  // The broker has no offsets of broadcasting consumers, so a marker in each queue ends the wait for duplicates.
+  sent.push(...(await client.run('send', { topic, count: 2, prefix: 'marker' })).sent)
   for (const name of names) {
-    await client.run('await-consumer', { name, expected: 10 })
+    await awaitMessages(context, name, sent.length)
     assertDelivered((await client.run('stop-consumer', { name })).received, sent)
   }
 }
@@ -130,14 +165,16 @@ async function shared(context: ScenarioContext): Promise<void> {
     await client.run('start-consumer', args)
   }
   // When the second member joins, the broker notifies the first one, which rebalances at once.
-  for (const name of names) await client.run('await-consumer', { name, settleMs: 1500 })
+  const tookMs = await until('each consumer owns two queues', WAIT_MS, async () => {
+    const answers = await Promise.all(names.map((name) => client.run('owned', { name })))
+    return answers.every(({ owned }) => owned.filter((queue) => queue.topic === topic).length === 2)
+  })
+  assertBound(tookMs < 3000, `the rebalance took ${tookMs} ms`)
   const { sent } = await client.run('send', { topic, count: 40 })
-  const half = { expected: 20, settleMs: 500 }
+  await Promise.all(names.map((name) => awaitMessages(context, name, 20, 500)))
+  await awaitDrained(context.target.brokerAddr, `${topic}_group`)
   const parts = await Promise.all(
-    names.map(async (name) => {
-      await client.run('await-consumer', { name, ...half })
-      return (await client.run('stop-consumer', { name })).received
-    }),
+    names.map(async (name) => (await client.run('stop-consumer', { name })).received),
   )
   assertDelivered(parts.flat(), sent)
   for (const part of parts) {
@@ -158,15 +195,15 @@ export async function continues(context: ScenarioContext): Promise<void> {
 async function litePull(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   await client.run('create-topic', { topic, queues: 2 })
-  const group = `${topic}_group`
+  const args = { topic, group: `${topic}_group`, settleMs: quietMs() }
   const { sent } = await client.run('send', { topic, count: 20 })
-  const all = await client.run('lite-pull', { topic, group, expected: 20 })
+  const all = await client.run('lite-pull', { ...args, expected: 20 })
   assertDelivered(all.received, sent)
   deepEqual(all.committed, { 0: 10, 1: 10 })
   const more = (await client.run('send', { topic, count: 6, prefix: 'more' })).sent
-  const rest = await client.run('lite-pull', { topic, group, expected: 6, seek: 'committed' })
+  const rest = await client.run('lite-pull', { ...args, expected: 6, seek: 'committed' })
   assertDelivered(rest.received, more)
-  const seek = await client.run('lite-pull', { topic, group, expected: 16, seek: 5 })
+  const seek = await client.run('lite-pull', { ...args, expected: 16, seek: 5 })
   assertDelivered(
     seek.received,
     [...sent, ...more].filter((message) => message.queueOffset >= 5),
@@ -225,9 +262,8 @@ async function timeSearch(context: ScenarioContext): Promise<void> {
   await client.run('create-topic', { topic, queues: 2 })
   const before = Date.now()
   await client.run('send', { topic, count: 6, prefix: 'early' })
-  await new Promise((resolve) => setTimeout(resolve, 50))
-  const between = Date.now()
-  await new Promise((resolve) => setTimeout(resolve, 50))
+  const between = Date.now() + 1
+  await until('the clock has advanced', WAIT_MS, () => Date.now() > between)
   const { sent } = await client.run('send', { topic, count: 4, prefix: 'late' })
   assertAcknowledged(sent, 4, 3)
   const offsets = async (timestamp: number): Promise<string[]> => {

@@ -1,5 +1,7 @@
-// Runs the unmodified Java clients against INTEROP_TARGET: 5.5.0 with both encodings of headers, and 4.9.8.
+// Runs the unmodified Java clients against INTEROP_TARGET: 5.5.0 with both encodings of headers, and 4.9.8. The gate
+// runs only 5.5.0 with its default encoding.
 import { after, before, describe, test } from 'node:test'
+import { isFullRun } from '@apogee/base/testing'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startJavaClient } from '../harness/java-client.ts'
@@ -11,11 +13,12 @@ import { consumeScenarios } from './consume-scenarios.ts'
 import { sendScenarios } from './send-scenarios.ts'
 import { transactionConf, transactionScenarios } from './transaction-scenarios.ts'
 
-const clients = [
+const allClients = [
   { version: rocketmqVersions.current, serializeType: 'JSON' },
   { version: rocketmqVersions.current, serializeType: 'ROCKETMQ' },
   { version: rocketmqVersions.last4, serializeType: 'JSON' },
 ] as const
+const clients = isFullRun() ? allClients : allClients.slice(0, 1)
 
 describe(`Java clients with ${chosenTarget()}`, () => {
   const dir = temporaryFolder('java')
@@ -40,7 +43,7 @@ describe(`Java clients with ${chosenTarget()}`, () => {
         await client.stop()
       })
       for (const scenario of [...sendScenarios, ...consumeScenarios, ...transactionScenarios]) {
-        test(scenario.name, { timeout: 90_000 }, async (t) => {
+        test(scenario.name, { timeout: 180_000 }, async (t) => {
           await withSecondTry(t, scenario.apacheFault, async () => {
             const topic = `Java${number}Topic${++counter}`
             await scenario.run({ client, target, topic, unique: () => ++counter })

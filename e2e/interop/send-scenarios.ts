@@ -1,6 +1,7 @@
 // Scenarios for sending and simple consuming, for all versions of the Java client.
 import { deepEqual, equal, notEqual, ok } from 'node:assert/strict'
 import type { ReceivedMessage } from '../harness/client-program.ts'
+import { awaitDrained, quietMs } from '../harness/drained.ts'
 import {
   assertAcknowledged,
   assertDelivered,
@@ -12,7 +13,9 @@ import {
 } from '../harness/expect.ts'
 import type { Scenario, ScenarioContext } from './scenario.ts'
 
-/** Starts a consumer, and waits for `expected` messages and a moment longer. Then stops it and returns all messages. */
+export const WAIT_MS = 60_000
+
+/** Starts a consumer, and waits for `expected` messages and any extra ones. Then stops it and returns all messages. */
 export async function consume(
   context: ScenarioContext,
   args: Readonly<Record<string, string | number | boolean>> & { group: string; expected: number },
@@ -20,8 +23,20 @@ export async function consume(
   const { expected, settleMs = 300, ...rest } = args
   const name = `${args.group}-${context.unique()}`
   await context.client.run('start-consumer', { name, topic: context.topic, ...rest })
-  await context.client.run('await-consumer', { name, expected, settleMs })
+  await awaitMessages(context, name, expected, Number(settleMs))
+  await awaitDrained(context.target.brokerAddr, args.group)
   return (await context.client.run('stop-consumer', { name })).received
+}
+
+/** Waits until a consumer has `expected` messages. The full run then waits `settleMs` for extra ones. */
+export async function awaitMessages(
+  { client }: ScenarioContext,
+  name: string,
+  expected: number,
+  settleMs?: number,
+): Promise<void> {
+  const limits = { timeoutMs: WAIT_MS, settleMs: quietMs(settleMs) }
+  await client.run('await-consumer', { name, expected, ...limits })
 }
 
 export async function sync(context: ScenarioContext): Promise<void> {

@@ -1,9 +1,10 @@
 // Scenarios for transactions and requests, for all versions of the Java client.
-import { deepEqual, equal } from 'node:assert/strict'
+import { deepEqual, equal, ok } from 'node:assert/strict'
+import { assertBound } from '@apogee/base/testing'
 import { MessageSysFlag, transactionValueOf } from '@apogee/protocol'
 import type { BrokerConf } from '../harness/target.ts'
 import type { Scenario, ScenarioContext } from './scenario.ts'
-import { consume } from './send-scenarios.ts'
+import { consume, WAIT_MS } from './send-scenarios.ts'
 
 /** The broker asks about open transactions after seconds instead of minutes. */
 export const transactionConf: BrokerConf = {
@@ -12,7 +13,10 @@ export const transactionConf: BrokerConf = {
   transactionOpBatchInterval: 300,
 }
 
+/** The last message needs the most checks, so its delivery marks the end of all transactions. */
 const OUTCOMES = ['commit', 'rollback', 'commit-later', 'rollback-later', 'commit-third']
+/** Number of checks until a transaction is decided, by the last word of its outcome. */
+const CHECKS_NEEDED: Readonly<Record<string, number>> = { later: 1, third: 3 }
 
 /**
  * Checks that committed messages arrive, at once or after the broker has asked, and that no message arrives that was
@@ -45,9 +49,11 @@ async function outcomes(context: ScenarioContext): Promise<void> {
   }
   for (const { body } of sent) {
     const asked = checks[body] ?? 0
-    if (body.endsWith('-later')) equal(asked, 1, body)
-    else if (body.endsWith('-third')) equal(asked, 3, body)
-    else equal(asked, 0, body)
+    const needed = CHECKS_NEEDED[body.split('-').at(-1)!] ?? 0
+    const problem = `${body} was checked ${asked} times instead of ${needed}`
+    ok(asked >= needed, problem)
+    // The broker checks again when a decision takes longer than transactionCheckInterval.
+    assertBound(asked === needed, problem)
   }
 }
 
@@ -59,7 +65,8 @@ async function requests(context: ScenarioContext): Promise<void> {
   const instance = `${topic}_asker`
   const producerGroup = `${topic}_producer`
   for (const body of ['one', 'two', 'größe']) {
-    const { reply } = await client.run('request', { topic, body, instance, producerGroup })
+    const args = { topic, body, instance, producerGroup, timeoutMs: WAIT_MS }
+    const { reply } = await client.run('request', args)
     equal(reply, `re: ${body}`)
   }
   await client.run('stop-replier', { name })

@@ -23,6 +23,7 @@ final class Clients {
         client.setPollNameServerInterval(options.number("pollMs", 1000));
         client.setHeartbeatBrokerInterval(2000);
         client.setPersistConsumerOffsetInterval(500);
+        client.setMqClientApiTimeout(options.number("requestTimeoutMs", client.getMqClientApiTimeout()));
         client.setUseTLS(options.flag("tls"));
         if (options.flag("tls")) {
             // The first request of a connection includes the handshake, which can exceed the default 3 s on a busy machine.
@@ -50,7 +51,7 @@ final class Clients {
         }
         DefaultMQProducer producer = new DefaultMQProducer(group, signer(options), options.flag("trace"), null);
         prepare(producer, options);
-        producer.setSendMsgTimeout(10_000);
+        producer.setSendMsgTimeout(options.number("requestTimeoutMs", 10_000));
         producer.start();
         PRODUCERS.put(key, producer);
         return producer;

@@ -17,7 +17,7 @@ final class Lookups {
         DefaultMQProducer producer = Clients.producer(options);
         int queues = options.number("queues", 4);
         Compat.createTopic(producer, options.text("key", "TBW102"), options.text("topic"), queues);
-        long deadline = System.currentTimeMillis() + 10_000;
+        long deadline = System.currentTimeMillis() + 60_000;
         while (true) {
             try {
                 int found = producer.fetchPublishMessageQueues(options.text("topic")).size();

@@ -18,7 +18,8 @@ import java.util.concurrent.Executors;
  *                                               answers each with `{"id":..,"ok":..,"result":..}` in order of completion
  * </pre>
  *
- * Every command that starts a client also takes `accessKey` and `secretKey`, and `tls`. A producer takes `trace`.
+ * Every command that starts a client also takes `accessKey` and `secretKey`, `tls` and `requestTimeoutMs`.
+ * A producer takes `trace`.
  */
 public final class Main {
     private static final PrintStream OUT = System.out;

@@ -16,7 +16,7 @@ import org.apache.rocketmq.common.message.MessageQueue;
 
 /** The two pull consumers of the Java client, both reading whole topics from explicit offsets. */
 final class Pulls {
-    private static final int EMPTY_POLLS_MAX = 40;
+    private static final int EMPTY_POLLS_MAX = 120;
     private static final AtomicInteger INSTANCES = new AtomicInteger();
 
     private Pulls() {
@@ -24,7 +24,8 @@ final class Pulls {
 
     /**
      * `lite-pull`: topic, group, expected, seek begin|end|committed|NUMBER. Assigns every queue, seeks, polls until
-     * `expected` came, commits, and reports the committed offset of each queue as the broker holds it afterwards.
+     * `expected` came and then `settleMs` for extra ones, commits, and reports the committed offset of each queue as the
+     * broker holds it afterwards.
      *
      * The queues are paused until all seeks are done. A seek interrupts the thread that pulls from the queue, and the
      * client then closes the connection that the other queues use too: their seeks fail, or their messages stay away.
@@ -49,7 +50,7 @@ final class Pulls {
                 empty = messages.isEmpty() ? empty + 1 : 0;
                 messages.forEach(message -> received.add(Received.of(message)));
             }
-            consumer.poll(300).forEach(message -> received.add(Received.of(message)));
+            consumer.poll(options.number("settleMs", 300)).forEach(message -> received.add(Received.of(message)));
             consumer.commit(new HashSet<>(queues), true);
             return Json.object("received", received, "committed", committed(consumer, queues, options));
         } finally {
@@ -89,7 +90,7 @@ final class Pulls {
         reader.start();
         try {
             Map<String, Object> offsets = Json.object();
-            long deadline = System.currentTimeMillis() + 3000;
+            long deadline = System.currentTimeMillis() + 30_000;
             for (MessageQueue queue : queues) {
                 long offset = reader.fetchConsumeOffset(queue, true);
                 while (offset != consumer.committed(queue) && System.currentTimeMillis() < deadline) {

@@ -52,6 +52,9 @@ final class Transactions {
             String body = new String(message.getBody(), StandardCharsets.UTF_8);
             int asked = checks.computeIfAbsent(body, key -> new AtomicInteger()).incrementAndGet();
             switch (message.getUserProperty("outcome")) {
+                case "commit":
+                    // On a busy machine a check can overtake the commit, and must not roll it back.
+                    return LocalTransactionState.UNKNOW;
                 case "commit-later":
                     return LocalTransactionState.COMMIT_MESSAGE;
                 case "hold-commit":
@@ -108,7 +111,7 @@ final class Transactions {
         TransactionMQProducer producer = new TransactionMQProducer(group, Clients.signer(options));
         Clients.prepare(producer, options);
         Running running = new Running(producer);
-        producer.setSendMsgTimeout(10_000);
+        producer.setSendMsgTimeout(options.number("requestTimeoutMs", 10_000));
         producer.setTransactionListener(running);
         producer.start();
         RUNNING.put(group, running);
