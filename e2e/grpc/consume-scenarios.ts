@@ -16,7 +16,7 @@ async function filters(context: ScenarioContext): Promise<void> {
     cases.map(async ({ wanted, ...filter }) => {
       const group = await context.group()
       await sdk.consume('push', topic, group, filter)
-      assertDelivered(await sdk.awaitMessages(group, wanted), wanted)
+      assertDelivered(await context.drain(group, wanted), wanted)
     }),
   )
 }
@@ -30,7 +30,7 @@ async function retries(context: ScenarioContext): Promise<void> {
   const twice = bodies('message', 3).flatMap((body) => [`${body} 1`, `${body} 2`])
   const judge = async (group: string, fail: number | string): Promise<void> => {
     await sdk.consume('push', topic, group, { fail })
-    const received = await sdk.awaitDeliveries(group, 6)
+    const received = await context.drain(group, 6)
     const deliveries = received.map(({ attempt, body }) => `${body} ${attempt}`)
     deepEqual(deliveries.toSorted(), twice)
   }

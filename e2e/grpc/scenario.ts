@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { awaitDrained } from '../harness/drained.ts'
 import { RawClient } from '../harness/raw-client.ts'
 import {
   createRetryGroup,
@@ -6,7 +7,7 @@ import {
   type GroupOptions,
   type TopicOptions,
 } from './admin.ts'
-import type { Sdk } from './sdks.ts'
+import type { Sdk, SdkMessage, SdkReceipt } from './sdks.ts'
 import type { GrpcServers } from './servers.ts'
 
 const STORED_MS = 30_000
@@ -48,6 +49,14 @@ export class ScenarioContext {
     const policy = this.sdk.language === 'nodejs' ? 'EXPONENTIAL' : 'CUSTOMIZED'
     await createRetryGroup(this.servers.brokerAddr, group, { policy, ...options })
     return group
+  }
+
+  /** Waits for these messages, or for this number of deliveries, and for any extra ones. Returns all deliveries. */
+  async drain(group: string, expected: readonly SdkReceipt[] | number): Promise<SdkMessage[]> {
+    if (typeof expected === 'number') await this.sdk.awaitDeliveries(group, expected)
+    else await this.sdk.awaitMessages(group, expected)
+    await awaitDrained(this.servers.brokerAddr, group)
+    return this.sdk.deliveries(group)
   }
 
   /** Waits until that many messages of a group are in its dead letter queue. */

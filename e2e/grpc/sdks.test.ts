@@ -1,6 +1,7 @@
 // The unmodified gRPC clients of RocketMQ 5 against INTEROP_TARGET.
 import { match } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
+import { isFullRun } from '@apogee/base/testing'
 import { temporaryFolder } from '../harness/processes.ts'
 import { chosenTarget } from '../harness/target.ts'
 import { createTypedTopic } from './admin.ts'
@@ -33,16 +34,20 @@ describe(`gRPC clients with ${chosenTarget()}`, { concurrency: true }, () => {
     await servers.end()
   })
 
-  // Apache's proxy fails the first receive of Python's SDK, which does not wait for its settings.
-  const page = { timeout: SCENARIO_MS, skip: chosenTarget() !== 'apogee' }
-  test('the programs of docs/SDKS.md send and receive', page, async () => {
-    await createTypedTopic(servers.brokerAddr, 'orders', { queues: 1 })
-    await servers.awaitRoute('orders')
-    const folder = temporaryFolder('grpc-page')
-    const run = (name: Language): Promise<string> => runPageProgram(name, servers.endpoints, folder)
-    for (const printed of await Promise.all(languages.map(run))) match(printed, /^order 17$/m)
-    await awaitStored(servers.brokerAddr, 'orders', languages.length)
-  })
+  // These programs use the SDKs' default timeout of 3 s, which needs a quiet machine.
+  if (isFullRun()) {
+    // Apache's proxy fails the first receive of Python's SDK, which does not wait for its settings.
+    const page = { timeout: SCENARIO_MS, skip: chosenTarget() !== 'apogee' }
+    test('the programs of docs/SDKS.md send and receive', page, async () => {
+      await createTypedTopic(servers.brokerAddr, 'orders', { queues: 1 })
+      await servers.awaitRoute('orders')
+      const folder = temporaryFolder('grpc-page')
+      const run = (name: Language): Promise<string> =>
+        runPageProgram(name, servers.endpoints, folder)
+      for (const printed of await Promise.all(languages.map(run))) match(printed, /^order 17$/m)
+      await awaitStored(servers.brokerAddr, 'orders', languages.length)
+    })
+  }
 
   for (const language of languages) {
     describe(language, { concurrency: SCENARIOS_AT_ONCE }, () => {

@@ -2,17 +2,19 @@
 // commands; README.md describes them.
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isFullRun } from '@apogee/base/testing'
 import { grpcPrograms } from '../harness/builds.ts'
-import { ClientProgram, type CommandArguments } from '../harness/client-program.ts'
+import { ClientProgram, type CommandArguments, requestTimeout } from '../harness/client-program.ts'
+import { quietMs } from '../harness/drained.ts'
 import { bodiesOf } from '../harness/expect.ts'
 import { RunningProcess } from '../harness/processes.ts'
 
 const all = ['nodejs', 'java', 'go', 'python'] as const
 export type Language = (typeof all)[number]
 
-/** The languages whose clients are tested: all of them, or for work by hand those that INTEROP_SDKS names. */
+/** The tested SDKs: those that INTEROP_SDKS names, or else all in the full run and Node.js in the gate. */
 export const languages: readonly Language[] = all.filter((name) => {
-  return (process.env['INTEROP_SDKS'] ?? name).split(',').includes(name)
+  return (process.env['INTEROP_SDKS'] ?? (isFullRun() ? name : 'nodejs')).split(',').includes(name)
 })
 
 const READY_TIMEOUT_MS = 60_000
@@ -24,7 +26,6 @@ const WAIT_MS = 80_000
 /** The SDKs wait 3 s by default. On a busy machine a send then fails, or is repeated and stored twice. */
 const SEND_TIMEOUT_MS = 30_000
 const RECEIVE_CALLS_MAX = 6
-const SETTLE_MS = 300
 const POLL_MS = 10
 
 export interface SdkReceipt {
@@ -100,7 +101,10 @@ export class Sdk {
       logFile: join(home, 'client.out'),
     })
     await running.waitForLine(/"ready":\s?true/, READY_TIMEOUT_MS)
-    return new Sdk(language, new ClientProgram(running, { endpoints, sendTimeoutMs }))
+    return new Sdk(
+      language,
+      new ClientProgram(running, { endpoints, sendTimeoutMs, ...requestTimeout }),
+    )
   }
 
   async send(topic: string, args: CommandArguments = {}): Promise<SdkReceipt[]> {
@@ -137,7 +141,7 @@ export class Sdk {
     return known
   }
 
-  /** Waits until each of these messages has come, and then a little for others. */
+  /** Waits until each of these messages has come, and in the full run a little longer for others. */
   async awaitMessages(group: string, sent: readonly SdkReceipt[]): Promise<SdkMessage[]> {
     const all = this.deliveries(group)
     const missing = (): SdkReceipt[] => {
@@ -148,18 +152,18 @@ export class Sdk {
       () => missing().length === 0,
       () => bodiesOf(missing()).join(),
     )
-    await sleep(SETTLE_MS)
+    await sleep(quietMs())
     return all
   }
 
-  /** Waits until there are that many deliveries, and then a little for one too many. */
+  /** Waits until there are that many deliveries, and in the full run a little longer for one too many. */
   async awaitDeliveries(group: string, count: number): Promise<SdkMessage[]> {
     const all = this.deliveries(group)
     await this.wait(
       () => all.length >= count,
       () => `${count} deliveries: ${all.map(({ attempt, body }) => `${body} (${attempt})`).join()}`,
     )
-    await sleep(SETTLE_MS)
+    await sleep(quietMs())
     return all
   }
 

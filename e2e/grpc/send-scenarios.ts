@@ -1,5 +1,6 @@
 // Every type of message that the clients can send.
 import { deepEqual, equal, ok } from 'node:assert/strict'
+import { assertBound } from '@apogee/base/testing'
 import { bodies, bodiesOf } from '../harness/expect.ts'
 import type { Scenario, ScenarioContext } from './scenario.ts'
 import type { SdkMessage, SdkReceipt } from './sdks.ts'
@@ -29,7 +30,7 @@ async function whole(context: ScenarioContext): Promise<void> {
   await sdk.consume('push', topic, group)
   const args = { count: 4, tags: 'red', keys: 'key', 'property.colour': 'größe 🚀 #' }
   const sent = await sdk.send(topic, args)
-  const received = await sdk.awaitMessages(group, sent)
+  const received = await context.drain(group, sent)
   assertDelivered(received, sent)
   for (const message of received) {
     const index = message.body.slice(-1)
@@ -46,7 +47,7 @@ async function large(context: ScenarioContext): Promise<void> {
   const group = await context.group()
   await sdk.consume('push', topic, group)
   const sent = await sdk.send(topic, { count: 2, size: LARGE_BYTES })
-  const received = await sdk.awaitMessages(group, sent)
+  const received = await context.drain(group, sent)
   assertDelivered(received, sent)
   for (const { size } of received) equal(size, LARGE_BYTES)
 }
@@ -75,12 +76,12 @@ async function delayed(context: ScenarioContext): Promise<void> {
   equal(await sdk.recall(topic, recallHandle), messageId)
   const late = await sendDelayed(context, topic, 'late', 9000)
   const wanted = [early.receipt, late.receipt]
-  const received = await sdk.awaitMessages(group, wanted)
+  const received = await context.drain(group, wanted)
   assertDelivered(received, wanted)
   for (const { body, receivedAt } of received) {
     const { from, to } = body === 'early-0' ? early : late
     ok(receivedAt >= from, `${body} came ${from - receivedAt} ms too early`)
-    ok(receivedAt < to, `${body} came ${receivedAt - to + LATE_MS} ms late`)
+    assertBound(receivedAt < to, `${body} came ${receivedAt - to + LATE_MS} ms late`)
   }
 }
 
@@ -98,7 +99,9 @@ async function transactions(context: ScenarioContext): Promise<void> {
   const sent = await sdk.send(topic, { prefix: topic, count: 8, outcomes: OUTCOMES.join() })
   const committed = sent.filter((_, index) => index % 2 === 0)
   await sdk.awaitChecks(bodiesOf(sent.filter((_, index) => index % 4 >= 2)))
-  assertDelivered(await sdk.awaitMessages(group, committed), committed)
+  // The marker is decided by a later check, so it arrives after the answers to the checks above.
+  committed.push(...(await sdk.send(topic, { prefix: 'marker', outcomes: 'commit-later' })))
+  assertDelivered(await context.drain(group, committed), committed)
 }
 
 /** Checks that the messages of one group come in order, even when each of them is refused at first. */
@@ -110,7 +113,7 @@ async function fifo(context: ScenarioContext): Promise<void> {
   const times = sdk.language === 'go' ? 1 : 2
   const sent = await sdk.send(topic, { count: 6, groups: 'a,b' })
   await sdk.consume('push', topic, group, { fail: times - 1 })
-  const received = await sdk.awaitDeliveries(group, sent.length * times)
+  const received = await context.drain(group, sent.length * times)
   for (const [index, name] of ['a', 'b'].entries()) {
     const wanted = bodies('message', 6).filter((_, place) => place % 2 === index)
     const came = received.filter((message) => message.group === name)
@@ -139,7 +142,10 @@ async function lite(context: ScenarioContext): Promise<void> {
   await sdk.consume('lite', topic, group, { lite: 'one,two' })
   const sent = await sdk.send(topic, { count: 9, lite: 'one,two,three' })
   const wanted = sent.filter((_, index) => index % 3 < 2)
-  const received = await sdk.awaitMessages(group, wanted)
+  await sdk.awaitMessages(group, wanted)
+  // The lag omits lite topics that the group has not read, so a marker ends the wait for unwanted messages.
+  wanted.push(...(await sdk.send(topic, { prefix: 'marker', lite: 'one' })))
+  const received = await context.drain(group, wanted)
   assertDelivered(received, wanted)
   for (const { body, lite: name } of received) {
     equal(name, ['one', 'two'][Number(body.slice(-1)) % 3])

@@ -23,10 +23,11 @@ const transactions = new Map()
 const print = (value) => console.log(JSON.stringify(value))
 /** The text of a body without the dots that give it its size. */
 const bodyOf = ({ body }) => body.toString().replace(/\.+$/, '')
-const clientOptions = ({ endpoints, namespace = '', accessKey, secretKey }) => ({
+const clientOptions = ({ endpoints, namespace = '', accessKey, secretKey, requestTimeoutMs }) => ({
   endpoints,
   namespace,
   logger,
+  requestTimeout: requestTimeoutMs === undefined ? undefined : Number(requestTimeoutMs),
   sessionCredentials: accessKey === undefined ? undefined : { accessKey, accessSecret: secretKey },
 })
 
@@ -34,6 +35,8 @@ const clientOptions = ({ endpoints, namespace = '', accessKey, secretKey }) => (
 const checker = {
   async check(message) {
     print({ checked: bodyOf(message) })
+    // On a busy machine a check can overtake the commit, and must not roll it back.
+    if (message.properties.get('outcome') === 'commit') return TransactionResolution.TRANSACTION_RESOLUTION_UNSPECIFIED
     return message.properties.get('outcome') === 'commit-later'
       ? TransactionResolution.COMMIT
       : TransactionResolution.ROLLBACK
