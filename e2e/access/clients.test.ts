@@ -1,6 +1,8 @@
-// Unmodified clients, and Apogee's own, against one cluster of INTEROP_TARGET with access control.
+// Unmodified clients, and Apogee's own, against one cluster of INTEROP_TARGET with access control. The gate runs only
+// the current Java client, one gRPC SDK and Apogee's client.
 import { getPriority, setPriority } from 'node:os'
 import { after, before, describe, test } from 'node:test'
+import { isFullRun } from '@apogee/base/testing'
 import { languages, Sdk } from '../grpc/sdks.ts'
 import { type GrpcServers, startTogether } from '../grpc/servers.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
@@ -86,7 +88,8 @@ describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }
     })
     operator = await Operator.connect(servers.brokerAddr)
     // The clients inherit this priority. Their hundreds of threads would otherwise keep the broker from the cores.
-    setPriority(Math.max(getPriority(), CLIENT_NICENESS))
+    // The gate has few clients, which other processes would starve at this priority.
+    if (isFullRun()) setPriority(Math.max(getPriority(), CLIENT_NICENESS))
   })
   after(async () => {
     operator.close()
@@ -94,7 +97,8 @@ describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }
   })
 
   const common = [...basicScenarios(), batchScenario, ...richScenarios]
-  for (const version of Object.values(rocketmqVersions)) {
+  const versions = isFullRun() ? Object.values(rocketmqVersions) : [rocketmqVersions.current]
+  for (const version of versions) {
     const pop = version === rocketmqVersions.current ? popScenarios : []
     play(`Java ${version}`, {
       start: () => startJavaClient({ version, namesrvAddr: servers.namesrvAddr, dir }),
@@ -102,20 +106,22 @@ describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }
       warmUp: sendOne,
     })
   }
-  play('Go', {
-    start: () => startGoClient(servers.namesrvAddr, servers.brokerAddr, dir),
-    scenarios: [...basicScenarios(), batchScenario],
-  })
-  play('ali-ons', {
-    start: () => startAliOnsClient(servers.namesrvAddr, dir),
-    scenarios: basicScenarios(/times, still failed/),
-  })
-  play('mqadmin', {
-    start: () => Mqadmin.start(servers.namesrvAddr, dir),
-    scenarios: mqadminScenarios,
-    concurrency: 1,
-    warmUp: (admin) => admin.run('listUser', { c: CLUSTER_NAME }),
-  })
+  if (isFullRun()) {
+    play('Go', {
+      start: () => startGoClient(servers.namesrvAddr, servers.brokerAddr, dir),
+      scenarios: [...basicScenarios(), batchScenario],
+    })
+    play('ali-ons', {
+      start: () => startAliOnsClient(servers.namesrvAddr, dir),
+      scenarios: basicScenarios(/times, still failed/),
+    })
+    play('mqadmin', {
+      start: () => Mqadmin.start(servers.namesrvAddr, dir),
+      scenarios: mqadminScenarios,
+      concurrency: 1,
+      warmUp: (admin) => admin.run('listUser', { c: CLUSTER_NAME }),
+    })
+  }
   for (const language of languages) {
     play(`gRPC ${language}`, {
       start: () => Sdk.start(language, servers.endpoints, dir),

@@ -38,10 +38,13 @@ async function deadLetters(sdk: Sdk, scene: Scene): Promise<void> {
 }
 
 function transaction(outcomes: 'commit' | 'commit-later'): Scenario<Sdk>['run'] {
-  return async (sdk, { group, reader, sender, topic }) => {
+  return async (sdk, scene) => {
+    const { group, reader, sender, topic } = scene
     const sent = await sdk.send(topic, { ...keysOf(sender), outcomes })
     await sdk.consume('push', topic, group, keysOf(reader))
-    assertSameBodies(await sdk.awaitMessages(group, sent), bodiesOf(sent))
+    await sdk.awaitMessages(group, sent)
+    await scene.awaitDrained()
+    assertSameBodies(sdk.deliveries(group), bodiesOf(sent))
   }
 }
 

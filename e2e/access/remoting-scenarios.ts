@@ -2,6 +2,7 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { RequestCode, SystemTopic } from '@apogee/protocol'
 import type { ClientProgram, CommandArguments, ReceivedMessage } from '../harness/client-program.ts'
+import { quietMs } from '../harness/drained.ts'
 import { assertSameBodies, bodies, bodiesOf } from '../harness/expect.ts'
 import { CLUSTER_NAME } from '../harness/target.ts'
 import { until } from '../harness/until.ts'
@@ -24,10 +25,12 @@ function reading({ group, reader, topic }: Scene, more: CommandArguments = {}): 
 /** Waits until the reader has that many messages, and stops it. */
 async function finish(
   client: ClientProgram,
-  { reader: name }: Scene,
+  scene: Scene,
   expected: number,
 ): Promise<ReceivedMessage[]> {
-  await client.run('await-consumer', { name, expected, timeoutMs: WAIT_MS })
+  const name = scene.reader
+  await client.run('await-consumer', { name, expected, timeoutMs: WAIT_MS, settleMs: quietMs() })
+  await scene.awaitDrained()
   return (await client.run('stop-consumer', { name })).received
 }
 
@@ -138,7 +141,7 @@ function litePull(seek: 'committed' | 'begin'): Scenario<ClientProgram>['run'] {
     await client.run('send', sending(scene, { count: 3 }))
     const { committed, received } = await client.run(
       'lite-pull',
-      reading(scene, { seek, expected: 3 }),
+      reading(scene, { seek, expected: 3, settleMs: quietMs() }),
     )
     assertSameBodies(received, bodies('message', 3))
     deepEqual(committed, { 0: 3 })

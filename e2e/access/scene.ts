@@ -1,7 +1,8 @@
 // The topic, the group and the two users of one scenario.
 import { deepEqual } from 'node:assert/strict'
 import type { GrpcServers } from '../grpc/servers.ts'
-import type { CommandArguments } from '../harness/client-program.ts'
+import { type CommandArguments, requestTimeout } from '../harness/client-program.ts'
+import { awaitDrained } from '../harness/drained.ts'
 import type { Keys } from '../harness/raw-client.ts'
 import { chosenTarget } from '../harness/target.ts'
 import type { Grants, Operator } from './operator.ts'
@@ -29,7 +30,7 @@ export interface Outsider {
 
 /** The arguments with which a client program acts as a user. Each name gets its own clients in the program. */
 export function actingAs(name: string, keys: Keys | null): CommandArguments {
-  return { ...keys, instance: name, producerGroup: `${name}_producers` }
+  return { ...keys, ...requestTimeout, instance: name, producerGroup: `${name}_producers` }
 }
 
 export class Scene {
@@ -92,6 +93,10 @@ export class Scene {
         text: new RegExp(`no permission to access Topic:${topic} `),
       },
     ]
+  }
+
+  async awaitDrained(): Promise<void> {
+    await awaitDrained(this.servers.brokerAddr, this.group, this.operator.raw.keys)
   }
 
   /** Checks that no request of the sender or the reader was refused, not even one whose failure a client hides. */

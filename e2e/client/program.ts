@@ -51,7 +51,7 @@ function client(options: Options, instanceName: string): RocketMQ {
   const key = `${options['namesrv']}/${instanceName}`
   let known = clients.get(key)
   if (known === undefined) {
-    const { accessKey, secretKey = '' } = options
+    const { accessKey, requestTimeoutMs, secretKey = '' } = options
     known = new RocketMQ({
       nameservers: need(options, 'namesrv'),
       clientIp: '127.0.0.1',
@@ -59,6 +59,7 @@ function client(options: Options, instanceName: string): RocketMQ {
       pollNameServerIntervalMs: Number(options['pollMs'] ?? 1000),
       heartbeatBrokerIntervalMs: Number(options['heartbeatMs'] ?? 2000),
       logger,
+      ...(requestTimeoutMs === undefined ? {} : { requestTimeoutMs: Number(requestTimeoutMs) }),
       ...(accessKey === undefined ? {} : { credentials: { accessKey, secretKey } }),
     })
     clients.set(key, known)
