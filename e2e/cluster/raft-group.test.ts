@@ -1,23 +1,53 @@
 // Kills the leader of a Raft group of three brokers under full load, and checks that every acknowledged message stays.
-import { deepEqual, ok } from 'node:assert/strict'
+import { deepEqual } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
-import { randomSeed, runCount } from '@apogee/base/testing'
+import { assertBound, isFullRun, randomSeed, runCount } from '@apogee/base/testing'
+import { until } from '../harness/broker-facts.ts'
 import { temporaryFolder } from '../harness/processes.ts'
+import { RawClient } from '../harness/raw-client.ts'
 import { History } from '../kill/history.ts'
 import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { assertSameLogs } from './compare-logs.ts'
-import { RaftGroup } from './raft-group.ts'
+import { RaftGroup, type RaftMember } from './raft-group.ts'
 import { USERS_TOPIC, Users } from './users.ts'
 
 const SEED = randomSeed()
-const KILLS = runCount({ quick: 20 })
-const CLIENTS_KILLS = 3
+const KILLS = runCount({ quick: isFullRun() ? 20 : 3 })
+const CLIENTS_KILLS = isFullRun() ? 3 : 1
 const ENOUGH = 200
-const ENOUGH_MS_MAX = 30_000
+/** The leader is killed after ENOUGH acknowledgements and a random number below this one. */
+const MESSAGES_SPREAD = 4000
+const ELECTIONS_MAX = 10
+/** Number of messages that the producer sends between two faults. */
+const PROGRESS = 200
+const USERS_QUEUES = 4
+const WAIT_MS = 120_000
 
 let group: RaftGroup
+
+/**
+ * Loads the leader until it has acknowledged `wanted` messages, and returns with the load still running. A busy machine
+ * can cause an election, after which a new load starts on the new leader.
+ */
+async function loadLeader(
+  nextLoad: () => Load,
+  wanted: number,
+): Promise<{ leader: RaftMember; load: Load }> {
+  for (let elections = 0; elections < ELECTIONS_MAX; elections++) {
+    const leader = await group.leader()
+    const load = nextLoad()
+    const { counts } = load
+    await load.start(leader.server.address)
+    await until(`${wanted} acknowledgements or a new leader`, WAIT_MS, async () => {
+      return counts.acknowledged >= wanted || (await group.leader()) !== leader
+    })
+    if (counts.acknowledged >= wanted) return { leader, load }
+    await load.stop()
+    assertBound(counts.acknowledged >= ENOUGH, `only ${counts.acknowledged} acknowledged`)
+  }
+  throw new Error(`${ELECTIONS_MAX} elections without a fault`)
+}
 
 /**
  * Kills the leader under full load and checks the messages on the next leader. Then the killed broker returns, and the
@@ -29,20 +59,21 @@ async function kills(t: TestContext): Promise<void> {
   const random = new Prng(SEED)
   const history = new History()
   const positions = new Map<number, number>()
-  let nextId = 0
+  const sizes = new Prng(SEED + 1)
+  let latest: Load | undefined
+  const nextLoad = (): Load => {
+    latest = new Load(history, sizes, latest?.nextId ?? 0, positions)
+    return latest
+  }
+  let stored = 0
   for (let round = 0; round < KILLS; round++) {
-    const leader = await group.leader()
-    const load = new Load(history, random, nextId, positions)
-    await load.start(leader.server.address)
-    await load.waitForAcknowledged(ENOUGH, ENOUGH_MS_MAX)
-    await sleep(random.below(1000))
+    const { leader, load } = await loadLeader(nextLoad, ENOUGH + random.below(MESSAGES_SPREAD))
     await leader.server.kill()
     const { leader: next, tookMs } = await group.waitForLeader('AfterKill')
     await load.stop()
-    nextId = load.nextId
     const { acknowledged, consumed } = load.counts
-    ok(acknowledged >= ENOUGH, `only ${acknowledged} acknowledged in round ${round}`)
     const shown = await readAll(next.server.address)
+    stored = shown.length
     const report = `${acknowledged} SEND_OK, ${consumed} consumed, ${shown.length} on the next`
     t.diagnostic(`round ${round}: ${report}, writable after ${Math.round(tookMs)} ms`)
     deepEqual(history.judge(shown), [], `seed ${SEED}`)
@@ -50,27 +81,51 @@ async function kills(t: TestContext): Promise<void> {
     await group.waitForCopies()
   }
   for (const { server } of group.nodes) {
+    // A follower serves a message only after it has learned that the message is committed.
+    await until(`${server.name} serves all messages`, WAIT_MS, async () => {
+      return (await countMessages(server.address, topic, queues)) >= stored
+    })
     deepEqual(history.judge(await readAll(server.address)), [], `seed ${SEED}`)
   }
   const [first, ...others] = group.nodes
   for (const other of others) assertSameLogs(first!.storeDir, other.storeDir)
 }
 
+async function countMessages(address: string, name: string, queueCount: number): Promise<number> {
+  const client = await RawClient.connect(address)
+  try {
+    let count = 0
+    for (let queueId = 0; queueId < queueCount; queueId++)
+      count += await client.maxOffset(name, queueId)
+    return count
+  } finally {
+    client.close()
+  }
+}
+
+async function awaitProgress(): Promise<void> {
+  const count = async (): Promise<number> => {
+    return await countMessages((await group.leader()).server.address, USERS_TOPIC, USERS_QUEUES)
+  }
+  const wanted = (await count()) + PROGRESS
+  await until(`${wanted} messages are stored`, WAIT_MS, async () => (await count()) >= wanted)
+}
+
 /** Kills one leader after another while a producer and two consumers run. */
 async function clientsGoOn(t: TestContext): Promise<void> {
   const dir = temporaryFolder('raft-clients')
   group = await RaftGroup.start({ dir })
-  await group.createTopic(USERS_TOPIC, 4)
+  await group.createTopic(USERS_TOPIC, USERS_QUEUES)
   const users = await Users.start(group.namesrv.address, dir)
   try {
     for (let round = 0; round < CLIENTS_KILLS; round++) {
-      await sleep(1500)
+      await awaitProgress()
       const leader = await group.leader()
       await leader.server.kill()
-      await sleep(2000)
+      await awaitProgress()
       await leader.server.start()
     }
-    await sleep(1000)
+    await awaitProgress()
     await users.judge(t, CLIENTS_KILLS * 100)
   } finally {
     await users.kill()

@@ -17,9 +17,10 @@ import { type BrokerConf, commonBrokerConf, type Ports, type Target } from '../h
 import { History, type Problem } from './history.ts'
 import { Load, type LoadCounts, queues, readAll, topic } from './load.ts'
 
-const FIRST_ACKNOWLEDGEMENT_MS_MAX = 30_000
-const LOAD_MS_MIN = 150
-const LOAD_MS_SPREAD = 700
+const LOAD_MS_MAX = 120_000
+/** The broker is killed after it has acknowledged a random number of messages in this range. */
+const MESSAGES_MIN = 200
+const MESSAGES_SPREAD = 8000
 /** The whole log is read and judged once in this many cycles. The history of the messages is kept until then. */
 const FULL_READING_CYCLES = 10
 const PROBLEMS_SHOWN = 20
@@ -100,19 +101,20 @@ class KillRun {
     const startMs = performance.now() - began
     this.slowestStartMs = Math.max(this.slowestStartMs, startMs)
     if (cycle === 0) await createTopic(target.brokerAddr, topic, queues)
-    const load = new Load(this.history, this.random, this.nextId, this.positions)
+    // The load draws as many numbers as it sends messages, so sharing the generator would change the later kills.
+    const sizes = new Prng(this.options.seed + cycle + 1)
+    const load = new Load(this.history, sizes, this.nextId, this.positions)
     await load.start(target.brokerAddr)
-    await load.waitForAcknowledged(1, FIRST_ACKNOWLEDGEMENT_MS_MAX)
-    const loadMs = LOAD_MS_MIN + this.random.below(LOAD_MS_SPREAD)
-    await new Promise((resolve) => setTimeout(resolve, loadMs))
+    const wanted = MESSAGES_MIN + this.random.below(MESSAGES_SPREAD)
+    await load.waitForAcknowledged(wanted, LOAD_MS_MAX)
     await target.kill()
     await load.stop()
     this.nextId = load.nextId
     this.add(load)
     const { acknowledged, unanswered, consumed } = load.counts
-    const line = `cycle ${cycle}: start ${startMs.toFixed(0)} ms, load ${loadMs} ms, ${acknowledged} acknowledged`
+    const line = `cycle ${cycle}: start ${startMs.toFixed(0)} ms, ${acknowledged} acknowledged`
     log(`${line}, ${unanswered} in the air, ${consumed} consumed`)
-    if (acknowledged === 0) throw new Error(`cycle ${cycle}: the broker acknowledged nothing`)
+    if (acknowledged < wanted) throw new Error(`${line}, expected at least ${wanted}`)
     if (this.random.below(4) === 0) await this.killDuringRecovery(cycle)
     const full = (cycle + 1) % FULL_READING_CYCLES === 0 || cycle + 1 === cycles
     return full ? await this.judge(cycle) : []
