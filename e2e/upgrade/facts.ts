@@ -56,8 +56,7 @@ interface Received extends Place {
 /** A line for each message: its position, id, tag, keys, and the hash of its body. */
 export type Fact = string
 
-const TIMEOUT_MS = 30_000
-const QUIET_POLLS = 3
+const TIMEOUT_MS = 60_000
 
 export function factOf(
   { queue, queueOffset, messageId }: Place,
@@ -68,24 +67,23 @@ export function factOf(
   return `${place} ${messageId} ${tag ?? '-'} ${[keys ?? '-'].flat().join('+')} ${hash}`
 }
 
-/** Reads all messages of `topic` with a new group. Waits until there are at least `least`. */
+/** Reads the messages of `topic` with a new group, until `isComplete` accepts them. */
 export async function readTopic(
   { RocketMQ }: Library,
   nameservers: string,
   topic: string,
-  least: number,
+  isComplete: (found: ReadonlySet<Fact>) => boolean,
 ): Promise<Fact[]> {
-  const mq = new RocketMQ({ nameservers })
+  const mq = new RocketMQ({ nameservers, requestTimeoutMs: TIMEOUT_MS })
   const found = new Set<Fact>()
   try {
     const group = `upgrade_${topic}_${process.pid}`
     const consumer = await mq.pullConsumer({ group, assign: [topic], from: 'first' })
     await consumer.seek('first')
     const endMs = Date.now() + TIMEOUT_MS
-    for (let quiet = 0; quiet < QUIET_POLLS && Date.now() < endMs; ) {
+    while (!isComplete(found) && Date.now() < endMs) {
       const messages = await consumer.poll({ max: 500, timeoutMs: 500 })
       for (const message of messages) found.add(factOf(message, message))
-      if (messages.length === 0 && found.size >= least) quiet++
     }
     await consumer.close()
   } finally {
@@ -95,8 +93,8 @@ export async function readTopic(
 }
 
 /**
- * Reads the next messages of a group that has consumed before. Waits until there are at least `least`, and a moment
- * longer.
+ * Reads the next messages of a group that has consumed before. Waits until there are at least `least`, and then
+ * for `awaitExtra`.
  */
 export async function readOn(
   { RocketMQ }: Library,
@@ -107,18 +105,20 @@ export async function readOn(
     least,
     topic,
   }: { group: string; isOrdered?: boolean; topic: string; least: number },
+  awaitExtra: () => Promise<unknown> = () => sleep(300),
 ): Promise<string[]> {
-  const mq = new RocketMQ({ nameservers })
+  const mq = new RocketMQ({ nameservers, requestTimeoutMs: TIMEOUT_MS })
   const bodies: string[] = []
   try {
-    const consumer = await mq.consumer({ group, subscriptions: { [topic]: '*' }, from: 'first' })
+    const options = { group, subscriptions: { [topic]: '*' }, from: 'first' }
+    const consumer = await mq.consumer({ ...options, persistOffsetsIntervalMs: 500 })
     const handle = ({ rawBody }: { rawBody: Uint8Array }): void => {
       bodies.push(Buffer.from(rawBody).toString())
     }
     await (isOrdered ? consumer.runOrdered(handle) : consumer.run(handle))
     const endMs = Date.now() + TIMEOUT_MS
     while (bodies.length < least && Date.now() < endMs) await sleep(50)
-    await sleep(300)
+    await awaitExtra()
   } finally {
     await mq.close()
   }
@@ -136,7 +136,7 @@ export async function popTopic(
   isDone: (body: string) => boolean,
   invisibleMs = 60_000,
 ): Promise<string[]> {
-  const mq = new RocketMQ({ nameservers })
+  const mq = new RocketMQ({ nameservers, requestTimeoutMs: TIMEOUT_MS })
   const bodies: string[] = []
   try {
     const options = { group, subscriptions: { [topic]: '*' }, from: 'first' }

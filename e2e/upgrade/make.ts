@@ -176,7 +176,7 @@ async function embedded(): Promise<void> {
   for (let n = 0; n < 20; n++) await send(producer, 'kept', `kept ${n}`, n)
   await mq.close()
   await made.inSync()
-  const messages = await readTopic(library, nameservers, 'kept', 20)
+  const messages = await readTopic(library, nameservers, 'kept', ({ size }) => size >= 20)
   await made.close()
   await save('embedded', { messages })
 }

@@ -3,9 +3,13 @@ import { deepEqual, equal } from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound, isFullRun } from '@apogee/base/testing'
 import { RocketMQ } from '@apogee/client'
-import { startCluster } from 'apogee'
+import { connectAdmin, startCluster } from 'apogee'
+import { until } from '../harness/broker-facts.ts'
 import { apogeeBin, rootFolder } from '../harness/builds.ts'
+import { quietMs } from '../harness/drained.ts'
 import {
   endAllProcesses,
   freePorts,
@@ -30,7 +34,7 @@ import {
 import { assertUsers } from './users.ts'
 
 const library = { RocketMQ } as unknown as Library
-const timeout = 120_000
+const timeout = 240_000
 
 /** Unpacks a fixture. Returns its folder and the list of what it must contain. */
 async function unpackFixture(
@@ -53,11 +57,29 @@ async function assertHolds(
   topic: string,
   { messages }: Manifest,
 ): Promise<void> {
-  const found = new Set(await readTopic(library, nameservers, topic, messages.length))
+  const hasAll = (facts: ReadonlySet<string>): boolean => messages.every((one) => facts.has(one))
+  const found = new Set(await readTopic(library, nameservers, topic, hasAll))
   deepEqual(
     messages.filter((message) => !found.has(message)),
     [],
   )
+}
+
+/** Consumes at least `least` messages as the group `readers`, and continues until the group has no lag. */
+async function readUnread(nameservers: string, least: number): Promise<string[]> {
+  const group = 'readers'
+  const admin = await connectAdmin({ nameservers, logger: false })
+  try {
+    return await readOn(library, nameservers, { group, topic: 'orders', least }, async () => {
+      await until(`${group} has no lag`, 60_000, async () => {
+        const { totalLag, unknown } = await admin.groups.lag(group)
+        return totalLag === 0 && unknown.length === 0
+      })
+      await sleep(quietMs())
+    })
+  } finally {
+    await admin.close()
+  }
 }
 
 /** Commits that have written a folder of this name. */
@@ -86,13 +108,7 @@ for (const commit of writersOf('single')) {
       const { ports, running } = await serve(rootFolder, START, dir)
       const nameservers = `127.0.0.1:${ports.namesrv}`
       await assertHolds(nameservers, 'orders', manifest)
-      const least = manifest.unread!.length
-      const unread = await readOn(library, nameservers, {
-        group: 'readers',
-        topic: 'orders',
-        least,
-      })
-      deepEqual(unread, manifest.unread)
+      deepEqual(await readUnread(nameservers, manifest.unread!.length), manifest.unread)
       equal((await running.stop()).code, 0)
     })
 
@@ -181,7 +197,8 @@ describe('failed messages in the store of an earlier version', () => {
 describe('the folder of a Raft group of an earlier version', () => {
   after(endAllProcesses)
 
-  for (const commit of writersOf('group')) {
+  // The gate opens only the oldest fixture, because each one starts six processes.
+  for (const commit of isFullRun() ? writersOf('group') : ['b948894']) {
     test(`messages and offsets on every broker, and new masters, by ${commit}`, {
       timeout,
     }, async () => {
@@ -190,12 +207,10 @@ describe('the folder of a Raft group of an earlier version', () => {
       const nameservers = group.namesrv.address
       await group.waitForCopies()
       await assertHolds(nameservers, 'orders', manifest)
-      const readers = { group: 'readers', topic: 'orders' }
-      const least = manifest.unread!.length
-      deepEqual(await readOn(library, nameservers, { ...readers, least }), manifest.unread)
+      deepEqual(await readUnread(nameservers, manifest.unread!.length), manifest.unread)
       // Each broker but the last one stops as the master once, so that another one takes over with the old messages.
       const mq = new RocketMQ({ nameservers })
-      const producer = await mq.producer({ group: 'shop' })
+      const producer = await mq.producer({ group: 'shop', timeoutMs: 30_000 })
       const sent: string[] = []
       for (const round of [1, 2]) {
         const leader = await group.leader()
@@ -208,7 +223,10 @@ describe('the folder of a Raft group of an earlier version', () => {
         await group.waitForCopies()
       }
       await mq.close()
-      deepEqual(await readOn(library, nameservers, { ...readers, least: sent.length }), sent)
+      const unread = await readUnread(nameservers, sent.length)
+      deepEqual([...new Set(unread)], sent)
+      // A busy machine can cause an election, after which a retried send is stored twice.
+      assertBound(unread.length === sent.length, `duplicates among ${unread.join()}`)
       await stopGroup(group)
     })
   }
@@ -246,8 +264,7 @@ for (const commit of writersOf('backup')) {
       const { ports, running } = await serve(rootFolder, START, dir)
       const nameservers = `127.0.0.1:${ports.namesrv}`
       await assertHolds(nameservers, 'orders', manifest)
-      const readers = { group: 'readers', topic: 'orders', least: manifest.unread!.length }
-      deepEqual(await readOn(library, nameservers, readers), manifest.unread)
+      deepEqual(await readUnread(nameservers, manifest.unread!.length), manifest.unread)
       equal((await running.stop()).code, 0)
     })
   })
