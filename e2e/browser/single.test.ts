@@ -4,11 +4,12 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { after, before, test } from 'node:test'
+import { isFullRun } from '@apogee/base/testing'
 import type { Browser } from 'playwright-core'
 import { startApogeeProcess } from '../harness/apogee.ts'
 import { callConsole, openConsole } from '../harness/console.ts'
 import { endAllProcesses, temporaryFolder } from '../harness/processes.ts'
-import { type Scene, startServer, startSingle } from './clusters.ts'
+import { type Scene, startServer, startSingle, WAIT_MS } from './clusters.ts'
 import { createMany } from './many.ts'
 import { startChromium, Visitor } from './visitor.ts'
 
@@ -144,7 +145,7 @@ test('the console reaches its own servers when they take only TLS', async () => 
 test('the live tail of a busy topic says that it samples, and stays short', async () => {
   const visitor = await Visitor.arrive(browser, `${scene.url}#/messages?topic=orders&view=tail`)
   await visitor.sees(/^Live: /)
-  const producer = await scene.client('busy').producer({ group: 'P_busy' })
+  const producer = await scene.client('busy').producer({ group: 'P_busy', timeoutMs: WAIT_MS })
   const batch = Array.from({ length: 1000 }, (_, index) => ({
     topic: 'orders',
     body: `order ${index}`,
@@ -155,18 +156,23 @@ test('the live tail of a busy topic says that it samples, and stays short', asyn
   await visitor.page.context().close()
 })
 
-test('lists of 1,000 topics and 2,300 groups are paged, sorted and searched', async () => {
-  await createMany(scene)
-  const visitor = await Visitor.arrive(browser, `${scene.url}#/groups?q=group-`)
-  await visitor.sees('1–25 of 2,300')
-  match(await visitor.page.locator('tbody tr').first().innerText(), /^group-1234\s+topic-234\s+4\s/)
-  await visitor.press('Group')
-  await visitor.press('Next')
-  await visitor.seesRow('group-25', 'topic-25', '0')
-  await visitor.follow('Topics')
-  await visitor.sees('1–25 of 1,001')
-  await visitor.fill('Search in Topics', 'topic-234')
-  await visitor.seesRow('topic-234', '3', '4')
-  await visitor.check()
-  await visitor.page.context().close()
-})
+if (isFullRun()) {
+  test('lists of 1,000 topics and 2,300 groups are paged, sorted and searched', async () => {
+    await createMany(scene)
+    const visitor = await Visitor.arrive(browser, `${scene.url}#/groups?q=group-`)
+    await visitor.sees('1–25 of 2,300')
+    match(
+      await visitor.page.locator('tbody tr').first().innerText(),
+      /^group-1234\s+topic-234\s+4\s/,
+    )
+    await visitor.press('Group')
+    await visitor.press('Next')
+    await visitor.seesRow('group-25', 'topic-25', '0')
+    await visitor.follow('Topics')
+    await visitor.sees('1–25 of 1,001')
+    await visitor.fill('Search in Topics', 'topic-234')
+    await visitor.seesRow('topic-234', '3', '4')
+    await visitor.check()
+    await visitor.page.context().close()
+  })
+}

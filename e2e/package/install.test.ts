@@ -1,9 +1,10 @@
 // Tests what users do with the installed package: from both sources, in both module systems, and on every supported
-// Node.
+// Node. The gate installs only the tarballs, on the lowest supported Node.
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { isFullRun } from '@apogee/base/testing'
 import { openConsole } from '../harness/console.ts'
 import { type CommandResult, mustRun, runCommand, temporaryFolder } from '../harness/processes.ts'
 import { builtCommit, builtPackage, project, projectWith, type Source, sources } from './built.ts'
@@ -139,10 +140,10 @@ function lowestNodeTests(source: Source): void {
 
 // Both sources install the same files, so one version of Node is enough for the package that npm has built from a
 // clone.
-for (const source of sources) {
+for (const source of isFullRun() ? sources : (['tarball'] as const)) {
   // Most of these tests wait for a process, so two of them can share the machine.
   describe(`installed from a ${source}`, { concurrency: 2 }, () => {
-    const versions = source === 'tarball' ? nodeVersions : [LOWEST]
+    const versions = isFullRun() && source === 'tarball' ? nodeVersions : [LOWEST]
     for (const version of versions) installTests(source, version)
     describe('on the lowest Node', () => lowestNodeTests(source))
   })
@@ -152,11 +153,13 @@ test('errors are of the same classes in apogee and in @apogee/client beside it',
   match(await new User('tarball', LOWEST).says('node', 'both.mjs'), /same/)
 })
 
-test('the client brings nothing else', async () => {
-  const { packed } = await builtPackage('@apogee/client')
-  const folder = await projectWith('client', [packed.file])
-  const env = await nodeEnvironment(LOWEST)
-  const args = ['ls', '--all', '--omit=dev', '--parseable']
-  const said = await mustRun({ command: 'npm', args, cwd: folder, env, timeoutMs: LIMIT_MS })
-  deepEqual(said.trim().split('\n').slice(1), [join(folder, 'node_modules', '@apogee', 'client')])
-})
+if (isFullRun()) {
+  test('the client brings nothing else', async () => {
+    const { packed } = await builtPackage('@apogee/client')
+    const folder = await projectWith('client', [packed.file])
+    const env = await nodeEnvironment(LOWEST)
+    const args = ['ls', '--all', '--omit=dev', '--parseable']
+    const said = await mustRun({ command: 'npm', args, cwd: folder, env, timeoutMs: LIMIT_MS })
+    deepEqual(said.trim().split('\n').slice(1), [join(folder, 'node_modules', '@apogee', 'client')])
+  })
+}
