@@ -4,9 +4,9 @@
 import { isMalformed } from '@apogee/base'
 import { isFullRun } from '@apogee/base/testing'
 import { ConsumeStats, decodeBody, RequestCode } from '@apogee/protocol'
-import { until } from './broker-facts.ts'
 import { type Keys, RawClient } from './raw-client.ts'
 import { chosenTarget } from './target.ts'
+import { until } from './until.ts'
 
 const DRAIN_MS = 60_000
 const usesQuietPeriods = isFullRun() || chosenTarget() === 'apache'

@@ -1,7 +1,6 @@
 // Scenarios for filters, groups, retries, pulls and lookups, for all versions of the Java client.
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { assertBound } from '@apogee/base/testing'
-import { until } from '../harness/broker-facts.ts'
 import type { CommandArguments } from '../harness/client-program.ts'
 import { awaitDrained, quietMs } from '../harness/drained.ts'
 import {
@@ -13,6 +12,7 @@ import {
   decodeOffsetMessageId,
 } from '../harness/expect.ts'
 import { chosenTarget } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 import type { Scenario, ScenarioContext } from './scenario.ts'
 import { awaitMessages, consume, WAIT_MS } from './send-scenarios.ts'
 

@@ -7,7 +7,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { assertBound, isFullRun } from '@apogee/base/testing'
 import { RocketMQ } from '@apogee/client'
 import { connectAdmin, startCluster } from 'apogee'
-import { until } from '../harness/broker-facts.ts'
 import { apogeeBin, rootFolder } from '../harness/builds.ts'
 import { quietMs } from '../harness/drained.ts'
 import {
@@ -17,6 +16,7 @@ import {
   RunningProcess,
   temporaryFolder,
 } from '../harness/processes.ts'
+import { until } from '../harness/until.ts'
 import { type Library, popTopic, readOn, readTopic } from './facts.ts'
 import { startGroup, stopGroup } from './raft-group.ts'
 import {
