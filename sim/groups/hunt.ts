@@ -15,7 +15,7 @@ export function huntGroups(
 }
 
 /** Returns the plan with the fewest steps that still breaks the same rule. */
-export async function shrinkPlan(
+async function shrinkPlan(
   plan: GroupPlan,
   play: (plan: GroupPlan) => Promise<GroupOutcome>,
 ): Promise<GroupPlan> {
