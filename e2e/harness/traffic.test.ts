@@ -23,7 +23,7 @@ test('Traffic records acknowledgements, failures, latencies and the longest gap'
 test('stop waits for the sends in flight and begins no more', async (t) => {
   const advance = mockClock(t)
   const traffic = new Traffic<number>().start((id) => sleep(5, id), { inFlight: 3 })
-  const atStop = traffic.stop().then(() => traffic.acknowledged.toSorted())
+  const atStop = traffic.stop().then(() => traffic.acknowledged.toSorted((a, b) => a - b))
   await advance(20)
   deepEqual(await atStop, [0, 1, 2])
   equal(traffic.attempts, 3)

@@ -189,8 +189,8 @@ class Puller implements PullResumer {
   }
 
   /**
-   * A leader that does not know of a pickup repeats the reset, and ignores the commits of what was consumed since. The reply
-   * that announces the reset does not wait: if the leader died before sending it, the consumer would miss the reset.
+   * A leader that does not know of a pickup repeats the reset, and ignores the commits of what was consumed since. The
+   * reply that announces the reset does not wait: if the leader died before sending it, the consumer would miss the reset.
    */
   private readAfterPickup(pull: PendingPull): void {
     const pickup = this.pickups.size === 0 ? undefined : this.pickups.get(pull.group!.groupName)

@@ -35,7 +35,7 @@ function serve(socket: Socket, received: string[]): void {
       } else if (reader.type === HaFrameType.NODE_MESSAGE) {
         const decoded = decodeMessage(reader.payload)
         ok(!isMalformed(decoded))
-        received.push(`term ${decoded.message.term}: ${decoded.bytes}`)
+        received.push(`term ${decoded.message.term}: ${decoded.bytes.toString()}`)
       }
     }
     reader.keep()
