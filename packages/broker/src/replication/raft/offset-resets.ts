@@ -1,3 +1,5 @@
+import { isLiteQueue, topicOfLiteQueue } from '@apogee/protocol'
+
 /** Offsets by `topic@group` and queue id. */
 type Rows = ReadonlyMap<string, ReadonlyMap<number, number>>
 
@@ -31,6 +33,14 @@ export class OffsetResets {
 
   forget(key: string): void {
     if (this.rows.delete(key)) this.onChange()
+  }
+
+  /** Forgets the resets in these topics and in their lite topics. */
+  forgetTopics(topics: ReadonlySet<string>): void {
+    for (const key of this.rows.keys()) {
+      const name = key.slice(0, key.indexOf('@'))
+      if (topics.has(isLiteQueue(name) ? topicOfLiteQueue(name) : name)) this.forget(key)
+    }
   }
 
   clear(): void {

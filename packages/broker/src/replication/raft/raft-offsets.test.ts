@@ -261,6 +261,24 @@ test('a reset waits for its consumer while all brokers start again', async () =>
   await group.stop()
 })
 
+test('a reset does not outlive its topic on a member that crashes after the deletion', async () => {
+  const { first, group, others } = await startedAt(SEED + 31, 9)
+  const { cluster } = group
+  equal(await reset(group, first, 3), ResponseCode.SUCCESS)
+  // The reset reaches its file. The deletion saves the offsets at once, but not the resets.
+  await cluster.pass(30_000)
+  equal((await cluster.deleteTopic(first, 'orders')).code, ResponseCode.SUCCESS)
+  first.kill()
+  const next = await group.leader(others)
+  await first.start()
+  await cluster.createTopic(next, 'orders')
+  await cluster.fill(next, 'orders', 2)
+  equal(await cluster.commit(next, 'g', 'orders', 1), ResponseCode.SUCCESS)
+  await group.lead(first)
+  equal(await cluster.offset(first, 'g', 'orders'), 1)
+  await group.stop()
+})
+
 test('a master that cannot write a reset to the log does not acknowledge it', async () => {
   const { first, group } = await startedAt(SEED + 8, 9)
   first.services.ha.raft!.node.append = () => false

@@ -12,6 +12,11 @@ import {
   textOf,
   writeChanges,
 } from './control-log.ts'
+import type { OffsetResets } from './offset-resets.ts'
+
+interface Owners extends TopicRemoval {
+  offsetResets: OffsetResets
+}
 
 /**
  * The topics of a Raft group.
@@ -26,12 +31,12 @@ export class RaftTopics implements ReplicatedTable {
   }
   /** The end of the last record that deletes topics. Until it is committed, the master's tables still have them. */
   deletionsEnd = 0
-  private readonly owners: TopicRemoval
+  private readonly owners: Owners
   private readonly log: ControlLog
   /** The topics that the snapshot under way has named; null outside of a snapshot. */
   private named: Set<string> | null = null
 
-  constructor(owners: TopicRemoval, log: ControlLog) {
+  constructor(owners: Owners, log: ControlLog) {
     this.owners = owners
     this.log = log
     owners.topics.onChange(({ changed }) => {
@@ -93,6 +98,9 @@ export class RaftTopics implements ReplicatedTable {
     // At the start the queues may already contain messages of a later topic of the same name. Keep the queues then:
     // recoverTopics finds out whether they are still in use.
     const store = isLive ? this.owners.store : { deleteTopic: () => end }
-    removeTopics({ ...this.owners, store }, namesOf(json), end)
+    const names = namesOf(json)
+    // After a crash, the file of the resets can have entries whose offsets are already removed.
+    this.owners.offsetResets.forgetTopics(new Set(names))
+    removeTopics({ ...this.owners, store }, names, end)
   }
 }
