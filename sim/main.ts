@@ -82,7 +82,12 @@ async function replay(seed: number, { faults, quiet, shape }: Options): Promise<
 /** Prints for each planted mistake the first seed that shows it. Returns the exit code: 1 when a mistake was not found. */
 async function findAll(seeds: number): Promise<number> {
   let missed = 0
-  for (const { name: bug, shape } of BUGS) {
+  for (const entry of BUGS) {
+    const { name: bug, shape } = entry
+    if ('test' in entry) {
+      console.log(`${bug.padEnd(32)} ${'by test'.padStart(9)}  ${entry.test.file}`)
+      continue
+    }
     const find = await hunt({ firstSeed: 1, seeds, shape, bug, isQuick: true })
     if (find === null) missed++
     const breach = find?.breach.split('\n', 1)[0] ?? ''
