@@ -305,7 +305,11 @@ export class MasterCore {
       const message = `acknowledges ${offset}, but only ${peer.sent} was sent`
       return { code: 'HA_ACK_FORGED', message }
     }
-    if (offset <= peer.acked) return null
+    if (offset <= peer.acked) {
+      // Any report shows that the connection of an Apache slave is alive: see dropReplaced.
+      if (peer.protocol === 'apache') this.sync.recompute(this.peers)
+      return null
+    }
     peer.acked = offset
     if (peer.lapsed) {
       peer.lapsed = false

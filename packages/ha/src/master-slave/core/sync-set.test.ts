@@ -133,3 +133,19 @@ function toPeer({ following, lapsed, acked, mustReach, holdsFrom }: Slave): Peer
   peer.holdsFrom = holdsFrom
   return peer
 }
+
+test('the old and the new connection of an Apache slave count as one replica', () => {
+  const sync = new SyncSet({ inSyncReplicas: 3, slaveTimeoutMs: 3000, gapMax: 1000 }, hundred)
+  const peers = [0, 500].map((openedMs) => {
+    const peer = new Peer(`10.0.0.2:${40_000 + openedMs}`, 0, openedMs)
+    return Object.assign(peer, { phase: 'following', protocol: 'apache', acked: 100 })
+  })
+  sync.recompute(peers)
+  equal(sync.count, 1)
+  equal(sync.replicated, 0)
+  // A later report shows that the first connection belongs to another slave.
+  peers[0]!.lastReadMs = 600
+  sync.recompute(peers)
+  equal(sync.count, 2)
+  equal(sync.replicated, 100)
+})

@@ -75,6 +75,7 @@ export class SyncSet {
       before = this.settled
       inSync.length = 0
       for (const peer of peers) if (this.isInSync(peer)) inSync.push(peer)
+      if (inSync.length > 1) dropReplaced(inSync)
       this.count = inSync.length
       if (inSync.length > 1) inSync.sort(byAcked)
       this.advance(needed)
@@ -100,6 +101,22 @@ export class SyncSet {
       return
     }
   }
+}
+
+/**
+ * Apache's slaves have no identity, so one that reconnects after a power cut has two connections until the old one fails.
+ * Two such connections count as two replicas only if each has reported since the other was opened.
+ */
+function dropReplaced(peers: Peer[]): void {
+  let newestMs = Number.NEGATIVE_INFINITY
+  for (const { openedMs, protocol } of peers) {
+    if (protocol === 'apache') newestMs = Math.max(newestMs, openedMs)
+  }
+  let kept = 0
+  for (const peer of peers) {
+    if (peer.protocol !== 'apache' || peer.lastReadMs >= newestMs) peers[kept++] = peer
+  }
+  peers.length = kept
 }
 
 function byAcked(a: Peer, b: Peer): number {

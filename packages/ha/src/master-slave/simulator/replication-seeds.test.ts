@@ -7,6 +7,7 @@ import { makeMemoryLog } from './memory-node-log.ts'
 import { runSeeds, tellSeeds } from './run-seeds.ts'
 
 const SEEDS = seeds({ quick: 100, long: 4000 })
+const IN_MEMORY = { shape: memoryShape, makeLog: makeMemoryLog }
 
 /** For each event, the number of seeds in which it must happen at least once on average. */
 const SEEN: Readonly<Record<string, number>> = {
@@ -38,8 +39,7 @@ const SEEN: Readonly<Record<string, number>> = {
 
 test('through any trouble a slave holds a prefix of its master, and nothing is acknowledged before it is there', async (t) => {
   const startMs = performance.now()
-  const options = { shape: memoryShape, makeLog: makeMemoryLog }
-  const result = await runSeeds({ firstSeed: SEEDS.first, seeds: SEEDS.count, ...options })
+  const result = await runSeeds({ firstSeed: SEEDS.first, seeds: SEEDS.count, ...IN_MEMORY })
   t.diagnostic(tellSeeds(result, performance.now() - startMs))
   if (SEEDS.count < 1000) return
   for (const [what, every] of Object.entries(SEEN)) {
@@ -48,10 +48,13 @@ test('through any trouble a slave holds a prefix of its master, and nothing is a
   }
 })
 
+test('seeds that have found a bug pass', async () => {
+  for (const firstSeed of [186_093])
+    await doesNotReject(runSeeds({ firstSeed, seeds: 1, ...IN_MEMORY }))
+})
+
 test('3,000 new seeds pass [full]', async (t) => {
   const firstSeed = runSeed()
   t.diagnostic(`from seed ${firstSeed}`)
-  await doesNotReject(
-    runSeeds({ firstSeed, seeds: 3000, shape: memoryShape, makeLog: makeMemoryLog }),
-  )
+  await doesNotReject(runSeeds({ firstSeed, seeds: 3000, ...IN_MEMORY }))
 })
