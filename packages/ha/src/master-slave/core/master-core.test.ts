@@ -147,7 +147,7 @@ function hello(command: Command): Parameters<MasterCore['helloRead']>[1] {
     brokerName: command.text('name', 'a'),
     brokerId: command.number('id', 1),
     fileSize: command.number('fileSize', FILE_SIZE),
-    minOffset: 0,
+    minOffset: command.number('min', 0),
     endOffset: command.number('end', 0),
     nonce: new Uint8Array(32),
   }

@@ -172,7 +172,7 @@ export class MasterCore {
     }
     if (offset < this.log.minOffset) return logGone(offset, this.log.minOffset)
     // A slave whose log holds records follows from its end. With any other offset the log is empty, and begins there.
-    if (offset !== peer.acked) peer.holdsFrom = offset
+    if (offset !== peer.acked || offset < peer.holdsFrom) peer.holdsFrom = offset
     this.startFollowing(peer, offset, nowMs)
     return null
   }
