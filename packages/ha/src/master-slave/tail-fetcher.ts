@@ -287,10 +287,12 @@ export class TailFetcher {
 
   private changed(
     slave: HaSlave,
-    { problem, state }: HaSlaveStatus,
+    { masterOffset, problem, state }: HaSlaveStatus,
     isFollowing: () => void,
   ): void {
     if (slave !== this.slave) return
+    if (problem?.code === 'HA_LOG_GONE')
+      this.search.foundGap(slave.masterId, this.deps.replication.appended, masterOffset)
     // The slave has said who it is, and nothing has been copied yet.
     if (state === 'checking') this.checkSource(slave)
     else if (state === 'following') isFollowing()
@@ -333,6 +335,7 @@ export class TailFetcher {
   }
 
   private recordOutcome(brokerId: number, outcome: TailOutcome): void {
+    this.search.reached(this.deps.replication.appended)
     this.search.compared(brokerId, outcome)
     if (this.search.isDone) this.finish()
   }

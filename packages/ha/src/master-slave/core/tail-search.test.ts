@@ -46,3 +46,18 @@ test('no slave but the one that an operator has chosen may answer', () => {
   const search = new TailSearch({ known: [2], needed: 0, only: 2 })
   deepEqual([search.mayAnswer(1, 900, false), search.mayAnswer(2, 100, true)], [false, true])
 })
+
+test('a slave beyond a gap is asked again when another slave has extended the log', () => {
+  for (const [end, missing] of [
+    [2000, []],
+    [7000, [2]],
+    [8000, []],
+  ] as const) {
+    const search = new TailSearch({ known: [1, 2], needed: 1 })
+    search.foundGap(2, 2000, 8000)
+    search.compared(2, 'differs')
+    search.reached(end)
+    search.compared(1, 'held')
+    deepEqual(search.missing, missing)
+  }
+})

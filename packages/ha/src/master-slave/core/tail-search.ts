@@ -25,6 +25,8 @@ export class TailSearch {
   private readonly options: TailSearchOptions
   private readonly heard = new Set<number>()
   private readonly ahead: Map<number, number>
+  /** The slaves whose logs began beyond the master's end, with the ends of both logs. */
+  private readonly gaps = new Map<number, { masterEnd: number; slaveEnd: number }>()
 
   constructor(options: TailSearchOptions) {
     this.options = options
@@ -67,6 +69,21 @@ export class TailSearch {
   /** A slave has told that its log is longer than the master's. */
   foundAhead(brokerId: number, end: number): void {
     this.ahead.set(brokerId, end)
+  }
+
+  /** The slave's log begins beyond the end of the master's. */
+  foundGap(brokerId: number, masterEnd: number, slaveEnd: number): void {
+    this.gaps.set(brokerId, { masterEnd, slaveEnd })
+  }
+
+  /** The master's log ends at `end`. If it has grown, a gap may be closed, so its slave must answer again. */
+  reached(end: number): void {
+    for (const [brokerId, { masterEnd, slaveEnd }] of this.gaps) {
+      if (end <= masterEnd || end >= slaveEnd) continue
+      this.gaps.delete(brokerId)
+      this.heard.delete(brokerId)
+      this.foundAhead(brokerId, slaveEnd)
+    }
   }
 
   compared(brokerId: number, outcome: TailOutcome): void {

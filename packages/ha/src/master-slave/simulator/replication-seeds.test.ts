@@ -49,7 +49,7 @@ test('through any trouble a slave holds a prefix of its master, and nothing is a
 })
 
 test('seeds that have found a bug pass', async () => {
-  for (const firstSeed of [186_093, 186_656, 194_021])
+  for (const firstSeed of [186_093, 186_656, 194_021, 204_564, 237_147])
     await doesNotReject(runSeeds({ firstSeed, seeds: 1, ...IN_MEMORY }))
 })
 
