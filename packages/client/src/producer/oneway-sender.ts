@@ -99,7 +99,7 @@ export class OnewaySender {
       this.used.add(connection.name)
       return connection.pendingOutput <= ONEWAY_HIGH_WATER_BYTES
     }
-    topic.refresh()
+    void topic.refresh()
     this.drop(topic, 'no broker took it')
     return false
   }

@@ -204,7 +204,7 @@ export class SendJob implements RequestSink {
     }
     const timer = client.env.clock.after(mostMs, once)
     // A client that closes asks for no route any more, so that the answer would come at once, again and again.
-    if (!client.isClosing) void client.routes.refresh(this.work.topic.wireName).then(once)
+    if (!client.isClosing) void this.work.topic.refresh().then(once)
   }
 
   private sendTo(queue: MessageQueue): void {
@@ -254,7 +254,7 @@ export class SendJob implements RequestSink {
       this.giveUp(error, !isRetried)
       return
     }
-    if (isRouteOld(error.responseCode)) this.work.topic.refresh()
+    if (isRouteOld(error.responseCode)) void this.work.topic.refresh()
     this.again(error)
   }
 

@@ -75,15 +75,16 @@ export class TopicTarget {
   private ringUsedMs = Number.NEGATIVE_INFINITY
   private queues: readonly MessageQueue[] | null = null
   /**
-   * No NameServer knows the topic yet, and `queues` are a guess from the route of TBW102: the queues that brokers will
-   * create.
+   * Set while no NameServer knows the topic, and `queues` are a guess that follows the route of TBW102: the queues that
+   * brokers will create.
    */
-  private isDefault = false
+  private unwatchDefault: (() => void) | null = null
   /**
    * The queues of `ring` come from such a guess. A broker that is missing in the first real route has not created the
    * topic. It must not count as a broker that has died.
    */
   private isRingGuessed = false
+  private isClosed = false
   private askedMs = 0
   private readonly choice: QueueChoice
   private readonly doubts: BrokerDoubts
@@ -128,7 +129,8 @@ export class TopicTarget {
    */
   get lacksMaster(): boolean {
     if (this.publishQueues.length > 0) return false
-    const brokers = this.client.routes.peek(this.wireName)?.data.brokerDatas ?? []
+    const source = this.unwatchDefault === null ? this.wireName : SystemTopic.AUTO_CREATE_TOPIC_KEY
+    const brokers = this.client.routes.peek(source)?.data.brokerDatas ?? []
     return brokers.length > 0 && brokers.every(({ brokerAddrs }) => !brokerAddrs.has(MASTER_ID))
   }
 
@@ -180,9 +182,12 @@ export class TopicTarget {
     return this.ring
   }
 
-  /** Asks for the route again, after a failed send or while the topic is unknown. */
-  refresh(): void {
-    void this.client.routes.refresh(this.wireName)
+  /** Asks for the route again, after a failed send or while the topic is unknown. Never rejects. */
+  refresh(): Promise<unknown> {
+    const { routes } = this.client
+    const own = routes.refresh(this.wireName)
+    if (this.unwatchDefault === null) return own
+    return Promise.all([own, routes.refresh(SystemTopic.AUTO_CREATE_TOPIC_KEY)])
   }
 
   /**
@@ -190,15 +195,17 @@ export class TopicTarget {
    * is asked for.
    */
   stored(): void {
-    if (!this.isDefault) return
+    if (this.unwatchDefault === null) return
     const nowMs = this.client.env.clock.monotonicMs()
     if (nowMs - this.askedMs < UNKNOWN_TOPIC_REFRESH_MS) return
     this.askedMs = nowMs
-    this.refresh()
+    void this.client.routes.refresh(this.wireName)
   }
 
   close(): void {
+    this.isClosed = true
     this.unwatch()
+    this.stopGuessing()
   }
 
   private async loadDefault(unknown: unknown): Promise<void> {
@@ -208,6 +215,21 @@ export class TopicTarget {
       throw isUnknown ? unknown : cause
     })
     if (this.queues !== null) return
+    if (!this.isClosed) {
+      this.unwatchDefault = routes.watch(SystemTopic.AUTO_CREATE_TOPIC_KEY, (route) =>
+        this.guess(route),
+      )
+    }
+    this.guess(defaults)
+  }
+
+  private stopGuessing(): void {
+    this.unwatchDefault?.()
+    this.unwatchDefault = null
+  }
+
+  private guess(defaults: TopicRoute | null): void {
+    if (defaults === null) return this.routeChanged(null)
     const { defaultTopicQueueNums } = this.settings
     this.routeChanged(routeFromDefault(this.wireName, defaults.data, defaultTopicQueueNums), true)
   }
@@ -215,7 +237,7 @@ export class TopicTarget {
   private routeChanged(route: TopicRoute | null, isDefault = false): void {
     if (route !== null && this.queues === route.publishQueues) return
     this.queues = route === null ? null : route.publishQueues
-    this.isDefault = isDefault
+    if (!isDefault) this.stopGuessing()
     this.targets.clear()
     this.batchTargets.clear()
     if (route !== null) this.updateRing(route, isDefault)
