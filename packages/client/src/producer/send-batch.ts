@@ -6,7 +6,7 @@ import {
   type SendContent,
   writeBatch,
 } from '@apogee/protocol'
-import { PartialSendError, RocketMQError } from '../api/errors.ts'
+import { ErrorCode, PartialSendError, RocketMQError } from '../api/errors.ts'
 import type { SendResult } from '../api/message.ts'
 import type { SendOptions } from '../api/options.ts'
 import { splitBatch } from '../core/batch-split.ts'
@@ -32,6 +32,9 @@ interface BatchFrame extends Omit<Row, 'indexes'> {
   readonly messages: readonly PreparedMessage[]
 }
 
+type Outcome = RocketMQError | SendResult[]
+type Settle = (indexes: readonly number[], outcome: Outcome) => void
+
 /** Sends the batches of one producer (SEND_BATCH_MESSAGE): the lists of its caller, and those of AutoBatch. */
 export class BatchSender {
   private readonly sender: Sender
@@ -48,22 +51,54 @@ export class BatchSender {
     messages: readonly PreparedMessage[],
     options: SendOptions,
   ): Promise<SendResult[]> {
+    const { sender } = this
     const results = new Array<SendResult | RocketMQError>(messages.length)
-    const sends = batchFrames(messages, this.sender.settings.maxBatchSize).map((frame) => {
-      const { indexes } = frame
-      const { promise, resolve } = Promise.withResolvers<void>()
-      this.sendFrame(frame, options, (outcome) => {
-        indexes.forEach((index, i) => {
-          results[index] = Array.isArray(outcome) ? outcome[i]! : outcome
-        })
-        resolve()
+    const settle: Settle = (indexes, outcome) => {
+      indexes.forEach((index, i) => {
+        results[index] = Array.isArray(outcome) ? outcome[i]! : outcome
       })
-      return promise
-    })
-    await Promise.all(sends)
+    }
+    const isOrdered = options.shardingKey !== undefined || options.queue !== undefined
+    const frames = batchFrames(messages, sender.settings.maxBatchSize, isOrdered)
+    if (isOrdered && frames.length > 1 && !sender.isClosed) {
+      const ofTopics = Map.groupBy(frames, ({ topicName }) => topicName).values()
+      await Promise.all([...ofTopics].map((own) => this.sendInOrder(own, options, settle)))
+    } else {
+      const sends = frames.map(({ indexes, ...frame }) =>
+        this.outcomeOf(frame, options, false).then((outcome) => settle(indexes, outcome)),
+      )
+      await Promise.all(sends)
+    }
     if (results.some((result) => result instanceof RocketMQError))
       throw new PartialSendError(results)
     return results as SendResult[]
+  }
+
+  /** Sends each frame after the previous one is stored, so that none overtakes a retry. The first failure ends the list. */
+  private async sendInOrder(
+    frames: readonly (BatchFrame & Row)[],
+    options: SendOptions,
+    settle: Settle,
+  ): Promise<void> {
+    const { masters, settings } = this.sender
+    const deadlineMs = masters.nowMs + (options.timeoutMs ?? settings.timeoutMs)
+    const release = this.sender.hold()
+    let skipped: RocketMQError | null = null
+    try {
+      for (const frame of frames.map((one, index) => (index === 0 ? one : withOwnBodies(one)))) {
+        const timeoutMs = Math.max(1, Math.ceil(deadlineMs - masters.nowMs))
+        const outcome: Outcome =
+          skipped ?? (await this.outcomeOf(frame, { ...options, timeoutMs }, true))
+        settle(frame.indexes, outcome)
+        if (!Array.isArray(outcome)) skipped ??= skippedAfter(outcome)
+      }
+    } finally {
+      release()
+    }
+  }
+
+  private outcomeOf(frame: BatchFrame, options: SendOptions, isHeld: boolean): Promise<Outcome> {
+    return new Promise((resolve) => this.sendFrame(frame, options, resolve, isHeld))
   }
 
   /**
@@ -73,7 +108,8 @@ export class BatchSender {
   sendFrame(
     frame: BatchFrame,
     options: SendOptions | null,
-    done: (outcome: RocketMQError | SendResult[]) => void,
+    done: (outcome: Outcome) => void,
+    isHeld: boolean = options === null,
   ): void {
     const { sender, trace } = this
     const { messages } = frame
@@ -96,7 +132,7 @@ export class BatchSender {
         content: batchContent(frame, buffer),
         choose: chooserOf(options ?? {}, topic),
         timeoutMs: options?.timeoutMs ?? sender.settings.timeoutMs,
-        isHeld: options === null,
+        isHeld,
         sends: options === null ? messages.length : 1,
       }
       sender.sendAbortable(options?.signal, work, ended)
@@ -106,13 +142,25 @@ export class BatchSender {
   }
 }
 
-/** Distributes the messages over frames. Messages of one topic keep their order, within a frame and from frame to frame. */
+/** Copies the bodies of a frame that is encoded later, because the caller may reuse its buffers once `send` returns. */
+function withOwnBodies<F extends BatchFrame>(frame: F): F {
+  const messages = frame.messages.map((one) => ({ ...one, body: Buffer.from(one.body) }))
+  return { ...frame, messages }
+}
+
+function skippedAfter(cause: RocketMQError): RocketMQError {
+  const text = `the message was not sent, because an earlier one for its queue failed with ${cause.code}`
+  return new RocketMQError(ErrorCode.SEND_FAILED, text, { cause, retriable: cause.retriable })
+}
+
+/** Distributes the messages over frames. With `isOrdered`, the frames of a topic have its messages in their order. */
 function batchFrames(
   messages: readonly PreparedMessage[],
   maxBatchSize: number,
+  isOrdered: boolean,
 ): (BatchFrame & Row)[] {
   const frames: (BatchFrame & Row)[] = []
-  for (const row of rowsOf(messages)) {
+  for (const row of rowsOf(messages, isOrdered)) {
     const sizes = row.indexes.map((index) => batchEntrySize(messages[index]!))
     for (const [from, to] of splitBatch(sizes, maxBatchSize)) {
       const indexes = row.indexes.slice(from, to)
@@ -122,19 +170,24 @@ function batchFrames(
   return frames
 }
 
-function rowsOf(messages: readonly PreparedMessage[]): Row[] {
-  const rows = new Map<string, Row>()
+function rowsOf(messages: readonly PreparedMessage[], isOrdered: boolean): Row[] {
+  const rows: Row[] = []
+  const open = new Map<string, Row>()
   let row: Row | undefined
   messages.forEach(({ message }, index) => {
     const waitStoreOk = message.waitStoreOk !== false
     if (row?.topicName !== message.topic || row.waitStoreOk !== waitStoreOk) {
-      const key = `${waitStoreOk} ${message.topic}`
-      row = rows.get(key) ?? { topicName: message.topic, waitStoreOk, indexes: [] }
-      rows.set(key, row)
+      const key = isOrdered ? message.topic : `${waitStoreOk} ${message.topic}`
+      row = open.get(key)
+      if (row?.waitStoreOk !== waitStoreOk) {
+        row = { topicName: message.topic, waitStoreOk, indexes: [] }
+        open.set(key, row)
+        rows.push(row)
+      }
     }
     row.indexes.push(index)
   })
-  return [...rows.values()]
+  return rows
 }
 
 /** Encodes a frame. `into` has room for its body. */
