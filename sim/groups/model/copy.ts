@@ -74,6 +74,11 @@ export function isInQueue({ lane, poppedAs }: Copy): boolean {
   return lane === 'queue' && poppedAs !== 'concurrent'
 }
 
+/** Whether the group's offset has passed the copy, and it must still be delivered. */
+export function isOpenRetry(copy: Copy): boolean {
+  return !isInQueue(copy) && copy.lane !== 'void'
+}
+
 export function isWanted({ message }: Copy, tag: string): boolean {
   return tag === '*' || tag === message.tag
 }

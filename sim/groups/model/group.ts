@@ -3,6 +3,7 @@ import {
   freshCopy,
   isFresh,
   isInQueue,
+  isOpenRetry,
   isOwed,
   isVisible,
   isWanted,
@@ -87,7 +88,7 @@ export class Group {
 
   /** Returns the copies that the offsets of the group have passed, and that it has not finished. */
   get retries(): Copy[] {
-    return this.copies.filter((copy) => !isInQueue(copy) && copy.lane !== 'void')
+    return this.copies.filter(isOpenRetry)
   }
 
   /** No message is lost by a change of the type. A retry may have to move, and the count of attempts in order ends. */

@@ -1,4 +1,4 @@
-import { UNCOUNTED } from './copy.ts'
+import { isOpenRetry, UNCOUNTED } from './copy.ts'
 import { Group } from './group.ts'
 import { type Fail, type GroupSettings, type Message, type Stored, UNDONE_MS } from './terms.ts'
 
@@ -103,7 +103,9 @@ export class Model {
       for (const copy of group.ahead.filter(({ lane }) => lane !== 'queue')) {
         group.add({ ...copy, isOptional: true }, { lane: 'retry', failures: UNCOUNTED })
       }
-      for (const copy of group.retries) copy.isLate = true
+      // A retry whose acknowledgement a kill undoes is under the old name, too.
+      const all = [...group.copies, ...group.undoable.map(({ copy }) => copy)]
+      for (const copy of all.filter(isOpenRetry)) copy.isLate = true
     }
   }
 
