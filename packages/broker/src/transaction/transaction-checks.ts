@@ -339,6 +339,8 @@ export class TransactionChecks implements QueueWaiter {
   private async act({ half, action }: Due): Promise<boolean> {
     // The producer decided while this task waited for its turn.
     if (this.ledger.find(half.identity) !== half) return true
+    // A copy whose sync has timed out is not readable yet, and must not be mistaken for a deleted one.
+    if (half.physicalOffset >= this.deps.store.watermarks.confirmed) return true
     const message = readMessage(await this.readRecord(half.physicalOffset))
     if (message === null) {
       this.deps.log.error(
