@@ -83,7 +83,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...clientManageHandlers(services),
     ...consumerOffsetHandlers(services),
     ...queueOffsetHandlers(services),
-    ...queryMessageHandlers(services),
+    ...queryMessageHandlers({ ...services, clock }),
     ...lockQueueHandlers(services),
     ...topicAdminHandlers(services),
     ...groupAdminHandlers(services),

@@ -1,5 +1,10 @@
 import { SystemTopic } from '@apogee/protocol'
-import { type WaitingMessagesDeps, waitingOf, waitingRecord } from './waiting-messages.ts'
+import {
+  undecidedNow,
+  type WaitingMessagesDeps,
+  waitingOf,
+  waitingRecord,
+} from './waiting-messages.ts'
 
 /** Limits of one answer: records that are read, bytes that are read, and messages that are found. */
 const READS_MAX = 1024
@@ -16,8 +21,8 @@ export async function listWaiting(
   belowOffset: number,
 ): Promise<{ records: Buffer[]; restBelowOffset: number }> {
   const highest = new HighestPositions(belowOffset)
-  await deps.transactions.refresh()
-  for (const position of deps.transactions.undecidedOf(topic)) highest.add(position)
+  const undecided = await undecidedNow(deps, topic)
+  for (const position of undecided) highest.add(position)
   deps.timers.forEachPosition((position) => highest.add(position))
   for (const { from, queueId } of deps.schedule.waiting()) addLevel(deps, queueId, from, highest)
   const positions = highest.sorted()
@@ -25,7 +30,7 @@ export async function listWaiting(
   let bytes = 0
   for (const [index, position] of positions.entries()) {
     const record = await deps.store.readRecord(position)
-    const waiting = record && (await waitingOf(deps, record, topic))
+    const waiting = record && (await waitingOf(deps, record, topic, undecided))
     if (waiting !== null) records.push(waitingRecord(deps.store, waiting))
     bytes += record?.length ?? 0
     const isFull = records.length === FOUND_MAX || bytes >= BYTES_MAX || index + 1 === READS_MAX

@@ -10,6 +10,7 @@ import {
 import type { RemotingClient, Response } from '@apogee/remoting'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import { messagesOf } from '../testing/requests.ts'
+import { transactionScene } from '../testing/transactions.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -115,5 +116,28 @@ test('a recalled message and its recalls do not count as waiting', async () => {
     await world.pass(100)
     deepEqual(world.counts(), [1, 1])
   }
+  await world.stop()
+})
+
+test('a search finds an open transaction once while checks replace its record', async () => {
+  const values = { transactionCheckInterval: 10, transactionTimeOut: 1, transactionCheckMax: 1000 }
+  const { producer, world } = await transactionScene(57_020, {
+    ...values,
+    flushDiskType: 'SYNC_FLUSH',
+  })
+  await producer.prepared('pay', 'one', [['KEYS', 'k']])
+  const user = world.client('10.0.0.3')
+  const range = { beginTimestamp: 0, endTimestamp: Number.MAX_SAFE_INTEGER }
+  const header = { topic: 'pay', key: 'k', maxNum: 64, withTransactions: true, ...range }
+  for (let search = 0; search < 50; search++) {
+    const answer = await world.call(
+      user,
+      RequestCode.QUERY_MESSAGE,
+      QueryMessageRequestHeader,
+      header,
+    )
+    equal(messagesOf(answer).length, 1, `search ${search}`)
+  }
+  ok(producer.checks.length > 5)
   await world.stop()
 })

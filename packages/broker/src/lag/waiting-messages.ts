@@ -1,3 +1,4 @@
+import { type Clock, sleep } from '@apogee/env'
 import {
   encodeRecord,
   formatProperties,
@@ -18,8 +19,10 @@ import type { TransactionalMessageService } from '../transaction/transactional-m
 /** Records in one query of the index, and most queries of one search. The messages of all topics wait in the same ones. */
 const PAGE = 64
 const PAGES_MAX = 32
+const INDEX_WAIT_MAX_MS = 100
 
 export interface WaitingMessagesDeps {
+  clock: Clock
   store: MessageStore
   deleted: DeletedTopics
   schedule: ScheduleMessageService
@@ -63,12 +66,15 @@ export async function findWaiting(
   for (const place of [SystemTopic.TIMER, SystemTopic.SCHEDULE, ...half]) {
     if (deps.store.queuesOf(place).length === 0) continue
     const { beginMs, count, endMs, key } = query
+    const undecided =
+      place === SystemTopic.TRANS_HALF ? await undecidedNow(deps, query.topic) : undefined
     const end = found.length + count
     let below = query.belowOffset
     for (let page = 0; below > 0 && found.length < end; page++) {
       const answer = await deps.store.queryByKey(place, key, PAGE, beginMs, endMs, below)
       for (const record of answer.records) {
-        const waiting = found.length < end ? await waitingOf(deps, record, query.topic) : null
+        const waiting =
+          found.length < end ? await waitingOf(deps, record, query.topic, undecided) : null
         if (waiting !== null) found.push(waiting)
       }
       const isLast = page + 1 === PAGES_MAX && answer.restBelowOffset > 0 && found.length < end
@@ -80,18 +86,37 @@ export async function findWaiting(
   return { found, isGivenUp }
 }
 
+/**
+ * Returns the log offsets of a topic's undecided half messages. A search takes them before it reads records, because a
+ * check can replace a record by a copy that the search does not see.
+ */
+export async function undecidedNow(
+  { clock, store, transactions }: WaitingMessagesDeps,
+  topic: string,
+): Promise<ReadonlySet<number>> {
+  await transactions.refresh()
+  const positions = new Set(transactions.undecidedOf(topic))
+  // A copy is acknowledged just before it is added to the key index.
+  let newest = -1
+  for (const position of positions) newest = Math.max(newest, position)
+  for (let ms = 0; ms < INDEX_WAIT_MAX_MS && store.watermarks.dispatched <= newest; ms++)
+    await sleep(clock, 1)
+  return positions
+}
+
 /** Returns the message of a record if it still waits, and if it waits for `wanted` where that topic is given. */
 export async function waitingOf(
   deps: WaitingMessagesDeps,
   record: Buffer,
   wanted?: string,
+  undecided?: ReadonlySet<number>,
 ): Promise<WaitingMessage | null> {
   const message = readMessage(record)
   const topic = message?.properties.get(MessageConst.REAL_TOPIC)
   if (message === null || topic === undefined || topic !== (wanted ?? topic)) return null
   if ((deps.deleted.endOf(topic) ?? -1) > message.physicalOffset) return null
   if (message.topic === SystemTopic.TRANS_HALF) {
-    const isOpen = await deps.transactions.isUndecided(message.physicalOffset)
+    const isOpen = (undecided ?? (await undecidedNow(deps, topic))).has(message.physicalOffset)
     return isOpen ? { message, topic, waitsFor: 'transaction', dueMs: null } : null
   }
   if (message.topic === SystemTopic.SCHEDULE) {

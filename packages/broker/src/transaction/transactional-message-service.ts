@@ -155,15 +155,6 @@ export class TransactionalMessageService {
     return this.config.values.brokerRole === 'SLAVE' ? Promise.resolve() : this.parts.checks.scan()
   }
 
-  /** Whether the half message at this offset of the log is the newest copy of an undecided one. Only a master knows. */
-  async isUndecided(physicalOffset: number): Promise<boolean> {
-    await this.refresh()
-    for (const half of this.parts.checks.ledger.pendingHalves) {
-      if (half.physicalOffset === physicalOffset) return true
-    }
-    return false
-  }
-
   /** Yields the offsets in the log of a topic's undecided half messages, as of the last `refresh`. */
   *undecidedOf(topic: string): Generator<number> {
     for (const half of this.parts.checks.ledger.pendingHalves) {
