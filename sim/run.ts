@@ -12,6 +12,7 @@ import { commitOffsets } from './commit-offsets.ts'
 import { consume } from './consume.ts'
 import { Faults } from './faults.ts'
 import { COMMITTER, GROUPS, nameOf, QUEUES, TOPIC } from './names.ts'
+import { resolveDivergence } from './operations/resolve-divergence.ts'
 import type { Fault, FaultKind, Plan, ReceiveMode } from './plan.ts'
 import { Truth } from './truth.ts'
 
@@ -236,7 +237,7 @@ class Run {
     const keep = truth.divergence.isPossible && plan.seed % 2 === 0 ? 'slave' : 'master'
     cluster.trace.add('operator', `keeps the ${keep}`)
     const { brokerName } = cluster.brokers[1]!.broker!.config.values
-    await cluster.settle(cluster.admin.divergences.resolve(brokerName, { keep }), HEAL_MS)
+    await cluster.settle(resolveDivergence(cluster, brokerName, keep), HEAL_MS)
     await this.expect(
       isFollowing,
       this.linkMs,
