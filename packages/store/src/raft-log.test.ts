@@ -1,9 +1,11 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { sleep } from '@apogee/env'
 import { openPair, settle, stream } from './testing/replica-pair.ts'
 import { killed, openNew, ROOT, TestStore } from './testing/store-fixture.ts'
 
 const TIMEOUT_MS = 3000
+const CHECKPOINTED_MS = 5000
 const MEMBER = { flushDiskType: 'SYNC_FLUSH', replica: true } as const
 
 function untilStored(node: TestStore): void {
@@ -28,6 +30,22 @@ test('a former leader reuses the queue offsets of truncated messages', async () 
   log.commit(log.replication.appended)
   settle(node)
   deepEqual(node.bodies(), ['committed', 'next'])
+})
+
+test('a range that is truncated after a checkpoint is not recovered as damage', async () => {
+  const node = openNew(4, MEMBER)
+  const log = node.store.joinRaftGroup(TIMEOUT_MS)
+  ok(log.lead())
+  node.send({ body: 'committed' })
+  const { physicalOffset } = node.send({ body: 'truncated' })
+  untilStored(node)
+  log.commit(physicalOffset)
+  await node.resolve(sleep(node.world.clock, CHECKPOINTED_MS))
+  log.follow()
+  await node.resolve(new Promise<void>((done) => log.truncate(physicalOffset, done)))
+
+  const { damaged, end, from } = new TestStore(killed(node.world), MEMBER).store.open()
+  deepEqual({ damaged, end, from }, { damaged: [], end: physicalOffset, from: physicalOffset })
 })
 
 test('a follower leads only after its whole log is dispatched', () => {

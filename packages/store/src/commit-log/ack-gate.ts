@@ -110,6 +110,11 @@ export class AckGate {
     return this.advance()
   }
 
+  /** The lowest offset at which the open log may still be truncated. */
+  get truncatableFrom(): number {
+    return this.isGroup ? this.confirmed : Number.POSITIVE_INFINITY
+  }
+
   /** The log was cut at `end`. Nothing above `end` was confirmed. */
   truncateTo(end: number): void {
     assert(end >= this.confirmed, 'what is confirmed was cut', end, this.confirmed)

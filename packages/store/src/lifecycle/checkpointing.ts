@@ -63,7 +63,7 @@ export class Checkpointing {
     if (logEnd !== null) this.missing = this.skippedRanges.missing
     const values: ApogeeCheckpointValues = {
       dispatchedThrough: this.dispatchedThrough(),
-      flushedThrough: log.flushed,
+      flushedThrough: logEnd === null ? this.flushedThrough() : log.flushed,
       indexedThrough: index.syncedThrough,
       logEnd,
       missing: this.missing,
@@ -106,13 +106,18 @@ export class Checkpointing {
     return Math.min(queues.syncedThrough, deps.controlsKept?.() ?? Number.POSITIVE_INFINITY)
   }
 
+  /** Excludes records that a Raft group may truncate: after a crash, recovery would keep the erased range as damage. */
+  private flushedThrough(): number {
+    return Math.min(this.log.flushed, this.log.gate.truncatableFrom)
+  }
+
   private isSaved(): boolean {
     const { saved } = this
     return (
       saved !== null &&
       saved.logEnd === null &&
       saved.dispatchedThrough === this.dispatchedThrough() &&
-      saved.flushedThrough === this.log.flushed &&
+      saved.flushedThrough === this.flushedThrough() &&
       saved.indexedThrough === this.stored.index.syncedThrough &&
       isSame(saved.missing, this.missing)
     )
