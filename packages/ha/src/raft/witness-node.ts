@@ -5,7 +5,7 @@ import { type PeerTrust, trustOf } from '../peer-trust.ts'
 import { Admission } from './admission.ts'
 import { DeadlineTimer } from './deadline-timer.ts'
 import { greetingOf, type NodeGreeting } from './greeting.ts'
-import { type LogPlace, summaryOf } from './log-summary.ts'
+import { isBehind, type LogPlace, summaryOf } from './log-summary.ts'
 import type { NodeHost } from './node-host.ts'
 import type { RaftNodeDeps, RaftNodeOptions } from './node-options.ts'
 import { Peers } from './peers.ts'
@@ -141,7 +141,7 @@ export class WitnessNode implements NodeHost {
   }
 
   receive(from: NodeId, message: RaftMessage): void {
-    if (this.waitingAnswers >= WAITING_ANSWERS_MAX) return
+    if (this.waitingAnswers >= WAITING_ANSWERS_MAX || this.isStaleCandidacy(message)) return
     const { core } = this
     this.run(() => {
       core.receive(from, message, this.env.clock.monotonicMs())
@@ -149,6 +149,13 @@ export class WitnessNode implements NodeHost {
       if (message.kind === 'mark' && message.term === core.term && from === core.leader)
         this.noteMark(from, message)
     })
+  }
+
+  /** The mark trails the commit, so a restored backup can reach the mark and still lack committed records. */
+  private isStaleCandidacy(message: RaftMessage): boolean {
+    if (message.kind !== 'vote-request' || message.acceptsLoss === true) return false
+    const candidate = { term: message.lastTerm, end: message.end }
+    return this.committed.some((commit) => isBehind(candidate, commit))
   }
 
   private noteMark(leader: NodeId, { commit, from, offset, prevTerm, term }: Mark): void {

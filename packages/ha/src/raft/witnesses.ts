@@ -132,8 +132,9 @@ export class Witnesses {
   }
 
   private get unreached(): LogPlace | undefined {
-    const marks = this.voters.flatMap((id) => this.told.get(id)?.mark ?? [])
-    return marks.find((mark) => isBehind(this.own, mark))
+    const greetings = this.voters.flatMap((id) => this.told.get(id) ?? [])
+    const places = greetings.flatMap(({ committed, mark }) => [mark, ...committed])
+    return places.find((place) => isBehind(this.own, place))
   }
 
   /** The end of the part of this log that the group has written. */

@@ -1,5 +1,5 @@
 // A data member has missed messages, and the only member that has them fails.
-import { deepEqual, equal, match, notEqual } from 'node:assert/strict'
+import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
 import { problemsOf } from './testing/stores.ts'
@@ -111,3 +111,29 @@ test('two empty data members do not found a new group beside a witness with a ma
   await group.acceptLoss(stale)
   await group.leader()
 })
+
+for (const role of ['leader', 'follower'] as const) {
+  test(`a ${role}'s backup that reaches the mark but lacks a later commit is stale`, async () => {
+    const { group, ...members } = await WitnessGroup.running(6)
+    const restored = members[role]
+    const markEnd = (): number => group.witness.node!.mark.end
+    await group.pass(2000)
+    const idleEnd = markEnd()
+    await group.send(members.leader, 'b')
+    await group.until(() => markEnd() > idleEnd)
+    const backup = restored.simHost.backUp()
+    const backupEnd = restored.services.store.watermarks.flushed
+    await group.send(members.leader, 'c')
+    await group.pass(200)
+    for (const node of group.nodes) node.kill()
+    ok(markEnd() <= backupEnd)
+
+    restored.simHost.restore(backup)
+    await restored.start()
+    await group.pass(5000)
+    equal(group.hasLeader, false)
+    match(problemsOf(restored), /RAFT_MEMBER_STALE.*lacks \d+ bytes/)
+    await group.acceptLoss(restored)
+    deepEqual(await group.cluster.allTexts(await group.leader([restored]), 'orders'), ['a', 'b'])
+  })
+}
