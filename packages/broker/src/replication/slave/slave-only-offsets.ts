@@ -1,3 +1,4 @@
+import { isSystemGroup } from '@apogee/protocol'
 import { type ConsumeQueue, type MessageStore, QueueUnits } from '@apogee/store'
 import type { ConsumerOffsetManager, LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
 import { queueOf } from '../../topic/topic-recovery.ts'
@@ -33,16 +34,23 @@ export class SlaveOnlyOffsets {
    *
    * A former master can have offsets that count messages which were cut off its log. Other messages have those queue
    * offsets now, and the group would skip them. So each offset is limited to the messages from before the session.
+   *
+   * The progress of a broker service is valid only with the offsets of the same moment: POP restores a group's offset from
+   * the checkpoints after its progress. So such progress is not kept if the master's table lowers any offset.
    */
   async find(master: MasterOffsets): Promise<string[]> {
     if (this.queues !== null) return []
-    const queues: SlaveOnlyQueue[] = []
+    let queues: SlaveOnlyQueue[] = []
+    let isMasterOlder = false
     for (const { group, offsets, topic } of this.offsets.all()) {
       const listed = master.get(`${topic}@${group}`)
       for (const [queueId, limit] of offsets.entries()) {
-        if (listed?.has(queueId) !== true) queues.push({ group, topic, queueId, limit })
+        const atMaster = listed?.get(queueId)
+        if (atMaster === undefined) queues.push({ group, topic, queueId, limit })
+        else if (atMaster < limit) isMasterOlder = true
       }
     }
+    if (isMasterOlder) queues = queues.filter(({ group }) => !isSystemGroup(group))
     for (const one of queues) {
       const queue = queueOf(this.store, one.topic, one.queueId)
       if (queue !== null) one.limit = await countBelow(queue, this.logEnd, one.limit)

@@ -243,11 +243,20 @@ export class SlaveSynchronize {
       // offsets to the ends of its queues. Only what `isProgress` names must wait for the log, see HeldProgress.
       const isHeld = (one: LoadedOffsets): boolean => isProgress(one, offsetTable)
       const progress = entries.filter(isHeld)
-      const taken = progress.flatMap(({ group, topic }) => offsets.entryOf(group, topic))
+      const taken = progress.flatMap((listed) => this.ownOffsetsIn(listed))
       const direct = entries.filter((one) => !isHeld(one))
       offsets.replaceAll([...taken, ...slaveOnly.besides(offsetTable), ...direct], dataVersion)
       if (progress.length > 0) sync.progress.offer({ logEnd, apply: () => offsets.merge(progress) })
     })
+  }
+
+  /** Returns this slave's offsets in the listed queues. SlaveOnlyOffsets decides about the other queues. */
+  private ownOffsetsIn({ group, offsets, topic }: LoadedOffsets): LoadedOffsets[] {
+    const listed = new Map(offsets)
+    return this.deps.offsets.entryOf(group, topic).map((own) => ({
+      ...own,
+      offsets: [...own.offsets].filter(([queueId]) => listed.has(queueId)),
+    }))
   }
 
   /** Logs each new reason only once, because a master that is away is asked every second. */

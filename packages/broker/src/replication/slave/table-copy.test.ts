@@ -2,6 +2,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { testSeed } from '@apogee/base/testing'
 import { DeleteSubscriptionGroupRequestHeader, RequestCode } from '@apogee/protocol'
+import { REVIVE_GROUP } from '../../pop/revive-log.ts'
 import { ReplicaPair } from '../testing/replica-pair.ts'
 import type { BrokerNode } from './testing/cluster-world.ts'
 
@@ -177,3 +178,28 @@ test('a kept offset does not count messages that the slave copies later', async 
   await slave.start()
   await cluster.until(() => offsetAt(slave) === 3, 3000)
 })
+
+for (const [name, offset, listsOtherQueue, expected] of [
+  ['drops POP progress that its master lacks when an offset is lowered', 1, false, -1],
+  ['also drops it when the master lists another revive queue', 1, true, -1],
+  ['keeps POP progress that its master lacks when no offset is lowered', 2, true, 0],
+] as const) {
+  test(`a slave ${name}`, async () => {
+    const { cluster, master, slave } = await filledPair(SEED + 20)
+    const topic = 'rmq_sys_REVIVE_LOG_DefaultCluster'
+    const progressOf = (queueId: number): number =>
+      slave.services.offsets.queryOffset(REVIVE_GROUP, topic, queueId)
+    const { offsets } = master.services
+    offsets.commitOffset(REVIVE_GROUP, topic, 0, 0)
+    await cluster.until(() => progressOf(0) === 0)
+    await slave.stop()
+    // The table of a master that has restarted from an older file.
+    offsets.removeTable(topic, REVIVE_GROUP)
+    if (listsOtherQueue) offsets.commitOffset(REVIVE_GROUP, topic, 1, 0)
+    offsets.commitOffset('g', 'orders', 0, offset)
+    offsets.commitOffset('marker', 'orders', 0, 1)
+    await slave.start()
+    await cluster.until(() => offsetAt(slave, 'marker') === 1)
+    deepEqual([offsetAt(slave), progressOf(0)], [offset, expected])
+  })
+}
