@@ -4,11 +4,13 @@
 /** Seeds of `npm run sim`. */
 export const CLUSTER_SEEDS: readonly number[] = [
   66, 598, 942, 1099, 1318, 1575, 1625, 1648, 101291, 810961, 246737730, 248616999, 249263969,
-  535170608, 700002209, 987592141,
+  535170608, 596240949, 700002209, 987592141,
 ]
 
 /** Seeds of `npm run sim -- --shape witness`. */
-export const WITNESS_SEEDS: readonly number[] = [41, 47, 5000194, 5000279, 5002394]
+export const WITNESS_SEEDS: readonly number[] = [
+  41, 47, 5000194, 5000279, 5002394, 6001675, 7000120, 7000566,
+]
 
 /** Seeds of `npm run sim:groups`. */
 export const GROUP_SEEDS: readonly number[] = [
