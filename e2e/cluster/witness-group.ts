@@ -1,5 +1,5 @@
 // Runs two data members and a witness. A test can change the settings and the program of each between starts.
-import { equal, match } from 'node:assert/strict'
+import { equal, match, ok } from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
@@ -137,10 +137,10 @@ export class WitnessGroup {
     await Promise.all(this.members.map((member) => member.start()))
     for (const member of this.members) await member.untilAnswers('/readyz', /^200/)
     const shown = await this.untilShown('broker members', /leader +up/)
-    const [a, b] = this.members
-    return new RegExp(`${a.id} +leader`).test(shown)
-      ? { leader: a, follower: b }
-      : { leader: b, follower: a }
+    // The third member can lead too, until it becomes a witness.
+    const leader = this.members.find(({ id }) => new RegExp(`${id} +leader +up`).test(shown))
+    ok(leader !== undefined, shown)
+    return { leader, follower: this.members.find((member) => member !== leader)! }
   }
 
   /** Returns the output of a command, including its errors. */
