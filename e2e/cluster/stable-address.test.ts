@@ -95,7 +95,10 @@ test('SIGTERM of the leader fails no send [full]', async (t) => {
   await failLeader(t, (leader) => leader.stop())
 })
 
-test('a default Java client continues when the leader of a group with a witness is killed [full]', async (t) => {
+async function failLeaderWithWitness(
+  t: TestContext,
+  fault: (leader: Server) => Promise<void> | void,
+): Promise<void> {
   const dir = temporaryFolder('stable-address')
   const balancer = await LoadBalancer.start(dir)
   t.after(() => balancer.kill())
@@ -109,12 +112,21 @@ test('a default Java client continues when the leader of a group with a witness 
   await group.createTopic(user.topic, 4)
   await user.start()
   await user.catchUp()
+  const leader = await group.leader()
   const sinceMs = Date.now()
-  await (await group.leader()).server.kill()
-  await group.leader()
+  await fault(leader.server)
+  await group.leader(group.nodes.filter((node) => node !== leader))
   await user.catchUp()
   const outage = await user.outageSince(sinceMs)
   await user.judge(t, JSON.stringify(outage))
   for (const key of ['sendGapMs', 'consumeGapMs', 'failedSends'] as const)
     assertBound(outage[key] <= TARGET[key], `${key} is ${outage[key]}`)
+}
+
+test('a default Java client continues when the leader of a group with a witness is killed [full]', async (t) => {
+  await failLeaderWithWitness(t, (leader) => leader.kill())
+})
+
+test('a default Java client continues when the leader of a group with a witness hangs [full]', async (t) => {
+  await failLeaderWithWitness(t, (leader) => leader.suspend())
 })
