@@ -40,7 +40,7 @@ export interface RecallDeps {
   store: MessageStore
   stats: BrokerStats
   ha: HaServices
-  timers: Pick<TimerMessageService, 'refusal'>
+  timers: Pick<TimerMessageService, 'detectClockJump' | 'refusal'>
 }
 
 const BODY: Uint8Array = Buffer.from('0')
@@ -83,6 +83,7 @@ async function recall(
   draft.topic = SystemTopic.TIMER
   draft.topicBytes = TIMER_BYTES
   draft.queueId = 0
+  deps.timers.detectClockJump()
   const { isStored, size } = await appendDraft(store, ROOM_RESERVE)
   if (!isStored) return refuse(SYSTEM_ERROR, 'recall failed, the recall was not stored')
   const topic = topics.select(SystemTopic.TIMER)

@@ -213,10 +213,13 @@ export class TimerMessageService {
     return this.deps.clock.wallMs()
   }
 
+  /** Call this before appending a record: the clock that stores it must be known, even if it is set again meanwhile. */
+  detectClockJump(): void {
+    this.delivery?.detectClockJump()
+  }
+
   /** Returns why no further message may wait; null when one may. */
   refusal(): string | null {
-    // A record follows. The clock that it is stored by must be known, even if it is set again before the record arrives.
-    this.delivery?.detectClockJump()
     const { timerMessagesMax } = this.config.values
     return this.size < timerMessagesMax
       ? null
