@@ -15,6 +15,7 @@ import { type BaseServices, baseServices, type OpenedStore, openStore } from './
 import { BrokerUsers } from './broker-users.ts'
 import { raftFolder } from './config/raft-group.ts'
 import { ConsumerLag } from './lag/consumer-lag.ts'
+import { Resolutions } from './lag/resolutions.ts'
 import { UnreadMessages } from './lag/unread-messages.ts'
 import { BrokerMetrics } from './metrics/broker-metrics.ts'
 import { PopService } from './pop/pop-service.ts'
@@ -36,6 +37,7 @@ export interface BrokerServices extends BaseServices, ReplicationServices {
   transactions: TransactionalMessageService
   pop: PopService
   recentSends: RecentSends
+  resolutions: Resolutions
   groupStarts: GroupStarts
   lookups: OffsetLookups
   positions: PositionGuard
@@ -144,6 +146,7 @@ async function servicesOf(
     transactions,
     pop,
     lag,
+    resolutions: new Resolutions(base),
     unread,
   }
   return {

@@ -41,9 +41,8 @@ import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { QueueLag } from '../lag/consumer-lag.ts'
 import { type GroupReading, type GroupSumsDeps, groupSumsBody } from '../lag/group-sums.ts'
-import { consumeStatsOf, lagOfTopics, type StatsOfDeps, type TopicLag } from '../lag/lag-answers.ts'
+import { consumeStatsOf, lagOfTopics, type TopicLag } from '../lag/lag-answers.ts'
 import { fateOf, type MessageFateDeps } from '../lag/message-fate.ts'
-import { Resolutions } from '../lag/resolutions.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { GroupStarts } from '../position/group-starts.ts'
 import { START_AGES_FIELD } from '../position/start-survey.ts'
@@ -54,7 +53,7 @@ import type { SubscriptionGroupManager } from '../subscription/subscription-grou
 import { messageQueue } from './admin-common.ts'
 import { listedGroups } from './permitted-lists.ts'
 
-export interface ConsumeStatsDeps extends StatsOfDeps, MessageFateDeps {
+export interface ConsumeStatsDeps extends GroupSumsDeps, MessageFateDeps {
   groups: SubscriptionGroupManager
   consumers: ConsumerManager
   subscriptions: PullSubscriptions
@@ -70,7 +69,6 @@ export interface ConsumeStatsDeps extends StatsOfDeps, MessageFateDeps {
  * which groups read which topics, and how far they are. Java: AdminBrokerProcessor.
  */
 export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
-  const resolutions = new Resolutions(deps)
   return [
     handler({
       code: RequestCode.GET_TOPIC_STATS_INFO,
@@ -117,7 +115,7 @@ export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
       lane: 'admin',
       access: 'user',
       header: {},
-      handle: ({ caller }) => groupSums({ ...deps, resolutions }, caller),
+      handle: ({ caller }) => groupSums(deps, caller),
     }),
     handler({
       code: RequestCode.QUERY_TOPICS_BY_CONSUMER,
@@ -277,7 +275,7 @@ async function allGroupStats(
   return success(encodeBody(ConsumeStatsList, body))
 }
 
-async function groupSums(deps: ConsumeStatsDeps & GroupSumsDeps, caller: Caller): Promise<Answer> {
+async function groupSums(deps: ConsumeStatsDeps, caller: Caller): Promise<Answer> {
   await deps.lag.whenLoaded()
   return success(await groupSumsBody(deps, readingsOf(deps, caller)))
 }

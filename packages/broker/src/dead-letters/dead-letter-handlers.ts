@@ -21,18 +21,16 @@ import {
 import { bodyOf } from '../admin/admin-common.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { Resolutions, type ResolutionsDeps } from '../lag/resolutions.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { replicaShortage } from '../replication/replica-shortage.ts'
 import { Resolver, type ResolverDeps } from './resolver.ts'
 
-type DeadLetterDeps = Omit<ResolverDeps, 'resolutions'> &
-  ResolutionsDeps & { config: BrokerConfig; ha: HaServices }
+type DeadLetterDeps = ResolverDeps & { config: BrokerConfig; ha: HaServices }
 
 /** GET_RESOLVED_DEAD_LETTERS and RESOLVE_DEAD_LETTERS, which Apache's broker does not have. */
 export function deadLetterHandlers(deps: DeadLetterDeps): Handler[] {
-  const resolutions = new Resolutions(deps)
-  const resolver = new Resolver({ ...deps, resolutions })
+  const { resolutions } = deps
+  const resolver = new Resolver(deps)
   return [
     handler({
       code: ApogeeRequestCode.GET_RESOLVED_DEAD_LETTERS,

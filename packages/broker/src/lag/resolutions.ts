@@ -39,7 +39,7 @@ interface Loaded extends Resolved {
   recent?: Loaded & { readonly version: number }
 }
 
-export interface ResolutionsDeps {
+interface ResolutionsDeps {
   store: MessageStore
   offsets: { queryOffset(group: string, topic: string, queueId: number): number }
 }
