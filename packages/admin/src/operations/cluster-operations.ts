@@ -13,7 +13,7 @@ import type { AdminTransport } from '../transport/admin-transport.ts'
 import { brokerAt, shownAddress } from '../transport/broker-addresses.ts'
 import type { Problem } from './answers.ts'
 import { type Answers, tryEach } from './answers.ts'
-import { absentBrokers, expecting, expectMasters } from './missing-brokers.ts'
+import { absentBrokers, expecting, expectMasters, ROSTER_REQUEST } from './missing-brokers.ts'
 import { type ReplicaStatus, replicaStatuses } from './replica-status.ts'
 import type { BrokerStatus, BrokerTarget, Where } from './where.ts'
 
@@ -47,28 +47,7 @@ export class ClusterOperations {
    * when no broker has registered in a cluster of this name.
    */
   async brokers(clusterName?: string): Promise<BrokerTarget[]> {
-    const info = await this.info()
-    if (clusterName !== undefined && !info.clusterAddrTable.has(clusterName)) {
-      const known = [...info.clusterAddrTable.keys()].sort().join(', ') || 'none'
-      const hint = `registered clusters: ${known}`
-      throw new AdminError(AdminErrorCode.CLUSTER_NOT_FOUND, `unknown cluster ${clusterName}`, {
-        hint,
-      })
-    }
-    const targets: BrokerTarget[] = []
-    for (const [cluster, names] of info.clusterAddrTable) {
-      if (clusterName !== undefined && cluster !== clusterName) continue
-      for (const brokerName of names) {
-        const data = info.brokerAddrTable.get(brokerName)
-        // A name whose brokers were moved to another cluster can be in both. It must not be asked and counted twice.
-        const isElsewhere = info.clusterAddrTable.get(data?.cluster ?? '')?.includes(brokerName)
-        if (clusterName === undefined && data?.cluster !== cluster && isElsewhere) continue
-        for (const [brokerId, address] of data?.brokerAddrs ?? []) {
-          targets.push({ clusterName: cluster, brokerName, brokerId, address })
-        }
-      }
-    }
-    return targets.sort(byPlace)
+    return brokersIn(await this.info(), clusterName)
   }
 
   /**
@@ -84,7 +63,7 @@ export class ClusterOperations {
       }
       return [await this.byAddress(brokerAddr)]
     }
-    const all = await expecting(this.transport, where, this.brokers(clusterName))
+    const all = await expectBrokers(this.transport, where)
     const named = all.filter((one) => brokerName === undefined || one.brokerName === brokerName)
     if (!withSlaves) expectMasters(this.transport, named)
     const found = named.filter(({ brokerId }) => withSlaves || brokerId === 0)
@@ -123,7 +102,7 @@ export class ClusterOperations {
 
   /** Returns the brokers, with runtime statistics for those that respond (GET_BROKER_RUNTIME_INFO). */
   async status(clusterName?: string): Promise<Answers<BrokerStatus>> {
-    const brokers = await expecting(this.transport, { clusterName }, this.brokers(clusterName))
+    const brokers = await expectBrokers(this.transport, { clusterName })
     return await this.withRuntimes(brokers)
   }
 
@@ -195,6 +174,37 @@ export class ClusterOperations {
       return unnamed
     }
   }
+}
+
+/** Returns the brokers of the selected cluster and reports the absent ones, from one response of the NameServer. */
+export function expectBrokers(transport: AdminTransport, where: Where): Promise<BrokerTarget[]> {
+  const roster = transport.askNamesrvBody(ROSTER_REQUEST, ClusterInfo)
+  const brokers = roster.then((info) => brokersIn(info, where.clusterName))
+  return expecting(transport, where, brokers, roster)
+}
+
+function brokersIn(info: ClusterInfo, clusterName?: string): BrokerTarget[] {
+  if (clusterName !== undefined && !info.clusterAddrTable.has(clusterName)) {
+    const known = [...info.clusterAddrTable.keys()].sort().join(', ') || 'none'
+    const hint = `registered clusters: ${known}`
+    throw new AdminError(AdminErrorCode.CLUSTER_NOT_FOUND, `unknown cluster ${clusterName}`, {
+      hint,
+    })
+  }
+  const targets: BrokerTarget[] = []
+  for (const [cluster, names] of info.clusterAddrTable) {
+    if (clusterName !== undefined && cluster !== clusterName) continue
+    for (const brokerName of names) {
+      const data = info.brokerAddrTable.get(brokerName)
+      // A name whose brokers were moved to another cluster can be in both. It must not be asked and counted twice.
+      const isElsewhere = info.clusterAddrTable.get(data?.cluster ?? '')?.includes(brokerName)
+      if (clusterName === undefined && data?.cluster !== cluster && isElsewhere) continue
+      for (const [brokerId, address] of data?.brokerAddrs ?? []) {
+        targets.push({ clusterName: cluster, brokerName, brokerId, address })
+      }
+    }
+  }
+  return targets.sort(byPlace)
 }
 
 function isNamesrvDown(error: unknown): boolean {

@@ -1,8 +1,7 @@
 import { ApogeeRequestCode, BrokerSamples, SamplesHeader, ServerEvents } from '@apogee/protocol'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import { type Answers, askEach, type Problem } from './answers.ts'
-import type { ClusterOperations } from './cluster-operations.ts'
-import { expecting } from './missing-brokers.ts'
+import { type ClusterOperations, expectBrokers } from './cluster-operations.ts'
 import type { Where } from './where.ts'
 
 /** Reads the history that Apogee servers record. Apache servers fail with ADMIN_NOT_SUPPORTED. */
@@ -18,7 +17,7 @@ export class HistoryOperations {
   /** Returns the events of all servers, oldest first: up to 1,000 per server, plus as many `sends_refused` events. */
   async events(): Promise<Answers<ServerEvents[number] & { server: string }>> {
     const request = { code: ApogeeRequestCode.GET_EVENTS, header: {}, values: {} }
-    const brokers = await expecting(this.transport, {}, this.cluster.brokers())
+    const brokers = await expectBrokers(this.transport, {})
     const names = new Map(brokers.map((it) => [it.address, it.brokerName]))
     for (const address of await this.transport.allNamesrvs()) names.set(address, 'NameServer')
     const { problems, results } = await askEach([...names.keys()], String, async (address) => {

@@ -5,6 +5,7 @@ import { RequestCode } from '@apogee/protocol'
 import { AdminWorld, NAMESRV } from '../testing/admin-world.ts'
 import { DeadLetterWorld } from '../testing/dead-letter-world.ts'
 import { addMaster, takeDown } from '../testing/outage.ts'
+import { AdminTransport } from '../transport/admin-transport.ts'
 import type { Problem } from './answers.ts'
 
 function targetsOf({ problems = [] }: { problems?: readonly Problem[] }): string[] {
@@ -72,4 +73,11 @@ test('a sparing transport waits for a slow request to a healthy broker', async (
   })
   await world.settle(transport.invoke(world.address, { code: RequestCode.POP_MESSAGE, fields }))
   ok(transport.clock.monotonicMs() - beganMs > 9_000)
+})
+
+test('selecting brokers takes one request to the NameServer', async (t) => {
+  const world = await DeadLetterWorld.withBrokers(1)
+  const { mock } = t.mock.method(AdminTransport.prototype, 'askNamesrvBody')
+  equal((await world.settle(world.admin.cluster.targets({}))).length, 1)
+  equal(mock.callCount(), 1)
 })

@@ -19,10 +19,11 @@ export const ROSTER_REQUEST: AdminRequest<{ withAbsent: 'boolean?'; topic: 'stri
 export async function absentBrokers(
   transport: AdminTransport,
   { brokerAddr, brokerName, clusterName, hosting }: Where,
+  roster?: Promise<ClusterInfo>,
 ): Promise<Problem[]> {
   if (brokerAddr !== undefined) return []
   const [info, known] = await Promise.all([
-    transport.askNamesrvBody(ROSTER_REQUEST, ClusterInfo),
+    roster ?? transport.askNamesrvBody(ROSTER_REQUEST, ClusterInfo),
     knownBrokers(transport),
   ])
   let absent = info.absentBrokers ?? new Map<string, string>()
@@ -42,8 +43,9 @@ export async function expecting<T>(
   transport: AdminTransport,
   where: Where,
   selected: Promise<T>,
+  roster?: Promise<ClusterInfo>,
 ): Promise<T> {
-  const absent = absentBrokers(transport, where).then((all) => transport.scope?.add(...all))
+  const absent = absentBrokers(transport, where, roster).then((all) => transport.scope?.add(...all))
   await Promise.allSettled([selected, absent])
   return (await Promise.all([selected, absent]))[0]
 }

@@ -20,8 +20,7 @@ import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { type Answers, askEach, type Problem, problemOf } from '../answers.ts'
 import type { BrokerOperations, OfBroker } from '../broker-operations.ts'
-import type { ClusterOperations } from '../cluster-operations.ts'
-import { expecting } from '../missing-brokers.ts'
+import { type ClusterOperations, expectBrokers } from '../cluster-operations.ts'
 import type { NamesrvOperations } from '../namesrv-operations.ts'
 import type { BrokerTarget, Where } from '../where.ts'
 import { hasRight, type KeysVerdict, keysVerdict, type RightQuestion } from './own-rights.ts'
@@ -283,7 +282,7 @@ export class AccessOperations {
   private async eachServer<T>(
     ask: (requests: UserRequests, server: AccessServer) => Promise<T>,
   ): Promise<Answers<T>> {
-    const brokers = await expecting(this.transport, {}, this.cluster.brokers())
+    const brokers = await expectBrokers(this.transport, {})
     const servers: AccessServer[] = [
       ...(await this.transport.allNamesrvs()).map((address) => ({ address, broker: null })),
       ...brokers.map((broker) => ({ address: broker.address, broker })),
