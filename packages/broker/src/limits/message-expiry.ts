@@ -87,10 +87,16 @@ export class MessageExpiry {
 
   /** Like `readPermitted`, but skips expired messages, except for the tools that search and browse. */
   read(group: string, caller: Caller | null, query: GetQuery, done: ReadDone): void {
+    const { topic } = query
+    const mayExpire = this.isUsed && (this.ttlMsOf(topic) > 0 || isRetryTopic(topic))
+    if (mayExpire) this.readLive(group, caller, query, done)
+    else readPermitted(this.deps.store, caller, query, done)
+  }
+
+  private readLive(group: string, caller: Caller | null, query: GetQuery, done: ReadDone): void {
     const { store } = this.deps
     const { offset, queueId, topic } = query
-    const mayExpire = this.ttlMsOf(topic) > 0 || (this.isUsed && isRetryTopic(topic))
-    const isInQueue = mayExpire && offset < store.maxOffset(topic, queueId)
+    const isInQueue = offset < store.maxOffset(topic, queueId)
     if (!isInQueue || group === TOOLS_GROUP || offset < store.minOffset(topic, queueId))
       return readPermitted(store, caller, query, done)
     void this.liveQuery(group, query).then((live) => {

@@ -128,8 +128,7 @@ export class PopSource {
       inFlight.isFull(queue.group, popCkMaxBufferSize) ||
       (enablePopMessageThreshold && queue.messages >= popInflightMessageThreshold)
     const limit = this.deps.receiveLimits.of(queue.group)
-    const wake = (): void => polling.more(queue.group, queue.topic)
-    if (!isFull) return limit?.admits(this.readerOf(queue), wake) ?? true
+    if (!isFull) return limit?.admits(this.readerOf(queue), this.wakerOf(queue)) ?? true
     polling.blocked.add(queue.group)
     this.limited.warn(
       'pop_in_flight_limit',
@@ -137,6 +136,10 @@ export class PopSource {
       'A consumer group has too many POP messages in flight, and gets no more until it acknowledges some',
     )
     return false
+  }
+
+  private wakerOf({ group, topic }: PopQueue): () => void {
+    return () => this.deps.polling.more(group, topic)
   }
 
   /** Names a queue for ReceiveLimit. The queues of a priority topic share their turns, so that the highest comes first. */
