@@ -38,9 +38,9 @@ export const DEDUP_BUGS: readonly (SourceChange & { rule: RegExp })[] = [
     name: 'dedup-early-ack',
     what: 'a duplicate is acknowledged before its original is replicated',
     rule: /^(?:early):/,
-    file: 'packages/broker/src/send/send-message.ts',
-    find: 'gate.pushBarrier(this.pending, token, appended, clock.monotonicMs())',
-    replace: 'this.pending.stored(token, 0)',
+    file: 'packages/broker/src/send/dedup/deduplicator.ts',
+    find: 'gate.pushBarrier(pending, token, appended, clock.monotonicMs())',
+    replace: 'pending.stored(token, 0)',
   },
   {
     name: 'dedup-deleted-topic',

@@ -142,7 +142,7 @@ async function servicesOf(
     ...replication,
     ...retention,
     ...changes,
-    recentSends: new RecentSends({ ...base, clock, log }),
+    recentSends: new RecentSends({ ...base, clock, log, transactions }),
     transactions,
     pop,
     lag,

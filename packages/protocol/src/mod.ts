@@ -35,7 +35,12 @@ export {
   type RequestCodeName,
   requestCodeName,
 } from './code/request-code.ts'
-export { ResponseCode, type ResponseCodeName, responseCodeName } from './code/response-code.ts'
+export {
+  OUTCOME_UNKNOWN,
+  ResponseCode,
+  type ResponseCodeName,
+  responseCodeName,
+} from './code/response-code.ts'
 export { CURRENT_VERSION, Version, VersionGate } from './code/version.ts'
 export { OffsetRanges } from './dead-letters/offset-ranges.ts'
 export * from './dead-letters/requests.ts'

@@ -2,7 +2,6 @@ import { Malformed } from '@apogee/base'
 import {
   BATCH_OK,
   BatchEntryView,
-  bodyCrc,
   checkBatch,
   decodeSend,
   emptyReplySizeMax,
@@ -12,7 +11,6 @@ import {
   MessageSysFlag,
   PROPERTIES_MAX_SIZE,
   PropertySlot,
-  parseProperties,
   RequestCode,
   ResponseCode,
   type UniqKeySource,
@@ -26,6 +24,7 @@ import {
   APPEND_PROPERTIES_TOO_LARGE,
   APPEND_TOO_LARGE,
   type AppendStatus,
+  type MessageStore,
   type RecordDraft,
   ROOM_RESERVE,
 } from '@apogee/store'
@@ -40,12 +39,8 @@ import { TIMER_ILLEGAL } from '../timer/timer-time.ts'
 import type { LiteTopics } from '../topic/lite-topics.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
 import { appendRefusal } from './append-refusal.ts'
-import {
-  DuplicateChecks,
-  type DuplicateChecksDeps,
-  type HeldSend,
-} from './dedup/duplicate-checks.ts'
-import { hashOf, identityOf } from './dedup/message-identity.ts'
+import { Deduplicator, type ProducerAddress, type SendPath } from './dedup/deduplicator.ts'
+import type { DuplicateChecksDeps } from './dedup/duplicate-checks.ts'
 import { isLite, toLiteTopic } from './lite-message.ts'
 import { PendingSends } from './pending-sends.ts'
 import { prioritize } from './priority.ts'
@@ -59,9 +54,6 @@ const EMPTY: Buffer = Buffer.alloc(0)
 const RECORD_HEAD_SIZE_MAX = 120
 /** Leaves room for the numbers that the broker adds to the properties when it writes a waiting message anew. */
 const WAITING_PROPERTIES_MAX = PROPERTIES_MAX_SIZE - 128
-/** The memory of a held send, besides two copies of its bytes. */
-const HELD_OVERHEAD = 5000
-const UNCHECKED = 'the duplicate check is busy: it is unknown whether the message is stored'
 
 export interface SendDeps extends SendServices, DuplicateChecksDeps {
   stats: BrokerStats
@@ -92,31 +84,28 @@ export function sendHandlers(deps: SendDeps): FrameHandler[] {
   }))
 }
 
-class Sender {
+type Appender = Pick<MessageStore, 'append'>
+
+class Sender implements SendPath {
   private readonly deps: SendDeps
-  private readonly request: SendRequest
-  private properties: StoredProperties
-  private readonly pending: PendingSends
+  readonly request: SendRequest
+  properties: StoredProperties
+  readonly pending: PendingSends
   private readonly entry = new BatchEntryView()
-  private readonly time: EventTime
+  readonly time: EventTime
   /** Delay level of the current message; 0: none. */
   private level = 0
   /** TIMER_OUT_MS of the current message; 0 when it does not wait for a time of its own. */
   private outMs = 0
   /** Whether the current message is the half message of a transaction. */
-  private isHalf = false
-  private readonly checks: DuplicateChecks
-  /** The producer's address while a send that was held is stored; otherwise null. */
-  private released: Pick<Connection, 'remoteHost' | 'remotePort'> | null = null
-  /** The body checksum and the hash that `hashDraft` has computed last. */
-  private crc = 0
-  private hash = 0
+  isHalf = false
+  private readonly dedup: Deduplicator
 
   constructor(deps: SendDeps) {
     const { brokerName, regionId, traceOn } = deps.config.values
     this.deps = deps
     this.time = new EventTime(deps.clock)
-    this.checks = new DuplicateChecks(deps)
+    this.dedup = new Deduplicator(deps, this)
     this.request = new SendRequest(deps)
     this.properties = addedProperties(deps.config)
     this.pending = new PendingSends(
@@ -131,6 +120,13 @@ class Sender {
   }
 
   handle(frame: Frame, connection: Connection): void {
+    const isAccepted = this.accept(frame, connection, connection)
+    // Other sends are counted when they are acknowledged.
+    if (isAccepted && frame.isOneway) this.count(frame, connection, ResponseCode.SUCCESS)
+  }
+
+  /** Appends or holds a send. Returns false if it has refused it. */
+  accept(frame: Frame, connection: Connection, from: ProducerAddress): boolean {
     const { request } = this
     const problem = decodeSend(frame, request.fields)
     const ok =
@@ -139,16 +135,15 @@ class Sender {
         : request.refuse(ResponseCode.SYSTEM_ERROR, `${problem.code}: ${problem.detail}`)
     const batch = request.fields.batch || frame.code === RequestCode.SEND_BATCH_MESSAGE
     const stored =
-      ok && (batch ? this.storeBatch(frame, connection) : this.storeOne(frame, connection))
+      ok &&
+      (batch ? this.storeBatch(frame, connection, from) : this.storeOne(frame, connection, from))
     request.fields.buffer = EMPTY
-    if (!stored && !frame.isOneway) this.refuse(frame, connection)
-    // Other sends are counted when they are acknowledged.
-    if (!stored || (frame.isOneway && this.released === null)) this.count(frame, connection, stored)
+    if (!stored) this.refuse(frame, connection)
+    return stored
   }
 
-  private count(frame: Frame, connection: Connection, stored: boolean): void {
+  private count(frame: Frame, connection: Connection, code: number): void {
     const micros = (this.time.nowMs() - connection.receivedMs) * 1000
-    const code = stored ? ResponseCode.SUCCESS : this.request.code
     this.deps.requests.requestDone(frame.code, code, micros)
   }
 
@@ -163,7 +158,7 @@ class Sender {
       : true
   }
 
-  private storeOne(frame: Frame, connection: Connection): boolean {
+  private storeOne(frame: Frame, connection: Connection, from: ProducerAddress): boolean {
     const { request, properties } = this
     const { fields } = request
     const topic = request.topic!
@@ -172,7 +167,7 @@ class Sender {
     else properties.write(fields.buffer, propertiesStart, propertiesEnd)
     if (!this.storable()) return false
     if (properties.spans.has(PropertySlot.PRIORITY)) prioritize(request, properties, this.isHalf)
-    const draft = this.draft(connection)
+    const draft = this.draft(from)
     draft.topic = topic.topicName
     draft.topicBytes = topic.topicBytes
     draft.queueId = request.queueId
@@ -197,8 +192,10 @@ class Sender {
     if ((this.isHalf || this.outMs > 0) && properties.end > WAITING_PROPERTIES_MAX)
       return this.refuseAppend(APPEND_PROPERTIES_TOO_LARGE)
     this.useProperties(draft)
-    if (topic.dedup !== null && this.mustHold(topic)) return this.hold(frame, connection, false)
-    return this.append(frame, connection, topic)
+    if (!topic.hasSendRules) return this.append(frame, connection, topic, this.deps.store)
+    if (topic.dedup !== null && this.dedup.holdIfNeeded(frame, connection, false)) return true
+    if (!admitSend(request, 1, this.time)) return false
+    return this.append(frame, connection, topic, topic.dedup ? this.dedup : this.deps.store)
   }
 
   /**
@@ -243,13 +240,13 @@ class Sender {
     return false
   }
 
-  private draft(connection: Connection): RecordDraft {
+  private draft(from: ProducerAddress): RecordDraft {
     const { fields } = this.request
     const { draft } = this.deps.store
     draft.sysFlag = this.request.sysFlag
     draft.bornTimestamp = fields.bornTimestamp
-    draft.bornHost = (this.released ?? connection).remoteHost
-    draft.bornPort = (this.released ?? connection).remotePort
+    draft.bornHost = from.remoteHost
+    draft.bornPort = from.remotePort
     draft.reconsumeTimes = fields.reconsumeTimes
     draft.preparedTransactionOffset = 0
     return draft
@@ -261,18 +258,17 @@ class Sender {
     draft.propertiesEnd = this.properties.end
   }
 
-  private append(frame: Frame, connection: Connection, topic: TopicConfig): boolean {
+  private append(frame: Frame, connection: Connection, topic: TopicConfig, log: Appender): boolean {
     const { deps, pending, properties, request } = this
     const { draft } = deps.store
-    if (!admitSend(request, 1, this.time)) return false
     if (frame.isOneway) {
-      const status = this.appendDraft(topic, null, 0)
+      const status = log.append(null, 0)
       if (status !== APPEND_OK) return this.refuseAppend(status)
       this.countMessage(topic, draft)
       return true
     }
     const token = pending.open(connection, frame)
-    let status = this.appendDraft(topic, pending, token)
+    let status = log.append(pending, token)
     // Consumers send a failed message to their retry topic themselves when they consume in order.
     if (status === APPEND_DISK_FULL && (request.dead || isRetryTopic(topic.topicName))) {
       status = deps.store.append(pending, token, ROOM_RESERVE)
@@ -306,7 +302,7 @@ class Sender {
   }
 
   /** Stores each message of a batch as a record of its own. The acknowledgement follows the last one. */
-  private storeBatch(frame: Frame, connection: Connection): boolean {
+  private storeBatch(frame: Frame, connection: Connection, from: ProducerAddress): boolean {
     const { request, properties } = this
     const { fields } = request
     const topic = request.topic!
@@ -339,7 +335,7 @@ class Sender {
     }
     if (topic.dedup !== null) {
       this.draftEntry(frame, frame.bodyStart)
-      if (this.mustHold(topic)) return this.hold(frame, connection, true)
+      if (this.dedup.holdIfNeeded(frame, connection, true)) return true
       properties.write(fields.buffer, fields.propertiesStart, fields.propertiesEnd)
     }
     const overhead = RECORD_HEAD_SIZE_MAX + topic.topicBytes.length + properties.addedSizeMax
@@ -347,7 +343,7 @@ class Sender {
     if (this.deps.store.isBusy(sizeMax)) return this.refuseAppend(APPEND_BUSY)
     if (!admitSend(request, count, this.time)) return false
     const token = this.pending.open(connection, frame)
-    const status = this.appendBatch(frame, this.draft(connection), topic, token, count)
+    const status = this.appendBatch(frame, this.draft(from), topic, token, count)
     if (status === APPEND_OK) {
       if (frame.isOneway) this.pending.drop(token)
       return true
@@ -381,6 +377,7 @@ class Sender {
     count: number,
   ): AppendStatus {
     const { entry, pending, properties, request, deps } = this
+    const log: Appender = topic.dedup ? this.dedup : deps.store
     const offsets: number[] = []
     let bytes = 0
     let status: AppendStatus = APPEND_OK
@@ -390,9 +387,8 @@ class Sender {
     draft.waitStore = !properties.isFalse(request.fields.buffer, PropertySlot.WAIT)
     for (let at = frame.bodyStart; at < frame.end; at += entry.totalSize) {
       this.draftEntry(frame, at)
-      if (topic.dedup !== null) this.hashDraft(topic)
       const last = offsets.length === count - 1 && !frame.isOneway
-      status = this.appendDraft(topic, last ? pending : null, token)
+      status = log.append(last ? pending : null, token)
       if (status !== APPEND_OK) break
       if (offsets.length === 0) pending.setPlace(token, request.queueId, draft.queueOffset, 0)
       offsets.push(draft.physicalOffset)
@@ -407,8 +403,8 @@ class Sender {
     return APPEND_OK
   }
 
-  /** Fills the draft with the message at `at` of a batch that `checkBatch` has accepted. */
-  private draftEntry(frame: Frame, at: number): void {
+  /** Fills the draft with the message at `at` of a batch that `checkBatch` has accepted. Returns its end. */
+  draftEntry(frame: Frame, at: number): number {
     const { entry } = this
     const { draft } = this.deps.store
     inspectBatchEntry(frame.buffer, at, frame.end, entry)
@@ -418,83 +414,7 @@ class Sender {
     draft.bodyStart = entry.bodyStart
     draft.bodyEnd = entry.bodyEnd
     this.useProperties(draft)
-  }
-
-  private hashDraft({ dedup }: TopicConfig): void {
-    const { body, bodyEnd, bodyStart, properties } = this.deps.store.draft
-    const key = this.isHalf ? null : dedup!.key
-    this.crc = bodyCrc(body, bodyStart, bodyEnd)
-    this.hash = hashOf(properties, 0, this.properties.contentEnd, this.crc, key, dedup!.seed)
-  }
-
-  /** With deduplication, the draft must have been hashed. */
-  private appendDraft(topic: TopicConfig, sink: PendingSends | null, token: number): AppendStatus {
-    const { recentSends, store } = this.deps
-    if (topic.dedup === null) return store.append(sink, token)
-    const status = store.commitLog.append(sink, token, undefined, this.crc)
-    if (status !== APPEND_OK) return status
-    recentSends.add(this.hash, store.draft.physicalOffset, this.time.nowMs())
-    return status
-  }
-
-  /** Hashes the draft. Returns true if it may be a duplicate, or must wait behind a send that may be one. */
-  private mustHold(topic: TopicConfig): boolean {
-    this.hashDraft(topic)
-    if (this.released !== null) return false
-    const { loads, table } = this.deps.recentSends
-    if (loads > 0 || this.checks.last.has(topic.topicName)) return true
-    return table.find(this.hash, this.time.nowMs() - topic.dedup!.windowMs) !== null
-  }
-
-  private hold(received: Frame, connection: Connection, isBatch: boolean): boolean {
-    const { clock, stats, store } = this.deps
-    const { remoteHost, remotePort } = connection
-    const topic = this.request.topic!
-    const frame = received.copy()
-    connection.requestParked()
-    this.checks.hold(this.describe(frame, isBatch), 2 * frame.size + HELD_OVERHEAD, (originals) => {
-      connection.requestFinished()
-      const { appended, ended, gate } = store.commitLog
-      // Nobody would retry a oneway send, so it is stored unchecked.
-      if (ended || store.options.replica || (originals === null && !frame.isOneway)) {
-        this.request.refuse(ResponseCode.SERVICE_NOT_AVAILABLE, UNCHECKED)
-        if (frame.isOneway) return
-        this.refuse(frame, connection)
-        this.count(frame, connection, false)
-      } else if (originals === null || originals.length === 0) {
-        this.released = { remoteHost, remotePort }
-        this.handle(frame, connection)
-        this.released = null
-      } else {
-        for (const { physicalOffset } of originals) stats.duplicateDropped(topic, physicalOffset)
-        if (frame.isOneway) return
-        const token = this.pending.open(connection, frame)
-        this.pending.setOriginals(token, topic.topicName, originals, isBatch)
-        gate.pushBarrier(this.pending, token, appended, clock.monotonicMs())
-      }
-    })
-    return true
-  }
-
-  private describe(frame: Frame, isBatch: boolean): HeldSend {
-    const { entry, isHalf, properties } = this
-    const { spans } = properties
-    const { draft } = this.deps.store
-    const topic = this.request.topic!
-    const key = isHalf ? null : topic.dedup!.key
-    const send: HeldSend = { topic, isHalf, messages: [] }
-    for (let at = frame.bodyStart; at < frame.end; at += isBatch ? entry.totalSize : frame.size) {
-      if (isBatch) this.draftEntry(frame, at)
-      // A message that comes with CLUSTER was consumed, and is published again on purpose.
-      if (spans.has(PropertySlot.CLUSTER) || spans.has(PropertySlot.TIMER_DEL_UNIQKEY))
-        return { ...send, messages: [] }
-      this.hashDraft(topic)
-      const body = draft.body.subarray(draft.bodyStart, draft.bodyEnd)
-      const parsed = parseProperties(properties.bytes.toString('utf8', 0, properties.end))
-      const identity = identityOf({ body, flag: draft.flag, properties: parsed }, key)
-      send.messages.push({ hash: this.hash, identity })
-    }
-    return send
+    return at + entry.totalSize
   }
 
   /** Refuses a message with the reason why the store has not taken it, as Java's handlePutMessageResult does. */
@@ -505,8 +425,9 @@ class Sender {
     return request.refuse(code, remark)
   }
 
-  private refuse(frame: Frame, connection: Connection): void {
-    if (!connection.open) return
+  refuse(frame: Frame, connection: Connection): void {
+    this.count(frame, connection, this.request.code)
+    if (frame.isOneway || !connection.open) return
     const remark = Buffer.from(this.request.remark)
     const buffer = connection.reserve(emptyReplySizeMax(remark))
     const at = connection.outputEnd

@@ -55,6 +55,8 @@ export class TopicConfig implements TopicSettings {
   /** 0 if the attribute is not set. */
   readonly maxSendTps: number
   readonly ttlMs: number
+  /** Whether sends are deduplicated or limited. */
+  readonly hasSendRules: boolean
 
   constructor(topicName: string, settings: Partial<TopicSettings> = {}, previous?: TopicConfig) {
     const base = previous ?? defaultTopicSettings
@@ -71,6 +73,7 @@ export class TopicConfig implements TopicSettings {
     this.dedup = dedupOf(this)
     this.counters = previous?.counters ?? new TopicCounters()
     this.maxSendTps = limitOf(this.attributes, 'max.send.tps')
+    this.hasSendRules = this.dedup !== null || this.maxSendTps > 0
     this.ttlMs = limitOf(this.attributes, 'message.ttl') * 1000
   }
 

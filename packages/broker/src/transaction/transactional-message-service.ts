@@ -102,6 +102,8 @@ export class TransactionalMessageService {
   private readonly deps: TransactionDeps
   private parts: TransactionParts
   private isOver = false
+  /** Whether `ending` is maintained. Only deduplication needs it. */
+  tracksDecisions = false
   /** The END_TRANSACTION requests in progress. */
   private readonly ending = new Set<Promise<Answer>>()
 
@@ -210,6 +212,10 @@ export class TransactionalMessageService {
    */
   end(asked: EndTransactionRequestHeader, caller: Caller): Promise<Answer> {
     const answer = this.endNow(asked, caller)
+    return this.tracksDecisions ? this.track(answer) : answer
+  }
+
+  private track(answer: Promise<Answer>): Promise<Answer> {
     this.ending.add(answer)
     const forget = (): boolean => this.ending.delete(answer)
     answer.then(forget, forget)

@@ -1,5 +1,5 @@
 import type { ApogeeError } from '@apogee/base'
-import { type Frame, ResponseCode, type SendContent } from '@apogee/protocol'
+import { type Frame, OUTCOME_UNKNOWN, ResponseCode, type SendContent } from '@apogee/protocol'
 import { type Connection, RemotingError, type RequestSink } from '@apogee/remoting'
 import { ErrorCode, RocketMQError } from '../api/errors.ts'
 import type { MessageQueue, SendResult, SendStatus } from '../api/message.ts'
@@ -104,7 +104,7 @@ export class SendJob implements RequestSink {
       const text = typeof remark === 'string' ? remark : null
       const error = errorOfResponse(this.work.code, { code: frame.code, remark: text }, brokerName)
       this.ended('refused')
-      if (text?.includes('is unknown') === true) this.pin()
+      if (text?.includes(OUTCOME_UNKNOWN) === true) this.pin()
       this.attemptFailed(error, isRetriedRefusal(frame.code, text))
       return
     }

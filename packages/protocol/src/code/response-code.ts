@@ -71,6 +71,12 @@ export const ResponseCode = {
 export type ResponseCodeName = keyof typeof ResponseCode
 export type ResponseCode = (typeof ResponseCode)[ResponseCodeName]
 
+/**
+ * Marks the remark of a refusal after which the message may be stored nevertheless, so that the client retries at the same
+ * broker name. Released clients match these words.
+ */
+export const OUTCOME_UNKNOWN = 'is unknown'
+
 let names: Map<number, string> | null = null
 
 /** Returns RocketMQ's name of a response code; `UNKNOWN_<code>` for a code that RocketMQ does not define. */

@@ -1,6 +1,6 @@
 import { type ApogeeError, isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
-import { ApogeeRequestCode, Frame, ResponseCode } from '@apogee/protocol'
+import { ApogeeRequestCode, Frame, OUTCOME_UNKNOWN, ResponseCode } from '@apogee/protocol'
 import {
   type Answer,
   type Connection,
@@ -67,7 +67,7 @@ const RETRY_MS = 10
 
 const NOT_KNOWN = refuse(
   ResponseCode.SERVICE_NOT_AVAILABLE,
-  'the leader did not respond: the outcome of the request is unknown',
+  `the leader did not respond: the outcome of the request ${OUTCOME_UNKNOWN}`,
 )
 
 interface ForwarderDeps {

@@ -207,6 +207,38 @@ test('sends wait for a slow load, within limits of time and memory [full]', asyn
   )
 })
 
+test('the refusal of a held send names its cause, in words that released clients match', async (t) => {
+  const { ask, world } = await start()
+  const { recentSends, store } = world.broker!.services!
+  const remarkAfter = async (event: () => unknown) => {
+    world.world.clock.after(100, event)
+    return (await ask(orders.send('a'))).remark!
+  }
+  recentSends.loads++
+  match(await remarkAfter(() => {}), /timed out: .* is unknown/)
+  const close = () => t.mock.getter(store.commitLog, 'ended', () => true)
+  match(await remarkAfter(close), /store is closed.* is unknown/)
+  t.mock.reset()
+  const stepDown = () => Object.assign(store.options, { replica: true })
+  match(await remarkAfter(stepDown), /no longer the master: .* is unknown/)
+})
+
+test('released sends are remembered and have valid checksums, also if dedup.key has changed', async () => {
+  const { askAll, restart, texts, world } = await start()
+  const { recentSends } = world.broker!.services!
+  const askHeld = (...requests: ClientRequest[]) => {
+    recentSends.loads++
+    world.world.clock.after(500, () => recentSends.loads--)
+    return askAll(...requests)
+  }
+  await askHeld(orders.batch('a', 'b'), orders.batch('a', 'b'))
+  await askHeld(orders.send('c', { order: '1' }), orders.configure('+dedup.key=order'))
+  await askAll(orders.send('d', { order: '1' }))
+  await restart()
+  await askAll(orders.send('b'))
+  deepEqual(await texts(), ['a', 'b', 'c'])
+})
+
 test('invalid values are rejected, and ignored in a stored table', async () => {
   const { ask, askAll, restart, texts, world } = await start()
   for (const bad of ['window=-1', 'window=1.5', 'window=1m', 'window=0', 'key=', 'key=TAGS']) {

@@ -2,6 +2,7 @@ import { sleep, within } from '@apogee/env'
 import { MessageConst, type MessageExt, SystemTopic, topicOfLiteQueue } from '@apogee/protocol'
 import { readMessage } from '../../redelivery/read-message.ts'
 import { realTopicOf } from '../../rights/source-topics.ts'
+import type { BrokerStats } from '../../stats/broker-stats.ts'
 import type { TopicConfig } from '../../topic/topic-config.ts'
 import { identityOf, recallHashOf } from './message-identity.ts'
 import type { RecentSends, RecentSendsDeps } from './recent-sends.ts'
@@ -12,15 +13,17 @@ const BYTES_MAX = 64 * 1024 * 1024
 
 export interface DuplicateChecksDeps extends RecentSendsDeps {
   recentSends: RecentSends
+  stats: BrokerStats
   deleted: { voidsBelow(topic: string): number }
-  transactions: { isOpenOrCommitted(half: MessageExt): Promise<boolean> }
 }
 
-/** A send that may be a duplicate. It has no `messages` if it is exempt from deduplication. */
+/** A send that may be a duplicate. */
 export interface HeldSend {
   readonly topic: TopicConfig
   readonly isHalf: boolean
-  readonly messages: { readonly hash: number; readonly identity: Buffer }[]
+  /** Whether it is exempt from deduplication, and waits only for its turn. */
+  isExempt: boolean
+  readonly messages: { readonly crc: number; readonly hash: number; readonly identity: Buffer }[]
 }
 
 /** The stored messages that a send repeats: none if it is new, null if that could not be determined. */
@@ -63,7 +66,7 @@ export class DuplicateChecks {
       if (store.commitLog.ended || store.options.replica) break
       if (recentSends.loads > 0) continue
       const candidates = send.messages.map(({ hash }) => recentSends.table.find(hash, afterMs))
-      if (candidates.length === 0 || !candidates.every((one) => one !== null)) return []
+      if (send.isExempt || !candidates.every((one) => one !== null)) return []
       // The originals, and recalls that arrived before this send, must be confirmed or gone.
       const needed = candidates.reduce((end, one) => Math.max(end, one[0]! + 1), logEnd)
       const { appended, dispatched } = store.watermarks

@@ -3,6 +3,7 @@ import {
   HOLDING_TOPICS,
   inspectRecord,
   MessageConst,
+  type MessageExt,
   PropertyBytesLookup,
   RecordView,
   SystemTopic,
@@ -20,6 +21,7 @@ const BYTES_PER_READ = 1024 * 1024
 export interface RecentSendsDeps extends Pick<SendServices, 'clock' | 'config' | 'topics'> {
   log: Logger
   store: MessageStore
+  transactions: { tracksDecisions: boolean; isOpenOrCommitted(half: MessageExt): Promise<boolean> }
 }
 
 /**
@@ -54,6 +56,7 @@ export class RecentSends {
     const added = topics.filter(({ counters, dedup }) => dedup && counters.duplicates === null)
     if (added.length === 0) return
     for (const { counters } of added) counters.duplicates = 0
+    this.deps.transactions.tracksDecisions = true
     store.onDispatched((bytes, view) => this.note(bytes, view, !store.options.replica))
     if (!needsLoad) return
     this.loads++
@@ -106,6 +109,7 @@ export class RecentSends {
 
   /** Adds a stored record. `isOwn`: this master appended it, so only a recall is new. `only`: the topics being loaded. */
   private note(bytes: Buffer, view: RecordView, isOwn: boolean, only?: Map<string, number>): void {
+    if (isOwn && view.topicEnd - view.topicStart !== SystemTopic.TIMER.length) return
     const { clock, topics } = this.deps
     const { bodyCrc, physicalOffset, propertiesEnd, propertiesStart } = view
     const topic = this.names.at(bytes, view.topicStart, view.topicEnd)
