@@ -31,7 +31,7 @@ export function parseIpAddress(text: string): Uint8Array | null {
   if (!bare.includes(':')) return parseIpv4(bare)
   const bytes = parseIpv6(bare)
   const isMapped = bytes?.every((byte, i) => i >= 12 || byte === (i < 10 ? 0 : 0xff)) ?? false
-  return isMapped ? bytes!.subarray(12) : bytes
+  return isMapped ? bytes!.slice(12) : bytes
 }
 
 function parseIpv4(text: string): Uint8Array | null {

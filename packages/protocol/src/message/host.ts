@@ -1,4 +1,4 @@
-import { assert, readInt32, writeInt32 } from '@apogee/base'
+import { assert, parseIpAddress, readInt32, writeInt32 } from '@apogee/base'
 
 // A host field has the address, 4 bytes (IPv4) or 16 (IPv6), and then the port as an i32.
 
@@ -14,64 +14,9 @@ export interface Host {
  * ignored.
  */
 export function addressBytes(address: string): Uint8Array | null {
-  if (address.length > 64) return null
-  if (!address.includes(':')) return ipv4Bytes(address)
-  const zone = address.indexOf('%')
-  const bytes = ipv6Bytes(zone < 0 ? address : address.slice(0, zone))
-  if (bytes === null) return null
-  return isMappedIpv4(bytes) ? bytes.slice(12) : bytes
-}
-
-function ipv4Bytes(text: string): Uint8Array | null {
-  const parts = text.split('.')
-  if (parts.length !== 4) return null
-  const bytes = new Uint8Array(4)
-  for (const [i, part] of parts.entries()) {
-    if (!/^\d{1,3}$/.test(part) || Number(part) > 255) return null
-    bytes[i] = Number(part)
-  }
-  return bytes
-}
-
-function ipv6Bytes(text: string): Uint8Array | null {
-  const halves = text.split('::')
-  if (halves.length > 2) return null
-  const head = groupsOf(halves[0]!, halves.length === 1)
-  const tail = halves.length === 2 ? groupsOf(halves[1]!, true) : []
-  if (head === null || tail === null) return null
-  const missing = 8 - head.length - tail.length
-  if (halves.length === 2 ? missing < 1 : missing !== 0) return null
-  const bytes = new Uint8Array(16)
-  for (const [i, group] of head.entries()) writeGroup(bytes, i, group)
-  for (const [i, group] of tail.entries()) writeGroup(bytes, 8 - tail.length + i, group)
-  return bytes
-}
-
-/** Returns the 16-bit groups on one side of `::`. The last part may be an IPv4 address, but only at the end of the text. */
-function groupsOf(text: string, endsTheText: boolean): number[] | null {
-  if (text === '') return []
-  const groups: number[] = []
-  const parts = text.split(':')
-  for (const [i, part] of parts.entries()) {
-    if (/^[0-9a-fA-F]{1,4}$/.test(part)) {
-      groups.push(Number.parseInt(part, 16))
-      continue
-    }
-    const four = endsTheText && i === parts.length - 1 ? ipv4Bytes(part) : null
-    if (four === null) return null
-    groups.push((four[0]! << 8) | four[1]!, (four[2]! << 8) | four[3]!)
-  }
-  return groups.length > 8 ? null : groups
-}
-
-function writeGroup(bytes: Uint8Array, index: number, group: number): void {
-  bytes[index * 2] = group >> 8
-  bytes[index * 2 + 1] = group
-}
-
-function isMappedIpv4(bytes: Uint8Array): boolean {
-  for (let i = 0; i < 10; i++) if (bytes[i] !== 0) return false
-  return bytes[10] === 0xff && bytes[11] === 0xff
+  // A zone belongs only to an IPv6 address, and an IPv4 part only to its end.
+  if (address.length > 64 || /^[^:]*%|^[^%]*\.[^%]*:/.test(address)) return null
+  return parseIpAddress(address)
 }
 
 /** Returns the text of an address with 4 or 16 bytes. IPv6 addresses have the short form of RFC 5952. */
