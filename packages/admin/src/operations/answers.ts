@@ -81,6 +81,14 @@ export async function tryEach<I, R>(
   return { results, problems }
 }
 
+/** `askEach` for items whose problems are named by their address. */
+export function askServers<I extends { readonly address: string }, R>(
+  servers: readonly I[],
+  ask: (server: I) => Promise<R>,
+): Promise<Answers<R>> {
+  return askEach(servers, ({ address }) => address, ask)
+}
+
 export function problemsOf(...answers: readonly Answers<unknown>[]): Problem[] {
   return answers.flatMap(({ problems }) => problems)
 }

@@ -15,7 +15,7 @@ import {
   ViewBrokerStatsDataRequestHeader,
 } from '@apogee/protocol'
 import { type AdminTransport, bodyOf } from '../transport/admin-transport.ts'
-import { type Answers, askEach, orNull } from './answers.ts'
+import { type Answers, askServers, orNull } from './answers.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
 import { configAt, requireApplied } from './server-config.ts'
 import { TABLE_LIMITS } from './table-pages.ts'
@@ -180,10 +180,6 @@ export class BrokerOperations {
     ask: (address: string) => Promise<T>,
   ): Promise<Answers<OfBroker<T>>> {
     const targets = await this.cluster.targets(where, withSlaves)
-    return askEach(
-      targets,
-      ({ address }) => address,
-      async (broker) => ({ broker, value: await ask(broker.address) }),
-    )
+    return askServers(targets, async (broker) => ({ broker, value: await ask(broker.address) }))
   }
 }

@@ -14,7 +14,7 @@ import {
 } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
-import { type Answers, askEach, orNull } from './answers.ts'
+import { type Answers, askEach, askServers, orNull } from './answers.ts'
 import type { BrokerOperations } from './broker-operations.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
 import { parseRunningInfo, type RunningInfo } from './running-info.ts'
@@ -90,11 +90,10 @@ export class ClientOperations {
     group: string,
     targets: readonly BrokerTarget[],
   ): Promise<GroupConnections & Pick<Answers<never>, 'problems'>> {
-    const { results, problems } = await askEach(
-      targets,
-      ({ address }) => address,
-      async ({ address }) => ({ address, info: await this.connectionOrNull(address, group) }),
-    )
+    const { results, problems } = await askServers(targets, async ({ address }) => ({
+      address,
+      info: await this.connectionOrNull(address, group),
+    }))
     const clients = new Map<string, ConnectedClient>()
     const subscriptions = new Map<string, SubscriptionData>()
     let mode: Pick<GroupConnections, 'consumeType' | 'messageModel' | 'consumeFromWhere'> = {
@@ -168,17 +167,13 @@ export class ClientOperations {
       header: GetProducerConnectionListRequestHeader,
       values: { producerGroup },
     }
-    const { results, problems } = await askEach(
-      targets,
-      ({ address }) => address,
-      async ({ address }) => {
-        const info = await orNull(
-          this.transport.callBody(address, request, ProducerConnection),
-          ResponseCode.SYSTEM_ERROR,
-        )
-        return { address, connections: info?.connectionSet ?? [] }
-      },
-    )
+    const { results, problems } = await askServers(targets, async ({ address }) => {
+      const info = await orNull(
+        this.transport.callBody(address, request, ProducerConnection),
+        ResponseCode.SYSTEM_ERROR,
+      )
+      return { address, connections: info?.connectionSet ?? [] }
+    })
     const clients = new Map<string, ConnectedClient>()
     for (const { address, connections } of results) {
       for (const one of connections) addClient(clients, one, address)
@@ -193,9 +188,8 @@ export class ClientOperations {
 
   /** Returns all connected producers, sorted by group and client (GET_ALL_PRODUCER_INFO). */
   async allProducers(where: Where = {}): Promise<Answers<ConnectedProducer>> {
-    const { results, problems } = await askEach(
+    const { results, problems } = await askServers(
       await this.cluster.targets(where),
-      ({ address }) => address,
       async ({ address }) => ({ address, ...(await this.brokers.producers(address)) }),
     )
     const all = new Map<string, ConnectedProducer>()

@@ -11,7 +11,7 @@ import {
   type UnreadExpiry,
 } from '@apogee/protocol'
 import type { AdminTransport } from '../transport/admin-transport.ts'
-import { type Answers, askEach, type Problem } from './answers.ts'
+import { type Answers, askServers, type Problem } from './answers.ts'
 
 /** The progress of a group in one queue. Apache's brokers do not tell the optional figures. */
 export interface QueueLag extends MessageQueue {
@@ -106,9 +106,8 @@ export async function withUnbegun(
 ): Promise<Answers<ConsumeStats>> {
   const all = answers.flatMap(({ stats }) => stats)
   const wanted = [...topicsIn(all)].filter((topic) => !isRetryTopic(topic))
-  const { results, problems } = await askEach(
+  const { results, problems } = await askServers(
     answers,
-    ({ address }) => address,
     async ({ address, stats }): Promise<ConsumeStats> => {
       const listed = topicsIn(stats)
       const topicList = wanted.filter((topic) => !listed.has(topic)).join(';')

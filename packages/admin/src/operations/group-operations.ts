@@ -15,7 +15,7 @@ import {
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import { permittedAt } from './access/own-rights.ts'
-import { type Answers, askEach, inParallel, orNull, problemsOf, tryEach } from './answers.ts'
+import { type Answers, askServers, inParallel, orNull, problemsOf, tryEach } from './answers.ts'
 import type { BrokerOperations, OfBroker } from './broker-operations.ts'
 import type { ClientOperations, GroupConnections } from './client-operations.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
@@ -84,11 +84,10 @@ export class GroupOperations {
     options: { connections?: boolean } = {},
   ): Promise<Answers<GroupSummary>> {
     const targets = await this.cluster.readers(where)
-    const answers = await askEach(
-      targets,
-      ({ address }) => address,
-      async (broker) => ({ broker, ...(await this.listAt(broker.address)) }),
-    )
+    const answers = await askServers(targets, async (broker) => ({
+      broker,
+      ...(await this.listAt(broker.address)),
+    }))
     const problems = merged(answers.problems, this.transport.scope?.problems)
     const byName = new Map<string, SummaryParts>()
     for (const { broker, configs } of answers.results) {
@@ -128,9 +127,8 @@ export class GroupOperations {
     group: string,
     where: Where = {},
   ): Promise<Answers<OfBroker<SubscriptionGroupConfig>>> {
-    const { results, problems } = await askEach(
+    const { results, problems } = await askServers(
       await this.cluster.readers(where),
-      ({ address }) => address,
       async (broker) => ({ broker, value: await this.configOrNull(broker.address, group) }),
     )
     const found = results.filter((one): one is OfBroker<SubscriptionGroupConfig> => {
@@ -149,18 +147,14 @@ export class GroupOperations {
     settings: GroupSettings = {},
     where: Where = {},
   ): Promise<Answers<OfBroker<SubscriptionGroupConfig>>> {
-    return askEach(
-      await this.cluster.targets(where),
-      ({ address }) => address,
-      async (broker) => {
-        const known = await this.configOrNull(broker.address, group)
-        const value = changedGroup(known, { ...settings, groupName: group })
-        const body = encodeBody(SubscriptionGroupConfig, value)
-        const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP
-        await this.transport.call(broker.address, { code, header: {}, values: {}, body })
-        return { broker, value }
-      },
-    )
+    return askServers(await this.cluster.targets(where), async (broker) => {
+      const known = await this.configOrNull(broker.address, group)
+      const value = changedGroup(known, { ...settings, groupName: group })
+      const body = encodeBody(SubscriptionGroupConfig, value)
+      const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP
+      await this.transport.call(broker.address, { code, header: {}, values: {}, body })
+      return { broker, value }
+    })
   }
 
   /**
@@ -171,21 +165,17 @@ export class GroupOperations {
     groups: readonly GroupSpec[],
     where: Where = {},
   ): Promise<Answers<OfBroker<number>>> {
-    return askEach(
-      await this.cluster.targets(where),
-      ({ address }) => address,
-      async (broker) => {
-        const configs = await this.configs(broker.address)
-        const known = new Map(configs.map((config) => [config.groupName, config]))
-        const groupConfigList = groups.map((spec) =>
-          changedGroup(known.get(spec.groupName) ?? null, spec),
-        )
-        const body = encodeBody(SubscriptionGroupList, { groupConfigList })
-        const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
-        await this.transport.call(broker.address, { code, header: {}, values: {}, body })
-        return { broker, value: groups.length }
-      },
-    )
+    return askServers(await this.cluster.targets(where), async (broker) => {
+      const configs = await this.configs(broker.address)
+      const known = new Map(configs.map((config) => [config.groupName, config]))
+      const groupConfigList = groups.map((spec) =>
+        changedGroup(known.get(spec.groupName) ?? null, spec),
+      )
+      const body = encodeBody(SubscriptionGroupList, { groupConfigList })
+      const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
+      await this.transport.call(broker.address, { code, header: {}, values: {}, body })
+      return { broker, value: groups.length }
+    })
   }
 
   /**
@@ -198,14 +188,10 @@ export class GroupOperations {
   ): Promise<Answers<OfBroker<null>>> {
     const body = encodeBody(SetMessageRequestModeRequestBody, mode)
     const code = RequestCode.SET_MESSAGE_REQUEST_MODE
-    return askEach(
-      await this.cluster.targets(where),
-      ({ address }) => address,
-      async (broker) => {
-        await this.transport.call(broker.address, { code, header: {}, values: {}, body })
-        return { broker, value: null }
-      },
-    )
+    return askServers(await this.cluster.targets(where), async (broker) => {
+      await this.transport.call(broker.address, { code, header: {}, values: {}, body })
+      return { broker, value: null }
+    })
   }
 
   /**
@@ -219,18 +205,14 @@ export class GroupOperations {
     options: { removeOffset?: boolean; ignoreMissing?: boolean } = {},
   ): Promise<Answers<OfBroker<null>>> {
     if (options.ignoreMissing !== true) await this.describe(group, where)
-    const deleted = await askEach(
-      await this.cluster.targets(where),
-      ({ address }) => address,
-      async (broker) => {
-        await this.transport.call(broker.address, {
-          code: RequestCode.DELETE_SUBSCRIPTIONGROUP,
-          header: DeleteSubscriptionGroupRequestHeader,
-          values: { groupName: group, cleanOffset: options.removeOffset ?? false },
-        })
-        return { broker, value: null }
-      },
-    )
+    const deleted = await askServers(await this.cluster.targets(where), async (broker) => {
+      await this.transport.call(broker.address, {
+        code: RequestCode.DELETE_SUBSCRIPTIONGROUP,
+        header: DeleteSubscriptionGroupRequestHeader,
+        values: { groupName: group, cleanOffset: options.removeOffset ?? false },
+      })
+      return { broker, value: null }
+    })
     const retry = await this.topics.deleteAnyway(retryTopicOf(group), where)
     const dlq = await this.topics.deleteAnyway(dlqTopicOf(group), where)
     return { results: deleted.results, problems: problemsOf(deleted, retry, dlq) }
@@ -247,9 +229,8 @@ export class GroupOperations {
   ): Promise<GroupLag & Pick<Answers<never>, 'problems'>> {
     const { topic, owners = false } = options
     const values = { consumerGroup: group, topic: topic ?? null }
-    const answers = await askEach(
+    const answers = await askServers(
       await this.cluster.readers({ ...options, hosting: topic }),
-      ({ address }) => address,
       async ({ address }): Promise<BrokerLag> => ({
         address,
         stats: [await consumeStatsAt(this.transport, address, values)],

@@ -11,7 +11,7 @@ import {
   type TopicSums,
 } from '@apogee/protocol'
 import { type AdminTransport, bodyOf } from '../transport/admin-transport.ts'
-import { type Answers, askEach, orNull } from './answers.ts'
+import { type Answers, askServers, orNull } from './answers.ts'
 import type { BrokerOperations } from './broker-operations.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
 import { lagOf } from './group-lag.ts'
@@ -71,11 +71,8 @@ export async function groupOverviews(
 ): Promise<Answers<GroupOverview>> {
   const targets = await deps.cluster.readers(where)
   const [answers, topics] = await Promise.all([
-    askEach(
-      targets,
-      ({ address }) => address,
-      async ({ address, brokerName }) =>
-        (await sumsAt(deps, address)).map((sums) => ({ ...sums, brokerName })),
+    askServers(targets, async ({ address, brokerName }) =>
+      (await sumsAt(deps, address)).map((sums) => ({ ...sums, brokerName })),
     ),
     targets.length > 1 ? deps.topics.list(where) : null,
   ])

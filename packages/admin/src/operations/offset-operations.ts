@@ -23,7 +23,7 @@ import {
 } from '@apogee/protocol'
 import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
 import { type AdminTransport, bodyOf, headerOf } from '../transport/admin-transport.ts'
-import { type Answers, askEach, inParallel, orNull, type Problem } from './answers.ts'
+import { type Answers, askEach, askServers, inParallel, orNull, type Problem } from './answers.ts'
 import { expectMasters, missing } from './missing-brokers.ts'
 import type { TopicOperations } from './topic/topic-operations.ts'
 import { sumOfUnfinished, type UnfinishedCounts, unfinishedIn } from './unfinished-counts.ts'
@@ -234,19 +234,15 @@ export class OffsetOperations {
   ): Promise<Answers<BrokerTarget> & { readonly copied: UnfinishedCounts }> {
     const brokers = await this.topics.brokersOf(topic)
     expectMasters(this.transport, brokers)
-    const { results, problems } = await askEach(
-      brokers,
-      ({ address }) => address,
-      async (broker) => {
-        const response = await this.transport.call(broker.address, {
-          code: RequestCode.CLONE_GROUP_OFFSET,
-          header: CloneGroupOffsetRequestHeader,
-          values: { srcGroup, destGroup, topic, offline: isOffline },
-          timeoutMs: CLONE_TIMEOUT_MS,
-        })
-        return { broker, copied: unfinishedIn(response, broker) }
-      },
-    )
+    const { results, problems } = await askServers(brokers, async (broker) => {
+      const response = await this.transport.call(broker.address, {
+        code: RequestCode.CLONE_GROUP_OFFSET,
+        header: CloneGroupOffsetRequestHeader,
+        values: { srcGroup, destGroup, topic, offline: isOffline },
+        timeoutMs: CLONE_TIMEOUT_MS,
+      })
+      return { broker, copied: unfinishedIn(response, broker) }
+    })
     const copied = sumOfUnfinished(results.map((one) => one.copied))
     return { results: results.map(({ broker }) => broker), problems, copied }
   }
@@ -260,9 +256,8 @@ export class OffsetOperations {
     topic: string,
     clientId?: string,
   ): Promise<Answers<{ clientId: string; queue: MessageQueue; offset: number }>> {
-    const { results, problems } = await askEach(
+    const { results, problems } = await askServers(
       await this.topics.brokersOf(topic),
-      ({ address }) => address,
       ({ address }) =>
         this.transport.callBody(
           address,

@@ -1,5 +1,5 @@
 import type { SubscriptionGroupConfig, TopicConfig } from '@apogee/protocol'
-import { askEach } from '../../operations/answers.ts'
+import { askServers } from '../../operations/answers.ts'
 import { kindOf } from '../../operations/topic/topic-settings.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
 import { type AdminCommand, type CommandContext, command } from '../command.ts'
@@ -36,10 +36,8 @@ export const exportMetadata: AdminCommand = command<Options>({
   async run(context, options) {
     const { isTopicOnly = false, isGroupOnly = false, filePath } = options
     const { admin, clock } = context
-    const { results, problems } = await askEach(
-      await admin.cluster.targets(options),
-      ({ address }) => address,
-      (broker) => contentOf(context, broker, options),
+    const { results, problems } = await askServers(await admin.cluster.targets(options), (broker) =>
+      contentOf(context, broker, options),
     )
     const value = {
       ...(isGroupOnly ? {} : { topicConfigTable: mergedTopics(results) }),

@@ -1,5 +1,5 @@
 import { type BrokerStatsData, SystemTopic } from '@apogee/protocol'
-import { askEach } from '../../operations/answers.ts'
+import { askEach, askServers } from '../../operations/answers.ts'
 import {
   type RuntimeInfo,
   runtimeDifference,
@@ -34,11 +34,7 @@ export const exportMetrics: AdminCommand = command<Options>({
   examples: ['exportMetrics -c DefaultCluster -f /tmp/export'],
   async run(context, { clusterName, filePath }) {
     const targets = await context.admin.cluster.targets({ clusterName })
-    const { results, problems } = await askEach(
-      targets,
-      ({ address }) => address,
-      (broker) => metricsOf(context, broker),
-    )
+    const { results, problems } = await askServers(targets, (broker) => metricsOf(context, broker))
     const value = {
       evaluateReport: Object.fromEntries(results.map(({ name, report }) => [name, report])),
       totalData: {

@@ -18,7 +18,7 @@ import {
 } from '@apogee/protocol'
 import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
-import { type Answers, askEach, type Problem, problemOf } from '../answers.ts'
+import { type Answers, askServers, type Problem, problemOf } from '../answers.ts'
 import type { BrokerOperations, OfBroker } from '../broker-operations.ts'
 import { type ClusterOperations, expectBrokers } from '../cluster-operations.ts'
 import type { NamesrvOperations } from '../namesrv-operations.ts'
@@ -156,11 +156,10 @@ export class AccessOperations {
 
   /** Returns whether each broker accepts this client's credentials, or unsigned requests if it has none. */
   async verifyKeys(where: Where = {}): Promise<Answers<OfBroker<KeysVerdict>>> {
-    return await askEach(
-      await this.cluster.readers(where),
-      ({ address }) => address,
-      async (broker) => ({ broker, value: await keysVerdict(this.transport, broker.address) }),
-    )
+    return await askServers(await this.cluster.readers(where), async (broker) => ({
+      broker,
+      value: await keysVerdict(this.transport, broker.address),
+    }))
   }
 
   /**
@@ -233,9 +232,8 @@ export class AccessOperations {
     const wanted = isEnforced ? 'enforcing' : 'dry-run'
     const entries = new Map([[DRY_RUN_KEY, String(!isEnforced)]])
     const before = await this.status()
-    const { problems, results } = await askEach(
+    const { problems, results } = await askServers(
       before.results,
-      ({ address }) => address,
       async ({ address, broker, status }) => {
         if (status.mode === 'off') throw accessOff(address)
         const isChanged = status.mode !== wanted
@@ -287,11 +285,7 @@ export class AccessOperations {
       ...(await this.transport.allNamesrvs()).map((address) => ({ address, broker: null })),
       ...brokers.map((broker) => ({ address: broker.address, broker })),
     ]
-    return await askEach(
-      servers,
-      ({ address }) => address,
-      (server) => ask(this.brokers.at(server.address), server),
-    )
+    return await askServers(servers, (server) => ask(this.brokers.at(server.address), server))
   }
 }
 

@@ -1,7 +1,7 @@
 import { shellWord } from '@apogee/base'
 import { dlqTopicOf, OffsetRanges, originTopicOf } from '@apogee/protocol'
 import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
-import { askEach, type Problem } from '../answers.ts'
+import { askServers, type Problem } from '../answers.ts'
 import type { FoundMessage } from '../message/found-message.ts'
 import { isSameQueue, type QueueAt } from '../offset-operations.ts'
 import { isMatch, newestFirst, Positions, type QueuePosition } from '../search/queue-ends.ts'
@@ -84,16 +84,12 @@ export class DeadLetterOperations {
     const { asOf, includesResolved = false, max = Number.POSITIVE_INFINITY } = filter
     if (max < 0) throw usageError('--max: must not be negative')
     const missingIds = new Set(filter.ids)
-    const { problems, results } = await askEach(
-      await this.queuesOf(group),
-      ({ address }) => address,
-      async (at) => {
-        const queue = await DeadLetterQueue.load(this.deps, group, at)
-        if (asOf !== undefined)
-          queue.mark = asOf.find((one) => isSameQueue(one, at)) ?? { ...queue.mark, offset: 0 }
-        return { queue, offsets: await matching(queue, filter, missingIds) }
-      },
-    )
+    const { problems, results } = await askServers(await this.queuesOf(group), async (at) => {
+      const queue = await DeadLetterQueue.load(this.deps, group, at)
+      if (asOf !== undefined)
+        queue.mark = asOf.find((one) => isSameQueue(one, at)) ?? { ...queue.mark, offset: 0 }
+      return { queue, offsets: await matching(queue, filter, missingIds) }
+    })
     let total = 0
     const parts = results.map(({ offsets, queue }) => {
       const left = max - total

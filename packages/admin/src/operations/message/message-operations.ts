@@ -14,7 +14,7 @@ import {
 } from '@apogee/protocol'
 import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
-import { askEach, inParallel, orNull } from '../answers.ts'
+import { askEach, askServers, inParallel, orNull } from '../answers.ts'
 import { type ConnectedClient, notOnline } from '../client-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
 import type { OffsetOperations, QueueAt } from '../offset-operations.ts'
@@ -295,10 +295,8 @@ export class MessageOperations {
   ): Promise<Matches<FoundMessage>> {
     const { beginMs = 0, endMs = ANY_TIME, max = KEY_MATCHES_MAX } = range
     const query = { topic, key, indexType, beginMs, endMs, max }
-    const { results, problems } = await askEach(
-      await this.topics.brokersOf(topic),
-      ({ address }) => address,
-      (broker) => queryBroker(this.transport, broker, query),
+    const { results, problems } = await askServers(await this.topics.brokersOf(topic), (broker) =>
+      queryBroker(this.transport, broker, query),
     )
     const found = results.flatMap(({ messages }) => messages).sort(byTime)
     const isCut = results.some((one) => one.isCut)

@@ -11,7 +11,7 @@ import {
 } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import { headerOf } from '../../transport/admin-transport.ts'
-import { type Answers, askEach, orNull, problemsOf, tryEach } from '../answers.ts'
+import { type Answers, askServers, orNull, problemsOf, tryEach } from '../answers.ts'
 import { type FoundMessage, foundMessages } from '../message/found-message.ts'
 import { type Matches, orNone } from '../message/key-query.ts'
 import { type KeyRange, notAnId } from '../message/message-operations.ts'
@@ -118,9 +118,8 @@ export class MessageSearch {
   async waiting(topic: string, cursor?: readonly LogPosition[]): Promise<WaitingPage> {
     const below = new Map(cursor?.map(({ brokerName, offset }) => [brokerName, offset]))
     const brokers = await this.deps.topics.brokersOf(topic)
-    const { problems, results } = await askEach(
+    const { problems, results } = await askServers(
       brokers.filter(({ brokerName }) => cursor === undefined || below.has(brokerName)),
-      ({ address }) => address,
       (broker) => this.waitingAt(broker, topic, below.get(broker.brokerName) ?? null),
     )
     const next = results.map(({ rest }) => rest).filter(({ offset }) => offset > 0)

@@ -12,7 +12,7 @@ import {
 } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
-import { type Answers, askEach, inParallel, orNull } from '../answers.ts'
+import { type Answers, askServers, inParallel, orNull } from '../answers.ts'
 import type { OfBroker } from '../broker-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
 import { TopicPages } from '../table-pages.ts'
@@ -177,9 +177,8 @@ export class TopicChanger {
     where: Where,
     ask: (broker: BrokerTarget) => Promise<T | null>,
   ): Promise<Answers<OfBroker<T>>> {
-    const { problems, results } = await askEach(
+    const { problems, results } = await askServers(
       await this.cluster.targets(where),
-      ({ address }) => address,
       async (broker): Promise<OfBroker<T>[]> => {
         const value = await ask(broker)
         return value === null ? [] : [{ broker, value }]

@@ -20,7 +20,7 @@ import {
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { permittedAt } from '../access/own-rights.ts'
-import { type Answers, askEach, problemsOf } from '../answers.ts'
+import { type Answers, askEach, askServers, problemsOf } from '../answers.ts'
 import type { OfBroker } from '../broker-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
 import { expecting } from '../missing-brokers.ts'
@@ -77,14 +77,10 @@ export class TopicOperations {
    */
   async list(where: Where = {}): Promise<Answers<TopicSummary>> {
     const targets = await this.cluster.readers(where)
-    const { results, problems } = await askEach(
-      targets,
-      ({ address }) => address,
-      async (broker) => {
-        const permitted = await permittedAt(this.transport, broker.address, 'Topic')
-        return { broker, configs: permitted?.topics ?? (await this.configs(broker.address)) }
-      },
-    )
+    const { results, problems } = await askServers(targets, async (broker) => {
+      const permitted = await permittedAt(this.transport, broker.address, 'Topic')
+      return { broker, configs: permitted?.topics ?? (await this.configs(broker.address)) }
+    })
     const byName = new Map<string, [BrokerTarget, TopicConfig][]>()
     for (const { broker, configs } of results) {
       for (const config of configs) {
@@ -118,11 +114,10 @@ export class TopicOperations {
   /** Returns a topic's configuration on each broker that has it. Rejects with ADMIN_TOPIC_NOT_FOUND when none does. */
   async describe(topic: string, where: Where = {}): Promise<Answers<OfBroker<TopicConfig>>> {
     const targets = await this.cluster.readers({ ...where, hosting: topic })
-    const { results, problems } = await askEach(
-      targets,
-      ({ address }) => address,
-      async (broker) => ({ broker, value: await this.configOrNull(broker.address, topic) }),
-    )
+    const { results, problems } = await askServers(targets, async (broker) => ({
+      broker,
+      value: await this.configOrNull(broker.address, topic),
+    }))
     const found = results.filter((one): one is OfBroker<TopicConfigAndQueueMapping> => {
       return one.value !== null
     })
@@ -242,10 +237,8 @@ export class TopicOperations {
       header: GetTopicStatsInfoRequestHeader,
       values: { topic },
     }
-    const answers = await askEach(
-      await this.brokersOf(topic),
-      ({ address }) => address,
-      ({ address }) => this.transport.callBody(address, request, TopicStatsTable),
+    const answers = await askServers(await this.brokersOf(topic), ({ address }) =>
+      this.transport.callBody(address, request, TopicStatsTable),
     )
     const queues = answers.results.flatMap(({ offsetTable }) =>
       offsetTable.map(({ key, value }) => ({
@@ -266,10 +259,8 @@ export class TopicOperations {
       header: QueryTopicConsumeByWhoRequestHeader,
       values: { topic },
     }
-    const { results, problems } = await askEach(
-      await this.brokersOf(topic),
-      ({ address }) => address,
-      ({ address }) => this.transport.callBody(address, request, GroupList),
+    const { results, problems } = await askServers(await this.brokersOf(topic), ({ address }) =>
+      this.transport.callBody(address, request, GroupList),
     )
     const names = new Set(results.flatMap(({ groupList }) => groupList))
     return { results: [...names].sort(compareText), problems }
@@ -350,11 +341,7 @@ export class TopicOperations {
     ask: (address: string) => Promise<T>,
   ): Promise<Answers<OfBroker<T>>> {
     const targets = await this.cluster.targets(where)
-    return askEach(
-      targets,
-      ({ address }) => address,
-      async (broker) => ({ broker, value: await ask(broker.address) }),
-    )
+    return askServers(targets, async (broker) => ({ broker, value: await ask(broker.address) }))
   }
 }
 
