@@ -18,6 +18,7 @@ export { type IpNetwork, networkContains, parseIpAddress, parseIpNetwork } from 
 export { javaHash, javaHashAscii } from './java-hash.ts'
 export { LimitedLog } from './limited-log.ts'
 export { type Logger, silentLogger, type UserLogger } from './logger.ts'
+export { insert } from './maps.ts'
 export type { MetricSample } from './metric-sample.ts'
 export { Prng } from './prng.ts'
 export { RingQueue } from './ring-queue.ts'

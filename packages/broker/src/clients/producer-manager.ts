@@ -1,5 +1,5 @@
 import type { IsRevoked } from '@apogee/access'
-import type { Logger } from '@apogee/base'
+import { insert, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { Action, type Caller, UNCHECKED_CALLER } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -66,11 +66,7 @@ export class ProducerManager {
   availableChannel(group: string, topic: string): ClientChannel | undefined {
     const channels = this.groups.get(group)
     if (channels === undefined) return undefined
-    let turns = this.turns.get(group)
-    if (turns === undefined) {
-      turns = { members: null, next: 0 }
-      this.turns.set(group, turns)
-    }
+    const turns = this.turns.get(group) ?? insert(this.turns, group, { members: null, next: 0 })
     // A group can have thousands of clients, too many to list them for each question.
     turns.members ??= [...channels.values()]
     const { members } = turns
@@ -102,11 +98,7 @@ export class ProducerManager {
     if (!enableRegisterProducer && rejectTransactionMessage) return true
     const joined = this.connections.count(client.connection)
     if (joined >= this.config.values.registrationsPerConnectionMax) return false
-    let channels = this.groups.get(group)
-    if (channels === undefined) {
-      channels = new Map()
-      this.groups.set(group, channels)
-    }
+    const channels = this.groups.get(group) ?? insert(this.groups, group, new Map())
     const channel = { ...client, ...heard, callers: new Map([[caller.user, caller]]) }
     channels.set(client.connection, channel)
     this.membersChanged(group)

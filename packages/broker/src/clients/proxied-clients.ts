@@ -1,3 +1,4 @@
+import { insert } from '@apogee/base'
 import { RequestCode } from '@apogee/protocol'
 import type { ClientConnection } from './client-channel.ts'
 
@@ -108,12 +109,10 @@ export class ProxiedClients {
    * one when a broker asks about a transaction.
    */
   otherProducers(proxy: ClientConnection): ProxiedClient {
-    let others = this.others.get(proxy)
-    if (others === undefined) {
-      others = new OtherProducers(proxy, proxy.remoteAddress, () => {})
-      this.others.set(proxy, others)
-    }
-    return others
+    return (
+      this.others.get(proxy) ??
+      insert(this.others, proxy, new OtherProducers(proxy, proxy.remoteAddress, () => {}))
+    )
   }
 
   private clientsOf(proxy: ClientConnection): Map<string, ProxiedClient> {

@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { insert, isMalformed } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { buildSubscription, ResponseCode } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -147,11 +147,7 @@ export class PullSubscriptions {
       if (this.broughtCount >= this.config.values.offsetsMax) return
       this.broughtCount++
     }
-    let topics = this.brought.get(group)
-    if (topics === undefined) {
-      topics = new Map()
-      this.brought.set(group, topics)
-    }
+    const topics = this.brought.get(group) ?? insert(this.brought, group, new Map())
     topics.set(topic, subscription)
   }
 

@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/base'
+import { insert, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { ExtFields } from '@apogee/protocol'
 import type { Answer } from '@apogee/remoting'
@@ -416,17 +416,8 @@ function find(table: OffsetTable, topic: string, group: string): QueueOffsets | 
 }
 
 function findOrCreate(table: OffsetTable, topic: string, group: string): QueueOffsets {
-  let groups = table.get(topic)
-  if (groups === undefined) {
-    groups = new Map()
-    table.set(topic, groups)
-  }
-  let offsets = groups.get(group)
-  if (offsets === undefined) {
-    offsets = new QueueOffsets()
-    groups.set(group, offsets)
-  }
-  return offsets
+  const groups = table.get(topic) ?? insert(table, topic, new Map())
+  return groups.get(group) ?? insert(groups, group, new QueueOffsets())
 }
 
 function remove(table: OffsetTable, topic: string, group: string): void {

@@ -1,4 +1,4 @@
-import { assert } from '@apogee/base'
+import { assert, insert } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import type { ConsumeQueue, MessageFilter, QueueWaiter } from '@apogee/store'
 import type { ClientConnection } from '../clients/client-channel.ts'
@@ -248,12 +248,7 @@ export class LongPolling {
   }
 
   private waiterOf(queue: ConsumeQueue): ParkedQueue {
-    let waiter = this.waiters.get(queue)
-    if (waiter === undefined) {
-      waiter = new ParkedQueue(this, queue)
-      this.waiters.set(queue, waiter)
-    }
-    return waiter
+    return this.waiters.get(queue) ?? insert(this.waiters, queue, new ParkedQueue(this, queue))
   }
 
   private wheelAt(deadlineMs: number): ParkedList {

@@ -1,4 +1,4 @@
-import { assert } from '@apogee/base'
+import { assert, insert } from '@apogee/base'
 import type { QueueData, TopicQueueMappingInfo } from '@apogee/protocol'
 import { PERM_READ, PERM_WRITE, type TopicEntry } from './route-types.ts'
 
@@ -56,28 +56,19 @@ export class TopicTable {
   }
 
   putQueues(topic: string, queueData: QueueData): void {
-    let byBroker = this.queues.get(topic)
-    if (byBroker === undefined) {
-      byBroker = new Map()
-      this.queues.set(topic, byBroker)
-    }
+    const byBroker = this.queues.get(topic) ?? insert(this.queues, topic, new Map())
     byBroker.set(queueData.brokerName, queueData)
-    let topics = this.topicsOfBroker.get(queueData.brokerName)
-    if (topics === undefined) {
-      topics = new Set()
-      this.topicsOfBroker.set(queueData.brokerName, topics)
-    }
+    const topics =
+      this.topicsOfBroker.get(queueData.brokerName) ??
+      insert(this.topicsOfBroker, queueData.brokerName, new Set())
     topics.add(topic)
   }
 
   /** Stores the queue mapping of a static topic. Has no effect when the topic has no queues. */
   putMapping(mapping: TopicQueueMappingInfo): void {
     if (!this.queues.has(mapping.topic)) return
-    let byBroker = this.mappings.get(mapping.topic)
-    if (byBroker === undefined) {
-      byBroker = new Map()
-      this.mappings.set(mapping.topic, byBroker)
-    }
+    const byBroker =
+      this.mappings.get(mapping.topic) ?? insert(this.mappings, mapping.topic, new Map())
     byBroker.set(mapping.bname, mapping)
   }
 

@@ -1,3 +1,4 @@
+import { insert } from '@apogee/base'
 import {
   LanguageCode,
   RequestCode,
@@ -45,12 +46,14 @@ export class SendTemplates {
 
   of(topic: string, queue: WriteQueue, sender: Sender | undefined): SendTemplate {
     if (this.signer !== null) return this.signedOf(topic, queue, sender, this.signer)
-    let template = this.unsigned.get(queue)
-    if (template === undefined) {
-      template = new SendTemplate(LanguageCode.JAVA, sharedFields(topic, queue, false))
-      this.unsigned.set(queue, template)
-    }
-    return template
+    return (
+      this.unsigned.get(queue) ??
+      insert(
+        this.unsigned,
+        queue,
+        new SendTemplate(LanguageCode.JAVA, sharedFields(topic, queue, false)),
+      )
+    )
   }
 
   private signedOf(

@@ -1,3 +1,4 @@
+import { insert } from '@apogee/base'
 import { type CheckPoint, countBits, PopQueue } from './check-point.ts'
 import { DueHeap } from './due-heap.ts'
 
@@ -56,22 +57,9 @@ export class InFlight {
    * the topic is deleted.
    */
   queue(topic: string, group: string, queueId: number): PopQueue {
-    let groups = this.queues.get(topic)
-    if (groups === undefined) {
-      groups = new Map()
-      this.queues.set(topic, groups)
-    }
-    let queues = groups.get(group)
-    if (queues === undefined) {
-      queues = new Map()
-      groups.set(group, queues)
-    }
-    let queue = queues.get(queueId)
-    if (queue === undefined) {
-      queue = new PopQueue(topic, group, queueId)
-      queues.set(queueId, queue)
-    }
-    return queue
+    const groups = this.queues.get(topic) ?? insert(this.queues, topic, new Map())
+    const queues = groups.get(group) ?? insert(groups, group, new Map())
+    return queues.get(queueId) ?? insert(queues, queueId, new PopQueue(topic, group, queueId))
   }
 
   /** Returns the queue if the group has read it. */
@@ -275,11 +263,6 @@ export class InFlight {
   }
 
   private listOf(reviveQueueId: number): ReviveList {
-    let list = this.lists.get(reviveQueueId)
-    if (list === undefined) {
-      list = new ReviveList()
-      this.lists.set(reviveQueueId, list)
-    }
-    return list
+    return this.lists.get(reviveQueueId) ?? insert(this.lists, reviveQueueId, new ReviveList())
   }
 }

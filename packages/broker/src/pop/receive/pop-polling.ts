@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/base'
+import { insert, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { isRetryTopic, popNormalTopicOf, topicOfLiteQueue } from '@apogee/protocol'
 import type { Caller, Connection } from '@apogee/remoting'
@@ -170,17 +170,8 @@ export class PopPolling {
   }
 
   private waitersOf(group: string, topic: string): Waiters {
-    let topics = this.groups.get(group)
-    if (topics === undefined) {
-      topics = new Map()
-      this.groups.set(group, topics)
-    }
-    let waiters = topics.get(topic)
-    if (waiters === undefined) {
-      waiters = new Waiters(this.wakeSoon)
-      topics.set(topic, waiters)
-    }
-    return waiters
+    const topics = this.groups.get(group) ?? insert(this.groups, group, new Map())
+    return topics.get(topic) ?? insert(topics, topic, new Waiters(this.wakeSoon))
   }
 
   private readonly wakeSoon = (waiters: Waiters): void => {

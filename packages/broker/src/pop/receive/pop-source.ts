@@ -1,4 +1,4 @@
-import { LimitedLog, type Logger } from '@apogee/base'
+import { insert, LimitedLog, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { isRetryTopic } from '@apogee/protocol'
 import type { Connection } from '@apogee/remoting'
@@ -63,12 +63,10 @@ export class PopSource {
   }
 
   roomOf(connection: Connection): AnswerRoom {
-    let room = this.rooms.get(connection)
-    if (room === undefined) {
-      room = new AnswerRoom(connection, this.deps)
-      this.rooms.set(connection, room)
-    }
-    return room
+    return (
+      this.rooms.get(connection) ??
+      insert(this.rooms, connection, new AnswerRoom(connection, this.deps))
+    )
   }
 
   /**

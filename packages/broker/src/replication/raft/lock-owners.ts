@@ -1,3 +1,5 @@
+import { insert } from '@apogee/base'
+
 /** The client id of each owner, by group and queue; a queue is `topic@brokerName@queueId`. */
 type Owners = Map<string, Map<string, string>>
 
@@ -12,11 +14,7 @@ export class LockOwners {
 
   /** Notes the new owner of some queues; null: the queues are free. */
   set(group: string, queues: Iterable<string>, clientId: string | null): void {
-    let owners = this.owners.get(group)
-    if (owners === undefined) {
-      owners = new Map()
-      this.owners.set(group, owners)
-    }
+    const owners = this.owners.get(group) ?? insert(this.owners, group, new Map())
     for (const queue of queues) {
       if (clientId === null) owners.delete(queue)
       else owners.set(queue, clientId)
