@@ -27,4 +27,4 @@ export type {
 } from './ports.ts'
 export { isHostName, LOOKUP_TIMEOUT_MS } from './resolver.ts'
 export { TimeSlices } from './time-slices.ts'
-export { sleep, within } from './waits.ts'
+export { asPromise, sleep, within } from './waits.ts'

@@ -15,3 +15,12 @@ export function within<T>(clock: Clock, ms: number, work: Promise<T>, otherwise:
     })
   })
 }
+
+/** Starts an operation that reports to a callback, and settles with its error or result. */
+export function asPromise<T = void>(
+  start: (done: (error: Error | null, result: T) => void) => void,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    start((error, result) => (error === null ? resolve(result) : reject(error)))
+  })
+}

@@ -1,5 +1,5 @@
 import { ApogeeError, type Decoded, isMalformed } from '@apogee/base'
-import type { Env } from '@apogee/env'
+import { asPromise, type Env } from '@apogee/env'
 import { ConfigFile } from '@apogee/store'
 
 interface TextFileOptions {
@@ -51,8 +51,6 @@ export class TextFile {
 
   /** Resolves once the text is durable in the file. Rejects with the DiskError; file or backup then have the old text. */
   async save(text: string): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      this.file.save(text, (error) => (error === null ? resolve() : reject(error)))
-    })
+    await asPromise((done) => this.file.save(text, done))
   }
 }

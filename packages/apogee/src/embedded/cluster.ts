@@ -2,7 +2,7 @@ import type { AccessValues } from '@apogee/access'
 import { ApogeeError, type Logger, silentLogger } from '@apogee/base'
 import type { BrokerConfigValues, BrokerServices } from '@apogee/broker'
 import type { Credentials } from '@apogee/client'
-import type { Env, Listener } from '@apogee/env'
+import { asPromise, type Env, type Listener } from '@apogee/env'
 import { accessValuesOf } from '../config/access-settings.ts'
 import { nodeNameOf } from '../node-names.ts'
 import { DeclaredUsers } from './declared-users.ts'
@@ -498,15 +498,11 @@ function placeholders({ slaves, witness }: ClusterSettings): BrokerFacts {
 async function freePorts(net: Env['net'], count: number): Promise<number[]> {
   const listeners: Listener[] = []
   const ports = await Promise.all(
-    Array.from(
-      { length: count },
-      () =>
-        new Promise<number>((resolve, reject) => {
-          const ready = (error: Error | null, port: number): void =>
-            error === null ? resolve(port) : reject(error)
-          const options = { host: '127.0.0.1', port: 0 }
-          listeners.push(net.listen(options, (socket) => socket.destroy(), ready))
-        }),
+    Array.from({ length: count }, () =>
+      asPromise<number>((ready) => {
+        const options = { host: '127.0.0.1', port: 0 }
+        listeners.push(net.listen(options, (socket) => socket.destroy(), ready))
+      }),
     ),
   )
   await Promise.all(listeners.map((one) => new Promise<void>((done) => one.close(done))))

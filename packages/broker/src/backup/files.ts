@@ -1,6 +1,6 @@
 // Reads and writes the files of backups and restores without blocking the loop. Everything here throws DiskErrors.
 
-import type { Disk, DiskFile, Done } from '@apogee/env'
+import { asPromise, type Disk, type DiskFile } from '@apogee/env'
 
 /** The files that Disk.lock makes. */
 export const LOCK_FILES: readonly string[] = ['lock', 'lock.owner']
@@ -16,11 +16,11 @@ export function readAt(file: DiskFile, position: number, length: number): Promis
 }
 
 export function writeAt(file: DiskFile, position: number, bytes: Buffer): Promise<void> {
-  return whenDone((done) => file.write([bytes], position, done))
+  return asPromise((done) => file.write([bytes], position, done))
 }
 
 export function syncFile(file: DiskFile): Promise<void> {
-  return whenDone((done) => file.sync(done))
+  return asPromise((done) => file.sync(done))
 }
 
 /** Returns null when the file is missing. */
@@ -56,10 +56,4 @@ export async function replaceFile(disk: Disk, path: string, bytes: Buffer): Prom
   await writeFile(disk, `${path}.tmp`, bytes, false)
   disk.rename(`${path}.tmp`, path)
   disk.syncDirectory(path.slice(0, path.lastIndexOf('/')))
-}
-
-function whenDone(start: (done: Done) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((error) => (error === null ? resolve() : reject(error)))
-  })
 }

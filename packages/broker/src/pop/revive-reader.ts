@@ -1,3 +1,4 @@
+import { asPromise } from '@apogee/env'
 import { inspectRecord, RECORD_OK, RecordView } from '@apogee/protocol'
 import {
   type ConsumeQueue,
@@ -142,10 +143,5 @@ export class ReviveReader {
 
 /** Reads as many units as there is room for. Rejects with a DiskError. */
 function readUnits(queue: ConsumeQueue, from: number, units: QueueUnits): Promise<void> {
-  return new Promise((resolve, reject) => {
-    queue.read(from, units.capacity, units, (error) => {
-      if (error === null) resolve()
-      else reject(error)
-    })
-  })
+  return asPromise((done) => queue.read(from, units.capacity, units, done))
 }

@@ -1,4 +1,4 @@
-import type { Clock } from '@apogee/env'
+import { asPromise, type Clock } from '@apogee/env'
 import type { MessageExt } from '@apogee/protocol'
 import { type ConsumeQueue, type MessageStore, QueueUnits } from '@apogee/store'
 import { readMessage } from '../redelivery/read-message.ts'
@@ -64,11 +64,6 @@ export class QueueReader {
 
   private async load(from: number): Promise<void> {
     await this.yieldToEventLoop()
-    await new Promise<void>((resolve, reject) => {
-      this.queue.read(from, UNITS, this.units, (error) => {
-        if (error === null) resolve()
-        else reject(error)
-      })
-    })
+    await asPromise((done) => this.queue.read(from, UNITS, this.units, done))
   }
 }

@@ -1,5 +1,5 @@
 import { LimitedLog } from '@apogee/base'
-import { discardSocket, type Listener, type Socket, type Timer } from '@apogee/env'
+import { asPromise, discardSocket, type Listener, type Socket, type Timer } from '@apogee/env'
 import { HA_DATA_MAX, type HaRefusal } from '@apogee/protocol'
 import { PeerFilter } from '../peer-filter.ts'
 import { MasterCore } from './core/master-core.ts'
@@ -80,14 +80,11 @@ export class HaMaster {
     if (this.waitsForSlaves) replication.requireReplicas(this.options.slaveTimeoutMs)
     this.endProgress = replication.onProgress(() => this.progressed())
     this.publish()
-    return new Promise((resolve, reject) => {
+    return asPromise((ready) => {
       this.listener = env.net.listen(
         { host, port, purpose: 'replication' },
         (socket) => this.accept(socket),
-        (error, realPort) => {
-          if (error === null) resolve(realPort)
-          else reject(error)
-        },
+        ready,
       )
     })
   }

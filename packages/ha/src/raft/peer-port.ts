@@ -1,5 +1,5 @@
 import { isMalformed, LimitedLog } from '@apogee/base'
-import { discardSocket, type Listener, type Socket, type Timer } from '@apogee/env'
+import { asPromise, discardSocket, type Listener, type Socket, type Timer } from '@apogee/env'
 import { encodeHaFrame, encodeHaRefusal, HaFrameReader, HaFrameType } from '@apogee/protocol'
 import type { NodeId, Refusal } from '@apogee/raft'
 import { type PeerConnection, SECRET_KEYS, UNPROVEN } from '../peer-trust.ts'
@@ -53,11 +53,7 @@ export class PeerPort {
   /** Resolves to the real port. */
   listen(): Promise<number> {
     const { host, port } = this.options
-    return new Promise((resolve, reject) => {
-      const ready = (error: Error | null, realPort: number): void => {
-        if (error === null) resolve(realPort)
-        else reject(error)
-      }
+    return asPromise((ready) => {
       const options = { host, port, keepAliveMs: KEEP_ALIVE_MS, purpose: 'replication' } as const
       this.listener = this.host.env.net.listen(options, (one) => this.accept(one), ready)
     })

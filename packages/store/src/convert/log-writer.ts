@@ -1,7 +1,6 @@
-import type { DiskFile } from '@apogee/env'
+import { asPromise, type DiskFile } from '@apogee/env'
 import { RECORD_BLANK_MIN_SIZE, RECORD_MAGIC_BLANK, type RecordView } from '@apogee/protocol'
 import { fileName } from '../consume-queue/layout.ts'
-import { asPromise } from '../lifecycle/checkpointing.ts'
 import type { StoredParts } from '../lifecycle/store-parts.ts'
 
 const CHUNK_SIZE = 16 << 20

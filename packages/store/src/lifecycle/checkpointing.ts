@@ -1,3 +1,4 @@
+import { asPromise } from '@apogee/env'
 import type { ApogeeCheckpointValues, LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { IndexCatchUp } from '../dispatch/index-catch-up.ts'
@@ -126,11 +127,4 @@ export class Checkpointing {
 
 function isSame(some: readonly LogRange[], others: readonly LogRange[]): boolean {
   return some.length === others.length && some.every(([from], i) => from === others[i]![0])
-}
-
-/** Turns a call with a callback into a promise, which rejects with the error that the callback gets. */
-export function asPromise(start: (done: (error: Error | null) => void) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((error) => (error === null ? resolve() : reject(error)))
-  })
 }

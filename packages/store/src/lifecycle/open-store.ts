@@ -1,7 +1,7 @@
 import { ApogeeError } from '@apogee/base'
+import { asPromise } from '@apogee/env'
 import { prepareFolders } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
-import { asPromise } from './checkpointing.ts'
 import { type Recovered, recoverStore } from './recover-store.ts'
 import { checkRestoreEnded } from './restored-store.ts'
 import { createStoredParts, lockStore, type StoreDeps } from './store-parts.ts'

@@ -1,8 +1,7 @@
 import { ApogeeError } from '@apogee/base'
-import type { Disk } from '@apogee/env'
+import { asPromise, type Disk } from '@apogee/env'
 import { ApogeeCheckpoint } from '../checkpoint/apogee-checkpoint.ts'
 import { Checkpoint } from '../checkpoint/checkpoint.ts'
-import { asPromise } from './checkpointing.ts'
 
 /** The folder in a store that exists until a restore or a conversion is complete. */
 export const RESTORE_FOLDER = 'restoring'

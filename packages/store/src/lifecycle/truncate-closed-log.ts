@@ -1,11 +1,10 @@
 import { ApogeeError } from '@apogee/base'
-import type { Disk, DiskFile } from '@apogee/env'
+import { asPromise, type Disk, type DiskFile } from '@apogee/env'
 import type { Checkpoint } from '../checkpoint/checkpoint.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { folderOf, removeTree } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { storeTimeNow } from '../recovery/verify-record.ts'
-import { asPromise } from './checkpointing.ts'
 import { createStoredParts, lockStore, type StoreDeps, type StoredParts } from './store-parts.ts'
 
 const COPY_BYTES = 1 << 20
@@ -138,12 +137,7 @@ async function backUpTail(disk: Disk, files: LogFiles, cut: LogTruncation): Prom
 }
 
 function readSome(file: DiskFile, into: Buffer, length: number, position: number): Promise<number> {
-  return new Promise((resolve, reject) => {
-    file.read(into, 0, length, position, (error, bytesRead) => {
-      if (error === null) resolve(bytesRead)
-      else reject(error)
-    })
-  })
+  return asPromise((done) => file.read(into, 0, length, position, done))
 }
 
 /**

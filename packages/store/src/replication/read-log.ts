@@ -1,5 +1,5 @@
 import { readInt32 } from '@apogee/base'
-import type { DiskError } from '@apogee/env'
+import { asPromise, type DiskError } from '@apogee/env'
 import {
   RECORD_BLANK_MIN_SIZE,
   RECORD_MAGIC,
@@ -130,10 +130,5 @@ function nextRecord(
 }
 
 function readWindow(log: RawLog, offset: number, window: Buffer): Promise<number> {
-  return new Promise((resolve, reject) => {
-    readLog(log, offset, window, 0, window.length, (error, bytesRead) => {
-      if (error === null) resolve(bytesRead)
-      else reject(error)
-    })
-  })
+  return asPromise((done) => readLog(log, offset, window, 0, window.length, done))
 }

@@ -1,6 +1,6 @@
 import { isMalformed } from '@apogee/base'
 import type { BrokerServices } from '@apogee/broker'
-import { type DiskError, DiskFailure } from '@apogee/env'
+import { asPromise, DiskFailure } from '@apogee/env'
 import {
   decodeRecord,
   formatHost,
@@ -9,7 +9,7 @@ import {
   shownBody,
   splitKeys,
 } from '@apogee/protocol'
-import { type ConsumeQueue, QueueUnits } from '@apogee/store'
+import { QueueUnits } from '@apogee/store'
 
 /** A message in the store of a broker. */
 export interface StoredMessage {
@@ -82,7 +82,8 @@ export async function storedMessages(
     const units = new QueueUnits(UNITS)
     let next = store.minOffset(topic, id)
     while (messages.length < limit) {
-      await readUnits(queue, next, Math.min(UNITS, limit - messages.length), units)
+      const count = Math.min(UNITS, limit - messages.length)
+      await asPromise((done) => queue.read(next, count, units, done))
       if (units.count === 0) break
       next += units.count
       for (let i = 0; i < units.count; i++) {
@@ -92,20 +93,6 @@ export async function storedMessages(
     }
   }
   return messages
-}
-
-function readUnits(
-  queue: ConsumeQueue,
-  from: number,
-  count: number,
-  units: QueueUnits,
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    queue.read(from, count, units, (error: DiskError | null) => {
-      if (error === null) resolve()
-      else reject(error)
-    })
-  })
 }
 
 function decoded(
