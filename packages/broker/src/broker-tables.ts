@@ -4,7 +4,6 @@ import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from './config/broker-config.ts'
-import type { ConsumerOffsetManager } from './offset/consumer-offset-manager.ts'
 import type { LastBackup } from './persist/last-backup.ts'
 import { type Ready, TableFile } from './persist/table-file.ts'
 import {
@@ -20,6 +19,7 @@ import {
 import type { LogBreaks } from './position/log-breaks.ts'
 import type { LockOwners } from './replication/raft/lock-owners.ts'
 import type { OffsetResets } from './replication/raft/offset-resets.ts'
+import type { MetadataOwners } from './replication/replica-owners.ts'
 import type { ReplicaState } from './replication/replica-state.ts'
 import {
   deletedGroupTable,
@@ -31,22 +31,11 @@ import {
 } from './replication/replica-tables.ts'
 import type { SlaveOffsets } from './replication/slave/slave-offsets.ts'
 import type { ScheduleMessageService } from './schedule/schedule-message-service.ts'
-import type { DeletedGroups } from './subscription/deleted-groups.ts'
-import type { MessageRequestModes } from './subscription/message-request-modes.ts'
-import type { SubscriptionGroupManager } from './subscription/subscription-group-manager.ts'
 import type { TimerMessageService } from './timer/timer-message-service.ts'
-import type { DeletedTopics } from './topic/deleted-topics.ts'
-import type { TopicConfigManager } from './topic/topic-config-manager.ts'
 import type { StoreIdentity } from './versions/store-identity.ts'
 
 /** The parts of a broker whose content is saved in a table each, and that need no store. */
-export interface TableOwners {
-  topics: TopicConfigManager
-  deleted: DeletedTopics
-  groups: SubscriptionGroupManager
-  deletedGroups: DeletedGroups
-  modes: MessageRequestModes
-  offsets: ConsumerOffsetManager
+export interface TableOwners extends MetadataOwners {
   slaveOffsets: SlaveOffsets
   lastBackup: LastBackup
   logBreaks: LogBreaks

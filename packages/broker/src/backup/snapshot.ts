@@ -5,7 +5,6 @@ import { type Clock, type Disk, sleep } from '@apogee/env'
 import type { BackupOrigin } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { inSlices } from '../persist/in-slices.ts'
 import type { LastBackup } from '../persist/last-backup.ts'
 import {
@@ -21,14 +20,10 @@ import {
 import type { LogBreaks } from '../position/log-breaks.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import type { OffsetResets } from '../replication/raft/offset-resets.ts'
+import type { MetadataOwners } from '../replication/replica-owners.ts'
 import { deletedGroupTable, offsetResetTable } from '../replication/replica-tables.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
-import type { DeletedGroups } from '../subscription/deleted-groups.ts'
-import type { MessageRequestModes } from '../subscription/message-request-modes.ts'
-import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
-import type { DeletedTopics } from '../topic/deleted-topics.ts'
-import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import type { StoreIdentity } from '../versions/store-identity.ts'
 import { readFile } from './files.ts'
 import { ACCESS_TABLE, QUEUES_TABLE, type Table, USERS_TABLE } from './manifest.ts'
@@ -42,18 +37,12 @@ const POLL_MS = 2
 
 export type QueueRow = readonly [topic: string, queueId: number, nextOffset: number]
 
-export interface SnapshotDeps {
+export interface SnapshotDeps extends MetadataOwners {
   config: BrokerConfig
   store: MessageStore
   ha: HaServices
   identity: StoreIdentity
   users: { readonly service: UserService | null }
-  topics: TopicConfigManager
-  deleted: DeletedTopics
-  groups: SubscriptionGroupManager
-  deletedGroups: DeletedGroups
-  modes: MessageRequestModes
-  offsets: ConsumerOffsetManager
   offsetResets: OffsetResets
   lastBackup: LastBackup
   logBreaks: LogBreaks

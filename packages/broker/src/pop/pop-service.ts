@@ -1,5 +1,4 @@
-import type { Logger } from '@apogee/base'
-import type { Clock, Timer } from '@apogee/env'
+import type { Timer } from '@apogee/env'
 import { isLiteQueue, ResponseCode } from '@apogee/protocol'
 import { type Answer, refuse } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
@@ -9,14 +8,12 @@ import type { DeliveryLimits } from '../limits/receive-limits.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { GroupStarts } from '../position/group-starts.ts'
 import type { LongPolling } from '../pull/long-polling.ts'
-import type { BrokerStats } from '../stats/broker-stats.ts'
+import type { RedeliveryDeps } from '../redelivery/redelivery-deps.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
 import type { Fences } from '../subscription/fences.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
-import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import { LiteTopics } from '../topic/lite-topics.ts'
 import type { RetryOwners } from '../topic/retry-owners.ts'
-import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { Acknowledger } from './acknowledger.ts'
 import { CheckPoint, type PopQueue } from './core/check-point.ts'
 import { InFlight } from './core/in-flight.ts'
@@ -42,15 +39,13 @@ const WAITING_MAX = 100_000
 /** After so many looks, the service forgets queues that nobody reads any more. */
 const CATCH_UPS_TO_FORGET = 600
 
-export interface PopServiceDeps extends Omit<ReviveLogDeps, 'store' | 'inFlight'>, DeliveryLimits {
+export interface PopServiceDeps
+  extends Omit<ReviveLogDeps, 'store' | 'inFlight'>,
+    DeliveryLimits,
+    RedeliveryDeps {
   store: MessageStore
-  clock: Clock
-  log: Logger
-  stats: BrokerStats
   requests: RequestMetrics
-  topics: TopicConfigManager
   retryOwners: RetryOwners
-  deleted: DeletedTopics
   fences: Fences
   groups: SubscriptionGroupManager
   offsets: ConsumerOffsetManager

@@ -1,5 +1,4 @@
-import type { Logger } from '@apogee/base'
-import type { Clock, Timer } from '@apogee/env'
+import type { Timer } from '@apogee/env'
 import {
   isDlqTopic,
   MessageConst,
@@ -18,17 +17,15 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import { appendCopy } from '../redelivery/append-copy.ts'
 import { appendedTo, awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { readMessage } from '../redelivery/read-message.ts'
+import type { RedeliveryDeps } from '../redelivery/redelivery-deps.ts'
 import { RetryPause, verdictOf } from '../redelivery/retry-pauses.ts'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
-import type { BrokerStats } from '../stats/broker-stats.ts'
 import { noteOrigin } from '../subscription/fences.ts'
 import {
   type SubscriptionGroupConfig,
   subscriptionGroup,
 } from '../subscription/subscription-group-config.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
-import type { DeletedTopics } from '../topic/deleted-topics.ts'
-import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import type { CheckPoint, PopQueue } from './core/check-point.ts'
 import type { InFlight } from './core/in-flight.ts'
 import type { Leases } from './leases.ts'
@@ -46,13 +43,8 @@ const REMEMBERED_MS = 24 * 3600 * 1000
 /** Room for the record that says that a message is done, and for the fields of its copy with a fixed size. */
 const DONE_BYTES = 2048
 
-export interface ReviverDeps {
+export interface ReviverDeps extends RedeliveryDeps {
   store: MessageStore
-  clock: Clock
-  log: Logger
-  stats: BrokerStats
-  topics: TopicConfigManager
-  deleted: DeletedTopics
   groups: SubscriptionGroupManager
   inFlight: InFlight
   reviveLog: ReviveLog

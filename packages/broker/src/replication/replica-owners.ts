@@ -9,16 +9,20 @@ import type { StoreIdentity } from '../versions/store-identity.ts'
 import type { ReplicaState } from './replica-state.ts'
 import type { SlaveOffsets } from './slave/slave-offsets.ts'
 
-/** The store, and the tables that change with its log when a master and a slave bring their logs together. */
-export interface ReplicaOwners {
-  store: MessageStore
-  identity: StoreIdentity
-  replicaState: ReplicaState
+/** The metadata that a broker saves, replicates and backs up. */
+export interface MetadataOwners {
   topics: TopicConfigManager
   deleted: DeletedTopics
   groups: SubscriptionGroupManager
   deletedGroups: DeletedGroups
   modes: MessageRequestModes
   offsets: ConsumerOffsetManager
+}
+
+/** The store, and the tables that change with its log when a master and a slave bring their logs together. */
+export interface ReplicaOwners extends MetadataOwners {
+  store: MessageStore
+  identity: StoreIdentity
+  replicaState: ReplicaState
   slaveOffsets: SlaveOffsets
 }

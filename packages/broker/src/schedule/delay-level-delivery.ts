@@ -4,7 +4,6 @@ import {
   type AckSink,
   type ConsumeQueue,
   isStored,
-  type MessageStore,
   NOT_KNOWN,
   QueueUnits,
   type QueueWaiter,
@@ -14,6 +13,7 @@ import {
 } from '@apogee/store'
 import { appendCopy } from '../redelivery/append-copy.ts'
 import { awaitAppendOutcome } from '../redelivery/late-record.ts'
+import type { RedeliveryStore } from '../redelivery/redelivery-deps.ts'
 import { RetryPause, verdictOf } from '../redelivery/retry-pauses.ts'
 import type { DelayedRetries } from './delayed-retries.ts'
 import { type DueMessage, isDroppedOnPurpose } from './due-message.ts'
@@ -39,17 +39,7 @@ export interface TimerTopic {
 }
 
 export interface DeliveryDeps {
-  store: Pick<
-    MessageStore,
-    | 'append'
-    | 'appendAgain'
-    | 'draft'
-    | 'isBusyForCopy'
-    | 'isLogReadable'
-    | 'minPhysicalOffset'
-    | 'readRecord'
-    | 'watermarks'
-  >
+  store: RedeliveryStore<'isBusyForCopy' | 'isLogReadable' | 'minPhysicalOffset'>
   clock: Clock
   log: Logger
   due: DueMessage

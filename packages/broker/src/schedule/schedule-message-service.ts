@@ -1,14 +1,11 @@
-import { ApogeeError, isMalformed, type Logger } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import { ApogeeError, isMalformed } from '@apogee/base'
 import { type DelayLevels, type MessageExt, parseDelayLevels, SystemTopic } from '@apogee/protocol'
 import type { LogReference, LogUser, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import type { BrokerStats } from '../stats/broker-stats.ts'
+import type { RedeliveryDeps } from '../redelivery/redelivery-deps.ts'
 import type { Fences } from '../subscription/fences.ts'
-import type { DeletedTopics } from '../topic/deleted-topics.ts'
-import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { DataVersion, type DataVersionFields } from '../versions/data-version.ts'
-import { DelayLevelDelivery, type TimerTopic } from './delay-level-delivery.ts'
+import { DelayLevelDelivery, type DeliveryDeps, type TimerTopic } from './delay-level-delivery.ts'
 import { DelayedRetries, type DelayedRetry } from './delayed-retries.ts'
 import { DueMessage } from './due-message.ts'
 import { entriesBelow } from './entries-below.ts'
@@ -213,29 +210,12 @@ export class ScheduleMessageService {
   }
 }
 
-export interface ScheduleDeps {
-  store: Pick<
-    MessageStore,
-    | 'append'
-    | 'appendAgain'
-    | 'consumeQueue'
-    | 'draft'
-    | 'isBusyForCopy'
-    | 'isLogReadable'
-    | 'maxOffset'
-    | 'minOffset'
-    | 'minPhysicalOffset'
-    | 'positionOf'
-    | 'queuesOf'
-    | 'readRecord'
-    | 'readRecords'
-    | 'watermarks'
-  >
-  clock: Clock
-  log: Logger
-  stats: BrokerStats
-  topics: TopicConfigManager
-  deleted: DeletedTopics
+export interface ScheduleDeps extends RedeliveryDeps {
+  store: DeliveryDeps['store'] &
+    Pick<
+      MessageStore,
+      'consumeQueue' | 'maxOffset' | 'minOffset' | 'positionOf' | 'queuesOf' | 'readRecords'
+    >
   fences: Fences
   levels: DelayLevels
   timers: TimerTopic

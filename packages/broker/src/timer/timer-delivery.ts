@@ -4,7 +4,6 @@ import {
   type AckSink,
   type ConsumeQueue,
   isStored,
-  type MessageStore,
   NOT_KNOWN,
   type QueueWaiter,
   TIMER_RECALLS,
@@ -12,6 +11,7 @@ import {
 } from '@apogee/store'
 import { appendCopy } from '../redelivery/append-copy.ts'
 import { awaitAppendOutcome } from '../redelivery/late-record.ts'
+import type { RedeliveryStore } from '../redelivery/redelivery-deps.ts'
 import { RetryPause, verdictOf } from '../redelivery/retry-pauses.ts'
 import { isDroppedOnPurpose } from '../schedule/due-message.ts'
 import { ClockJumpDetector } from './core/clock-jump-detector.ts'
@@ -33,19 +33,13 @@ const SLEEP_MAX_MS = 1000
 const SLICE_MS = 4
 
 export interface TimerDeliveryDeps {
-  store: Pick<
-    MessageStore,
-    | 'append'
-    | 'appendAgain'
+  store: RedeliveryStore<
     | 'consumeQueue'
-    | 'draft'
     | 'isLogReadable'
     | 'minPhysicalOffset'
-    | 'readRecord'
     | 'readRecords'
     | 'replication'
     | 'storeTime'
-    | 'watermarks'
   >
   clock: Clock
   log: Logger

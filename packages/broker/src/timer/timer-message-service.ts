@@ -1,5 +1,5 @@
-import { type Logger, readInt64 } from '@apogee/base'
-import type { Clock, Disk } from '@apogee/env'
+import { readInt64 } from '@apogee/base'
+import type { Disk } from '@apogee/env'
 import { RECORD_PHYSICAL_OFFSET, SystemTopic } from '@apogee/protocol'
 import {
   type LogReference,
@@ -10,13 +10,11 @@ import {
   timerFlags,
 } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { RedeliveryDeps } from '../redelivery/redelivery-deps.ts'
 import { entriesBelow } from '../schedule/entries-below.ts'
-import type { BrokerStats } from '../stats/broker-stats.ts'
 import { LatencyHistogram } from '../stats/latency-histogram.ts'
 import { TimerCounters } from '../stats/topic-counters.ts'
 import type { Fences } from '../subscription/fences.ts'
-import type { DeletedTopics } from '../topic/deleted-topics.ts'
-import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { DataVersion } from '../versions/data-version.ts'
 import { ApacheTimers } from './apache-timers.ts'
 import { Recalls } from './core/recalls.ts'
@@ -30,14 +28,9 @@ const LATE_BOUNDS_MS = [5, 10, 20, 50, 100, 200, 500, 1000, 5000, 60_000]
 /** Apache's broker counts the messages that are due within these times, s. */
 const NEXT_SECONDS = [5, 60, 300, 900, 3600, 14_400, 28_800, 86_400]
 
-export interface TimerServiceDeps {
+export interface TimerServiceDeps extends RedeliveryDeps {
   store: TimerDeliveryDeps['store'] & Pick<MessageStore, 'maxOffset' | 'minOffset' | 'positionOf'>
-  clock: Clock
   disk: Disk
-  log: Logger
-  stats: BrokerStats
-  topics: TopicConfigManager
-  deleted: DeletedTopics
   fences: Fences
 }
 

@@ -1,21 +1,18 @@
-import type { Logger } from '@apogee/base'
-import type { Clock, Timer } from '@apogee/env'
+import type { Timer } from '@apogee/env'
 import { MessageConst, type MessageExt, PermName, SystemTopic } from '@apogee/protocol'
-import { type MessageStore, type QueueWaiter, UnreadableRecords } from '@apogee/store'
+import { type QueueWaiter, UnreadableRecords } from '@apogee/store'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { readMessage } from '../redelivery/read-message.ts'
+import type { RedeliveryDeps, RedeliveryStore } from '../redelivery/redelivery-deps.ts'
 import {
   appendDraftAgain,
   appendDraftCopy,
   appendUntilKnown,
 } from '../redelivery/stored-appends.ts'
-import type { BrokerStats } from '../stats/broker-stats.ts'
 import { TRANSACTION_GROUP } from '../subscription/subscription-group-manager.ts'
-import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import { isDeletedSince } from '../topic/own-topic.ts'
-import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { ApacheCopies } from './apache-copies.ts'
 import type { CheckSender } from './check-sender.ts'
 import type { CommitLookup } from './commit-lookup.ts'
@@ -38,23 +35,9 @@ const WINDOW_MAX = 1 << 22
 const OPS_MAX = 1 << 20
 const ENDED_MAX = 1 << 16
 
-export interface TransactionChecksDeps {
+export interface TransactionChecksDeps extends RedeliveryDeps {
   config: BrokerConfig
-  store: Pick<
-    MessageStore,
-    | 'append'
-    | 'appendAgain'
-    | 'consumeQueue'
-    | 'draft'
-    | 'expiringBelow'
-    | 'readRecord'
-    | 'watermarks'
-  >
-  clock: Clock
-  log: Logger
-  stats: BrokerStats
-  topics: TopicConfigManager
-  deleted: DeletedTopics
+  store: RedeliveryStore<'consumeQueue' | 'expiringBelow'>
   producers: ProducerManager
   offsets: ConsumerOffsetManager
   turns: IdentityTurns

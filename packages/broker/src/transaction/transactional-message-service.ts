@@ -1,5 +1,3 @@
-import type { Logger } from '@apogee/base'
-import type { Clock } from '@apogee/env'
 import {
   type EndTransactionRequestHeader,
   type Host,
@@ -10,22 +8,20 @@ import {
   SystemTopic,
 } from '@apogee/protocol'
 import { Action, type Answer, type Caller, refuse, success } from '@apogee/remoting'
-import { APPEND_OK, type LogReference, type LogUser, type MessageStore } from '@apogee/store'
+import { APPEND_OK, type LogReference, type LogUser } from '@apogee/store'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { readMessage } from '../redelivery/read-message.ts'
+import type { RedeliveryDeps, RedeliveryStore } from '../redelivery/redelivery-deps.ts'
 import { type AppendOutcome, appendUntilKnown } from '../redelivery/stored-appends.ts'
 import { refusalOfStored } from '../rights/stored-rights.ts'
 import { entriesBelow } from '../schedule/entries-below.ts'
 import { appendRefusal } from '../send/append-refusal.ts'
-import type { BrokerStats } from '../stats/broker-stats.ts'
 import { TRANSACTION_GROUP } from '../subscription/subscription-group-manager.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import { illegalTimer, TIMER_AT_ONCE, TIMER_ILLEGAL, timerOutOf } from '../timer/timer-time.ts'
-import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import { isDeletedSince, ownTopicOf } from '../topic/own-topic.ts'
-import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { CheckSender } from './check-sender.ts'
 import { CommitLookup } from './commit-lookup.ts'
 import type { Half } from './core/half.ts'
@@ -37,13 +33,9 @@ import { TransactionChecks } from './transaction-checks.ts'
 import { TransactionCounters } from './transaction-counters.ts'
 import { delayLevelOf, draftCommitted, draftRenewed } from './transaction-drafts.ts'
 
-export interface TransactionDeps {
-  store: Pick<
-    MessageStore,
-    | 'append'
-    | 'appendAgain'
+export interface TransactionDeps extends RedeliveryDeps {
+  store: RedeliveryStore<
     | 'consumeQueue'
-    | 'draft'
     | 'expiringBelow'
     | 'maxOffset'
     | 'maxPhysicalOffset'
@@ -51,14 +43,7 @@ export interface TransactionDeps {
     | 'minPhysicalOffset'
     | 'positionOf'
     | 'queryByKey'
-    | 'readRecord'
-    | 'watermarks'
   >
-  clock: Clock
-  log: Logger
-  stats: BrokerStats
-  topics: TopicConfigManager
-  deleted: DeletedTopics
   producers: ProducerManager
   offsets: ConsumerOffsetManager
   timers: Pick<TimerMessageService, 'nowMs'>

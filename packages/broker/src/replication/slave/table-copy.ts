@@ -2,16 +2,12 @@ import type { Logger } from '@apogee/base'
 import type { HaSlaveStatus } from '@apogee/ha'
 import type { MessageRequestModeSerializeWrapper } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
-import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import type { TableFile } from '../../persist/table-file.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
-import type { DeletedGroups, GroupDeletion } from '../../subscription/deleted-groups.ts'
-import type { MessageRequestModes } from '../../subscription/message-request-modes.ts'
-import type { SubscriptionGroupManager } from '../../subscription/subscription-group-manager.ts'
-import type { DeletedTopics } from '../../topic/deleted-topics.ts'
-import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
+import type { GroupDeletion } from '../../subscription/deleted-groups.ts'
 import { holdsFrom } from '../../topic/topic-recovery.ts'
 import { versionText } from '../../versions/table-version.ts'
+import type { MetadataOwners } from '../replica-owners.ts'
 import { ListedNames } from './core/listed-names.ts'
 import type { MasterSession } from './master-session.ts'
 import type { MasterTables } from './master-tables.ts'
@@ -21,16 +17,10 @@ import type { SlaveOffsets } from './slave-offsets.ts'
 /** Most names in one line of the log. */
 const NAMED_MAX = 20
 
-export interface TableCopyDeps {
+export interface TableCopyDeps extends MetadataOwners {
   log: Logger
   store: MessageStore
   stats: BrokerStats
-  topics: TopicConfigManager
-  deleted: DeletedTopics
-  groups: SubscriptionGroupManager
-  deletedGroups: DeletedGroups
-  modes: MessageRequestModes
-  offsets: ConsumerOffsetManager
   /** Offsets that clients committed here and that the master does not have yet. */
   committed: SlaveOffsets
   files: { readonly offsets: Pick<TableFile, 'saveSoon'> }
