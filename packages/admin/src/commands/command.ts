@@ -124,7 +124,7 @@ export interface Column {
 
 export type Row = Readonly<Record<string, unknown>>
 
-interface OutputExtras {
+export interface OutputExtras {
   /** Fields that only the templates of the `mqadmin` program show. */
   readonly details?: Row
   /** Lines for people, shown below the output on standard error. They are not in JSON. */

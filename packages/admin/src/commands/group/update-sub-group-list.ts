@@ -4,7 +4,7 @@ import { type AdminCommand, type CommandContext, command } from '../command.ts'
 import { fileError, readJson } from '../shared/files.ts'
 import { listedItems, onceEach, readListed, shareOf, unknownWarnings } from '../shared/listed.ts'
 import { BROKER_ADDR, CLUSTER_NAME, perhapsOne, type WhereOptions } from '../shared/options.ts'
-import { column, numbers, table } from '../shared/output.ts'
+import { brokerTable, numbers } from '../shared/output.ts'
 
 interface Options extends WhereOptions {
   readonly filename: string
@@ -31,18 +31,9 @@ export const updateSubGroupList: AdminCommand = command<Options>({
   async run(context, { filename, ...where }) {
     const targets = await context.admin.cluster.targets(where)
     const { warnings, specs } = await readGroupList(context, filename, targets.length)
-    const { results, problems } = await context.admin.groups.createMany(specs, where)
-    const columns = [
-      column('address', 'ADDRESS'),
-      column('broker', 'BROKER'),
-      numbers('groups', 'GROUPS'),
-    ]
-    const rows = results.map(({ broker, value }) => ({
-      address: broker.address,
-      broker: broker.brokerName,
-      groups: value,
-    }))
-    return table(columns, rows, { problems, warnings })
+    const answers = await context.admin.groups.createMany(specs, where)
+    const columns = [numbers('groups', 'GROUPS')]
+    return brokerTable(answers, columns, (groups) => ({ groups }), { warnings })
   },
 })
 

@@ -2,18 +2,13 @@ import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { Answers } from '../../operations/answers.ts'
 import type { OfNamesrv } from '../../operations/namesrv-operations.ts'
 import { type AdminCommand, type CommandContext, type CommandOutput, command } from '../command.ts'
+import { BROKER_NAME } from '../shared/options.ts'
 import { column, numbers, table } from '../shared/output.ts'
 
 interface Options {
   readonly brokerName: string
 }
 
-const BROKER = {
-  flags: '-b, --brokerName <name>',
-  key: 'brokerName',
-  help: 'the broker',
-  required: true,
-}
 const BROKER_ARGUMENT = {
   key: 'brokerName',
   name: '<broker>',
@@ -60,7 +55,7 @@ export const wipeWritePerm: AdminCommand = command<Options>({
   path: ['broker', 'drain'],
   summary:
     "Remove a broker's write permission from all routes, so that producers stop sending to it",
-  options: [BROKER],
+  options: [BROKER_NAME],
   arguments: [BROKER_ARGUMENT],
   examples: ['broker drain broker-a', 'wipeWritePerm -n 10.0.0.1:9876 -b broker-a'],
   damage: ({ brokerName }) =>
@@ -76,7 +71,7 @@ export const addWritePerm: AdminCommand = command<Options>({
   name: 'addWritePerm',
   path: ['broker', 'undrain'],
   summary: "Restore a broker's write permission in all routes",
-  options: [BROKER],
+  options: [BROKER_NAME],
   arguments: [BROKER_ARGUMENT],
   examples: ['broker undrain broker-a'],
   run: async ({ admin }, { brokerName }) =>

@@ -1,7 +1,14 @@
 import { formatPerm } from '@apogee/protocol'
-import type { Answers, Problem } from '../../operations/answers.ts'
+import type { Answers } from '../../operations/answers.ts'
 import type { OfBroker } from '../../operations/broker-operations.ts'
-import type { Column, DoneOutput, RecordOutput, Row, TableOutput } from '../command.ts'
+import type {
+  Column,
+  DoneOutput,
+  OutputExtras,
+  RecordOutput,
+  Row,
+  TableOutput,
+} from '../command.ts'
 
 /** A column of texts. */
 export function column(key: string, title: string, more: Partial<Column> = {}): Column {
@@ -27,12 +34,7 @@ export function wide(...columns: readonly Column[]): Column[] {
   return columns.map((one) => ({ ...one, wide: true }))
 }
 
-export interface Extras {
-  readonly details?: Row
-  readonly notes?: readonly string[]
-  readonly warnings?: readonly string[]
-  readonly problems?: readonly Problem[]
-}
+export type Extras = Omit<OutputExtras, 'isNegative'>
 
 export function table(
   columns: readonly Column[],
@@ -50,23 +52,29 @@ export function done(message: string, value?: Row, extras: Extras = {}): DoneOut
   return { kind: 'done', message, ...(value === undefined ? {} : { value }), ...extras }
 }
 
+/** Shows a row for each broker: its address and name, followed by `columns`. */
+export function brokerTable<T>(
+  { results, problems }: Answers<OfBroker<T>>,
+  columns: readonly Column[],
+  cellsOf: (value: T) => Row,
+  extras: Extras = {},
+): TableOutput {
+  const rows = results.map(({ broker, value }) => ({
+    address: broker.address,
+    broker: broker.brokerName,
+    ...cellsOf(value),
+  }))
+  const all = [column('address', 'ADDRESS'), column('broker', 'BROKER'), ...columns]
+  return table(all, rows, { ...extras, problems })
+}
+
 /** Shows the brokers that have carried out a command, and what it did there. */
 export function brokerResults(
-  { results, problems }: Answers<OfBroker<unknown>>,
+  answers: Answers<OfBroker<unknown>>,
   result: string,
   notes: readonly string[] = [],
 ): TableOutput {
-  const columns = [
-    column('address', 'ADDRESS'),
-    column('broker', 'BROKER'),
-    column('result', 'RESULT'),
-  ]
-  const rows = results.map(({ broker }) => ({
-    address: broker.address,
-    broker: broker.brokerName,
-    result,
-  }))
-  return table(columns, rows, { notes, problems })
+  return brokerTable(answers, [column('result', 'RESULT')], () => ({ result }), { notes })
 }
 
 /** `1 message`, `2 messages`. */

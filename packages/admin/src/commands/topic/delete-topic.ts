@@ -2,7 +2,7 @@ import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import { countWaiting } from '../../operations/topic/waiting-count.ts'
 import { type AdminCommand, type CommandContext, command } from '../command.ts'
 import { CLUSTER_NAME, DRY_RUN, placeText, TOPIC, TOPIC_ARGUMENT } from '../shared/options.ts'
-import { column, table } from '../shared/output.ts'
+import { brokerTable, column } from '../shared/output.ts'
 
 interface Options {
   readonly topic: string
@@ -60,23 +60,14 @@ export const deleteTopic: AdminCommand = command<Options>({
     return stored === 0 ? text : text.replace(' and ', ` (${stored} ${verb} stored now) and `)
   },
   async run({ admin, ignoreMissing }, { topic, clusterName, dryRun }) {
-    const columns = [
-      column('address', 'ADDRESS'),
-      column('broker', 'BROKER'),
-      column('result', 'RESULT'),
-    ]
     const operation = ignoreMissing === true ? 'deleteAnyway' : 'delete'
     const isDry = dryRun === true
-    const { results, problems } = isDry
+    const answers = isDry
       ? await admin.topics.describe(topic, { clusterName })
       : await admin.topics[operation](topic, { clusterName })
-    const rows = results.map(({ broker }) => ({
-      address: broker.address,
-      broker: broker.brokerName,
-      result: isDry ? 'would be deleted' : 'deleted',
-    }))
+    const result = isDry ? 'would be deleted' : 'deleted'
     // A slave can describe the topic, but the deletion needs its master.
     if (isDry) await admin.cluster.targets({ clusterName, hosting: topic })
-    return table(columns, rows, { problems })
+    return brokerTable<unknown>(answers, [column('result', 'RESULT')], () => ({ result }))
   },
 })

@@ -6,7 +6,7 @@ import { type AdminCommand, type CommandContext, command } from '../command.ts'
 import { fileError, readJson } from '../shared/files.ts'
 import { listedItems, onceEach, readListed, shareOf, unknownWarnings } from '../shared/listed.ts'
 import { BROKER_ADDR, CLUSTER_NAME, perhapsOne, type WhereOptions } from '../shared/options.ts'
-import { column, countOf, numbers, table } from '../shared/output.ts'
+import { brokerTable, countOf, numbers } from '../shared/output.ts'
 
 interface Options extends WhereOptions {
   readonly filename: string
@@ -38,18 +38,9 @@ export const updateTopicList: AdminCommand = command<Options>({
   async run(context, { filename, ...where }) {
     const targets = await context.admin.cluster.targets(where)
     const { notes, warnings, specs } = await readTopicList(context, filename, targets.length)
-    const { results, problems } = await context.admin.topics.createMany(specs, where)
-    const columns = [
-      column('address', 'ADDRESS'),
-      column('broker', 'BROKER'),
-      numbers('topics', 'TOPICS'),
-    ]
-    const rows = results.map(({ broker, value }) => ({
-      address: broker.address,
-      broker: broker.brokerName,
-      topics: value,
-    }))
-    return table(columns, rows, { notes, problems, warnings })
+    const answers = await context.admin.topics.createMany(specs, where)
+    const columns = [numbers('topics', 'TOPICS')]
+    return brokerTable(answers, columns, (topics) => ({ topics }), { notes, warnings })
   },
 })
 

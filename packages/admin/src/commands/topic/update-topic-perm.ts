@@ -7,7 +7,7 @@ import {
   TOPIC_ARGUMENT,
   type WhereOptions,
 } from '../shared/options.ts'
-import { column, permissions, table } from '../shared/output.ts'
+import { brokerTable, permissions } from '../shared/output.ts'
 
 interface Options extends WhereOptions {
   readonly topic: string
@@ -37,19 +37,8 @@ export const updateTopicPerm: AdminCommand = command<Options>({
     return lossText((await admin.topics.preview(topic, { perm }, where)).losses)
   },
   async run(context, { topic, perm, ...where }) {
-    const { results, problems } = await context.admin.topics.setPerm(topic, perm, where)
-    const columns = [
-      column('address', 'ADDRESS'),
-      column('broker', 'BROKER'),
-      permissions('before', 'BEFORE'),
-      permissions('perm', 'PERM'),
-    ]
-    const rows = results.map(({ broker, value }) => ({
-      address: broker.address,
-      broker: broker.brokerName,
-      before: value,
-      perm,
-    }))
-    return table(columns, rows, { problems })
+    const answers = await context.admin.topics.setPerm(topic, perm, where)
+    const columns = [permissions('before', 'BEFORE'), permissions('perm', 'PERM')]
+    return brokerTable(answers, columns, (before) => ({ before, perm }))
   },
 })
