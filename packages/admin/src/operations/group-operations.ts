@@ -1,6 +1,7 @@
 import { compareText } from '@apogee/base'
 import {
   DeleteSubscriptionGroupRequestHeader,
+  defaultGroup,
   dlqTopicOf,
   encodeBody,
   GetSubscriptionGroupConfigRequestHeader,
@@ -27,7 +28,7 @@ import {
   queueKey,
   withUnbegun,
 } from './group-lag.ts'
-import { changedGroup, defaultsOf, type GroupSettings, type GroupSpec } from './group-settings.ts'
+import { changedGroup, type GroupSettings, type GroupSpec } from './group-settings.ts'
 import { merged } from './partial-results.ts'
 import { GroupPages } from './table-pages.ts'
 import type { TopicOperations } from './topic/topic-operations.ts'
@@ -318,7 +319,7 @@ function groupSummary(
   parts: SummaryParts,
   connections: GroupConnections | null,
 ): GroupSummary {
-  const config = parts.config ?? defaultsOf(group)
+  const config = parts.config ?? defaultGroup(group)
   return {
     group,
     brokers: [...parts.brokers].sort(compareText),

@@ -99,6 +99,12 @@ export const SubscriptionGroupConfig: BodyCodec<SubscriptionGroupConfig> =
     attributes: mapOf(text()),
   })
 
+/** Returns a group with Apache's default settings. */
+export function defaultGroup(groupName: string): SubscriptionGroupConfig {
+  const defaults = SubscriptionGroupConfig.decode(undefined, '$') as SubscriptionGroupConfig
+  return { ...defaults, groupName }
+}
+
 /** UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST (225). */
 export interface SubscriptionGroupList {
   groupConfigList: SubscriptionGroupConfig[]

@@ -10,6 +10,7 @@ import {
 import type { Malformed } from '@apogee/base'
 import {
   type CustomizedRetryPolicy,
+  defaultGroup,
   type ExponentialRetryPolicy,
   formatPerm,
   type GroupRetryPolicy,
@@ -19,7 +20,6 @@ import {
 } from '@apogee/protocol'
 import type { AccessRule } from '../../operations/access/wire-forms.ts'
 import { isBuiltInGroup } from '../../operations/group-operations.ts'
-import { defaultsOf } from '../../operations/group-settings.ts'
 import { kindOf } from '../../operations/topic/topic-settings.ts'
 import { ORDER_CONF } from '../topic/update-order-conf.ts'
 import {
@@ -128,7 +128,7 @@ const retryPolicy = recordOf<GroupRetryPolicy>(
     ),
     customizedRetryPolicy: recordOf<CustomizedRetryPolicy>({ next: listOf(long) }, {}),
   },
-  defaultsOf('').groupRetryPolicy,
+  defaultGroup('').groupRetryPolicy,
 )
 
 export const groupForm: RecordForm<GroupEntry> = recordOf<GroupEntry>(
@@ -148,7 +148,7 @@ export const groupForm: RecordForm<GroupEntry> = recordOf<GroupEntry>(
     attributes: tableOf(text),
     consumeModes: tableOf(consumeMode),
   },
-  { ...defaultsOf(''), consumeModes: new Map() },
+  { ...defaultGroup(''), consumeModes: new Map() },
 )
 
 const texts = listOf(text)
