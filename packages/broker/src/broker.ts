@@ -1,5 +1,5 @@
 import { type AccessControl, EventLog, RequestGuard } from '@apogee/access'
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, type MetricSample } from '@apogee/base'
 import type { Timer } from '@apogee/env'
 import {
   type Handler,
@@ -27,7 +27,6 @@ import { checkRole } from './broker-role.ts'
 import { type BrokerServices, storeServices } from './broker-services.ts'
 import { BrokerShutdown } from './broker-shutdown.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
-import type { Metric } from './metrics/broker-metrics.ts'
 import { MasterAdmission } from './name-servers/master-admission.ts'
 import type { BrokerAddresses } from './name-servers/registration.ts'
 import { refuseMisdirected } from './peers/addressee.ts'
@@ -222,7 +221,7 @@ export class Broker {
   }
 
   /** The current metrics of the broker; none before it has started. */
-  *metrics(): Generator<Metric> {
+  *metrics(): Generator<MetricSample> {
     const isServing =
       (this.leaving ?? this.stopping) === null && this.raft?.roles.isServing !== false
     if (this.open !== null) yield* this.open.metrics.collect(isServing)

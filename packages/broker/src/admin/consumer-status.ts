@@ -1,7 +1,5 @@
-import { isMalformed } from '@apogee/base'
 import {
   type BodyEntry,
-  decodeBody,
   encodeBody,
   encodeHeader,
   GetConsumerStatusBody,
@@ -10,9 +8,10 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, type Response, refuse, success } from '@apogee/remoting'
+import { type Answer, refuse, success } from '@apogee/remoting'
 import type { ClientChannel } from '../clients/client-channel.ts'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
+import { bodyOf } from '../peers/queries.ts'
 
 const TIMEOUT_MS = 5000
 
@@ -46,13 +45,8 @@ function ask(
   const code = RequestCode.GET_CONSUMER_STATUS_FROM_CLIENT
   return new Promise((resolve) => {
     channel.connection.request(code, fields, null, TIMEOUT_MS, (error, response) => {
-      resolve(error === null ? tableOf(response!) : null)
+      const body = error === null ? bodyOf(response!, GetConsumerStatusBody) : null
+      resolve(body?.messageQueueTable ?? null)
     })
   })
-}
-
-function tableOf(response: Response): BodyEntry<MessageQueue, number>[] | null {
-  if (response.code !== ResponseCode.SUCCESS) return null
-  const body = decodeBody(GetConsumerStatusBody, response.body)
-  return isMalformed(body) ? null : body.messageQueueTable
 }

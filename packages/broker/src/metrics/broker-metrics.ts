@@ -1,4 +1,5 @@
 import { accessMetrics, type UserService } from '@apogee/access'
+import type { MetricSample } from '@apogee/base'
 import { within } from '@apogee/env'
 import {
   isSystemGroup,
@@ -30,14 +31,6 @@ import { replicationNumbers } from './replication-numbers.ts'
 import { versionDesc } from './runtime-info.ts'
 import { probeStableAddress } from './stable-address-probe.ts'
 import { unreadNumbers } from './unread-numbers.ts'
-
-/** One value of a metric. A histogram has several: `…_bucket` with the label `le` (cumulative), `…_sum` and `…_count`. */
-export interface Metric {
-  readonly name: string
-  readonly type: 'gauge' | 'counter' | 'histogram'
-  readonly labels: Readonly<Record<string, string>>
-  readonly value: number
-}
 
 export interface BrokerMetricsDeps extends HealthDeps {
   client: RemotingClient
@@ -118,7 +111,7 @@ export class BrokerMetrics {
    * sends producers to other brokers. The caller may let the event loop run between two values: tables are therefore copied
    * before a walk, in which a name that is deleted and made again would come twice.
    */
-  *collect(isServing: boolean): Generator<Metric> {
+  *collect(isServing: boolean): Generator<MetricSample> {
     for (const [name, value] of healthNumbers(this.deps, isServing)) {
       yield this.one(name, 'gauge', {}, value)
     }
@@ -158,14 +151,14 @@ export class BrokerMetrics {
     }
   }
 
-  private *retention(): Generator<Metric> {
+  private *retention(): Generator<MetricSample> {
     const outlooks = actsAsMaster(this.deps) ? this.outlooks : []
     for (const { labels, name, type, value } of unreadNumbers(this.deps.unread, outlooks)) {
       yield this.one(name, type, labels, value)
     }
   }
 
-  private *broker(): Generator<Metric> {
+  private *broker(): Generator<MetricSample> {
     const { config, groups, longPolling, requests, stats, topics } = this.deps
     yield this.one('rocketmq_broker_permission', 'gauge', {}, config.values.brokerPermission)
     yield this.one('rocketmq_topic_number', 'gauge', {}, topics.size)
@@ -182,7 +175,7 @@ export class BrokerMetrics {
     }
   }
 
-  private *traffic(): Generator<Metric> {
+  private *traffic(): Generator<MetricSample> {
     const { stats, topics } = this.deps
     for (const { counters, maxSendTps, topicName: topic } of Array.from(topics.all())) {
       if (counters.putNums.times === 0) continue
@@ -209,7 +202,7 @@ export class BrokerMetrics {
     }
   }
 
-  private *sizes(): Generator<Metric> {
+  private *sizes(): Generator<MetricSample> {
     for (const { counters, topicName: topic } of Array.from(this.deps.topics.all())) {
       if (counters.sizes === null) continue
       const labels = { topic, is_system: String(isSystemTopic(topic)) }
@@ -224,7 +217,7 @@ export class BrokerMetrics {
     }
   }
 
-  private *connections(): Generator<Metric> {
+  private *connections(): Generator<MetricSample> {
     const producers = new Tally()
     for (const channels of this.deps.producers.all().values()) {
       for (const { language, version } of channels.values()) {
@@ -248,7 +241,7 @@ export class BrokerMetrics {
     }
   }
 
-  private *transactions(): Generator<Metric> {
+  private *transactions(): Generator<MetricSample> {
     const { transactions } = this.deps
     for (const [topic, counts] of transactions.counters.topics) {
       const { committed, finish, rolledBack } = counts
@@ -268,7 +261,7 @@ export class BrokerMetrics {
     yield this.one('apogee_transactions_given_up_total', 'counter', {}, discarded)
   }
 
-  private *timers(): Generator<Metric> {
+  private *timers(): Generator<MetricSample> {
     const timers = actsAsMaster(this.deps) ? this.deps.timers : noTimers(this.deps.timers)
     for (const [topic, { count }] of timers.topics) {
       const labels = { ...STORAGE, topic }
@@ -293,7 +286,7 @@ export class BrokerMetrics {
     yield* this.histogram('apogee_timer_late_milliseconds', {}, bounds, counts, sum)
   }
 
-  private *timersOfTopics(): Generator<Metric> {
+  private *timersOfTopics(): Generator<MetricSample> {
     for (const { counters, topicName: topic } of Array.from(this.deps.topics.all())) {
       if (counters.timers === null) continue
       const { delays, delivered, stored } = counters.timers
@@ -305,7 +298,7 @@ export class BrokerMetrics {
     }
   }
 
-  private *deduplication(): Generator<Metric> {
+  private *deduplication(): Generator<MetricSample> {
     const { clock, recentSends, topics } = this.deps
     for (const { counters, dedup, topicName: topic } of Array.from(topics.all())) {
       if (dedup === null) continue
@@ -315,7 +308,7 @@ export class BrokerMetrics {
     }
   }
 
-  private *storage(): Generator<Metric> {
+  private *storage(): Generator<MetricSample> {
     const { store } = this.deps
     const { appended, flushed, dispatched } = store.watermarks
     const labels = STORAGE
@@ -334,7 +327,7 @@ export class BrokerMetrics {
     yield* this.histogram('apogee_storage_sync_duration_seconds', {}, bounds, counts, sum)
   }
 
-  private *replication(): Generator<Metric> {
+  private *replication(): Generator<MetricSample> {
     for (const { labels, name, value } of replicationNumbers(this.deps)) {
       yield this.one(name, 'gauge', labels, value)
     }
@@ -351,7 +344,7 @@ export class BrokerMetrics {
     yield* this.histogram('apogee_raft_commit_latency_milliseconds', {}, bounds, counts, sum)
   }
 
-  private *rpc(): Generator<Metric> {
+  private *rpc(): Generator<MetricSample> {
     for (const latency of this.deps.requests.latencies()) {
       const { requestCode, responseCode, isLongPolling, histogram } = latency
       const labels = {
@@ -372,7 +365,7 @@ export class BrokerMetrics {
     bounds: readonly number[],
     counts: Float64Array,
     sum: number,
-  ): Generator<Metric> {
+  ): Generator<MetricSample> {
     let count = 0
     for (const [place, added] of counts.slice().entries()) {
       count += added
@@ -383,7 +376,12 @@ export class BrokerMetrics {
     yield this.one(`${name}_count`, 'histogram', labels, count)
   }
 
-  private one(name: string, type: Metric['type'], labels: Labels, value: number): Metric {
+  private one(
+    name: string,
+    type: MetricSample['type'],
+    labels: Labels,
+    value: number,
+  ): MetricSample {
     return { name, type, labels: { ...this.common, ...labels }, value }
   }
 }

@@ -1,5 +1,5 @@
 import { isMalformed } from '@apogee/base'
-import { type Clock, sleep } from '@apogee/env'
+import { sleep } from '@apogee/env'
 import {
   type AckFields,
   type BatchAck,
@@ -20,14 +20,11 @@ import {
 import { type Answer, refuse, succeedWith } from '@apogee/remoting'
 import { APPEND_OK, type MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { type AppendedRecord, appendedTo, awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { CheckPoint } from './core/check-point.ts'
-import type { InFlight } from './core/in-flight.ts'
-import type { DoneWriter } from './done-writer.ts'
-import { OrderedAcks } from './ordered-acks.ts'
+import { OrderedAcks, type OrderedAcksDeps } from './ordered-acks.ts'
 import {
   busy,
   illegalInvisibleTime,
@@ -36,28 +33,18 @@ import {
   NOT_IN_FLIGHT,
   noTopic,
 } from './pop-checks.ts'
-import type { PopPolling } from './receive/pop-polling.ts'
-import type { ReviveLog } from './revive-log.ts'
-import type { Reviver } from './reviver.ts'
 
 /** Room for the two records of a changed invisible time. */
 const CHANGE_BYTES = 4096
 /** How often to look whether a message was acknowledged with its old receipt. */
 const POLL_MS = 100
 
-export interface AcknowledgerDeps {
+export interface AcknowledgerDeps extends OrderedAcksDeps {
   store: Pick<
     MessageStore,
     'draft' | 'isBusy' | 'maxOffset' | 'minOffset' | 'readRecord' | 'watermarks'
   >
-  clock: Clock
   topics: TopicConfigManager
-  offsets: ConsumerOffsetManager
-  inFlight: InFlight
-  reviveLog: ReviveLog
-  doneWriter: DoneWriter
-  reviver: Reviver
-  polling: PopPolling
 }
 
 /**

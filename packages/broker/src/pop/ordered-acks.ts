@@ -17,7 +17,7 @@ import type { PopPolling } from './receive/pop-polling.ts'
 import type { ReviveLog } from './revive-log.ts'
 import type { Reviver } from './reviver.ts'
 
-interface OrderedAcksDeps {
+export interface OrderedAcksDeps {
   clock: Clock
   offsets: ConsumerOffsetManager
   inFlight: InFlight

@@ -20,7 +20,7 @@ export interface TopicRecoveryDeps {
  * Queues that hold only messages of a deleted topic are removed instead. Java: none; Apache would not serve such queues.
  */
 export async function recoverTopics(deps: TopicRecoveryDeps): Promise<void> {
-  const { deleted, log, store, topics } = deps
+  const { deleted, store, topics } = deps
   deleted.fit(store.minPhysicalOffset, store.maxPhysicalOffset)
   for (const topic of store.topics()) {
     const deletedEnd = deleted.endOf(topic)
@@ -31,18 +31,27 @@ export async function recoverTopics(deps: TopicRecoveryDeps): Promise<void> {
       continue
     }
     // Remove them even if the name is in use again: messages of the deleted topic must not appear in the new one.
-    try {
-      store.deleteTopic(topic)
-      log.info(
-        { event: 'deleted_topic_cleaned', topic },
-        'The remaining queues of a deleted topic were removed',
-      )
-    } catch (error) {
-      log.warn(
-        { event: 'deleted_topic_cleanup_failed', topic, err: error },
-        'The remaining queues of a deleted topic could not be removed',
-      )
-    }
+    removeQueues(deps, topic)
+  }
+}
+
+/** Removes the queues of a topic. Records below `logEnd` that are still to come belong to the deleted topic, too. */
+export function removeQueues(
+  { log, store }: TopicRecoveryDeps,
+  topic: string,
+  logEnd?: number,
+): void {
+  try {
+    store.deleteTopic(topic, logEnd)
+    log.info(
+      { event: 'deleted_topic_cleaned', topic },
+      'The remaining queues of a deleted topic were removed',
+    )
+  } catch (error) {
+    log.warn(
+      { event: 'deleted_topic_cleanup_failed', topic, err: error },
+      'The remaining queues of a deleted topic could not be removed',
+    )
   }
 }
 

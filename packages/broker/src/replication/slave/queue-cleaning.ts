@@ -1,20 +1,19 @@
-import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { validateTopic } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
-import type { DeletedTopics } from '../../topic/deleted-topics.ts'
-import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
-import { emptyOldQueues, holdsFrom, queueOf } from '../../topic/topic-recovery.ts'
+import {
+  emptyOldQueues,
+  holdsFrom,
+  queueOf,
+  removeQueues,
+  type TopicRecoveryDeps,
+} from '../../topic/topic-recovery.ts'
 
 /** How often queues are checked when no topic has changed: records of a deleted topic may arrive after its deletion. */
 const AGAIN_MS = 30_000
 
-export interface QueueCleaningDeps {
+export interface QueueCleaningDeps extends TopicRecoveryDeps {
   clock: Clock
-  log: Logger
-  store: MessageStore
-  topics: TopicConfigManager
-  deleted: DeletedTopics
 }
 
 /**
@@ -45,7 +44,7 @@ export class QueueCleaning {
       if (topics.select(topic) !== undefined || topics.isSystemTopic(topic)) continue
       const before = headsOf(store, topic)
       if ((await holdsFrom(store, topic, logEnd)) || headsOf(store, topic) !== before) continue
-      this.remove(topic, store.maxPhysicalOffset)
+      removeQueues(this.deps, topic, store.maxPhysicalOffset)
     }
   }
 
@@ -80,24 +79,7 @@ export class QueueCleaning {
       }
     } while (headsOf(store, topic) !== before)
     // Even without queues, the store must hear of the deletion: it may still get records of the deleted topic.
-    this.remove(topic, logEnd)
-  }
-
-  /** Removes the queues of a topic. Records below `logEnd` that are still to come belong to the deleted topic, too. */
-  private remove(topic: string, logEnd: number): void {
-    const { log, store } = this.deps
-    try {
-      store.deleteTopic(topic, logEnd)
-      log.info(
-        { event: 'deleted_topic_cleaned', topic },
-        'The remaining queues of a deleted topic were removed',
-      )
-    } catch (error) {
-      log.warn(
-        { event: 'deleted_topic_cleanup_failed', topic, err: error },
-        'The remaining queues of a deleted topic could not be removed',
-      )
-    }
+    removeQueues(this.deps, topic, logEnd)
   }
 
   /** Repeats the last cleaning, at most every AGAIN_MS. Called when the topics have not changed since. */

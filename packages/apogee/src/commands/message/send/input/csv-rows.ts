@@ -2,6 +2,7 @@ import { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { type CsvError, type Info, type Parser, parse } from 'csv-parse'
 import { CliError, CliErrorCode, usageError } from '../../../../cli/cli-error.ts'
+import { inputError } from './message-members.ts'
 import { type BlankLines, type InputPart, startingWith } from './text-lines.ts'
 
 export interface CsvTable {
@@ -205,10 +206,10 @@ class RowReader {
 function rowError(label: string, error: unknown): unknown {
   const { code } = error as CsvError
   if (code === 'CSV_QUOTE_NOT_CLOSED' || code === 'CSV_MAX_RECORD_SIZE') {
-    return invalid(label, 'a quote is opened in this row and never closed')
+    return inputError(label, 'a quote is opened in this row and never closed')
   }
   return typeof code === 'string' && code.startsWith('CSV_')
-    ? invalid(label, (error as Error).message)
+    ? inputError(label, (error as Error).message)
     : error
 }
 
@@ -217,7 +218,7 @@ function checkQuotes(label: string, { raw, record }: ParsedRow): void {
   for (const cell of record) {
     if (!/^\s*"/.test(cell) || raw.includes(`"${cell.replaceAll('"', '""')}"`)) continue
     const start = JSON.stringify(cell.slice(0, 20))
-    throw invalid(
+    throw inputError(
       label,
       `mismatched quotes in the cell that starts with ${start}`,
       'quote the whole cell and double each quote inside it: "a ""b"" c"',
@@ -233,18 +234,13 @@ function checkedCells(
   checkQuotes(label, row)
   const value = row.record
   if (value.length < columns.length) {
-    throw invalid(label, `${value.length} cells, but the header has ${columns.length} columns`)
+    throw inputError(label, `${value.length} cells, but the header has ${columns.length} columns`)
   }
   const place = value.findIndex((cell, at) => (columns[at] ?? '') === '' && cell.trim() !== '')
   if (place < 0) return value.slice(0, columns.length)
-  throw invalid(
+  throw inputError(
     label,
     `cell ${place + 1} (${JSON.stringify(value[place]!.slice(0, 20))}) has no column in the header`,
     'quote cells that contain a separator or a line break',
   )
-}
-
-function invalid(label: string, reason: string, hint?: string): CliError {
-  const details = hint === undefined ? {} : { hint }
-  return new CliError(CliErrorCode.INPUT_INVALID, `${label}: ${reason}`, details)
 }
