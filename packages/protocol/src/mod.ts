@@ -160,10 +160,8 @@ export {
   TOPIC_ATTRIBUTES,
 } from './message/attributes.ts'
 export {
-  BATCH_ENTRY_MIN_SIZE,
   BATCH_OK,
   BatchEntryView,
-  type BatchLimits,
   type BatchMessage,
   batchEntrySize,
   batchSize,

@@ -14,26 +14,17 @@ export type GetAllSubscriptionGroupRequestHeader = HeaderOf<
 export const GetAllSubscriptionGroupResponseHeader = {
   totalGroupNum: 'int?',
 } as const
-export type GetAllSubscriptionGroupResponseHeader = HeaderOf<
-  typeof GetAllSubscriptionGroupResponseHeader
->
 
 /** GET_SUBSCRIPTIONGROUP_CONFIG (352). */
 export const GetSubscriptionGroupConfigRequestHeader = {
   group: 'string',
 } as const
-export type GetSubscriptionGroupConfigRequestHeader = HeaderOf<
-  typeof GetSubscriptionGroupConfigRequestHeader
->
 
 /** DELETE_SUBSCRIPTIONGROUP (207). */
 export const DeleteSubscriptionGroupRequestHeader = {
   groupName: 'string',
   cleanOffset: 'boolean=false',
 } as const
-export type DeleteSubscriptionGroupRequestHeader = HeaderOf<
-  typeof DeleteSubscriptionGroupRequestHeader
->
 
 /** UPDATE_AND_GET_GROUP_FORBIDDEN (353). */
 export const UpdateGroupForbiddenRequestHeader = {
@@ -68,19 +59,14 @@ export const QueryConsumeTimeSpanRequestHeader = {
   topic: 'string',
   group: 'string',
 } as const
-export type QueryConsumeTimeSpanRequestHeader = HeaderOf<typeof QueryConsumeTimeSpanRequestHeader>
 
 /** QUERY_TOPICS_BY_CONSUMER (343). */
 export const QueryTopicsByConsumerRequestHeader = {
   group: 'string',
 } as const
-export type QueryTopicsByConsumerRequestHeader = HeaderOf<typeof QueryTopicsByConsumerRequestHeader>
 
 /** QUERY_SUBSCRIPTION_BY_CONSUMER (345). */
 export const QuerySubscriptionByConsumerRequestHeader = {
   group: 'string',
   topic: 'string?',
 } as const
-export type QuerySubscriptionByConsumerRequestHeader = HeaderOf<
-  typeof QuerySubscriptionByConsumerRequestHeader
->

@@ -1,5 +1,3 @@
-import type { HeaderOf } from './table.ts'
-
 /** POP_LITE_MESSAGE (200070). */
 export const PopLiteMessageRequestHeader = {
   /** The client whose subscriptions say which lite topics are read. */
@@ -14,7 +12,6 @@ export const PopLiteMessageRequestHeader = {
   bornTime: 'long=0',
   attemptId: 'string?',
 } as const
-export type PopLiteMessageRequestHeader = HeaderOf<typeof PopLiteMessageRequestHeader>
 
 /** Answer to POP_LITE_MESSAGE (200070). */
 export const PopLiteMessageResponseHeader = {
@@ -24,7 +21,6 @@ export const PopLiteMessageResponseHeader = {
   /** How often each message was received before, in the order of the messages: `0;0;2`. */
   orderCountInfo: 'string?',
 } as const
-export type PopLiteMessageResponseHeader = HeaderOf<typeof PopLiteMessageResponseHeader>
 
 /** NOTIFY_UNSUBSCRIBE_LITE (200073): the broker has ended a subscription of a client. */
 export const NotifyUnsubscribeLiteRequestHeader = {
@@ -32,4 +28,3 @@ export const NotifyUnsubscribeLiteRequestHeader = {
   consumerGroup: 'string?',
   clientId: 'string',
 } as const
-export type NotifyUnsubscribeLiteRequestHeader = HeaderOf<typeof NotifyUnsubscribeLiteRequestHeader>

@@ -6,33 +6,28 @@ export const PutKVConfigRequestHeader = {
   key: 'string',
   value: 'string',
 } as const
-export type PutKVConfigRequestHeader = HeaderOf<typeof PutKVConfigRequestHeader>
 
 /** GET_KV_CONFIG (101). */
 export const GetKVConfigRequestHeader = {
   namespace: 'string',
   key: 'string',
 } as const
-export type GetKVConfigRequestHeader = HeaderOf<typeof GetKVConfigRequestHeader>
 
 /** Answer to GET_KV_CONFIG (101). */
 export const GetKVConfigResponseHeader = {
   value: 'string?',
 } as const
-export type GetKVConfigResponseHeader = HeaderOf<typeof GetKVConfigResponseHeader>
 
 /** DELETE_KV_CONFIG (102). */
 export const DeleteKVConfigRequestHeader = {
   namespace: 'string',
   key: 'string',
 } as const
-export type DeleteKVConfigRequestHeader = HeaderOf<typeof DeleteKVConfigRequestHeader>
 
 /** GET_KVLIST_BY_NAMESPACE (219). */
 export const GetKVListByNamespaceRequestHeader = {
   namespace: 'string',
 } as const
-export type GetKVListByNamespaceRequestHeader = HeaderOf<typeof GetKVListByNamespaceRequestHeader>
 
 /** REGISTER_BROKER (103). */
 export const RegisterBrokerRequestHeader = {
@@ -77,7 +72,6 @@ export const MASTER_STATE_VERSION = 'masterStateVersion'
 export const HOLDER_ADDR = 'holderAddr'
 /** An extra field of GET_BROKER_MEMBER_GROUP, with those of a StoreClaim: the address of a would-be master. */
 export const CLAIMANT_ADDR = 'claimantAddr'
-export type RegisterBrokerResponseHeader = HeaderOf<typeof RegisterBrokerResponseHeader>
 
 /** UNREGISTER_BROKER (104). */
 export const UnRegisterBrokerRequestHeader = {
@@ -86,7 +80,6 @@ export const UnRegisterBrokerRequestHeader = {
   clusterName: 'string',
   brokerId: 'long',
 } as const
-export type UnRegisterBrokerRequestHeader = HeaderOf<typeof UnRegisterBrokerRequestHeader>
 
 /** BROKER_HEARTBEAT (904). */
 export const BrokerHeartbeatRequestHeader = {
@@ -100,7 +93,6 @@ export const BrokerHeartbeatRequestHeader = {
   heartbeatTimeoutMills: 'long?',
   electionPriority: 'int?',
 } as const
-export type BrokerHeartbeatRequestHeader = HeaderOf<typeof BrokerHeartbeatRequestHeader>
 
 /** QUERY_DATA_VERSION (322). */
 export const QueryDataVersionRequestHeader = {
@@ -115,7 +107,6 @@ export type QueryDataVersionRequestHeader = HeaderOf<typeof QueryDataVersionRequ
 export const QueryDataVersionResponseHeader = {
   changed: 'boolean',
 } as const
-export type QueryDataVersionResponseHeader = HeaderOf<typeof QueryDataVersionResponseHeader>
 
 /** GET_ROUTEINFO_BY_TOPIC (105). */
 export const GetRouteInfoRequestHeader = {
@@ -128,33 +119,26 @@ export type GetRouteInfoRequestHeader = HeaderOf<typeof GetRouteInfoRequestHeade
 export const GetTopicsByClusterRequestHeader = {
   cluster: 'string',
 } as const
-export type GetTopicsByClusterRequestHeader = HeaderOf<typeof GetTopicsByClusterRequestHeader>
 
 /** WIPE_WRITE_PERM_OF_BROKER (205). */
 export const WipeWritePermOfBrokerRequestHeader = {
   brokerName: 'string',
 } as const
-export type WipeWritePermOfBrokerRequestHeader = HeaderOf<typeof WipeWritePermOfBrokerRequestHeader>
 
 /** Answer to WIPE_WRITE_PERM_OF_BROKER (205). */
 export const WipeWritePermOfBrokerResponseHeader = {
   wipeTopicCount: 'int',
 } as const
-export type WipeWritePermOfBrokerResponseHeader = HeaderOf<
-  typeof WipeWritePermOfBrokerResponseHeader
->
 
 /** ADD_WRITE_PERM_OF_BROKER (327). */
 export const AddWritePermOfBrokerRequestHeader = {
   brokerName: 'string',
 } as const
-export type AddWritePermOfBrokerRequestHeader = HeaderOf<typeof AddWritePermOfBrokerRequestHeader>
 
 /** Answer to ADD_WRITE_PERM_OF_BROKER (327). */
 export const AddWritePermOfBrokerResponseHeader = {
   addTopicCount: 'int',
 } as const
-export type AddWritePermOfBrokerResponseHeader = HeaderOf<typeof AddWritePermOfBrokerResponseHeader>
 
 /** REGISTER_TOPIC_IN_NAMESRV (217). */
 export const RegisterTopicRequestHeader = {
@@ -167,9 +151,6 @@ export const DeleteTopicFromNamesrvRequestHeader = {
   topic: 'string',
   clusterName: 'string?',
 } as const
-export type DeleteTopicFromNamesrvRequestHeader = HeaderOf<
-  typeof DeleteTopicFromNamesrvRequestHeader
->
 
 /** GET_BROKER_MEMBER_GROUP (901). */
 export const GetBrokerMemberGroupRequestHeader = {

@@ -13,7 +13,6 @@ export type QueryConsumerOffsetRequestHeader = HeaderOf<typeof QueryConsumerOffs
 export const QueryConsumerOffsetResponseHeader = {
   offset: 'long',
 } as const
-export type QueryConsumerOffsetResponseHeader = HeaderOf<typeof QueryConsumerOffsetResponseHeader>
 
 /** UPDATE_CONSUMER_OFFSET (15). */
 export const UpdateConsumerOffsetRequestHeader = {
@@ -31,13 +30,11 @@ export const SearchOffsetRequestHeader = {
   timestamp: 'long',
   boundaryType: 'string?',
 } as const
-export type SearchOffsetRequestHeader = HeaderOf<typeof SearchOffsetRequestHeader>
 
 /** Answer to SEARCH_OFFSET_BY_TIMESTAMP (29). */
 export const SearchOffsetResponseHeader = {
   offset: 'long',
 } as const
-export type SearchOffsetResponseHeader = HeaderOf<typeof SearchOffsetResponseHeader>
 
 /** GET_MAX_OFFSET (30). */
 export const GetMaxOffsetRequestHeader = {
@@ -45,43 +42,33 @@ export const GetMaxOffsetRequestHeader = {
   queueId: 'int',
   committed: 'boolean=true',
 } as const
-export type GetMaxOffsetRequestHeader = HeaderOf<typeof GetMaxOffsetRequestHeader>
 
 /** Answer to GET_MAX_OFFSET (30). */
 export const GetMaxOffsetResponseHeader = {
   offset: 'long',
 } as const
-export type GetMaxOffsetResponseHeader = HeaderOf<typeof GetMaxOffsetResponseHeader>
 
 /** GET_MIN_OFFSET (31). */
 export const GetMinOffsetRequestHeader = {
   topic: 'string',
   queueId: 'int',
 } as const
-export type GetMinOffsetRequestHeader = HeaderOf<typeof GetMinOffsetRequestHeader>
 
 /** Answer to GET_MIN_OFFSET (31). */
 export const GetMinOffsetResponseHeader = {
   offset: 'long',
 } as const
-export type GetMinOffsetResponseHeader = HeaderOf<typeof GetMinOffsetResponseHeader>
 
 /** GET_EARLIEST_MSG_STORETIME (32). */
 export const GetEarliestMsgStoretimeRequestHeader = {
   topic: 'string',
   queueId: 'int',
 } as const
-export type GetEarliestMsgStoretimeRequestHeader = HeaderOf<
-  typeof GetEarliestMsgStoretimeRequestHeader
->
 
 /** Answer to GET_EARLIEST_MSG_STORETIME (32). */
 export const GetEarliestMsgStoretimeResponseHeader = {
   timestamp: 'long',
 } as const
-export type GetEarliestMsgStoretimeResponseHeader = HeaderOf<
-  typeof GetEarliestMsgStoretimeResponseHeader
->
 
 /** INVOKE_BROKER_TO_RESET_OFFSET (222) and, broker to client, RESET_CONSUMER_CLIENT_OFFSET (220). */
 export const ResetOffsetRequestHeader = {
@@ -148,4 +135,3 @@ export const UnfinishedResponseHeader = {
   mark: 'string?',
   isUnfiltered: 'boolean?',
 } as const
-export type UnfinishedResponseHeader = HeaderOf<typeof UnfinishedResponseHeader>

@@ -75,7 +75,6 @@ export const ChangeInvisibleTimeResponseHeader = {
   invisibleTime: 'long',
   reviveQid: 'int',
 } as const
-export type ChangeInvisibleTimeResponseHeader = HeaderOf<typeof ChangeInvisibleTimeResponseHeader>
 
 /** NOTIFICATION (200054). */
 export const NotificationRequestHeader = {
@@ -102,7 +101,6 @@ export const NotificationResponseHeader = {
   hasMsg: 'boolean=false',
   pollingFull: 'boolean=false',
 } as const
-export type NotificationResponseHeader = HeaderOf<typeof NotificationResponseHeader>
 
 /** POLLING_INFO (200055). */
 export const PollingInfoRequestHeader = {
@@ -114,4 +112,3 @@ export type PollingInfoRequestHeader = HeaderOf<typeof PollingInfoRequestHeader>
 
 /** Answer to POLLING_INFO (200055). */
 export const PollingInfoResponseHeader = { pollingNum: 'int' } as const
-export type PollingInfoResponseHeader = HeaderOf<typeof PollingInfoResponseHeader>

@@ -62,7 +62,6 @@ export const QueryMessageResponseHeader = {
    */
   restBelowOffset: 'long?',
 } as const
-export type QueryMessageResponseHeader = HeaderOf<typeof QueryMessageResponseHeader>
 
 /** VIEW_MESSAGE_BY_ID (33). */
 export const ViewMessageRequestHeader = {

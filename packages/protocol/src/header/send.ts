@@ -35,7 +35,6 @@ export const SendMessageRequestHeaderV2 = {
   batch: ['boolean?', 'm'],
   brokerName: ['string?', 'n'],
 } as const
-export type SendMessageRequestHeaderV2 = HeaderOf<typeof SendMessageRequestHeaderV2>
 
 /** Answer to every send. The frame also has the fields `MSG_REGION` and `TRACE_ON`, which are not part of this header. */
 export const SendMessageResponseHeader = {
@@ -91,7 +90,6 @@ export type RecallMessageRequestHeader = HeaderOf<typeof RecallMessageRequestHea
 export const RecallMessageResponseHeader = {
   msgId: 'string',
 } as const
-export type RecallMessageResponseHeader = HeaderOf<typeof RecallMessageResponseHeader>
 
 /** END_TRANSACTION (37). */
 export const EndTransactionRequestHeader = {
@@ -122,6 +120,3 @@ export const ResumeCheckHalfMessageRequestHeader = {
   topic: 'string?',
   msgId: 'string?',
 } as const
-export type ResumeCheckHalfMessageRequestHeader = HeaderOf<
-  typeof ResumeCheckHalfMessageRequestHeader
->

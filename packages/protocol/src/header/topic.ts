@@ -17,13 +17,11 @@ export type CreateTopicRequestHeader = HeaderOf<typeof CreateTopicRequestHeader>
 
 /** UPDATE_AND_CREATE_TOPIC_LIST (18). */
 export const CreateTopicListRequestHeader = {} as const
-export type CreateTopicListRequestHeader = HeaderOf<typeof CreateTopicListRequestHeader>
 
 /** DELETE_TOPIC_IN_BROKER (215). */
 export const DeleteTopicRequestHeader = {
   topic: 'string',
 } as const
-export type DeleteTopicRequestHeader = HeaderOf<typeof DeleteTopicRequestHeader>
 
 /** GET_ALL_TOPIC_CONFIG (21). */
 export const GetAllTopicConfigRequestHeader = {
@@ -37,24 +35,18 @@ export type GetAllTopicConfigRequestHeader = HeaderOf<typeof GetAllTopicConfigRe
 export const GetAllTopicConfigResponseHeader = {
   totalTopicNum: 'int?',
 } as const
-export type GetAllTopicConfigResponseHeader = HeaderOf<typeof GetAllTopicConfigResponseHeader>
 
 /** GET_TOPIC_CONFIG (351). */
 export const GetTopicConfigRequestHeader = {
   topic: 'string',
 } as const
-export type GetTopicConfigRequestHeader = HeaderOf<typeof GetTopicConfigRequestHeader>
 
 /** GET_TOPIC_STATS_INFO (202). */
 export const GetTopicStatsInfoRequestHeader = {
   topic: 'string',
 } as const
-export type GetTopicStatsInfoRequestHeader = HeaderOf<typeof GetTopicStatsInfoRequestHeader>
 
 /** QUERY_TOPIC_CONSUME_BY_WHO (300). */
 export const QueryTopicConsumeByWhoRequestHeader = {
   topic: 'string',
 } as const
-export type QueryTopicConsumeByWhoRequestHeader = HeaderOf<
-  typeof QueryTopicConsumeByWhoRequestHeader
->
