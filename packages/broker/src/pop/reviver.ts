@@ -62,9 +62,8 @@ export interface ReviverDeps extends RedeliveryDeps {
  * is done are stored together or not at all, so that a crash neither loses nor doubles a message. Java: PopReviveService.
  */
 export class Reviver {
-  /** Number of messages that were copied to retry topics, and to dead-letter topics. */
+  /** Number of messages that were copied to retry topics. */
   revived = 0
-  dead = 0
   private readonly config: BrokerConfig
   private readonly deps: ReviverDeps
   private working = 0
@@ -276,9 +275,8 @@ export class Reviver {
     inFlight.done(point, bit)
     point.logged |= bit
     this.deps.stats.messagePut(to.topic, size)
-    if (isDead) this.dead++
-    else this.revived++
     if (isDead) this.deps.stats.sentToDlq++
+    else this.revived++
     return -1
   }
 

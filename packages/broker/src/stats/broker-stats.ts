@@ -43,7 +43,6 @@ export class BrokerStats {
   readonly timersStored: RateRing = new RateRing()
   readonly timersDelivered: RateRing = new RateRing()
   putBytes = 0
-  gotBytes = 0
   putFailed = 0
   sentToDlq = 0
   /** Messages stored in the last minute, hour and day, without those of system topics. */
@@ -114,7 +113,6 @@ export class BrokerStats {
     const { tick } = this
     this.found.total++
     this.transferred.total += count
-    this.gotBytes += bytes
     counters.getNums.add(count, tick)
     counters.getSize.add(bytes, tick)
     this.brokerGet.add(count, tick)

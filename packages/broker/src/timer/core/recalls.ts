@@ -48,10 +48,6 @@ export class Recalls {
     })
   }
 
-  clear(): void {
-    this.byKey.clear()
-  }
-
   private others({ key, position }: TimerOrigin): TimerOrigin[] {
     return (this.byKey.get(key) ?? []).filter((other) => other.position !== position)
   }

@@ -45,10 +45,6 @@ export class WaitingPlaces {
     if (chunk !== undefined && --chunk.count === 0) this.chunks.delete(start)
   }
 
-  clear(): void {
-    this.chunks.clear()
-  }
-
   /** Returns where the chunk of a position begins. No chunk crosses two files, because files are deleted one by one. */
   private chunkOf(position: number): number {
     return position - ((position % this.fileSize) % CHUNK_BYTES)

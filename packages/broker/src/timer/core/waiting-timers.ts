@@ -110,13 +110,6 @@ export class WaitingTimers {
   clockSet(byMs: number): void {
     this.table.revise((dueMs, _, info) => dueMs + movedBy(byMs, flagsOfInfo(info)))
   }
-
-  clear(): void {
-    this.table.clear()
-    this.places.clear()
-    this.recalls.clear()
-    this.recallCount = 0
-  }
 }
 
 function recallsIn(info: number): number {
