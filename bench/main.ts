@@ -16,16 +16,15 @@ import { clients } from './scenarios/clients.ts'
 import { clusterStart } from './scenarios/cluster-start.ts'
 import { webConsole } from './scenarios/console.ts'
 import { convert } from './scenarios/convert.ts'
-import { cores } from './scenarios/cores.ts'
 import { dedup } from './scenarios/dedup.ts'
 import { failoverRead, failoverSend } from './scenarios/failover.ts'
 import { grpc, grpcIdle } from './scenarios/grpc.ts'
 import { grpcTransport } from './scenarios/grpc-transport.ts'
-import { header } from './scenarios/header.ts'
 import { latency } from './scenarios/latency.ts'
 import { memory } from './scenarios/memory.ts'
 import { offsets } from './scenarios/offsets.ts'
 import { pop } from './scenarios/pop.ts'
+import { production } from './scenarios/production.ts'
 import { queues } from './scenarios/queues.ts'
 import { raftCatchUp } from './scenarios/raft-catch-up.ts'
 import { raftFailover } from './scenarios/raft-failover.ts'
@@ -37,6 +36,7 @@ import { replicationSync, replicationSyncFlush } from './scenarios/replication-w
 import { restart } from './scenarios/restart.ts'
 import type { BenchOptions, Scenario } from './scenarios/scenario.ts'
 import { scrape } from './scenarios/scrape.ts'
+import { security } from './scenarios/security.ts'
 import { sendAsync, sendSync } from './scenarios/send.ts'
 import { start } from './scenarios/start.ts'
 import { timers } from './scenarios/timers.ts'
@@ -47,8 +47,8 @@ const scenarios: readonly Scenario[] = [
   sendSync,
   batches,
   backlog,
-  cores,
-  header,
+  production,
+  security,
   access,
   dedup,
   grpc,
@@ -93,13 +93,16 @@ Options:
   --rounds N          rounds of A B A B (5)
   --seconds S         measured time of one run (5)
   --warmup S          time before it that does not count (2)
+  --jvm-warmup S      load that a JVM gets before the first round (40)
+  --shapes LIST       which loads of the send scenarios to measure, such as 1x64,16x4 (all)
   --pin               server on core 0, load on core 1 (needs taskset)
   --minutes M         length of the memory scenario (10)
   --sizes LIST        sizes of the restart and convert scenarios in GB (2,10)
   --cold              drop the page cache before a catch-up read (needs root)
   --folder DIR        where the stores go (.cache/bench)
   --profile           profile Apogee and list its hottest functions (implies --no-write)
-  --no-write          print only, leave bench/results alone
+  --results DIR       where the results go (.cache/bench-results)
+  --no-write          print only
 `
 
 const { values, positionals } = parseArgs({
@@ -110,6 +113,12 @@ const { values, positionals } = parseArgs({
     rounds: { type: 'string', default: '5' },
     seconds: { type: 'string', default: '5' },
     warmup: { type: 'string', default: '2' },
+    'jvm-warmup': { type: 'string', default: '40' },
+    shapes: { type: 'string' },
+    results: {
+      type: 'string',
+      default: join(import.meta.dirname, '..', '.cache', 'bench-results'),
+    },
     pin: { type: 'boolean', default: false },
     minutes: { type: 'string', default: '10' },
     sizes: { type: 'string', default: '2,10' },
@@ -136,6 +145,8 @@ function benchOptions(): BenchOptions {
     rounds: positive(values.rounds, 'rounds'),
     seconds: positive(values.seconds, 'seconds'),
     warmupSeconds: positive(values.warmup, 'warmup'),
+    jvmWarmupSeconds: positive(values['jvm-warmup'], 'jvm-warmup'),
+    shapes: values.shapes?.split(',') ?? [],
     pin: values.pin,
     profileFolder: values.profile ? join(values.folder, `profiles-${process.pid}`) : null,
     folder: values.folder,
@@ -158,14 +169,19 @@ async function runScenario(scenario: Scenario, options: BenchOptions): Promise<v
       scenario: scenario.name,
       startedAt,
       machine: machineFacts(folder),
-      options: { ...plain, candidates: candidates.join(','), sizesGb: sizesGb.join(',') },
+      options: {
+        ...plain,
+        shapes: plain.shapes.join(','),
+        candidates: candidates.join(','),
+        sizesGb: sizesGb.join(','),
+      },
       samples: samples.all,
       rows: rows.filter((row) => row !== null),
       notes: [...notes, `steal time: ${(steal() * 100).toFixed(1)} % of the wanted CPU time`],
     }
     printResult(result)
     if (profileFolder !== null) printProfiles(profileFolder)
-    else if (values.write) writeResult(result)
+    else if (values.write) writeResult(result, values.results)
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }

@@ -3,15 +3,18 @@
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { sendOnce } from '../../e2e/cluster/one-send.ts'
+import { ADMIN, accessConf, brokerAccessConf } from '../../e2e/access/conf.ts'
+import { sendWhole } from '../../e2e/cluster/one-send.ts'
 import { haStatus } from '../../e2e/cluster/replica-cluster.ts'
 import { startApacheNamesrv } from '../../e2e/harness/apache.ts'
 import { startApogeeNamesrv } from '../../e2e/harness/apogee.ts'
 import { BrokerNode, type BrokerRole } from '../../e2e/harness/broker-node.ts'
 import { freePorts, type RunningProcess } from '../../e2e/harness/processes.ts'
+import type { Keys } from '../../e2e/harness/raw-client.ts'
 import type { BrokerConf, TargetKind } from '../../e2e/harness/target.ts'
 import { until } from '../../e2e/harness/until.ts'
 import { type FlushMode, LOAD_CORES, SERVER_CORES } from './candidate.ts'
+import { APACHE_HEAP } from './start-candidate.ts'
 
 export type PairName = Extract<TargetKind, 'apogee' | 'apache'>
 export const pairNames: readonly PairName[] = ['apogee', 'apache']
@@ -32,11 +35,13 @@ export interface GroupOptions {
   raft?: boolean
   /** Additional settings for each member of the Raft group, in the order of `masters`. */
   memberConfs?: readonly BrokerConf[]
+  /** Gives a Raft group access control, and TLS between its servers. */
+  secure?: boolean
 }
 
 const LEADER_MS = 60_000
-/** With this heap, two of Apache's brokers and a load fit into the memory of a small machine. */
-const APACHE_HEAP = '2g'
+/** Both products read these properties. They still accept plaintext, which only the set-up uses. */
+const TLS_PROPERTIES = '-Dtls.server.mode=permissive -Dtls.enable=true'
 /** The end-to-end suites change these settings. Benchmarks need the defaults. */
 const DEFAULTS: BrokerConf = {
   brokerClusterName: 'BenchCluster',
@@ -54,6 +59,7 @@ export class ReplicaSet {
   readonly slaves: readonly BrokerNode[]
   private readonly namesrv: RunningProcess
   private readonly folder: string
+  private keys: Keys | undefined
 
   private constructor(
     name: PairName,
@@ -70,10 +76,27 @@ export class ReplicaSet {
   }
 
   static async start(name: PairName, options: GroupOptions): Promise<ReplicaSet> {
+    if (options.secure !== true) return await ReplicaSet.launch(name, options)
+    // The servers inherit this variable, which overrides a JVM's command line.
+    process.env['_JAVA_OPTIONS'] = TLS_PROPERTIES
+    try {
+      const group = await ReplicaSet.launch(name, options)
+      group.keys = ADMIN
+      return group
+    } finally {
+      delete process.env['_JAVA_OPTIONS']
+    }
+  }
+
+  private static async launch(name: PairName, options: GroupOptions): Promise<ReplicaSet> {
     mkdirSync(options.folder, { recursive: true })
     const port = await freePorts(1)
     const start = name === 'apache' ? startApacheNamesrv : startOurNamesrv
-    const running = await start(join(options.folder, 'namesrv'), port)
+    const running = await start(
+      join(options.folder, 'namesrv'),
+      port,
+      options.secure === true ? accessConf : {},
+    )
     const address = `127.0.0.1:${port}`
     const masters: BrokerNode[] = []
     const slaves: BrokerNode[] = []
@@ -118,9 +141,9 @@ export class ReplicaSet {
       for (const node of this.masters) {
         if (!node.isRunning) continue
         // A follower of Apogee's passes messages on to the leader, so an answer does not tell which node leads.
-        if (this.name === 'apogee' && !(await isMaster(node))) continue
-        const code = await sendOnce(node.address, 'LeaderProbe').catch(() => -1)
-        if (code !== 0) continue
+        if (this.name === 'apogee' && !(await isMaster(node, this.keys))) continue
+        const probe = sendWhole(node.address, 'LeaderProbe', 'probe', true, this.keys)
+        if ((await probe.catch(() => null))?.code !== 0) continue
         leader = node
         return true
       }
@@ -153,13 +176,17 @@ export class ReplicaSet {
   }
 }
 
-async function isMaster({ address }: BrokerNode): Promise<boolean> {
-  const status = await haStatus(address).catch(() => null)
+async function isMaster({ address }: BrokerNode, keys?: Keys): Promise<boolean> {
+  const status = await haStatus(address, keys).catch(() => null)
   return status?.master === true
 }
 
-async function startOurNamesrv(dir: string, port: number): Promise<RunningProcess> {
-  return (await startApogeeNamesrv(dir, port)).running
+async function startOurNamesrv(
+  dir: string,
+  port: number,
+  conf: BrokerConf,
+): Promise<RunningProcess> {
+  return (await startApogeeNamesrv(dir, port, conf)).running
 }
 
 async function place(
@@ -187,7 +214,7 @@ async function place(
  */
 async function placeRaft(
   kind: PairName,
-  { folder, masters, memberConfs = [] }: GroupOptions,
+  { folder, masters, memberConfs = [], secure = false }: GroupOptions,
   namesrvAddr: string,
 ): Promise<BrokerNode[]> {
   const port = await freePorts(masters)
@@ -203,7 +230,12 @@ async function placeRaft(
         brokerId: 0,
         role: 'ASYNC_MASTER',
         namesrvAddr,
-        conf: { ...shared, dLegerSelfId: id, ...memberConfs[index] },
+        conf: {
+          ...shared,
+          ...(secure ? brokerAccessConf : {}),
+          dLegerSelfId: id,
+          ...memberConfs[index],
+        },
         fixedHeap: APACHE_HEAP,
       }),
     ),

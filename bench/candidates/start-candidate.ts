@@ -2,9 +2,8 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { startApacheBroker } from '../../e2e/harness/apache.ts'
 import { startApogeeProcess } from '../../e2e/harness/apogee.ts'
-import { rocketmqJars, rocketmqVersions } from '../../e2e/harness/builds.ts'
-import { javaArguments } from '../../e2e/harness/java.ts'
 import { freePorts, RunningProcess } from '../../e2e/harness/processes.ts'
 import { type BrokerConf, writeConf } from '../../e2e/harness/target.ts'
 import { BROKER_NAME, Candidate, type CandidateName, type CandidateOptions } from './candidate.ts'
@@ -24,7 +23,7 @@ export async function startCandidate(
   const starts = {
     floor: startFloor,
     apogee: startApogeeBroker,
-    apache: startApacheBroker,
+    apache: startApache,
     nats: startNats,
     kafka: startKafka,
   }
@@ -70,15 +69,9 @@ export function brokerConf(
   }
 }
 
-async function writeBrokerConf(options: CandidateOptions): Promise<{ file: string; port: number }> {
+async function placeBroker(options: CandidateOptions): Promise<{ conf: BrokerConf; port: number }> {
   const port = (await freePorts(4)) + 2
-  return {
-    file: writeConf(options.folder, 'broker.conf', {
-      ...brokerConf(options, port),
-      ...options.conf,
-    }),
-    port,
-  }
+  return { conf: { ...brokerConf(options, port), ...options.conf }, port }
 }
 
 /** Starts Apogee with `start`. Its processes write their CPU profiles into the folder, if there is one. */
@@ -98,7 +91,8 @@ export async function withProfile<T>(
 }
 
 async function startApogeeBroker(options: CandidateOptions): Promise<Candidate> {
-  const { file, port } = await writeBrokerConf(options)
+  const { conf, port } = await placeBroker(options)
+  const file = writeConf(options.folder, 'broker.conf', conf)
   const startedMs = performance.now()
   const { running } = await withProfile(options.profileFolder, () =>
     startApogeeProcess('broker', ['-c', file], options.folder),
@@ -106,26 +100,9 @@ async function startApogeeBroker(options: CandidateOptions): Promise<Candidate> 
   return new Candidate('apogee', port, running, performance.now() - startedMs)
 }
 
-async function startApacheBroker(options: CandidateOptions): Promise<Candidate> {
-  const { file, port } = await writeBrokerConf(options)
-  const jars = await rocketmqJars(rocketmqVersions.current)
-  const args = javaArguments({
-    classPath: join(jars, '*'),
-    main: 'org.apache.rocketmq.broker.BrokerStartup',
-    args: ['-c', file],
-    home: options.folder,
-    heap: APACHE_HEAP,
-    properties: { 'rmq.logback.configurationFile': 'rmq.broker.logback.xml' },
-  })
+async function startApache(options: CandidateOptions): Promise<Candidate> {
+  const { conf, port } = await placeBroker(options)
   const startedMs = performance.now()
-  const running = new RunningProcess({
-    name: 'apache broker',
-    command: 'java',
-    // Start with the full heap, so that it does not grow during the measurement.
-    args: args.map((arg) => (arg.startsWith('-Xms') ? `-Xms${APACHE_HEAP}` : arg)),
-    env: { ROCKETMQ_HOME: options.folder },
-    logFile: join(options.folder, 'broker.out'),
-  })
-  await running.waitForLine(/boot success/, BOOT_TIMEOUT_MS)
+  const running = await startApacheBroker(options.folder, conf, APACHE_HEAP)
   return new Candidate('apache', port, running, performance.now() - startedMs)
 }

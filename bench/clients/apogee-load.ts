@@ -1,13 +1,13 @@
 // Apogee's published client under load. client-process.ts describes the commands and their output.
-//   apogee-load.ts MODULE NAMESRV TOPIC lists|auto-batch
+//   apogee-load.ts MODULE NAMESRV TOPIC singles|lists|auto-batch CLIENT_OPTIONS_JSON
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const LIST_BYTES = 64 * 1024
-const LISTS_IN_FLIGHT = 8
-const SINGLES_IN_FLIGHT = 1024
+const IN_FLIGHT = { singles: 64, lists: 8, 'auto-batch': 1024 }
 
-const [module = '', nameservers = '', topic = '', mode] = process.argv.slice(2)
+const [module = '', nameservers = '', topic = '', mode, json = '{}'] = process.argv.slice(2)
+const clientOptions = { nameservers, ...(JSON.parse(json) as object) }
 const { RocketMQ } = (await import(module)) as typeof import('@apogee/client')
 
 function begin(): number {
@@ -20,7 +20,7 @@ function end(count: number, beganMs: number): void {
 }
 
 async function produce(size: number, warmupSeconds: number, seconds: number): Promise<void> {
-  await using mq = new RocketMQ({ nameservers })
+  await using mq = new RocketMQ(clientOptions)
   const autoBatch = mode === 'auto-batch'
   const producer = await mq.producer({
     group: 'bench_batches',
@@ -53,12 +53,15 @@ async function produce(size: number, warmupSeconds: number, seconds: number): Pr
     end(stored, beganMs)
     isRunning = false
   }
-  const length = autoBatch ? SINGLES_IN_FLIGHT : LISTS_IN_FLIGHT
-  await Promise.all([measure(), ...Array.from({ length }, autoBatch ? sendSingles : sendLists)])
+  const length = IN_FLIGHT[mode as keyof typeof IN_FLIGHT]
+  await Promise.all([
+    measure(),
+    ...Array.from({ length }, mode === 'lists' ? sendLists : sendSingles),
+  ])
 }
 
 async function consume(group: string, skipped: number, count: number): Promise<void> {
-  await using mq = new RocketMQ({ nameservers })
+  await using mq = new RocketMQ(clientOptions)
   const consumer = await mq.consumer({ group, subscriptions: { [topic]: '*' }, from: 'first' })
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   let seen = 0

@@ -1,11 +1,14 @@
 // Starts a server together with its own client library, for the scenarios that compare whole products.
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { accessConf } from '../../e2e/access/conf.ts'
 import { startApogeeNamesrv } from '../../e2e/harness/apogee.ts'
 import { createTopic, waitForRoute } from '../../e2e/harness/raw-client.ts'
+import { createBenchUser } from '../candidates/bench-user.ts'
 import type { Candidate, CandidateOptions } from '../candidates/candidate.ts'
 import { kafkaClassPath, natsClient } from '../candidates/peer-builds.ts'
 import { startCandidate } from '../candidates/start-candidate.ts'
+import { BENCH_PASSWORD, BENCH_USER } from '../load/frames.ts'
 import { NATS_STREAM } from '../load/nats-socket.ts'
 import { ClientProcess } from './client-process.ts'
 import { publishedEntry } from './run-client.ts'
@@ -13,8 +16,6 @@ import { publishedEntry } from './run-client.ts'
 export const PRODUCT_TOPIC = 'BenchTopic'
 /** Number of Apogee's queues and of Kafka's partitions. */
 export const PRODUCT_QUEUES = 4
-/** On two cores, the rate of Kafka rises for about 15 s of load, until the JVM has compiled the broker and the client. */
-export const KAFKA_WARM_SECONDS = 24
 const ROUTE_TIMEOUT_MS = 60_000
 const OUR_LOAD = fileURLToPath(new URL('./apogee-load.ts', import.meta.url))
 const KAFKA_CLIENT_HEAP = ['-Xms1g', '-Xmx1g']
@@ -31,16 +32,31 @@ export class Products {
   }
 
   /** Starts Apogee's NameServer and broker, and returns a function that starts a client of theirs. */
-  async apogee(): Promise<(mode: 'lists' | 'auto-batch') => ClientProcess> {
+  async apogee({
+    signed = false,
+    tls = false,
+  }: {
+    signed?: boolean
+    tls?: boolean
+  } = {}): Promise<(mode: 'singles' | 'lists' | 'auto-batch') => ClientProcess> {
     const module = await publishedEntry('client')
-    const { running, ports } = await startApogeeNamesrv(join(this.options.folder, 'namesrv'), 0)
+    const conf = signed ? accessConf : {}
+    const { running, ports } = await startApogeeNamesrv(
+      join(this.options.folder, 'namesrv'),
+      0,
+      conf,
+    )
     this.endings.push(() => running.stop())
     const namesrvAddr = `127.0.0.1:${ports.namesrv}`
-    const server = await this.server('apogee', { namesrvAddr })
-    await createTopic(server.address, PRODUCT_TOPIC, PRODUCT_QUEUES)
+    const server = await this.server('apogee', { ...conf, namesrvAddr })
+    await (signed ? createBenchUser : createTopic)(server.address, PRODUCT_TOPIC, PRODUCT_QUEUES)
+    const security = {
+      ...(signed ? { credentials: { accessKey: BENCH_USER, secretKey: BENCH_PASSWORD } } : {}),
+      ...(tls ? { tls: { rejectUnauthorized: false } } : {}),
+    }
     const words = [process.execPath, OUR_LOAD, module, namesrvAddr, PRODUCT_TOPIC]
     return (mode) => {
-      const client = this.client(server, [...words, mode])
+      const client = this.client(server, [...words, mode, JSON.stringify(security)])
       // The NameServer drops a broker that is suspended for long, until that broker registers again.
       client.ready = () => waitForRoute(namesrvAddr, PRODUCT_TOPIC, ROUTE_TIMEOUT_MS)
       return client

@@ -35,6 +35,7 @@ async function commandOf(
         args: [],
         home,
         heap: JAVA_HEAP,
+        fixedHeap: true,
         properties: {
           'rocketmq.client.logRoot': join(home, 'logs'),
           // Use the faster of its two header encodings.
@@ -61,7 +62,9 @@ export async function runClient<Report>(
   return JSON.parse(text.trim().split('\n').at(-1) ?? '') as Report
 }
 
-/** Builds a published package from the current sources, and returns the path of its entry file. */
+const built = new Set<string>()
+
+/** Builds a published package from the current sources once, and returns the path of its entry file. */
 export async function publishedEntry(name: 'apogee' | 'client'): Promise<string> {
   const root = join(import.meta.dirname, '..', '..')
   const args = [
@@ -69,6 +72,8 @@ export async function publishedEntry(name: 'apogee' | 'client'): Promise<string>
     '--folder-only',
     name === 'client' ? '@apogee/client' : name,
   ]
-  await mustRun({ command: process.execPath, args, cwd: root, timeoutMs: TIMEOUT_MS })
+  if (!built.has(name))
+    await mustRun({ command: process.execPath, args, cwd: root, timeoutMs: TIMEOUT_MS })
+  built.add(name)
   return join(root, 'dist', 'packages', name, 'dist', 'mod.js')
 }

@@ -58,6 +58,7 @@ export function encodeFrame(request: RequestFrame): EncodedFrame {
 
 /** The password of every user of the benchmarks. */
 export const BENCH_PASSWORD = 'only-for-benchmarks'
+export const BENCH_USER = 'bench_user'
 
 /** Returns the fields of a request together with its signature. */
 export function signFields(

@@ -1,10 +1,9 @@
 // Measures the duration of the part of a load that counts, and the resources that server and client used during it.
-import { mainThreadCpuSeconds, type ProcessUsage, processUsage } from '../measure/process-usage.ts'
+import { processUsage } from '../measure/process-usage.ts'
 
 export interface WindowReport {
   seconds: number
   serverCpuSeconds: number | null
-  serverMainThreadSeconds: number | null
   serverRssMiB: number | null
   clientCpuSeconds: number
 }
@@ -13,29 +12,28 @@ export class MeasuredWindow {
   private readonly pid: number
   private readonly startedMs = performance.now()
   private readonly clientCpu = process.cpuUsage()
-  private readonly serverBefore: ProcessUsage | null
-  private readonly mainThreadBefore: number
+  private readonly cpuPids: readonly number[]
+  private readonly cpuBefore: number | null
 
-  constructor(serverPid: number) {
+  constructor(serverPid: number, groupPids: readonly number[] = []) {
     this.pid = serverPid
-    this.serverBefore = serverPid === 0 ? null : processUsage(serverPid)
-    this.mainThreadBefore = serverPid === 0 ? 0 : mainThreadCpuSeconds(serverPid)
+    this.cpuPids = groupPids.length > 0 ? groupPids : [serverPid]
+    this.cpuBefore = serverPid === 0 ? null : this.cpuSeconds()
   }
 
   report(): WindowReport {
     const seconds = (performance.now() - this.startedMs) / 1000
     const client = process.cpuUsage(this.clientCpu)
-    const server = this.serverBefore === null ? null : processUsage(this.pid)
-    const serverCpu =
-      server === null ? null : server.cpuSeconds - (this.serverBefore?.cpuSeconds ?? 0)
     return {
       seconds,
-      serverCpuSeconds: serverCpu,
-      serverMainThreadSeconds:
-        server === null ? null : mainThreadCpuSeconds(this.pid) - this.mainThreadBefore,
-      serverRssMiB: server?.rssMiB ?? null,
+      serverCpuSeconds: this.cpuBefore === null ? null : this.cpuSeconds() - this.cpuBefore,
+      serverRssMiB: this.pid === 0 ? null : processUsage(this.pid).rssMiB,
       clientCpuSeconds: (client.user + client.system) / 1e6,
     }
+  }
+
+  private cpuSeconds(): number {
+    return this.cpuPids.reduce((sum, pid) => sum + processUsage(pid).cpuSeconds, 0)
   }
 }
 

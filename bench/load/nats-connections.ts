@@ -42,7 +42,7 @@ export class NatsSender implements Sender, NatsListener {
   }
 
   open(): Promise<void> {
-    return this.socket.open(this.options.host, this.options.port)
+    return this.socket.open(this.options)
   }
 
   close(): void {
@@ -88,7 +88,7 @@ export class NatsSender implements Sender, NatsListener {
  * acknowledges nothing, because the raw consumer of the other candidates commits no offsets.
  */
 export async function consumeStream(
-  { host, port }: LoadOptions,
+  options: LoadOptions,
   onBody: (buffer: Buffer, at: number) => void,
 ): Promise<NatsSocket> {
   const socket = new NatsSocket({
@@ -97,8 +97,8 @@ export async function consumeStream(
       throw error ?? new Error('the server closed the connection of the consumer')
     },
   })
-  await socket.open(host, port)
-  await jetStreamRequest(host, port, `CONSUMER.CREATE.${NATS_STREAM}`, {
+  await socket.open(options)
+  await jetStreamRequest(options, `CONSUMER.CREATE.${NATS_STREAM}`, {
     stream_name: NATS_STREAM,
     config: {
       deliver_subject: socket.inbox,

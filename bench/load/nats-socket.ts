@@ -2,8 +2,9 @@
 //   client:  CONNECT {json} | SUB subject sid | PUB subject reply size, then the payload | PONG
 //   server:  INFO {json} | MSG subject sid [reply] size, then the payload | PING | -ERR text
 // Every line and every payload ends with CR LF.
-import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
+import { connectTo, type Endpoint } from './endpoint.ts'
+import { BENCH_PASSWORD } from './frames.ts'
 
 /** The name of the only stream of a NATS candidate, and the subject that the stream stores. */
 export const NATS_STREAM = 'bench'
@@ -21,7 +22,7 @@ const SPACE = 0x20
 const ZERO = 0x30
 const LETTER_M = 0x4d
 const LINE_END_SIZE = 2
-const REQUEST_TIMEOUT_MS = 2000
+const REQUEST_TIMEOUT_MS = 5000
 
 let inboxes = 0
 
@@ -37,14 +38,17 @@ export class NatsSocket {
     this.listener = listener
   }
 
-  async open(host: string, port: number): Promise<void> {
-    const socket = connect({ host, port, noDelay: true })
-    await once(socket, 'connect')
+  async open(endpoint: Endpoint): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const socket = connectTo(endpoint, resolve).once('error', reject)
+    await promise
+    const { user = '' } = endpoint
+    const hello = { verbose: false, ...(user === '' ? {} : { user, pass: BENCH_PASSWORD }) }
     this.socket = socket
     socket.on('error', (error) => this.listener.closed(error))
     socket.on('close', () => this.listener.closed(null))
     socket.on('data', (chunk: Buffer) => this.received(chunk))
-    socket.write(`CONNECT {"verbose":false}\r\nSUB ${this.inbox} 1\r\n`)
+    socket.write(`CONNECT ${JSON.stringify(hello)}\r\nSUB ${this.inbox} 1\r\n`)
   }
 
   write(bytes: Buffer | string): void {
@@ -92,8 +96,7 @@ function numberBefore(buffer: Buffer, end: number): number {
 
 /** Calls the JetStream API over a connection of its own. Rejects when the answer is an error or does not come. */
 export async function jetStreamRequest<Answer>(
-  host: string,
-  port: number,
+  endpoint: Endpoint,
   call: string,
   request: object,
 ): Promise<Answer> {
@@ -102,7 +105,7 @@ export async function jetStreamRequest<Answer>(
     message: (buffer, at, end) => resolve(buffer.toString('utf8', at, end)),
     closed: (error) => reject(error ?? new Error(`${call}: NATS closed the connection`)),
   })
-  await socket.open(host, port)
+  await socket.open(endpoint)
   const timer = setTimeout(() => reject(new Error(`${call}: no answer`)), REQUEST_TIMEOUT_MS)
   try {
     const body = JSON.stringify(request)

@@ -28,6 +28,9 @@ const DEFAULTS = {
   batch: '0',
   user: '',
   keys: '0',
+  tls: '0',
+  group: '',
+  'group-pids': '',
 } as const
 
 export type LoadOptionName = keyof typeof DEFAULTS
@@ -72,6 +75,11 @@ export interface LoadOptions {
   user: string
   /** With a number above 0, each queue gets this many different messages in turn, which are made in advance. */
   keys: number
+  tls: boolean
+  /** The consumer group that reads while send-load sends; empty for none. */
+  group: string
+  /** The processes of all replicas. If there are any, send-load reports their total CPU time. */
+  groupPids: number[]
 }
 
 export function loadOptions(): LoadOptions {
@@ -117,5 +125,8 @@ export function loadOptions(): LoadOptions {
     batch: number('batch') > 0,
     user: values.user,
     keys: number('keys'),
+    tls: number('tls') > 0,
+    group: values.group,
+    groupPids: values['group-pids'].split(',').filter(Boolean).map(Number),
   }
 }

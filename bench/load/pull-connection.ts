@@ -1,5 +1,6 @@
 // A connection that pulls some queues of a topic. Like a push consumer it keeps one request in flight for each queue.
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
+import { connectTo, type Endpoint } from './endpoint.ts'
 import {
   encodeFrame,
   patchOpaque,
@@ -8,16 +9,17 @@ import {
   RequestCode,
   ResponseCode,
   replyField,
+  signFields,
 } from './frames.ts'
 
-interface PullConnectionOptions {
-  host: string
-  port: number
+interface PullConnectionOptions extends Endpoint {
   group: string
   topic: string
   /** The queues, with the offset at which each begins. */
   queues: readonly { queueId: number; offset: number }[]
   batchMax: number
+  /** Commits the offset with each pull, as a push consumer does. */
+  commits?: boolean
 }
 
 interface PullListener {
@@ -29,6 +31,8 @@ interface PullListener {
 
 // In the record of Java's MessageExtEncoder with IPv4 hosts, the size of the body is at 84 and the body at 88.
 export const RECORD_BODY_AT = 88
+const NO_BODY = Buffer.alloc(0)
+const SYS_FLAG_COMMIT = 1
 const SYS_FLAG_SUSPEND = 2
 const SYS_FLAG_SUBSCRIPTION = 4
 const SUSPEND_MS = 15_000
@@ -52,9 +56,9 @@ export class PullConnection {
   }
 
   async start(): Promise<void> {
-    const { host, port, queues } = this.options
+    const { queues } = this.options
     await new Promise<void>((resolve, reject) => {
-      const socket = connect({ host, port, noDelay: true }, resolve)
+      const socket = connectTo(this.options, resolve)
       this.socket = socket
       socket.on('error', reject)
       socket.on('close', () => {
@@ -74,20 +78,21 @@ export class PullConnection {
   }
 
   private pull(queueId: number, offset: number): void {
-    const { group, topic, batchMax } = this.options
-    const fields = {
+    const { group, topic, batchMax, commits = false, user = '' } = this.options
+    const plain = {
       consumerGroup: group,
       topic,
       queueId: String(queueId),
       queueOffset: String(offset),
       maxMsgNums: String(batchMax),
-      sysFlag: String(SYS_FLAG_SUSPEND | SYS_FLAG_SUBSCRIPTION),
-      commitOffset: '0',
+      sysFlag: String(SYS_FLAG_SUSPEND | SYS_FLAG_SUBSCRIPTION | (commits ? SYS_FLAG_COMMIT : 0)),
+      commitOffset: String(commits ? offset : 0),
       suspendTimeoutMillis: String(SUSPEND_MS),
       subscription: '*',
       subVersion: '0',
       expressionType: 'TAG',
     }
+    const fields = user === '' ? plain : signFields(plain, NO_BODY, user)
     const { bytes, opaqueAt } = encodeFrame({ code: RequestCode.PULL_MESSAGE, fields })
     patchOpaque(bytes, opaqueAt, queueId, 'binary')
     this.socket?.write(bytes)

@@ -1,12 +1,11 @@
 // A connection that keeps a number of sends in flight.
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
+import { connectTo, type Endpoint } from './endpoint.ts'
 import { type HeaderForm, patchOpaque, type Reply, ReplyReader, ResponseCode } from './frames.ts'
 import type { LoadOptions } from './options.ts'
 import { patchKey, type SendTemplate, sendBody, sendTemplates } from './send-templates.ts'
 
-interface SendConnectionOptions {
-  host: string
-  port: number
+interface SendConnectionOptions extends Endpoint {
   form: HeaderForm
   templates: readonly SendTemplate[]
   /** Index of the first template that this connection uses. It then uses every `templateStep`th one. */
@@ -62,9 +61,8 @@ export class SendConnection {
   }
 
   async open(): Promise<void> {
-    const { host, port } = this.options
     await new Promise<void>((resolve, reject) => {
-      const socket = connect({ host, port, noDelay: true }, resolve)
+      const socket = connectTo(this.options, resolve)
       this.socket = socket
       socket.on('error', (error) => {
         reject(error)
@@ -145,11 +143,21 @@ export function sendConnections(
   listener: SendListener,
   more: { stampBodies?: boolean } = {},
 ): SendConnection[] {
-  const { host, port, form, topic, bodySize, inFlight } = options
+  const { host, port, tls, form, topic, bodySize, inFlight } = options
   const templates = sendTemplates({ ...options, topicPrefix: topic })
   const body = sendBody(bodySize)
   const templateStep = options.connections
-  const common = { host, port, form, templates, body, inFlightMax: inFlight, templateStep, ...more }
+  const common = {
+    host,
+    port,
+    tls,
+    form,
+    templates,
+    body,
+    inFlightMax: inFlight,
+    templateStep,
+    ...more,
+  }
   return Array.from(
     { length: templateStep },
     (_, templateStart) => new SendConnection({ ...common, templateStart }, listener),

@@ -3,6 +3,7 @@
 //   node bench/load/send-load.ts --port 10911 --connections 16 --inflight 4 --seconds 5 [--rate 20000] [--form json]
 // The last line of the output is a JSON object, SendReport. When the server closes a connection, the program ends with
 // exit code 1.
+import { consumeAsGroup } from './group-consumer.ts'
 import { Histogram, type LatencySummary } from './histogram.ts'
 import { MeasuredWindow, pause, type WindowReport } from './measured-window.ts'
 import { type LoadOptions, loadOptions } from './options.ts'
@@ -13,6 +14,8 @@ import { senders } from './senders.ts'
 export interface SendReport extends WindowReport {
   perSecond: number
   stored: number
+  /** Messages that the consumer of --group received; null without one. */
+  consumed: number | null
   latency: LatencySummary
   /** Number of answers other than SUCCESS, by response code. */
   failed: Record<number, number>
@@ -26,6 +29,7 @@ class SendLoad implements SendListener {
   private readonly failed: Record<number, number> = {}
   private counting = false
   private stored = 0
+  private consumed = 0
   private running = true
 
   constructor(options: LoadOptions) {
@@ -33,13 +37,17 @@ class SendLoad implements SendListener {
   }
 
   async run(): Promise<SendReport> {
-    const { warmupSeconds, seconds, bytes, rate } = this.options
+    const { warmupSeconds, seconds, bytes, rate, group } = this.options
+    const received = (): void => {
+      if (this.counting) this.consumed++
+    }
+    const stopConsumer = group === '' ? null : await consumeAsGroup(this.options, received)
     const connections = senders(this.options, this)
     await Promise.all(connections.map((connection) => connection.open()))
     const pacer = rate > 0 ? this.pace(connections) : null
     if (pacer === null) this.fill(connections)
     await pause(warmupSeconds)
-    const window = new MeasuredWindow(this.options.serverPid)
+    const window = new MeasuredWindow(this.options.serverPid, this.options.groupPids)
     this.counting = true
     if (bytes === 0) await pause(seconds)
     else while (this.stored * this.options.bodySize < bytes) await pause(0.05)
@@ -49,9 +57,19 @@ class SendLoad implements SendListener {
     const owed = pacer?.owed ?? 0
     pacer?.stop()
     for (const connection of connections) connection.close()
+    await stopConsumer?.()
+    const consumed = stopConsumer === null ? null : this.consumed
     const perSecond = Math.round(this.stored / report.seconds)
     const latency = this.latency.summary()
-    return { perSecond, stored: this.stored, latency, failed: this.failed, owed, ...report }
+    return {
+      perSecond,
+      stored: this.stored,
+      consumed,
+      latency,
+      failed: this.failed,
+      owed,
+      ...report,
+    }
   }
 
   answered(stampMs: number, nowMs: number, code: number): void {

@@ -17,11 +17,6 @@ export function processUsage(pid: number): ProcessUsage {
   return { cpuSeconds, rssMiB: Math.round(rssKiB / 102.4) / 10 }
 }
 
-/** Returns the user and system time of the main thread alone. */
-export function mainThreadCpuSeconds(pid: number): number {
-  return cpuSecondsOf(statFields(`${pid}/task/${pid}`))
-}
-
 function cpuSecondsOf(fields: readonly string[]): number {
   return (Number(fields[11]) + Number(fields[12])) / CLOCK_TICKS_PER_SECOND
 }
@@ -51,9 +46,9 @@ function parentOf(pid: number): number | null {
   }
 }
 
-/** Returns the fields of /proc/ENTRY/stat from the third one on. The entry is a process or a thread. */
-function statFields(entry: number | string): string[] {
-  const stat = readFileSync(`/proc/${entry}/stat`, 'utf8')
+/** Returns the fields of /proc/PID/stat from the third one on. */
+function statFields(pid: number): string[] {
+  const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
   // The second field is the name of the program in parentheses. It can contain spaces and parentheses, so search its end.
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { median, spread } from '../measure/statistics.ts'
 import type { Row, Sample, ScenarioResult } from './result.ts'
@@ -70,15 +70,11 @@ export function printResult(result: ScenarioResult): void {
   for (const note of result.notes) console.log(`  note: ${note}`)
 }
 
-/** Writes the result to bench/results/<date>-<scenario>.json in place of the scenario's older one, and prints the path. */
-export function writeResult(result: ScenarioResult): void {
-  const folder = join(import.meta.dirname, '..', 'results')
+/** Writes the result to `<folder>/<scenario>.json` atomically, and prints the path. */
+export function writeResult(result: ScenarioResult, folder: string): void {
   mkdirSync(folder, { recursive: true })
-  const name = `${result.startedAt.slice(0, 10)}-${result.scenario}.json`
-  writeFileSync(join(folder, name), `${JSON.stringify(result, null, 2)}\n`)
-  for (const other of readdirSync(folder)) {
-    const scenario = /^\d{4}-\d\d-\d\d-(.+)\.json$/.exec(other)?.[1]
-    if (scenario === result.scenario && other !== name) rmSync(join(folder, other))
-  }
-  console.log(`  written to bench/results/${name}`)
+  const file = join(folder, `${result.scenario}.json`)
+  writeFileSync(`${file}.new`, `${JSON.stringify(result, null, 2)}\n`)
+  renameSync(`${file}.new`, file)
+  console.log(`  written to ${file}`)
 }

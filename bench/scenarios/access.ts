@@ -3,13 +3,12 @@ import { join } from 'node:path'
 import { AccessControl, accessDefaults, type Rule } from '@apogee/access'
 import { silentLogger } from '@apogee/base'
 import { nodeEnv } from '@apogee/env/node'
-import { RequestCode } from '@apogee/protocol'
 import { Action } from '@apogee/remoting'
-import { ADMIN, brokerAccessConf } from '../../e2e/access/conf.ts'
-import { RawClient } from '../../e2e/harness/raw-client.ts'
+import { brokerAccessConf } from '../../e2e/access/conf.ts'
+import { createBenchUser } from '../candidates/bench-user.ts'
 import type { Candidate } from '../candidates/candidate.ts'
 import { startCandidate } from '../candidates/start-candidate.ts'
-import { BENCH_PASSWORD } from '../load/frames.ts'
+import { BENCH_PASSWORD, BENCH_USER } from '../load/frames.ts'
 import { type Row, rowOf, type Samples } from '../report/result.ts'
 import {
   type BenchOptions,
@@ -22,7 +21,7 @@ import {
 } from './scenario.ts'
 import { measureSends } from './send.ts'
 
-const USER = 'producer'
+const QUEUES = 4
 const TOPIC = 'BenchTopic'
 /** Messages are signed in advance, so that the load does not limit the rate. The unsigned ones are made in the same way. */
 const KEYS = 2048
@@ -43,26 +42,7 @@ async function startSecured(name: 'apogee' | 'apache', options: BenchOptions): P
     folder,
     conf: brokerAccessConf,
   })
-  const client = await RawClient.connect(candidate.address)
-  client.keys = ADMIN
-  const ask = async (
-    code: number,
-    fields: Record<string, string>,
-    content: object,
-  ): Promise<void> => {
-    const body = Buffer.from(JSON.stringify(content))
-    const answer = await client.request(code, fields, body)
-    if (answer.code !== 0) throw new Error(`${name} refuses request ${code}: ${answer.remark}`)
-  }
-  const subject = `User:${USER}`
-  const entries = [{ resource: `Topic:${TOPIC}`, actions: ['Pub'], decision: 'Allow' }]
-  await ask(
-    RequestCode.AUTH_CREATE_USER,
-    { username: USER },
-    { username: USER, password: BENCH_PASSWORD, userType: 'Normal' },
-  )
-  await ask(RequestCode.AUTH_CREATE_ACL, { subject }, { subject, policies: [{ entries }] })
-  client.close()
+  await createBenchUser(candidate.address, TOPIC, QUEUES)
   return candidate
 }
 
@@ -71,9 +51,10 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const candidates = [...open]
   const loadOf = (candidate: Candidate) => ({
     topic: TOPIC,
+    queues: QUEUES,
     keys: KEYS,
     seconds: options.seconds,
-    user: open.includes(candidate) ? '' : USER,
+    user: open.includes(candidate) ? '' : BENCH_USER,
   })
   try {
     for (const name of options.candidates)

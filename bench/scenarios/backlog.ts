@@ -1,6 +1,6 @@
 // Compares how fast the clients of Apogee, Kafka and NATS consume a backlog from the page cache of their own servers.
 import type { ClientProcess } from '../clients/client-process.ts'
-import { KAFKA_WARM_SECONDS, PRODUCT_QUEUES, PRODUCT_TOPIC, Products } from '../clients/products.ts'
+import { PRODUCT_QUEUES, PRODUCT_TOPIC, Products } from '../clients/products.ts'
 import { type Goal, rowOf, type Samples } from '../report/result.ts'
 import { type BenchOptions, interleave, type Outcome, runLoad, type Scenario } from './scenario.ts'
 
@@ -28,7 +28,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
       if (!options.candidates.some((one) => one === name)) continue
       const client = await start()
       await fill(client, skipped + count, options)
-      const untilMs = performance.now() + (name === 'kafka' ? KAFKA_WARM_SECONDS * 1000 : 0)
+      const untilMs = performance.now() + (name === 'kafka' ? options.jvmWarmupSeconds * 1000 : 0)
       for (let read = 0; read === 0 || performance.now() < untilMs; read++) {
         await client.run('consume', `warm_${read}`, skipped, count)
       }

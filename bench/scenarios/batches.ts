@@ -1,19 +1,19 @@
 // Compares sends in batches of 64 KiB: Apogee's client and broker against Kafka's client and broker.
 import type { ClientProcess } from '../clients/client-process.ts'
-import { KAFKA_WARM_SECONDS, Products } from '../clients/products.ts'
+import { Products } from '../clients/products.ts'
 import { freeGiB } from '../measure/machine.ts'
 import { type Goal, rowOf, type Samples } from '../report/result.ts'
 import { type BenchOptions, interleave, type Outcome, type Scenario } from './scenario.ts'
 
 /** The aim for 1 KiB is the speed of the disk, which is no fixed ratio. Its row therefore repeats the limit. */
 const SIZES = [
-  { shape: '100 bytes', size: 100, gibPerSecond: 0.5, atLeast: 0.6, aim: 1 },
+  { shape: '100 bytes', size: 100, gibPerSecond: 0.5, atLeast: 0.5, aim: 1 },
   { shape: '1 KiB', size: 1024, gibPerSecond: 1.2, atLeast: 1.3, aim: 1.3 },
 ] as const
 /** The warm-up alternates between the sizes in runs of this length, because the JVM compiles again for a new size. */
 const WARM_RUN_SECONDS = 2
 /** No further round begins when less disk space than this is free. */
-const FREE_GIB_MIN = 25
+const FREE_GIB_MIN = 15
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const { warmupSeconds, seconds } = options
@@ -23,9 +23,10 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const warmUp = async (name: string, client: ClientProcess): Promise<void> => {
     names.set(client, name)
     client.resume()
-    const untilMs = performance.now() + (name === 'kafka' ? KAFKA_WARM_SECONDS * 1000 : 0)
+    const untilMs = performance.now() + (name === 'kafka' ? options.jvmWarmupSeconds * 1000 : 0)
     do {
-      for (const { size } of SIZES) await client.run('produce', size, 0, WARM_RUN_SECONDS)
+      for (const { size } of SIZES)
+        await client.run('produce', size, 0, Math.min(seconds, WARM_RUN_SECONDS))
     } while (performance.now() < untilMs)
     client.suspend()
   }

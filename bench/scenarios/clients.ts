@@ -6,6 +6,7 @@ import { startApogee } from '../../e2e/harness/apogee.ts'
 import { mustRun } from '../../e2e/harness/processes.ts'
 import { createTopic, waitForRoute } from '../../e2e/harness/raw-client.ts'
 import type { Target, TargetKind } from '../../e2e/harness/target.ts'
+import { APACHE_HEAP } from '../candidates/start-candidate.ts'
 import { type ClientName, clientNames, publishedEntry, runClient } from '../clients/run-client.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import type { BenchOptions, Outcome, Scenario } from './scenario.ts'
@@ -17,7 +18,6 @@ const QUEUES = 8
 const BACKLOG = 1_000_000
 /** Time in which the JVM compiles the code that matters. */
 const JAVA_WARM_SECONDS = 15
-const APACHE_WARM_SECONDS = 25
 const SERVERS: readonly TargetKind[] = ['apogee', 'apache']
 const PREFETCH_BYTES = 100 << 20
 
@@ -30,8 +30,10 @@ interface Rate {
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   for (const server of SERVERS.filter((one) => options.candidates.includes(one))) {
     const dir = join(options.folder, server)
-    const start = server === 'apogee' ? startApogee : startApache
-    const target = await start({ dir, brokerConf: { mappedFileSizeCommitLog: 1 << 30 } })
+    const given = { dir, brokerConf: { mappedFileSizeCommitLog: 1 << 30 } }
+    const target = await (server === 'apogee'
+      ? startApogee(given)
+      : startApache(given, APACHE_HEAP))
     try {
       await measure(target, options, samples)
     } finally {
@@ -47,7 +49,7 @@ async function measure(target: Target, options: BenchOptions, samples: Samples):
     await createTopic(target.brokerAddr, topic, QUEUES)
     await waitForRoute(namesrvAddr, topic)
   }
-  await warmUpServer(target)
+  await warmUpServer(target, options)
   for (let round = 0; round < options.rounds; round++) {
     for (const client of clientNames) {
       spawnSync('sync')
@@ -97,8 +99,8 @@ async function measureOurs(target: Target, options: BenchOptions, samples: Sampl
 }
 
 /** Sends messages before the measurement, so that no client is slowed down by a server whose code is not compiled yet. */
-function warmUpServer(target: Target): Promise<void> {
-  const seconds = target.kind === 'apache' ? APACHE_WARM_SECONDS : 2
+function warmUpServer(target: Target, options: BenchOptions): Promise<void> {
+  const seconds = target.kind === 'apache' ? options.jvmWarmupSeconds : 2
   return load(target, { topic: 'BenchProduce', seconds })
 }
 

@@ -9,7 +9,6 @@ import { pause } from '../load/measured-window.ts'
 import { processUsage } from '../measure/process-usage.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import {
-  APACHE_WARM_SECONDS,
   type BenchOptions,
   interleave,
   type LoadArguments,
@@ -56,7 +55,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
 async function warmUp(server: GrpcServer, options: BenchOptions): Promise<void> {
   await createTopic(server, 'BenchSend')
   const isApache = server.name === 'apache'
-  const seconds = isApache ? APACHE_WARM_SECONDS : options.warmupSeconds
+  const seconds = isApache ? options.jvmWarmupSeconds : options.warmupSeconds
   const load = { topic: 'BenchSend', warmup: 0, seconds }
   await runLoad<GrpcReport>('grpc-load', server, load, options)
   const receive = { ...load, receivers: 16, seconds: isApache ? 10 : 2 }

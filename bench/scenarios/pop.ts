@@ -3,7 +3,6 @@ import { createTopics } from '../../e2e/harness/raw-client.ts'
 import type { PopReport } from '../load/pop-load.ts'
 import { type Row, rowOf, type Samples } from '../report/result.ts'
 import {
-  APACHE_WARM_SECONDS,
   type BenchOptions,
   interleave,
   type Outcome,
@@ -60,7 +59,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
     return rowOf({ ...goal, better: 'higher' }, of('apogee'), of('apache'))
   })
   const notes = [
-    `Apache's broker gets ${APACHE_WARM_SECONDS} s of sends before it counts, and each broker ${2 * WARM_RUNS} runs`,
+    `Apache's broker gets ${options.jvmWarmupSeconds} s of sends before it counts, and each broker ${2 * WARM_RUNS} runs`,
   ]
   return { rows, notes }
 }

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startDefaultClient } from '../../e2e/cluster/client-drivers.ts'
-import { ClientUser } from '../../e2e/cluster/client-user.ts'
+import { ClientUser, type Outage } from '../../e2e/cluster/client-user.ts'
 import { LoadBalancer } from '../../e2e/cluster/load-balancer.ts'
 import { createTopic, waitForRoute } from '../../e2e/harness/raw-client.ts'
 import { ReplicaSet } from '../candidates/pair.ts'
@@ -15,28 +15,28 @@ const SETUPS = [
   { label: 'apogee', product: 'apogee', isStable: false },
   { label: 'apache', product: 'apache', isStable: false },
 ] as const
-const CLIENTS = [
-  { name: 'java', kind: 'java5', overrides: {} },
-  { name: 'java-poll-1s', kind: 'java5', overrides: { pollMs: 1000 } },
-] as const
 const FAULTS = ['killed', 'hung'] as const
 /** Java refreshes its routes at this interval, counted from its start. */
 const ROUTE_REFRESH_MS = 30_000
 
+type Setup = (typeof SETUPS)[number]
+
 interface Trial {
-  setup: (typeof SETUPS)[number]
   fault: (typeof FAULTS)[number]
-  round: number
+  group: ReplicaSet
+  balancer: LoadBalancer | null
+  /** One client for each round. */
+  users: ClientUser[]
 }
 
-/** Fails one leader of a new group with new clients. */
-async function measure(
-  { fault, round, setup }: Trial,
+/** Starts a new group, and the processes of its clients. */
+async function prepare(
+  setup: Setup,
+  fault: Trial['fault'],
   options: BenchOptions,
-  samples: Samples,
-): Promise<void> {
-  await using cleanup = new AsyncDisposableStack()
-  const folder = join(options.folder, `${setup.product}-${Date.now()}`)
+  cleanup: AsyncDisposableStack,
+): Promise<Trial> {
+  const folder = join(options.folder, `${setup.product}-${fault}-${Date.now()}`)
   const balancer = setup.isStable ? await LoadBalancer.start(folder) : null
   cleanup.defer(() => balancer?.kill())
   const shape = { masters: 3, slaves: false, raft: true, pin: false }
@@ -46,8 +46,9 @@ async function measure(
   cleanup.defer(() => group.end())
   const leader = await group.leader()
   const users: ClientUser[] = []
-  for (const { kind, name, overrides } of CLIENTS) {
-    const driver = await startDefaultClient(kind, group.namesrvAddr, join(folder, name), overrides)
+  for (let round = 0; round < options.rounds; round++) {
+    const name = `java${round}`
+    const driver = await startDefaultClient('java5', group.namesrvAddr, join(folder, name))
     const user = cleanup.adopt(new ClientUser(name, driver), (one) => one.kill())
     users.push(user)
     // DLedger copies topics to its followers only periodically, so each member gets the topic directly.
@@ -56,11 +57,21 @@ async function measure(
     }
     await waitForRoute(group.namesrvAddr, user.topic, 2 * ROUTE_REFRESH_MS)
   }
-  // The outage depends on the time until the next route refresh, so the rounds divide that interval evenly.
-  const phaseMs = (ROUTE_REFRESH_MS * (round + 0.5)) / options.rounds
+  return { fault, group, balancer, users }
+}
+
+/** Fails the leader, and returns the outage of each client. */
+async function fail({ fault, group, balancer, users }: Trial): Promise<Outage[]> {
+  const leader = await group.leader()
+  // The outage depends on the time until the next route refresh, so the starts of the clients divide that interval evenly.
+  const stepMs = ROUTE_REFRESH_MS / users.length
   const warmUp = async (): Promise<void> => {
-    await Promise.all(users.map((user) => user.start()))
-    await Promise.all([sleep(phaseMs), ...users.map((user) => user.catchUp())])
+    const starts = users.map(async (user, index) => {
+      await sleep(index * stepMs)
+      await user.start()
+      await Promise.all([sleep(stepMs / 2), user.catchUp()])
+    })
+    await Promise.all(starts)
   }
   await (balancer?.through(group.masters.indexOf(leader), warmUp) ?? warmUp())
   if ((await group.leader()) !== leader) throw new Error('the leader changed before the fault')
@@ -68,27 +79,29 @@ async function measure(
   if (fault === 'killed') await leader.kill()
   else leader.suspend()
   await Promise.all(users.map((user) => user.catchUp()))
-  for (const user of users) {
-    samples.add(user.name, `${setup.label}, ${fault}`, round, {
-      ...(await user.outageSince(sinceMs)),
-    })
+  return await Promise.all(users.map((user) => user.outageSince(sinceMs)))
+}
+
+/** Trials mostly wait, so both faults run at the same time, once all servers have started. */
+async function measure(setup: Setup, options: BenchOptions, samples: Samples): Promise<void> {
+  await using cleanup = new AsyncDisposableStack()
+  const trials: Trial[] = []
+  for (const fault of FAULTS) trials.push(await prepare(setup, fault, options, cleanup))
+  for (const [index, outages] of (await Promise.all(trials.map(fail))).entries()) {
+    for (const [round, outage] of outages.entries()) {
+      samples.add(setup.label, FAULTS[index]!, round, { ...outage })
+    }
   }
 }
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
-  const notes = ['java has default settings; java-poll-1s has pollNameServerInterval=1000']
-  const setups = SETUPS.filter(({ product }) => options.candidates.includes(product))
-  for (let round = 0; round < options.rounds; round++) {
-    for (const setup of setups) {
-      for (const fault of FAULTS) {
-        const trial = (): Promise<void> => measure({ setup, fault, round }, options, samples)
-        // On a busy machine, a client with its default timeouts can fail to start.
-        await trial().catch((error: unknown) => {
-          notes.push(`${setup.label}, ${fault}, round ${round} was repeated after ${String(error)}`)
-          return trial()
-        })
-      }
-    }
+  const notes = ['each round is one Java client with default settings; they share one election']
+  for (const setup of SETUPS.filter(({ product }) => options.candidates.includes(product))) {
+    // On a busy machine, a client with its default timeouts can fail to start.
+    await measure(setup, options, samples).catch((error: unknown) => {
+      notes.push(`${setup.label} was repeated after ${String(error)}`)
+      return measure(setup, options, samples)
+    })
   }
   const row = (
     what: string,
@@ -98,7 +111,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
     aim: number,
   ): Row | null => {
     const measure = `leader killed, Java with the stable address: ${what}`
-    const value = samples.median('java', `${SETUPS[0].label}, killed`, key)
+    const value = samples.median(SETUPS[0].label, 'killed', key)
     return rowOf({ measure, unit, atLeast, aim, better: 'lower' }, value, 'limit')
   }
   const rows = [

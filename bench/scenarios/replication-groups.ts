@@ -5,13 +5,7 @@ import { RawClient } from '../../e2e/harness/raw-client.ts'
 import { until } from '../../e2e/harness/until.ts'
 import type { ReplicaSet } from '../candidates/pair.ts'
 import type { SendReport } from '../load/send-load.ts'
-import {
-  APACHE_WARM_SECONDS,
-  type BenchOptions,
-  interleave,
-  type LoadArguments,
-  runLoad,
-} from './scenario.ts'
+import { type BenchOptions, interleave, type LoadArguments, runLoad } from './scenario.ts'
 
 export const PIN_NOTE = 'masters on core 0; slaves, clients and load on core 1'
 const CONNECT_MS = 60_000
@@ -26,7 +20,7 @@ export async function warmUpGroup(
   options: BenchOptions,
   load: LoadArguments,
 ): Promise<void> {
-  const seconds = group.name === 'apache' ? APACHE_WARM_SECONDS : options.warmupSeconds
+  const seconds = group.name === 'apache' ? options.jvmWarmupSeconds : options.warmupSeconds
   const busy = { connections: 4, inflight: 16, ...load, warmup: 0, seconds }
   for (const master of group.masters) await runLoad<SendReport>('send-load', master, busy, options)
 }

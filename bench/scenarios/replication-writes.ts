@@ -7,7 +7,7 @@ import { pairNames, ReplicaSet } from '../candidates/pair.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import { interleaveGroups, PIN_NOTE, warmUpGroup } from './replication-groups.ts'
 import type { BenchOptions, Outcome, Scenario } from './scenario.ts'
-import { measureSends, SHAPES } from './send.ts'
+import { measureSends, selectedShapes } from './send.ts'
 
 /** A single send in flight has a goal only with asynchronous flush. With synchronous flush it would measure the disk. */
 const LIMITS: Readonly<Record<FlushMode, Readonly<Record<string, readonly [number, number]>>>> = {
@@ -27,7 +27,7 @@ function syncScenario(flush: FlushMode, name: string): Scenario {
       }
       const load = { topic: 'BenchTopic', queues: 4, seconds: options.seconds }
       for (const group of groups) await warmUpGroup(group, options, load)
-      for (const { shape, connections, inflight } of SHAPES) {
+      for (const { shape, connections, inflight } of selectedShapes(options)) {
         await interleaveGroups(groups, options.rounds, async (group, round) => {
           const shaped = { ...load, warmup: options.warmupSeconds, connections, inflight }
           samples.add(group.name, shape, round, await measureSends(group.master, shaped, options))

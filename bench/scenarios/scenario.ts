@@ -18,11 +18,14 @@ export interface BenchOptions {
   rounds: number
   seconds: number
   warmupSeconds: number
+  /** Time under load in which a JVM compiles its code, before the first round. */
+  jvmWarmupSeconds: number
+  /** The loads to measure, such as `1x64`; empty for all. */
+  shapes: readonly string[]
   /** Runs the server on one core and the load on another. */
   pin: boolean
   /**
-   * Folder for Apogee's CPU profiles; null for none. Profiling slows a run down, so its figures are not written to
-   * bench/results.
+   * Folder for Apogee's CPU profiles; null for none. Profiling slows a run down, so its figures are not stored.
    */
   profileFolder: string | null
   /** Folder for the stores. */
@@ -53,11 +56,13 @@ type LoadProgram = 'send-load' | 'latency-load' | 'catch-up-load' | 'pop-load' |
 export type LoadArguments = Partial<Record<LoadOptionName, string | number>>
 
 /** The server that gets a load. Its name selects the protocol. */
-export type LoadTarget = Pick<Candidate, 'port' | 'pid'> & { readonly name?: string }
+export type LoadTarget = Pick<Candidate, 'port' | 'pid'> & {
+  readonly name?: string
+  /** The processes of all replicas, whose CPU time is added up. */
+  readonly groupPids?: readonly number[]
+}
 
 const LOAD_TIMEOUT_MS = 30 * 60_000
-/** Apache's broker needs this much time under load until the JVM has compiled the code that matters. */
-export const APACHE_WARM_SECONDS = 25
 
 /** Runs a load program against a candidate and returns its report. */
 export async function runLoad<Report>(
@@ -68,7 +73,8 @@ export async function runLoad<Report>(
 ): Promise<Report> {
   const script = join(import.meta.dirname, '..', 'load', `${program}.ts`)
   const protocol = candidate.name === 'nats' ? 'nats' : 'remoting'
-  const all = { port: candidate.port, 'server-pid': candidate.pid, protocol, ...load }
+  const pids = { 'server-pid': candidate.pid, 'group-pids': candidate.groupPids?.join() ?? '' }
+  const all = { port: candidate.port, ...pids, protocol, ...load }
   const args = Object.entries(all).flatMap(([name, value]) => [`--${name}`, String(value)])
   const node = [process.execPath, script, ...args]
   const command = options.pin ? ['taskset', '-c', LOAD_CORES, ...node] : node
@@ -96,7 +102,7 @@ export async function warmUp(
   options: BenchOptions,
   load: LoadArguments,
 ): Promise<void> {
-  const seconds = candidate.name === 'apache' ? APACHE_WARM_SECONDS : options.warmupSeconds
+  const seconds = candidate.name === 'apache' ? options.jvmWarmupSeconds : options.warmupSeconds
   await runLoad('send-load', candidate, { ...load, warmup: 0, seconds }, options)
 }
 

@@ -15,16 +15,24 @@ import {
   warmUp,
 } from './scenario.ts'
 
-export const SHAPES: readonly { shape: string; connections: number; inflight: number }[] = [
+export interface Shape {
+  shape: string
+  connections: number
+  inflight: number
+}
+
+export const SHAPES: readonly Shape[] = [
   { shape: '1x64', connections: 1, inflight: 64 },
   { shape: '16x4', connections: 16, inflight: 4 },
   { shape: '1x1', connections: 1, inflight: 1 },
 ]
 
-const CANDIDATES: Readonly<Record<FlushMode, readonly CandidateName[]>> = {
-  async: ['floor', 'apogee', 'apache', 'nats'],
-  sync: ['floor', 'apogee', 'apache'],
+/** Returns those of a scenario's shapes that `--shapes` selects. */
+export function selectedShapes({ shapes }: BenchOptions, all: readonly Shape[] = SHAPES): Shape[] {
+  return all.filter(({ shape }) => shapes.length === 0 || shapes.includes(shape))
 }
+
+const CANDIDATES: readonly CandidateName[] = ['floor', 'apogee', 'apache', 'nats']
 
 /** The limit and the aim of Apogee's rate over that of another candidate. */
 type Limits = Partial<Record<CandidateName, readonly [number, number]>>
@@ -53,6 +61,7 @@ export async function measureSends(
   const refused = Object.values(report.failed).reduce((sum, count) => sum + count, 0)
   return {
     perSecond: report.perSecond,
+    ...(report.consumed === null ? {} : { consumedPerSecond: report.consumed / report.seconds }),
     p50Ms: report.latency.p50Ms,
     p99Ms: report.latency.p99Ms,
     refused,
@@ -64,13 +73,13 @@ export async function measureSends(
 
 function sendScenario(flush: FlushMode): Scenario {
   const run = async (options: BenchOptions, samples: Samples): Promise<Outcome> => {
-    const candidates = await startAll(CANDIDATES[flush], options, flush)
+    const candidates = await startAll(CANDIDATES, options, flush)
     try {
       const load = { topic: 'BenchTopic', queues: 4, seconds: options.seconds }
       for (const candidate of candidates) {
         await warmUp(candidate, options, { ...load, connections: 4, inflight: 16 })
       }
-      for (const { shape, connections, inflight } of SHAPES) {
+      for (const { shape, connections, inflight } of selectedShapes(options)) {
         await interleave(candidates, options.rounds, async (candidate, round) => {
           const shaped = { ...load, warmup: options.warmupSeconds, connections, inflight }
           const values = await measureSends(candidate, shaped, options)
@@ -84,7 +93,7 @@ function sendScenario(flush: FlushMode): Scenario {
   }
   return {
     name: `send-${flush}`,
-    summary: `sends, ${flush} flush: ${CANDIDATES[flush].join(', ')}`,
+    summary: `sends, ${flush} flush: ${CANDIDATES.join(', ')}`,
     run,
   }
 }

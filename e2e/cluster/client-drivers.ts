@@ -70,9 +70,8 @@ export async function startDefaultClient(
   kind: ClientKind,
   address: string,
   dir: string,
-  overrides: CommandArguments = {},
 ): Promise<ClientDriver> {
-  const options = { defaults: true, ...overrides }
+  const options = { defaults: true }
   if (kind === 'grpc')
     return sdkDriver(await Sdk.start('nodejs', address, dir, SDK_DEFAULT_TIMEOUT_MS))
   // The Go program sets only a timeout that this client applies to transactions.

@@ -1,5 +1,5 @@
 // Sends a single message to one broker and returns the answer.
-import { codes, RawClient } from '../harness/raw-client.ts'
+import { codes, type Keys, RawClient } from '../harness/raw-client.ts'
 
 let number = 0
 
@@ -16,8 +16,10 @@ export async function sendWhole(
   topic: string,
   body: string,
   wait = true,
+  keys: Keys | null = null,
 ): Promise<{ code: number; remark: string; queueOffset: number }> {
   const client = await RawClient.connect(address)
+  client.keys = keys
   const properties = `WAIT\u0001${wait}\u0002`
   const names = { a: 'single_producer', b: topic, c: 'TBW102', d: 4, e: 0, f: 0 }
   const rest = { g: Date.now(), h: 0, i: properties, j: 0, k: false, l: 0, m: false }

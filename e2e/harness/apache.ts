@@ -161,18 +161,18 @@ export async function startApacheProxy(
   return await startJava('proxy', dir, 'org.apache.rocketmq.proxy.ProxyStartup', args, fixedHeap)
 }
 
-const apache: Product = {
+const apache: Omit<Product, 'startBroker'> = {
   kind: 'apache',
   bootTimeoutMs: BOOT_TIMEOUT_MS,
   startNamesrv: startApacheNamesrv,
-  startBroker: async (dir, conf, namesrvAddr) =>
-    await startApacheBroker(dir, { ...conf, namesrvAddr }),
   stop: async (running) => {
     const exit = await running.stop(STOP_TIMEOUT_MS)
     if (exit.signal === 'SIGKILL') throw new Error(`${running.name} did not stop in time`)
   },
 }
 
-export async function startApache(options: StartOptions): Promise<Target> {
-  return await startProduct(apache, options)
+export async function startApache(options: StartOptions, fixedHeap?: string): Promise<Target> {
+  const startBroker: Product['startBroker'] = (dir, conf, namesrvAddr) =>
+    startApacheBroker(dir, { ...conf, namesrvAddr }, fixedHeap)
+  return await startProduct({ ...apache, startBroker }, options)
 }

@@ -1,0 +1,17 @@
+import { connect, type Socket } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+
+/** The address of a server, and how a load connects to it. */
+export interface Endpoint {
+  host: string
+  port: number
+  tls?: boolean
+  /** Authenticates as this user with BENCH_PASSWORD, unless it is empty. */
+  user?: string
+}
+
+/** Connects without verifying the certificate, because the candidates use self-signed ones. */
+export function connectTo({ host, port, tls }: Endpoint, onConnect: () => void): Socket {
+  if (tls !== true) return connect({ host, port, noDelay: true }, onConnect)
+  return connectTls({ host, port, rejectUnauthorized: false }, onConnect).setNoDelay()
+}

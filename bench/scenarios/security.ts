@@ -1,0 +1,54 @@
+// Measures what signatures and TLS cost Apogee's client and broker together.
+import { join } from 'node:path'
+import type { ClientProcess } from '../clients/client-process.ts'
+import { Products } from '../clients/products.ts'
+import { type Goal, rowOf, type Samples } from '../report/result.ts'
+import {
+  type BenchOptions,
+  interleave,
+  ONLY_APOGEE,
+  type Outcome,
+  type Scenario,
+} from './scenario.ts'
+
+const BODY_SIZE = 1024
+const SHAPE = '1x64'
+const SETUPS = [
+  { name: 'plain', signed: false, tls: false },
+  { name: 'signed', signed: true, tls: false },
+  { name: 'tls', signed: false, tls: true },
+  { name: 'signed-tls', signed: true, tls: true },
+] as const
+const GOAL: Goal = {
+  measure: 'signed and TLS against plain, our client and broker',
+  unit: '/s',
+  atLeast: 0.6,
+  aim: 0.75,
+  better: 'higher',
+}
+
+async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
+  if (!options.candidates.includes('apogee')) return ONLY_APOGEE
+  const { rounds, seconds, warmupSeconds } = options
+  await using cleanup = new AsyncDisposableStack()
+  const names = new Map<ClientProcess, string>()
+  for (const { name, ...setup } of SETUPS) {
+    const products = new Products({ ...options, folder: join(options.folder, name) })
+    cleanup.defer(() => products.end())
+    const client = (await products.apogee(setup))('singles')
+    await client.run('produce', BODY_SIZE, 0, seconds)
+    names.set(client, name)
+  }
+  await interleave([...names.keys()], rounds, async (client, round) => {
+    const values = await client.run('produce', BODY_SIZE, warmupSeconds, seconds)
+    samples.add(names.get(client) ?? '', SHAPE, round, values)
+  })
+  const rate = (name: string): number | null => samples.median(name, SHAPE, 'perSecond')
+  return { rows: [rowOf(GOAL, rate('signed-tls'), rate('plain'))], notes: [] }
+}
+
+export const security: Scenario = {
+  name: 'security',
+  summary: 'our client and broker: plain, signed, with TLS, and with both',
+  run,
+}

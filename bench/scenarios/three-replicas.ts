@@ -1,0 +1,103 @@
+// Starts and measures the groups of three replicas that `raft-writes` and `production` compare.
+import { join } from 'node:path'
+import { createBenchUser } from '../candidates/bench-user.ts'
+import type { FlushMode } from '../candidates/candidate.ts'
+import { NatsCluster } from '../candidates/nats.ts'
+import { type PairName, ReplicaSet } from '../candidates/pair.ts'
+import type { Samples } from '../report/result.ts'
+import { type BenchOptions, interleave, type LoadArguments, type LoadTarget } from './scenario.ts'
+import { measureSends, type Shape } from './send.ts'
+
+const TOPIC = { topic: 'BenchTopic', queues: 4 }
+/** Three JVMs compile on the same cores, so they need longer than one. */
+const DLEDGER_WARM_FACTOR = 3
+
+export interface Contender {
+  name: string
+  /** Returns the node that accepts messages. */
+  target(): Promise<LoadTarget>
+}
+
+interface Comparison {
+  /** Enables access control and TLS. */
+  secure: boolean
+  shapes: readonly Shape[]
+  load: LoadArguments
+  /** Running servers that take turns with the groups. */
+  others: readonly Contender[]
+}
+
+type Group = Contender & AsyncDisposable
+
+async function startRaft(name: PairName, parent: string, secure: boolean): Promise<Group> {
+  const topology = { masters: 3, slaves: false, raft: true, pin: false, secure }
+  const folder = join(parent, name)
+  const group = await ReplicaSet.start(name, {
+    folder,
+    role: 'SYNC_MASTER',
+    flush: 'async',
+    ...topology,
+  })
+  let isSetUp = !secure
+  const target = async (): Promise<LoadTarget> => {
+    const leader = await group.leader()
+    if (!isSetUp) {
+      // DLedger does not replicate users.
+      for (const { address } of name === 'apache' ? group.masters : [leader]) {
+        await createBenchUser(address, TOPIC.topic, TOPIC.queues)
+      }
+      isSetUp = true
+    }
+    return { port: leader.port, pid: leader.pid, groupPids: group.masters.map(({ pid }) => pid) }
+  }
+  return { name, target, [Symbol.asyncDispose]: () => group.end() }
+}
+
+async function startNats(flush: FlushMode, parent: string, secure: boolean): Promise<Group> {
+  const name = flush === 'sync' ? 'nats-sync' : 'nats'
+  const cluster = await NatsCluster.start({ folder: join(parent, name), flush, secure })
+  const target = async (): Promise<LoadTarget> => {
+    const { port, pid } = await cluster.leader()
+    return { name: 'nats', port, pid, groupPids: cluster.servers.map((one) => one.pid) }
+  }
+  return { name, target, [Symbol.asyncDispose]: () => cluster.end() }
+}
+
+/**
+ * Adds samples for `apogee`, `nats`, `nats-sync` and `apache`. No group is suspended, because it would then elect a leader
+ * whose code is not compiled yet. DLedger polls while it is idle, so it runs alone, after the others.
+ */
+export async function compareReplicas(
+  { secure, shapes, load, others }: Comparison,
+  options: BenchOptions,
+  samples: Samples,
+): Promise<void> {
+  const { candidates, folder, rounds, seconds, warmupSeconds: warmup } = options
+  const send = async (one: Contender, more: LoadArguments): Promise<Record<string, number>> =>
+    await measureSends(await one.target(), { ...TOPIC, ...load, ...more }, options)
+  const measure = async (contenders: readonly Contender[], warmSeconds: number): Promise<void> => {
+    for (const one of contenders) {
+      await send(one, { connections: 4, inflight: 16, warmup: 0, seconds: warmSeconds })
+    }
+    const running = contenders.map((one) => ({ ...one, suspend: () => {}, resume: () => {} }))
+    for (const { shape, ...shaped } of shapes) {
+      await interleave(running, rounds, async (one, round) => {
+        samples.add(one.name, shape, round, await send(one, { ...shaped, warmup, seconds }))
+      })
+    }
+  }
+  await using cleanup = new AsyncDisposableStack()
+  const contenders = [...others]
+  if (candidates.includes('apogee')) {
+    contenders.push(cleanup.use(await startRaft('apogee', folder, secure)))
+  }
+  if (candidates.includes('nats')) {
+    contenders.push(cleanup.use(await startNats('async', folder, secure)))
+    contenders.push(cleanup.use(await startNats('sync', folder, secure)))
+  }
+  await measure(contenders, warmup + seconds)
+  await cleanup.disposeAsync()
+  if (!candidates.includes('apache')) return
+  await using dledger = await startRaft('apache', folder, secure)
+  await measure([dledger], DLEDGER_WARM_FACTOR * options.jvmWarmupSeconds)
+}
