@@ -1,0 +1,59 @@
+// The stored results of one published run.
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { median } from '../measure/statistics.ts'
+import type { ScenarioResult } from '../report/result.ts'
+
+/** A value over the rounds. */
+export interface Figure {
+  median: number
+  min: number
+  max: number
+}
+
+/** Selects a value in the samples of a scenario. */
+export type Source = readonly [scenario: string, shape: string, value: string]
+
+export function readResults(folder: string): ScenarioResult[] {
+  const names = existsSync(folder) ? readdirSync(folder).sort() : []
+  return names
+    .filter((name) => name.endsWith('.json'))
+    .map((name) => JSON.parse(readFileSync(join(folder, name), 'utf8')) as ScenarioResult)
+}
+
+/** Returns the reasons why the results are not one run of exactly these scenarios. */
+export function problemsOf(
+  results: readonly ScenarioResult[],
+  scenarios: readonly string[],
+): string[] {
+  const problems = scenarios
+    .filter((name) => results.filter(({ scenario }) => scenario === name).length !== 1)
+    .map((name) => `${name} must have exactly one result`)
+  for (const { scenario, machine } of results) {
+    const first = results[0]!
+    if (!scenarios.includes(scenario)) problems.push(`${scenario} is not a published scenario`)
+    else if (machine.dirty) problems.push(`${scenario} was measured with uncommitted changes`)
+    else if (machine.commit !== first.machine.commit) {
+      problems.push(`${scenario} and ${first.scenario} were measured on different commits`)
+    } else if (!isDeepStrictEqual(machine, { ...first.machine, dirty: false })) {
+      problems.push(`${scenario} and ${first.scenario} were measured on different machines`)
+    }
+  }
+  return problems
+}
+
+/** Throws if the value was not measured, so that a page never omits a row silently. */
+export function figureOf(
+  results: readonly ScenarioResult[],
+  [scenario, shape, value]: Source,
+  candidate: string,
+): Figure {
+  const values = (results.find((one) => one.scenario === scenario)?.samples ?? [])
+    .filter((sample) => sample.candidate === candidate && sample.shape === shape)
+    .map((sample) => sample.values[value] ?? Number.NaN)
+  if (values.length === 0 || !values.every(Number.isFinite)) {
+    throw new Error(`${scenario} has no ${value} for ${candidate} (${shape})`)
+  }
+  return { median: median(values), min: Math.min(...values), max: Math.max(...values) }
+}
