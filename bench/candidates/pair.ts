@@ -47,8 +47,6 @@ const DEFAULTS: BrokerConf = {
   brokerClusterName: 'BenchCluster',
   mappedFileSizeCommitLog: 1 << 30,
   diskMaxUsedSpaceRatio: 95,
-  waitTimeMillsInSendQueue: 200,
-  waitTimeMillsInPullQueue: 5000,
 }
 
 /** Masters with or without slaves, and the NameServer with which they register. */

@@ -38,8 +38,6 @@ async function commandOf(
         fixedHeap: true,
         properties: {
           'rocketmq.client.logRoot': join(home, 'logs'),
-          // Use the faster of its two header encodings.
-          'rocketmq.serialize.type': 'ROCKETMQ',
         },
       })
       return { command: 'java', args }

@@ -28,7 +28,7 @@ const BOOTS_MAX = 2
 
 /**
  * With its defaults, an idle broker spins on a core until it first saves its metrics of transactions (10 s), and uses a
- * third of a core to compare its timer wheel with the file every second. A measured broker keeps its defaults.
+ * third of a core to compare its timer wheel with the file every second.
  */
 const IDLE_CONF: BrokerConf = { transactionMetricFlushInterval: 500, timerFlushIntervalMs: 10_000 }
 
@@ -92,8 +92,8 @@ async function bootJava(
   return running
 }
 
-function writeBrokerConf(dir: string, conf: BrokerConf, fixedHeap?: string): string {
-  return writeConf(dir, 'broker.conf', fixedHeap === undefined ? { ...IDLE_CONF, ...conf } : conf)
+function writeBrokerConf(dir: string, conf: BrokerConf): string {
+  return writeConf(dir, 'broker.conf', { ...IDLE_CONF, ...conf })
 }
 
 /** Apache's NameServer alone. */
@@ -113,7 +113,7 @@ export async function startApacheBroker(
   fixedHeap?: string,
 ): Promise<RunningProcess> {
   const main = 'org.apache.rocketmq.broker.BrokerStartup'
-  const args = ['-c', writeBrokerConf(dir, conf, fixedHeap)]
+  const args = ['-c', writeBrokerConf(dir, conf)]
   return await startJava('broker', dir, main, args, fixedHeap)
 }
 
@@ -157,7 +157,7 @@ export async function startApacheProxy(
   writeFileSync(file, JSON.stringify(config))
   const args = ['-pc', file, '-n', namesrvAddr]
   if (brokerConf === undefined) args.push('-pm', 'cluster')
-  else args.push('-pm', 'local', '-bc', writeBrokerConf(dir, brokerConf, fixedHeap))
+  else args.push('-pm', 'local', '-bc', writeBrokerConf(dir, brokerConf))
   return await startJava('proxy', dir, 'org.apache.rocketmq.proxy.ProxyStartup', args, fixedHeap)
 }
 

@@ -17,6 +17,9 @@ const QUICK_START = [
   '-XX:-BytecodeVerificationRemote',
 ]
 
+/** Benchmarks get the collector for throughput and the faster header encoding. */
+const MEASURED = ['-XX:+UseParallelGC', '-Drocketmq.serialize.type=ROCKETMQ']
+
 interface JavaOptions {
   classPath: string
   main: string
@@ -24,7 +27,7 @@ interface JavaOptions {
   /** Folder for the logs and the offsets of clients. */
   home: string
   heap?: string
-  /** Whether the JVM takes the whole heap at its start, so that it does not grow during a measurement. */
+  /** Marks a measured JVM: it takes the whole heap at its start, and only then is the optimizing compiler enabled. */
   fixedHeap?: boolean
   properties?: Readonly<Record<string, string>>
 }
@@ -42,7 +45,7 @@ export function javaArguments(options: JavaOptions): string[] {
     // The optimizing compiler takes a third of the time of a start, and a process that lives for a minute gains nothing
     // from it.
     `-XX:TieredStopAtLevel=${isMeasured ? 4 : 1}`,
-    ...(isMeasured ? [] : QUICK_START),
+    ...(isMeasured ? MEASURED : QUICK_START),
     `-Duser.home=${options.home}`,
   ]
   return [
