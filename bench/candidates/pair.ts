@@ -40,6 +40,8 @@ export interface GroupOptions {
 }
 
 const LEADER_MS = 60_000
+/** DLedger's request codes do not fit into the signed 16 bits of a binary header. */
+const JSON_HEADERS = '-Drocketmq.serialize.type=JSON'
 /** Both products read these properties. They still accept plaintext, which only the set-up uses. */
 const TLS_PROPERTIES = '-Dtls.server.mode=permissive -Dtls.enable=true'
 /** The end-to-end suites change these settings. Benchmarks need the defaults. */
@@ -74,12 +76,13 @@ export class ReplicaSet {
   }
 
   static async start(name: PairName, options: GroupOptions): Promise<ReplicaSet> {
-    if (options.secure !== true) return await ReplicaSet.launch(name, options)
+    if (options.raft !== true) return await ReplicaSet.launch(name, options)
     // The servers inherit this variable, which overrides a JVM's command line.
-    process.env['_JAVA_OPTIONS'] = TLS_PROPERTIES
+    process.env['_JAVA_OPTIONS'] =
+      `${JSON_HEADERS} ${options.secure === true ? TLS_PROPERTIES : ''}`
     try {
       const group = await ReplicaSet.launch(name, options)
-      group.keys = ADMIN
+      if (options.secure === true) group.keys = ADMIN
       return group
     } finally {
       delete process.env['_JAVA_OPTIONS']

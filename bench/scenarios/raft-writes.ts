@@ -27,7 +27,13 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
     await startAll(['apogee'], { ...options, pin: false }, 'async'),
     stopAll,
   )
-  const others = single.map((one) => ({ name: 'single', target: () => Promise.resolve(one) }))
+  const others = single.map((one) => ({
+    name: 'single',
+    onlyShape: '1x64',
+    target: () => Promise.resolve(one),
+    suspend: () => one.suspend(),
+    resume: () => one.resume(),
+  }))
   const shapes = selectedShapes(options, [...SHAPES, DEEP_SHAPE])
   await compareReplicas({ secure: false, shapes, load: {}, others }, options, samples)
   return { rows: rows(samples), notes: [] }

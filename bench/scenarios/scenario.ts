@@ -107,27 +107,29 @@ export async function warmUp(
 }
 
 /**
- * Measures the candidates one after another, in several rounds (A B A B). All others are suspended meanwhile. Dirty pages
- * are written out before each measurement, so that no candidate is slowed down by the writes of another.
- * `writtenGiB` is about as much as one measurement writes.
+ * Measures the candidates one after another, in several rounds (A B A B). All others that have `suspend` are
+ * suspended meanwhile. Dirty pages are written out before each measurement, so that no candidate is slowed down by the
+ * writes of another. `writtenGiB` is about as much as one measurement writes.
  */
-export async function interleave<T extends { suspend(): void; resume(): void }>(
+export async function interleave<T extends { name?: string; suspend?(): void; resume?(): void }>(
   candidates: readonly T[],
   rounds: number,
   measure: (candidate: T, round: number) => Promise<void>,
   writtenGiB = 1,
 ): Promise<void> {
-  for (const candidate of candidates) candidate.suspend()
+  for (const candidate of candidates) candidate.suspend?.()
   for (let round = 0; round < rounds; round++) {
     for (const candidate of candidates) {
       spawnSync('sync')
       primePageCache(writtenGiB)
-      candidate.resume()
+      // Otherwise the candidate's first sync would commit the deletion of that file.
+      spawnSync('sync')
+      candidate.resume?.()
       await measure(candidate, round)
-      candidate.suspend()
+      candidate.suspend?.()
     }
   }
-  for (const candidate of candidates) candidate.resume()
+  for (const candidate of candidates) candidate.resume?.()
 }
 
 export async function stopAll(candidates: readonly Candidate[]): Promise<void> {

@@ -14,8 +14,11 @@ const DLEDGER_WARM_FACTOR = 3
 
 export interface Contender {
   name: string
+  onlyShape?: string
   /** Returns the node that accepts messages. */
   target(): Promise<LoadTarget>
+  suspend?(): void
+  resume?(): void
 }
 
 interface Comparison {
@@ -79,9 +82,9 @@ export async function compareReplicas(
     for (const one of contenders) {
       await send(one, { connections: 4, inflight: 16, warmup: 0, seconds: warmSeconds })
     }
-    const running = contenders.map((one) => ({ ...one, suspend: () => {}, resume: () => {} }))
     for (const { shape, ...shaped } of shapes) {
-      await interleave(running, rounds, async (one, round) => {
+      const turns = contenders.filter((one) => (one.onlyShape ?? shape) === shape)
+      await interleave(turns, rounds, async (one, round) => {
         samples.add(one.name, shape, round, await send(one, { ...shaped, warmup, seconds }))
       })
     }

@@ -6,7 +6,7 @@ import { ReplicaSet } from '../candidates/pair.ts'
 import { processUsage } from '../measure/process-usage.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import { type BenchOptions, interleave, type Outcome, type Scenario } from './scenario.ts'
-import { measureSends, SHAPES } from './send.ts'
+import { measureSends, SHAPES, selectedShapes } from './send.ts'
 
 const ROLES = ['leader', 'follower'] as const
 const CATCH_UP_MS = 120_000
@@ -37,15 +37,17 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const full = stack.adopt(await startGroup(join(folder, 'full'), ''), (one) => one.end())
   const group = stack.adopt(await startGroup(join(folder, 'witness'), 'n2'), (one) => one.end())
   await Promise.all([full.leader(), group.leader()])
-  for (const { connections, inflight, shape } of SHAPES) {
+  // The groups keep running, because a suspended one would elect a leader whose code is not compiled yet.
+  const turns = Object.entries({ full, witness: group }).map(([name, one]) => ({ name, one }))
+  for (const { one } of turns) await measureSends(await one.leader(), { warmup, seconds }, options)
+  for (const { connections, inflight, shape } of selectedShapes(options)) {
     const load = { topic: 'BenchTopic', queues: 4, seconds, warmup, connections, inflight }
-    await interleave([full, group], rounds, async (one, round) => {
+    await interleave(turns, rounds, async ({ name, one }, round) => {
       const sends = await measureSends(await one.leader(), load, options)
-      samples.add(one === full ? 'full' : 'witness', shape, round, sends)
+      samples.add(name, shape, round, sends)
     })
   }
   full.suspend()
-  group.resume()
   for (let round = 0; round < rounds; round++) {
     for (const role of ROLES)
       samples.add('witness', role, round, { longestMs: await outageMs(group, role) })
