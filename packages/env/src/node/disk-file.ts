@@ -20,6 +20,8 @@ import type { DiskError, DiskFile, Done } from '../ports.ts'
  * other, for which all programs on the file system queue up. A block that holds zeros only has to be written.
  */
 const ZEROS = Buffer.alloc(256 * 1024)
+/** Zeros double the bytes that the device writes. Above this mean write size, that costs more than the allocations. */
+const ZEROED_SIZE_MAX = 32 * 1024
 
 /**
  * The event loop polls for the end of a write up to this size, for at most POLL_TURNS_MAX short turns. Such a
@@ -45,6 +47,7 @@ export class NodeDiskFile implements DiskFile {
   private readonly zerosMax: number
   /** Everything before this position has been written, with data or with zeros. */
   private zeroedTo = 0
+  private meanWriteSize = 0
   private pollTurnsLeft = 0
   private isPolling = false
 
@@ -93,7 +96,9 @@ export class NodeDiskFile implements DiskFile {
     this.inFlight++
     const first = chunks[0]
     const end = position + total
-    const zeros = end > this.zeroedTo ? Math.min(ZEROS.length, this.zerosMax - end) : 0
+    this.meanWriteSize += (total - this.meanWriteSize) / 8
+    const needsZeros = end > this.zeroedTo && this.meanWriteSize <= ZEROED_SIZE_MAX
+    const zeros = needsZeros ? Math.min(ZEROS.length, this.zerosMax - end) : 0
     if (zeros > 0) {
       this.zeroedTo = end + zeros
       this.writeRest([...chunks, ZEROS.subarray(0, zeros)], total, position, done)

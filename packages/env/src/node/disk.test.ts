@@ -77,6 +77,16 @@ test('synced appends find blocks that were written before, and the file keeps it
   equal(Buffer.compare(readFileSync(path), expected), 0)
 })
 
+test('no zeros are written ahead of large synced appends', async (t) => {
+  const root = mkdtempSync(join(tmpdir(), 'apogee-disk-'))
+  t.after(() => rmSync(root, { recursive: true }))
+  const disk = new NodeDisk()
+  const file = disk.open(join(root, 'log'), { create: true, size: 4 << 20, syncedAppends: true })
+  t.after(() => file.close())
+  await written(file, [Buffer.alloc(512 * 1024, 1)], 0)
+  ok(disk.stat(file.path)!.allocated < 640 * 1024)
+})
+
 function written(file: DiskFile, chunks: readonly Uint8Array[], position: number): Promise<void> {
   return new Promise((resolve, reject) => {
     file.write(chunks, position, (error) => (error === null ? resolve() : reject(error)))
