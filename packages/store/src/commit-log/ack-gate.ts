@@ -40,7 +40,7 @@ export class AckGate {
   private local = 0
   private required = false
   /** In a Raft group: `replicated` is the committed offset, and a sender that waits too long gets NOT_KNOWN. */
-  private isGroup = false
+  isGroup = false
   private available = false
   private replicated = 0
   /** End of the records that have waited for replicas longer than slaveTimeout. */
@@ -54,6 +54,11 @@ export class AckGate {
 
   constructor(sync: boolean) {
     this.sync = sync
+  }
+
+  /** The number of senders that wait for an acknowledgement. */
+  get inFlight(): number {
+    return this.waiting.size
   }
 
   openAt(end: number): void {

@@ -3,6 +3,7 @@ import type { DiskError, DiskFile } from '@apogee/env'
 import { RECORD_BLANK_MIN_SIZE } from '@apogee/protocol'
 import { AckGate } from './ack-gate.ts'
 import { NOT_KNOWN, NOT_STORED_DISK_FULL, STORE_FAILED } from './ack-queue.ts'
+import { CommitDelay } from './commit-delay.ts'
 import type { CommitLogDeps, CommitLogOptions, LogFollowers } from './commit-log-options.ts'
 import { eraseRefused, FullDevice, isNoSpace, writeAgain } from './full-device.ts'
 import { encodeBlank } from './record-draft.ts'
@@ -32,6 +33,8 @@ import { rollBackOffsets, type TailChunk } from './tail.ts'
 const TRUNCATE_POLL_MS = 1
 /** A batch of this many bytes is written at once, without waiting for more records. */
 const EAGER_BYTES = 32 * 1024
+/** The same with SYNC_FLUSH, where a batch has a higher fixed cost. */
+const EAGER_SYNCED_BYTES = 256 * 1024
 /** The followers of a log that is not open yet, so that nothing in it can move. */
 const NO_FOLLOWERS: LogFollowers = { confirmed: () => {}, truncatedFrom: () => {} }
 
@@ -81,6 +84,7 @@ export class LogPipeline {
   private isTruncating = false
   private closed = true
   private readonly device: FullDevice
+  private readonly delay: CommitDelay
   protected readonly groups: RecordGroups = new RecordGroups()
   private rolledBack: () => void = () => {}
   private followers: LogFollowers = NO_FOLLOWERS
@@ -90,6 +94,7 @@ export class LogPipeline {
     this.deps = deps
     this.sync = options.flushDiskType === 'SYNC_FLUSH'
     this.gate = new AckGate(this.sync)
+    this.delay = new CommitDelay(deps.clock, this.startOrGather)
     this.device = new FullDevice({
       ...deps,
       folder: () => deps.files.folder,
@@ -300,7 +305,8 @@ export class LogPipeline {
 
   /** Tells the log that a majority of the group has it up to `offset`. */
   committedTo(offset: number): void {
-    if (this.gate.committedTo(offset)) this.followers.confirmed()
+    const { inFlight } = this.gate
+    if (this.gate.committedTo(offset)) this.confirmedWith(inFlight)
   }
 
   /**
@@ -351,16 +357,20 @@ export class LogPipeline {
   /**
    * Decides when the next batch begins. If the last batch held a single record, the next one starts at once: a lone
    * sender gains nothing from waiting. It also starts at once when EAGER_BYTES are waiting. Otherwise it starts on the
-   * next turn of the loop, so that it takes along all requests that can be read from the sockets now. With SYNC_FLUSH it
-   * always waits for that turn, because a sync costs far more than the wait.
+   * next turn of the loop, so that it takes along all requests that can be read from the sockets now. With SYNC_FLUSH a
+   * master waits for that turn even for one record, because a sync costs far more than the wait. See also CommitDelay.
    */
   private readonly startOrGather = (): void => {
     if (this.busy || this.written === this.appended) {
       this.scheduled = false
       return
     }
-    const eager = this.lastBatchRecords === 1 || this.appended - this.written >= EAGER_BYTES
-    if (eager && !this.sync) return this.startBatch()
+    const { gate, written } = this
+    const eager = this.sync
+      ? this.options.isReplica() || this.appended - written >= EAGER_SYNCED_BYTES
+      : this.lastBatchRecords === 1 || this.appended - written >= EAGER_BYTES
+    if (eager) return this.startBatch()
+    if (gate.isGroup && this.delay.holds(gate.inFlight, gate.confirmed < written)) return
     this.scheduled = true
     this.deps.clock.soon(this.startBatch)
   }
@@ -390,6 +400,7 @@ export class LogPipeline {
     }
     this.busy = true
     this.batches++
+    this.delay.batchStarted()
     this.lastBatchRecords = this.unbatchedRecords
     this.unbatchedRecords = 0
     file.write(this.pieces, from - start, this.batchWritten)
@@ -441,7 +452,15 @@ export class LogPipeline {
   }
 
   private confirm(stored: number): void {
-    if (this.gate.storedTo(stored)) this.followers.confirmed()
+    const { inFlight } = this.gate
+    if (this.gate.storedTo(stored)) this.confirmedWith(inFlight)
+  }
+
+  private confirmedWith(inFlight: number): void {
+    this.followers.confirmed()
+    if (!this.gate.isGroup || this.confirmed < this.written) return
+    this.delay.committed(inFlight)
+    if (!this.scheduled && !this.inEvent) this.startOrGather()
   }
 
   private writeFailed(error: DiskError): void {
