@@ -23,6 +23,7 @@ import { accessNotice } from './access-notice.ts'
 import { announceServer, type ProcessRole } from './banner.ts'
 import { recordServer } from './container.ts'
 import { type AskedPorts, HttpPorts, type HttpValues } from './http-ports.ts'
+import { raiseInliningBudget } from './inlining-budget.ts'
 import { lookupLog } from './lookup-log.ts'
 import { notifySystemd } from './notify-systemd.ts'
 import type { ServerOptions } from './server-options.ts'
@@ -248,6 +249,7 @@ export class ServerProcess {
     announceServer(started, roles, this.log, this.options.logFormat)
     this.shutdown.serving()
     if (process.env['NOTIFY_SOCKET']) notifySystemd(`${name} has started`, this.log)
+    if (ports.broker !== undefined) setImmediate(() => void raiseInliningBudget())
     setTimeout(() => void this.settle(), SETTLE_MS).unref()
   }
 
