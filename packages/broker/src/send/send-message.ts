@@ -437,8 +437,8 @@ class Sender implements SendPath {
   }
 }
 
-/** How TIMER_DELAY_SEC, TIMER_DELAY_MS and TIMER_DELIVER_MS begin. */
-const TIMER_WORD: Buffer = Buffer.from('TIMER_DEL')
+/** Part of TIMER_DELAY_SEC, TIMER_DELAY_MS and TIMER_DELIVER_MS. Node searches for up to seven bytes with memchr. */
+const TIMER_WORD: Buffer = Buffer.from('MER_DEL')
 
 /** The properties that the broker adds to each message. */
 function addedProperties({ values }: BrokerConfig): StoredProperties {

@@ -81,6 +81,8 @@ export class StoredProperties {
   uniqKeyStart = 0
   uniqKeyEnd = 0
   private readonly suffix: Buffer
+  /** The position of the previous message's suffix. A message whose properties end there has not overwritten it. */
+  private suffixAt = -1
 
   constructor(options: { region: string; traceOn: boolean; clusterName: string }) {
     this.suffix = Buffer.from(
@@ -246,7 +248,9 @@ export class StoredProperties {
     } else this.end = copyProperties(source, start, end, bytes, 0, drop, spans)
     if (spans.has(PropertySlot.UNIQ_KEY)) this.noteUniqKey(source)
     this.contentEnd = this.end
-    this.end = copyBytes(bytes, this.end, suffix, 0, suffix.length)
+    if (this.end !== this.suffixAt) copyBytes(bytes, this.end, suffix, 0, suffix.length)
+    this.suffixAt = this.end
+    this.end += suffix.length
   }
 
   /** Remembers where the client's own unique key is in the receive buffer. */

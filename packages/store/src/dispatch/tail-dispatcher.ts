@@ -39,7 +39,8 @@ export class TailDispatcher {
       assert(chunk !== null, 'confirmed records left the tail', at, confirmed)
       const end = Math.min(chunk.end, confirmed)
       while (at < end) {
-        const status = inspectRecord(chunk.buffer, at - chunk.start, chunk.used, view)
+        // Log offsets are doubles. Without `| 0`, so would be every position that is derived from this one.
+        const status = inspectRecord(chunk.buffer, (at - chunk.start) | 0, chunk.used, view)
         assert(
           status === RECORD_OK || status === RECORD_BLANK,
           'bad record in the tail',

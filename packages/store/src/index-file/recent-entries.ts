@@ -1,4 +1,4 @@
-import { assert, readInt32, writeInt32, writeInt64 } from '@apogee/base'
+import { assert, readInt32, setInt64, wordsOf } from '@apogee/base'
 import { ENTRY_SIZE } from './layout.ts'
 
 const CHUNK_ENTRIES = 3276
@@ -13,7 +13,7 @@ export class RecentEntries {
   private chunks: Buffer[] = []
   private firstChunk: number
   /** The chunk that takes the next entry. */
-  private last: Buffer | null = null
+  private last: DataView | null = null
 
   constructor(start: number) {
     this.start = start
@@ -33,15 +33,15 @@ export class RecentEntries {
     const inChunk = this.end % CHUNK_ENTRIES
     let chunk = this.last
     if (chunk === null || inChunk === 0) {
-      chunk = Buffer.allocUnsafeSlow(CHUNK_SIZE)
-      this.chunks.push(chunk)
+      this.chunks.push(Buffer.allocUnsafeSlow(CHUNK_SIZE))
+      chunk = wordsOf(this.chunks.at(-1)!)
       this.last = chunk
     }
     const at = inChunk * ENTRY_SIZE
-    writeInt32(chunk, at, keyHash)
-    writeInt64(chunk, at + 4, physicalOffset)
-    writeInt32(chunk, at + 12, seconds)
-    writeInt32(chunk, at + 16, previous)
+    chunk.setInt32(at, keyHash)
+    setInt64(chunk, at + 4, physicalOffset)
+    chunk.setInt32(at + 12, seconds)
+    chunk.setInt32(at + 16, previous)
     this.end++
   }
 
