@@ -1,9 +1,16 @@
 import { createHmac, hash } from 'node:crypto'
 import { InternedText } from '@apogee/base'
 import { FIELDS_MAX, FieldKeys, type Frame, unescapeJson } from '@apogee/protocol'
-import { BOUND_CODE_MARK, boundCodeText } from '@apogee/remoting'
+import {
+  BOUND_CODE_MARK,
+  boundCodeText,
+  HMAC_BLOCK,
+  HMAC_INPUT_MAX,
+  HMAC_WORDS,
+  HmacInput,
+  HmacKey,
+} from '@apogee/remoting'
 import { FieldOrder } from './field-order.ts'
-import { outerHash, outerState } from './outer-hash.ts'
 
 /** Fields with which a server names the client for which it sends a request: its user, IP address and `SigningKey.id`. */
 export const CALLER_FIELDS = {
@@ -39,9 +46,6 @@ const KEYS = new FieldKeys({
 /** Java's clients up to this version (4.9.3) send `_UNIQUE_KEY_QUERY` without signing it. */
 const UNSIGNED_QUERY_VERSION_MAX = 399
 
-/** Size of a block of SHA-1, and the 32-bit words of a digest. */
-const BLOCK = 64
-const DIGEST_WORDS = 5
 /** A signature has this many digits of base64, and then one `=`. */
 const SIGNATURE_DIGITS = 27
 const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
@@ -50,27 +54,17 @@ const DIGIT_VALUES = Int8Array.from({ length: 256 }, (_, byte) =>
 )
 /** A shorter value is copied faster by a loop than by a call. */
 const LOOP_COPY_MAX = 48
-/** A request up to this size is copied and hashed in one call, which costs less than an Hmac object. */
-const ONE_CALL_MAX = 8 * 1024
 /** Longer values are not interned. */
 const NAME_MAX = 255
 
-/** A password, with the two padded blocks of HMAC (RFC 2104). */
-export class SigningKey {
-  readonly password: string
+/** A password of a user. */
+export class SigningKey extends HmacKey {
   /** Distinguishes the passwords of a user. It reveals less about the password than a signature does. */
   readonly id: string
-  readonly inner: Buffer
-  readonly outer: Int32Array
 
   constructor(password: string) {
-    const bytes = Buffer.from(password)
-    const block = Buffer.alloc(BLOCK)
-    block.set(bytes.length > BLOCK ? hash('sha1', bytes, 'buffer') : bytes)
-    this.password = password
+    super(password)
     this.id = hash('sha256', `key id ${password}`).slice(0, 8)
-    this.inner = Buffer.from(block.map((byte) => byte ^ 0x36))
-    this.outer = outerState(Buffer.from(block.map((byte) => byte ^ 0x5c)))
   }
 }
 
@@ -81,33 +75,31 @@ export class SigningKey {
  *   bytes:  | inner block of the key | signed values | value of Signature, or the body while it is hashed |
  */
 export class SignedFrame {
-  bytes: Buffer = Buffer.alloc(ONE_CALL_MAX)
+  private input = new HmacInput()
+  bytes: Buffer = this.input.bytes
   /** Start and end in `bytes` of the value of each field of the frame, without JSON escapes. */
   readonly spans: Int32Array = new Int32Array(FIELDS_MAX * 2)
-  private valuesEnd = BLOCK
+  private valuesEnd = HMAC_BLOCK
   private readonly order = new FieldOrder(KEYS)
   /** The index in the frame of each `Field`; −1 when it is absent. */
   private readonly indexes = new Int16Array(Object.keys(Field).length)
-  private readonly signature = new Int32Array(DIGEST_WORDS)
+  private readonly signature = new Int32Array(HMAC_WORDS)
   private hasSignature = false
   /** The part of `bytes` that the signature which was computed last leaves out. */
   private unsignedAt = 0
   private unsignedSize = 0
-  private readonly expected = new Int32Array(DIGEST_WORDS)
-  /** Views of the start of `bytes`, by their length. */
-  private views: (Buffer | undefined)[] = new Array<Buffer | undefined>(ONE_CALL_MAX + 1)
+  private readonly expected = new Int32Array(HMAC_WORDS)
   private readonly names = new InternedText()
-  private keyInBytes: SigningKey | null = null
 
   /** Reads the fields of a frame. Returns false when a value has an invalid escape. */
   read(frame: Frame): boolean {
-    this.reserve(BLOCK + frame.headerEnd - frame.headerStart)
+    this.reserve(HMAC_BLOCK + frame.headerEnd - frame.headerStart)
     const { bytes, indexes, order, spans } = this
     for (let slot = 0; slot < indexes.length; slot++) indexes[slot] = -1
     this.hasSignature = false
     order.read(frame)
     const { slots, sorted } = order
-    let at = BLOCK
+    let at = HMAC_BLOCK
     for (let place = 0; place < frame.fieldCount; place++) {
       const i = sorted[place]!
       const slot = slots[i]!
@@ -161,7 +153,8 @@ export class SignedFrame {
 
   private hasAt(frame: Frame, at: number, text: string): boolean {
     for (let i = 0; i < text.length; i++) {
-      const inValues = BLOCK + at + i + (BLOCK + at + i >= this.unsignedAt ? this.unsignedSize : 0)
+      const inValues =
+        HMAC_BLOCK + at + i + (HMAC_BLOCK + at + i >= this.unsignedAt ? this.unsignedSize : 0)
       const inBody = frame.bodyStart + inValues - this.valuesEnd
       if (inBody >= frame.end) return false
       const byte = inValues < this.valuesEnd ? this.bytes[inValues] : frame.buffer[inBody]
@@ -173,7 +166,7 @@ export class SignedFrame {
   /** Whether the frame that was read last is signed with this key. */
   isSignedWith(key: SigningKey, frame: Frame): boolean {
     this.unsignedSize = 0
-    if (this.valuesEnd + frame.bodySize <= ONE_CALL_MAX) this.signSmall(key, frame)
+    if (this.valuesEnd + frame.bodySize <= HMAC_INPUT_MAX) this.signSmall(key, frame)
     else this.sign(key, frame)
     if (this.isExpected()) return true
     const unsigned = this.indexes[Field.UNIQUE_KEY_QUERY]!
@@ -186,36 +179,32 @@ export class SignedFrame {
 
   private signSmall(key: SigningKey, frame: Frame): void {
     const { bytes, valuesEnd } = this
-    if (key !== this.keyInBytes) bytes.set(key.inner)
-    this.keyInBytes = key
     const end = valuesEnd + frame.buffer.copy(bytes, valuesEnd, frame.bodyStart, frame.end)
-    this.views[end] ??= bytes.subarray(0, end)
-    outerHash(key.outer, hash('sha1', this.views[end], 'latin1'), this.expected)
+    this.input.digest(key, end, this.expected)
   }
 
   private sign(key: SigningKey, frame: Frame): void {
     const { bytes, unsignedSize, valuesEnd } = this
     const gapAt = unsignedSize === 0 ? valuesEnd : this.unsignedAt
     const mac = createHmac('sha1', key.password)
-      .update(bytes.subarray(BLOCK, gapAt))
+      .update(bytes.subarray(HMAC_BLOCK, gapAt))
       .update(bytes.subarray(gapAt + unsignedSize, valuesEnd))
       .update(frame.body())
       .digest()
-    for (let i = 0; i < DIGEST_WORDS; i++) this.expected[i] = mac.readInt32BE(i * 4)
+    for (let i = 0; i < HMAC_WORDS; i++) this.expected[i] = mac.readInt32BE(i * 4)
   }
 
   /** Compares in constant time, so that the duration does not reveal how much of a wrong signature is right. */
   private isExpected(): boolean {
     let difference = 0
-    for (let i = 0; i < DIGEST_WORDS; i++) difference |= this.signature[i]! ^ this.expected[i]!
+    for (let i = 0; i < HMAC_WORDS; i++) difference |= this.signature[i]! ^ this.expected[i]!
     return difference === 0 && this.hasSignature
   }
 
   private reserve(size: number): void {
     if (size <= this.bytes.length) return
-    this.bytes = Buffer.alloc(Math.max(size, this.bytes.length * 2))
-    this.views.fill(undefined)
-    this.keyInBytes = null
+    this.input = new HmacInput(Math.max(size, this.bytes.length * 2))
+    this.bytes = this.input.bytes
   }
 }
 

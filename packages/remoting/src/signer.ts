@@ -1,5 +1,7 @@
 import { createHmac } from 'node:crypto'
+import { writeInt32 } from '@apogee/base'
 import type { ExtFields, SendSigner } from '@apogee/protocol'
+import { HMAC_BLOCK, HMAC_INPUT_MAX, HMAC_WORDS, HmacInput, HmacKey } from './hmac.ts'
 
 /** The name and the password of a user. */
 export interface SigningCredentials {
@@ -13,6 +15,13 @@ const ACCESS_KEY = 'AccessKey'
 const BOUND_CODE = 'AccessKeyFor'
 const SECURITY_TOKEN = 'SecurityToken'
 const SIGNATURE = 'Signature'
+/** Most bytes of UTF-8 for one code unit of a string. */
+const UTF8_UNIT_MAX = 3
+
+// All signers share these buffers, because a signature is computed within one synchronous call.
+const input = new HmacInput()
+const macWords = new Int32Array(HMAC_WORDS)
+const macBytes = Buffer.alloc(HMAC_WORDS * 4)
 
 /**
  * Signs requests for ACL 1 and 2 (Java: AclClientRPCHook, AclUtils). The signature is the HMAC-SHA1, with the secret
@@ -20,7 +29,7 @@ const SIGNATURE = 'Signature'
  */
 export class Signer implements SendSigner {
   readonly fields: ReadonlyMap<string, string>
-  private readonly secretKey: Buffer
+  private readonly key: HmacKey
 
   /** With `boundCode`, Apogee's servers accept the signatures for that request code only. */
   constructor(
@@ -33,7 +42,7 @@ export class Signer implements SendSigner {
       [SECURITY_TOKEN, securityToken],
     ] as const
     this.fields = new Map(fields.filter(([, value]) => value !== ''))
-    this.secretKey = Buffer.from(secretKey)
+    this.key = new HmacKey(secretKey)
   }
 
   /**
@@ -53,9 +62,17 @@ export class Signer implements SendSigner {
   }
 
   signatureOf(values: string, body: Uint8Array | null): string {
-    const mac = createHmac('sha1', this.secretKey).update(values, 'utf8')
-    if (body !== null) mac.update(body)
-    return mac.digest('base64')
+    const bodySize = body?.length ?? 0
+    if (HMAC_BLOCK + values.length * UTF8_UNIT_MAX + bodySize > HMAC_INPUT_MAX) {
+      const mac = createHmac('sha1', this.key.password).update(values, 'utf8')
+      if (body !== null) mac.update(body)
+      return mac.digest('base64')
+    }
+    const valuesEnd = HMAC_BLOCK + input.bytes.write(values, HMAC_BLOCK)
+    if (body !== null) input.bytes.set(body, valuesEnd)
+    input.digest(this.key, valuesEnd + bodySize, macWords)
+    for (let i = 0; i < HMAC_WORDS; i++) writeInt32(macBytes, i * 4, macWords[i]!)
+    return macBytes.toString('base64')
   }
 }
 
