@@ -1,9 +1,11 @@
 import type { Socket as StreamSocket } from 'node:net'
 import { NO_EVENTS } from '../discard-socket.ts'
+import { deliverLent } from '../lent-bytes.ts'
 import type { Socket, SocketEvents } from '../ports.ts'
 import { writeDirectly } from './direct-write.ts'
 import type { LentReads } from './lent-reads.ts'
 import type { ProxyHeader } from './proxy-header.ts'
+import type { TlsReads } from './tls-reads.ts'
 
 export interface NodeSocketOptions {
   /** Waiting bytes at which `write` returns false. */
@@ -154,9 +156,10 @@ export class NodeSocket implements Socket {
   }
 
   /** Call it when the handshake is complete and the peer is verified. */
-  openTls(stream: StreamSocket): void {
+  openTls(stream: StreamSocket, reads: TlsReads): void {
     if (stream !== this.stream) this.attachTls(stream)
     this.encrypted = true
+    reads.adopt(stream, (bytes) => deliverLent(this.events, bytes))
     this.open(stream)
   }
 

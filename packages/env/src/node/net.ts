@@ -13,6 +13,7 @@ import { LentReads } from './lent-reads.ts'
 import { NodeSocket, type NodeSocketOptions, plainAddress } from './net-socket.ts'
 import type { ProxyHeader } from './proxy-header.ts'
 import { secureContextOf } from './tls-context.ts'
+import { TlsReads } from './tls-reads.ts'
 import { type HandshakeDeps, TlsUpgrade } from './tls-upgrade.ts'
 
 export interface NodeNetOptions {
@@ -54,6 +55,7 @@ export class NodeNet implements Net {
       lingerMs: options.lingerMs ?? 10_000,
     }
     this.handshakes = {
+      reads: new TlsReads(),
       queue: new HandshakeQueue(options.tlsHandshakesMax ?? 10_000),
       log: new LimitedLog(options.log ?? silentLogger, () => performance.now()),
     }
@@ -131,7 +133,7 @@ export class NodeNet implements Net {
         return connected()
       }
       const encrypted = connectTls({ ...secure, socket: stream }, () => {
-        socket.openTls(encrypted)
+        socket.openTls(encrypted, this.handshakes.reads)
         connected()
       })
       socket.attachTls(encrypted)

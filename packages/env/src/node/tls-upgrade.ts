@@ -6,6 +6,7 @@ import type { TlsIdentity } from '../ports.ts'
 import type { HandshakeQueue, WaitingHandshake } from './handshake-queue.ts'
 import type { NodeSocket } from './net-socket.ts'
 import { tlsServerOf } from './tls-context.ts'
+import type { TlsReads } from './tls-reads.ts'
 
 /**
  * First byte of a TLS record that carries a handshake. A RocketMQ frame cannot start with it: its length would be over
@@ -23,6 +24,7 @@ const TIMED_OUT = 'ERR_TLS_HANDSHAKE_TIMEOUT'
 
 /** The parts that all listeners of a NodeNet share. */
 export interface HandshakeDeps {
+  readonly reads: TlsReads
   readonly queue: HandshakeQueue
   readonly log: Pick<LimitedLog, 'warn'>
 }
@@ -124,7 +126,7 @@ export class TlsUpgrade {
   private secured(stream: TLSSocket): void {
     const socket = this.socketOf(stream)
     if (socket === undefined) stream.destroy()
-    else socket.openTls(stream)
+    else socket.openTls(stream, this.deps.reads)
   }
 
   private refused(error: Error, stream: TLSSocket): void {
