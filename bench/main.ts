@@ -93,7 +93,7 @@ Options:
   --rounds N          rounds of A B A B (5)
   --seconds S         measured time of one run (5)
   --warmup S          time before it that does not count (2)
-  --jvm-warmup S      load that a JVM gets before the first round (40)
+  --jvm-warmup S      load that a JVM gets before the first round; Apogee gets a sixth (40)
   --shapes LIST       which loads of the send scenarios to measure, such as 1x64,16x4 (all)
   --pin               server on core 0, load on core 1 (needs taskset)
   --minutes M         length of the memory scenario (10)

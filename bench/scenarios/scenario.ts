@@ -97,12 +97,18 @@ export async function startAll(
   return started
 }
 
+/** Returns the seconds of load that a server needs before its first round. V8 compiles faster than a JVM; Go never does. */
+export function warmupSecondsOf(name: string, options: BenchOptions): number {
+  if (name.startsWith('nats')) return options.warmupSeconds + options.seconds
+  return name === 'apache' ? options.jvmWarmupSeconds : options.jvmWarmupSeconds / 6
+}
+
 export async function warmUp(
   candidate: Candidate,
   options: BenchOptions,
   load: LoadArguments,
 ): Promise<void> {
-  const seconds = candidate.name === 'apache' ? options.jvmWarmupSeconds : options.warmupSeconds
+  const seconds = warmupSecondsOf(candidate.name, options)
   await runLoad('send-load', candidate, { ...load, warmup: 0, seconds }, options)
 }
 

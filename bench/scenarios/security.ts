@@ -9,6 +9,7 @@ import {
   ONLY_APOGEE,
   type Outcome,
   type Scenario,
+  warmupSecondsOf,
 } from './scenario.ts'
 
 const BODY_SIZE = 1024
@@ -36,7 +37,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
     const products = new Products({ ...options, folder: join(options.folder, name) })
     cleanup.defer(() => products.end())
     const client = (await products.apogee(setup))('singles')
-    await client.run('produce', BODY_SIZE, 0, seconds)
+    await client.run('produce', BODY_SIZE, 0, warmupSecondsOf('apogee', options))
     names.set(client, name)
   }
   await interleave([...names.keys()], rounds, async (client, round) => {

@@ -5,12 +5,18 @@ import type { FlushMode } from '../candidates/candidate.ts'
 import { NatsCluster } from '../candidates/nats.ts'
 import { type PairName, ReplicaSet } from '../candidates/pair.ts'
 import type { Samples } from '../report/result.ts'
-import { type BenchOptions, interleave, type LoadArguments, type LoadTarget } from './scenario.ts'
+import {
+  type BenchOptions,
+  interleave,
+  type LoadArguments,
+  type LoadTarget,
+  warmupSecondsOf,
+} from './scenario.ts'
 import { measureSends, type Shape } from './send.ts'
 
 const TOPIC = { topic: 'BenchTopic', queues: 4 }
-/** Three JVMs compile on the same cores, so they need longer than one. */
-const DLEDGER_WARM_FACTOR = 3
+/** Three servers compile on the same cores, so they need longer than one. */
+const GROUP_WARM_FACTOR = 3
 
 export interface Contender {
   name: string
@@ -78,8 +84,10 @@ export async function compareReplicas(
   const { candidates, folder, rounds, seconds, warmupSeconds: warmup } = options
   const send = async (one: Contender, more: LoadArguments): Promise<Record<string, number>> =>
     await measureSends(await one.target(), { ...TOPIC, ...load, ...more }, options)
-  const measure = async (contenders: readonly Contender[], warmSeconds: number): Promise<void> => {
+  const measure = async (contenders: readonly Contender[]): Promise<void> => {
     for (const one of contenders) {
+      const factor = ['apache', 'apogee'].includes(one.name) ? GROUP_WARM_FACTOR : 1
+      const warmSeconds = factor * warmupSecondsOf(one.name, options)
       await send(one, { connections: 4, inflight: 16, warmup: 0, seconds: warmSeconds })
     }
     for (const { shape, ...shaped } of shapes) {
@@ -98,9 +106,9 @@ export async function compareReplicas(
     contenders.push(cleanup.use(await startNats('async', folder, secure)))
     contenders.push(cleanup.use(await startNats('sync', folder, secure)))
   }
-  await measure(contenders, warmup + seconds)
+  await measure(contenders)
   await cleanup.disposeAsync()
   if (!candidates.includes('apache')) return
   await using dledger = await startRaft('apache', folder, secure)
-  await measure([dledger], DLEDGER_WARM_FACTOR * options.jvmWarmupSeconds)
+  await measure([dledger])
 }

@@ -5,7 +5,13 @@ import { caughtUp } from '../../e2e/harness/broker-facts.ts'
 import { ReplicaSet } from '../candidates/pair.ts'
 import { processUsage } from '../measure/process-usage.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
-import { type BenchOptions, interleave, type Outcome, type Scenario } from './scenario.ts'
+import {
+  type BenchOptions,
+  interleave,
+  type Outcome,
+  type Scenario,
+  warmupSecondsOf,
+} from './scenario.ts'
 import { measureSends, SHAPES, selectedShapes } from './send.ts'
 
 const ROLES = ['leader', 'follower'] as const
@@ -39,7 +45,8 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   await Promise.all([full.leader(), group.leader()])
   // The groups keep running, because a suspended one would elect a leader whose code is not compiled yet.
   const turns = Object.entries({ full, witness: group }).map(([name, one]) => ({ name, one }))
-  for (const { one } of turns) await measureSends(await one.leader(), { warmup, seconds }, options)
+  const warm = { warmup: 0, seconds: warmupSecondsOf('apogee', options) }
+  for (const { one } of turns) await measureSends(await one.leader(), warm, options)
   for (const { connections, inflight, shape } of selectedShapes(options)) {
     const load = { topic: 'BenchTopic', queues: 4, seconds, warmup, connections, inflight }
     await interleave(turns, rounds, async ({ name, one }, round) => {
