@@ -1,5 +1,6 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { fc } from '@apogee/base/testing/fast-check'
 import { sleep } from '@apogee/env'
 import { openNew } from '../testing/store-fixture.ts'
 import { CommitDelay } from './commit-delay.ts'
@@ -22,7 +23,7 @@ function leaderWith(count: number) {
     await node.resolve(sleep(node.world.clock, ms))
     return log.batches - first
   }
-  return { send, batchesAfter, commit: () => raft.commit(log.written) }
+  return { log, node, raft, send, batchesAfter, commit: () => raft.commit(log.written) }
 }
 
 test('a leader merges waiting sends with the next sends of acknowledged producers', async () => {
@@ -69,6 +70,28 @@ test('a large batch is not delayed', async () => {
   const { batchesAfter, send } = leaderWith(8)
   send(256, 1024)
   ok((await batchesAfter(1)) > 0)
+})
+
+test('no order of sends, commits and leadership changes leaves a record unwritten', async () => {
+  const step = fc.tuple(fc.constantFrom('send', 'send', 'commit', 'depose'), fc.nat(12), fc.nat(4))
+  await fc.assert(
+    fc.asyncProperty(fc.array(step), async (steps) => {
+      const { batchesAfter, commit, log, node, raft, send } = leaderWith(8)
+      for (const [action, count, pauseMs] of steps) {
+        if (action === 'send') send(count)
+        else if (action === 'commit') commit()
+        else {
+          raft.follow()
+          await node.resolve(new Promise<void>((done) => raft.truncate(log.written, done)))
+          commit()
+          node.runUntil(() => raft.lead())
+        }
+        await batchesAfter(pauseMs)
+      }
+      await batchesAfter(200)
+      equal(log.stored, log.appended)
+    }),
+  )
 })
 
 test('a delay that keeps timing out affects few batches, and resumes when it succeeds', () => {
