@@ -82,14 +82,19 @@ async function fail({ fault, group, balancer, users }: Trial): Promise<Outage[]>
   return await Promise.all(users.map((user) => user.outageSince(sinceMs)))
 }
 
-/** Trials mostly wait, so both faults run at the same time, once all servers have started. */
-async function measure(setup: Setup, options: BenchOptions, samples: Samples): Promise<void> {
+/** Runs the faults at the same time, once all servers have started. */
+async function measure(
+  setup: Setup,
+  faults: readonly Trial['fault'][],
+  options: BenchOptions,
+  samples: Samples,
+): Promise<void> {
   await using cleanup = new AsyncDisposableStack()
   const trials: Trial[] = []
-  for (const fault of FAULTS) trials.push(await prepare(setup, fault, options, cleanup))
+  for (const fault of faults) trials.push(await prepare(setup, fault, options, cleanup))
   for (const [index, outages] of (await Promise.all(trials.map(fail))).entries()) {
     for (const [round, outage] of outages.entries()) {
-      samples.add(setup.label, FAULTS[index]!, round, { ...outage })
+      samples.add(setup.label, faults[index]!, round, { ...outage })
     }
   }
 }
@@ -97,11 +102,14 @@ async function measure(setup: Setup, options: BenchOptions, samples: Samples): P
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const notes = ['each round is one Java client with default settings; they share one election']
   for (const setup of SETUPS.filter(({ product }) => options.candidates.includes(product))) {
-    // On a busy machine, a client with its default timeouts can fail to start.
-    await measure(setup, options, samples).catch((error: unknown) => {
-      notes.push(`${setup.label} was repeated after ${String(error)}`)
-      return measure(setup, options, samples)
-    })
+    // Trials mostly wait, but an idle DLedger group needs too much CPU time to run beside another.
+    for (const faults of setup.product === 'apache' ? FAULTS.map((one) => [one]) : [FAULTS]) {
+      // On a busy machine, a client with its default timeouts can fail to start.
+      await measure(setup, faults, options, samples).catch((error: unknown) => {
+        notes.push(`${setup.label} was repeated after ${String(error)}`)
+        return measure(setup, faults, options, samples)
+      })
+    }
   }
   const row = (
     what: string,
