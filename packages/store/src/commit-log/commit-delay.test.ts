@@ -94,6 +94,17 @@ test('no order of sends, commits and leadership changes leaves a record unwritte
   )
 })
 
+test('producers that send without waiting for acknowledgements are rarely delayed', () => {
+  const delay = new CommitDelay(openNew(1).world.clock, () => {})
+  let held = 0
+  for (let i = 0; i < 1000; i++) {
+    delay.committed(16)
+    if (delay.holds(4, false)) held++
+    delay.batchStarted(12)
+  }
+  ok(held < 10, `${held} batches were delayed`)
+})
+
 test('a delay that keeps timing out affects few batches, and resumes when it succeeds', () => {
   const node = openNew(1)
   let timeouts = 0
@@ -106,11 +117,11 @@ test('a delay that keeps timing out affects few batches, and resumes when it suc
         held++
         if (timesOut) node.runUntil(() => timeouts === held)
       }
-      delay.batchStarted()
+      delay.batchStarted(16)
     }
     return held
   }
   ok(heldOf(1000, true) < 25)
-  heldOf(64, false)
+  heldOf(256, false)
   equal(heldOf(100, false), 100)
 })

@@ -400,7 +400,7 @@ export class LogPipeline {
     }
     this.busy = true
     this.batches++
-    this.delay.batchStarted()
+    this.delay.batchStarted(this.gate.inFlight)
     this.lastBatchRecords = this.unbatchedRecords
     this.unbatchedRecords = 0
     file.write(this.pieces, from - start, this.batchWritten)
