@@ -21,7 +21,7 @@ import type { DiskError, DiskFile, Done } from '../ports.ts'
  */
 const ZEROS = Buffer.alloc(256 * 1024)
 /** Zeros double the bytes that the device writes. Above this mean write size, that costs more than the allocations. */
-const ZEROED_SIZE_MAX = 32 * 1024
+const ZEROED_SIZE_MAX = 56 * 1024
 
 /**
  * The event loop polls for the end of a write up to this size, for at most POLL_TURNS_MAX short turns. Such a
