@@ -1,10 +1,11 @@
 // Compares the send throughput of two builds at 1x64, for differences that the scenarios cannot resolve.
-//   node bench/compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS]
+//   node bench/compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS] [OTHER_TOPIC_ATTRIBUTES]
 // Short alternating turns cancel changes in the machine's speed. Fresh pairs of processes average out the JIT compiler.
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePorts, RunningProcess } from '../e2e/harness/processes.ts'
+import { createTopic } from '../e2e/harness/raw-client.ts'
 import { writeConf } from '../e2e/harness/target.ts'
 import { brokerConf } from './candidates/start-candidate.ts'
 import { isStored, SendConnection } from './load/send-connection.ts'
@@ -24,10 +25,15 @@ const LOAD = {
   form: 'binary',
 } as const
 
+interface Build {
+  bin: string
+  attributes?: string
+}
+
 /** Sends `count` messages, and resolves to the milliseconds that it took. */
 type Send = (count: number) => Promise<number>
 
-async function startBuild(bin: string, cleanup: AsyncDisposableStack): Promise<Send> {
+async function startBuild({ bin, ...topic }: Build, cleanup: AsyncDisposableStack): Promise<Send> {
   const folder = cleanup.use(mkdtempDisposableSync(join(tmpdir(), 'apogee-bench-'))).path
   const port = (await freePorts(4)) + 2
   const conf = writeConf(folder, 'broker.conf', brokerConf({ folder, flush: 'async' }, port))
@@ -36,6 +42,7 @@ async function startBuild(bin: string, cleanup: AsyncDisposableStack): Promise<S
   const broker = new RunningProcess({ name: 'broker', command: process.execPath, args, logFile })
   cleanup.defer(() => broker.kill())
   await broker.waitForLine(/boot success/, BOOT_TIMEOUT_MS)
+  await createTopic(`127.0.0.1:${port}`, LOAD.topicPrefix, LOAD.queues, topic)
   const frames = {
     templates: sendTemplates(LOAD),
     templateStart: 0,
@@ -71,7 +78,7 @@ async function startBuild(bin: string, cleanup: AsyncDisposableStack): Promise<S
 }
 
 /** Returns the throughput of `second` divided by that of `first`. */
-async function ratioOf(first: string, second: string): Promise<number> {
+async function ratioOf(first: Build, second: Build): Promise<number> {
   await using cleanup = new AsyncDisposableStack()
   const [a, b] = [await startBuild(first, cleanup), await startBuild(second, cleanup)]
   await Promise.all([a(WARMUP_MESSAGES), b(WARMUP_MESSAGES)])
@@ -80,9 +87,13 @@ async function ratioOf(first: string, second: string): Promise<number> {
   return median(ratios)
 }
 
-const [baseline, other, pairs = '20'] = process.argv.slice(2)
-if (baseline === undefined || other === undefined || !(Number(pairs) >= 2))
-  throw new Error('usage: compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS, at least 2]')
+const [baselineBin, otherBin, pairs = '20', attributes = ''] = process.argv.slice(2)
+if (baselineBin === undefined || otherBin === undefined || !(Number(pairs) >= 2))
+  throw new Error(
+    'usage: compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS, at least 2] [ATTRIBUTES]',
+  )
+const baseline = { bin: baselineBin }
+const other = { bin: otherBin, attributes }
 const results: number[] = []
 for (let pair = 0; pair < Number(pairs); pair++) {
   const ratio =
