@@ -29,7 +29,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'two-votes-in-a-term',
     shape: 'dledger',
-    seed: 54,
+    seed: 132,
     what: 'a node votes for everybody who asks',
     file: `${CORE}/raft-core.ts`,
     find: 'term === state.term && (state.vote === null || state.vote === from)',
@@ -131,7 +131,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'tail-not-cut',
     shape: 'dledger',
-    seed: 19,
+    seed: 25,
     what: 'messages that a new leader does not have stay in the log (rocketmq#10666)',
     file: `${STORE}/raft-log.ts`,
     find: 'this.parts.log.truncate(to, done)',
@@ -173,7 +173,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'shown-before-committed',
     shape: 'dledger',
-    seed: 7,
+    seed: 37,
     what: 'consumers see what no majority has (rocketmq#8239)',
     file: `${STORE}/commit-log/ack-gate.ts`,
     find: 'this.confirmed = Math.max(before, Math.min(local, this.replicated))',
@@ -227,7 +227,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'checkpoint-runs-ahead',
     shape: 'multi-master',
-    seed: 66,
+    seed: 21,
     what: 'a checkpoint speaks of queues that are not on the disk (rocketmq#678)',
     file: `${STORE}/lifecycle/checkpointing.ts`,
     find: 'dispatchedThrough: this.dispatchedThrough()',
@@ -281,7 +281,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'half-is-a-majority',
     shape: 'dledger',
-    seed: 57,
+    seed: 44,
     what: 'one of three nodes is enough for a commit',
     file: `${CORE}/members.ts`,
     find: 'Math.floor(voters.length / 2) + 1',
