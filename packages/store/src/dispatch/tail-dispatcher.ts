@@ -39,7 +39,7 @@ export class TailDispatcher {
       assert(chunk !== null, 'confirmed records left the tail', at, confirmed)
       const end = Math.min(chunk.end, confirmed)
       while (at < end) {
-        // Log offsets are doubles. Without `| 0`, so would be every position that is derived from this one.
+        // Log offsets are doubles. `| 0` lets V8 keep the positions within the record as integers.
         const status = inspectRecord(chunk.buffer, (at - chunk.start) | 0, chunk.used, view)
         assert(
           status === RECORD_OK || status === RECORD_BLANK,
