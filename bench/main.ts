@@ -91,9 +91,10 @@ ${scenarios.map(({ name, summary }) => `  ${name.padEnd(24)}${summary}`).join('\
 Options:
   --candidates LIST   which of ${candidateNames.join(',')} to measure (all)
   --rounds N          rounds of A B A B (5)
-  --seconds S         measured time of one run (5)
+  --seconds S         measured time of one candidate in one round (5)
+  --turn S            length of a turn, where candidates alternate within a round (0.25)
   --warmup S          time before it that does not count (2)
-  --jvm-warmup S      load that a JVM gets before the first round; Apogee gets a sixth (40)
+  --jvm-warmup S      load that a JVM gets before the first round; with turns, the limit (40)
   --shapes LIST       which loads of the send scenarios to measure, such as 1x64,16x4 (all)
   --pin               server on core 0, load on core 1 (needs taskset)
   --minutes M         length of the memory scenario (10)
@@ -112,6 +113,7 @@ const { values, positionals } = parseArgs({
     candidates: { type: 'string', default: candidateNames.join(',') },
     rounds: { type: 'string', default: '5' },
     seconds: { type: 'string', default: '5' },
+    turn: { type: 'string', default: '0.25' },
     warmup: { type: 'string', default: '2' },
     'jvm-warmup': { type: 'string', default: '40' },
     shapes: { type: 'string' },
@@ -144,6 +146,7 @@ function benchOptions(): BenchOptions {
     candidates: candidateNames.filter((name) => wanted.includes(name)),
     rounds: positive(values.rounds, 'rounds'),
     seconds: positive(values.seconds, 'seconds'),
+    turnSeconds: positive(values.turn, 'turn'),
     warmupSeconds: positive(values.warmup, 'warmup'),
     jvmWarmupSeconds: positive(values['jvm-warmup'], 'jvm-warmup'),
     shapes: values.shapes?.split(',') ?? [],

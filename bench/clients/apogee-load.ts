@@ -1,7 +1,14 @@
 // Apogee's published client under load. client-process.ts describes the commands and their output.
 //   apogee-load.ts MODULE NAMESRV TOPIC singles|lists|auto-batch CLIENT_OPTIONS_JSON
 import { createInterface } from 'node:readline'
-import { setTimeout as sleep } from 'node:timers/promises'
+import type { Producer } from '@apogee/client'
+
+interface Turn {
+  readonly producer: Producer
+  readonly body: Buffer
+  stored: number
+  isRunning: boolean
+}
 
 const LIST_BYTES = 64 * 1024
 const IN_FLIGHT = { singles: 64, lists: 8, 'auto-batch': 1024 }
@@ -19,45 +26,43 @@ function end(count: number, beganMs: number): void {
   console.log(`end ${count} ${(performance.now() - beganMs) / 1000}`)
 }
 
-async function produce(size: number, warmupSeconds: number, seconds: number): Promise<void> {
-  await using mq = new RocketMQ(clientOptions)
+let started: Producer | undefined
+
+async function produce(size: number, seconds: number): Promise<void> {
   const autoBatch = mode === 'auto-batch'
-  const producer = await mq.producer({
+  started ??= await new RocketMQ(clientOptions).producer({
     group: 'bench_batches',
     compress: false,
     ...(autoBatch ? { autoBatch } : {}),
   })
-  const body = Buffer.alloc(size, 'x')
-  const listLength = Math.floor(LIST_BYTES / size)
-  let stored = 0
-  let isRunning = true
-  const sendSingles = async (): Promise<void> => {
-    while (isRunning) {
-      await producer.send({ topic, body })
-      stored++
-    }
-  }
-  const sendLists = async (): Promise<void> => {
-    while (isRunning) {
-      const messages = []
-      for (let index = 0; index < listLength; index++) messages.push({ topic, body })
-      await producer.send(messages)
-      stored += listLength
-    }
-  }
-  const measure = async (): Promise<void> => {
-    await sleep(warmupSeconds * 1000)
-    stored = 0
-    const beganMs = begin()
-    await sleep(seconds * 1000)
-    end(stored, beganMs)
-    isRunning = false
-  }
+  const turn = { producer: started, body: Buffer.alloc(size, 'x'), stored: 0, isRunning: true }
+  const beganMs = begin()
+  setTimeout(() => {
+    turn.isRunning = false
+  }, seconds * 1000)
   const length = IN_FLIGHT[mode as keyof typeof IN_FLIGHT]
-  await Promise.all([
-    measure(),
-    ...Array.from({ length }, mode === 'lists' ? sendLists : sendSingles),
-  ])
+  await Promise.all(
+    Array.from({ length }, () => (mode === 'lists' ? sendLists : sendSingles)(turn)),
+  )
+  end(turn.stored, beganMs)
+}
+
+async function sendSingles(turn: Turn): Promise<void> {
+  while (turn.isRunning) {
+    await turn.producer.send({ topic, body: turn.body })
+    turn.stored++
+  }
+}
+
+async function sendLists(turn: Turn): Promise<void> {
+  const { producer, body } = turn
+  const listLength = Math.floor(LIST_BYTES / body.length)
+  while (turn.isRunning) {
+    const messages = []
+    for (let index = 0; index < listLength; index++) messages.push({ topic, body })
+    await producer.send(messages)
+    turn.stored += listLength
+  }
 }
 
 async function consume(group: string, skipped: number, count: number): Promise<void> {
@@ -80,8 +85,9 @@ async function consume(group: string, skipped: number, count: number): Promise<v
 let commands = 0
 for await (const line of createInterface({ input: process.stdin })) {
   const [command, first = '', second, third] = line.split(' ')
-  if (command === 'produce') await produce(Number(first), Number(second), Number(third))
+  if (command === 'produce') await produce(Number(first), Number(second))
   else if (command === 'consume') await consume(first, Number(second), Number(third))
   else throw new Error(`no command ${command}`)
   console.log(`done ${++commands}`)
 }
+process.exit()

@@ -1,7 +1,7 @@
 // Runs the client library of Apogee, Kafka or NATS against its own server. The process lives for a whole scenario, so
 // that its code stays compiled. It reads one command from each line of its input:
 //
-//   produce SIZE WARMUP_SECONDS SECONDS   sends as fast as it can (Apogee and Kafka)
+//   produce SIZE SECONDS                  sends as fast as it can, then waits for all responses (Apogee and Kafka)
 //   consume GROUP SKIPPED COUNT           reads from the first message on, and measures COUNT after SKIPPED (all)
 //   create PARTITIONS                     creates the topic (Kafka)
 //   fill SIZE COUNT                       sends COUNT messages (Kafka)
@@ -12,8 +12,10 @@ import { join } from 'node:path'
 import { RunningProcess } from '../../e2e/harness/processes.ts'
 import { type Candidate, LOAD_CORES } from '../candidates/candidate.ts'
 import { processUsage } from '../measure/process-usage.ts'
+import type { Contender } from '../turns/turns.ts'
 
 const COMMAND_TIMEOUT_MS = 300_000
+const ZERO = { count: 0, seconds: 0, server: 0, client: 0 }
 
 export class ClientProcess {
   readonly server: Candidate
@@ -21,6 +23,7 @@ export class ClientProcess {
   ready: () => Promise<void> = () => Promise.resolve()
   private readonly running: RunningProcess
   private commands = 0
+  private totals = { ...ZERO }
 
   constructor(
     server: Candidate,
@@ -37,24 +40,48 @@ export class ClientProcess {
   /** Runs a command. Returns the rate of its measured part, and the CPU time of both sides for each message. */
   async run(...words: readonly (string | number)[]): Promise<Record<string, number>> {
     await this.ready()
-    let values: Record<string, number> = {}
+    await this.execute(words)
+    return this.report()
+  }
+
+  /** Returns this client as a contender that sends messages of `size` bytes. */
+  producing(name: string, size: number): Contender {
+    return {
+      name,
+      prepare: () => this.ready().then(() => [this.server.pid, this.running.pid]),
+      turn: (seconds) => this.execute(['produce', size, seconds]),
+      report: () => Promise.resolve(this.report()),
+      suspend: () => this.suspend(),
+      resume: () => this.resume(),
+    }
+  }
+
+  private report(): Record<string, number> {
+    const { count, seconds, server, client } = this.totals
+    this.totals = { ...ZERO }
+    return {
+      perSecond: count / seconds,
+      serverMicrosPerMessage: (server * 1e6) / count,
+      clientMicrosPerMessage: (client * 1e6) / count,
+    }
+  }
+
+  private async execute(words: readonly (string | number)[]): Promise<void> {
     let before = { server: 0, client: 0 }
     const unwatch = this.running.onLine((line) => {
       const [word, count, seconds] = line.split(' ')
       if (word === 'begin') before = this.cpuSeconds()
       else if (word === 'end') {
         const { server, client } = this.cpuSeconds()
-        values = {
-          perSecond: Number(count) / Number(seconds),
-          serverMicrosPerMessage: ((server - before.server) * 1e6) / Number(count),
-          clientMicrosPerMessage: ((client - before.client) * 1e6) / Number(count),
-        }
+        this.totals.count += Number(count)
+        this.totals.seconds += Number(seconds)
+        this.totals.server += server - before.server
+        this.totals.client += client - before.client
       }
     })
     this.running.write(`${words.join(' ')}\n`)
     try {
       await this.running.waitForLine(new RegExp(`^done ${++this.commands}$`), COMMAND_TIMEOUT_MS)
-      return values
     } finally {
       unwatch()
     }

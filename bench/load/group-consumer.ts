@@ -9,14 +9,12 @@ const PULL_BATCH_MAX = 32
 /** One NATS acknowledgement covers this many messages, as a committed offset does. */
 const MESSAGES_PER_ACK = 1000
 
-type Stop = () => unknown
-
-/** Starts the consumer of `options.group`, and returns the function that stops it. */
-export function consumeAsGroup(options: LoadOptions, onMessage: () => void): Promise<Stop> {
+/** Starts the consumer of `options.group`, which runs until the process exits. */
+export function consumeAsGroup(options: LoadOptions, onMessage: () => void): Promise<void> {
   return (options.protocol === 'nats' ? consumeNats : consumeRemoting)(options, onMessage)
 }
 
-async function consumeRemoting(options: LoadOptions, onMessage: () => void): Promise<Stop> {
+async function consumeRemoting(options: LoadOptions, onMessage: () => void): Promise<void> {
   const { host, port, topic, user } = options
   const client = await RawClient.connect(`${host}:${port}`)
   if (user !== '') client.keys = { accessKey: user, secretKey: BENCH_PASSWORD }
@@ -30,10 +28,9 @@ async function consumeRemoting(options: LoadOptions, onMessage: () => void): Pro
     { record: onMessage, wantsMore: () => true },
   )
   await connection.start()
-  return () => connection.close()
 }
 
-async function consumeNats(options: LoadOptions, onMessage: () => void): Promise<Stop> {
+async function consumeNats(options: LoadOptions, onMessage: () => void): Promise<void> {
   let seen = 0
   const socket = new NatsSocket({
     message: (buffer, at) => {
@@ -61,8 +58,4 @@ async function consumeNats(options: LoadOptions, onMessage: () => void): Promise
       mem_storage: true,
     },
   })
-  return async () => {
-    await jetStreamRequest(options, `CONSUMER.DELETE.${NATS_STREAM}.${name}`, {})
-    socket.close()
-  }
 }

@@ -76,9 +76,9 @@ export interface LoadOptions {
   /** With a number above 0, each queue gets this many different messages in turn, which are made in advance. */
   keys: number
   tls: boolean
-  /** The consumer group that reads while send-load sends; empty for none. */
+  /** The consumer group that reads while turn-load sends; empty for none. */
   group: string
-  /** The processes of all replicas. If there are any, send-load reports their total CPU time. */
+  /** The processes of all replicas. If there are any, the load reports their total CPU time. */
   groupPids: number[]
 }
 

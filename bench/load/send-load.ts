@@ -3,7 +3,6 @@
 //   node bench/load/send-load.ts --port 10911 --connections 16 --inflight 4 --seconds 5 [--rate 20000] [--form json]
 // The last line of the output is a JSON object, SendReport. When the server closes a connection, the program ends with
 // exit code 1.
-import { consumeAsGroup } from './group-consumer.ts'
 import { Histogram, type LatencySummary } from './histogram.ts'
 import { MeasuredWindow, pause, type WindowReport } from './measured-window.ts'
 import { type LoadOptions, loadOptions } from './options.ts'
@@ -14,8 +13,6 @@ import { senders } from './senders.ts'
 export interface SendReport extends WindowReport {
   perSecond: number
   stored: number
-  /** Messages that the consumer of --group received; null without one. */
-  consumed: number | null
   latency: LatencySummary
   /** Number of answers other than SUCCESS, by response code. */
   failed: Record<number, number>
@@ -29,7 +26,6 @@ class SendLoad implements SendListener {
   private readonly failed: Record<number, number> = {}
   private counting = false
   private stored = 0
-  private consumed = 0
   private running = true
 
   constructor(options: LoadOptions) {
@@ -37,11 +33,7 @@ class SendLoad implements SendListener {
   }
 
   async run(): Promise<SendReport> {
-    const { warmupSeconds, seconds, bytes, rate, group } = this.options
-    const received = (): void => {
-      if (this.counting) this.consumed++
-    }
-    const stopConsumer = group === '' ? null : await consumeAsGroup(this.options, received)
+    const { warmupSeconds, seconds, bytes, rate } = this.options
     const connections = senders(this.options, this)
     await Promise.all(connections.map((connection) => connection.open()))
     const pacer = rate > 0 ? this.pace(connections) : null
@@ -57,14 +49,11 @@ class SendLoad implements SendListener {
     const owed = pacer?.owed ?? 0
     pacer?.stop()
     for (const connection of connections) connection.close()
-    await stopConsumer?.()
-    const consumed = stopConsumer === null ? null : this.consumed
     const perSecond = Math.round(this.stored / report.seconds)
     const latency = this.latency.summary()
     return {
       perSecond,
       stored: this.stored,
-      consumed,
       latency,
       failed: this.failed,
       owed,

@@ -10,7 +10,7 @@ export interface Machine {
   kernel: string
   node: string
   java: string | null
-  /** File system and device of the folder with the stores. */
+  /** File system of the folder with the stores. */
   disk: string
   commit: string
   /** True when the checkout had changes that were not committed. */
@@ -22,14 +22,14 @@ function said(command: string, args: readonly string[]): string | null {
   return result.status === 0 ? `${result.stdout}${result.stderr}`.trim() : null
 }
 
-/** Returns the file system and the device of a folder: those of the longest mount point above it in /proc/mounts. */
+/** Returns the file system of a folder: that of the longest mount point above it in /proc/mounts. */
 function diskOf(folder: string): string {
   const mounts = readFileSync('/proc/mounts', 'utf8').trim().split('\n')
   const best = mounts
     .map((line) => line.split(' '))
     .filter(([, point = '']) => point === '/' || folder === point || folder.startsWith(`${point}/`))
     .toSorted(([, a = ''], [, b = '']) => b.length - a.length)[0]
-  return best === undefined ? 'unknown' : `${best[2]} on ${best[0]}`
+  return best === undefined ? 'unknown' : `${best[2]}`
 }
 
 export function machineFacts(storeFolder: string): Machine {

@@ -17,6 +17,21 @@ export function processUsage(pid: number): ProcessUsage {
   return { cpuSeconds, rssMiB: Math.round(rssKiB / 102.4) / 10 }
 }
 
+/** Returns the CPU time of a JVM's compiler threads; 0 for other programs. */
+export function jvmCompilerSeconds(pid: number): number {
+  let seconds = 0
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    const task = `${pid}/task/${thread}`
+    try {
+      if (/^C[12] Compiler/.test(readFileSync(`/proc/${task}/comm`, 'utf8')))
+        seconds += cpuSecondsOf(statFields(task))
+    } catch {
+      // The thread has exited.
+    }
+  }
+  return seconds
+}
+
 function cpuSecondsOf(fields: readonly string[]): number {
   return (Number(fields[11]) + Number(fields[12])) / CLOCK_TICKS_PER_SECOND
 }
@@ -47,7 +62,7 @@ function parentOf(pid: number): number | null {
 }
 
 /** Returns the fields of /proc/PID/stat from the third one on. */
-function statFields(pid: number): string[] {
+function statFields(pid: number | string): string[] {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
   // The second field is the name of the program in parentheses. It can contain spaces and parentheses, so search its end.
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')

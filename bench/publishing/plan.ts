@@ -1,21 +1,21 @@
-// The published scenarios, with their options for `npm run bench`. Together they must fit into half an hour on two cores.
+// The published scenarios, with their options for `npm run bench`. Together they take about 40 minutes on two cores.
 
-const COMMON = '--rounds 5 --seconds 1.5 --warmup 0.5'
+const COMMON = '--rounds 5 --seconds 2 --warmup 5 --jvm-warmup 120'
 
 const PLAN: Readonly<Record<string, string>> = {
-  production: '--seconds 2 --warmup 1',
+  production: '--turn 0.5 --warmup 15 --jvm-warmup 300',
   'send-async': '--candidates apogee,apache,nats',
   'send-sync': '--candidates apogee,apache,nats --shapes 1x64 --rounds 3',
   // DLedger needs minutes of warm-up, so only `production` includes it.
-  'raft-writes': '--candidates apogee,nats --shapes 1x64,16x4,1x1024',
+  'raft-writes': '--candidates apogee,nats --shapes 1x64,16x4,1x1024 --turn 0.5 --warmup 8',
   security: '',
-  // Kafka's throughput stops rising after about 15 s of load.
-  batches: '--jvm-warmup 24 --rounds 3',
-  backlog: '--jvm-warmup 20 --rounds 3',
+  // A longer warm-up would need more disk space.
+  batches: '--jvm-warmup 40 --rounds 3 --turn 0.5',
+  backlog: '--seconds 1.5 --jvm-warmup 20 --rounds 3',
   'raft-outage': '--rounds 3',
   start: '',
   memory: '--minutes 0.25',
-  witness: '--shapes 1x64',
+  witness: '--shapes 1x64 --warmup 8',
   dedup: '',
   convert: '--sizes 1 --rounds 3',
 }

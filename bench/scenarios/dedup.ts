@@ -2,18 +2,20 @@
 import { DedupTable } from '@apogee/broker/testing'
 import { createTopic } from '../../e2e/harness/raw-client.ts'
 import { rowOf, type Samples } from '../report/result.ts'
+import { compareSends, type Server, singleServer } from '../turns/raw-sends.ts'
 import {
   type BenchOptions,
-  interleave,
   ONLY_APOGEE,
   type Outcome,
   type Scenario,
   startAll,
   stopAll,
 } from './scenario.ts'
-import { measureSends } from './send.ts'
 
 const SIZES = [128, 1024]
+const TOPICS = { apogee: {}, 'apogee dedup': { attributes: '+dedup.window=120' } }
+/** A second connection would repeat the message IDs of the first. */
+const LOAD = { topic: 'BenchTopic', queues: 4, connections: 1, inflight: 64 }
 /** One more than a power of two, where the table has the most unused slots. */
 const ENTRIES = 2 ** 19 + 1
 
@@ -26,28 +28,15 @@ function bytesPerEntry(): number {
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   if (!options.candidates.includes('apogee')) return ONLY_APOGEE
-  const off = await startAll(['apogee'], options, 'async')
-  const candidates = [...off, ...(await startAll(['apogee'], options, 'async'))]
-  const { seconds, warmupSeconds: warmup } = options
-  try {
-    for (const size of SIZES) {
-      await interleave(candidates, options.rounds, async (candidate, round) => {
-        const isOn = !off.includes(candidate)
-        // Every connection of the load uses the same ids, so each measurement has one connection and a new topic.
-        const topic = `Dedup_${size}_${round}`
-        await createTopic(
-          candidate.address,
-          topic,
-          4,
-          isOn ? { attributes: '+dedup.window=120' } : {},
-        )
-        const load = { topic, size, seconds, warmup, connections: 1, inflight: 64 }
-        const figures = await measureSends(candidate, load, options)
-        samples.add(isOn ? 'apogee dedup' : 'apogee', `${size} B`, round, figures)
-      })
+  for (const size of SIZES) {
+    await using cleanup = new AsyncDisposableStack()
+    const servers: Server[] = []
+    for (const [name, settings] of Object.entries(TOPICS)) {
+      const broker = cleanup.adopt(await startAll(['apogee'], options, 'async'), stopAll)[0]!
+      await createTopic(broker.address, LOAD.topic, LOAD.queues, settings)
+      servers.push(singleServer(broker, name))
     }
-  } finally {
-    await stopAll(candidates)
+    await compareSends(servers, { ...LOAD, shape: `${size} B`, size }, options, samples)
   }
   const sends = SIZES.map((size) => {
     const rate = (name: string): number | null => samples.median(name, `${size} B`, 'perSecond')

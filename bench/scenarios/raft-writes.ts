@@ -1,6 +1,7 @@
 // Measures the send throughput and CPU time of a Raft group of three, compared with a single master, Apache's DLedger and
 // three NATS replicas. Apogee's group and `nats-sync` sync before they acknowledge; the others use the page cache.
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
+import { singleServer } from '../turns/raw-sends.ts'
 import { type BenchOptions, type Outcome, type Scenario, startAll, stopAll } from './scenario.ts'
 import { SHAPES, selectedShapes } from './send.ts'
 import { compareReplicas } from './three-replicas.ts'
@@ -27,13 +28,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
     await startAll(['apogee'], { ...options, pin: false }, 'async'),
     stopAll,
   )
-  const others = single.map((one) => ({
-    name: 'single',
-    onlyShape: '1x64',
-    target: () => Promise.resolve(one),
-    suspend: () => one.suspend(),
-    resume: () => one.resume(),
-  }))
+  const others = single.map((one) => ({ ...singleServer(one, 'single'), onlyShape: '1x64' }))
   const shapes = selectedShapes(options, [...SHAPES, DEEP_SHAPE])
   await compareReplicas({ secure: false, shapes, load: {}, others }, options, samples)
   return { rows: rows(samples), notes: [] }

@@ -17,6 +17,7 @@ export interface BenchOptions {
   candidates: readonly CandidateName[]
   rounds: number
   seconds: number
+  turnSeconds: number
   warmupSeconds: number
   /** Time under load in which a JVM compiles its code, before the first round. */
   jvmWarmupSeconds: number
@@ -52,7 +53,13 @@ export interface Scenario {
   run(options: BenchOptions, samples: Samples): Promise<Outcome>
 }
 
-type LoadProgram = 'send-load' | 'latency-load' | 'catch-up-load' | 'pop-load' | 'grpc-load'
+type LoadProgram =
+  | 'send-load'
+  | 'turn-load'
+  | 'latency-load'
+  | 'catch-up-load'
+  | 'pop-load'
+  | 'grpc-load'
 export type LoadArguments = Partial<Record<LoadOptionName, string | number>>
 
 /** The server that gets a load. Its name selects the protocol. */
@@ -64,13 +71,12 @@ export type LoadTarget = Pick<Candidate, 'port' | 'pid'> & {
 
 const LOAD_TIMEOUT_MS = 30 * 60_000
 
-/** Runs a load program against a candidate and returns its report. */
-export async function runLoad<Report>(
+export function loadCommand(
   program: LoadProgram,
   candidate: LoadTarget,
   load: LoadArguments,
   options: Pick<BenchOptions, 'pin'>,
-): Promise<Report> {
+): { command: string; args: string[] } {
   const script = join(import.meta.dirname, '..', 'load', `${program}.ts`)
   const protocol = candidate.name === 'nats' ? 'nats' : 'remoting'
   const pids = { 'server-pid': candidate.pid, 'group-pids': candidate.groupPids?.join() ?? '' }
@@ -79,7 +85,12 @@ export async function runLoad<Report>(
   const node = [process.execPath, script, ...args]
   const command = options.pin ? ['taskset', '-c', LOAD_CORES, ...node] : node
   const [first = '', ...rest] = command
-  const text = await mustRun({ command: first, args: rest, timeoutMs: LOAD_TIMEOUT_MS })
+  return { command: first, args: rest }
+}
+
+/** Runs a load program against a candidate and returns its report. */
+export async function runLoad<Report>(...load: Parameters<typeof loadCommand>): Promise<Report> {
+  const text = await mustRun({ ...loadCommand(...load), timeoutMs: LOAD_TIMEOUT_MS })
   return JSON.parse(text.trim().split('\n').at(-1) ?? '') as Report
 }
 
@@ -98,7 +109,7 @@ export async function startAll(
 }
 
 /** Returns the seconds of load that a server needs before its first round. V8 compiles faster than a JVM; Go never does. */
-export function warmupSecondsOf(name: string, options: BenchOptions): number {
+function warmupSecondsOf(name: string, options: BenchOptions): number {
   if (name.startsWith('nats')) return options.warmupSeconds + options.seconds
   return name === 'apache' ? options.jvmWarmupSeconds : options.jvmWarmupSeconds / 6
 }

@@ -1,16 +1,9 @@
 // Measures what signatures and TLS cost Apogee's client and broker together.
 import { join } from 'node:path'
-import type { ClientProcess } from '../clients/client-process.ts'
 import { Products } from '../clients/products.ts'
 import { type Goal, rowOf, type Samples } from '../report/result.ts'
-import {
-  type BenchOptions,
-  interleave,
-  ONLY_APOGEE,
-  type Outcome,
-  type Scenario,
-  warmupSecondsOf,
-} from './scenario.ts'
+import { type Contender, compareInTurns } from '../turns/turns.ts'
+import { type BenchOptions, ONLY_APOGEE, type Outcome, type Scenario } from './scenario.ts'
 
 const BODY_SIZE = 1024
 const SHAPE = '1x64'
@@ -30,20 +23,15 @@ const GOAL: Goal = {
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   if (!options.candidates.includes('apogee')) return ONLY_APOGEE
-  const { rounds, seconds, warmupSeconds } = options
   await using cleanup = new AsyncDisposableStack()
-  const names = new Map<ClientProcess, string>()
+  const contenders: Contender[] = []
   for (const { name, ...setup } of SETUPS) {
     const products = new Products({ ...options, folder: join(options.folder, name) })
     cleanup.defer(() => products.end())
     const client = (await products.apogee(setup))('singles')
-    await client.run('produce', BODY_SIZE, 0, warmupSecondsOf('apogee', options))
-    names.set(client, name)
+    contenders.push(client.producing(name, BODY_SIZE))
   }
-  await interleave([...names.keys()], rounds, async (client, round) => {
-    const values = await client.run('produce', BODY_SIZE, warmupSeconds, seconds)
-    samples.add(names.get(client) ?? '', SHAPE, round, values)
-  })
+  await compareInTurns(contenders, SHAPE, options, samples)
   const rate = (name: string): number | null => samples.median(name, SHAPE, 'perSecond')
   return { rows: [rowOf(GOAL, rate('signed-tls'), rate('plain'))], notes: [] }
 }

@@ -2,9 +2,9 @@
 import type { CandidateName, FlushMode } from '../candidates/candidate.ts'
 import type { SendReport } from '../load/send-load.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
+import { compareSends, singleServer } from '../turns/raw-sends.ts'
 import {
   type BenchOptions,
-  interleave,
   type LoadArguments,
   type LoadTarget,
   type Outcome,
@@ -12,7 +12,6 @@ import {
   type Scenario,
   startAll,
   stopAll,
-  warmUp,
 } from './scenario.ts'
 
 export interface Shape {
@@ -61,7 +60,6 @@ export async function measureSends(
   const refused = Object.values(report.failed).reduce((sum, count) => sum + count, 0)
   return {
     perSecond: report.perSecond,
-    ...(report.consumed === null ? {} : { consumedPerSecond: report.consumed / report.seconds }),
     p50Ms: report.latency.p50Ms,
     p99Ms: report.latency.p99Ms,
     refused,
@@ -75,17 +73,11 @@ function sendScenario(flush: FlushMode): Scenario {
   const run = async (options: BenchOptions, samples: Samples): Promise<Outcome> => {
     const candidates = await startAll(CANDIDATES, options, flush)
     try {
-      const load = { topic: 'BenchTopic', queues: 4, seconds: options.seconds }
-      for (const candidate of candidates) {
-        await warmUp(candidate, options, { ...load, connections: 4, inflight: 16 })
-      }
-      for (const { shape, connections, inflight } of selectedShapes(options)) {
-        await interleave(candidates, options.rounds, async (candidate, round) => {
-          const shaped = { ...load, warmup: options.warmupSeconds, connections, inflight }
-          const values = await measureSends(candidate, shaped, options)
-          samples.add(candidate.name, shape, round, values)
-        })
-      }
+      const servers = candidates.map((candidate) => singleServer(candidate))
+      // The JVM's long warm-up comes first, because the others would close connections that are idle for so long.
+      servers.sort((a, b) => Number(b.name === 'apache') - Number(a.name === 'apache'))
+      for (const shape of selectedShapes(options))
+        await compareSends(servers, shape, options, samples)
     } finally {
       await stopAll(candidates)
     }

@@ -5,26 +5,14 @@ import type { FlushMode } from '../candidates/candidate.ts'
 import { NatsCluster } from '../candidates/nats.ts'
 import { type PairName, ReplicaSet } from '../candidates/pair.ts'
 import type { Samples } from '../report/result.ts'
-import {
-  type BenchOptions,
-  interleave,
-  type LoadArguments,
-  type LoadTarget,
-  warmupSecondsOf,
-} from './scenario.ts'
-import { measureSends, type Shape } from './send.ts'
+import { compareSends, type Server } from '../turns/raw-sends.ts'
+import type { BenchOptions, LoadArguments, LoadTarget } from './scenario.ts'
+import type { Shape } from './send.ts'
 
 const TOPIC = { topic: 'BenchTopic', queues: 4 }
-/** Three servers compile on the same cores, so they need longer than one. */
-const GROUP_WARM_FACTOR = 3
 
-export interface Contender {
-  name: string
+interface Contender extends Server {
   onlyShape?: string
-  /** Returns the node that accepts messages. */
-  target(): Promise<LoadTarget>
-  suspend?(): void
-  resume?(): void
 }
 
 interface Comparison {
@@ -81,20 +69,11 @@ export async function compareReplicas(
   options: BenchOptions,
   samples: Samples,
 ): Promise<void> {
-  const { candidates, folder, rounds, seconds, warmupSeconds: warmup } = options
-  const send = async (one: Contender, more: LoadArguments): Promise<Record<string, number>> =>
-    await measureSends(await one.target(), { ...TOPIC, ...load, ...more }, options)
-  const measure = async (contenders: readonly Contender[]): Promise<void> => {
-    for (const one of contenders) {
-      const factor = ['apache', 'apogee'].includes(one.name) ? GROUP_WARM_FACTOR : 1
-      const warmSeconds = factor * warmupSecondsOf(one.name, options)
-      await send(one, { connections: 4, inflight: 16, warmup: 0, seconds: warmSeconds })
-    }
-    for (const { shape, ...shaped } of shapes) {
-      const turns = contenders.filter((one) => (one.onlyShape ?? shape) === shape)
-      await interleave(turns, rounds, async (one, round) => {
-        samples.add(one.name, shape, round, await send(one, { ...shaped, warmup, seconds }))
-      })
+  const { candidates, folder } = options
+  const measure = async (contenders: readonly Contender[], timing = options): Promise<void> => {
+    for (const shape of shapes) {
+      const servers = contenders.filter((one) => (one.onlyShape ?? shape.shape) === shape.shape)
+      await compareSends(servers, { ...TOPIC, ...load, ...shape }, timing, samples)
     }
   }
   await using cleanup = new AsyncDisposableStack()
@@ -110,5 +89,5 @@ export async function compareReplicas(
   await cleanup.disposeAsync()
   if (!candidates.includes('apache')) return
   await using dledger = await startRaft('apache', folder, secure)
-  await measure([dledger])
+  await measure([dledger], { ...options, turnSeconds: options.seconds })
 }

@@ -5,13 +5,8 @@ import { caughtUp } from '../../e2e/harness/broker-facts.ts'
 import { ReplicaSet } from '../candidates/pair.ts'
 import { processUsage } from '../measure/process-usage.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
-import {
-  type BenchOptions,
-  interleave,
-  type Outcome,
-  type Scenario,
-  warmupSecondsOf,
-} from './scenario.ts'
+import { compareSends } from '../turns/raw-sends.ts'
+import type { BenchOptions, Outcome, Scenario } from './scenario.ts'
 import { measureSends, SHAPES, selectedShapes } from './send.ts'
 
 const ROLES = ['leader', 'follower'] as const
@@ -44,16 +39,11 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const group = stack.adopt(await startGroup(join(folder, 'witness'), 'n2'), (one) => one.end())
   await Promise.all([full.leader(), group.leader()])
   // The groups keep running, because a suspended one would elect a leader whose code is not compiled yet.
-  const turns = Object.entries({ full, witness: group }).map(([name, one]) => ({ name, one }))
-  const warm = { warmup: 0, seconds: warmupSecondsOf('apogee', options) }
-  for (const { one } of turns) await measureSends(await one.leader(), warm, options)
-  for (const { connections, inflight, shape } of selectedShapes(options)) {
-    const load = { topic: 'BenchTopic', queues: 4, seconds, warmup, connections, inflight }
-    await interleave(turns, rounds, async ({ name, one }, round) => {
-      const sends = await measureSends(await one.leader(), load, options)
-      samples.add(name, shape, round, sends)
-    })
-  }
+  const servers = [
+    { name: 'full', target: () => full.leader() },
+    { name: 'witness', target: () => group.leader() },
+  ]
+  for (const shape of selectedShapes(options)) await compareSends(servers, shape, options, samples)
   full.suspend()
   for (let round = 0; round < rounds; round++) {
     for (const role of ROLES)

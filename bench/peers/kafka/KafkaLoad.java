@@ -24,6 +24,7 @@ public final class KafkaLoad {
 
     private final String address;
     private final String topic;
+    private KafkaProducer<byte[], byte[]> started;
     private final AtomicLong stored = new AtomicLong();
     private final Callback onAnswer = (metadata, error) -> {
         if (error == null) {
@@ -58,7 +59,7 @@ public final class KafkaLoad {
                 fill(body(words[1]), Long.parseLong(words[2]));
                 break;
             case "produce":
-                produce(body(words[1]), Double.parseDouble(words[2]), Double.parseDouble(words[3]));
+                produce(body(words[1]), Double.parseDouble(words[2]));
                 break;
             case "consume":
                 consume(words[1], Long.parseLong(words[2]), Long.parseLong(words[3]));
@@ -82,14 +83,13 @@ public final class KafkaLoad {
         }
     }
 
-    private void produce(byte[] body, double warmupSeconds, double seconds) {
-        try (KafkaProducer<byte[], byte[]> producer = producer()) {
-            sendFor(producer, body, warmupSeconds);
-            long before = stored.get();
-            long beganNanos = begin();
-            sendFor(producer, body, seconds);
-            end(stored.get() - before, beganNanos);
-        }
+    private void produce(byte[] body, double seconds) {
+        if (started == null) started = producer();
+        long before = stored.get();
+        long beganNanos = begin();
+        sendFor(started, body, seconds);
+        started.flush();
+        end(stored.get() - before, beganNanos);
     }
 
     private void sendFor(KafkaProducer<byte[], byte[]> producer, byte[] body, double seconds) {
