@@ -1,5 +1,5 @@
 import { deepEqual, equal, match, ok, throws } from 'node:assert/strict'
-import { rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { type Program, readPage } from './snippets/extract.ts'
@@ -57,6 +57,14 @@ test('a page is the programs and commands that readers see, in their order', () 
     { text: 'npx apogee topic create orders', prints: [] },
     { text: 'npx apogee tail orders    --from first', prints: ['one', 'two'] },
   ])
+})
+
+test('the README is accepted with its generated table', () => {
+  const text = readFileSync(new URL('../README.md', import.meta.url), 'utf8')
+  equal(
+    readPage('README.md', text).some(({ kind }) => kind === 'program'),
+    true,
+  )
 })
 
 test('a block that nobody runs, and what readers do not see, are refused', () => {

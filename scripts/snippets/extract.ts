@@ -32,6 +32,8 @@ export interface Command {
 }
 
 const OTHERS: ReadonlySet<string> = new Set(['text', 'json', 'java', 'ini'])
+/** The markers around a table of `npm run bench:publish`. */
+const GENERATED_TABLE = /^<!-- (?:bench:[\w-]+|\/bench) -->$/
 
 /** Returns the steps of a page. Throws when the page has a block or a comment of another kind. */
 export function readPage(page: string, text: string): Step[] {
@@ -41,7 +43,7 @@ export function readPage(page: string, text: string): Step[] {
   for (let at = 0; at < lines.length; at++) {
     const line = lines[at]!
     const place = `${page}:${at + 1}`
-    if (line.startsWith('<!--')) {
+    if (line.startsWith('<!--') && !GENERATED_TABLE.test(line)) {
       isRecipe = /^<!-- file: \S+ -->$/.test(line)
       if (!isRecipe) throw new Error(`${place}: readers do not see comments`)
     }
