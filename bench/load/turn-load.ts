@@ -1,4 +1,4 @@
-// A raw producer that sends in turns, and keeps its connections and compiled code between them. It reads commands from its input:
+// A raw producer that sends in turns, and keeps its connections and compiled code between them. Its input has commands:
 //   send SECONDS   sends for this long, and waits for the last response
 //   report         returns the figures of all turns since the previous report
 // It prints `done N JSON` after its Nth command.
