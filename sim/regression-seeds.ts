@@ -15,7 +15,7 @@ export const WITNESS_SEEDS: readonly number[] = [
 /** Seeds of `npm run sim:groups`. */
 export const GROUP_SEEDS: readonly number[] = [
   170084, 170445, 220511, 220597, 310619, 320049, 330078, 330694, 380532, 514813527, 514814584,
-  514820921, 526231980,
+  514820921, 526231980, 621615800,
 ]
 
 /** Seeds of `npm run sim:failover`. */

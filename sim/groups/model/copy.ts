@@ -21,6 +21,8 @@ export interface Copy {
   isOptional: boolean
   /** The copy must come, but not at the next receive: a broker may have to move it first. */
   isLate: boolean
+  /** Whether its retry topic was renamed since its last delivery. This restarts the count of ordered attempts. */
+  isRenamed?: boolean
   /** The copy has failed, and a member that does not want its tag has asked. It waits for another member, or dies. */
   isUnwanted: boolean
 }

@@ -140,7 +140,7 @@ export class Group {
     // A pull changes nothing at the broker until its commit.
     copy.isOptional &&= isPull
     const receipt = ++this.receipts
-    Object.assign(copy, { dueMs, receipt, isLate: false, isUnwanted: false })
+    Object.assign(copy, { dueMs, receipt, isLate: false, isUnwanted: false, isRenamed: false })
     return { copy, number: receipt, isOrdered: this.settings.isFifo }
   }
 
@@ -325,7 +325,8 @@ export class Group {
     if (wanted.length === 0) this.fail(`filter: ${what}, whose tag it does not want`)
     // A group that receives in order counts the attempts of a retry anew.
     for (const copy of wanted) {
-      if (this.settings.isFifo && copy.poppedAs === null) copy.failures = [0, copy.failures[1]]
+      if (this.settings.isFifo && (copy.poppedAs === null || copy.isRenamed === true))
+        copy.failures = [0, copy.failures[1]]
     }
     const fitting = wanted.filter((copy) => failures === null || isWithin(failures, copy.failures))
     const expected = wanted[0]!.failures.join(' to ')

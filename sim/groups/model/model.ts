@@ -105,7 +105,8 @@ export class Model {
       }
       // A retry whose acknowledgement a kill undoes is under the old name, too.
       const all = [...group.copies, ...group.undoable.map(({ copy }) => copy)]
-      for (const copy of all.filter(isOpenRetry)) copy.isLate = true
+      for (const copy of all.filter(isOpenRetry))
+        Object.assign(copy, { isLate: true, isRenamed: true })
     }
   }
 
