@@ -93,7 +93,7 @@ Options:
   --rounds N          rounds of A B A B (5)
   --seconds S         measured time of one candidate in one round (5)
   --turn S            length of a turn, where candidates alternate within a round (0.25)
-  --warmup S          time before it that does not count (2)
+  --warmup S          unmeasured load before a run, or before the first turn (2)
   --jvm-warmup S      load that a JVM gets before the first round; with turns, the limit (40)
   --shapes LIST       which loads of the send scenarios to measure, such as 1x64,16x4 (all)
   --pin               server on core 0, load on core 1 (needs taskset)
