@@ -1,5 +1,5 @@
 import { createHmac, hash } from 'node:crypto'
-import { InternedText } from '@apogee/base'
+import { InternedText, WordCopier } from '@apogee/base'
 import { FIELDS_MAX, FieldKeys, type Frame, unescapeJson } from '@apogee/protocol'
 import {
   BOUND_CODE_MARK,
@@ -52,8 +52,7 @@ const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/
 const DIGIT_VALUES = Int8Array.from({ length: 256 }, (_, byte) =>
   DIGITS.indexOf(String.fromCharCode(byte)),
 )
-/** A shorter value is copied faster by a loop than by a call. */
-const LOOP_COPY_MAX = 48
+const copier = new WordCopier()
 /** Longer values are not interned. */
 const NAME_MAX = 255
 
@@ -236,7 +235,5 @@ function copyValue(frame: Frame, i: number, to: Buffer, at: number): number {
   const start = fieldSpans[i * 4 + 2]!
   const size = fieldSpans[i * 4 + 3]! - start
   if (frame.fieldEscaped[i] !== 0) return unescapeJson(buffer, start, start + size, to, at)
-  if (size > LOOP_COPY_MAX) return buffer.copy(to, at, start, start + size)
-  for (let k = 0; k < size; k++) to[at + k] = buffer[start + k]!
-  return size
+  return copier.copy(to, at, buffer, start, start + size) - at
 }

@@ -23,5 +23,13 @@ export type { MetricSample } from './metric-sample.ts'
 export { Prng } from './prng.ts'
 export { RingQueue } from './ring-queue.ts'
 export { asksForProtection, isPlaceholder } from './security-settings.ts'
-export { findByte, getInt64, setInt64, WordCache, wordsOf } from './word-access.ts'
+export {
+  copyWords,
+  findByte,
+  getInt64,
+  setInt64,
+  WordCache,
+  WordCopier,
+  wordsOf,
+} from './word-access.ts'
 export { compareText, nearestWord, shellWord } from './words.ts'

@@ -2,7 +2,7 @@ import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { copyBytes } from './bytes.ts'
 import { fc } from './testing/fast-check.ts'
-import { findByte, getInt64, setInt64, WordCache, wordsOf } from './word-access.ts'
+import { findByte, getInt64, setInt64, WordCache, WordCopier, wordsOf } from './word-access.ts'
 
 /** Bytes that differ from the one searched for in a single bit, or that borrow in a subtraction, come up often. */
 const bytes = fc
@@ -49,4 +49,30 @@ test('short and long copies move the same bytes, also towards the front of their
     }),
     { numRuns: 500 },
   )
+})
+
+test('a WordCopier copies every size exactly, between buffers and towards the front of one', () => {
+  const copier = new WordCopier()
+  for (let size = 0; size <= 300; size++) {
+    for (const start of [1, 2, 8, 9, 20]) {
+      const source = Uint8Array.from({ length: start + size + 1 }, (_, i) => i * 37).subarray(1)
+      for (const into of [new Uint8Array(size + 5).subarray(3), source]) {
+        const expected = into.slice()
+        expected.set(source.slice(start), 1)
+        equal(copier.copy(into, 1, source, start, start + size), 1 + size)
+        deepEqual(into, expected)
+      }
+    }
+  }
+})
+
+test('caches share the view of a new buffer, and keep it while others change buffers', () => {
+  const [first, second] = [new WordCache(), new WordCache()]
+  const memory = Uint8Array.of(0, 1, 2, 3, 4, 5)
+  const read = memory.subarray(1)
+  const words = first.of(read)
+  equal(second.of(read), words)
+  deepEqual(second.range(memory.subarray(2), 1, 3), Uint8Array.of(3, 4))
+  equal(first.of(read), words)
+  deepEqual(first.range(read, 1, 3), Uint8Array.of(2, 3))
 })

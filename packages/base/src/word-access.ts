@@ -1,9 +1,36 @@
+import { copyBytes } from './bytes.ts'
+
 const TWO_TO_32 = 0x1_0000_0000
 const NO_BYTES = new Uint8Array(0)
+/** Longer ranges are copied faster by a native call. */
+const WORD_COPY_MAX = 256
+
+type View = Readonly<{
+  bytes: Uint8Array
+  memory: ArrayBufferLike
+  offset: number
+  words: DataView
+}>
+const EMPTY_VIEW: View = {
+  bytes: NO_BYTES,
+  memory: NO_BYTES.buffer,
+  offset: 0,
+  words: wordsOf(NO_BYTES),
+}
 
 /** Returns a view that reads and writes `bytes` by words. V8 compiles an access to a bounds check and one instruction. */
 export function wordsOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+}
+
+/** All caches share the newest view, because each socket read passes through several of them. */
+let newest = EMPTY_VIEW
+
+function viewOf(bytes: Uint8Array): View {
+  if (bytes === newest.bytes) return newest
+  const { buffer: memory, byteOffset: offset } = bytes
+  newest = { bytes, memory, offset, words: new DataView(memory, offset, bytes.length) }
+  return newest
 }
 
 /**
@@ -11,15 +38,48 @@ export function wordsOf(bytes: Uint8Array): DataView {
  * messages mostly lie in one buffer, so the view of the last buffer is reused. That buffer stays in memory until the next.
  */
 export class WordCache {
-  private bytes: Uint8Array = NO_BYTES
-  private words: DataView = wordsOf(NO_BYTES)
+  private view = EMPTY_VIEW
 
   of(bytes: Uint8Array): DataView {
-    if (bytes !== this.bytes) {
-      this.bytes = bytes
-      this.words = wordsOf(bytes)
-    }
-    return this.words
+    if (bytes !== this.view.bytes) this.view = viewOf(bytes)
+    return this.view.words
+  }
+
+  /** Like `bytes.subarray`, but without a call into the runtime for the underlying memory. */
+  range(bytes: Uint8Array, start: number, end: number): Uint8Array {
+    this.of(bytes)
+    return new Uint8Array(this.view.memory, this.view.offset + start, end - start)
+  }
+}
+
+/** Copies [start, end) of `source` to `at`, and returns the end of the copy. If both overlap, `at` must come first. */
+export function copyWords(
+  into: DataView,
+  at: number,
+  source: DataView,
+  start: number,
+  end: number,
+): number {
+  const size = end - start
+  if (size < 8) for (let i = 0; i < size; i++) into.setUint8(at + i, source.getUint8(start + i))
+  else {
+    // Optimized code allocates no BigInt here. The last word may overlap the previous one.
+    const last = source.getBigInt64(end - 8, true)
+    for (let i = 0; i < size - 8; i += 8)
+      into.setBigInt64(at + i, source.getBigInt64(start + i, true), true)
+    into.setBigInt64(at + size - 8, last, true)
+  }
+  return at + size
+}
+
+/** A faster `copyBytes` for a caller that mostly copies between the same two buffers. */
+export class WordCopier {
+  private readonly targets = new WordCache()
+  private readonly sources = new WordCache()
+
+  copy(into: Uint8Array, at: number, source: Uint8Array, start: number, end: number): number {
+    if (end - start > WORD_COPY_MAX) return copyBytes(into, at, source, start, end)
+    return copyWords(this.targets.of(into), at, this.sources.of(source), start, end)
   }
 }
 

@@ -1,4 +1,4 @@
-import { assert, copyBytes } from '@apogee/base'
+import { assert, WordCopier } from '@apogee/base'
 import {
   type Frame,
   MessageConst,
@@ -62,6 +62,7 @@ export class PendingSends implements AckSink {
   private queueIds = new Int32Array(0)
   /** Unique keys, KEY_SLOT_SIZE bytes for each token. Longer keys are rare; they are in `longKeys`. */
   private keys: Uint8Array = EMPTY
+  private readonly copier = new WordCopier()
   /** Size of each unique key; −1 for none. */
   private keySizes = new Int32Array(0)
   private readonly longKeys = new Map<number, Buffer>()
@@ -126,7 +127,7 @@ export class PendingSends implements AckSink {
       return
     }
     this.keySizes[token] = start < 0 ? -1 : size
-    copyBytes(this.keys, token * KEY_SLOT_SIZE, keys, start, end)
+    this.copier.copy(this.keys, token * KEY_SLOT_SIZE, keys, start, end)
   }
 
   /** Records that the message waits until after `outMs`, and that its producer gets a handle to recall it. */

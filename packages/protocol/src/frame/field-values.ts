@@ -32,7 +32,7 @@ export class FieldValues {
   }
 
   locate(frame: Frame): void {
-    this.indexes.fill(-1)
+    for (let slot = 0; slot < this.indexes.length; slot++) this.indexes[slot] = -1
     this.missing = -1
     this.invalid = -1
     const spans = frame.fieldSpans

@@ -1,18 +1,28 @@
-import { copyBytes, writeInt16, writeInt32 } from '@apogee/base'
+import {
+  copyBytes,
+  copyWords,
+  WordCache,
+  WordCopier,
+  wordsOf,
+  writeInt16,
+  writeInt32,
+} from '@apogee/base'
 import { CURRENT_VERSION } from '../code/version.ts'
 import { writeAsciiInteger } from '../text/ascii.ts'
 import { escapeJson } from '../text/json-text.ts'
 import { writeFrameHead } from './encode.ts'
 import { EMPTY, FrameFlag, SerializeType } from './frame.ts'
 
-const CODE = Buffer.from('{"code":')
-const FIELDS = Buffer.from(',"extFields":{')
-const FLAG = Buffer.from(`},"flag":${FrameFlag.RESPONSE},"language":"JAVA","opaque":`)
-const FLAG_BARE = FLAG.subarray(1)
-const REMARK = Buffer.from(',"remark":"')
-const TAIL = Buffer.from(`,"serializeTypeCurrentRPC":"JSON","version":${CURRENT_VERSION}}`)
+const literal = (text: string): DataView => wordsOf(Buffer.from(text))
+
+const CODE = literal('{"code":')
+const FIELDS = literal(',"extFields":{')
+const FLAG = literal(`,"flag":${FrameFlag.RESPONSE},"language":"JAVA","opaque":`)
+const REMARK = literal(',"remark":"')
+const TAIL = literal(`,"serializeTypeCurrentRPC":"JSON","version":${CURRENT_VERSION}}`)
 const QUOTE = 0x22
 const COMMA = 0x2c
+const CLOSING_BRACE = 0x7d
 
 /** Largest size of a reply's header without its fields and the text of its remark, in either encoding. */
 export const REPLY_OVERHEAD = 192
@@ -20,15 +30,16 @@ export const REPLY_OVERHEAD = 192
 /** The name of a field, prepared for both header encodings. */
 export class ReplyFieldName {
   /** `"name":"` */
-  readonly json: Buffer
+  readonly json: DataView
   /** i16 length, name */
-  readonly binary: Buffer
+  readonly binary: DataView
+  /** Successive values of a field mostly come from the same buffer. */
+  readonly copier: WordCopier = new WordCopier()
 
   constructor(name: string) {
-    this.json = Buffer.from(`"${name}":"`)
-    this.binary = Buffer.alloc(2 + Buffer.byteLength(name))
-    writeInt16(this.binary, 0, this.binary.length - 2)
-    this.binary.write(name, 2)
+    this.json = literal(`"${name}":"`)
+    this.binary = literal(`\0\0${name}`)
+    this.binary.setInt16(0, Buffer.byteLength(name))
   }
 }
 
@@ -41,6 +52,7 @@ export class ReplyWriter {
   /** Position of the next byte. */
   at = 0
   bytes: Uint8Array = EMPTY
+  private readonly cache = new WordCache()
   private start = 0
   private json = true
   private opaque = 0
@@ -97,7 +109,7 @@ export class ReplyWriter {
     this.beginField(name)
     this.at = this.json
       ? escapeJson(source, start, end, this.bytes, this.at)
-      : copyBytes(this.bytes, this.at, source, start, end)
+      : name.copier.copy(this.bytes, this.at, source, start, end)
     this.endField()
   }
 
@@ -117,7 +129,7 @@ export class ReplyWriter {
 
   endField(): void {
     if (this.json) this.bytes[this.at++] = QUOTE
-    else writeInt32(this.bytes, this.valueAt - 4, this.at - this.valueAt)
+    else this.cache.of(this.bytes).setInt32(this.valueAt - 4, this.at - this.valueAt)
   }
 
   /** Completes the header. `bodySize` is the size of the body that follows; returns its position. */
@@ -133,9 +145,8 @@ export class ReplyWriter {
   }
 
   private finishJson(): void {
-    if (this.mark === 0) {
-      this.copy(FLAG_BARE)
-    } else this.copy(FLAG)
+    if (this.mark !== 0) this.bytes[this.at++] = CLOSING_BRACE
+    this.copy(FLAG)
     this.at = writeAsciiInteger(this.bytes, this.at, this.opaque)
     if (this.remark !== null) {
       this.copy(REMARK)
@@ -145,8 +156,8 @@ export class ReplyWriter {
     this.copy(TAIL)
   }
 
-  private copy(source: Uint8Array): void {
-    this.at = copyBytes(this.bytes, this.at, source, 0, source.length)
+  private copy(source: DataView): void {
+    this.at = copyWords(this.cache.of(this.bytes), this.at, source, 0, source.byteLength)
   }
 }
 

@@ -13,9 +13,7 @@ const NATIVE_FROM_SIZE = 256
  * int.
  */
 export function bodyCrc(buffer: Uint8Array, start: number, end: number): number {
-  if (end - start >= NATIVE_FROM_SIZE) {
-    return crc32(new Uint8Array(buffer.buffer, buffer.byteOffset + start, end - start)) & 0x7fffffff
-  }
+  if (end - start >= NATIVE_FROM_SIZE) return crc32(cache.range(buffer, start, end)) & 0x7fffffff
   const words = cache.of(buffer)
   let crc = -1
   let at = start

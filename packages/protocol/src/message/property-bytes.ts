@@ -1,4 +1,4 @@
-import { copyBytes, findByte, WordCache } from '@apogee/base'
+import { findByte, WordCache, WordCopier } from '@apogee/base'
 import { FieldKeys } from '../text/field-keys.ts'
 import { MessageConst } from './message-const.ts'
 import { NAME_VALUE_SEPARATOR, PROPERTY_SEPARATOR } from './properties.ts'
@@ -120,6 +120,7 @@ const SLOT_NAMES: readonly string[] = [
 
 const SLOTS = new FieldKeys(Object.fromEntries(SLOT_NAMES.map((name, slot) => [name, slot])))
 const cache = new WordCache()
+const copier = new WordCopier()
 
 /**
  * Ranges of the values found by a scan, as positions in the scanned buffer. `start` is −1 for a missing property. One
@@ -184,13 +185,13 @@ export function copyProperties(
     const isValid = nameEnd > entry && entryEnd > nameEnd + 1
     if (isValid) spans.note(source, entry, nameEnd, entryEnd)
     if (!isValid || drop.has(source, entry, nameEnd)) {
-      to = copyBytes(into, to, source, runStart, entry)
+      to = copier.copy(into, to, source, runStart, entry)
       runStart = entryEnd + 1
     }
     entry = entryEnd + 1
   }
   if (runStart >= end) return to
-  to = copyBytes(into, to, source, runStart, end)
+  to = copier.copy(into, to, source, runStart, end)
   if (into[to - 1] !== PROPERTY_SEPARATOR) into[to++] = PROPERTY_SEPARATOR
   return to
 }

@@ -58,7 +58,7 @@ export function parseAsciiBoolean(bytes: Uint8Array, start: number, end: number)
 /** Returns the number of bytes that {@link writeAsciiInteger} needs. */
 export function asciiIntegerSize(value: number): number {
   let size = value < 0 ? 2 : 1
-  for (let rest = Math.abs(value); rest >= 10; rest = Math.floor(rest / 10)) size++
+  for (let power = 10; power <= Math.abs(value); power *= 10) size++
   return size
 }
 

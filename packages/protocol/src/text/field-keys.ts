@@ -7,11 +7,14 @@ const NONE = new Uint8Array(0)
 export class FieldKeys {
   private readonly names: Uint8Array[] = Array.from({ length: SIZE }, () => NONE)
   private readonly slots: Int16Array = new Int16Array(SIZE).fill(-1)
+  /** The slots of one-byte names, which all fields of a send have. */
+  private readonly letters: Int16Array = new Int16Array(256).fill(-1)
 
   /** `slots[name]` is the slot of a name. Two names can have the same slot. */
   constructor(slots: Readonly<Record<string, number>>) {
     for (const [name, slot] of Object.entries(slots)) {
       const bytes = Buffer.from(name)
+      if (bytes.length === 1) this.letters[bytes[0]!] = slot
       let place = place64(bytes, 0, bytes.length)
       let probes = 0
       while (this.slots[place] !== -1) {
@@ -25,6 +28,7 @@ export class FieldKeys {
 
   /** Returns the slot of the name in `[start, end)`; −1 for an unknown name. */
   slotOf(bytes: Uint8Array, start: number, end: number): number {
+    if (end === start + 1) return this.letters[bytes[start]!]!
     if (end <= start) return -1
     let place = place64(bytes, start, end)
     while (this.slots[place] !== -1) {

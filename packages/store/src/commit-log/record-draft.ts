@@ -1,4 +1,4 @@
-import { assert, copyBytes, setInt64, WordCache, writeInt32 } from '@apogee/base'
+import { assert, copyBytes, setInt64, WordCache, WordCopier, writeInt32 } from '@apogee/base'
 import {
   bodyCrc,
   MessageSysFlag,
@@ -18,6 +18,8 @@ const FIXED_SIZE = 48 + 8 + 4 + 8 + 4 + 2
 
 const NOTHING = new Uint8Array(0)
 const cache = new WordCache()
+const bodyCopier = new WordCopier()
+const propertyCopier = new WordCopier()
 
 /**
  * The record to append next. There is one draft per store, so that a message costs no object: the caller fills it, and
@@ -129,13 +131,13 @@ export function encodeDraft(
   setInt64(words, p + 4, preparedTransactionOffset)
   words.setInt32(p + 12, bodyEnd - bodyStart)
   const bodyAt = p + 16
-  p = copyBytes(into, bodyAt, draft.body, bodyStart, bodyEnd)
+  p = bodyCopier.copy(into, bodyAt, draft.body, bodyStart, bodyEnd)
   words.setInt32(at + 8, crc < 0 ? bodyCrc(into, bodyAt, p) : crc)
   if (wideTopic) into[p++] = topicBytes.length >> 8
   into[p++] = topicBytes.length
   p = copyBytes(into, p, topicBytes, 0, topicBytes.length)
   words.setInt16(p, propertiesEnd - propertiesStart)
-  copyBytes(into, p + 2, draft.properties, propertiesStart, propertiesEnd)
+  propertyCopier.copy(into, p + 2, draft.properties, propertiesStart, propertiesEnd)
 }
 
 /** Writes the head of the blank record that fills the last `left` bytes of a file. The rest of it stays unwritten. */

@@ -1,4 +1,4 @@
-import { readInt32, writeInt32 } from '@apogee/base'
+import { wordsOf, writeInt32 } from '@apogee/base'
 import type { Disk, DiskPiece, Done } from '@apogee/env'
 import type { IndexFile } from './index-file.ts'
 import { ENTRY_SIZE, entryPosition, fileSizeOf, HEADER_SIZE } from './layout.ts'
@@ -161,8 +161,9 @@ export class IndexFlush {
     slots.bytes.copy(this.staging, at, from, to)
     slots.markClean(page)
     this.written.push(page)
+    const words = wordsOf(slots.bytes)
     for (let position = from === 0 ? HEADER_SIZE : from; position < to; position += 4) {
-      const entry = readInt32(slots.bytes, position)
+      const entry = words.getInt32(position)
       if (entry < limit) continue
       const kept = this.file.recent!.newestBelow(limit, entry)
       writeInt32(this.staging, at + position - from, kept)
