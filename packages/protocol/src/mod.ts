@@ -69,6 +69,7 @@ export {
   type SendSigner,
   SendTemplate,
   type SharedSendFields,
+  SIGNATURE_SIZE,
 } from './frame/send-template.ts'
 export {
   APACHE_REPORT_SIZE,

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto'
-import { writeInt32 } from '@apogee/base'
-import type { ExtFields, SendSigner } from '@apogee/protocol'
+import { WordCopier } from '@apogee/base'
+import { type ExtFields, type SendSigner, SIGNATURE_SIZE } from '@apogee/protocol'
 import { HMAC_BLOCK, HMAC_INPUT_MAX, HMAC_WORDS, HmacInput, HmacKey } from './hmac.ts'
 
 /** The name and the password of a user. */
@@ -15,13 +15,13 @@ const ACCESS_KEY = 'AccessKey'
 const BOUND_CODE = 'AccessKeyFor'
 const SECURITY_TOKEN = 'SecurityToken'
 const SIGNATURE = 'Signature'
-/** Most bytes of UTF-8 for one code unit of a string. */
-const UTF8_UNIT_MAX = 3
+const BASE64 = Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=')
+const NO_BODY = new Uint8Array(0)
 
 // All signers share these buffers, because a signature is computed within one synchronous call.
 const input = new HmacInput()
-const macWords = new Int32Array(HMAC_WORDS)
-const macBytes = Buffer.alloc(HMAC_WORDS * 4)
+const macWords = new Int32Array(HMAC_WORDS + 1)
+const copier = new WordCopier()
 
 /**
  * Signs requests for ACL 1 and 2 (Java: AclClientRPCHook, AclUtils). The signature is the HMAC-SHA1, with the secret
@@ -62,18 +62,39 @@ export class Signer implements SendSigner {
   }
 
   signatureOf(values: string, body: Uint8Array | null): string {
-    const bodySize = body?.length ?? 0
-    if (HMAC_BLOCK + values.length * UTF8_UNIT_MAX + bodySize > HMAC_INPUT_MAX) {
-      const mac = createHmac('sha1', this.key.password).update(values, 'utf8')
-      if (body !== null) mac.update(body)
-      return mac.digest('base64')
-    }
-    const valuesEnd = HMAC_BLOCK + input.bytes.write(values, HMAC_BLOCK)
-    if (body !== null) input.bytes.set(body, valuesEnd)
-    input.digest(this.key, valuesEnd + bodySize, macWords)
-    for (let i = 0; i < HMAC_WORDS; i++) writeInt32(macBytes, i * 4, macWords[i]!)
-    return macBytes.toString('base64')
+    const bytes = Buffer.from(values + ' '.repeat(SIGNATURE_SIZE))
+    const at = bytes.length - SIGNATURE_SIZE
+    this.writeSignature(bytes, at, [-at, 0], body ?? NO_BODY)
+    return bytes.toString('latin1', at)
   }
+
+  writeSignature(frame: Buffer, at: number, spans: readonly number[], body: Uint8Array): void {
+    let valuesEnd = HMAC_BLOCK
+    for (let i = 0; i < spans.length; i += 2) valuesEnd += spans[i + 1]! - spans[i]!
+    const bytes = valuesEnd > HMAC_INPUT_MAX ? Buffer.allocUnsafe(valuesEnd) : input.bytes
+    for (let i = 0, to = HMAC_BLOCK; i < spans.length; i += 2)
+      to = copier.copy(bytes, to, frame, at + spans[i]!, at + spans[i + 1]!)
+    if (valuesEnd + body.length > HMAC_INPUT_MAX) {
+      const mac = createHmac('sha1', this.key.password).update(
+        bytes.subarray(HMAC_BLOCK, valuesEnd),
+      )
+      frame.write(mac.update(body).digest('base64'), at, 'latin1')
+    } else {
+      bytes.set(body, valuesEnd)
+      input.digest(this.key, valuesEnd + body.length, macWords)
+      writeBase64(macWords, frame, at)
+    }
+  }
+}
+
+/** Writes a digest in base64. A zero word must follow it in `words`. */
+function writeBase64(words: Int32Array, into: Buffer, at: number): void {
+  for (let i = 0, bit = 0; i < SIGNATURE_SIZE - 1; i++, bit += 6) {
+    const shift = bit & 31
+    const next = shift > 26 ? words[(bit >> 5) + 1]! >>> (32 - shift) : 0
+    into[at + i] = BASE64[((words[bit >> 5]! << shift) | next) >>> 26]!
+  }
+  into[at + SIGNATURE_SIZE - 1] = BASE64[64]!
 }
 
 /**

@@ -1,4 +1,4 @@
-import { writeInt16, writeInt32 } from '@apogee/base'
+import { readInt32, writeInt16, writeInt32 } from '@apogee/base'
 import { CURRENT_VERSION } from '../code/version.ts'
 import { SendMessageRequestHeaderV2 } from '../header/send.ts'
 import { encodeHeader, type HeaderInput } from '../header/table.ts'
@@ -16,7 +16,8 @@ const HEADER_SIZE = 21
 /** Size of a field whose name has one letter, without its value. */
 const FIELD_OVERHEAD = 7
 /** The fields of a message besides the template: three numbers of up to 17 characters, and the properties. */
-const OWN_FIELDS_SIZE_MAX = 4 * FIELD_OVERHEAD + 3 * 17
+const OWN_FIELDS = 4
+const OWN_FIELDS_SIZE_MAX = OWN_FIELDS * FIELD_OVERHEAD + 3 * 17
 
 const SYS_FLAG = 0x66
 const BORN_TIMESTAMP = 0x67
@@ -25,14 +26,14 @@ const PROPERTIES = 0x69
 
 const SIGNATURE = 'Signature'
 /** Size of a signature: an HMAC-SHA1 in base64. */
-const SIGNATURE_SIZE = 28
+export const SIGNATURE_SIZE = 28
 
 /** Signs the requests of a template. */
 export interface SendSigner {
   /** The fields that name the user. */
   readonly fields: ReadonlyMap<string, string>
-  /** Returns the signature of a request. `values` are those of all its fields, joined in the order of their names. */
-  signatureOf(values: string, body: Uint8Array | null): string
+  /** Writes a signature at `at`. `spans` has the start and end, relative to `at`, of each field value in signing order. */
+  writeSignature(frame: Buffer, at: number, spans: readonly number[], body: Uint8Array): void
 }
 
 /** Header fields that all messages from one producer to one queue share. */
@@ -58,9 +59,9 @@ export class SendTemplate {
   /** With a signer, the last of these fields is the signature, whose value each request overwrites. */
   private readonly fields: Buffer
   private readonly signer: SendSigner | null
-  /** The joined values of the shared fields whose names come before those of a message's own fields, and after them. */
-  private readonly valuesBefore: string = ''
-  private readonly valuesAfter: string = ''
+  /** See SendSigner. Each request overwrites the spans of its own four fields, which begin at `ownSpansAt`. */
+  private readonly spans: number[] = []
+  private readonly ownSpansAt: number = 0
 
   /** `language` is the LanguageCode of the sender. */
   constructor(language: number, shared: SharedSendFields, signer: SendSigner | null = null) {
@@ -75,10 +76,14 @@ export class SendTemplate {
     if (signer !== null) {
       // Servers read an empty field of a binary header as null, so a signed request has none.
       fields = [...signer.fields, ...fields].filter(([, value]) => value !== '')
-      for (const [name, value] of fields.toSorted(([a], [b]) => (a < b ? -1 : 1))) {
-        if (name < 'f') this.valuesBefore += value
-        else this.valuesAfter += value
+      fields.sort(([a], [b]) => (a < b ? -1 : 1))
+      let end = -encodeField(SIGNATURE, '').length
+      for (const [name, value] of fields.toReversed()) {
+        this.spans.unshift(end - Buffer.byteLength(value), end)
+        end -= encodeField(name, value).length
+        if (name < 'f') this.ownSpansAt += 2
       }
+      this.spans.splice(this.ownSpansAt, 0, ...new Array<number>(2 * OWN_FIELDS).fill(0))
       fields.push([SIGNATURE, '='.repeat(SIGNATURE_SIZE)])
     }
     this.fields = Buffer.concat(fields.map(([name, value]) => encodeField(name, value)))
@@ -104,11 +109,6 @@ export class SendTemplate {
     const header = at + HEAD_SIZE
     const fields = header + HEADER_SIZE
     into.set(this.fields, fields)
-    if (this.signer !== null) {
-      const own = `${content.sysFlag}${bornTimestamp}${content.flag}${properties}`
-      const signature = this.signer.signatureOf(this.valuesBefore + own + this.valuesAfter, body)
-      into.write(signature, fields + this.fields.length - SIGNATURE_SIZE, 'latin1')
-    }
     let end = writeNumber(into, fields + this.fields.length, SYS_FLAG, content.sysFlag)
     end = writeNumber(into, end, BORN_TIMESTAMP, bornTimestamp)
     end = writeNumber(into, end, FLAG, content.flag)
@@ -118,6 +118,7 @@ export class SendTemplate {
       into.write(properties, end, propertiesSize, isAscii ? 'latin1' : 'utf8')
       end += propertiesSize
     }
+    if (this.signer !== null) this.sign(this.signer, into, fields + this.fields.length, end, body)
     writeFrameHead(into, at, end - header, SerializeType.ROCKETMQ, body.length)
     writeInt16(into, header, code)
     into[header + 2] = this.language
@@ -128,6 +129,25 @@ export class SendTemplate {
     writeInt32(into, header + 17, end - fields)
     into.set(body, end)
     return end + body.length
+  }
+
+  /** Signs a request whose own fields are in [start, end). The last of them may be absent. */
+  private sign(
+    signer: SendSigner,
+    into: Buffer,
+    start: number,
+    end: number,
+    body: Uint8Array,
+  ): void {
+    const { ownSpansAt, spans } = this
+    const signatureAt = start - SIGNATURE_SIZE
+    for (let i = 0, at = start; i < OWN_FIELDS; i++) {
+      const valueAt = Math.min(at + FIELD_OVERHEAD, end)
+      at = valueAt === end ? end : valueAt + readInt32(into, valueAt - 4)
+      spans[ownSpansAt + 2 * i] = valueAt - signatureAt
+      spans[ownSpansAt + 2 * i + 1] = at - signatureAt
+    }
+    signer.writeSignature(into, signatureAt, spans, body)
   }
 }
 

@@ -82,7 +82,7 @@ function signerFor(server: ServerSigner, sender: Sender | undefined): SendSigner
   const signer = server.of(RequestCode.SEND_MESSAGE_V2)
   return {
     fields: withSender(new Map(signer.fields), sender),
-    signatureOf: (values, body) => signer.signatureOf(values, body),
+    writeSignature: signer.writeSignature.bind(signer),
   }
 }
 
