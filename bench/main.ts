@@ -92,10 +92,11 @@ Options:
   --candidates LIST   which of ${candidateNames.join(',')} to measure (all)
   --rounds N          rounds of A B A B (5)
   --seconds S         measured time of one candidate in one round (5)
-  --turn S            length of a turn, where candidates alternate within a round (0.25)
-  --warmup S          unmeasured load before a run, or before the first turn (2)
+  --turn S            length of a turn, where candidates alternate within a round (1)
+  --warmup S          unmeasured load before a run (2), or before the first turn (15)
   --jvm-warmup S      load that a JVM gets before the first round; with turns, the limit (40)
   --shapes LIST       which loads of the send scenarios to measure, such as 1x64,16x4 (all)
+  --ceilings          also measure Apogee without some required work (see bench/README.md)
   --pin               server on core 0, load on core 1 (needs taskset)
   --minutes M         length of the memory scenario (10)
   --sizes LIST        sizes of the restart and convert scenarios in GB (2,10)
@@ -113,14 +114,15 @@ const { values, positionals } = parseArgs({
     candidates: { type: 'string', default: candidateNames.join(',') },
     rounds: { type: 'string', default: '5' },
     seconds: { type: 'string', default: '5' },
-    turn: { type: 'string', default: '0.25' },
-    warmup: { type: 'string', default: '2' },
+    turn: { type: 'string', default: '1' },
+    warmup: { type: 'string' },
     'jvm-warmup': { type: 'string', default: '40' },
     shapes: { type: 'string' },
     results: {
       type: 'string',
       default: join(import.meta.dirname, '..', '.cache', 'bench-results'),
     },
+    ceilings: { type: 'boolean', default: false },
     pin: { type: 'boolean', default: false },
     minutes: { type: 'string', default: '10' },
     sizes: { type: 'string', default: '2,10' },
@@ -142,14 +144,18 @@ function benchOptions(): BenchOptions {
   const wanted = values.candidates.split(',')
   const unknown = wanted.filter((name) => !candidateNames.some((one) => one === name))
   if (unknown.length > 0) throw new Error(`--candidates: unknown: ${unknown.join(', ')}`)
+  if (values.ceilings && values.profile)
+    throw new Error('--ceilings cannot be combined with --profile')
   return {
     candidates: candidateNames.filter((name) => wanted.includes(name)),
     rounds: positive(values.rounds, 'rounds'),
     seconds: positive(values.seconds, 'seconds'),
     turnSeconds: positive(values.turn, 'turn'),
-    warmupSeconds: positive(values.warmup, 'warmup'),
+    warmupSeconds: positive(values.warmup ?? '2', 'warmup'),
+    turnWarmupSeconds: positive(values.warmup ?? '15', 'warmup'),
     jvmWarmupSeconds: positive(values['jvm-warmup'], 'jvm-warmup'),
     shapes: values.shapes?.split(',') ?? [],
+    ceilings: values.ceilings,
     pin: values.pin,
     profileFolder: values.profile ? join(values.folder, `profiles-${process.pid}`) : null,
     folder: values.folder,

@@ -16,8 +16,8 @@ const RESULTS = join(ROOT, 'bench', 'results')
 const WORK = join(ROOT, '.cache', 'bench-publish')
 const STORES = join(WORK, 'stores')
 /** `batches` writes the most. */
-const FREE_GIB_MIN = 40
-const SCENARIO_TIMEOUT_MS = 15 * 60_000
+const FREE_GIB_MIN = 50
+const SCENARIO_TIMEOUT_MS = 20 * 60_000
 
 function fail(...lines: readonly string[]): never {
   console.error(lines.join('\n'))

@@ -1,7 +1,8 @@
 // Apogee's published client under load. client-process.ts describes the commands and their output.
-//   apogee-load.ts MODULE NAMESRV TOPIC singles|lists|auto-batch CLIENT_OPTIONS_JSON
+//   apogee-load.ts MODULE NAMESRV TOPIC singles|bare-hash|lists|auto-batch CLIENT_OPTIONS_JSON
 import { createInterface } from 'node:readline'
 import type { Producer } from '@apogee/client'
+import { bareHash } from '../ceilings/bare-hash.ts'
 
 interface Turn {
   readonly producer: Producer
@@ -11,7 +12,7 @@ interface Turn {
 }
 
 const LIST_BYTES = 64 * 1024
-const IN_FLIGHT = { singles: 64, lists: 8, 'auto-batch': 1024 }
+const IN_FLIGHT = { singles: 64, 'bare-hash': 64, lists: 8, 'auto-batch': 1024 }
 
 const [module = '', nameservers = '', topic = '', mode, json = '{}'] = process.argv.slice(2)
 const clientOptions = { nameservers, ...(JSON.parse(json) as object) }
@@ -49,6 +50,7 @@ async function produce(size: number, seconds: number): Promise<void> {
 
 async function sendSingles(turn: Turn): Promise<void> {
   while (turn.isRunning) {
+    if (mode === 'bare-hash') bareHash()
     await turn.producer.send({ topic, body: turn.body })
     turn.stored++
   }

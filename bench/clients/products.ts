@@ -8,6 +8,7 @@ import { createBenchUser } from '../candidates/bench-user.ts'
 import type { Candidate, CandidateOptions } from '../candidates/candidate.ts'
 import { kafkaClassPath, natsClient } from '../candidates/peer-builds.ts'
 import { startCandidate } from '../candidates/start-candidate.ts'
+import { type Experiment, withExperiment } from '../ceilings/experiment.ts'
 import { BENCH_PASSWORD, BENCH_USER } from '../load/frames.ts'
 import { NATS_STREAM } from '../load/nats-socket.ts'
 import { ClientProcess } from './client-process.ts'
@@ -35,10 +36,14 @@ export class Products {
   async apogee({
     signed = false,
     tls = false,
+    experiment,
+    brokerConf,
   }: {
     signed?: boolean
     tls?: boolean
-  } = {}): Promise<(mode: 'singles' | 'lists' | 'auto-batch') => ClientProcess> {
+    experiment?: Experiment
+    brokerConf?: CandidateOptions['conf']
+  } = {}): Promise<(mode: 'singles' | 'bare-hash' | 'lists' | 'auto-batch') => ClientProcess> {
     const module = await publishedEntry('client')
     const conf = signed ? accessConf : {}
     const { running, ports } = await startApogeeNamesrv(
@@ -48,7 +53,9 @@ export class Products {
     )
     this.endings.push(() => running.stop())
     const namesrvAddr = `127.0.0.1:${ports.namesrv}`
-    const server = await this.server('apogee', { ...conf, namesrvAddr })
+    const start = (): Promise<Candidate> =>
+      this.server('apogee', { ...conf, ...brokerConf, namesrvAddr })
+    const server = await (experiment === undefined ? start() : withExperiment(experiment, start))
     await (signed ? createBenchUser : createTopic)(server.address, PRODUCT_TOPIC, PRODUCT_QUEUES)
     const security = {
       ...(signed ? { credentials: { accessKey: BENCH_USER, secretKey: BENCH_PASSWORD } } : {}),

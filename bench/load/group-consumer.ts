@@ -54,6 +54,8 @@ async function consumeNats(options: LoadOptions, onMessage: () => void): Promise
       deliver_policy: 'new',
       ack_policy: 'all',
       max_ack_pending: -1,
+      // Removes the consumer of a load that was restarted (nanoseconds).
+      inactive_threshold: 5e9,
       // The position is replicated in memory, so that NATS does not sync for each delivery.
       mem_storage: true,
     },

@@ -29,6 +29,8 @@ class SendLoad implements SendListener {
   private running = true
 
   constructor(options: LoadOptions) {
+    if (options.group !== '')
+      throw new Error('--group requires turn-load.ts: this load does not consume')
     this.options = options
   }
 

@@ -1,21 +1,21 @@
-// The published scenarios, with their options for `npm run bench`. Together they take about 40 minutes on two cores.
+// The published scenarios, with their options for `npm run bench`. Together they take about an hour on two cores.
 
-const COMMON = '--rounds 5 --seconds 2 --warmup 5 --jvm-warmup 120'
+const COMMON = '--rounds 5 --seconds 4'
 
 const PLAN: Readonly<Record<string, string>> = {
-  production: '--turn 0.5 --warmup 15 --jvm-warmup 300',
-  'send-async': '--candidates apogee,apache,nats',
-  'send-sync': '--candidates apogee,apache,nats --shapes 1x64 --rounds 3',
+  production: '--ceilings --warmup 30',
+  'send-async': '--ceilings --candidates apogee,apache,nats --jvm-warmup 120',
+  'send-sync': '--candidates apogee,apache,nats --shapes 1x64 --seconds 2 --jvm-warmup 120',
   // DLedger needs minutes of warm-up, so only `production` includes it.
-  'raft-writes': '--candidates apogee,nats --shapes 1x64,16x4,1x1024 --turn 0.5 --warmup 8',
-  security: '',
-  // A longer warm-up would need more disk space.
-  batches: '--jvm-warmup 40 --rounds 3 --turn 0.5',
+  'raft-writes': '--ceilings --candidates apogee,nats --shapes 1x64,16x4,1x1024',
+  security: '--ceilings',
+  // A longer run would need more disk space.
+  batches: '--ceilings --warmup 10 --seconds 2',
   backlog: '--seconds 1.5 --jvm-warmup 20 --rounds 3',
   'raft-outage': '--rounds 3',
   start: '',
   memory: '--minutes 0.25',
-  witness: '--shapes 1x64 --warmup 8',
+  witness: '--shapes 1x64',
   dedup: '',
   convert: '--sizes 1 --rounds 3',
 }

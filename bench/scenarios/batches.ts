@@ -1,6 +1,7 @@
 // Compares sends in batches of 64 KiB: Apogee's client and broker against Kafka's client and broker.
 import { mkdtempDisposableSync } from 'node:fs'
 import { join } from 'node:path'
+import { CEILING, WITHOUT_INDEX } from '../ceilings/experiment.ts'
 import { Products } from '../clients/products.ts'
 import { type Goal, rowOf, type Samples } from '../report/result.ts'
 import { type Contender, compareInTurns } from '../turns/turns.ts'
@@ -29,6 +30,12 @@ async function measure(
     const startClient = await products.apogee()
     contenders.push(startClient('lists').producing('apogee', size))
     contenders.push(startClient('auto-batch').producing('apogee autoBatch', size))
+  }
+  if (options.ceilings) {
+    const own = new Products({ ...options, folder: join(folder, CEILING) })
+    cleanup.defer(() => own.end())
+    const startClient = await own.apogee({ experiment: 'no-write', brokerConf: WITHOUT_INDEX })
+    contenders.push(startClient('lists').producing(CEILING, size))
   }
   await compareInTurns(contenders, shape, options, samples)
 }

@@ -19,6 +19,9 @@ export interface BenchOptions {
   seconds: number
   turnSeconds: number
   warmupSeconds: number
+  turnWarmupSeconds: number
+  /** Adds the experiments of ceilings/ as candidates. */
+  ceilings: boolean
   /** Time under load in which a JVM compiles its code, before the first round. */
   jvmWarmupSeconds: number
   /** The loads to measure, such as `1x64`; empty for all. */

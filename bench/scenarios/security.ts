@@ -1,5 +1,6 @@
 // Measures what signatures and TLS cost Apogee's client and broker together.
 import { join } from 'node:path'
+import { CEILING } from '../ceilings/experiment.ts'
 import { Products } from '../clients/products.ts'
 import { type Goal, rowOf, type Samples } from '../report/result.ts'
 import { type Contender, compareInTurns } from '../turns/turns.ts'
@@ -13,6 +14,7 @@ const SETUPS = [
   { name: 'tls', signed: false, tls: true },
   { name: 'signed-tls', signed: true, tls: true },
 ] as const
+const CEILING_SETUP = { name: CEILING, tls: true, experiment: 'bare-hash' } as const
 const GOAL: Goal = {
   measure: 'signed and TLS against plain, our client and broker',
   unit: '/s',
@@ -25,10 +27,10 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   if (!options.candidates.includes('apogee')) return ONLY_APOGEE
   await using cleanup = new AsyncDisposableStack()
   const contenders: Contender[] = []
-  for (const { name, ...setup } of SETUPS) {
+  for (const { name, ...setup } of options.ceilings ? [...SETUPS, CEILING_SETUP] : SETUPS) {
     const products = new Products({ ...options, folder: join(options.folder, name) })
     cleanup.defer(() => products.end())
-    const client = (await products.apogee(setup))('singles')
+    const client = (await products.apogee(setup))(name === CEILING ? 'bare-hash' : 'singles')
     contenders.push(client.producing(name, BODY_SIZE))
   }
   await compareInTurns(contenders, SHAPE, options, samples)

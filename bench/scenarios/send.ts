@@ -1,5 +1,9 @@
 // Compares sends to Apogee with the floor, Apache's broker and NATS, including the CPU time that the broker needs.
+
+import { join } from 'node:path'
 import type { CandidateName, FlushMode } from '../candidates/candidate.ts'
+import { startCandidate } from '../candidates/start-candidate.ts'
+import { CEILING, WITHOUT_INDEX, withExperiment } from '../ceilings/experiment.ts'
 import type { SendReport } from '../load/send-load.ts'
 import { type Goal, type Row, rowOf, type Samples } from '../report/result.ts'
 import { compareSends, singleServer } from '../turns/raw-sends.ts'
@@ -74,6 +78,17 @@ function sendScenario(flush: FlushMode): Scenario {
     const candidates = await startAll(CANDIDATES, options, flush)
     try {
       const servers = candidates.map((candidate) => singleServer(candidate))
+      if (options.ceilings) {
+        const own = {
+          ...options,
+          flush,
+          folder: join(options.folder, CEILING),
+          conf: WITHOUT_INDEX,
+        }
+        const ceiling = await withExperiment('no-checksum', () => startCandidate('apogee', own))
+        candidates.push(ceiling)
+        servers.push(singleServer(ceiling, CEILING))
+      }
       // The JVM's long warm-up comes first, because the others would close connections that are idle for so long.
       servers.sort((a, b) => Number(b.name === 'apache') - Number(a.name === 'apache'))
       for (const shape of selectedShapes(options))

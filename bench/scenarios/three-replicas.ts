@@ -4,12 +4,15 @@ import { createBenchUser } from '../candidates/bench-user.ts'
 import type { FlushMode } from '../candidates/candidate.ts'
 import { NatsCluster } from '../candidates/nats.ts'
 import { type PairName, ReplicaSet } from '../candidates/pair.ts'
+import { CEILING, withExperiment } from '../ceilings/experiment.ts'
 import type { Samples } from '../report/result.ts'
 import { compareSends, type Server } from '../turns/raw-sends.ts'
 import type { BenchOptions, LoadArguments, LoadTarget } from './scenario.ts'
 import type { Shape } from './send.ts'
 
 const TOPIC = { topic: 'BenchTopic', queues: 4 }
+/** DLedger's three JVMs share the cores and handle few messages, so they warm up more slowly than one broker. */
+const DLEDGER_WARMUP_FACTOR = 8
 
 interface Contender extends Server {
   onlyShape?: string
@@ -81,6 +84,12 @@ export async function compareReplicas(
   if (candidates.includes('apogee')) {
     contenders.push(cleanup.use(await startRaft('apogee', folder, secure)))
   }
+  if (options.ceilings) {
+    const group = await withExperiment('no-sync', () =>
+      startRaft('apogee', join(folder, CEILING), secure),
+    )
+    contenders.push({ ...cleanup.use(group), name: CEILING })
+  }
   if (candidates.includes('nats')) {
     contenders.push(cleanup.use(await startNats('async', folder, secure)))
     contenders.push(cleanup.use(await startNats('sync', folder, secure)))
@@ -89,5 +98,6 @@ export async function compareReplicas(
   await cleanup.disposeAsync()
   if (!candidates.includes('apache')) return
   await using dledger = await startRaft('apache', folder, secure)
-  await measure([dledger], { ...options, turnSeconds: options.seconds })
+  const jvmWarmupSeconds = options.jvmWarmupSeconds * DLEDGER_WARMUP_FACTOR
+  await measure([dledger], { ...options, jvmWarmupSeconds, turnSeconds: options.seconds })
 }

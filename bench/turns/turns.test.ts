@@ -8,20 +8,24 @@ const TIMING = {
   rounds: 5,
   seconds: 2,
   turnSeconds: 0.25,
-  warmupSeconds: 2,
+  turnWarmupSeconds: 2,
   jvmWarmupSeconds: 60,
 }
 
 /** A host that runs at half speed for two of every four seconds. */
 class UnevenHost implements Host {
   readonly resumed = new Set<string>()
+  readonly primed: number[] = []
   private readonly compiled: number[] = []
   private now = 0
 
   compilerSeconds = (pid: number): number => this.compiled[pid]!
   freeGiB = (): number => 100 - this.now
   beforeRound = (): void => equal(this.resumed.size, 0)
-  beforeTurn = this.beforeRound
+  beforeTurn = (writtenGiB: number): void => {
+    this.beforeRound()
+    this.primed.push(writtenGiB)
+  }
 
   /** Returns a server that reaches `rate` after `compileSeconds` of load. */
   server(name: string, rate: number, compileSeconds = 0): Contender {
@@ -77,6 +81,14 @@ test('the warm-up ends at its limit, and records that the compiler was still bus
   const samples = await compare(1000)
   equal(samples.median('b', '1x64 warm-up', 'seconds'), 60)
   equal(samples.median('b', '1x64 warm-up', 'compilerCores'), 1)
+})
+
+test('an extra first round is discarded, and each turn gets page cache for twice its writes', async () => {
+  const [host, samples] = [new UnevenHost(), new Samples()]
+  const timing = { ...TIMING, rounds: 2, turnSeconds: 2 }
+  await compareInTurns([host.server('a', 1)], '1x64', timing, samples, host)
+  deepEqual(host.primed, [4, 4, 4])
+  equal(samples.all.filter(({ shape }) => shape === '1x64').length, 2)
 })
 
 test('a comparison fails before it fills the disk', async () => {

@@ -23,18 +23,19 @@ export interface Host {
   freeGiB(folder: string): number
   compilerSeconds(pid: number): number
   beforeRound(): void
-  beforeTurn(seconds: number): void
+  /** `writtenGiB` is at least what the turn will write. */
+  beforeTurn(writtenGiB: number): void
 }
 
 type TurnOptions = Pick<
   BenchOptions,
-  'folder' | 'rounds' | 'seconds' | 'turnSeconds' | 'warmupSeconds' | 'jvmWarmupSeconds'
+  'folder' | 'rounds' | 'seconds' | 'turnSeconds' | 'turnWarmupSeconds' | 'jvmWarmupSeconds'
 >
 
 /** A JVM is warm when its compilers use less than this share of a core. */
 const WARM_COMPILER_CORES = 0.04
-/** About the highest write rate of a candidate. */
-const GIB_PER_SECOND = 0.4
+/** A turn may write this much faster than the warm-up did. */
+const WRITE_RATE_MARGIN = 2
 
 const FREE_GIB_MIN = 5
 
@@ -42,7 +43,7 @@ const REAL_HOST: Host = {
   freeGiB,
   compilerSeconds: jvmCompilerSeconds,
   beforeRound: () => void spawnSync('sync'),
-  beforeTurn: (seconds) => primePageCache(seconds * GIB_PER_SECOND),
+  beforeTurn: primePageCache,
 }
 
 function requireSpace(folder: string, host: Host): void {
@@ -53,10 +54,11 @@ function requireSpace(folder: string, host: Host): void {
 /** Repeats the warm-up while a JVM is compiling, for at most `jvmWarmupSeconds`. */
 async function warmUp(
   contender: Contender,
-  { folder, warmupSeconds, jvmWarmupSeconds, turnSeconds }: TurnOptions,
+  { folder, turnWarmupSeconds: warmupSeconds, jvmWarmupSeconds, turnSeconds }: TurnOptions,
   host: Host,
 ): Promise<Record<string, number>> {
   const turns = Math.ceil(warmupSeconds / turnSeconds)
+  const freeBefore = host.freeGiB(folder)
   for (let seconds = warmupSeconds; ; seconds += warmupSeconds) {
     requireSpace(folder, host)
     const pids = await contender.prepare()
@@ -66,7 +68,7 @@ async function warmUp(
     const used = pids.map((pid, index) => host.compilerSeconds(pid) - before[index]!)
     const compilerCores = Math.max(...used) / warmupSeconds
     if (compilerCores < WARM_COMPILER_CORES || seconds >= jvmWarmupSeconds)
-      return { seconds, compilerCores }
+      return { seconds, compilerCores, gibPerSecond: (freeBefore - host.freeGiB(folder)) / seconds }
   }
 }
 
@@ -92,20 +94,25 @@ export async function compareInTurns(
     await each(async (one) =>
       samples.add(one.name, `${shape} warm-up`, 0, await warmUp(one, options, host)),
     )
-    for (let round = 0; round < options.rounds; round++) {
+    // Round −1 is discarded: the timers that expired while others warmed up run new code, which makes V8 recompile.
+    for (let round = -1; round < options.rounds; round++) {
       requireSpace(options.folder, host)
       await each((one) => one.prepare())
       host.beforeRound()
       for (let turn = 0; turn < turns; turn++) {
         // The order alternates, because a turn can inherit disk writes from the previous one.
         for (const one of (round + turn) % 2 === 0 ? contenders : contenders.toReversed()) {
-          host.beforeTurn(seconds)
+          const rate = samples.median(one.name, `${shape} warm-up`, 'gibPerSecond')!
+          host.beforeTurn(seconds * rate * WRITE_RATE_MARGIN)
           one.resume()
           await one.turn(seconds)
           one.suspend()
         }
       }
-      for (const one of contenders) samples.add(one.name, shape, round, await one.report())
+      for (const one of contenders) {
+        const figures = await one.report()
+        if (round >= 0) samples.add(one.name, shape, round, figures)
+      }
     }
   } finally {
     for (const one of contenders) one.resume()
