@@ -1,5 +1,6 @@
 // The generated blocks of the performance page and the READMEs.
 import type { ScenarioResult } from '../report/result.ts'
+import { ceilings } from './ceilings.ts'
 import { rounded, table, withSpread } from './markdown.ts'
 import { type Figure, figureOf, type Source } from './results.ts'
 import {
@@ -172,6 +173,7 @@ export function performanceBlocks(results: Results): Record<string, string> {
     startup: list(results, STARTUP),
     features: list(results, FEATURES),
     goals: goals(results),
+    ceilings: ceilings(results),
   }
 }
 
