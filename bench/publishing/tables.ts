@@ -17,6 +17,7 @@ import {
 type Results = readonly ScenarioResult[]
 type Line = readonly [title: string, candidate: string, ...Source]
 
+const STEAL_PERCENT_MAX = 5
 const STABLE = 'apogee, stable address'
 const MEMORY: Workload = {
   en: 'Resident memory of a single server under load, MiB',
@@ -154,11 +155,23 @@ function goals(results: Results): string {
   return table(['Measurement', 'Result', 'Goal', 'Aim', 'Status'], rows)
 }
 
+/** Names the scenarios that other guests of the host slowed down. */
+function disturbances(results: Results): string[] {
+  const named = results.flatMap(({ scenario, notes }) => {
+    const percent = Number(/steal time: ([\d.]+) %/.exec(notes.join())?.[1])
+    return percent > STEAL_PERCENT_MAX ? [`\`${scenario}\` (${percent} %)`] : []
+  })
+  return named.length === 0
+    ? []
+    : [`High CPU steal time makes these scenarios less reliable: ${named.join(', ')}.`]
+}
+
 function machine(results: Results): string {
   const { commit, cores, cpuModel, memoryGiB, disk, kernel, node, java } = results[0]!.machine
   return [
     `Measured on ${results[0]!.startedAt.slice(0, 10)} at commit \`${commit}\`, on ${cores} cores (${cpuModel}) with ${memoryGiB} GiB of memory,`,
     `${disk}, ${kernel}, Node.js ${node} and ${java}.`,
+    ...disturbances(results),
   ].join('\n')
 }
 
