@@ -66,6 +66,18 @@ test('a WordCopier copies every size exactly, between buffers and towards the fr
   }
 })
 
+test('a word copy preserves the bits of NaN, negative zero, infinity and subnormal doubles', () => {
+  const copier = new WordCopier()
+  const doubles = [1n, 1n << 63n, 0x7ffn << 52n, (0x7ffn << 52n) | 1n, 0xfff7ffff_fff7ffffn, -1n]
+  // The repetitions reach optimized code.
+  for (let run = 0; run < 20_000; run++) {
+    const source = Buffer.from(BigInt64Array.of(7n, doubles[run % doubles.length]!, 9n).buffer)
+    const into = Buffer.alloc(source.length)
+    copier.copy(into, 0, source, 0, source.length)
+    equal(into.toString('hex'), source.toString('hex'))
+  }
+})
+
 test('caches share the view of a new buffer, and keep it while others change buffers', () => {
   const [first, second] = [new WordCache(), new WordCache()]
   const memory = Uint8Array.of(0, 1, 2, 3, 4, 5)

@@ -61,14 +61,15 @@ export function copyWords(
   end: number,
 ): number {
   const size = end - start
-  if (size < 8) for (let i = 0; i < size; i++) into.setUint8(at + i, source.getUint8(start + i))
-  else {
-    // Optimized code allocates no BigInt here. The last word may overlap the previous one.
-    const last = source.getBigInt64(end - 8, true)
-    for (let i = 0; i < size - 8; i += 8)
-      into.setBigInt64(at + i, source.getBigInt64(start + i, true), true)
-    into.setBigInt64(at + size - 8, last, true)
+  let i = 0
+  // Doubles carry eight bytes exactly, except NaN, whose bits may change. Node 22 does not inline the BigInt accessors.
+  for (; i + 8 <= size; i += 8) {
+    const word = source.getFloat64(start + i, true)
+    if (Number.isNaN(word)) break
+    into.setFloat64(at + i, word, true)
   }
+  for (; i + 4 <= size; i += 4) into.setInt32(at + i, source.getInt32(start + i, true), true)
+  for (; i < size; i++) into.setUint8(at + i, source.getUint8(start + i))
   return at + size
 }
 
