@@ -9,6 +9,7 @@ import { type BrokerConf, writeConf } from '../../e2e/harness/target.ts'
 import { BROKER_NAME, Candidate, type CandidateName, type CandidateOptions } from './candidate.ts'
 import { startKafka } from './kafka.ts'
 import { startNats } from './nats.ts'
+import { withNodeOptions } from './node-options.ts'
 
 const BOOT_TIMEOUT_MS = 120_000
 const FLOOR_SERVER = fileURLToPath(new URL('../floor/server.ts', import.meta.url))
@@ -75,19 +76,9 @@ async function placeBroker(options: CandidateOptions): Promise<{ conf: BrokerCon
 }
 
 /** Starts Apogee with `start`. Its processes write their CPU profiles into the folder, if there is one. */
-export async function withProfile<T>(
-  profileFolder: string | null,
-  start: () => Promise<T>,
-): Promise<T> {
-  // The end-to-end harness passes the environment of this process to the broker.
-  if (profileFolder !== null) {
-    process.env['NODE_OPTIONS'] = `--cpu-prof --cpu-prof-dir=${profileFolder}`
-  }
-  try {
-    return await start()
-  } finally {
-    delete process.env['NODE_OPTIONS']
-  }
+export function withProfile<T>(profileFolder: string | null, start: () => Promise<T>): Promise<T> {
+  if (profileFolder === null) return start()
+  return withNodeOptions(`--cpu-prof --cpu-prof-dir=${profileFolder}`, start)
 }
 
 async function startApogeeBroker(options: CandidateOptions): Promise<Candidate> {
