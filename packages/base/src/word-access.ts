@@ -45,7 +45,7 @@ export class WordCache {
     return this.view.words
   }
 
-  /** Like `bytes.subarray`, but without a call into the runtime for the underlying memory. */
+  /** A faster `bytes.subarray`. The range is not clamped, so it must lie within `bytes`. */
   range(bytes: Uint8Array, start: number, end: number): Uint8Array {
     this.of(bytes)
     return new Uint8Array(this.view.memory, this.view.offset + start, end - start)
