@@ -74,9 +74,10 @@ export async function compareReplicas(
 ): Promise<void> {
   const { candidates, folder } = options
   const measure = async (contenders: readonly Contender[], timing = options): Promise<void> => {
+    const isolated = { ...timing, syncsEveryTurn: true }
     for (const shape of shapes) {
       const servers = contenders.filter((one) => (one.onlyShape ?? shape.shape) === shape.shape)
-      await compareSends(servers, { ...TOPIC, ...load, ...shape }, timing, samples)
+      await compareSends(servers, { ...TOPIC, ...load, ...shape }, isolated, samples)
     }
   }
   await using cleanup = new AsyncDisposableStack()

@@ -9,7 +9,7 @@ import {
   type LoadTarget,
   loadCommand,
 } from '../scenarios/scenario.ts'
-import { type Contender, compareInTurns } from './turns.ts'
+import { type Contender, compareInTurns, type TurnOptions } from './turns.ts'
 
 const COMMAND_TIMEOUT_MS = 120_000
 
@@ -70,7 +70,7 @@ function rawSends(
 export async function compareSends(
   servers: readonly Server[],
   { shape, ...load }: LoadArguments & { shape: string },
-  options: BenchOptions,
+  options: BenchOptions & TurnOptions,
   samples: Samples,
 ): Promise<void> {
   using loads = new DisposableStack()

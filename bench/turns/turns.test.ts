@@ -16,14 +16,20 @@ const TIMING = {
 class UnevenHost implements Host {
   readonly resumed = new Set<string>()
   readonly primed: number[] = []
+  dirtyTurns = 0
+  private isDirty = false
   private readonly compiled: number[] = []
   private now = 0
 
   compilerSeconds = (pid: number): number => this.compiled[pid]!
   freeGiB = (): number => 100 - this.now
-  beforeRound = (): void => equal(this.resumed.size, 0)
+  sync = (): void => {
+    equal(this.resumed.size, 0)
+    this.isDirty = false
+  }
   beforeTurn = (writtenGiB: number): void => {
-    this.beforeRound()
+    equal(this.resumed.size, 0)
+    if (this.isDirty) this.dirtyTurns++
     this.primed.push(writtenGiB)
   }
 
@@ -41,6 +47,7 @@ class UnevenHost implements Host {
         sent += seconds * rate * (this.now % 4 < 2 ? 1 : 0.5) * (isCold ? 0.1 : 1)
         spent += seconds
         this.now += seconds
+        this.isDirty = true
         return Promise.resolve()
       },
       report: () => {
@@ -89,6 +96,15 @@ test('an extra first round is discarded, and each turn gets page cache for twice
   await compareInTurns([host.server('a', 1)], '1x64', timing, samples, host)
   deepEqual(host.primed, [4, 4, 4])
   equal(samples.all.filter(({ shape }) => shape === '1x64').length, 2)
+})
+
+test('with syncsEveryTurn, no turn inherits dirty pages', async () => {
+  for (const syncsEveryTurn of [false, true]) {
+    const host = new UnevenHost()
+    const servers = [host.server('a', 1), host.server('b', 1)]
+    await compareInTurns(servers, '1x64', { ...TIMING, syncsEveryTurn }, new Samples(), host)
+    equal(host.dirtyTurns === 0, syncsEveryTurn)
+  }
 })
 
 test('a comparison fails before it fills the disk', async () => {

@@ -22,15 +22,19 @@ export interface Contender {
 export interface Host {
   freeGiB(folder: string): number
   compilerSeconds(pid: number): number
-  beforeRound(): void
+  /** Writes all dirty pages to disk. */
+  sync(): void
   /** `writtenGiB` is at least what the turn will write. */
   beforeTurn(writtenGiB: number): void
 }
 
-type TurnOptions = Pick<
+export type TurnOptions = Pick<
   BenchOptions,
   'folder' | 'rounds' | 'seconds' | 'turnSeconds' | 'turnWarmupSeconds' | 'jvmWarmupSeconds'
->
+> & {
+  /** Syncs before every turn, so that a server that waits for the disk never waits for the writeback of another. */
+  syncsEveryTurn?: boolean
+}
 
 /** A JVM is warm when its compilers use less than this share of a core. */
 const WARM_COMPILER_CORES = 0.04
@@ -42,7 +46,7 @@ const FREE_GIB_MIN = 5
 const REAL_HOST: Host = {
   freeGiB,
   compilerSeconds: jvmCompilerSeconds,
-  beforeRound: () => void spawnSync('sync'),
+  sync: () => void spawnSync('sync'),
   beforeTurn: primePageCache,
 }
 
@@ -98,11 +102,12 @@ export async function compareInTurns(
     for (let round = -1; round < options.rounds; round++) {
       requireSpace(options.folder, host)
       await each((one) => one.prepare())
-      host.beforeRound()
+      host.sync()
       for (let turn = 0; turn < turns; turn++) {
         // The order alternates, because a turn can inherit disk writes from the previous one.
         for (const one of (round + turn) % 2 === 0 ? contenders : contenders.toReversed()) {
           const rate = samples.median(one.name, `${shape} warm-up`, 'gibPerSecond')!
+          if (options.syncsEveryTurn) host.sync()
           host.beforeTurn(seconds * rate * WRITE_RATE_MARGIN)
           one.resume()
           await one.turn(seconds)
