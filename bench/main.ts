@@ -4,6 +4,7 @@ import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { candidateNames } from './candidates/candidate.ts'
+import { CEILING } from './ceilings/experiment.ts'
 import { hotFunctions, printHotFunctions, readProfiles } from './measure/cpu-profile.ts'
 import { machineFacts, watchSteal } from './measure/machine.ts'
 import { printResult, writeResult } from './report/print.ts'
@@ -173,6 +174,8 @@ async function runScenario(scenario: Scenario, options: BenchOptions): Promise<v
   const steal = watchSteal()
   try {
     const { rows, notes } = await scenario.run({ ...options, folder }, samples)
+    if (options.ceilings && !samples.all.some(({ candidate }) => candidate === CEILING))
+      console.warn(`--ceilings: ${scenario.name} ran no ceiling experiment`)
     const { candidates, sizesGb, folder: _folder, profileFolder, ...plain } = options
     const result: ScenarioResult = {
       scenario: scenario.name,
