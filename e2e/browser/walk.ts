@@ -436,10 +436,14 @@ async function observeOnly({
     'users/admin': 'A Super user needs no rules.',
   }
   for (const [view, text] of Object.entries(views)) {
-    const answered = visitor.page.waitForResponse(/access\.may$/)
+    // Leaving a view aborts its requests, possibly after their headers have arrived. Only a finished request has a body.
+    const finished = visitor.page.waitForEvent('requestfinished', (request) =>
+      request.url().endsWith('/access.may'),
+    )
     await visitor.open(view)
     await visitor.sees(text)
-    ok(!((await (await answered).json()) as boolean[]).every(Boolean), view)
+    const response = await (await finished).response()
+    ok(!((await response!.json()) as boolean[]).every(Boolean), view)
     const changing =
       /^(?:Send|Edit|Create|Delete|Reset|Resend|Dismiss|Change|Make|Set|Grant|Add|Disable)/
     deepEqual(await visitor.page.getByRole('button', { name: changing }).allInnerTexts(), [], view)
