@@ -202,22 +202,24 @@ test('a relay applies backpressure to the leader while its client does not read'
   for (const pulled of await cluster.settle(pulls)) equal(messagesOf(pulled).length, 1)
 })
 
-test('Java 4 gets an undecodable frame before its connection closes, so that it retries at once', async () => {
-  const { cluster, connect, followers, leader } = await portScene(SEED + 12)
-  const { connection } = connect(followers[0])
-  await cluster.until(() => connection.established)
-  connection.socket.write(
-    encodeFrame({
-      ...LONG_POLL,
-      opaque: 1,
-      flag: 0,
-      serializeType: 0,
-      version: 409,
-      language: LanguageCode.JAVA,
-    }),
-  )
-  await cluster.until(() => leader.services.longPolling.size === 1)
-  leader.kill()
-  await cluster.until(() => !connection.open)
-  equal(connection.closeReason, 'frame_malformed')
-})
+for (const [name, version] of Object.entries({ '4.9': 409, '5.2': 453 })) {
+  test(`Java ${name} gets an undecodable frame before its connection closes, so that it retries at once`, async () => {
+    const { cluster, connect, followers, leader } = await portScene(SEED + 12)
+    const { connection } = connect(followers[0])
+    await cluster.until(() => connection.established)
+    connection.socket.write(
+      encodeFrame({
+        ...LONG_POLL,
+        opaque: 1,
+        flag: 0,
+        serializeType: 0,
+        version,
+        language: LanguageCode.JAVA,
+      }),
+    )
+    await cluster.until(() => leader.services.longPolling.size === 1)
+    leader.kill()
+    await cluster.until(() => !connection.open)
+    equal(connection.closeReason, 'frame_malformed')
+  })
+}

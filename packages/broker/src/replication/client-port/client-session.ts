@@ -23,8 +23,9 @@ const TOO_MANY = refuse(
 )
 
 /**
- * Java before 5.2 lets its pending requests time out when the server closes their connection. After a frame that it cannot
- * decode, it closes the connection itself and retries them at once.
+ * Java before 5.2 lets its pending requests time out when the server closes their connection. Later versions do so when
+ * another thread reconnects before the close event is handled. After a frame that it cannot decode, every version
+ * closes the connection itself and retries them at once.
  */
 const BAD_FRAME = Buffer.from([0, 0, 0, 4, 0xff, 0, 0, 1])
 
@@ -198,7 +199,7 @@ export class ClientSession {
     for (const frame of this.takeHeld()) if (!frame.isOneway) this.interrupt(this.requestOf(frame))
     this.detach()
     const { client } = this
-    if (this.isJava && this.version < VersionGate.FAILS_REQUESTS_ON_CLOSE) {
+    if (this.isJava) {
       const output = client.reserve(BAD_FRAME.length)
       client.commit(BAD_FRAME.copy(output, client.outputEnd))
     }
