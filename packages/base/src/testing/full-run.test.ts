@@ -2,11 +2,13 @@ import { doesNotThrow, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertBound, isFullRun } from './full-run.ts'
 
-test('an exceeded bound fails only the full run', (t) => {
+test('an exceeded bound fails only the timing run', (t) => {
   const env: Record<string, string> = {}
   t.mock.property(process, 'env', env)
   doesNotThrow(() => assertBound(false, 'took 3 s'))
   env['APOGEE_FULL'] = '1'
+  doesNotThrow(() => assertBound(false, 'took 3 s'))
+  env['APOGEE_TIMING'] = '1'
   throws(() => assertBound(false, 'took 3 s'), { message: 'took 3 s' })
   doesNotThrow(() => assertBound(true, 'took 1 s'))
 })

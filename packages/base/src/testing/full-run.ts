@@ -1,15 +1,27 @@
-// `.ci/run --full` sets APOGEE_FULL=1. Without it, the result of a test must not depend on the speed of the machine or on
-// a seed that changes.
+// `.ci/run --full` sets APOGEE_FULL=1, and `.ci/run --timing` also sets APOGEE_TIMING=1. Only in the timing run may the
+// result of a test depend on the speed of the machine.
 import { ok } from 'node:assert/strict'
 
-/** Whether this is the full run, which uses new seeds, runs every variant, and asserts time and memory bounds. */
+/** Whether tests run all their variants. */
 export function isFullRun(): boolean {
-  const text = process.env['APOGEE_FULL']
-  if (text === undefined || text === '1') return text === '1'
-  throw new Error(`APOGEE_FULL must be 1 or unset, but is "${text}"`)
+  return isEnabled('APOGEE_FULL')
 }
 
-/** Asserts a bound on wall-clock time, throughput or memory. Only the full run, on a quiet machine, checks it. */
+/** Whether the tests have an idle machine to themselves. */
+export function isTimingRun(): boolean {
+  return isEnabled('APOGEE_TIMING')
+}
+
+/**
+ * Asserts a bound on wall-clock time, throughput or memory. Only the timing run checks it, so never use it for order,
+ * duplicates or counts.
+ */
 export function assertBound(holds: boolean, message: string): void {
-  if (isFullRun()) ok(holds, message)
+  if (isTimingRun()) ok(holds, message)
+}
+
+function isEnabled(name: string): boolean {
+  const text = process.env[name]
+  if (text === undefined || text === '1') return text === '1'
+  throw new Error(`${name} must be 1 or unset, but is "${text}"`)
 }

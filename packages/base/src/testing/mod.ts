@@ -1,4 +1,4 @@
-export { assertBound, isFullRun } from './full-run.ts'
+export { assertBound, isFullRun, isTimingRun } from './full-run.ts'
 export { type Command, replayFolder, type Script } from './script.ts'
 export {
   byForm,

@@ -29,12 +29,11 @@ for (const [variables, expected, count, form] of FORMS) {
 
 for (const [variables, seed] of [
   [{}, 1],
-  [{ APOGEE_FULL: '1' }, 4242],
+  [{ APOGEE_FULL: '1' }, 1],
   [{ APOGEE_FULL: '1', APOGEE_SEED: '7' }, 7],
 ] as const) {
   test(`${JSON.stringify(variables)} gives the run the seed ${seed}`, (t) => {
     setVariables(t, variables)
-    t.mock.method(Date, 'now', () => 4242)
     equal(runSeed(), seed)
   })
 }

@@ -4,7 +4,6 @@
 // - APOGEE_LONG=1 selects the long form of a test, and a larger number multiplies its runs. Together with APOGEE_SEED,
 //   the runs begin at that seed.
 import { afterEach, type TestContext } from 'node:test'
-import { isFullRun } from './full-run.ts'
 
 /** A number for each form of a test. `npm run test:seeds` runs the files that name a `long` one. */
 interface Counts {
@@ -52,14 +51,14 @@ export function testSeed(usual: number): number {
   return seed
 }
 
-/** Like `testSeed`, for a file that has a new seed in each full run. */
+/** Like `testSeed`, for a file that `.ci/run --explore` runs with new seeds. */
 export function randomSeed(): number {
   return testSeed(runSeed())
 }
 
-/** Returns APOGEE_SEED if it is set, a new seed in the full run, and otherwise 1. */
+/** Returns APOGEE_SEED if it is set, and otherwise 1. */
 export function runSeed(): number {
-  return chosenSeed() ?? (isFullRun() ? Date.now() % 1_000_000 : 1)
+  return chosenSeed() ?? 1
 }
 
 /** Returns how many rounds, kills or the like a test has. APOGEE_LONG multiplies the long number. */
