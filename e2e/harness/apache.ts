@@ -1,9 +1,17 @@
 // Apache RocketMQ's own NameServer and broker as a target.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { broker4Jars, rocketmqJars, rocketmqVersions } from './builds.ts'
+import { isFullRun } from '@apogee/base/testing'
+import {
+  broker4Jars,
+  cached,
+  cacheFolder,
+  rocketmqJars,
+  rocketmqVersions,
+  rootFolder,
+} from './builds.ts'
 import { javaArguments } from './java.ts'
-import { RunningProcess } from './processes.ts'
+import { mustRun, RunningProcess, temporaryFolder } from './processes.ts'
 import {
   type BrokerConf,
   CLUSTER_NAME,
@@ -16,9 +24,8 @@ import {
 } from './target.ts'
 
 const STOP_TIMEOUT_MS = 90_000
-const BOOT_TIMEOUT_MS = 60_000
-/** A proxy makes two keys for certificates, which can take half a minute on a busy machine. */
-const PROXY_BOOT_TIMEOUT_MS = 120_000
+const BOOT_TIMEOUT_MS = 120_000
+const ARCHIVE_TIMEOUT_MS = 300_000
 const BOOT_LINE = /boot success|startup successfully/
 /**
  * Servers that boot at the same time. A boot keeps a core busy for seconds: when tests that run side by side start eight of
@@ -50,6 +57,53 @@ async function inTurn<T>(boot: () => Promise<T>): Promise<T> {
 
 type Role = 'namesrv' | 'broker' | 'proxy'
 
+const NAMESRV_MAIN = 'org.apache.rocketmq.namesrv.NamesrvStartup'
+const BROKER_MAIN = 'org.apache.rocketmq.broker.BrokerStartup'
+
+interface Jvm {
+  jars: string
+  flags?: readonly string[]
+  fixedHeap?: string | undefined
+}
+
+/**
+ * Returns the JVM options for a class data sharing archive of the current version's jars, which makes the start of its
+ * servers, clients and tools cheaper. The gate starts too few JVMs to repay the cost of building the archive.
+ */
+export async function classSharingFlags(): Promise<string[]> {
+  if (!isFullRun()) return []
+  const jars = await rocketmqJars(rocketmqVersions.current)
+  const folder = join(cacheFolder, 'peers', 'class-archive')
+  const classList = join(folder, 'classes.txt')
+  const archiveFlag = `-XX:SharedArchiveFile=${join(folder, 'classes.jsa')}`
+  await cached(folder, [join(rootFolder, 'e2e', 'java', 'pom.xml')], async () => {
+    await listBrokerClasses(jars, classList)
+    const args = ['-Xshare:dump', '-XX:+UseSerialGC', `-XX:SharedClassListFile=${classList}`]
+    args.push(archiveFlag, '-cp', join(jars, '*'))
+    await mustRun({ command: 'java', args, timeoutMs: ARCHIVE_TIMEOUT_MS })
+  })
+  return [archiveFlag]
+}
+
+/** Writes the names of the classes that a broker loads until it has registered. Clients need most of them too. */
+async function listBrokerClasses(jars: string, file: string): Promise<void> {
+  const product: Product = {
+    ...apache,
+    startNamesrv: (dir, listenPort) => {
+      const args = ['-c', writeNamesrvConf(dir, { listenPort })]
+      return bootJava('namesrv', dir, NAMESRV_MAIN, args, { jars })
+    },
+    startBroker: (dir, conf, namesrvAddr) => {
+      const args = ['-c', writeBrokerConf(dir, { ...conf, namesrvAddr })]
+      const flags = [`-XX:DumpLoadedClassList=${file}`]
+      return bootJava('broker', dir, BROKER_MAIN, args, { jars, flags })
+    },
+  }
+  const target = await startProduct(product, { dir: temporaryFolder('class-list') })
+  // A kill could truncate the last line of the list.
+  await target.stop()
+}
+
 async function startJava(
   role: Role,
   dir: string,
@@ -58,7 +112,8 @@ async function startJava(
   fixedHeap?: string,
 ): Promise<RunningProcess> {
   const jars = await rocketmqJars(rocketmqVersions.current)
-  return await inTurn(() => bootJava(role, dir, main, args, jars, fixedHeap))
+  const flags = await classSharingFlags()
+  return await inTurn(() => bootJava(role, dir, main, args, { jars, flags, fixedHeap }))
 }
 
 async function bootJava(
@@ -66,8 +121,7 @@ async function bootJava(
   dir: string,
   main: string,
   args: readonly string[],
-  jars: string,
-  fixedHeap?: string,
+  { jars, flags = [], fixedHeap }: Jvm,
 ): Promise<RunningProcess> {
   const running = new RunningProcess({
     name: `apache ${role}`,
@@ -79,6 +133,7 @@ async function bootJava(
       home: dir,
       heap: fixedHeap ?? (role === 'namesrv' ? '256m' : '1g'),
       fixedHeap: fixedHeap !== undefined,
+      flags,
       properties: {
         'rmq.logback.configurationFile': `rmq.${role}.logback.xml`,
         // Without it each start makes keys for a certificate, which takes seconds. Some gRPC clients use only TLS.
@@ -88,7 +143,7 @@ async function bootJava(
     env: { ROCKETMQ_HOME: dir, RMQ_PROXY_HOME: dir },
     logFile: join(dir, 'logs', `${role}.out`),
   })
-  await running.waitForLine(BOOT_LINE, role === 'proxy' ? PROXY_BOOT_TIMEOUT_MS : BOOT_TIMEOUT_MS)
+  await running.waitForLine(BOOT_LINE, BOOT_TIMEOUT_MS)
   return running
 }
 
@@ -103,7 +158,7 @@ export async function startApacheNamesrv(
   conf: BrokerConf = {},
 ): Promise<RunningProcess> {
   const args = ['-c', writeNamesrvConf(dir, { listenPort: port, ...conf })]
-  return await startJava('namesrv', dir, 'org.apache.rocketmq.namesrv.NamesrvStartup', args)
+  return await startJava('namesrv', dir, NAMESRV_MAIN, args)
 }
 
 /** Apache's broker alone. */
@@ -112,9 +167,8 @@ export async function startApacheBroker(
   conf: BrokerConf,
   fixedHeap?: string,
 ): Promise<RunningProcess> {
-  const main = 'org.apache.rocketmq.broker.BrokerStartup'
   const args = ['-c', writeBrokerConf(dir, conf)]
-  return await startJava('broker', dir, main, args, fixedHeap)
+  return await startJava('broker', dir, BROKER_MAIN, args, fixedHeap)
 }
 
 /** Apache's 4.9 broker alone. */
@@ -124,8 +178,7 @@ export async function startApacheBroker4(dir: string, conf: BrokerConf): Promise
   // This version does not start without a logging configuration in its home directory.
   mkdirSync(join(dir, 'conf'), { recursive: true })
   writeFileSync(join(dir, 'conf', 'logback_broker.xml'), '<configuration/>')
-  const main = 'org.apache.rocketmq.broker.BrokerStartup'
-  return await inTurn(() => bootJava('broker', dir, main, args, jars))
+  return await inTurn(() => bootJava('broker', dir, BROKER_MAIN, args, { jars }))
 }
 
 interface ProxyOptions {

@@ -176,7 +176,8 @@ export async function javaProgram(
   await cached(classes, [sources, join(e2eFolder, 'java', 'pom.xml')], async (folder) => {
     await compileJava(jars, listFiles(sources), folder)
   })
-  return `${classes}:${join(jars, '*')}`
+  // A class data sharing archive applies only if the class path begins with its jars.
+  return `${join(jars, '*')}:${classes}`
 }
 
 /** The Go client program: the path of its binary. */

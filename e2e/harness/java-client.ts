@@ -1,10 +1,13 @@
 // Starts JVMs with the unmodified Java client, or with Apache's mqadmin.
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { classSharingFlags } from './apache.ts'
 import { type ClientVersion, javaProgram, rocketmqVersions } from './builds.ts'
 import { ClientProgram, requestTimeout } from './client-program.ts'
 import { javaArguments } from './java.ts'
 import { RunningProcess } from './processes.ts'
+
+const READY_TIMEOUT_MS = 60_000
 
 interface JavaClientOptions {
   version: ClientVersion
@@ -27,6 +30,7 @@ export async function startJavaClient(options: JavaClientOptions): Promise<Clien
       main: 'client.Main',
       args: ['serve'],
       home,
+      flags: options.version === rocketmqVersions.current ? await classSharingFlags() : [],
       ...(options.heap === undefined ? {} : { heap: options.heap }),
       properties: {
         'rocketmq.serialize.type': serializeType,
@@ -37,7 +41,7 @@ export async function startJavaClient(options: JavaClientOptions): Promise<Clien
     }),
     logFile: join(home, 'client.out'),
   })
-  await running.waitForLine(/"ready":true/, 30_000)
+  await running.waitForLine(/"ready":true/, READY_TIMEOUT_MS)
   return new ClientProgram(running, { namesrv: options.namesrvAddr, ...requestTimeout })
 }
 
@@ -56,6 +60,7 @@ export async function startMqadmin(namesrvAddr: string, dir: string): Promise<Cl
       main: 'admin.Main',
       args: [],
       home,
+      flags: await classSharingFlags(),
       properties: {
         'rmq.logback.configurationFile': 'rmq.tools.logback.xml',
         'rocketmq.client.logRoot': join(home, 'logs'),
@@ -66,6 +71,6 @@ export async function startMqadmin(namesrvAddr: string, dir: string): Promise<Cl
     cwd: home,
     logFile: join(home, 'mqadmin.out'),
   })
-  await running.waitForLine(/"ready":true/, 30_000)
+  await running.waitForLine(/"ready":true/, READY_TIMEOUT_MS)
   return new ClientProgram(running, { n: namesrvAddr })
 }

@@ -13,6 +13,7 @@ const MODULES = [
 /** Programs in tests live for seconds. These options shorten their start. */
 const QUICK_START = [
   '-XX:+UseSerialGC',
+  '-XX:-UsePerfData',
   '-XX:+UnlockDiagnosticVMOptions',
   '-XX:-BytecodeVerificationRemote',
 ]
@@ -30,6 +31,8 @@ interface JavaOptions {
   /** Marks a measured JVM: it takes the whole heap at its start, and only then is the optimizing compiler enabled. */
   fixedHeap?: boolean
   properties?: Readonly<Record<string, string>>
+  /** Further options of a JVM that is not measured. */
+  flags?: readonly string[]
 }
 
 /** Returns the arguments of `java`. All RocketMQ programs write their logs and local offsets below `user.home`. */
@@ -45,7 +48,7 @@ export function javaArguments(options: JavaOptions): string[] {
     // The optimizing compiler takes a third of the time of a start, and a process that lives for a minute gains nothing
     // from it.
     `-XX:TieredStopAtLevel=${isMeasured ? 4 : 1}`,
-    ...(isMeasured ? MEASURED : QUICK_START),
+    ...(isMeasured ? MEASURED : [...QUICK_START, ...(options.flags ?? [])]),
     `-Duser.home=${options.home}`,
   ]
   return [

@@ -2,6 +2,7 @@
 import { equal, match } from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import { classSharingFlags } from '../harness/apache.ts'
 import { rocketmqJars, rocketmqVersions } from '../harness/builds.ts'
 import { javaArguments } from '../harness/java.ts'
 import { RunningProcess, temporaryFolder } from '../harness/processes.ts'
@@ -28,6 +29,7 @@ async function startBenchmark(
       main: `org.apache.rocketmq.example.benchmark.${program}`,
       args: ['-n', target.namesrvAddr, '-ri', '2000', ...args],
       home: dir,
+      flags: await classSharingFlags(),
       properties: {
         'rocketmq.client.logRoot': join(dir, 'logs'),
         'org.apache.rocketmq.remoting.protocol.SerializeType': 'ROCKETMQ',
