@@ -2,9 +2,10 @@
 // HOSTILE_ONLY names the attacks to run.
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound } from '@apogee/base/testing'
 import { GrpcClient } from '@apogee/proxy/testing'
 import { createTopic, waitForRoute } from '../harness/raw-client.ts'
+import { until } from '../harness/until.ts'
 import { runAttacker } from './attacker.ts'
 import * as attacks from './grpc-attacks.ts'
 import { BACKLOG } from './grpc-requests.ts'
@@ -12,6 +13,7 @@ import { HONEST, HonestGrpcClient, send } from './honest-grpc-client.ts'
 import { Victim } from './victim.ts'
 
 const only = process.env['HOSTILE_ONLY']?.split(',') ?? Object.keys(attacks)
+const SERVED_MS = 60_000
 /** Time for which an attacker keeps its connections after it has sent everything. */
 const HOLD_MS = 800
 /** The limit is high, because the attacker, the servers, the client and other programs share two cores. */
@@ -49,9 +51,9 @@ describe('the gRPC port under attack', () => {
   for (const name of Object.keys(attacks).filter((known) => only.includes(known))) {
     test(name, async () => {
       const logged = victim.log().length
-      const watched = victim.watchSlowdown()
       const honest = new HonestGrpcClient(victim.grpc)
-      while (Math.min(...Object.values(honest.steps)) === 0) await sleep(10)
+      const hasBegun = (): boolean => Math.min(...Object.values(honest.steps)) > 0
+      await until('the first steps of the normal client', SERVED_MS, hasBegun, { pollMs: 10 })
       const target = { dir: victim.dir, broker: victim.grpc, namesrv: victim.namesrv }
       let done: string
       try {
@@ -60,16 +62,11 @@ describe('the gRPC port under attack', () => {
         await honest.stop()
       }
       const { errors, slowestMs, steps } = honest
-      const slowdown = watched()
       const grownMiB = victim.peaks().brokerMiB - beforeMiB
-      console.log(
-        name,
-        done,
-        JSON.stringify({ ...steps, slowestMs, grownMiB, slowdown: slowdown.toFixed(1) }),
-      )
+      console.log(name, done, JSON.stringify({ ...steps, slowestMs, grownMiB }))
       deepEqual(errors.slice(0, 3), [])
-      ok(slowestMs < SLOWEST_MS * slowdown, `a step of the normal client took ${slowestMs} ms`)
-      ok(grownMiB < GROWTH_MIB_MAX, `the broker grew by ${grownMiB} MiB`)
+      assertBound(slowestMs < SLOWEST_MS, `a step of the normal client took ${slowestMs} ms`)
+      assertBound(grownMiB < GROWTH_MIB_MAX, `the broker grew by ${grownMiB} MiB`)
       const warning = WARNINGS[name]
       if (warning === undefined) equal(/"closed":(\d+)/.exec(done)?.[1], '0')
       else ok(victim.log().includes(warning, logged), `the log has no ${warning}`)

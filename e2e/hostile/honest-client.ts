@@ -4,11 +4,13 @@ import { percentile, SteadySender } from '../faults/steady-sender.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
 import { parseRecords } from '../harness/records.ts'
 import { Traffic } from '../harness/traffic.ts'
+import { until } from '../harness/until.ts'
 import type { History } from '../kill/history.ts'
 import { queues, topic } from '../kill/load.ts'
 
 const HEARTBEAT = 34
 const PAUSE_MS = 10
+const PROGRESS_MS = 60_000
 const SUSPEND_AND_SUBSCRIPTION = 6
 
 export interface HonestReport {
@@ -55,6 +57,20 @@ export class HonestClient {
     this.requests.start(() => this.beat(broker), { pauseMs: 200 })
     for (let queueId = 0; queueId < queues; queueId++) this.consume(consumer, queueId)
     this.requests.start(() => this.comeAnew(), { pauseMs: 100 })
+  }
+
+  /** Waits until over 20 more messages are acknowledged and consumed, and over 4 more new connections are served. */
+  async waitForProgress(): Promise<void> {
+    const { traffic } = this.sender
+    const { consumed, newcomers } = this
+    const acknowledged = traffic.acknowledged.length
+    const hasProgressed = (): boolean =>
+      traffic.acknowledged.length > acknowledged + 20 &&
+      this.consumed > consumed + 20 &&
+      this.newcomers > newcomers + 4
+    const state = (): string =>
+      `sends: ${traffic.summary()}; ${this.consumed} consumed; others: ${this.requests.summary()}`
+    await until('the normal client is served', PROGRESS_MS, hasProgressed, { pollMs: 20, state })
   }
 
   async stop(): Promise<HonestReport> {

@@ -3,7 +3,7 @@
 import { deepEqual, ok } from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { randomSeed, runCount } from '@apogee/base/testing'
+import { assertBound, isTimingRun, randomSeed, runCount } from '@apogee/base/testing'
 import { RawClient } from '../harness/raw-client.ts'
 import { History } from '../kill/history.ts'
 import { readAll } from '../kill/load.ts'
@@ -50,6 +50,7 @@ const HOLDING_ATTACKS: ReadonlySet<string> = new Set([
 /** The share of sends that the broker may refuse to the normal client. Under load a few refusals are allowed. */
 const REFUSED_SHARE_MAX = 0.02
 const BASELINE_MS = 1500
+/** Lets the compiler and the heap settle, which matters only for the bounds. */
 const WARM_UP_MS = 1000
 const TOPIC_LIST = 21
 
@@ -61,8 +62,6 @@ interface Run {
   namesrvMiB: number
   /** Memory of the broker before the attack. */
   beforeMiB: number
-  /** See `Victim.watchSlowdown`. */
-  slowdown: number
 }
 
 /** Starts new servers for each attack, so that their memory and delays belong to this attack alone. */
@@ -71,13 +70,20 @@ async function honestDuring(task: (victim: Victim) => Promise<void>): Promise<Ru
   const history = new History()
   const honest = new HonestClient(victim.broker, victim.namesrv, history)
   await honest.start()
-  await sleep(WARM_UP_MS)
-  const beforeMiB = victim.brokerMiB()
-  const slowdown = victim.watchSlowdown()
-  await task(victim)
-  const report = await honest.stop()
-  const { brokerMiB, namesrvMiB } = victim.peaks()
-  return { victim, history, report, brokerMiB, namesrvMiB, beforeMiB, slowdown: slowdown() }
+  try {
+    await honest.waitForProgress()
+    if (isTimingRun()) await sleep(WARM_UP_MS)
+    const beforeMiB = victim.brokerMiB()
+    await task(victim)
+    await honest.waitForProgress()
+    const report = await honest.stop()
+    const { brokerMiB, namesrvMiB } = victim.peaks()
+    return { victim, history, report, brokerMiB, namesrvMiB, beforeMiB }
+  } catch (error) {
+    await victim.kill()
+    await honest.stop()
+    throw error
+  }
 }
 
 async function runAttack(name: string): Promise<Run> {
@@ -85,33 +91,29 @@ async function runAttack(name: string): Promise<Run> {
   const run = await honestDuring(async (victim) => {
     done = await runAttacker(name, victim, attackMs, seed)
   })
-  const { beforeMiB, brokerMiB, namesrvMiB, report, slowdown } = run
+  const { beforeMiB, brokerMiB, namesrvMiB, report } = run
   const memory = { beforeMiB, brokerMiB, namesrvMiB }
-  console.log(name, done, JSON.stringify({ ...report, ...memory, slowdown: slowdown.toFixed(1) }))
+  console.log(name, done, JSON.stringify({ ...report, ...memory }))
   return run
 }
 
-function assertServed({ report, slowdown }: Run, usual = LIMITS): void {
-  const limits = { p99Ms: usual.p99Ms * slowdown, slowestMs: usual.slowestMs * slowdown }
+function assertServed({ report }: Run, limits = LIMITS): void {
   deepEqual(report.errors, [])
-  ok(report.acknowledged > 20, 'sends went on')
-  ok(report.consumed > 20, 'consuming went on')
-  ok(report.newcomers > 4, 'new connections were served')
-  ok(report.sendP99Ms < limits.p99Ms, `p99 of sends is ${report.sendP99Ms} ms`)
-  ok(report.otherP99Ms < limits.p99Ms, `p99 of other requests is ${report.otherP99Ms} ms`)
-  ok(report.slowestMs < limits.slowestMs, `a request took ${report.slowestMs} ms`)
+  assertBound(report.sendP99Ms < limits.p99Ms, `p99 of sends is ${report.sendP99Ms} ms`)
+  assertBound(report.otherP99Ms < limits.p99Ms, `p99 of other requests is ${report.otherP99Ms} ms`)
+  assertBound(report.slowestMs < limits.slowestMs, `a request took ${report.slowestMs} ms`)
   const share = report.refused / (report.acknowledged + report.refused)
   ok(share < REFUSED_SHARE_MAX, `${report.refused} sends were refused`)
 }
 
 async function assertGivenBack({ beforeMiB, brokerMiB, victim }: Run): Promise<void> {
   const grownMiB = brokerMiB - beforeMiB
-  ok(grownMiB < GROWTH_MIB_MAX, `the broker grew by ${grownMiB} MiB`)
+  assertBound(grownMiB < GROWTH_MIB_MAX, `the broker grew by ${grownMiB} MiB`)
   const endMs = performance.now() + GIVEN_BACK_MS
   const leftMiB = (): number => victim.brokerMiB() - beforeMiB
   while (leftMiB() >= LEFT_MIB_MAX && performance.now() < endMs) await sleep(100)
   console.log(`grew by ${grownMiB} MiB, keeps ${leftMiB()} MiB`)
-  ok(leftMiB() < LEFT_MIB_MAX, `the broker keeps ${leftMiB()} MiB`)
+  assertBound(leftMiB() < LEFT_MIB_MAX, `the broker keeps ${leftMiB()} MiB`)
 }
 
 /**
@@ -150,9 +152,9 @@ describe(`a broker under attack (seed ${seed})`, () => {
       try {
         deepEqual(await victim.endings(), [])
         assertServed(run, LIMITS_OF[name])
-        if (HOLDING_ATTACKS.has(name)) await assertGivenBack(run)
-        ok(brokerMiB < RSS_MIB_MAX, `the broker took ${brokerMiB} MiB`)
-        ok(namesrvMiB < RSS_MIB_MAX, `the NameServer took ${namesrvMiB} MiB`)
+        if (isTimingRun() && HOLDING_ATTACKS.has(name)) await assertGivenBack(run)
+        assertBound(brokerMiB < RSS_MIB_MAX, `the broker took ${brokerMiB} MiB`)
+        assertBound(namesrvMiB < RSS_MIB_MAX, `the NameServer took ${namesrvMiB} MiB`)
         await assertUnharmed(run)
       } finally {
         await victim.kill()

@@ -81,21 +81,6 @@ export class Victim {
     return residentMiB(this.processes[0]!.running.pid)
   }
 
-  /**
-   * Begins to measure how much other processes slow down the broker's event loop. The returned function gives the factor
-   * since then: 1 when the loop always had a core, 3 when it waited for one twice as long as it ran. Limits on time grow
-   * by this factor. A pause that the broker causes by its own work does not raise it.
-   */
-  watchSlowdown(): () => number {
-    const { pid } = this.processes[0]!.running
-    const before = schedulerTimes(pid)
-    return () => {
-      const now = schedulerTimes(pid)
-      const ranNs = now.ranNs - before.ranNs
-      return ranNs > 0 ? 1 + (now.waitedNs - before.waitedNs) / ranNs : 1
-    }
-  }
-
   /** Returns the paths that are not part of the store, the configuration or the logs. There should be none. */
   strayPaths(): string[] {
     return readdirSync(this.dir, { recursive: true })
@@ -152,15 +137,5 @@ function residentMiB(pid: number): number {
     return Math.round(Number(/VmRSS:\s+(\d+)/.exec(status)?.[1] ?? 0) / 1024)
   } catch {
     return 0
-  }
-}
-
-/** Returns how long the main thread of a process has run and waited for a core; zeros when the process has ended. */
-function schedulerTimes(pid: number): { ranNs: number; waitedNs: number } {
-  try {
-    const fields = readFileSync(`/proc/${pid}/schedstat`, 'latin1').split(' ')
-    return { ranNs: Number(fields[0]), waitedNs: Number(fields[1]) }
-  } catch {
-    return { ranNs: 0, waitedNs: 0 }
   }
 }
