@@ -2,6 +2,7 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { assertBound } from '@apogee/base/testing'
 import type { CommandArguments } from '../harness/client-program.ts'
+import { ONE_HOUR_LEVEL } from '../harness/delay-levels.ts'
 import { awaitDrained, quietMs } from '../harness/drained.ts'
 import {
   assertAcknowledged,
@@ -79,6 +80,7 @@ async function illegalSql(context: ScenarioContext): Promise<void> {
   await rejects(client.run('start-consumer', { ...args, expression: 'a = = 1' }), /Exception/)
 }
 
+/** The broker needs `delayConf`. */
 export async function delayed(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   await client.run('create-topic', { topic, queues: 1 })
@@ -87,16 +89,14 @@ export async function delayed(context: ScenarioContext): Promise<void> {
   // When this message has arrived, the consumer owns its queue.
   await client.run('send', { topic, prefix: 'now' })
   await awaitMessages(context, name, 1)
-  // In the configuration of the tests, delay level 1 is one second and level 2 is three.
-  await client.run('send', { topic, prefix: 'three', delayLevel: 2 })
+  await client.run('send', { topic, prefix: 'hour', delayLevel: ONE_HOUR_LEVEL })
   await client.run('send', { topic, prefix: 'one', delayLevel: 1 })
+  await awaitMessages(context, name, 2, 0)
+  await client.run('send', { topic, prefix: 'three', delayLevel: 2 })
   await awaitMessages(context, name, 3)
   await awaitDrained(context.target.brokerAddr, `${topic}_group`)
   const { received } = await client.run('stop-consumer', { name })
-  assertSameBodies(received, ['now-0', 'one-0', 'three-0'])
-  // This order requires the two sends to be less than two seconds apart.
-  const order = bodiesOf(received).join()
-  assertBound(order === 'now-0,one-0,three-0', `received ${order}`)
+  deepEqual(bodiesOf(received), ['now-0', 'one-0', 'three-0'])
   for (const [body, least] of Object.entries({ 'one-0': 1000, 'three-0': 3000 })) {
     const { bornTimestamp, receivedAt } = received.find((message) => message.body === body)!
     const waited = receivedAt - bornTimestamp

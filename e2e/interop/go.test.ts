@@ -2,6 +2,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type { ClientProgram } from '../harness/client-program.ts'
+import { delayConf } from '../harness/delay-levels.ts'
 import { assertDelivered } from '../harness/expect.ts'
 import { startGoClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -88,7 +89,7 @@ describe(`Go client with ${chosenTarget()}`, { concurrency: 3 }, () => {
   let counter = 0
 
   before(async () => {
-    target = await startTarget({ dir })
+    target = await startTarget({ dir, brokerConf: delayConf })
     client = await startGoClient(target.namesrvAddr, target.brokerAddr, dir)
   })
   after(async () => {

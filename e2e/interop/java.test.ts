@@ -4,6 +4,7 @@ import { after, before, describe, test } from 'node:test'
 import { isFullRun } from '@apogee/base/testing'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
+import { delayConf } from '../harness/delay-levels.ts'
 import { startJavaClient } from '../harness/java-client.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { withSecondTry } from '../harness/second-try.ts'
@@ -26,7 +27,7 @@ describe(`Java clients with ${chosenTarget()}`, () => {
   let counter = 0
 
   before(async () => {
-    target = await startTarget({ dir, brokerConf: transactionConf })
+    target = await startTarget({ dir, brokerConf: { ...delayConf, ...transactionConf } })
   })
   after(async () => {
     await endTarget(target)

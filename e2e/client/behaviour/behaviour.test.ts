@@ -1,5 +1,6 @@
 // Tests Apogee's client with the servers that INTEROP_TARGET names. Both products pass the same scenarios.
 import { after, before, describe, test } from 'node:test'
+import { delayConf } from '../../harness/delay-levels.ts'
 import { temporaryFolder } from '../../harness/processes.ts'
 import { withSecondTry } from '../../harness/second-try.ts'
 import { endTarget, startTarget } from '../../harness/start-target.ts'
@@ -36,6 +37,7 @@ const behaviours = [
 ]
 
 const brokerConf = {
+  ...delayConf,
   traceTopicEnable: true,
   // The broker asks about open transactions after seconds instead of minutes.
   transactionCheckInterval: 1000,
@@ -45,7 +47,7 @@ const brokerConf = {
   transactionOpBatchInterval: 100,
 }
 
-describe(`behaviour of the client with ${chosenTarget()}`, { concurrency: 4 }, () => {
+describe(`behaviour of the client with ${chosenTarget()}`, { concurrency: 8 }, () => {
   const dir = temporaryFolder('behaviour')
   let target: Target
 

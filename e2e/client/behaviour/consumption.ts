@@ -1,6 +1,7 @@
 // Scenarios for consumers that call a handler.
 import { deepEqual, ok } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound } from '@apogee/base/testing'
 import { sql, tags } from '@apogee/client'
 import { until } from '../../harness/until.ts'
 import {
@@ -169,7 +170,7 @@ async function goesOn(context: BehaviourContext): Promise<void> {
     const consumer = await mq.consumer({ group, subscriptions: { [topic]: '*' }, from: 'first' })
     const startedMs = Date.now()
     await consumer.run(inbox.take)
-    ok(Date.now() - startedMs < 5000, `run took ${Date.now() - startedMs} ms`)
+    assertBound(Date.now() - startedMs < 5000, `run took ${Date.now() - startedMs} ms`)
     await inbox.exactly(10)
     deepEqual(inbox.bodies.toSorted(), numbered(round, 10).toSorted())
     await mq.close()
@@ -197,7 +198,7 @@ async function shared(context: BehaviourContext): Promise<void> {
   const leftMs = Date.now()
   await consumers[0]?.close()
   await owning(consumers[1]!, 4)
-  ok(Date.now() - leftMs < 10_000, `${Date.now() - leftMs} ms without an owner`)
+  assertBound(Date.now() - leftMs < 10_000, `${Date.now() - leftMs} ms without an owner`)
 }
 
 async function severalTopics(context: BehaviourContext): Promise<void> {

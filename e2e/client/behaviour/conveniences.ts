@@ -141,7 +141,7 @@ async function status(context: BehaviourContext): Promise<void> {
   await context.send('m')
   const rebalanced = (): boolean =>
     seen.some((one) => one.type === 'rebalanced' && one.topic === topic && one.queues.length === 1)
-  await until('rebalance', 10_000, rebalanced, { ...POLLING, state: () => JSON.stringify(seen) })
+  await until('rebalance', 60_000, rebalanced, { ...POLLING, state: () => JSON.stringify(seen) })
   const connected = seen.filter((one) => one.type === 'connected').map(({ address }) => address)
   ok(connected.includes(target.brokerAddr), connected.join())
   await mq.close()

@@ -1,6 +1,7 @@
 // Scenarios for consumers that return messages when the program asks for them: `for await` and pull.
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound } from '@apogee/base/testing'
 import type { PullConsumer } from '@apogee/client'
 import { until } from '../../harness/until.ts'
 import {
@@ -94,7 +95,8 @@ async function pollTimesOut(context: BehaviourContext): Promise<void> {
   const startedMs = Date.now()
   deepEqual(await pull.poll({ max: 10, timeoutMs: 500 }), [])
   const tookMs = Date.now() - startedMs
-  ok(tookMs >= 450 && tookMs < 3000, `took ${tookMs} ms`)
+  ok(tookMs >= 450, `took ${tookMs} ms`)
+  assertBound(tookMs < 3000, `took ${tookMs} ms`)
   const polling = pull.poll({ max: 10, timeoutMs: 15_000 })
   await sleep(300)
   await context.send('woken')

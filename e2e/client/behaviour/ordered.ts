@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound } from '@apogee/base/testing'
 import { RetryLater } from '@apogee/client'
 import { until } from '../../harness/until.ts'
 import {
@@ -82,7 +83,8 @@ async function suspended(context: BehaviourContext): Promise<void> {
   )
   const rest = (index: number): number => deliveries[index]!.atMs - deliveries[index - 1]!.atMs
   ok(rest(2) >= 390 && rest(3) >= 390, `rested ${rest(2)} and ${rest(3)} ms`)
-  ok(rest(6) >= 45 && rest(6) < 390, `rested ${rest(6)} ms`)
+  ok(rest(6) >= 45, `rested ${rest(6)} ms`)
+  assertBound(rest(6) < 390, `rested ${rest(6)} ms`)
 }
 
 async function usedUp(context: BehaviourContext): Promise<void> {

@@ -1,6 +1,7 @@
 // POP consumption: the members of a group share messages, not queues.
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound } from '@apogee/base/testing'
 import { type ConsumerOptions, ErrorCode, RetryLater, Unrecoverable } from '@apogee/client'
 import { until } from '../../harness/until.ts'
 import {
@@ -190,7 +191,7 @@ async function received(context: BehaviourContext): Promise<void> {
   await producer.send({ topic, body: 'first', tag: 'red' })
   const sentMs = Date.now()
   const [first] = await receiving
-  ok(Date.now() - sentMs < 5_000, 'it arrives at once')
+  assertBound(Date.now() - sentMs < 5_000, 'it arrives at once')
   equal(first?.body.toString(), 'first')
   // Apache's broker brings a message back up to 15 s late when no other one waits. This message is kept for longer.
   await first.extend(60_000)

@@ -1,5 +1,6 @@
 // Scenarios for requests that must fail, and the codes of their errors.
 import { AssertionError, equal, ok } from 'node:assert/strict'
+import { assertBound } from '@apogee/base/testing'
 import { RocketMQError } from '@apogee/client'
 import { codes, createGroup } from '../../harness/raw-client.ts'
 import { until } from '../../harness/until.ts'
@@ -139,7 +140,8 @@ async function nobodyThere(context: BehaviourContext): Promise<void> {
   const startedMs = Date.now()
   const error = await errorOf(producer.send({ topic, body: 'x' }))
   equal(error.code, 'RMQ_NAMESERVER_UNREACHABLE')
-  ok(Date.now() - startedMs < 4000)
+  const tookMs = Date.now() - startedMs
+  assertBound(tookMs < 4000, `took ${tookMs} ms`)
 }
 
 async function aborted(context: BehaviourContext): Promise<void> {

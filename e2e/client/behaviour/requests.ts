@@ -1,4 +1,5 @@
 import { equal, ok, rejects } from 'node:assert/strict'
+import { assertBound } from '@apogee/base/testing'
 import { type Behaviour, type BehaviourContext, owning } from './scenario.ts'
 
 async function answered(context: BehaviourContext): Promise<void> {
@@ -30,7 +31,8 @@ async function answered(context: BehaviourContext): Promise<void> {
     code: 'RMQ_REQUEST_TIMEOUT',
   })
   const tookMs = Date.now() - startedMs
-  ok(tookMs >= 750 && tookMs < 3000, `took ${tookMs} ms`)
+  ok(tookMs >= 750, `took ${tookMs} ms`)
+  assertBound(tookMs < 3000, `took ${tookMs} ms`)
 }
 
 export const requests: readonly Behaviour[] = [

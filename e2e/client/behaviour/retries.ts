@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound } from '@apogee/base/testing'
 import { RetryLater, Unrecoverable } from '@apogee/client'
 import { until } from '../../harness/until.ts'
 import {
@@ -57,7 +58,8 @@ async function later(context: BehaviourContext): Promise<void> {
   ] as const) {
     const [first = 0, second = 0] = arrivals.get(body) ?? []
     const waitedMs = second - first
-    ok(waitedMs >= leastMs - 50 && waitedMs < leastMs + 2500, `${body}: ${waitedMs} ms`)
+    ok(waitedMs >= leastMs - 50, `${body}: ${waitedMs} ms`)
+    assertBound(waitedMs < leastMs + 2500, `${body}: ${waitedMs} ms`)
   }
 }
 

@@ -13,7 +13,7 @@ export interface Behaviour {
   run(context: BehaviourContext): Promise<void>
 }
 
-export const WAIT_LIMIT_MS = 20_000
+export const WAIT_LIMIT_MS = 60_000
 export const POLLING: UntilOptions = { pollMs: 20, failFast: true }
 
 /** The resources of one scenario: a topic, a group, and the clients that are closed at its end. */

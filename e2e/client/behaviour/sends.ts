@@ -1,7 +1,9 @@
 // Scenarios for producers, which also check what arrives.
 import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
+import { assertBound } from '@apogee/base/testing'
 import type { Message, ReceivedMessage, SendResult } from '@apogee/client'
 import { CompressionType, MessageSysFlag, withCompression } from '@apogee/protocol'
+import { ONE_HOUR_LEVEL } from '../../harness/delay-levels.ts'
 import { assertSameBodies, decodeOffsetMessageId } from '../../harness/expect.ts'
 import { type Behaviour, type BehaviourContext, Inbox, numbered } from './scenario.ts'
 
@@ -141,15 +143,17 @@ async function delayed(context: BehaviourContext): Promise<void> {
     inbox.take(message)
   })
   const producer = await mq.producer({ group })
-  // In the configuration of the tests, delay level 1 is one second and level 2 is three.
-  await producer.send({ topic, body: 'three', delayLevel: 2 })
-  await producer.send({ topic, body: 'one', delayLevel: 1 })
-  await producer.send({ topic, body: 'now' })
+  await producer.send({ topic, body: 'hour', delayLevel: ONE_HOUR_LEVEL })
+  for (const [delayLevel, body] of ['now', 'one', 'three'].entries()) {
+    await producer.send({ topic, body, ...(delayLevel === 0 ? {} : { delayLevel }) })
+    await inbox.count(delayLevel + 1)
+  }
   await inbox.exactly(3)
   deepEqual(inbox.bodies, ['now', 'one', 'three'])
   for (const [index, leastMs] of [0, 1000, 3000].entries()) {
     const waitedMs = (arrivals[index] ?? 0) - (inbox.messages[index]?.bornTimestamp ?? 0)
-    ok(waitedMs >= leastMs && waitedMs < leastMs + 2500, `waited ${waitedMs} ms`)
+    ok(waitedMs >= leastMs, `waited ${waitedMs} ms`)
+    assertBound(waitedMs < leastMs + 2500, `waited ${waitedMs} ms`)
     equal(inbox.messages[index]?.topic, topic)
   }
 }
@@ -162,17 +166,22 @@ async function timed(context: BehaviourContext): Promise<void> {
   await consumer.run(inbox.take)
   const producer = await mq.producer({ group })
   const startMs = Date.now()
-  await producer.send({ topic, body: 'at a time', deliverAt: new Date(startMs + 4000) })
-  await producer.send({ topic, body: 'after a while', delayMs: 2000 })
-  const { recallHandle } = await producer.send({ topic, body: 'recalled', delayMs: 3000 })
+  const { recallHandle } = await producer.send({ topic, body: 'recalled', delayMs: 6000 })
   await producer.recall(recallHandle ?? '')
+  await producer.send({ topic, body: 'after a while', delayMs: 2000 })
+  // This message is due last, however long the sends have taken.
+  const deliverAt = new Date(Date.now() + 7000)
+  await producer.send({ topic, body: 'at a time', deliverAt })
   const arrivals: number[] = []
   for (const count of [1, 2]) {
     await inbox.count(count)
     arrivals.push(Date.now() - startMs)
   }
   deepEqual(inbox.bodies, ['after a while', 'at a time'])
-  ok(arrivals[0]! >= 2000 && arrivals[1]! >= 4000, `arrived after ${arrivals.join(' and ')}`)
+  ok(
+    arrivals[0]! >= 2000 && startMs + arrivals[1]! >= deliverAt.getTime(),
+    `arrived after ${arrivals.join(' and ')}`,
+  )
 }
 
 /** The bits of a sysFlag that tell whether and how the body is compressed. */

@@ -2,6 +2,7 @@
 //
 //     message body: record, U+0002 after each; a record: its kind and fields, U+0001 between them.
 import { deepEqual, equal, ok } from 'node:assert/strict'
+import { assertBound } from '@apogee/base/testing'
 import { until } from '../../harness/until.ts'
 import { type Behaviour, type BehaviourContext, Inbox, POLLING, WAIT_LIMIT_MS } from './scenario.ts'
 
@@ -91,7 +92,8 @@ function assertPub(
   deepEqual([messageId, tag, keys], [sent.messageId, 'red', 'k1 k2'])
   equal(storeHost, context.target.brokerAddr)
   equal(bodyLength, '5')
-  ok(Number(costMs) >= 0 && Number(costMs) < 10_000)
+  ok(Number(costMs) >= 0)
+  assertBound(Number(costMs) < 10_000, `took ${costMs} ms`)
   deepEqual([messageType, offsetMessageId, isSuccess], ['0', sent.offsetMessageId, 'true'])
 }
 

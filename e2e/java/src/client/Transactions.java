@@ -4,6 +4,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.rocketmq.client.producer.LocalTransactionState;
@@ -17,7 +18,8 @@ import org.apache.rocketmq.common.message.MessageExt;
  * `send-transactions`: topic, producerGroup, count, prefix, outcomes (a comma list dealt round robin: commit, rollback,
  * or what is answered when asked: commit-later, rollback-later, commit-third, which needs three questions, hold-commit
  * and hold-rollback, which are not known before `release-transactions`). `asked-transactions` tells how often each message
- * was asked about, `stop-transactions` shuts the producer down as well.
+ * was asked about, `stop-transactions` shuts the producer down as well. With `decidesOnce`, the producer never repeats a
+ * decision, so a broker that ignores one keeps asking.
  */
 final class Transactions {
     private static final Map<String, Running> RUNNING = new ConcurrentHashMap<>();
@@ -28,11 +30,14 @@ final class Transactions {
     /** A producer, and what its local transactions came to. */
     private static final class Running implements TransactionListener {
         final TransactionMQProducer producer;
+        final boolean decidesOnce;
+        final Set<String> decided = ConcurrentHashMap.newKeySet();
         volatile boolean released;
         final Map<String, AtomicInteger> checks = new ConcurrentHashMap<>();
 
-        Running(TransactionMQProducer producer) {
+        Running(TransactionMQProducer producer, boolean decidesOnce) {
             this.producer = producer;
+            this.decidesOnce = decidesOnce;
         }
 
         @Override
@@ -51,7 +56,17 @@ final class Transactions {
         public LocalTransactionState checkLocalTransaction(MessageExt message) {
             String body = new String(message.getBody(), StandardCharsets.UTF_8);
             int asked = checks.computeIfAbsent(body, key -> new AtomicInteger()).incrementAndGet();
-            switch (message.getUserProperty("outcome")) {
+            String outcome = message.getUserProperty("outcome");
+            LocalTransactionState state = answer(outcome, asked);
+            if (!decidesOnce || state == LocalTransactionState.UNKNOW) {
+                return state;
+            }
+            boolean isFirst = !outcome.equals("rollback") && decided.add(body);
+            return isFirst ? state : LocalTransactionState.UNKNOW;
+        }
+
+        private LocalTransactionState answer(String outcome, int asked) {
+            switch (outcome) {
                 case "commit":
                     // On a busy machine a check can overtake the commit, and must not roll it back.
                     return LocalTransactionState.UNKNOW;
@@ -110,7 +125,7 @@ final class Transactions {
         }
         TransactionMQProducer producer = new TransactionMQProducer(group, Clients.signer(options));
         Clients.prepare(producer, options);
-        Running running = new Running(producer);
+        Running running = new Running(producer, options.flag("decidesOnce"));
         producer.setSendMsgTimeout(options.number("requestTimeoutMs", 10_000));
         producer.setTransactionListener(running);
         producer.start();
