@@ -1,6 +1,5 @@
 // Unmodified clients, and Apogee's own, against one cluster of INTEROP_TARGET with access control. The gate runs only
 // the current Java client, one gRPC SDK and Apogee's client.
-import { getPriority, setPriority } from 'node:os'
 import { after, before, describe, test } from 'node:test'
 import { isFullRun } from '@apogee/base/testing'
 import { languages, Sdk } from '../grpc/sdks.ts'
@@ -28,7 +27,6 @@ const SCENARIO_MS = 120_000
 /** Scenarios mostly wait, so several of each client run at the same time. */
 const SCENARIOS_AT_ONCE = 5
 const CLIENTS_AT_ONCE = 4
-const CLIENT_NICENESS = 10
 
 interface Cast<Client> {
   start(): Promise<Client>
@@ -87,9 +85,6 @@ describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }
       proxy: apacheProxyAccessConf,
     })
     operator = await Operator.connect(servers.brokerAddr)
-    // The clients inherit this priority. Their hundreds of threads would otherwise keep the broker from the cores.
-    // The gate has few clients, which other processes would starve at this priority.
-    if (isFullRun()) setPriority(Math.max(getPriority(), CLIENT_NICENESS))
   })
   after(async () => {
     operator.close()

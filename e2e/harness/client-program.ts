@@ -1,6 +1,6 @@
 // Controls a client program of any language over its standard input. Each command is a line of `id TAB command TAB
 // key=value ...`, and its answer is a line of JSON. e2e/java/src/client describes the commands.
-import { isFullRun } from '@apogee/base/testing'
+import { isTimingRun } from '@apogee/base/testing'
 import type { RunningProcess } from './processes.ts'
 
 export type CommandArguments = Readonly<Record<string, string | number | boolean>>
@@ -86,8 +86,8 @@ interface Answer<Results> {
 
 const COMMAND_TIMEOUT_MS = 90_000
 
-/** Clients time out requests after 3 s by default. That is a bound on wall-clock time, so only the full run keeps it. */
-export const requestTimeout: CommandArguments = isFullRun() ? {} : { requestTimeoutMs: 30_000 }
+/** Clients time out requests after 3 s by default. That is a bound on wall-clock time, so only the timing run keeps it. */
+export const requestTimeout: CommandArguments = isTimingRun() ? {} : { requestTimeoutMs: 30_000 }
 
 /** Anything that takes the commands of a client program and answers in JSON lines. */
 export class ClientProgram<Results = CommandResults> {

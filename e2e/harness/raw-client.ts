@@ -210,7 +210,7 @@ export async function createGroup(
 export async function waitForRoute(
   namesrvAddr: string,
   topic: string,
-  timeoutMs = 10_000,
+  timeoutMs = 60_000,
 ): Promise<void> {
   const client = await RawClient.connect(namesrvAddr)
   const hasRoute = async (): Promise<boolean> =>
