@@ -19,6 +19,7 @@ import {
 import { type ApogeeProcess, startApogeeProcess } from '../harness/apogee.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
 import { createTopic, waitForRoute } from '../harness/raw-client.ts'
+import { until } from '../harness/until.ts'
 
 const TOPIC = 'GrpcTransport'
 const READY = 2
@@ -26,7 +27,7 @@ const READY = 2
 const GZIP = 2
 const UNAVAILABLE = 14
 const DEADLINE_EXCEEDED = 4
-const ATTEMPTS = 10
+const WAIT_MS = 60_000
 
 const dir = temporaryFolder('grpc-transport')
 let grpcJs: GrpcJs
@@ -39,7 +40,9 @@ before(async () => {
   port = await freePorts(6)
   const ports = ['--port', String(port + 2), '--namesrv-port', String(port + 4)]
   const own = ['--store', join(dir, 'store'), '--set', `grpcServerPort=${port + 5}`]
-  args = [...ports, '--http-port', '0', ...own]
+  // By default, a broker refuses sends that have been queued for 200 ms. A burst takes longer on a busy machine.
+  const queueWait = ['--set', `waitTimeMillsInSendQueue=${WAIT_MS}`]
+  args = [...ports, '--http-port', '0', ...own, ...queueWait]
   server = await startApogeeProcess('start', args, dir)
   await createTopic(`127.0.0.1:${port + 2}`, TOPIC, 4)
   await waitForRoute(`127.0.0.1:${port + 4}`, TOPIC)
@@ -70,7 +73,7 @@ function call(
   client: GrpcJsClient,
   method: string,
   request: readonly Uint8Array[],
-  deadlineMs = 20_000,
+  deadlineMs = WAIT_MS,
 ): Promise<Buffer> {
   const metadata = new grpcJs.Metadata()
   metadata.set('x-mq-client-id', 'transport@1')
@@ -94,16 +97,7 @@ function call(
   })
 }
 
-/** A busy broker refuses messages that have waited for long. They are sent again, as the SDKs do. */
 async function send(client: GrpcJsClient, body: Buffer): Promise<number | undefined> {
-  for (let attempt = 1; ; attempt++) {
-    const code = await sendOnce(client, body)
-    if (code !== Code.TOO_MANY_REQUESTS || attempt === ATTEMPTS) return code
-    await sleep(100 * attempt)
-  }
-}
-
-async function sendOnce(client: GrpcJsClient, body: Buffer): Promise<number | undefined> {
   const system = { keys: [], messageId: `id-${body.length}`, bodyEncoding: 1, messageType: 1 }
   const systemProperties = { ...system, bornHost: 'here', storeHost: '', queueId: 0 }
   const topic = { resourceNamespace: '', name: TOPIC }
@@ -137,7 +131,7 @@ describe('the gRPC port with grpc-js', () => {
 
   test('a client that pings while it has nothing to do stays connected', async () => {
     const client = connect({ pingMs: 300 })
-    await send(client, Buffer.from('first'))
+    equal(await send(client, Buffer.from('first')), Code.OK)
     await sleep(2000)
     equal(client.getChannel().getConnectivityState(false), READY)
     client.close()
@@ -176,12 +170,9 @@ describe('the gRPC port with grpc-js', () => {
     await stopped
     server = await startApogeeProcess('start', args, dir)
     await waitForRoute(`127.0.0.1:${port + 4}`, TOPIC)
-    let found: number | undefined
-    for (let tries = 0; tries < 50 && found !== Code.OK; tries++) {
-      found = await send(client, Buffer.from('after')).catch((error: ServiceError) => error.code)
-      if (found !== Code.OK) await sleep(200)
-    }
-    equal(found, Code.OK)
+    const isReady = (): boolean => client.getChannel().getConnectivityState(true) === READY
+    await until('the client has reconnected', WAIT_MS, isReady)
+    equal(await send(client, Buffer.from('after')), Code.OK)
     client.close()
   })
 })
