@@ -6,8 +6,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ResponseCode } from '@apogee/protocol'
 import { ApogeeProcess, RawClient, testFolder } from 'apogee/testing'
 import { Traffic } from '../harness/traffic.ts'
+import { until } from '../harness/until.ts'
 
 const TOPIC = 'orders'
+const WAIT_MS = 60_000
 
 interface TestBroker {
   run: ApogeeProcess
@@ -77,28 +79,26 @@ test('TERM under load: who follows routes sees no error, nothing acknowledged is
   const { sends, lookups } = await followRoute(client, namesrv)
   const stop = (): Promise<unknown> => Promise.all([sends.stop(), lookups.stop()])
   t.after(stop)
-  await sleep(300)
+  const acknowledgedByA = (): Sent[] =>
+    sends.acknowledged.filter(({ address }) => address === a.address)
+  await until('sends to broker-a', WAIT_MS, () => acknowledgedByA().length > 100, { pollMs: 10 })
   ok(existsSync(join(a.store, 'abort')))
-  const before = sends.attempts
   a.run.kill('SIGTERM')
   const readiness = fetch(`http://127.0.0.1:${a.run.ports.http}/readyz`)
   equal((await readiness).status, 503)
   equal(await a.run.ended, 0)
-  await sleep(100)
+  await sends.waitForAcknowledged(100, WAIT_MS)
   await stop()
   await client.close()
   deepEqual([...sends.failures, ...lookups.failures], [])
-  ok(sends.attempts > before)
   ok(!existsSync(join(a.store, 'abort')))
   equal(a.run.events('shutdown_finished')[0]?.['clean'], true)
 
   const again = await serveBroker(t, namesrv, 'broker-a', a.store)
   equal(again.run.events('store_open')[0]?.['crashed'], false)
   const stored = new Set(await seeds.pullAll(again.address, TOPIC))
-  const acknowledged = sends.acknowledged.filter(({ address }) => address === a.address)
-  ok(acknowledged.length > 10)
   deepEqual(
-    acknowledged.filter(({ body }) => !stored.has(body)),
+    acknowledgedByA().filter(({ body }) => !stored.has(body)),
     [],
   )
   await seeds.close()
