@@ -1,80 +1,85 @@
-import { availableParallelism } from 'node:os'
-import { drawPlan, type Plan, type Shape } from './plan.ts'
-import { type Played, Pool, type Seeded } from './pool.ts'
-import { shrink } from './shrink.ts'
+import { addCounts } from './outcome.ts'
+import type { Pool } from './pool.ts'
+import type { Job, Result, SimulatorName } from './simulators.ts'
 
-export interface HuntOptions<P, R> {
+type Runner = Pick<Pool, 'run' | 'size'>
+
+export interface HuntOptions {
+  readonly simulator: SimulatorName
   readonly firstSeed: number
-  /** Number of seeds to play. The hunt also ends when `isOver` returns true. */
+  /** The hunt ends after this many seeds, or after `durationMs`. */
   readonly seeds: number
-  readonly isOver?: () => boolean
-  readonly bug?: string | undefined
-  /** Skips the search for the fewest faults. */
-  readonly isQuick?: boolean
-  /** Called after each plan. */
-  readonly played?: (plan: P, played: R) => void
+  readonly durationMs?: number
 }
 
-/** A kind of simulation: how its plans are drawn, played and made smaller. */
-interface Simulation<P, R> {
-  /** The file that plays its plans: see Pool. */
-  readonly program: string
-  draw(seed: number): P
-  shrink(plan: P, play: (plan: P) => Promise<R>): Promise<P>
-}
-
-/** A seed that shows a mistake, with the fewest faults that are needed for it. */
-export interface Find<P> {
-  readonly seed: number
+/** A run that violates a rule. */
+export interface Failure extends Job, Result {
   readonly breach: string
-  readonly plan: P
 }
 
-/** Hunts in clusters with random faults. */
-export function hunt(
-  options: HuntOptions<Plan, Played> & { readonly shape?: Shape },
-): Promise<Find<Plan> | null> {
-  return huntIn(options, {
-    program: './worker.ts',
-    draw: (seed) => drawPlan(seed, options.shape),
-    shrink: async (plan, play) => ({
-      ...plan,
-      faults: await shrink(
-        plan.faults,
-        async (faults) => (await play({ ...plan, faults })).breach !== null,
-      ),
-    }),
-  })
+export interface Hunt {
+  /** The number of seeds that ran, and the sums of their counts. */
+  readonly seeds: number
+  readonly counts: Result['counts']
+  readonly failure: Failure | null
 }
 
-/** Plays one seed after the other until one shows a mistake. Returns null when none does. */
-export async function huntIn<P extends Seeded, R extends { readonly breach: string | null }>(
-  options: HuntOptions<P, R>,
-  simulation: Simulation<P, R>,
-): Promise<Find<P> | null> {
-  const { bug, firstSeed, seeds } = options
-  const pool = new Pool<P, R>(bug, Math.min(availableParallelism(), seeds), simulation.program)
-  let next = firstSeed
-  const finds: { plan: P; breach: string }[] = []
+/** Runs consecutive seeds until one fails. */
+export async function hunt(pool: Runner, options: HuntOptions): Promise<Hunt> {
+  const { durationMs = Number.POSITIVE_INFINITY, firstSeed, simulator } = options
+  const endMs = performance.now() + durationMs
+  const counts = {}
+  const failures: Failure[] = []
+  let seeds = 0
   const work = async (): Promise<void> => {
-    while (finds.length === 0 && next < firstSeed + seeds && options.isOver?.() !== true) {
-      const plan = simulation.draw(next++)
-      const played = await pool.play(plan)
-      options.played?.(plan, played)
-      const { breach } = played
-      if (breach !== null) finds.push({ plan, breach })
+    while (failures.length === 0 && seeds < options.seeds && performance.now() < endMs) {
+      const job = { simulator, seed: firstSeed + seeds++ }
+      const result = await pool.run(job)
+      addCounts(counts, result.counts)
+      if (result.breach !== null) failures.push({ ...job, ...result, breach: result.breach })
     }
   }
-  try {
-    await Promise.all(Array.from({ length: pool.size }, work))
-    // Several plans can fail at about the same time. Take the lowest seed, so that the result does not depend on which
-    // one ended first.
-    const first = finds.sort((a, b) => a.plan.seed - b.plan.seed)[0]
-    if (first === undefined) return null
-    if (options.isQuick === true) return { seed: first.plan.seed, ...first }
-    const plan = await simulation.shrink(first.plan, (one) => pool.play(one))
-    return { seed: plan.seed, breach: first.breach, plan }
-  } finally {
-    pool.close()
+  await Promise.all(Array.from({ length: pool.size }, work))
+  // Several seeds can fail at about the same time. Take the lowest, so that the result does not depend on timing.
+  return { seeds, counts, failure: failures.sort((a, b) => a.seed - b.seed)[0] ?? null }
+}
+
+const ruleOf = (breach: string): string | undefined => /^[a-z-]+:/.exec(breach)?.[0]
+
+/** Removes faults or steps as long as the run violates the same rule: first half of them, then fewer and fewer. */
+export async function shrink(pool: Runner, failure: Failure): Promise<Failure> {
+  const { seed, simulator } = failure
+  let smallest = failure
+  let kept = [...failure.parts.keys()]
+  for (let size = Math.ceil(kept.length / 2); size > 0; size = Math.floor(size / 2)) {
+    for (let at = 0; at < kept.length; ) {
+      const job = { simulator, seed, only: kept.toSpliced(at, size) }
+      const { breach, ...result } = await pool.run(job)
+      if (breach !== null && ruleOf(breach) === ruleOf(failure.breach)) {
+        kept = job.only
+        smallest = { ...job, ...result, breach }
+      } else at += size
+    }
   }
+  return smallest
+}
+
+export function replayCommand({ only, seed, simulator }: Job, bug?: string): string {
+  const words = ['npm run sim --', simulator, '--seed', seed]
+  if (only !== undefined) words.push('--only', only.join(',') || 'none')
+  if (bug !== undefined) words.push('--bug', bug)
+  return words.join(' ')
+}
+
+/** Describes a failure, how to replay it, and how to keep its seed unless `bug` was planted. */
+export function describeFailure(failure: Failure, bug?: string): string {
+  const { breach, parts, seed, settings, simulator } = failure
+  const lines = [
+    `${simulator} seed ${seed} failed: ${breach}`,
+    ...[settings, ...parts].filter((line) => line !== '').map((line) => `  ${line}`),
+    `Replay: ${replayCommand(failure, bug)}`,
+  ]
+  if (bug === undefined)
+    lines.push(`Add ${seed} to the list '${simulator}' in sim/regression-seeds.ts`)
+  return lines.join('\n')
 }

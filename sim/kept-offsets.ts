@@ -1,6 +1,6 @@
+import { Breach } from '@apogee/base/testing/breach'
 import type { BrokerServices } from '@apogee/broker'
 import type { RaftNode } from '@apogee/ha'
-import { Breach } from './breach.ts'
 import { COMMITTER, GROUPS, QUEUES, TOPIC } from './names.ts'
 
 const POLL_MS = 100

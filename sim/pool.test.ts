@@ -3,19 +3,21 @@ import type { ChildProcess } from 'node:child_process'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { test } from 'node:test'
-import { Pool, type Seeded } from './pool.ts'
+import { Pool } from './pool.ts'
 
-test('a closed pool kills a worker that does not end', async (t) => {
+test('a pool replaces a crashed worker, and kills one that does not end after close()', async (t) => {
   const children: ChildProcess[] = []
   const onChild = (message: unknown): void => {
     children.push((message as { process: ChildProcess }).process)
   }
   subscribe('child_process', onChild)
-  const pool = new Pool<Seeded, object>(null, 1, './stuck-worker.fixture.ts')
+  const pool = new Pool({ size: 1, program: './stuck-worker.fixture.ts' })
+  const crashed = await pool.run({ simulator: 'raft', seed: 0 })
+  equal(crashed.breach, 'crash: the process ended with SIGKILL')
+  equal((await pool.run({ simulator: 'raft', seed: 1 })).breach, null)
   unsubscribe('child_process', onChild)
-  await pool.play({ seed: 1 })
 
-  const exited = once(children[0]!, 'exit')
+  const exited = once(children[1]!, 'exit')
   t.mock.timers.enable({ apis: ['setTimeout'] })
   pool.close()
   t.mock.timers.runAll()

@@ -1,20 +1,10 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
-import type { Plan } from './plan.ts'
-import type { Outcome } from './run.ts'
+import type { Job, Result } from './simulators.ts'
 
-export interface Seeded {
-  readonly seed: number
-}
-
-export type Played = Omit<Outcome, 'tail'> & { readonly tookMs: number }
-
-/**
- * Plans that one process plays before it is replaced. A cluster that is abandoned in the middle of its work never frees
- * all its memory.
- */
-const PLANS_MAX = 500
+/** Age at which a process is replaced. A cluster that is abandoned in the middle of its work never frees all its memory. */
+const LIFETIME_MS = 300_000
 
 /**
  * Time in which a process may end by itself, and write its compile cache. Node can deadlock in `process.exit()` while a
@@ -22,86 +12,84 @@ const PLANS_MAX = 500
  */
 const EXIT_MS = 10_000
 
+/** Begins the violation of a run whose process has died. */
+export const CRASH = 'crash:'
+
 const path = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
 
-/**
- * Plays plans in separate processes, `size` at a time. `bug` is planted in all of them. `program` is the file that they
- * run, relative to this one: it calls `servePlans`.
- */
-export class Pool<P extends Seeded = Plan, R = Played> {
-  readonly size: number
-  private readonly bug: string | null
-  private readonly program: string
-  private readonly workers: Worker[]
-  private readonly waiting: ((worker: Worker) => void)[] = []
-
-  constructor(
-    bug: string | null = null,
-    size: number = availableParallelism(),
-    program = './worker.ts',
-  ) {
-    this.bug = bug
-    this.program = program
-    this.size = size
-    this.workers = Array.from({ length: size }, () => new Worker(bug, program))
-  }
-
-  async play(plan: P): Promise<R> {
-    let worker =
-      this.workers.pop() ?? (await new Promise<Worker>((resolve) => this.waiting.push(resolve)))
-    if (worker.plans === PLANS_MAX) {
-      worker.close()
-      worker = new Worker(this.bug, this.program)
-    }
-    try {
-      return await worker.play<R>(plan)
-    } finally {
-      const next = this.waiting.shift()
-      if (next === undefined) this.workers.push(worker)
-      else next(worker)
-    }
-  }
-
-  /** Ends the processes. Call it when no plan is being played. */
-  close(): void {
-    for (const worker of this.workers) worker.close()
-  }
+export interface PoolOptions {
+  /** The number of processes. The default is one for each core. */
+  readonly size?: number
+  /** The name of a bug to plant in all of them. */
+  readonly bug?: string | undefined
+  /** The file that they run, relative to this one. */
+  readonly program?: string
 }
 
-/** Makes this process one of a Pool: it answers each plan with the result of `play`. */
-export function servePlans<P>(play: (plan: P) => Promise<object>): void {
-  process.on('message', (plan: P) => {
-    const startMs = performance.now()
-    void play(plan).then((result) => {
-      process.send!({ ...result, tookMs: performance.now() - startMs })
-    })
-  })
-  process.on('disconnect', () => process.exit())
+/** Runs jobs in separate processes, `size` at a time. */
+export class Pool {
+  readonly size: number
+  private readonly options: PoolOptions
+  private readonly idle: Worker[]
+  private readonly waiting: ((worker: Worker) => void)[] = []
+
+  constructor(options: PoolOptions = {}) {
+    this.options = options
+    this.size = options.size ?? availableParallelism()
+    this.idle = Array.from({ length: this.size }, () => new Worker(options))
+  }
+
+  async run(job: Job): Promise<Result> {
+    let worker =
+      this.idle.pop() ?? (await new Promise<Worker>((resolve) => this.waiting.push(resolve)))
+    if (!worker.isUsable) {
+      worker.close()
+      worker = new Worker(this.options)
+    }
+    const result = await worker.run(job)
+    const next = this.waiting.shift()
+    if (next === undefined) this.idle.push(worker)
+    else next(worker)
+    return result
+  }
+
+  /** Ends the processes. Call it when no job is running. */
+  close(): void {
+    for (const worker of this.idle) worker.close()
+  }
 }
 
 class Worker {
-  plans = 0
   private readonly child: ChildProcess
+  private readonly startMs = performance.now()
+  private hasExited = false
 
-  constructor(bug: string | null, program: string) {
-    const execArgv = bug === null ? [] : ['--import', path('./bugs/plant.ts')]
-    const env = { ...process.env, ...(bug === null ? {} : { APOGEE_SIM_BUG: bug }) }
-    this.child = fork(path(program), { execArgv, env })
+  constructor({ bug, program = './worker.ts' }: PoolOptions) {
+    const execArgv = bug === undefined ? [] : ['--import', path('./bugs/plant.ts')]
+    this.child = fork(path(program), { execArgv, env: { ...process.env, APOGEE_SIM_BUG: bug } })
+    this.child.once('exit', () => {
+      this.hasExited = true
+    })
   }
 
-  play<R>(plan: Seeded): Promise<R> {
+  get isUsable(): boolean {
+    return !this.hasExited && performance.now() - this.startMs < LIFETIME_MS
+  }
+
+  run(job: Job): Promise<Result> {
     const { child } = this
-    this.plans++
-    return new Promise((resolve, reject) => {
-      const ended = (code: number | null, signal: NodeJS.Signals | null): void => {
-        reject(new Error(`the process that played seed ${plan.seed} ended with ${code ?? signal}`))
+    return new Promise((resolve) => {
+      const exited = (code: number | null, signal: NodeJS.Signals | null): void => {
+        const breach = `${CRASH} the process ended with ${code ?? signal}`
+        resolve({ breach, hash: '', counts: {}, settings: '', parts: [] })
       }
-      child.once('exit', ended)
-      child.once('message', (played) => {
-        child.off('exit', ended)
-        resolve(played as R)
+      child.once('exit', exited)
+      child.once('message', (result) => {
+        child.off('exit', exited)
+        resolve(result as Result)
       })
-      child.send(plan)
+      // A send fails only if the process has died, which `exited` reports.
+      child.send(job, () => {})
     })
   }
 

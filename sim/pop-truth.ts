@@ -1,4 +1,4 @@
-import { Breach } from './breach.ts'
+import { Breach } from '@apogee/base/testing/breach'
 import type { Mastership } from './masterships.ts'
 import type { WallClocks } from './wall-clocks.ts'
 

@@ -1,22 +1,26 @@
-// Seeds that have found a bug in the product or in a checker. The CI gate plays all of them, and `git log --grep=SEED`
+// Seeds that have found a bug in the product or in a checker. The CI gate runs all of them, and `git log --grep=SEED`
 // usually finds the fix. A change to the product can change the history of a seed, so a fix also needs a test of its own.
+import type { SimulatorName } from './simulators.ts'
 
-/** Seeds of `npm run sim`. */
-export const CLUSTER_SEEDS: readonly number[] = [
-  66, 598, 942, 1099, 1318, 1575, 1625, 1648, 101291, 810961, 246737730, 248616999, 249263969,
-  535170608, 596240949, 700002209, 987592141,
-]
-
-/** Seeds of `npm run sim -- --shape witness`. */
-export const WITNESS_SEEDS: readonly number[] = [
-  41, 47, 5000194, 5000279, 5002394, 6001675, 7000120, 7000566,
-]
-
-/** Seeds of `npm run sim:groups`. */
-export const GROUP_SEEDS: readonly number[] = [
-  170084, 170445, 220511, 220597, 310619, 320049, 330078, 330694, 380532, 514813527, 514814584,
-  514820921, 526231980, 621615800,
-]
-
-/** Seeds of `npm run sim:failover`. */
-export const FAILOVER_SEEDS: readonly number[] = [14, 150, 175, 529, 1278, 2459, 2563, 4450]
+export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>> = {
+  cluster: [
+    66, 598, 942, 1099, 1318, 1575, 1625, 1648, 101291, 810961, 246737730, 248616999, 249263969,
+    535170608, 596240949, 700002209, 987592141,
+  ],
+  'cluster:dledger': [],
+  'cluster:sync-replica': [],
+  'cluster:async-replica': [],
+  'cluster:multi-master': [],
+  'cluster:witness': [41, 47, 5000194, 5000279, 5002394, 6001675, 7000120, 7000566],
+  groups: [
+    170084, 170445, 220511, 220597, 310619, 320049, 330078, 330694, 380532, 514813527, 514814584,
+    514820921, 526231980, 621615800,
+  ],
+  failover: [14, 150, 175, 529, 1278, 2459, 2563, 4450],
+  'failover:timed': [],
+  dedup: [],
+  raft: [46298, 63628],
+  'raft:witness': [807, 5638, 20909],
+  replication: [186093, 186656, 194021, 204564, 237147],
+  'replication:stores': [],
+}

@@ -1,10 +1,10 @@
 import { AdminError, AdminErrorCode } from '@apogee/admin'
 import { isMalformed, Prng, silentLogger } from '@apogee/base'
+import { Breach } from '@apogee/base/testing/breach'
 import { NAMESRV_PORT, pullRequest } from '@apogee/broker/testing'
 import type { HaSlaveStatus } from '@apogee/ha'
 import { decodeRecords, RequestCode, ResponseCode } from '@apogee/protocol'
 import { RemotingClient } from '@apogee/remoting'
-import { Breach } from './breach.ts'
 import type { BrokerProcess } from './broker-process.ts'
 import { produce } from './clients.ts'
 import { Cluster } from './cluster.ts'
@@ -13,7 +13,8 @@ import { consume } from './consume.ts'
 import { Faults } from './faults.ts'
 import { COMMITTER, GROUPS, nameOf, QUEUES, TOPIC } from './names.ts'
 import { resolveDivergence } from './operations/resolve-divergence.ts'
-import type { Fault, FaultKind, Plan, ReceiveMode } from './plan.ts'
+import { countKinds, describeError, type Outcome } from './outcome.ts'
+import type { Fault, Plan, ReceiveMode } from './plan.ts'
 import { Truth } from './truth.ts'
 import { failOver, isRedundant, overruleBlankWitness } from './witness.ts'
 
@@ -29,27 +30,8 @@ const LINK_MS = 20_000
 const SLOW_LINK_MS = 60_000
 const REPAIR_MS = 65_000
 
-export interface Outcome {
-  /** Description of the violation; null when there was none. */
-  readonly breach: string | null
-  /** Hash of the history. Two runs of the same plan must have the same hash. */
-  readonly hash: string
-  readonly virtualMs: number
-  readonly acknowledged: number
-  /** The kind of each fault that has begun. A fault that needs a certain state of the cluster may never begin. */
-  readonly faults: readonly FaultKind[]
-  /** The last lines of the history. */
-  readonly tail: readonly string[]
-}
-
-/** Plays a plan and judges the result. */
-export function runPlan(plan: Plan, onLine?: (line: string) => void): Promise<Outcome> {
-  // Begin in a turn of its own. Inside a promise job, the first promises and ticks would run in another order, and a replay
-  // would differ from the history that a worker has played.
-  return new Promise((resolve) => setImmediate(() => resolve(play(plan, onLine))))
-}
-
-async function play(plan: Plan, onLine?: (line: string) => void): Promise<Outcome> {
+/** Runs a plan and checks the result. */
+export async function runPlan(plan: Plan, onLine?: (line: string) => void): Promise<Outcome> {
   const cluster = new Cluster(plan)
   if (onLine !== undefined) cluster.trace.onLine = onLine
   const truth = new Truth(cluster.wallClocks, groupsOf(plan))
@@ -60,18 +42,12 @@ async function play(plan: Plan, onLine?: (line: string) => void): Promise<Outcom
     await run.play()
   } catch (error) {
     if (!(error instanceof Error)) throw error
-    breach = error instanceof Breach ? error.message : (error.stack ?? error.message)
+    breach = describeError(error)
     cluster.trace.add('breach', error.message)
   }
-  const { clock } = cluster.world
-  return {
-    breach,
-    hash: cluster.trace.digest(),
-    virtualMs: clock.monotonicMs(),
-    acknowledged: truth.acknowledgedCount,
-    faults: run.faults.begun,
-    tail: cluster.trace.tail,
-  }
+  // A fault that needs a certain state of the cluster may never begin.
+  const counts = { ...countKinds(run.faults.begun), acknowledged: truth.acknowledgedCount }
+  return { breach, hash: cluster.trace.digest(), counts }
 }
 
 /** Names of the groups that read the messages. */

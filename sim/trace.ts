@@ -1,8 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { Logger } from '@apogee/base'
 
-const KEPT_LINES = 4000
-
 /** The history of a run, line by line. Two runs of the same plan give the same hash. */
 export class Trace {
   /** Called with each line as it is added. */
@@ -10,7 +8,6 @@ export class Trace {
   /** Called with the fields of each event that a part of the cluster logs. */
   onLog: ((fields: object) => void) | null = null
   private readonly hash = createHash('sha256')
-  private readonly last: string[] = []
   private readonly nowMs: () => number
 
   constructor(nowMs: () => number) {
@@ -21,8 +18,6 @@ export class Trace {
     const line = `${this.nowMs().toFixed(2).padStart(10)} ${who} ${what}`
     this.hash.update(line)
     this.onLine?.(line)
-    this.last.push(line)
-    if (this.last.length > 2 * KEPT_LINES) this.last.splice(0, KEPT_LINES)
   }
 
   /** Returns a logger that adds the log of a part of the cluster to the history. */
@@ -34,11 +29,6 @@ export class Trace {
         this.add(who, `${level} ${JSON.stringify(fields, plain)}`)
       }
     return { debug() {}, info: write('info'), warn: write('warn'), error: write('error') }
-  }
-
-  /** The last lines of the history. */
-  get tail(): readonly string[] {
-    return this.last
   }
 
   digest(): string {

@@ -1,5 +1,5 @@
+import { Breach } from '@apogee/base/testing/breach'
 import type { MessageQueue, ReceivedMessage, SendResult } from '@apogee/client'
-import { Breach } from './breach.ts'
 import type { BrokerProcess } from './broker-process.ts'
 import { type Commit, KeptOffsets } from './kept-offsets.ts'
 import { Masterships } from './masterships.ts'

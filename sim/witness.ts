@@ -1,6 +1,7 @@
 // The checks and the operator of a Raft group with a witness.
+
+import { Breach } from '@apogee/base/testing/breach'
 import type { RaftNode } from '@apogee/ha'
-import { Breach } from './breach.ts'
 import type { BrokerProcess } from './broker-process.ts'
 import type { Cluster } from './cluster.ts'
 

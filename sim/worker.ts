@@ -1,9 +1,7 @@
-// A process that plays the plans it receives: see Pool.
-import type { Plan } from './plan.ts'
-import { servePlans } from './pool.ts'
-import { runPlan } from './run.ts'
+// A process of a Pool: it answers each job with its result.
+import { type Job, simulate } from './simulators.ts'
 
-servePlans(async (plan: Plan) => {
-  const { tail: _, ...rest } = await runPlan(plan)
-  return rest
+process.on('message', (job: Job) => {
+  void simulate(job).then((result) => process.send!(result))
 })
+process.on('disconnect', () => process.exit())

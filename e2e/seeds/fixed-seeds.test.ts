@@ -1,55 +1,89 @@
-// The simulators' part of the CI gate: their first seeds, and every seed that has found a bug.
-import { deepEqual } from 'node:assert/strict'
-import { test } from 'node:test'
-import { drawPlan as drawFailoverPlan } from '../../sim/failover/plan.ts'
-import { drawPlan as drawGroupPlan } from '../../sim/groups/steps.ts'
-import { drawPlan } from '../../sim/plan.ts'
-import { Pool, type Seeded } from '../../sim/pool.ts'
-import {
-  CLUSTER_SEEDS,
-  FAILOVER_SEEDS,
-  GROUP_SEEDS,
-  WITNESS_SEEDS,
-} from '../../sim/regression-seeds.ts'
+// The first seeds of the simulators, and every seed that has found a bug. The CI gate runs the quick form.
+import { deepEqual, equal, ok } from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { after, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { byForm, runCount } from '@apogee/base/testing'
+import { TIMED_PLANS } from '../../sim/failover/plan.ts'
+import { STEP_KINDS } from '../../sim/groups/steps.ts'
+import { describeFailure } from '../../sim/hunt.ts'
+import { addCounts } from '../../sim/outcome.ts'
+import { FAULT_KINDS, LOSSES, OPERATION_KINDS } from '../../sim/plan.ts'
+import { Pool } from '../../sim/pool.ts'
+import { REGRESSION_SEEDS } from '../../sim/regression-seeds.ts'
+import { type Result, SIMULATOR_NAMES, type SimulatorName } from '../../sim/simulators.ts'
 
-const firstSeeds = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1)
+const MAIN = fileURLToPath(new URL('../../sim/main.ts', import.meta.url))
+const IS_LONG = byForm({ quick: false, long: true })
+/** In the cluster simulator, this seed has groups that receive by POP. */
+const REPLAYED_SEED = 3
 
-const SIMULATORS: readonly { script: string; program: string; plans: readonly Seeded[] }[] = [
-  {
-    script: 'sim',
-    program: './worker.ts',
-    plans: [...CLUSTER_SEEDS, ...firstSeeds(50)].map((seed) => drawPlan(seed)),
-  },
-  {
-    script: 'sim --shape witness',
-    program: './worker.ts',
-    plans: [...WITNESS_SEEDS, ...firstSeeds(8)].map((seed) => drawPlan(seed, 'witness')),
-  },
-  {
-    script: 'sim:groups',
-    program: './groups/worker.ts',
-    plans: [...GROUP_SEEDS, ...firstSeeds(20)].map(drawGroupPlan),
-  },
-  {
-    script: 'sim:failover',
-    program: './failover/worker.ts',
-    plans: [...FAILOVER_SEEDS, ...firstSeeds(20)].map(drawFailoverPlan),
-  },
-]
+interface FirstSeeds {
+  readonly count: number
+  /** Asserts that the seeds did enough to prove something. */
+  readonly check: (total: Result['counts'], results: readonly Result[]) => void
+}
 
-// Each simulator has one process, because the first seeds of a process are slow until its code is optimized.
-test('the fixed seeds pass', { concurrency: true }, async (t) => {
-  const runs = SIMULATORS.map(({ plans, program, script }) =>
-    t.test(`${plans.length} seeds of ${script}`, async (t) => {
-      const pool = new Pool<Seeded>(null, 1, program)
-      t.after(() => pool.close())
-      const failures: string[] = []
-      for (const plan of plans) {
-        const { breach } = await pool.play(plan)
-        if (breach !== null) failures.push(`npm run -- ${script} --seed ${plan.seed}: ${breach}`)
-      }
-      deepEqual(failures, [])
-    }),
-  )
-  await Promise.all(runs)
-})
+const eachDelivers: FirstSeeds['check'] = (_total, results) =>
+  ok(results.every(({ counts }) => counts['deliveries']! > 0))
+
+/** The packages run the first seeds of `raft` and `replication` in their own tests. */
+const FIRST_SEEDS: Partial<Record<SimulatorName, FirstSeeds>> = {
+  cluster: {
+    count: runCount({ quick: 50, long: 300 }),
+    check(total, results) {
+      ok(results[REPLAYED_SEED - 1]!.settings.includes('hasPop:true'))
+      ok(results[REPLAYED_SEED - 1]!.counts['acknowledged']! > 0)
+      const rare = [...LOSSES, ...OPERATION_KINDS]
+      for (const kind of IS_LONG ? FAULT_KINDS : [])
+        ok(total[kind]! > results.length * (rare.includes(kind) ? 0.04 : 0.25), kind)
+    },
+  },
+  'cluster:witness': { count: 8, check: (total) => ok(total['acknowledged']! > 0) },
+  groups: {
+    count: runCount({ quick: 20, long: 100 }),
+    check({ deliveries, ...steps }, results) {
+      ok(deliveries! > results.length)
+      if (IS_LONG) deepEqual(new Set(Object.keys(steps)), STEP_KINDS)
+    },
+  },
+  failover: { count: runCount({ quick: 20, long: 100 }), check: eachDelivers },
+  'failover:timed': { count: TIMED_PLANS, check: eachDelivers },
+  dedup: {
+    count: runCount({ quick: 2, long: 40 }),
+    check: (total) => ok(total['deliveries']! > 0),
+  },
+}
+
+// All simulators share the processes, because the first seeds of a process are slow until its code is optimized.
+const pool = new Pool()
+after(() => pool.close())
+
+for (const simulator of SIMULATOR_NAMES) {
+  const { count = 0, check } = FIRST_SEEDS[simulator] ?? {}
+  const first = Array.from({ length: count }, (_, index) => index + 1)
+  const seeds = [...new Set([...first, ...REGRESSION_SEEDS[simulator]])]
+  if (seeds.length === 0) continue
+
+  test(`${seeds.length} seeds of ${simulator} pass`, async (t) => {
+    const jobs = seeds.map((seed) => ({ simulator, seed }))
+    const results = await Promise.all(jobs.map((job) => pool.run(job)))
+    const failures = results.flatMap(({ breach, ...result }, index) =>
+      breach === null ? [] : [describeFailure({ ...jobs[index]!, ...result, breach })],
+    )
+    equal(failures.length, 0, failures.join('\n\n'))
+    if (check === undefined) return
+
+    const total = {}
+    for (const { counts } of results.slice(0, count)) addCounts(total, counts)
+    t.diagnostic(JSON.stringify(total))
+    check(total, results.slice(0, count))
+    if (!IS_LONG) return
+
+    const replay = [MAIN, simulator, '--quiet', '--seed', String(REPLAYED_SEED)]
+    const { stdout } = await promisify(execFile)(process.execPath, replay)
+    const { hash } = results[REPLAYED_SEED - 1]!
+    ok(stdout.includes(`trace ${hash}\n`), `a replay must give the trace ${hash}:\n${stdout}`)
+  })
+}

@@ -1,12 +1,11 @@
-// Part of `npm run test:seeds`: each planted bug is found by the test or the seed that its entry names. When that seed no
-// longer shows the bug, one of the first 500 must.
-import { match, notEqual, ok } from 'node:assert/strict'
+// Part of `npm run test:seeds`: each planted bug is found by the test or the seed that its entry names. If that seed no
+// longer exposes the bug, a following one must, and the test prints it.
+import { match, ok } from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
-import { ACCESS_BUGS } from '../../sim/bugs/access-bugs.ts'
 import { BUGS } from '../../sim/bugs/catalogue.ts'
+import { findBug } from '../../sim/bugs/find-bug.ts'
 import type { Detector } from '../../sim/bugs/planted-bug.ts'
-import { hunt } from '../../sim/hunt.ts'
 
 const DETECTOR_TIMEOUT_MS = 600_000
 
@@ -17,7 +16,11 @@ function runDetector({ file, name }: Detector, bug?: string): string {
   const args = [...plant, '--test-reporter=tap', `--test-name-pattern=^${pattern}$`, file]
   const { stdout, stderr } = spawnSync(process.execPath, args, {
     cwd: new URL('../..', import.meta.url),
-    env: { APOGEE_SIM_BUG: bug, APOGEE_LONG: '1' },
+    env: {
+      APOGEE_SIM_BUG: bug,
+      APOGEE_LONG: '1',
+      NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+    },
     encoding: 'utf8',
     timeout: DETECTOR_TIMEOUT_MS,
   })
@@ -31,7 +34,7 @@ function runDetector({ file, name }: Detector, bug?: string): string {
   return stdout
 }
 
-for (const entry of [...BUGS, ...ACCESS_BUGS]) {
+for (const entry of BUGS) {
   const { name: bug, what } = entry
   test(what, async (t) => {
     if ('test' in entry) {
@@ -41,10 +44,6 @@ for (const entry of [...BUGS, ...ACCESS_BUGS]) {
       else match(report, entry.test.error)
       return
     }
-    const { seed, shape } = entry
-    const known = await hunt({ firstSeed: seed, seeds: 1, shape, bug, isQuick: true })
-    const find = known ?? (await hunt({ firstSeed: 1, seeds: 500, shape, bug, isQuick: true }))
-    notEqual(find, null, `${bug} is not found`)
-    t.diagnostic(`${bug}, seed ${find!.seed}: ${find!.breach.split('\n', 1)[0]}`)
+    t.diagnostic(await findBug(entry))
   })
 }

@@ -1,4 +1,4 @@
-import type { Detector, SourceChange } from './planted-bug.ts'
+import type { Detector, PlantedBug } from './planted-bug.ts'
 
 const ISOLATION: Detector = {
   file: 'sim/access/isolation.test.ts',
@@ -7,7 +7,7 @@ const ISOLATION: Detector = {
 }
 
 /** Missing checks of access control that sim/access/isolation.test.ts must find. */
-export const ACCESS_BUGS: readonly (SourceChange & { readonly test: Detector })[] = [
+export const ACCESS_BUGS: readonly PlantedBug[] = [
   {
     name: 'stored-topic-unchecked',
     test: ISOLATION,

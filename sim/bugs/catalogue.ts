@@ -1,4 +1,8 @@
+import { ACCESS_BUGS } from './access-bugs.ts'
+import { DEDUP_BUGS } from './dedup-bugs.ts'
 import { DELIVERY_BUGS } from './delivery-bugs.ts'
+import { FAILOVER_BUGS } from './failover-bugs.ts'
+import { GROUP_BUGS } from './group-bugs.ts'
 import { LIMIT_BUGS } from './limit-bugs.ts'
 import { OPERATION_BUGS } from './operation-bugs.ts'
 import type { Detector, PlantedBug } from './planted-bug.ts'
@@ -16,7 +20,6 @@ function coreScript(name: string): Detector {
 export const BUGS: readonly PlantedBug[] = [
   {
     name: 'vote-forgotten',
-    shape: 'dledger',
     test: {
       file: `${RAFT_DRIVER}/restore-core.test.ts`,
       name: 'states that the disk does not take leave the last one as it is',
@@ -28,7 +31,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'two-votes-in-a-term',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 132,
     what: 'a node votes for everybody who asks',
     file: `${CORE}/raft-core.ts`,
@@ -37,7 +40,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'shorter-log-wins',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 122,
     what: 'a candidate may lack what is committed',
     file: `${CORE}/candidacy.ts`,
@@ -46,7 +49,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'older-term-wins',
-    shape: 'dledger',
     test: coreScript('up to date logs'),
     what: 'logs are compared by their length alone (dledger#52)',
     file: `${CORE}/candidacy.ts`,
@@ -55,7 +57,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'leader-not-kept',
-    shape: 'dledger',
     test: coreScript('lease'),
     what: 'nodes that hear their leader vote for another one, so that its lease means nothing',
     file: `${CORE}/raft-core.ts`,
@@ -64,7 +65,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'old-terms-by-counting',
-    shape: 'dledger',
     test: coreScript('old terms'),
     what: 'entries of older terms are committed by counting copies (figure 8 of the paper, dledger#4)',
     file: `${CORE}/leadership.ts`,
@@ -73,7 +73,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'commit-not-compared',
-    shape: 'dledger',
     test: coreScript('follower commits'),
     what: 'a follower commits what it has not compared with the log of its leader (dledger#278)',
     file: `${CORE}/state.ts`,
@@ -82,7 +81,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'terms-not-compared',
-    shape: 'dledger',
     test: coreScript('figure 7'),
     what: 'a follower appends behind bytes of another term',
     file: `${CORE}/follow-log.ts`,
@@ -91,7 +89,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'acknowledged-before-the-sync',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 6,
     what: 'a follower answers from its page cache (DLedger)',
     file: `${RAFT_DRIVER}/follower-log.ts`,
@@ -100,7 +98,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'lease-ignored',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 31,
     what: 'a leader that was replaced still takes messages',
     file: `${RAFT_DRIVER}/raft-node.ts`,
@@ -109,7 +107,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'terms-not-stored',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 33,
     what: 'a crash leaves bytes whose term is not known',
     file: `${RAFT_DRIVER}/raft-records.ts`,
@@ -118,7 +116,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'other-bytes-sent',
-    shape: 'dledger',
     test: {
       file: `${RAFT_DRIVER}/peer-link.test.ts`,
       name: 'an append is dropped when the log is truncated during its read',
@@ -130,7 +127,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'tail-not-cut',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 25,
     what: 'messages that a new leader does not have stay in the log (rocketmq#10666)',
     file: `${STORE}/raft-log.ts`,
@@ -139,7 +136,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'stored-for-not-known',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 44,
     what: 'a leader that is replaced acknowledges what it had in hand',
     file: `${STORE}/raft-log.ts`,
@@ -148,7 +145,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'offsets-not-taken-back',
-    shape: 'dledger',
     test: {
       file: `${STORE}/raft-log.test.ts`,
       name: 'a former leader reuses the queue offsets of truncated messages',
@@ -160,7 +156,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'leads-before-its-queues',
-    shape: 'dledger',
     test: {
       file: `${STORE}/raft-log.test.ts`,
       name: 'a follower leads only after its whole log is dispatched',
@@ -172,7 +167,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'shown-before-committed',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 37,
     what: 'consumers see what no majority has (rocketmq#8239)',
     file: `${STORE}/commit-log/ack-gate.ts`,
@@ -181,7 +176,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'offsets-stay-behind',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 1,
     what: 'offsets that consumers have committed do not reach the next leader (rocketmq#4771)',
     file: `${BROKER}/replication/raft/raft-offsets.ts`,
@@ -190,7 +185,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'delays-stay-behind',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 2,
     what: 'a new leader begins behind the delayed messages that were not delivered',
     file: `${BROKER}/schedule/delay-level-delivery.ts`,
@@ -199,7 +194,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'members-at-once',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 11,
     what: 'all that leave a group leave it at once',
     file: `${CORE}/members.ts`,
@@ -208,7 +203,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'acknowledged-before-the-flush',
-    shape: 'multi-master',
+    simulator: 'cluster:multi-master',
     seed: 6,
     what: 'SYNC_FLUSH answers from the page cache',
     file: `${STORE}/commit-log/log-pipeline.ts`,
@@ -217,7 +212,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'damage-not-mended',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 1,
     what: 'a record that was damaged at a start is missing in its queue for good',
     file: `${STORE}/recovery/skipped-ranges.ts`,
@@ -226,7 +221,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'checkpoint-runs-ahead',
-    shape: 'multi-master',
+    simulator: 'cluster:multi-master',
     seed: 21,
     what: 'a checkpoint speaks of queues that are not on the disk (rocketmq#678)',
     file: `${STORE}/lifecycle/checkpointing.ts`,
@@ -235,7 +230,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'slave-keeps-its-end',
-    shape: 'async-replica',
     test: {
       file: 'packages/ha/src/master-slave/divergence.test.ts',
       name: 'logs that parted are cut at the last record that both hold, wherever the difference is',
@@ -247,7 +241,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'offset-before-the-handler',
-    shape: 'multi-master',
+    simulator: 'cluster:multi-master',
     seed: 40,
     what: 'a consumer commits messages that are still at work',
     file: 'packages/client/src/core/process-queue.ts',
@@ -256,7 +250,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'doubt-forgotten',
-    shape: 'dledger',
     test: {
       file: `${STORE}/raft-log.test.ts`,
       name: 'a log is doubtful after recovery truncates its synced records',
@@ -268,7 +261,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'lost-disk-forgotten',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 16,
     what: 'a broker that has lost its disk has its whole vote at once',
     file: `${RAFT_DRIVER}/restore-core.ts`,
@@ -280,7 +273,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'half-is-a-majority',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 44,
     what: 'one of three nodes is enough for a commit',
     file: `${CORE}/members.ts`,
@@ -289,7 +282,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'shown-before-it-is-known',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 257,
     what: 'a node that starts shows what may not be committed',
     file: `${RAFT_DRIVER}/raft-node.ts`,
@@ -298,7 +291,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'commit-before-the-disk',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 6,
     what: 'a follower commits what its full disk takes back',
     file: `${CORE}/state.ts`,
@@ -307,7 +300,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'not-known-is-stored',
-    shape: 'dledger',
     test: {
       file: `${BROKER}/schedule/delay-level-delivery.test.ts`,
       name: 'a stop ends the wait for copies that were not confirmed in time',
@@ -319,7 +311,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'leader-not-recognised',
-    shape: 'dledger',
     test: {
       file: `${BROKER}/replication/raft/newcomers.test.ts`,
       name: 'a broker that was down while another one joined follows the new one when that leads',
@@ -331,7 +322,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'last-message-stays-away',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 29,
     what: 'a damaged message at the end of its queue does not come back into it',
     file: `${STORE}/consume-queue/fill-hole.ts`,
@@ -340,7 +331,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'refusal-counts-as-a-vote',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 44,
     what: 'every answer to a candidate counts as a vote for it (databend#16175)',
     file: `${CORE}/candidacy.ts`,
@@ -349,7 +340,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'leader-counts-its-memory',
-    shape: 'dledger',
     test: coreScript('old terms'),
     what: 'a leader counts itself before its own disk has the messages',
     file: `${CORE}/leadership.ts`,
@@ -358,7 +348,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'slave-not-awaited',
-    shape: 'sync-replica',
     test: {
       file: `${STORE}/replication/replica-acks.test.ts`,
       name: 'SYNC_FLUSH: with slaves a message waits for them, in log order',
@@ -370,7 +359,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'retry-forgotten',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 19,
     what: 'a message whose handler failed is gone when the broker does not take it back at once',
     file: 'packages/client/src/consumer/send-back.ts',
@@ -379,7 +368,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'check-sum-not-compared',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 25,
     what: 'a damaged message is served',
     file: `${STORE}/read/record-check.ts`,
@@ -388,7 +377,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'locks-for-everybody',
-    shape: 'multi-master',
     test: {
       file: `${BROKER}/clients/rebalance-lock-manager.test.ts`,
       name: 'a queue has one holder in a group, and groups do not meet',
@@ -400,7 +388,6 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'vote-taken-back',
-    shape: 'dledger',
     test: coreScript('election'),
     what: 'a node that hears a candidate or leader again forgets its vote (camunda#5356)',
     file: `${CORE}/raft-core.ts`,
@@ -409,7 +396,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'failed-counts-as-consumed',
-    shape: 'async-replica',
+    simulator: 'cluster:async-replica',
     seed: 5,
     what: 'a message whose handler failed does not come again',
     file: 'packages/client/src/consumer/modes/concurrent-mode.ts',
@@ -418,7 +405,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'transactions-not-asked-for',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 30,
     what: 'a new leader asks nobody about transactions from before its term',
     file: `${BROKER}/transaction/transaction-checks.ts`,
@@ -427,7 +414,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'rollback-commits',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 5,
     what: 'a transaction that was rolled back is shown',
     file: `${BROKER}/transaction/transactional-message-service.ts`,
@@ -436,7 +423,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'commit-answered-at-once',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 32,
     what: 'a leader answers the commit of an offset before the group has it',
     file: `${BROKER}/position/consumer-offset.ts`,
@@ -447,4 +434,8 @@ export const BUGS: readonly PlantedBug[] = [
   ...LIMIT_BUGS,
   ...OPERATION_BUGS,
   ...WITNESS_BUGS,
+  ...GROUP_BUGS,
+  ...FAILOVER_BUGS,
+  ...DEDUP_BUGS,
+  ...ACCESS_BUGS,
 ]

@@ -1,9 +1,11 @@
-import type { SourceChange } from './planted-bug.ts'
+import type { PlantedBug } from './planted-bug.ts'
 
 /** Bugs that sim/dedup must find, each with the rules that it violates. */
-export const DEDUP_BUGS: readonly (SourceChange & { rule: RegExp })[] = [
+export const DEDUP_BUGS: readonly PlantedBug[] = [
   {
     name: 'dedup-hash-alone',
+    simulator: 'dedup',
+    seed: 1,
     what: 'equal hashes count as a duplicate',
     rule: /^(?:lost|twice):/,
     file: 'packages/broker/src/send/dedup/duplicate-checks.ts',
@@ -12,6 +14,8 @@ export const DEDUP_BUGS: readonly (SourceChange & { rule: RegExp })[] = [
   },
   {
     name: 'dedup-cold-follower',
+    simulator: 'dedup',
+    seed: 3,
     what: 'a follower does not fill its table',
     rule: /^(?:twice):/,
     file: 'packages/broker/src/send/dedup/recent-sends.ts',
@@ -20,6 +24,8 @@ export const DEDUP_BUGS: readonly (SourceChange & { rule: RegExp })[] = [
   },
   {
     name: 'dedup-no-load',
+    simulator: 'dedup',
+    seed: 1,
     what: 'a restarted broker does not load its table',
     rule: /^twice:/,
     file: 'packages/broker/src/send/dedup/recent-sends.ts',
@@ -28,6 +34,8 @@ export const DEDUP_BUGS: readonly (SourceChange & { rule: RegExp })[] = [
   },
   {
     name: 'dedup-unconfirmed',
+    simulator: 'dedup',
+    seed: 1,
     what: 'an unconfirmed original is overlooked',
     rule: /^(?:twice):/,
     file: 'packages/broker/src/send/dedup/duplicate-checks.ts',
@@ -36,6 +44,8 @@ export const DEDUP_BUGS: readonly (SourceChange & { rule: RegExp })[] = [
   },
   {
     name: 'dedup-early-ack',
+    simulator: 'dedup',
+    seed: 2,
     what: 'a duplicate is acknowledged before its original is replicated',
     rule: /^(?:early):/,
     file: 'packages/broker/src/send/dedup/deduplicator.ts',
@@ -44,6 +54,8 @@ export const DEDUP_BUGS: readonly (SourceChange & { rule: RegExp })[] = [
   },
   {
     name: 'dedup-deleted-topic',
+    simulator: 'dedup',
+    seed: 3,
     what: 'a message of a deleted topic counts as an original',
     rule: /^(?:lost|stuck):/,
     file: 'packages/broker/src/send/dedup/duplicate-checks.ts',
@@ -52,6 +64,8 @@ export const DEDUP_BUGS: readonly (SourceChange & { rule: RegExp })[] = [
   },
   {
     name: 'dedup-recalled',
+    simulator: 'dedup',
+    seed: 1,
     what: 'a recalled message counts as an original',
     rule: /^(?:lost):/,
     file: 'packages/broker/src/send/dedup/recent-sends.ts',
@@ -60,6 +74,8 @@ export const DEDUP_BUGS: readonly (SourceChange & { rule: RegExp })[] = [
   },
   {
     name: 'dedup-wall-clock',
+    simulator: 'dedup',
+    seed: 24,
     what: 'the window follows the wall clock',
     rule: /^(?:twice):/,
     file: 'packages/broker/src/send/dedup/duplicate-checks.ts',

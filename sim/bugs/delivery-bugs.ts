@@ -7,7 +7,7 @@ const TIMER = 'packages/broker/src/timer'
 export const DELIVERY_BUGS: readonly PlantedBug[] = [
   {
     name: 'in-flight-forgotten',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 3,
     what: 'a new leader forgets the messages that consumers had received by POP',
     file: `${POP}/revive-state.ts`,
@@ -16,7 +16,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'visible-after-a-start',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 10,
     what: 'a new leader gives messages to a second consumer before their invisible time is over',
     file: `${POP}/revive-state.ts`,
@@ -25,7 +25,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'acknowledged-in-memory',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 38,
     what: 'acknowledgements of POP consumers are not written to the log',
     file: `${POP}/done-writer.ts`,
@@ -34,7 +34,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'revive-offset-runs-ahead',
-    shape: 'multi-master',
+    simulator: 'cluster:multi-master',
     seed: 3,
     what: 'a start reads the check points of POP from behind those that are not finished',
     file: `${POP}/core/in-flight.ts`,
@@ -43,7 +43,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'offset-before-the-check-point',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 66,
     what: 'the offset of a POP group moves before the check point of the messages is stored',
     file: `${POP}/receive/pop-task.ts`,
@@ -53,7 +53,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'timers-run-ahead',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 13,
     what: 'the progress of timer messages moves before their copies are stored',
     file: `${TIMER}/timer-delivery.ts`,
@@ -62,7 +62,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'timers-forgotten',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 13,
     what: 'a new leader begins behind the messages that wait for their time',
     file: `${TIMER}/timer-queue.ts`,
@@ -71,7 +71,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'recall-forgotten',
-    shape: 'dledger',
+    simulator: 'cluster:dledger',
     seed: 25,
     what: 'a new leader delivers messages that were recalled',
     file: `${TIMER}/timer-queue.ts`,
@@ -80,7 +80,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'delay-by-the-wall-clock',
-    shape: 'multi-master',
+    simulator: 'cluster:multi-master',
     seed: 51,
     what: 'a delay ends early when the clock is set ahead',
     file: `${TIMER}/core/timer-progress.ts`,

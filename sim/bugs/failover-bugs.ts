@@ -1,11 +1,12 @@
-import type { SourceChange } from './planted-bug.ts'
+import type { PlantedBug } from './planted-bug.ts'
 
-/** Bugs that `npm run sim:failover` must find, each with the rule that it violates and the first seed to try. */
-export const FAILOVER_BUGS: readonly (SourceChange & { rule: string; seed: number })[] = [
+/** Bugs that the failover simulator must find. */
+export const FAILOVER_BUGS: readonly PlantedBug[] = [
   {
     name: 'new-queue-from-its-end',
     what: 'an existing group starts at the end of a new queue',
-    rule: 'missing',
+    rule: /^missing:/,
+    simulator: 'failover',
     seed: 67,
     file: 'packages/broker/src/position/group-starts.ts',
     find: 'const offset = offsetAt(store, topic, queueId, position)',
@@ -14,7 +15,8 @@ export const FAILOVER_BUGS: readonly (SourceChange & { rule: string; seed: numbe
   {
     name: 'leader-without-tables',
     what: "a member leads before it has the founder's tables",
-    rule: 'metadata',
+    rule: /^metadata:/,
+    simulator: 'failover',
     seed: 127,
     file: 'packages/ha/src/raft/table-origin.ts',
     find: "return source !== 'none'",
@@ -23,7 +25,8 @@ export const FAILOVER_BUGS: readonly (SourceChange & { rule: string; seed: numbe
   {
     name: 'unwritable-default-route',
     what: 'a producer gets a default route without a master',
-    rule: 'stuck',
+    rule: /^stuck:/,
+    simulator: 'failover',
     seed: 29,
     file: 'packages/namesrv/src/handlers/route-handlers.ts',
     find: 'if (wouldStrandProducer(request, route))',
@@ -32,7 +35,8 @@ export const FAILOVER_BUGS: readonly (SourceChange & { rule: string; seed: numbe
   {
     name: 'restart-moves-keys',
     what: 'a master that is down loses its sharding keys',
-    rule: 'order',
+    rule: /^order:/,
+    simulator: 'failover',
     seed: 46,
     file: 'packages/client/src/core/shard-ring.ts',
     find: 'publishable.get(name) ?? queuesOf(route.topic, name, count)',
@@ -41,10 +45,41 @@ export const FAILOVER_BUGS: readonly (SourceChange & { rule: string; seed: numbe
   {
     name: 'slave-reads-ignored',
     what: 'a master rewinds a consumer that returns from its slave',
-    rule: 'rewound',
+    rule: /^rewound:/,
+    simulator: 'failover',
     seed: 237,
     file: 'packages/broker/src/broker-services.ts',
     find: 'hasReplicas: () => Boolean(',
     replace: 'hasReplicas: () => false && Boolean(',
+  },
+  {
+    name: 'slow-election',
+    what: 'the election timeout is five times as long',
+    rule: /^(?:gap|failover):/,
+    simulator: 'failover:timed',
+    seed: 1,
+    file: 'packages/ha/src/raft/restore-core.ts',
+    find: 'const ELECTION_MS = 600',
+    replace: 'const ELECTION_MS = 3000',
+  },
+  {
+    name: 'stop-without-handover',
+    what: 'a leader stops without waiting for clients to learn of its successor',
+    rule: /^(?:gap|planned-stop):/,
+    simulator: 'failover:timed',
+    seed: 4,
+    file: 'packages/broker/src/broker.ts',
+    find: 'const moved = this.shutdown?.handOver() ?? null',
+    replace: 'const moved = null',
+  },
+  {
+    name: 'slow-witness',
+    what: 'a leader waits 4 s for its follower before it relies on the witness',
+    rule: /^(?:gap|failover):/,
+    simulator: 'failover:timed',
+    seed: 8,
+    file: 'packages/raft/src/core/marks.ts',
+    find: 'const PATIENCE = 5 / 3',
+    replace: 'const PATIENCE = 20 / 3',
   },
 ]

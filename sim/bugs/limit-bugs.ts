@@ -24,7 +24,6 @@ const TTL = simulation(
 export const LIMIT_BUGS: readonly PlantedBug[] = [
   {
     name: 'send-limit-counts-batches-once',
-    shape: 'dledger',
     test: SEND,
     what: 'a batch counts as one message for the send limit',
     file: `${BROKER}/send/send-limit.ts`,
@@ -33,7 +32,6 @@ export const LIMIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'receive-limit-on-wall-clock',
-    shape: 'dledger',
     test: RECEIVE,
     what: 'the receive limit follows the wall clock',
     file: `${BROKER}/limits/receive-limits.ts`,
@@ -42,7 +40,6 @@ export const LIMIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'receive-limit-serves-newest',
-    shape: 'dledger',
     test: STARVES,
     what: 'the queue that has waited least gets the next turn',
     file: `${BROKER}/limits/receive-limits.ts`,
@@ -51,7 +48,6 @@ export const LIMIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'ttl-ignores-clock-steps',
-    shape: 'dledger',
     test: TTL,
     what: 'a step of the wall clock expires messages',
     file: `${BROKER}/limits/message-ages.ts`,
@@ -60,7 +56,6 @@ export const LIMIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'ttl-forgotten-at-restart',
-    shape: 'dledger',
     test: TTL,
     what: 'a restarted broker delivers expired messages',
     file: `${BROKER}/limits/message-expiry.ts`,
@@ -69,7 +64,6 @@ export const LIMIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'expired-messages-stay-in-lag',
-    shape: 'dledger',
     test: TTL,
     what: 'expired messages count as lag',
     file: `${BROKER}/lag/consumer-lag.ts`,
@@ -78,7 +72,6 @@ export const LIMIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'expired-messages-counted-twice',
-    shape: 'dledger',
     test: TTL,
     what: 'a read counts the expired messages that a scrape has counted',
     file: `${BROKER}/stats/topic-counters.ts`,

@@ -6,7 +6,7 @@ const BROKER = 'packages/broker/src'
 export const OPERATION_BUGS: readonly PlantedBug[] = [
   {
     name: 'take-back-after-power-cuts-only',
-    shape: 'sync-replica',
+    simulator: 'cluster:sync-replica',
     seed: 12,
     what: 'a master with an empty or restored store serves without asking its slave',
     file: `${BROKER}/replication/tail-recovery.ts`,
@@ -15,7 +15,7 @@ export const OPERATION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'references-ignored',
-    shape: 'multi-master',
+    simulator: 'cluster:multi-master',
     seed: 7,
     what: 'retention deletes delayed messages, transactions and messages in flight',
     file: `${BROKER}/broker-retention.ts`,

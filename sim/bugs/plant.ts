@@ -2,19 +2,13 @@
 // loaded before the product with `node --import`. The product contains none of this.
 import { registerHooks } from 'node:module'
 import { fileURLToPath } from 'node:url'
-import { ACCESS_BUGS } from './access-bugs.ts'
 import { BUGS } from './catalogue.ts'
-import { DEDUP_BUGS } from './dedup-bugs.ts'
-import { FAILOVER_BUGS } from './failover-bugs.ts'
-import { GROUP_BUGS } from './group-bugs.ts'
 
 /** The environment variable with the name of the bug. */
 const BUG_VARIABLE = 'APOGEE_SIM_BUG'
 
 const name = process.env[BUG_VARIABLE]
-const bug = [...BUGS, ...GROUP_BUGS, ...FAILOVER_BUGS, ...ACCESS_BUGS, ...DEDUP_BUGS].find(
-  (one) => one.name === name,
-)
+const bug = BUGS.find((one) => one.name === name)
 if (bug === undefined) throw new Error(`no planted bug is named ${name}`)
 
 registerHooks({

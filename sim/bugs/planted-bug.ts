@@ -1,7 +1,7 @@
-import type { Shape } from '../plan.ts'
+import type { SimulatorName } from '../simulators.ts'
 
 /** A mistake that has occurred in brokers or consensus libraries, as a change at one place in our source. */
-export interface SourceChange {
+interface SourceChange {
   readonly name: string
   readonly what: string
   /** End of the module's path. */
@@ -20,8 +20,13 @@ export interface Detector {
   readonly error?: RegExp
 }
 
-/** A bug with the seed of the cluster simulator that shows it, or with a test if the simulator rarely finds it. */
-export type PlantedBug = SourceChange & {
-  /** The shape of the clusters in which the mistake can show. */
-  readonly shape: Shape
-} & ({ readonly seed: number } | { readonly test: Detector })
+/** A bug with a seed that exposes it. */
+export interface SeededBug extends SourceChange {
+  readonly simulator: SimulatorName
+  readonly seed: number
+  /** The expected violation. The default is any. */
+  readonly rule?: RegExp
+}
+
+/** A bug that the simulators rarely or never find has a test instead of a seed. */
+export type PlantedBug = SeededBug | (SourceChange & { readonly test: Detector })

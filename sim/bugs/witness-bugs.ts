@@ -6,7 +6,7 @@ const CHOICE = 'const next = this.isLagging ? stored : Math.min(commit, stored)'
 export const WITNESS_BUGS: readonly PlantedBug[] = [
   {
     name: 'mark-before-sync',
-    shape: 'witness',
+    simulator: 'cluster:witness',
     seed: 6,
     what: 'the mark is the appended offset, which no member may reach after a crash',
     file: MARKS,
@@ -15,7 +15,7 @@ export const WITNESS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'mark-follows-leader',
-    shape: 'witness',
+    simulator: 'cluster:witness',
     seed: 2,
     what: "the mark always follows the leader's disk, so a healthy pair cannot fail over",
     file: MARKS,

@@ -1,4 +1,5 @@
 import { type Prng, silentLogger } from '@apogee/base'
+import { Breach } from '@apogee/base/testing/breach'
 import {
   BROKER_PORT,
   messagesOf,
@@ -9,7 +10,6 @@ import {
 import { sleep } from '@apogee/env'
 import { ResponseCode } from '@apogee/protocol'
 import { type ClientRequest, RemotingClient, type Response } from '@apogee/remoting'
-import { Breach } from '../breach.ts'
 import type { Cluster } from '../cluster.ts'
 
 const WAIT_MAX_MS = 180_000

@@ -3,14 +3,14 @@ import { Prng } from '@apogee/base'
 import { sleep } from '@apogee/env'
 import { Cluster } from '../cluster.ts'
 import { Faults } from '../faults.ts'
-import type { FaultKind, Plan } from '../plan.ts'
-import { breachOf, type StepOutcome } from '../step-plan.ts'
+import { breachOf, countKinds, type Outcome } from '../outcome.ts'
+import type { Plan } from '../plan.ts'
 import { Truth } from '../truth.ts'
 import { RepeatingProducer } from './repeating-producer.ts'
 
-export async function runPlan(plan: Plan): Promise<StepOutcome<FaultKind>> {
-  await new Promise(setImmediate)
+export async function runPlan(plan: Plan, onLine?: (line: string) => void): Promise<Outcome> {
   const cluster = new Cluster(plan, { recallMessageEnable: true })
+  cluster.trace.onLine = onLine ?? null
   const { clock } = cluster.world
   const faults = new Faults(cluster, plan, new Truth(cluster.wallClocks, []))
   const prng = new Prng(plan.seed)
@@ -34,5 +34,6 @@ export async function runPlan(plan: Plan): Promise<StepOutcome<FaultKind>> {
     await Promise.all(producers.map(work))
   }
   const breach = await breachOf(cluster, play())
-  return { breach, deliveries, done: faults.begun, hash: cluster.trace.digest() }
+  const counts = { ...countKinds(faults.begun), deliveries }
+  return { breach, hash: cluster.trace.digest(), counts }
 }

@@ -5,14 +5,13 @@ import type { BrokerProcess } from '../broker-process.ts'
 import { whole } from '../groups/figures.ts'
 import { TOPIC } from '../names.ts'
 import type { Applications } from './applications.ts'
+import { CONSUME_GAP_MS, SEND_GAP_MS } from './gaps.ts'
 import { ROUTE_CACHE_MS } from './java-client.ts'
 import { CLIENTS, type Client, type Ledger } from './ledger.ts'
 import { pick, type Step } from './plan.ts'
 import { logEndOf, type Replicas, type Topology } from './topology.ts'
 
-const SENDS_RESUME_MS = 3000
 const IN_FLIGHT_MS = 100
-const CONSUMPTION_RESUMES_MS = 5000
 
 interface Event extends Step {
   readonly prng: Prng
@@ -46,6 +45,7 @@ export class Events {
     else if (step.kind === 'restore') await this.restore(event)
     else if (step.kind === 'found' && !isRaft) await this.found(event)
     else if (step.kind === 'stop') await this.stop(event, isRaft)
+    else if (step.kind === 'kill-follower') await this.killFollower(event)
     else await this.kill(event, isRaft && cluster.hasStableAddress)
     await cluster.healthy()
     await cluster.sleep(prng.below(10_000))
@@ -71,6 +71,11 @@ export class Events {
     if (isStable) await this.forbidFailures('failover', event)
     event.master.hold('kill')
     await Promise.all([this.outage(event), isStable && this.checkResumption(event)])
+  }
+
+  private killFollower(event: Event): Promise<void> {
+    const follower = event.replicas.find((one) => one !== event.master)!
+    return this.kill({ ...event, master: follower }, true)
   }
 
   /** Makes a failed send a violation until the end of the outage. First lets routes from an earlier outage expire. */
@@ -107,10 +112,10 @@ export class Events {
     // The old leader's last responses are still in flight. It may have made those messages invisible for POP.
     await cluster.sleep(IN_FLIGHT_MS)
     const byOldLeader = ledger.acknowledged.size
-    await cluster.sleep(SENDS_RESUME_MS - IN_FLIGHT_MS)
+    await cluster.sleep(SEND_GAP_MS - IN_FLIGHT_MS)
     const sent = [...ledger.acknowledged.keys()].slice(byOldLeader)
     if (sent.length === 0) ledger.fail('failover: no send has succeeded 3 s after the kill')
-    await cluster.sleep(CONSUMPTION_RESUMES_MS - SENDS_RESUME_MS)
+    await cluster.sleep(CONSUME_GAP_MS - SEND_GAP_MS)
     const missing = ledger.missing(sent, current)
     if (missing !== null) ledger.fail(`failover: 5 s after the kill, ${missing}`)
   }

@@ -1,5 +1,5 @@
+import { Breach } from '@apogee/base/testing/breach'
 import type { SendResult } from '@apogee/client'
-import { Breach } from '../breach.ts'
 import type { Trace } from '../trace.ts'
 import type { Queue } from './java-client.ts'
 
@@ -59,6 +59,11 @@ export class Ledger {
     this.trace.add(group, `received ${body} from ${position}`)
     this.deliveries++
     this.received[group].add(body)
+  }
+
+  /** The number of distinct messages that a group has received. */
+  receivedCount(group: Client): number {
+    return this.received[group].size
   }
 
   /** Records that a pull at `from` continued at `to`. */

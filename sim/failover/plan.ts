@@ -2,7 +2,8 @@ import { Prng } from '@apogee/base'
 
 /** `found` acts as `kill` on a broker name that is already a Raft group. */
 const STEP_KINDS = ['stop', 'kill', 'add-queues', 'add-master', 'restore', 'found'] as const
-export type StepKind = (typeof STEP_KINDS)[number]
+/** Only timed plans have `kill-follower`. */
+type StepKind = (typeof STEP_KINDS)[number] | 'kill-follower'
 
 export interface Step {
   /** Index in the complete plan. */
@@ -18,12 +19,14 @@ export interface Step {
 
 export interface FailoverPlan {
   readonly seed: number
-  readonly shape: 'single' | 'two-masters' | 'sync-pair' | 'async-pair' | 'raft'
+  readonly shape: 'single' | 'two-masters' | 'sync-pair' | 'async-pair' | 'raft' | 'witness'
   /** Whether Raft groups have `dLegerClientAddress` and a load balancer. */
   readonly hasStableAddress: boolean
   /** The mode of the consumer that uses Apogee's client. */
   readonly mode: 'pull' | 'pop'
   readonly steps: readonly Step[]
+  /** Whether the clients send continuously during each step, and must not pause for long: see gaps.ts. */
+  readonly isTimed?: boolean
 }
 
 export function pick<const T>(prng: Prng, choices: readonly T[]): T {
@@ -45,4 +48,25 @@ export function drawPlan(seed: number): FailoverPlan {
   )
   const mode = pick(prng, ['pull', 'pop'])
   return { seed, shape, hasStableAddress: prng.chance(0.5), mode, steps }
+}
+
+/** The outages for which the manual promises a time. */
+const TIMED_OUTAGES = [
+  { kind: 'kill', shape: 'raft', hasStableAddress: true },
+  { kind: 'stop', shape: 'raft', hasStableAddress: true },
+  { kind: 'stop', shape: 'raft', hasStableAddress: false },
+  { kind: 'kill', shape: 'witness', hasStableAddress: true },
+  { kind: 'kill-follower', shape: 'witness', hasStableAddress: true },
+] as const
+/** Longer than every limit, so that the broker's return cannot end a gap in time. */
+const TIMED_DOWN_MS = 6000
+
+/** Any run of this many consecutive seeds has each timed outage with each consumer mode. */
+export const TIMED_PLANS: number = 2 * TIMED_OUTAGES.length
+
+export function drawTimedPlan(seed: number): FailoverPlan {
+  const { kind, ...cluster } = TIMED_OUTAGES[Math.floor(seed / 2) % TIMED_OUTAGES.length]!
+  const step: Step = { place: 0, kind, downMs: TIMED_DOWN_MS, consumers: 'running', seed }
+  const mode = seed % 2 === 0 ? 'pull' : 'pop'
+  return { seed, ...cluster, mode, steps: [step], isTimed: true }
 }

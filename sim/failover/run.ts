@@ -3,13 +3,14 @@ import { RequestCode } from '@apogee/protocol'
 import { messageStoreDefaults } from '@apogee/store'
 import { whole } from '../groups/figures.ts'
 import { TOPIC } from '../names.ts'
-import { breachOf, type StepOutcome } from '../step-plan.ts'
+import { breachOf, countKinds, type Outcome } from '../outcome.ts'
 import { Applications } from './applications.ts'
 import { Events } from './events.ts'
+import { limitGaps } from './gaps.ts'
 import { ROUTE_CACHE_MS } from './java-client.ts'
 import { request } from './java-consumer.ts'
 import { CLIENTS, Ledger } from './ledger.ts'
-import type { FailoverPlan, StepKind } from './plan.ts'
+import type { FailoverPlan } from './plan.ts'
 import { type Replicas, Topology } from './topology.ts'
 
 /** A few messages are enough to make a queue old. No broker setting goes below the store's default. */
@@ -23,17 +24,19 @@ const MARK = 3
 export async function runPlan(
   plan: FailoverPlan,
   onLine?: (line: string) => void,
-): Promise<StepOutcome<StepKind>> {
-  // A replay must begin in a turn of its own, as the plans of a worker do.
-  await new Promise(setImmediate)
+): Promise<Outcome> {
+  const { recentBytes } = messageStoreDefaults
   messageStoreDefaults.recentBytes = RECENT_BYTES
   const cluster = new Topology(plan)
   cluster.trace.onLine = onLine ?? null
   const ledger = new Ledger(cluster.trace)
   const steps = Promise.race([ledger.violation.promise, play(plan, cluster, ledger)])
   const breach = await breachOf(cluster, steps)
-  const done = plan.steps.map(({ kind }) => kind)
-  return { breach, hash: cluster.trace.digest(), deliveries: ledger.deliveries, done }
+  // The next run in this process may belong to another simulator.
+  messageStoreDefaults.recentBytes = recentBytes
+  const kinds = plan.steps.map(({ kind }) => kind)
+  const counts = { ...countKinds(kinds), deliveries: ledger.deliveries }
+  return { breach, hash: cluster.trace.digest(), counts }
 }
 
 async function play(plan: FailoverPlan, cluster: Topology, ledger: Ledger): Promise<void> {
@@ -53,7 +56,8 @@ async function play(plan: FailoverPlan, cluster: Topology, ledger: Ledger): Prom
       if (step.consumers === 'stopped') host.kill()
       if (step.consumers === 'paused' && step.kind !== 'restore') host.pause()
     }
-    await events.play(step)
+    if (plan.isTimed) await limitGaps(events.play(step), { applications, cluster, ledger })
+    else await events.play(step)
     for (const host of applications.consumerHosts) host.resume()
     if (step.consumers === 'stopped') await applications.startConsumers(plan.mode)
     await cluster.sleep(2000)

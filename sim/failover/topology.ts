@@ -1,13 +1,17 @@
+import { Breach } from '@apogee/base/testing/breach'
 import { sleep } from '@apogee/env'
-import { Breach } from '../breach.ts'
 import type { BrokerProcess } from '../broker-process.ts'
 import { Cluster, PEER_PORT } from '../cluster.ts'
+import { isRedundant } from '../witness.ts'
 import { startLoadBalancer } from './load-balancer.ts'
 import type { FailoverPlan } from './plan.ts'
 
 const CLIENT_PORT = 10_915
 const GRACE_MS = 10_000
 const WAIT_MS = 60_000
+const WITNESS_GROUP = { shape: 'dledger', brokers: 3, hasWitness: true } as const
+const WITNESS_BALANCER = '10.0.4.1'
+const WITNESS_ADDRESS = { dLegerClientAddress: `${WITNESS_BALANCER}:${CLIENT_PORT}` }
 
 /** The brokers of one broker name. */
 export type Replicas = BrokerProcess[]
@@ -20,8 +24,16 @@ export class Topology extends Cluster {
   constructor({ hasStableAddress, seed, shape }: FailoverPlan) {
     const sizes = { fileSize: 256 * 1024, messageMax: 64 * 1024 }
     const empty = { shape: 'multi-master', brokers: 0, hasNames: false, faults: [] } as const
-    super({ ...sizes, ...empty, seed }, { cleanResourceInterval: 10_000 })
+    const servers = shape === 'witness' ? { ...empty, ...WITNESS_GROUP } : empty
+    const stable = shape === 'witness' && hasStableAddress ? WITNESS_ADDRESS : {}
+    super({ ...sizes, ...servers, seed }, { cleanResourceInterval: 10_000, ...stable })
     this.hasStableAddress = hasStableAddress
+    if (shape === 'witness') {
+      this.replicaSets.push([...this.brokers])
+      const hosts = this.brokers.map(({ address }) => address)
+      startLoadBalancer(this.world.host(WITNESS_BALANCER).boot().net, CLIENT_PORT, hosts)
+      return
+    }
     const first = this.addMaster(shape === 'sync-pair' ? 'SYNC_MASTER' : 'ASYNC_MASTER')
     if (shape === 'two-masters') this.addMaster()
     if (shape === 'raft') this.convertToRaft(first)
@@ -76,6 +88,7 @@ export class Topology extends Cluster {
   /** Waits until every broker name has a master, and all its replicas have caught up. */
   healthy(): Promise<void> {
     const isHealthy = (replicas: Replicas): boolean => {
+      if (this.witness !== null && !isRedundant(this)) return false
       const master = this.masterOf(replicas)
       return replicas.every((one) => master && one.isSteady && logEndOf(one) === logEndOf(master))
     }

@@ -1,5 +1,5 @@
+import { Breach } from '@apogee/base/testing/breach'
 import { retryTopicOf } from '@apogee/protocol'
-import { Breach } from '../breach.ts'
 import type { Delivery, Poll } from './delivery.ts'
 import type { Figures } from './figures.ts'
 import type { Receipt } from './model/copy.ts'

@@ -1,5 +1,5 @@
 import { type Admin, adminCommands, type Problem, type RecordOutput } from '@apogee/admin'
-import { Breach } from '../breach.ts'
+import { Breach } from '@apogee/base/testing/breach'
 import { idOf, nameOf } from './delivery.ts'
 import type { Group } from './model/group.ts'
 import { type Bounds, isWithin, type Message } from './model/terms.ts'

@@ -1,8 +1,8 @@
 import type { Decoded, Logger } from '@apogee/base'
+import { Breach } from '@apogee/base/testing/breach'
 import { type Env, sleep } from '@apogee/env'
 import * as proto from '@apogee/proxy/proto'
 import { createProxy, type GrpcProxy, received, TestCall } from '@apogee/proxy/testing'
-import { Breach } from '../breach.ts'
 import { type Delivery, idOf, isOfRetry, nameOf, type Poll, type Receipts } from './delivery.ts'
 import type { Message } from './model/terms.ts'
 

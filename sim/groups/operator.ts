@@ -1,5 +1,5 @@
 import type { Admin } from '@apogee/admin'
-import { Breach } from '../breach.ts'
+import { Breach } from '@apogee/base/testing/breach'
 import { nameOf } from './delivery.ts'
 import { all, type Figures, whole } from './figures.ts'
 import type { Group } from './model/group.ts'

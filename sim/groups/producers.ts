@@ -1,5 +1,5 @@
+import { Breach } from '@apogee/base/testing/breach'
 import { MessageType, type SendResultEntry } from '@apogee/proxy/proto'
-import { Breach } from '../breach.ts'
 import type { Waiting } from './model/model.ts'
 import type { Message } from './model/terms.ts'
 import { LEVELS_MS, type Scene } from './scene.ts'

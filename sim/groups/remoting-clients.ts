@@ -1,4 +1,5 @@
 import { isMalformed, silentLogger } from '@apogee/base'
+import { Breach } from '@apogee/base/testing/breach'
 import {
   ackHeader,
   messagesOf,
@@ -29,7 +30,6 @@ import {
   UpdateConsumerOffsetRequestHeader,
 } from '@apogee/protocol'
 import { type ClientRequest, RemotingClient, type Response } from '@apogee/remoting'
-import { Breach } from '../breach.ts'
 import { type Delivery, idOf, isOfRetry, nameOf, type Poll, type Receipts } from './delivery.ts'
 import type { Message } from './model/terms.ts'
 

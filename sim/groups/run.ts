@@ -1,5 +1,5 @@
-import { Breach } from '../breach.ts'
-import { breachOf, type StepOutcome } from '../step-plan.ts'
+import { Breach } from '@apogee/base/testing/breach'
+import { breachOf, countKinds, type Outcome } from '../outcome.ts'
 import { Consumers } from './consumers.ts'
 import { Figures } from './figures.ts'
 import type { Group } from './model/group.ts'
@@ -12,23 +12,15 @@ import { describeStep, type GroupPlan, type Step, TOPICS } from './steps.ts'
 const LATE_MS = 60_000
 const PAUSE_MS = 5500
 
-export type GroupOutcome = StepOutcome<Step['kind']>
-
 /** Plays a plan and judges each step. */
-export async function runPlan(
-  plan: GroupPlan,
-  onLine?: (line: string) => void,
-): Promise<GroupOutcome> {
-  // A replay must begin in a turn of its own, as the plans of a worker do.
-  await new Promise(setImmediate)
+export async function runPlan(plan: GroupPlan, onLine?: (line: string) => void): Promise<Outcome> {
   const run = new Run(plan)
   const { cluster } = run.scene
   cluster.trace.onLine = onLine ?? null
   return {
     breach: await breachOf(cluster, run.play()),
     hash: cluster.trace.digest(),
-    deliveries: run.consumers.deliveries,
-    done: run.done,
+    counts: { ...countKinds(run.done), deliveries: run.consumers.deliveries },
   }
 }
 

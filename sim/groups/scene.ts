@@ -1,6 +1,6 @@
+import { Breach } from '@apogee/base/testing/breach'
 import { BROKER_PORT } from '@apogee/broker/testing'
 import { sleep } from '@apogee/env'
-import { Breach } from '../breach.ts'
 import type { BrokerProcess } from '../broker-process.ts'
 import { Cluster } from '../cluster.ts'
 import { GrpcClients } from './grpc-clients.ts'

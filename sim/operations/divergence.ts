@@ -1,4 +1,4 @@
-import { Breach } from '../breach.ts'
+import { Breach } from '@apogee/base/testing/breach'
 import type { BrokerProcess } from '../broker-process.ts'
 
 /**

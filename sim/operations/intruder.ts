@@ -1,6 +1,6 @@
+import { Breach } from '@apogee/base/testing/breach'
 import { Broker, BrokerConfig, type BrokerConfigValues } from '@apogee/broker'
 import { SimHost } from '@apogee/env/sim'
-import { Breach } from '../breach.ts'
 import type { BrokerProcess } from '../broker-process.ts'
 import type { Cluster } from '../cluster.ts'
 import { GROUPS, TOPIC } from '../names.ts'

@@ -1,5 +1,5 @@
 import { Prng } from '@apogee/base'
-import { Breach } from './breach.ts'
+import { Breach } from '@apogee/base/testing/breach'
 import { RaftWorld, type WorldOptions } from './raft-world.ts'
 import type { Sabotage, SimRaftNode } from './sim-node.ts'
 import { acceptAnyLoss, failOver } from './witness-checks.ts'

@@ -1,9 +1,8 @@
 // Groups of cores in random trouble: `npm run test:seeds` runs many more.
-import { doesNotThrow, equal, ok } from 'node:assert/strict'
+import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { runSeed, seeds } from '@apogee/base/testing'
+import { seeds } from '@apogee/base/testing'
 import { runHistory, WITNESS_SEEDS } from './history.ts'
-import { runSeeds } from './run-seeds.ts'
 
 const SEEDS = seeds({ quick: 500, long: 50_000 })
 
@@ -31,12 +30,19 @@ const SEEN: Readonly<Record<string, number>> = {
   'log restarts': 20,
 }
 
-test('committed entries stay, and only one leader can prove that it leads, whatever happens', (t) => {
-  const before = process.cpuUsage()
-  const counts = runSeeds(SEEDS.first, SEEDS.count)
-  const { system, user } = process.cpuUsage(before)
-  const cpuSeconds = Math.round((system + user) / 1000) / 1000
-  t.diagnostic(JSON.stringify({ seeds: SEEDS.count, cpuSeconds, ...Object.fromEntries(counts) }))
+/** Runs every seed plus `offset`, and returns how often each event occurred. */
+async function countEvents(offset: number): Promise<ReadonlyMap<string, number>> {
+  const counts = new Map<string, number>()
+  await SEEDS.each((seed) => {
+    for (const [what, count] of runHistory(offset + seed))
+      counts.set(what, (counts.get(what) ?? 0) + count)
+  })
+  return counts
+}
+
+test('committed entries stay, and only one leader can prove that it leads, whatever happens', async (t) => {
+  const counts = await countEvents(0)
+  t.diagnostic(JSON.stringify(Object.fromEntries(counts)))
   if (SEEDS.count < 100) return
   for (const [what, every] of Object.entries(SEEN)) {
     const count = counts.get(what) ?? 0
@@ -44,25 +50,13 @@ test('committed entries stay, and only one leader can prove that it leads, whate
   }
 })
 
-test('the same holds with a witness, and a healthy group fails over', (t) => {
-  const counts = runSeeds(WITNESS_SEEDS + (SEEDS.first % 1e9), SEEDS.count)
+test('the same holds with a witness, and a healthy group fails over', async (t) => {
+  const counts = await countEvents(WITNESS_SEEDS)
   t.diagnostic(JSON.stringify(Object.fromEntries(counts)))
   if (SEEDS.count < 100) return
   const seen = { ...SEEN, 'degraded steps': 2, failovers: 2, 'accepted losses': 50 }
   for (const [what, every] of Object.entries(seen))
     ok((counts.get(what) ?? 0) * 2 * every >= SEEDS.count, `${what} are too rare`)
-})
-
-test('seeds that have found a bug pass', () => {
-  for (const seed of [46_298, 63_628, 3_000_000_807, 3_000_005_638, 3_000_020_909])
-    doesNotThrow(() => runSeeds(seed, 1))
-})
-
-test('3,000 new seeds pass [full]', (t) => {
-  const first = runSeed()
-  t.diagnostic(`from seed ${first}`)
-  doesNotThrow(() => runSeeds(first, 3000))
-  doesNotThrow(() => runSeeds(WITNESS_SEEDS + (first % 1e9), 3000))
 })
 
 test('a seed gives the same history each time', () => {

@@ -1,8 +1,8 @@
 import { Prng } from '@apogee/base'
+import { demand } from '@apogee/base/testing/breach'
 import type { NodeId } from '../core/members.ts'
 import type { RaftMessage } from '../core/messages.ts'
 import { Agenda } from './agenda.ts'
-import { demand } from './breach.ts'
 import { type Entry, type NodeHost, type Sabotage, SimRaftNode } from './sim-node.ts'
 import { Truth } from './truth.ts'
 

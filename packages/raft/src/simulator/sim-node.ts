@@ -1,10 +1,10 @@
 import { assert, type Prng } from '@apogee/base'
+import { demand } from '@apogee/base/testing/breach'
 import type { Addresses, MembersAt, NodeId } from '../core/members.ts'
 import type { RaftMessage } from '../core/messages.ts'
 import { RaftCore } from '../core/raft-core.ts'
 import type { RaftAction, RaftOptions } from '../core/state.ts'
 import type { TermStart } from '../core/term-table.ts'
-import { demand } from './breach.ts'
 
 /** One entry of a simulated log. Each is one byte long, so that an offset is an index in an array. */
 export interface Entry {

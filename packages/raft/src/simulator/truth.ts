@@ -1,5 +1,5 @@
+import { demand } from '@apogee/base/testing/breach'
 import { type NodeId, quorumOf } from '../core/members.ts'
-import { demand } from './breach.ts'
 import type { Entry, SimRaftNode } from './sim-node.ts'
 
 /**

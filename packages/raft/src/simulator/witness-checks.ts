@@ -1,4 +1,4 @@
-import { demand } from './breach.ts'
+import { demand } from '@apogee/base/testing/breach'
 import type { RaftWorld } from './raft-world.ts'
 
 /** Several elections. */

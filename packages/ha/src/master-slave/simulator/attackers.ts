@@ -1,8 +1,8 @@
 import type { Prng } from '@apogee/base'
+import { demand } from '@apogee/base/testing/breach'
 import type { Net, Socket } from '@apogee/env'
 import type { SimWorld } from '@apogee/env/sim'
 import { ATTACK_NAMES, type AttackTarget, attackBytes } from './attacks.ts'
-import { demand } from './breach.ts'
 import { HA_PORT, MASTER_ADDRESS } from './history-options.ts'
 
 /** An address inside the network that may connect to the master, and one outside. Neither is a slave's. */

@@ -1,7 +1,7 @@
+import { demand } from '@apogee/base/testing/breach'
 import type { HaLogPart, HaStoreNote } from '@apogee/protocol'
 import type { SlaveConflicts } from '../ha-slave.ts'
 import type { MasterConflicts } from '../master-connection.ts'
-import { demand } from './breach.ts'
 import type { SimNode } from './sim-node.ts'
 
 // The broker's part when a slave's log is no prefix of its master's. All nodes of a history are of one replica set.

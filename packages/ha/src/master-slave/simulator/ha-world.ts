@@ -1,4 +1,5 @@
 import { Prng } from '@apogee/base'
+import { demand } from '@apogee/base/testing/breach'
 import { SimWorld } from '@apogee/env/sim'
 import type { LogReplication } from '@apogee/store'
 import { HaMaster } from '../ha-master.ts'
@@ -6,7 +7,6 @@ import { HaSlave } from '../ha-slave.ts'
 import type { HaSlaveStatus } from '../ha-status.ts'
 import { TailFetcher } from '../tail-fetcher.ts'
 import { Attackers } from './attackers.ts'
-import { demand } from './breach.ts'
 import { masterConflicts, slaveConflicts, storeNoteOf } from './conflicts.ts'
 import { WatchedReplication } from './forwarding-replication.ts'
 import {

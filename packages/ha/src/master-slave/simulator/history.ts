@@ -1,7 +1,7 @@
 import { Prng } from '@apogee/base'
+import { demand } from '@apogee/base/testing/breach'
 import { STORED, STORED_NO_SLAVE } from '@apogee/store'
 import { INSIDE, OUTSIDE } from './attackers.ts'
-import { demand } from './breach.ts'
 import { HaWorld, type Sabotage, type WorldOptions } from './ha-world.ts'
 import { addressOf } from './history-options.ts'
 import {

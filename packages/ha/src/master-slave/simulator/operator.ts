@@ -1,6 +1,6 @@
 import { readInt32 } from '@apogee/base'
+import { demand } from '@apogee/base/testing/breach'
 import { RECORD_TOTAL_SIZE } from '@apogee/protocol'
-import { demand } from './breach.ts'
 import type { HaWorld } from './ha-world.ts'
 import { continues } from './node-log.ts'
 import type { SimNode } from './sim-node.ts'

@@ -1,13 +1,10 @@
 // Pairs and trios over logs in memory, in random trouble: `npm run test:seeds` runs thousands.
-import { doesNotReject, ok } from 'node:assert/strict'
+import { ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { runSeed, seeds } from '@apogee/base/testing'
-import { memoryShape } from './history-plan.ts'
-import { makeMemoryLog } from './memory-node-log.ts'
-import { runSeeds, tellSeeds } from './run-seeds.ts'
+import { seeds } from '@apogee/base/testing'
+import { runInMemory } from './run-history.ts'
 
 const SEEDS = seeds({ quick: 100, long: 4000 })
-const IN_MEMORY = { shape: memoryShape, makeLog: makeMemoryLog }
 
 /** For each event, the number of seeds in which it must happen at least once on average. */
 const SEEN: Readonly<Record<string, number>> = {
@@ -38,23 +35,15 @@ const SEEN: Readonly<Record<string, number>> = {
 }
 
 test('through any trouble a slave holds a prefix of its master, and nothing is acknowledged before it is there', async (t) => {
-  const startMs = performance.now()
-  const result = await runSeeds({ firstSeed: SEEDS.first, seeds: SEEDS.count, ...IN_MEMORY })
-  t.diagnostic(tellSeeds(result, performance.now() - startMs))
+  const counts = new Map<string, number>()
+  await SEEDS.each(async (seed) => {
+    for (const [what, count] of await runInMemory(seed))
+      counts.set(what, (counts.get(what) ?? 0) + count)
+  })
+  t.diagnostic(JSON.stringify(Object.fromEntries(counts)))
   if (SEEDS.count < 1000) return
   for (const [what, every] of Object.entries(SEEN)) {
-    const count = result.counts.get(what) ?? 0
+    const count = counts.get(what) ?? 0
     ok(count * every >= SEEDS.count, `${what} was seen ${count} times only`)
   }
-})
-
-test('seeds that have found a bug pass', async () => {
-  for (const firstSeed of [186_093, 186_656, 194_021, 204_564, 237_147])
-    await doesNotReject(runSeeds({ firstSeed, seeds: 1, ...IN_MEMORY }))
-})
-
-test('3,000 new seeds pass [full]', async (t) => {
-  const firstSeed = runSeed()
-  t.diagnostic(`from seed ${firstSeed}`)
-  await doesNotReject(runSeeds({ firstSeed, seeds: 3000, ...IN_MEMORY }))
 })

@@ -2,6 +2,7 @@
 import { match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { writeInt32 } from '@apogee/base'
+import { Breach } from '@apogee/base/testing/breach'
 import {
   type LogReplication,
   REPLICA_GAP,
@@ -11,7 +12,6 @@ import {
   STORED_NO_SLAVE,
   STORED_SLAVE_TIMEOUT,
 } from '@apogee/store'
-import { Breach } from './breach.ts'
 import { ForwardingReplica, ForwardingReplication } from './forwarding-replication.ts'
 import type { Sabotage, WorldOptions } from './ha-world.ts'
 import { History, type HistoryOptions } from './history.ts'

@@ -1,10 +1,10 @@
+import { demand } from '@apogee/base/testing/breach'
 import type { Env } from '@apogee/env'
 import type { SimHost } from '@apogee/env/sim'
 import type { LogReplication } from '@apogee/store'
 import type { HaMaster } from '../ha-master.ts'
 import type { HaSlave } from '../ha-slave.ts'
 import type { TailFetcher } from '../tail-fetcher.ts'
-import { demand } from './breach.ts'
 import { type Held, holdsSame, type NodeLog } from './node-log.ts'
 import { TrackedEnv } from './tracked-env.ts'
 

@@ -1,4 +1,5 @@
 import { readInt32 } from '@apogee/base'
+import { demand } from '@apogee/base/testing/breach'
 import { RECORD_TOTAL_SIZE } from '@apogee/protocol'
 import {
   NOT_KNOWN,
@@ -7,7 +8,6 @@ import {
   STORED_NO_SLAVE,
   STORED_SLAVE_TIMEOUT,
 } from '@apogee/store'
-import { demand } from './breach.ts'
 import { SLAVE_TIMEOUT_MS } from './history-options.ts'
 import type { HistoryPlan } from './history-plan.ts'
 import { type Appended, continues, type Held, holdsSame } from './node-log.ts'
