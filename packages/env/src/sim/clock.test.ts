@@ -21,6 +21,17 @@ test('time passes until a promise settles, and no longer', async () => {
   equal(clock.monotonicMs(), 10_020)
 })
 
+test('settle() drains promises only after events, however long it waits', async () => {
+  const clock = new SimClock()
+  let drains = 0
+  const counted = (): Promise<void> => {
+    drains++
+    return drain()
+  }
+  await clock.settle(after(clock, 30_000), counted)
+  equal(drains, 2)
+})
+
 test('a promise that does not settle within the limit is told', async () => {
   const clock = new SimClock()
   await rejects(clock.settle(new Promise(() => {}), drain, 50), /not settled within 50 ms/)

@@ -121,7 +121,7 @@ export class SimClock implements Clock {
 
   /**
    * Lets time pass in steps of 1 ms until `promise` settles, and returns its result. Rejects after `limitMs`, so that a
-   * test fails instead of hanging. For `drain` see runForAsync.
+   * test fails instead of hanging. For `drain` see runForAsync; a step without events does not await it.
    */
   async settle<T>(
     promise: Promise<T>,
@@ -133,7 +133,16 @@ export class SimClock implements Clock {
       isDone = true
     }
     promise.then(end, end)
-    for (let passed = 0; !isDone && passed < limitMs; passed++) await this.runForAsync(1, drain)
+    await drain()
+    // The first step always passes, even if the promise has already settled.
+    for (let passed = 0; (passed === 0 || !isDone) && passed < limitMs; passed++) {
+      const endMs = this.nowMs + 1
+      while (this.nextBefore(endMs)) {
+        this.step()
+        await drain()
+      }
+      this.nowMs = Math.max(this.nowMs, endMs)
+    }
     if (!isDone) throw new Error(`not settled within ${limitMs} ms`)
     return promise
   }
