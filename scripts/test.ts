@@ -1,68 +1,59 @@
-// `npm test` runs every test that needs only npm and does not take long. `npm run test:seeds` (here `--seeds`) runs the
-// long form of those that have one, and the tests in e2e/seeds; `-- --simulated` runs only those with a simulated clock,
-// and `-- --others` only the rest. `npm run coverage` (here `--coverage`) is `npm test` with a report of the lines that
-// ran, which it also writes to coverage/lcov.info.
+// Runs one suite of test/suites.ts: `npm test` and `npm run test:NAME`.
 //
-// A test whose title ends with `[full]` is slow, or needs a quiet machine. It runs with APOGEE_FULL=1, in the long form,
-// and when its file is named on the command line.
-//
-// Starting Node and loading the product takes longer than most test files. So the files of a package share a process, in
-// which each file is a suite. The compiled code is cached for the next run.
+//   PATTERN...    only these files, including their `[full]` tests
+//   --suite NAME  the default is `test`
+//   --run KIND    gate, full, timing or explore; the default is gate for unit tests, and otherwise full
+//   --times       list the time of every unit test file, not only of the most expensive ones
+//   --coverage    run `test` and `slow`, and report the lines that ran, also in coverage/lcov.info
 import { spawnSync } from 'node:child_process'
-import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import { parseArgs } from 'node:util'
 import { isFullRun } from '@apogee/base/testing'
-import { ALONE, REAL_TIME } from './test/long-tests.ts'
-import { LONG_PATTERN, QUICK_PATTERNS } from './test/patterns.ts'
+import type { FileTime } from './test/run-files.ts'
+import { filesOf, RUNS, type Run, variablesOf } from './test/runs.ts'
+import { groupFiles, writeModules } from './test/shared-processes.ts'
+import { SUITES, type Suite } from './test/suites.ts'
 
-// By default Node runs one test process less than there are cores. On a machine with two cores that is a single one,
-// although most tests only wait.
-const concurrency = Math.max(2, availableParallelism() - 1)
-/** A further process is worth its start for this many files. */
-const GROUP_FILES = 32
-/** These packages test against simulated brokers. They share processes, so that V8 optimizes the broker's code once. */
-const WITH_BROKERS = /^packages\/(?:admin|broker|client|console|proxy)\//
 const CACHE = resolve('node_modules/.cache')
+const TIMES_SHOWN = 5
 
-/** Files with the same result share their processes. */
-function placeOf(file: string): string {
-  if (ALONE.has(file)) return file
-  if (WITH_BROKERS.test(file)) return 'brokers'
-  return file.split('/', file.startsWith('packages/') ? 2 : 1).join('/')
+const { positionals: patterns, values: options } = parseArgs({
+  allowPositionals: true,
+  options: {
+    suite: { type: 'string', default: 'test' },
+    run: { type: 'string' },
+    times: { type: 'boolean', default: false },
+    coverage: { type: 'boolean', default: false },
+  },
+})
+
+function chosenRun(suite: Suite): Run {
+  if (options.run === undefined) return suite.kind === 'unit' && !isFullRun() ? 'gate' : 'full'
+  const run = RUNS.find((one) => one === options.run)
+  if (run === undefined) throw new Error(`--run must be one of ${RUNS.join(', ')}`)
+  return run
 }
 
-/** Writes one module for each process. The module loads the test files of that process. */
-function writeGroups(files: readonly string[]): string[] {
-  const folder = join(CACHE, `apogee-tests/${process.pid}`)
-  mkdirSync(folder, { recursive: true })
-  process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
-  const places = Map.groupBy(files, placeOf)
-  return [...places].flatMap(([place, members]) => {
-    const count = Math.min(concurrency, Math.ceil(members.length / GROUP_FILES))
-    return Array.from({ length: count }, (_, number) => {
-      const suites = members
-        .filter((_file, index) => index % count === number)
-        .map((file) => {
-          const url = pathToFileURL(resolve(file)).href
-          return `describe(${JSON.stringify(file)}, () => import(${JSON.stringify(url)}))\n`
-        })
-      const path = join(folder, `${place.replaceAll('/', '-')}-${number + 1}.mjs`)
-      writeFileSync(path, `import { describe } from 'node:test'\n${suites.join('')}`)
-      return path
-    })
-  })
+function chosenFiles(suite: Suite, run: Run): string[] {
+  if (patterns.length > 0) return globSync(patterns).sort()
+  const suites = options.coverage ? SUITES.filter(({ kind }) => kind === 'unit') : [suite]
+  return suites.flatMap((one) => filesOf(one, run))
 }
 
-/** Tells whether a test file passes a `long` value to one of the helpers in packages/base/src/testing/seeds.ts. */
-function hasLongForm(file: string): boolean {
-  const text = readFileSync(file, 'utf8')
-  return text.includes("from '@apogee/base/testing'") && /\bquick: [^}]*\blong: /.test(text)
+/** Runs a step that the tests depend on, and exits if it fails. */
+function prepare(command: string, args: readonly string[], env: NodeJS.ProcessEnv): void {
+  const { status } = spawnSync(command, args, { stdio: 'inherit', env })
+  if (status !== 0) process.exit(status ?? 1)
 }
 
-function longTests(): string[] {
-  return [...globSync(QUICK_PATTERNS).filter(hasLongForm), ...globSync(LONG_PATTERN)].sort()
+function cacheVariables(suite: Suite): Record<string, string> {
+  // V8 counts less precisely in code that comes from the cache.
+  if (options.coverage) return { NODE_DISABLE_COMPILE_CACHE: '1' }
+  // This suite runs programs as users do.
+  if (suite.name === 'package') return {}
+  return { NODE_COMPILE_CACHE: join(CACHE, 'apogee') }
 }
 
 /** Returns the flags that make Node report the coverage of the product's source. There is no threshold. */
@@ -79,25 +70,46 @@ function coverageFlags(): string[] {
   ]
 }
 
-const args = process.argv.slice(2)
-const isLong = args[0] === '--seeds'
-const hasCoverage = args.includes('--coverage')
-const patterns = args.filter((one) => !one.startsWith('--'))
-const isMeant = (file: string): boolean =>
-  !args.includes(REAL_TIME.has(file) ? '--simulated' : '--others')
-const all = isLong ? longTests().filter(isMeant) : globSync(QUICK_PATTERNS)
-const files = patterns.length > 0 ? globSync(patterns) : all
-if (files.length === 0) throw new Error(`no test file is ${patterns.join(' or ')}`)
+function printTimes(timesFile: string): void {
+  if (!existsSync(timesFile)) return
+  const lines = readFileSync(timesFile, 'utf8').trimEnd().split('\n')
+  const times = lines.map((line) => JSON.parse(line) as FileTime)
+  times.sort((a, b) => b.cpuMs - a.cpuMs)
+  const seconds = (ms: number): string => (ms / 1000).toFixed(2).padStart(7)
+  console.log('\n  CPU s  wall s')
+  for (const { cpuMs, file, wallMs } of options.times ? times : times.slice(0, TIMES_SHOWN)) {
+    console.log(`${seconds(cpuMs)} ${seconds(wallMs)}  ${file}`)
+  }
+}
 
-const form = isLong ? { APOGEE_LONG: '1' } : {}
-// V8 counts less precisely in code that comes from the cache.
-const cache = hasCoverage
-  ? { NODE_DISABLE_COMPILE_CACHE: '1' }
-  : { NODE_COMPILE_CACHE: join(CACHE, 'apogee') }
-const env = { ...cache, ...form, ...process.env }
-const flags = ['--test', `--test-concurrency=${concurrency}`, '--test-reporter=spec']
-if (hasCoverage) flags.push(...coverageFlags())
-if (!isFullRun() && !isLong && patterns.length === 0) flags.push('--test-skip-pattern=\\[full\\]$')
-const entries = isLong ? files : writeGroups(files.sort())
+const suite = SUITES.find(({ name }) => name === options.suite)
+if (suite === undefined) throw new Error(`no suite is named ${options.suite}`)
+const run = chosenRun(suite)
+const files = chosenFiles(suite, run)
+if (files.length === 0) throw new Error(`no test files in ${patterns.join(' or ') || suite.name}`)
+
+const env = { ...cacheVariables(suite), ...variablesOf(suite, run), ...process.env }
+if (suite.tools !== undefined) prepare('sh', ['e2e/install-tools.sh', ...suite.tools], env)
+if (suite.build !== undefined && run !== 'gate') {
+  prepare(process.execPath, [join(import.meta.dirname, 'test', suite.build)], env)
+}
+
+const cores = availableParallelism()
+// One process more than there are cores, because some tests mostly wait.
+const concurrency = run === 'timing' ? 1 : (suite.concurrency ?? cores + 1)
+const flags = ['--test', '--test-reporter=spec', `--test-concurrency=${concurrency}`]
+if (suite.isOneProcess === true) flags.push('--test-isolation=none')
+if (options.coverage) flags.push(...coverageFlags())
+if (suite.kind === 'unit' && run === 'gate' && patterns.length === 0) {
+  flags.push('--test-skip-pattern=\\[full\\]$')
+}
+
+mkdirSync(CACHE, { recursive: true })
+const folder = mkdtempSync(join(CACHE, 'apogee-tests-'))
+process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
+const timesFile = join(folder, 'times.jsonl')
+const groups = suite.kind === 'unit' ? groupFiles(files, cores) : files.map((file) => [file])
+const entries = suite.kind === 'e2e' ? files : writeModules(groups, folder, timesFile)
 const { status } = spawnSync(process.execPath, [...flags, ...entries], { stdio: 'inherit', env })
+printTimes(timesFile)
 process.exitCode = status ?? 1

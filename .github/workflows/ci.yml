@@ -1,5 +1,6 @@
-# Runs each section of .ci/run as a job of its own. What a section does, and its time limit, stand in that script.
-# Pushes and pull requests run the gate. The nightly run and a manual run are `.ci/run --full`.
+# Runs each section of .ci/run as a separate job.
+# Pushes and pull requests run the gate. Nightly and manual runs are the regression run, with exploration beside it.
+# Shared runners are not idle, so no job runs `.ci/run --timing`.
 name: CI
 
 on:
@@ -34,17 +35,20 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      # `packages` and `install` prepare the machine, so every job runs them.
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
       - id: list
         run: |
-          sections=$(.ci/run ${FULL:+--full} --list | jq --raw-input --null-input --compact-output '[inputs] - ["packages", "install"]')
+          sections=$(.ci/run ${FULL:+--full} --list | jq --raw-input --null-input --compact-output '[inputs]')
           echo "sections=$sections" >>"$GITHUB_OUTPUT"
 
   section:
     name: ${{ matrix.section }}
     needs: list
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ matrix.section == 'simulator' && 100 || 40 }}
+    timeout-minutes: ${{ matrix.section == 'simulator' && 100 || 50 }}
     strategy:
       fail-fast: false
       matrix:
@@ -79,11 +83,34 @@ jobs:
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run ${FULL:+--full} packages install "$SECTION"
+      - run: .ci/run ${FULL:+--full} "$SECTION"
         env:
           SECTION: ${{ matrix.section }}
 
-  # The suites use podman, a local base image and an emulated node. This job uses the real ones.
+  # A failure here is a new finding, not a regression of the commit.
+  explore:
+    if: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.24'
+          cache: false
+      - run: .ci/run --explore
+
+  # The suites use podman and a local base image. This job uses Docker, the official base image and kind.
   docker-and-kind:
     if: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
     runs-on: ubuntu-24.04
@@ -132,7 +159,7 @@ jobs:
         with:
           node-version: 24
           cache: npm
-      - run: .ci/run install
+      - run: npm ci
       - run: npm run coverage
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}

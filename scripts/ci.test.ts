@@ -1,0 +1,169 @@
+import { deepEqual, equal, match, ok, throws } from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { affectedSuites, changedPaths } from './ci/affected.ts'
+import { readOptions } from './ci/options.ts'
+import { PassedSections } from './ci/passed.ts'
+import { excerpt } from './ci/report.ts'
+import { schedule } from './ci/schedule.ts'
+import { sectionsOf } from './ci/sections.ts'
+import { filesOf, type Run, variablesOf } from './test/runs.ts'
+import { SUITES, type Suite } from './test/suites.ts'
+
+const suiteNamed = (name: string): Suite => SUITES.find((suite) => suite.name === name)!
+const allFiles = (run: Run): string[] => SUITES.flatMap((suite) => filesOf(suite, run))
+
+test('the regression run includes every test file', () => {
+  // The suite `package` copies this project, and runs its tests there.
+  const exclude = ['**/node_modules', 'dist', 'e2e/package/project']
+  const included = new Set(allFiles('full'))
+  const forgotten = globSync('**/*.test.ts', { exclude }).filter((file) => !included.has(file))
+  deepEqual(forgotten, [])
+})
+
+test('every suite has an npm script', () => {
+  const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as {
+    scripts: Record<string, string>
+  }
+  for (const { name } of SUITES.slice(1)) {
+    equal(scripts[`test:${name}`], `node scripts/test.ts --suite ${name}`)
+  }
+})
+
+test('npm test includes every package, and the gate includes every unit test', () => {
+  const quick = filesOf(suiteNamed('test'), 'gate')
+  for (const folder of globSync('packages/*')) {
+    ok(
+      quick.some((file) => file.startsWith(`${folder}/`)),
+      folder,
+    )
+  }
+  const gate = new Set(allFiles('gate'))
+  const forgotten = globSync('packages/*/src/**/*.test.ts').filter((file) => !gate.has(file))
+  deepEqual(forgotten, [])
+})
+
+test('only the timing run enables bounds, and it selects the files that have them', () => {
+  const interop = suiteNamed('interop')
+  deepEqual(variablesOf(interop, 'gate'), {})
+  deepEqual(variablesOf(interop, 'full'), { APOGEE_FULL: '1' })
+  deepEqual(variablesOf(interop, 'timing'), { APOGEE_FULL: '1', APOGEE_TIMING: '1' })
+  const files = allFiles('timing')
+  ok(files.includes('e2e/cluster/planned-stop.test.ts'))
+  ok(files.includes('e2e/interop/java.test.ts'), 'its bounds are in the scenarios that it imports')
+  ok(!files.includes('e2e/transport/proto-tables.test.ts'))
+  equal(readOptions(['--timing'], {}).jobs, 1)
+})
+
+test('only the exploration run uses new seeds', () => {
+  const hasNewSeeds = (run: Run): boolean => {
+    return sectionsOf(run, 1).some(({ name }) => name === 'new-seeds')
+  }
+  deepEqual((['gate', 'full', 'timing', 'explore'] as const).filter(hasNewSeeds), ['explore'])
+  ok(allFiles('explore').includes('e2e/kill/kill.test.ts'))
+  throws(() => readOptions([], { APOGEE_SEED: '7' }), /APOGEE_SEED must not be set/)
+  throws(() => readOptions(['--full'], { APOGEE_SEED: '7' }), /APOGEE_SEED must not be set/)
+  equal(readOptions(['--explore'], { APOGEE_SEED: '7' }).run, 'explore')
+})
+
+for (const [line, error] of [
+  ['--full --timing', /--full cannot be used with --timing/],
+  ['--again', /--again requires --full/],
+  ['--full --minutes 5', /--minutes requires --explore/],
+  ['--timing --jobs 2', /--jobs cannot be used with --timing/],
+  ['--jobs 0', /--jobs must be a positive integer, but is "0"/],
+  ['--since main cli', /--since cannot be used with section names/],
+  ['--ful', /Unknown option '--ful'/],
+] as const) {
+  test(`.ci/run rejects ${line}`, () => throws(() => readOptions(line.split(' '), {}), error))
+}
+
+for (const [path, expected] of [
+  ['bench/main.ts', []],
+  ['sim/run.ts', ['simulator', 'real-time']],
+  ['deploy/helm/apogee/values.yaml', ['kubernetes', 'monitoring', 'package']],
+  ['e2e/transport/h2spec/go.mod', ['transport']],
+] as const) {
+  test(`a change of ${path} selects the unit tests and [${expected.join(', ')}]`, () => {
+    deepEqual(affectedSuites([path]), new Set(['test', 'slow', ...expected]))
+  })
+}
+
+test('a change of the broker, a client driver or an unknown file selects every suite', () => {
+  for (const path of ['packages/broker/src/broker.ts', 'e2e/java/pom.xml', 'new-file']) {
+    equal(affectedSuites([path]).size, SUITES.length, path)
+  }
+})
+
+test('--since rejects an unknown commit', () => {
+  throws(() => changedPaths('no-such-commit'), /--since: /)
+})
+
+function repository(t: TestContext): { root: string; commit: () => void } {
+  const root = mkdtempSync(join(tmpdir(), 'apogee-ci-'))
+  t.after(() => rmSync(root, { recursive: true }))
+  const identity = ['-c', 'user.name=test', '-c', 'user.email=test@example.com']
+  const git = (...args: string[]): void => {
+    execFileSync('git', [...identity, '-c', 'commit.gpgSign=false', ...args], { cwd: root })
+  }
+  const commit = (): void => {
+    git('add', '.')
+    git('commit', '--quiet', '--message=change')
+  }
+  git('init', '--quiet')
+  writeFileSync(join(root, '.gitignore'), '.cache\n')
+  commit()
+  return { root, commit }
+}
+
+test('a passed section is remembered only for its commit, until it fails there', (t) => {
+  const { commit, root } = repository(t)
+  new PassedSections(root).add('cli')
+  new PassedSections(root).add('kill')
+  new PassedSections(root).remove('kill')
+  equal(new PassedSections(root).has('cli'), true)
+  equal(new PassedSections(root).has('kill'), false)
+  writeFileSync(join(root, 'file'), '')
+  equal(new PassedSections(root).has('cli'), false)
+  commit()
+  equal(new PassedSections(root).has('cli'), false)
+})
+
+test('a section is not recorded if the files changed while it ran', (t) => {
+  const { root } = repository(t)
+  const passed = new PassedSections(root)
+  writeFileSync(join(root, 'file'), '')
+  passed.add('cli')
+  rmSync(join(root, 'file'))
+  equal(new PassedSections(root).has('cli'), false)
+})
+
+for (const [jobs, expected] of [
+  [1, ['a', 'a b', 'a b c', 'a b c d']],
+  [2, ['a b c', 'a b c d']],
+] as const) {
+  test(`with ${jobs} jobs, a section starts when a job is free`, async () => {
+    const sections = ['a', 'b', 'c', 'd'].map((name) => ({ name, isBackground: name === 'c' }))
+    const started = new Map<string, () => void>()
+    const done = schedule(sections, jobs, ({ name }) => {
+      return new Promise((resolve) => started.set(name, resolve))
+    })
+    const seen = new Set<string>()
+    for (const { name } of sections) {
+      seen.add([...started.keys()].sort().join(' '))
+      started.get(name)!()
+      await new Promise(setImmediate)
+    }
+    await done
+    deepEqual([...seen], expected)
+  })
+}
+
+test('the summary repeats the failing tests without the stack frames of Node', () => {
+  const output = '✔ one\n✖ failing tests:\n✖ two\n  at own.ts:1\n  at run (node:internal/test)\n'
+  equal(excerpt(output), '✖ failing tests:\n✖ two\n  at own.ts:1')
+  match(excerpt(`${'line\n'.repeat(99)}last\n`), /^(?:line\n){29}last$/)
+})

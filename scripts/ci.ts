@@ -1,0 +1,73 @@
+// The program behind .ci/run.
+import { spawnSync } from 'node:child_process'
+import { randomInt } from 'node:crypto'
+import { resolve } from 'node:path'
+import { affectedSuites, changedPaths } from './ci/affected.ts'
+import { type Options, readOptions, USAGE, UsageError } from './ci/options.ts'
+import { PassedSections } from './ci/passed.ts'
+import { printSummary } from './ci/report.ts'
+import { type Result, runSection } from './ci/run-section.ts'
+import { schedule } from './ci/schedule.ts'
+import { asRoot, type Section, sectionsOf } from './ci/sections.ts'
+import { missingTools } from './ci/tools.ts'
+
+function selectSections(options: Options): Section[] {
+  const all = sectionsOf(options.run, options.minutes)
+  const names = all.map(({ name }) => name)
+  const unknown = options.names.find((name) => !names.includes(name))
+  if (unknown !== undefined) {
+    throw new UsageError(`no section is named ${unknown}; this run has: ${names.join(' ')}`)
+  }
+  if (options.names.length > 0) return all.filter(({ name }) => options.names.includes(name))
+  if (options.since === undefined) return all
+  const affected = affectedSuites(changedPaths(options.since))
+  return all.filter(({ name }) => name === 'check' || affected.has(name))
+}
+
+function mustRun([program, ...args]: readonly string[]): void {
+  const { status } = spawnSync(program!, args, { stdio: 'inherit' })
+  if (status !== 0) process.exit(status ?? 1)
+}
+
+/** Installs what most suites need, and builds the program, which starts in less than half the time of the sources. */
+function prepareSuites(options: Options): void {
+  const tools = missingTools(options.run)
+  if (tools.length > 0) mustRun(asRoot(['sh', 'e2e/install-tools.sh', ...tools]))
+  mustRun(['npm', 'run', '--silent', 'build', '--', '--folder-only', 'apogee'])
+  process.env['APOGEE_BIN'] = resolve('dist/packages/apogee/bin/apogee.js')
+}
+
+async function main(options: Options): Promise<number> {
+  const sections = selectSections(options)
+  if (options.isList) {
+    for (const { name } of sections) console.log(name)
+    return 0
+  }
+  const passed = options.run === 'full' ? new PassedSections('.') : null
+  const resumes = options.names.length === 0 && !options.isAgain
+  const earlier = sections.filter(({ name }) => resumes && passed?.has(name) === true)
+  const pending = sections.filter((section) => !earlier.includes(section))
+  if (pending.some(({ startsServers }) => startsServers)) prepareSuites(options)
+  if (options.run === 'explore') process.env['APOGEE_SEED'] ??= String(randomInt(2, 1_000_000))
+
+  const isLive = options.jobs === 1 || pending.length === 1
+  const results: Result[] = []
+  await schedule(pending, options.jobs, async (section) => {
+    const result = await runSection(section, isLive)
+    if (result.failure === null) passed?.add(section.name)
+    else passed?.remove(section.name)
+    results.push(result)
+  })
+  printSummary(earlier, results, process.env['APOGEE_SEED'])
+  return results.every(({ failure }) => failure === null) ? 0 : 1
+}
+
+try {
+  const options = readOptions(process.argv.slice(2), process.env)
+  if (options.isHelp) console.log(USAGE)
+  else process.exitCode = await main(options)
+} catch (error) {
+  if (!(error instanceof UsageError)) throw error
+  console.error(`${error.message}\nSee .ci/run --help.`)
+  process.exitCode = 2
+}

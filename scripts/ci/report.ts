@@ -1,0 +1,39 @@
+import type { Result } from './run-section.ts'
+
+const FAILURE_LINES = 60
+const TAIL_LINES = 30
+
+/** Prints why sections failed, because many viewers show only the end of a long log, and then a row for each section. */
+export function printSummary(
+  passedEarlier: readonly { readonly name: string }[],
+  results: readonly Result[],
+  seed: string | undefined,
+): void {
+  const failed = results.filter(({ failure }) => failure !== null)
+  for (const { name, output } of failed) console.log(`\n==> ${name} failed:\n${excerpt(output)}`)
+  console.log()
+  for (const { name } of passedEarlier) console.log(`${name.padEnd(20)}ok earlier on this commit`)
+  for (const { failure, name, seconds } of results) console.log(row(name, seconds, failure ?? 'ok'))
+  console.log(row('total', Math.round(process.uptime()), ''))
+  if (failed.length === 0) return
+  const names = failed.map(({ name }) => name)
+  console.error(`failed: ${names.join(' ')}`)
+  // The simulators choose and print their own seeds.
+  const seeded = names.filter((name) => name !== 'new-seeds')
+  if (seed !== undefined && seeded.length > 0) {
+    console.error(`Replay with: APOGEE_SEED=${seed} .ci/run --explore ${seeded.join(' ')}`)
+  }
+}
+
+/** Returns the test runner's list of failing tests without Node's own stack frames, or else the end of the output. */
+export function excerpt(output: string): string {
+  const lines = output.trimEnd().split('\n')
+  const first = lines.findIndex((line) => line.endsWith('failing tests:'))
+  if (first < 0) return lines.slice(-TAIL_LINES).join('\n')
+  const own = lines.slice(first).filter((line) => !/^ +at .*node:/.test(line))
+  return own.slice(0, FAILURE_LINES).join('\n')
+}
+
+function row(name: string, seconds: number, result: string): string {
+  return `${name.padEnd(10)} ${String(seconds).padStart(5)} s  ${result}`.trimEnd()
+}

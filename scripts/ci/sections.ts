@@ -1,0 +1,53 @@
+// The sections of a run: the static checks, one for each suite that has files for it, and the simulators' new seeds.
+import { filesOf, type Run } from '../test/runs.ts'
+import { SUITES, type Suite } from '../test/suites.ts'
+
+export interface Section {
+  readonly name: string
+  readonly command: readonly string[]
+  /** Minutes after which the section is considered hung. */
+  readonly limitMinutes: number
+  /** Simulations need only CPU time. They run at a low priority beside the other sections, which often wait. */
+  readonly isBackground: boolean
+  readonly startsServers: boolean
+}
+
+const LIMIT_MINUTES = 45
+const BACKGROUND_LIMIT_MINUTES = 180
+
+export function sectionsOf(run: Run, exploreMinutes: number): Section[] {
+  const sections = SUITES.filter((suite) => filesOf(suite, run).length > 0).map((suite) => {
+    return suiteSection(suite, run)
+  })
+  if (run === 'timing') return sections
+  if (run === 'explore') return [newSeeds(exploreMinutes), ...sections]
+  return [npmSection('check', ['run', 'check']), ...sections]
+}
+
+export function asRoot(command: readonly string[]): readonly string[] {
+  if (process.getuid?.() === 0) return command
+  return ['sudo', '-n', '-E', 'env', `PATH=${process.env['PATH']}`, ...command]
+}
+
+function npmSection(name: string, args: readonly string[]): Section {
+  const command = ['npm', ...args]
+  return { name, command, limitMinutes: LIMIT_MINUTES, isBackground: false, startsServers: false }
+}
+
+function suiteSection(suite: Suite, run: Run): Section {
+  const script = suite.name === 'test' ? ['test'] : ['run', `test:${suite.name}`]
+  const plain = npmSection(suite.name, [...script, '--', '--run', run])
+  const isBackground = suite.name === 'simulator' && run === 'full'
+  return {
+    name: suite.name,
+    command: suite.needsRoot === true ? asRoot(plain.command) : plain.command,
+    limitMinutes: isBackground ? BACKGROUND_LIMIT_MINUTES : LIMIT_MINUTES,
+    isBackground,
+    startsServers: suite.kind === 'e2e',
+  }
+}
+
+function newSeeds(minutes: number): Section {
+  const section = npmSection('new-seeds', ['run', 'sim', '--', 'all', '--minutes', `${minutes}`])
+  return { ...section, limitMinutes: minutes + LIMIT_MINUTES }
+}

@@ -1,0 +1,79 @@
+// Divides the tests that need only npm among `npm test` and the suites `slow`, `real-time` and `simulator`.
+import { globSync, readFileSync } from 'node:fs'
+
+const UNIT_TESTS = [
+  'packages/*/src/**/*.test.ts',
+  'packages/console/web/**/*.test.ts',
+  'scripts/**/*.test.ts',
+  'bench/**/*.test.ts',
+  'e2e/harness/*.test.ts',
+  'sim/**/*.test.ts',
+]
+
+/** The gate runs these, but `npm test` does not. `npm test -- --times` shows the cost of each file. */
+const SLOW = [
+  // Simulators, tools, and tests that enumerate or draw many cases.
+  '{sim,scripts,bench}/**/*.test.ts',
+  'packages/*/src/**/simulator/*.test.ts',
+  'packages/*/src/**/*{histories,crash,fuzz,random,sweep}*.test.ts',
+  'packages/store/src/{testing,recovery,replication}/*.test.ts',
+  // Real processes, sockets and timers.
+  'packages/apogee/src/{commands,console,http,process,tls}/**/*.test.ts',
+  'packages/apogee/src/embedded/{faults,nodes,raft-group,replication,time,users}.test.ts',
+  'packages/env/src/node/*.test.ts',
+  // Several simulated servers for minutes or hours.
+  'packages/broker/src/replication/**/*.test.ts',
+  'packages/admin/src/{commands,operations/search}/**/*.test.ts',
+  'packages/proxy/src/{access,clients}/*.test.ts',
+  // Single files that need more than about a second of CPU time.
+  'packages/access/src/user-conflicts.test.ts',
+  'packages/broker/src/{referenced-files,reserved-room,stalled-disk}.test.ts',
+  'packages/client/src/producer/masters.test.ts',
+  'packages/console/src/console-app.test.ts',
+  'packages/protocol/src/body/body.test.ts',
+  'packages/proxy/src/transport/{grpc-server,gzip-message}.test.ts',
+]
+
+/** These have only a long form. */
+const LONG_ONLY = 'e2e/seeds/*.test.ts'
+
+/** The long tests that use the clock of the machine. The others are simulated, so a busy machine only delays them. */
+const REAL_TIME = [
+  'e2e/seeds/leaks.test.ts',
+  'packages/apogee/src/embedded/replication.test.ts',
+  'packages/ha/src/master-slave/simulator/replication-stores.test.ts',
+]
+
+export function quickTests(): string[] {
+  const slow = new Set(slowTests())
+  return unitTests().filter((file) => !slow.has(file))
+}
+
+export function slowTests(): string[] {
+  return globSync(SLOW)
+}
+
+export function longRealTimeTests(): string[] {
+  return longTests().filter((file) => REAL_TIME.includes(file))
+}
+
+export function longSimulatedTests(): string[] {
+  return longTests().filter((file) => !REAL_TIME.includes(file))
+}
+
+let found: string[] | undefined
+
+function unitTests(): string[] {
+  found ??= globSync(UNIT_TESTS)
+  return found
+}
+
+function longTests(): string[] {
+  return [...globSync(LONG_ONLY), ...unitTests().filter(hasLongForm)]
+}
+
+/** Whether a test file passes a `long` value to one of the helpers in packages/base/src/testing/seeds.ts. */
+function hasLongForm(file: string): boolean {
+  const text = readFileSync(file, 'utf8')
+  return text.includes("from '@apogee/base/testing'") && /\bquick: [^}]*\blong: /.test(text)
+}
