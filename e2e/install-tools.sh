@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs commands that a Debian machine may lack. Each argument is a command, `=` and its package where that has another
 # name: install-tools.sh strace ip=iproute2. Needs root; does nothing when all is there.
-# The absolute path of a file can stand in place of a command. The services of the packages are not started.
+# The absolute path of a file can stand in place of a command. The services of the packages are neither started nor enabled.
 set -eu
 
 missing=
@@ -17,6 +17,9 @@ if [ "$(id -u)" -ne 0 ]; then
 fi
 echo "installing$missing"
 export DEBIAN_FRONTEND=noninteractive
+# Suites that run side by side install one after the other, because apt fails while another apt runs.
+exec 9<"$(command -v apt-get)"
+flock 9
 # Debian's packages ask this script whether they may start a service; 101 means no.
 policy=/usr/sbin/policy-rc.d
 if [ ! -e "$policy" ]; then
@@ -24,9 +27,15 @@ if [ ! -e "$policy" ]; then
   printf '#!/bin/sh\nexit 101\n' >"$policy"
   chmod +x "$policy"
 fi
+# Prints the links that start a service at boot or at login.
+enabled_services() {
+  find /etc/systemd /etc/rc?.d -type l \( -path '*.target.wants/*' -o -name 'S[0-9]*' \) 2>/dev/null || true
+}
+enabled=$(enabled_services)
 # Package lists may be absent or old: they are only fetched when the first try fails.
 # shellcheck disable=SC2086
 apt-get install -y --no-install-recommends $missing >/dev/null 2>&1 || {
   apt-get update
   apt-get install -y --no-install-recommends $missing
 }
+enabled_services | grep -vxF "$enabled" | xargs -r rm
