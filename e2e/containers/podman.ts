@@ -134,6 +134,16 @@ export async function apogeeImage(makeBase: () => Promise<string> = baseImage): 
   })
 }
 
+/** Returns the name of an image that only sleeps, for the sandbox containers of pods. It shares the layers of `base`. */
+export function pauseImage(base: string): Promise<string> {
+  const recipe = `FROM ${base}\nENTRYPOINT ["sleep", "infinity"]\n`
+  return once(`localhost/apogee-pause:${digest([recipe])}`, async (name) => {
+    const context = temporaryFolder('pause')
+    writeFileSync(join(context, 'Dockerfile'), recipe)
+    await podman('build', '--format=docker', '--pull=never', '--tag', name, context)
+  })
+}
+
 /** Returns the options that let npm in the build reach its registry in the same way as npm on this machine. */
 async function npmSecrets(): Promise<string[]> {
   const keys = ['registry', 'proxy', 'https-proxy', 'noproxy', 'strict-ssl']

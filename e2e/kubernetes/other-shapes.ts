@@ -8,10 +8,10 @@ import { callConsole, openConsole } from '../harness/console.ts'
 import { mustRun } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
 import type { Cluster } from './cluster/cluster.ts'
-import { NODE_ADDRESS } from './cluster/network.ts'
+import { GATEWAY, OUTSIDE_HOST } from './cluster/network.ts'
 import { Release } from './release.ts'
 
-const WAIT_MS = 120_000
+const WAIT_MS = 300_000
 
 type Scenario = (release: Release, settings: string[], cluster: Cluster) => Promise<void>
 
@@ -41,6 +41,7 @@ export function testOtherShapes(cluster: Cluster): void {
         const release = await Release.prepare(cluster, mode)
         await run(release, [`mode=${mode}`, 'nameserver.replicas=1'], cluster)
         release.assertNoRestarts()
+        await release.kubectl('delete', 'statefulset', '--all')
       }))
   }
 }
@@ -112,16 +113,15 @@ async function sendFromOutside(
   cluster: Cluster,
 ): Promise<void> {
   await release.install(...settings, 'external.enabled=true')
-  const { name } = await cluster.network.addHost('outside')
   const { accessKey, secretKey } = await release.credentials('admin')
   const env = {
     HOME: cluster.dir,
-    NAMESRV_ADDR: `${NODE_ADDRESS}:30876`,
+    NAMESRV_ADDR: `${GATEWAY.address}:30876`,
     APOGEE_ACCESS_KEY: accessKey,
     APOGEE_SECRET_KEY: secretKey,
   }
   const outside = (...words: string[]): Promise<string> => {
-    const args = ['netns', 'exec', name, process.execPath, apogeeBin, ...words]
+    const args = ['netns', 'exec', OUTSIDE_HOST, process.execPath, apogeeBin, ...words]
     return mustRun({ command: 'ip', args, env, timeoutMs: WAIT_MS })
   }
   await outside('topic', 'create', 'orders', '--readQueueNums=1', '--writeQueueNums=1')

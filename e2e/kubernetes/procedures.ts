@@ -3,52 +3,58 @@ import { deepEqual, doesNotMatch, equal, match, ok, rejects } from 'node:assert/
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { rootFolder } from '../harness/builds.ts'
 import { until } from '../harness/until.ts'
 import type { Cluster } from './cluster/cluster.ts'
-import { asFlags, chartFolder, Release } from './release.ts'
+import { STORAGE_CLASS } from './cluster/storage.ts'
+import { asFlags, chartFolder, documentedCommands, Release, SMALL_REQUEST } from './release.ts'
 import { parentChart } from './templates.ts'
 import { ReleaseTraffic, TOPIC } from './traffic.ts'
 
-const WAIT_MS = 120_000
-const PAGE = readFileSync(join(rootFolder, 'docs/operating/kubernetes.md'), 'utf8')
+const WAIT_MS = 300_000
 /** Archives of earlier charts, named after their commits. */
 const CHARTS = join(import.meta.dirname, 'charts')
 /** The pods wait for this volume, as they would for a wrong image. */
 const BROKEN = 'tls.existingSecret=missing'
 
-export function testProcedures(cluster: Cluster): void {
-  const scenario = (
-    name: string,
-    title: string,
-    run: (cluster: Cluster, release: Release) => Promise<void>,
-  ): void => {
-    test(title, () =>
-      cluster.reporting(name, async () => {
-        await run(cluster, await Release.prepare(cluster, name))
-        await cluster.shell(name, 'kubectl delete statefulset --all')
-      }),
-    )
-  }
+type Scenario = (cluster: Cluster, release: Release) => Promise<void>
+
+export function testUpgrades(cluster: Cluster): void {
   for (const [index, file] of readdirSync(CHARTS).entries()) {
-    scenario(
-      `old${index}`,
-      `a release of ${file} upgrades in place, and fails no send`,
-      (_, release) => upgrade(release, join(CHARTS, file)),
-    )
+    const title = `a release of ${file} upgrades in place, and fails no send`
+    scenario(cluster, `old${index}`, title, (_, release) => upgrade(release, join(CHARTS, file)))
   }
-  scenario('alias', 'an alias of an earlier chart keeps its names and its pods', upgradeAlias)
-  scenario('broken', 'the command that a waiting upgrade prints repairs a Raft group', repair)
+  const title = 'a witness restarts after its data members, and no send fails'
+  scenario(cluster, 'witness', title, upgradeWitness)
+}
+
+export function testProcedures(cluster: Cluster): void {
   scenario(
-    'witness',
-    'a witness restarts after its data members, and no send fails',
-    upgradeWitness,
-  )
-  scenario('applied', 'a second rendering cannot replace the passwords', applyTwice)
-  scenario(
+    cluster,
     'mq',
     'volumes grow, and a backup is restored with saved and with new passwords',
     followPage,
+  )
+  scenario(
+    cluster,
+    'alias',
+    'an alias of an earlier chart keeps its names and its pods',
+    upgradeAlias,
+  )
+  scenario(
+    cluster,
+    'broken',
+    'the command that a waiting upgrade prints repairs a Raft group',
+    repair,
+  )
+  scenario(cluster, 'applied', 'a second rendering cannot replace the passwords', applyTwice)
+}
+
+function scenario(cluster: Cluster, name: string, title: string, run: Scenario): void {
+  test(title, () =>
+    cluster.reporting(name, async () => {
+      await run(cluster, await Release.prepare(cluster, name))
+      await cluster.shell(name, 'kubectl delete statefulset --all')
+    }),
   )
 }
 
@@ -72,24 +78,28 @@ async function upgradeUnderTraffic(release: Release): Promise<void> {
   release.assertNoRestarts()
 }
 
-async function upgradeWitness(cluster: Cluster, release: Release): Promise<void> {
+async function upgradeWitness(_cluster: Cluster, release: Release): Promise<void> {
   await release.install('witness.enabled=true', 'nameserver.replicas=1')
   await release.kubectl(
     'wait',
     '--for=jsonpath={.status.expectedPods}=3',
+    '--timeout=300s',
     'pdb/witness-apogee-raft-a',
   )
   await rejects(release.upgrade('witness.enabled=false'), /cannot change/)
   await upgradeUnderTraffic(release)
-  const ended = cluster.kubelet.notes.flatMap(
-    (note) => /witness-apogee-(\w+-a-\d) has ended/.exec(note)?.[1] ?? [],
+  const ended = [...release.pods('raft-a'), ...release.pods('witness-a')]
+    .filter(({ finishedAt }) => finishedAt !== undefined)
+    .toSorted((a, b) => a.finishedAt!.localeCompare(b.finishedAt!))
+  deepEqual(
+    ended.map(({ name }) => name),
+    ['raft-a-1', 'raft-a-0', 'witness-a-0'].map((part) => `${release.prefix}-${part}`),
   )
-  deepEqual(ended, ['raft-a-1', 'raft-a-0', 'witness-a-0'])
 }
 
 async function upgradeAlias(cluster: Cluster, release: Release): Promise<void> {
   const [repository, tag] = cluster.image.split(':')
-  const settings = [BROKEN, 'groups=2', `image.repository=${repository}`]
+  const settings = [BROKEN, SMALL_REQUEST, 'groups=2', `image.repository=${repository}`]
   const flags = [
     ...asFlags(settings.map((one) => `one.${one}`)),
     `--set-string=one.image.tag=${tag}`,
@@ -112,8 +122,8 @@ async function upgradeAlias(cluster: Cluster, release: Release): Promise<void> {
     ]
     const hook = cluster.file(await release.helm('template', 'alias', chart, ...flags, ...only))
     await release.kubectl('create', '-f', hook)
-    await release.kubectl('wait', '--for=condition=failed', '--timeout=120s', '-f', hook)
-    ok([...cluster.logs('alias-').values()].join('').includes(step))
+    await release.kubectl('wait', '--for=condition=failed', '--timeout=300s', '-f', hook)
+    ok((await release.kubectl('logs', '--selector=job-name', '--tail=-1')).includes(step))
   }
   const names = (): Promise<string> => release.kubectl('get', 'statefulset', '--output=name')
   const selector = (): Promise<string> =>
@@ -131,6 +141,8 @@ async function repair(cluster: Cluster, release: Release): Promise<void> {
   await release.installChart(
     chartFolder,
     ...asFlags([BROKEN, 'nameserver.replicas=1', 'broker.storage.size=3.5Gi']),
+    // A pod that is deleted while it starts can miss SIGTERM, and then uses its whole grace period.
+    '--set=shutdownTimeoutSeconds=5',
   )
   await rejects(
     release.upgrade('broker.storage.className=other'),
@@ -162,32 +174,27 @@ async function applyTwice(cluster: Cluster, release: Release): Promise<void> {
 
 /** Runs the first code block of a section. */
 async function runSection(cluster: Cluster, heading: string): Promise<void> {
-  const [, script] = /```sh\n(.+?)```/s.exec(PAGE.slice(PAGE.indexOf(`\n## ${heading}\n`)))!
   await cluster.shell(
     'mq',
-    script!
+    documentedCommands(heading)
       .replaceAll('deploy/helm/apogee', chartFolder)
       .replace('registry.example.com/apogee:VERSION', cluster.image)
-      .replace('--timeout=1h', '--timeout=60s'),
+      .replace('--timeout=1h', '--timeout=300s'),
   )
 }
 
 async function followPage(cluster: Cluster, release: Release): Promise<void> {
   const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } }
-  const items = [
-    { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'mq-backups' }, spec },
-    {
-      apiVersion: 'storage.k8s.io/v1',
-      kind: 'StorageClass',
-      metadata: { name: 'growing' },
-      provisioner: 'test',
-      allowVolumeExpansion: true,
-    },
-  ]
-  await release.kubectl('create', '-f', cluster.file({ apiVersion: 'v1', kind: 'List', items }))
+  const claim = {
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
+    metadata: { name: 'mq-backups' },
+    spec,
+  }
+  await release.kubectl('create', '-f', cluster.file(claim))
   await release.install(
     'nameserver.replicas=1',
-    'broker.storage.className=growing',
+    `broker.storage.className=${STORAGE_CLASS}`,
     'monitoring.serviceMonitor.enabled=true',
   )
   equal(
@@ -197,11 +204,6 @@ async function followPage(cluster: Cluster, release: Release): Promise<void> {
   await release.admin('raft-a-0', 'topic', 'create', TOPIC)
   await release.admin('raft-a-0', 'send', TOPIC, 'saved')
 
-  // Only a bound claim can grow, and the test cluster has no storage driver.
-  await cluster.shell(
-    'mq',
-    `kubectl patch $(kubectl get pvc -o name) --subresource=status -p 'status: {phase: Bound}'`,
-  )
   await rejects(release.upgrade('broker.storage.size=50Gi'), /patch .*50Gi.*--cascade=orphan/s)
   await runSection(cluster, 'Grow a volume')
   await runSection(cluster, 'Back up')
@@ -217,7 +219,7 @@ async function followPage(cluster: Cluster, release: Release): Promise<void> {
       readFileSync(join(cluster.dir, 'mq-access.env'), 'utf8'),
     )!
     const headers = { authorization: `Basic ${btoa(`metrics:${password}`)}` }
-    await until('a scrape that reports the stable address', 30_000, async () => {
+    await until('a scrape that reports the stable address', WAIT_MS, async () => {
       const page = await fetch('http://mq-apogee-raft-a-1.mq-apogee-brokers.mq:8082/metrics', {
         headers,
       })

@@ -10,10 +10,10 @@ import { assertStored, GROUP, ReleaseTraffic, type SendReport, TOPIC } from './t
 
 const NAME = 'raft'
 const BROKER_NAME = 'broker-a'
-const WAIT_MS = 120_000
+const WAIT_MS = 300_000
 const TRANSFER = 'the leader transfers leadership to this member'
 
-interface Scene {
+export interface Scene {
   readonly cluster: Cluster
   readonly release: Release
   readonly admin: Admin
@@ -21,14 +21,14 @@ interface Scene {
   readonly traffic: ReleaseTraffic
 }
 
-export function testRaftRelease(cluster: Cluster): void {
+type Step = (title: string, run: (scene: Scene, t: TestContext) => Promise<void>) => void
+
+/** Installs a Raft release with traffic for the current suite, and returns a function that declares a test of it. */
+export function useRaftRelease(cluster: Cluster, name: string, ...settings: string[]): Step {
   let scene: Scene
-  const step = (title: string, run: (scene: Scene, t: TestContext) => Promise<void>): void => {
-    test(title, (t) => cluster.reporting(NAME, () => run(scene, t)))
-  }
   before(() =>
-    cluster.reporting(NAME, async () => {
-      scene = await install(cluster)
+    cluster.reporting(name, async () => {
+      scene = await install(cluster, name, settings)
     }),
   )
   after(async () => {
@@ -37,7 +37,13 @@ export function testRaftRelease(cluster: Cluster): void {
     await scene.admin.close()
     await scene.release.helm('uninstall', scene.release.name)
   })
+  return (title, run) => {
+    test(title, (t) => cluster.reporting(name, () => run(scene, t)))
+  }
+}
 
+export function testRaftRelease(cluster: Cluster): void {
+  const step = useRaftRelease(cluster, NAME)
   step(
     'a new release refuses unsigned clients, and lets one pod be evicted at a time',
     checkInstalled,
@@ -49,9 +55,9 @@ export function testRaftRelease(cluster: Cluster): void {
   step('the member that lost its volume has every acknowledged message', checkMessages)
 }
 
-async function install(cluster: Cluster): Promise<Scene> {
-  const release = await Release.prepare(cluster, NAME)
-  await release.install()
+async function install(cluster: Cluster, name: string, settings: string[]): Promise<Scene> {
+  const release = await Release.prepare(cluster, name)
+  await release.install(...settings)
   const { nameservers } = release
   const administrator = await release.credentials('admin')
   await release.admin('raft-a-0', 'topic', 'create', TOPIC)
@@ -71,19 +77,24 @@ async function checkInstalled({ release, admin }: Scene): Promise<void> {
   await rejects(producer.send({ topic: TOPIC, body: 'unsigned' }), { code: 'RMQ_NO_PERMISSION' })
   const allowsOne = '--for=jsonpath={.status.disruptionsAllowed}=1'
   const budgets = ['raft-a', 'namesrv'].map((part) => `pdb/${release.prefix}-${part}`)
-  await release.kubectl('wait', allowsOne, '--timeout=120s', ...budgets)
+  await release.kubectl('wait', allowsOne, '--timeout=300s', ...budgets)
 }
 
-async function upgrade({ cluster, release, admin, traffic }: Scene, t: TestContext): Promise<void> {
-  const transfers = (): number => {
-    return [...cluster.logs(release.prefix).values()].join('').split(TRANSFER).length - 1
-  }
+async function upgrade({ release, admin, traffic }: Scene, t: TestContext): Promise<void> {
+  const logs = (...flags: string[]): Promise<string> =>
+    release.kubectl(
+      'logs',
+      `--selector=apogee/statefulset=${release.prefix}-raft-a`,
+      '--tail=-1',
+      ...flags,
+    )
+  const transfers = (log: string): number => log.split(TRANSFER).length - 1
   // Kubernetes stops the last pod first, so that the leader stops while both others are still to come.
   await lead(admin, 'n2')
-  const [old, transfersBefore] = [
-    [...release.pods('raft-a'), ...release.pods('namesrv')],
-    transfers(),
-  ]
+  const old = [...release.pods('raft-a'), ...release.pods('namesrv')]
+  const transfersBefore = transfers(await logs())
+  // The log of a pod is deleted with it.
+  const oldLogs = logs('--follow')
   const report = await traffic.during(async () => {
     await release.upgrade(
       'broker.config.fileReservedTime=168',
@@ -93,10 +104,11 @@ async function upgrade({ cluster, release, admin, traffic }: Scene, t: TestConte
   })
   assertNoFailure(t, report)
   deepEqual(
-    old.map(({ exitCodes }) => exitCodes),
-    [[0], [0], [0], [0], [0]],
+    old.map(({ exitCode }) => exitCode),
+    [0, 0, 0, 0, 0],
   )
-  ok(transfers() - transfersBefore >= 2, 'each leader has named its successor')
+  const transfersAfter = transfers(await oldLogs) + transfers(await logs())
+  ok(transfersAfter - transfersBefore >= 2, 'each leader has named its successor')
   match(
     await release.admin('raft-a-0', 'broker', 'get-config', 'fileReservedTime'),
     /(?:\b168\b.*){3}/s,
@@ -140,14 +152,14 @@ async function scale({ release, admin, traffic }: Scene, t: TestContext): Promis
       return release
         .pods('raft-a')
         .slice(before)
-        .every(({ exitCodes }) => exitCodes.length > 0)
+        .every(({ exitCode }) => exitCode !== undefined)
     })
   })
   assertNoFailure(t, report)
   const added = release.pods('raft-a').slice(before)
   deepEqual(
-    added.map(({ exitCodes }) => exitCodes),
-    [[0], [0]],
+    added.map(({ exitCode }) => exitCode),
+    [0, 0],
     'only the new pods have started',
   )
   release.assertNoRestarts()
@@ -181,7 +193,7 @@ async function checkMessages(scene: Scene, t: TestContext): Promise<void> {
 }
 
 /** Waits until the group consists of exactly `count` members, all of which vote and are reachable. */
-async function untilMembers(admin: Admin, count: number): Promise<void> {
+export async function untilMembers(admin: Admin, count: number): Promise<void> {
   const wanted = Array.from({ length: count }, (_, index) => `n${index} up`)
   await until(`${count} members`, WAIT_MS, async () => {
     const members = await admin.raft.members(BROKER_NAME)
@@ -194,7 +206,7 @@ async function leaderOf(admin: Admin): Promise<string | undefined> {
   return (await admin.raft.members(BROKER_NAME)).find(({ raftRole }) => raftRole === 'leader')?.id
 }
 
-async function lead(admin: Admin, id: string): Promise<void> {
+export async function lead(admin: Admin, id: string): Promise<void> {
   await until(`the leadership of ${id}`, WAIT_MS, async () => {
     if ((await leaderOf(admin)) === id) return true
     await admin.raft.lead(BROKER_NAME, id)
@@ -202,11 +214,11 @@ async function lead(admin: Admin, id: string): Promise<void> {
   })
 }
 
-function describeSends({ acknowledged, failures, longestMs }: SendReport): string {
-  return `${acknowledged} sends acknowledged, ${failures.length} failed, the slowest in ${Math.round(longestMs)} ms`
+export function describeSends({ acknowledged, consumed, failures, longestMs }: SendReport): string {
+  return `${acknowledged} sends acknowledged, ${consumed} consumed, ${failures.length} failed, the slowest in ${Math.round(longestMs)} ms`
 }
 
-function assertNoFailure(t: TestContext, report: SendReport): void {
+export function assertNoFailure(t: TestContext, report: SendReport): void {
   t.diagnostic(describeSends(report))
   deepEqual(report.failures, [])
 }

@@ -1,16 +1,19 @@
 // A release of the chart in a namespace of its own, which enforces the Pod Security level `restricted`.
 import { deepEqual } from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rootFolder } from '../harness/builds.ts'
 import type { Cluster } from './cluster/cluster.ts'
-import type { DataObject } from './cluster/objects.ts'
-import type { RunningPod } from './cluster/running-pod.ts'
+import type { Pod } from './cluster/pod-history.ts'
 
 export const chartFolder: string = join(rootFolder, 'deploy', 'helm', 'apogee')
 
-const HELM_WAIT = '--timeout=300s'
+const PAGE = join(rootFolder, 'docs/operating/kubernetes.md')
+const HELM_WAIT = '--timeout=600s'
 /** The test cluster has no cache for DNS, and Apogee's client asks for a new route at once. */
 const SHORT_WAITS = ['dnsCacheSeconds=0', 'clientRouteSeconds=1', 'readinessPeriodSeconds=1']
+/** Releases that run side by side must fit on the nodes of a small machine. */
+export const SMALL_REQUEST = 'broker.resources.requests.cpu=250m'
 
 export interface Credentials {
   readonly accessKey: string
@@ -58,7 +61,7 @@ export class Release {
   async installChart(chart: string, ...flags: string[]): Promise<void> {
     const [repository, tag] = this.cluster.image.split(':')
     const image = [`--set=image.repository=${repository}`, `--set-string=image.tag=${tag}`]
-    const values = [...image, ...asFlags(SHORT_WAITS)]
+    const values = [...image, ...asFlags([...SHORT_WAITS, SMALL_REQUEST])]
     await this.helm('install', this.name, chart, HELM_WAIT, ...values, ...flags)
   }
 
@@ -83,33 +86,37 @@ export class Release {
   /** Returns the keys of a user whose password the chart has generated. */
   async credentials(user: 'admin' | 'metrics'): Promise<Credentials> {
     const text = await this.kubectl('get', 'secret', `${this.prefix}-access`, '--output=json')
-    const password = (JSON.parse(text) as DataObject).data![`${user}-password`]!
+    const password = (JSON.parse(text) as { data: Record<string, string> }).data[
+      `${user}-password`
+    ]!
     return { accessKey: user, secretKey: Buffer.from(password, 'base64').toString() }
   }
 
   /** Returns the present and former pods whose names begin with the prefix and `part`, the oldest first. */
-  pods(part: string): RunningPod[] {
-    return this.cluster.kubelet.history.filter(({ pod }) => {
-      return pod.metadata.name.startsWith(`${this.prefix}-${part}`)
-    })
+  pods(part: string): Pod[] {
+    return this.cluster.pods.named(`${this.prefix}-${part}`)
   }
 
   /** Runs the command line as the administrator in a broker's pod, in the way that the chart's notes describe. */
-  async admin(pod: string, ...words: string[]): Promise<string> {
-    const broker = this.pods(pod).at(-1)!.containers.get('broker')!
-    const { code, stdout, stderr } = await broker.exec(['/etc/apogee/admin', ...words], 120_000)
-    if (code !== 0) throw new Error(`admin ${words.join(' ')} exited ${code}\n${stdout}${stderr}`)
-    return stdout
+  admin(pod: string, ...words: string[]): Promise<string> {
+    const command = ['/etc/apogee/admin', ...words, '--timeout=60s']
+    return this.kubectl('exec', `${this.prefix}-${pod}`, '--', ...command)
   }
 
   /** Checks that no container has ended by itself or by a failed probe. */
   assertNoRestarts(): void {
     const restarted = this.pods('').filter(({ restarts }) => restarts > 0)
     deepEqual(
-      restarted.map(({ pod }) => pod.metadata.name),
+      restarted.map(({ name }) => name),
       [],
     )
   }
+}
+
+/** Returns the first code block in a section of the Kubernetes page. */
+export function documentedCommands(heading: string): string {
+  const [, section] = readFileSync(PAGE, 'utf8').split(`\n## ${heading}\n`)
+  return /```sh\n(.+?)```/s.exec(section!)![1]!
 }
 
 export function asFlags(settings: readonly string[]): string[] {

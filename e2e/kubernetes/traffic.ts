@@ -8,13 +8,15 @@ import type { Credentials } from './release.ts'
 export const TOPIC = 'orders'
 export const GROUP = 'billing'
 const SENDERS = 4
-const PAUSE_MS = 40
+const PAUSE_MS = 100
 /** A busy machine can stall a send for longer than the default of three seconds. */
 const SEND_MS = 15_000
-const WAIT_MS = 120_000
+const WAIT_MS = 300_000
 
 export interface SendReport {
   readonly acknowledged: number
+  /** The number of those acknowledged messages that the consumer has received. */
+  readonly consumed: number
   readonly failures: readonly Failure[]
   readonly longestMs: number
 }
@@ -46,9 +48,11 @@ export class ReleaseTraffic {
     const [before, failedBefore] = [acknowledged.length, failures.length]
     await change()
     await this.traffic.waitForAcknowledged(5 * SENDERS, WAIT_MS)
-    await untilReceived(acknowledged.slice(), this.received)
+    const bodies = acknowledged.slice()
+    await untilReceived(bodies, this.received)
     return {
-      acknowledged: acknowledged.length - before,
+      acknowledged: bodies.length - before,
+      consumed: bodies.slice(before).filter((body) => this.received.has(body)).length,
       failures: failures.slice(failedBefore),
       longestMs: latenciesMs.slice(before + failedBefore).reduce((a, b) => Math.max(a, b)),
     }

@@ -1,66 +1,61 @@
-// A Kubernetes cluster for tests: the real control plane, helm and kubectl, and stand-ins for the node and its network.
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { apogeeImage, podmanCommand } from '../../containers/podman.ts'
-import { type Command, condaProgram } from '../../harness/builds.ts'
+// A Kubernetes cluster with several nodes, in namespaces of this machine, and helm and kubectl to operate it.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { type CommandResult, mustRun, runCommand } from '../../harness/processes.ts'
+import type { Component } from './component.ts'
 import { startControlPlane } from './control-plane.ts'
-import { Kubelet } from './kubelet.ts'
-import { serveLogs } from './log-server.ts'
-import { Network } from './network.ts'
+import { createNetwork, NODES } from './network.ts'
+import { startNode } from './node.ts'
+import { PodHistory } from './pod-history.ts'
 import { enterSandbox, type Sandbox } from './sandbox.ts'
+import { createStorage } from './storage.ts'
+import { prepareTools, type Tools } from './tools.ts'
 
-const COMMAND_MS = 330_000
+const COMMAND_MS = 660_000
 const REPORTED_LINES = 25
-
-interface Tools {
-  /** The folder with helm and the programs of Kubernetes. */
-  readonly bin: string
-  readonly image: string
-}
 
 export class Cluster {
   readonly dir: string
   readonly image: string
-  readonly network: Network
-  readonly kubelet: Kubelet
+  readonly pods: PodHistory
   private readonly bin: string
   private readonly env: Readonly<Record<string, string>>
+  private readonly nodes: ReadonlyMap<string, Component>
   private files = 0
 
-  private constructor(
-    sandbox: Sandbox<Tools>,
-    kubeconfig: string,
-    network: Network,
-    kubelet: Kubelet,
-  ) {
+  private constructor(sandbox: Sandbox<Tools>, kubeconfig: string) {
     this.dir = sandbox.dir
     this.image = sandbox.tools.image
     this.bin = sandbox.tools.bin
     this.env = { HOME: sandbox.dir, KUBECONFIG: kubeconfig }
-    this.network = network
-    this.kubelet = kubelet
+    this.pods = new PodHistory(this.dir, join(this.bin, 'kubectl'), kubeconfig)
+    this.nodes = new Map(NODES.map((node) => [node.name, startNode(sandbox, node)]))
   }
 
   /** Call this before the first test: it starts the test file again in a sandbox. The cluster ends with the process. */
   static async start(): Promise<Cluster> {
-    const sandbox = await enterSandbox<Tools>(async () => {
-      const [helm, image] = await Promise.all([condaProgram('helm'), apogeeImage()])
-      return { bin: dirname(helm), image }
-    })
-    const { dir, cgroup, tools } = sandbox
-    const network = await Network.create(dir)
-    const { api, kubeconfig } = await startControlPlane(dir, tools.bin)
-    const kubelet = new Kubelet({ dir, cgroup, api, network, podman: sandboxPodman(dir) })
-    const cluster = new Cluster(sandbox, kubeconfig, network, kubelet)
-    serveLogs((pod) => cluster.logs(pod).values())
+    const sandbox = await enterSandbox(prepareTools)
+    const { dir, tools } = sandbox
+    await createNetwork(dir)
+    const cluster = new Cluster(sandbox, await startControlPlane(dir, tools.bin))
+    const storage = cluster.file({ apiVersion: 'v1', kind: 'List', items: createStorage(dir) })
+    await cluster.run('kubectl', 'create', '--validate=false', '-f', storage)
+    for (const { name } of NODES) {
+      for (const state of ['create', 'condition=Ready'])
+        await cluster.run('kubectl', 'wait', `--for=${state}`, '--timeout=600s', `node/${name}`)
+    }
     return cluster
   }
 
-  /** Runs helm or kubectl and returns its output. Rejects when it fails, or when the node fails meanwhile. */
+  /** Kills all processes of a node, including its containers. */
+  async powerOff(node: string): Promise<void> {
+    await this.nodes.get(node)!.kill()
+  }
+
+  /** Runs helm or kubectl and returns its output. Rejects when it fails. */
   run(program: 'helm' | 'kubectl', ...args: string[]): Promise<string> {
     const options = { command: join(this.bin, program), args, env: this.env, timeoutMs: COMMAND_MS }
-    return Promise.race([this.kubelet.failure, mustRun(options)])
+    return mustRun(options)
   }
 
   /** Runs helm or kubectl and returns how it has ended. */
@@ -80,7 +75,7 @@ export class Cluster {
     )
     const args = ['-ec', [...tools, script].join('\n')]
     const options = { command: 'sh', args, cwd: this.dir, env: this.env, timeoutMs: COMMAND_MS }
-    return Promise.race([this.kubelet.failure, mustRun(options)])
+    return mustRun(options)
   }
 
   /** Writes a file for helm or kubectl, and returns its path. */
@@ -90,33 +85,18 @@ export class Cluster {
     return path
   }
 
-  /** Returns the output of all runs of all containers whose pod has this name, or begins with it. */
-  logs(pod: string): Map<string, string> {
-    const folder = join(this.dir, 'logs')
-    const names = existsSync(folder)
-      ? readdirSync(folder).filter((name) => name.startsWith(pod))
-      : []
-    return new Map(names.map((name) => [name, readFileSync(join(folder, name), 'utf8')]))
-  }
-
-  /** Runs a step of a test. When it fails, the events of the release's pods and the ends of their logs are printed. */
-  async reporting(release: string, step: () => Promise<void>): Promise<void> {
+  /** Runs a step of a test. When it fails, the pods and events of the namespace and the ends of its logs are printed. */
+  async reporting(namespace: string, step: () => Promise<void>): Promise<void> {
     try {
-      await Promise.race([this.kubelet.failure, step()])
+      await step()
     } catch (error) {
-      const ends = [...this.logs(release)].map(([name, text]) => {
-        return `--- ${name}\n${text.split('\n').slice(-REPORTED_LINES).join('\n')}`
-      })
-      const notes = this.kubelet.notes.filter((note) => note.includes(` ${release}-`))
-      process.stderr.write(`${[...ends, '--- pods', ...notes].join('\n')}\n`)
+      const script = `set +e; exec 2>&1
+        for pod in $(kubectl get pods -o name); do
+          echo "--- $pod"; kubectl logs --tail=${REPORTED_LINES} $pod
+        done
+        kubectl events; kubectl get pods -o wide; true`
+      process.stderr.write(await this.shell(namespace, script))
       throw error
     }
   }
-}
-
-/** Returns a podman that only reads the images of the suites, and keeps its containers in the sandbox. */
-function sandboxPodman(dir: string): Command {
-  const images = podmanCommand.find((word) => word.startsWith('--root='))!.slice('--root='.length)
-  const own = [`--root=${join(dir, 'podman')}`, '--storage-driver=overlay']
-  return [...podmanCommand, ...own, `--storage-opt=overlay.imagestore=${images}`]
 }

@@ -1,89 +1,85 @@
-// Starts etcd, kube-apiserver and kube-controller-manager. Their ports are free, because the sandbox has its own network.
+// Starts etcd, the API server, the controllers, the scheduler and CoreDNS. Their ports are free, because the sandbox has
+// its own network.
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { RunningProcess } from '../../harness/processes.ts'
+import { mustRun } from '../../harness/processes.ts'
 import { until } from '../../harness/until.ts'
-import { Api } from './api.ts'
-import { NODE_ADDRESS, SERVICE_RANGE } from './network.ts'
+import { Component } from './component.ts'
+import { CONTROL_ADDRESS, SERVICE_RANGE } from './network.ts'
 
-const START_MS = 120_000
-const API_URL = `https://${NODE_ADDRESS}:6443`
+const START_MS = 300_000
+const API_URL = `https://${CONTROL_ADDRESS}:6443`
 const ETCD_URL = 'http://127.0.0.1:2379'
-const CONTROLLERS = [
-  'statefulset',
-  'deployment',
-  'replicaset',
-  'job',
-  'endpointslice',
-  'disruption',
-  'garbagecollector',
-  'serviceaccount',
-  'pvc-protection',
-]
 
-export interface ControlPlane {
-  readonly api: Api
-  readonly kubeconfig: string
-}
-
-/** `bin` is the folder of the programs. */
-export async function startControlPlane(dir: string, bin: string): Promise<ControlPlane> {
-  const start = (name: string, ...args: string[]): RunningProcess => {
-    const logFile = join(dir, `${name}.log`)
-    // Fewer garbage collections leave more of the processor to the pods.
-    return new RunningProcess({
-      name,
-      command: join(bin, name),
-      args,
-      logFile,
-      env: { GOGC: '400' },
-    })
-  }
+/** `bin` is the folder of the programs. Returns the path of an administrator's kubeconfig. */
+export async function startControlPlane(dir: string, bin: string): Promise<string> {
+  const start = (name: string, ...args: string[]): Component =>
+    new Component(dir, name, join(bin, name), args)
   const token = randomUUID()
-  const [tokens, key, ca] = ['tokens.csv', 'accounts.key', 'apiserver.crt'].map((name) =>
-    join(dir, name),
-  ) as [string, string, string]
+  const tokens = join(dir, 'tokens.csv')
   writeFileSync(tokens, `${token},admin,admin,system:masters\n`)
+  const key = join(dir, 'accounts.key')
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   writeFileSync(key, privateKey.export({ type: 'sec1', format: 'pem' }))
+  // The API server writes its certificate while it starts.
+  const ca = join(dir, 'apiserver.crt')
+  const kubeconfig = join(dir, 'kubeconfig')
+  writeKubeconfig(kubeconfig, token, ca)
 
   start('etcd', `--data-dir=${join(dir, 'etcd')}`, '--unsafe-no-fsync', '--log-level=warn')
-  const server = start(
+  start(
     'kube-apiserver',
     `--etcd-servers=${ETCD_URL}`,
     `--cert-dir=${dir}`,
-    `--advertise-address=${NODE_ADDRESS}`,
+    `--advertise-address=${CONTROL_ADDRESS}`,
     `--service-cluster-ip-range=${SERVICE_RANGE}`,
     `--token-auth-file=${tokens}`,
     '--authorization-mode=RBAC',
     `--service-account-issuer=${API_URL}`,
     `--service-account-key-file=${key}`,
     `--service-account-signing-key-file=${key}`,
+    '--kubelet-preferred-address-types=InternalIP',
     '--enable-priority-and-fairness=false',
     // The cache of watches needs notifications of progress that not every etcd sends.
     '--watch-cache=false',
   )
-  let api: Api | undefined
-  await until('kube-apiserver', START_MS, async () => {
-    if (!server.running) return true
-    // The server writes its certificate while it starts.
-    api?.close()
-    api = new Api(API_URL, token, readFileSync(ca, 'utf8'))
-    return (await api.request('GET', '/readyz')).status === 200
-  })
-  if (!server.running) throw new Error(readFileSync(server.logFile, 'utf8').slice(-4000))
+  const args = [`--kubeconfig=${kubeconfig}`, 'get', '--raw=/readyz']
+  const isReady = async (): Promise<boolean> =>
+    (await mustRun({ command: join(bin, 'kubectl'), args, timeoutMs: START_MS })) === 'ok'
+  await until('kube-apiserver', START_MS, isReady, { pollMs: 1000 })
 
-  const kubeconfig = join(dir, 'kubeconfig')
-  writeKubeconfig(kubeconfig, token, ca)
+  const common = [`--kubeconfig=${kubeconfig}`, '--leader-elect=false', '--secure-port=0']
+  start('kube-scheduler', ...common)
   start(
     'kube-controller-manager',
-    `--kubeconfig=${kubeconfig}`,
-    `--controllers=${CONTROLLERS.join(',')}`,
-    '--leader-elect=false',
-    '--secure-port=0',
+    ...common,
+    // A scheduled backup would make the tests depend on the time of day.
+    '--controllers=*,-cronjob',
+    `--service-account-private-key-file=${key}`,
+    `--root-ca-file=${ca}`,
+    // The default is a folder in /usr/libexec, which it would create.
+    `--flex-volume-plugin-dir=${join(dir, 'volume-plugins')}`,
   )
-  return { api: api!, kubeconfig }
+  writeFileSync(join(dir, 'Corefile'), corefile(kubeconfig))
+  start('coredns', '-conf', join(dir, 'Corefile'))
+  return kubeconfig
+}
+
+/** Answers are not cached, because each pod restart would have to wait for their expiry. */
+function corefile(kubeconfig: string): string {
+  return `cluster.local {
+  kubernetes {
+    kubeconfig ${kubeconfig}
+    ttl 0
+  }
+}
+. {
+  template ANY ANY {
+    rcode NXDOMAIN
+  }
+}
+`
 }
 
 function writeKubeconfig(path: string, token: string, ca: string): void {
