@@ -39,7 +39,7 @@ const CONF: BrokerConf = {
 const FILL_BODY_BYTES = 4096
 const FILL_BODY = Buffer.alloc(FILL_BODY_BYTES, 'f')
 const ASIDE = 'BeforeTheSlave'
-const ATTACH_MS = 30_000
+const ATTACH_MS = 60_000
 
 function aside(waitStore: boolean): Fields {
   const properties = `UNIQ_KEY\u0001${'0'.repeat(32)}\u0002WAIT\u0001${waitStore}\u0002`
@@ -145,14 +145,19 @@ export class Bridge {
     })
   }
 
-  /** Sends messages to the master for some time, and runs `event` in the middle. */
+  /** Sends messages to the master for some time, and runs `event` in the middle, after the first acknowledgement. */
   async underLoad(ms: number, event: () => Promise<void> = async () => {}): Promise<LoadCounts> {
     const load = new Load(this.history, this.random, this.nextId, this.positions)
     await load.start(this.master.address)
-    await sleep(ms / 2)
-    await event()
-    await sleep(ms / 2)
-    await load.stop()
+    try {
+      const state = (): string => JSON.stringify([...load.refusals])
+      await until('an acknowledgement', ATTACH_MS, () => load.counts.acknowledged > 0, { state })
+      await sleep(ms / 2)
+      await event()
+      await sleep(ms / 2)
+    } finally {
+      await load.stop()
+    }
     this.nextId = load.nextId
     for (const name of ['acknowledged', 'refused', 'unanswered', 'consumed'] as const) {
       this.counts[name] += load.counts[name]

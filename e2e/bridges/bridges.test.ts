@@ -1,6 +1,6 @@
 // Apogee and Apache RocketMQ work together: replication in both directions, the migration of a whole cluster and back,
-// and clients of both products while a master dies. Two tests run at the same time, because they wait for Apache's
-// timers half of the time.
+// and clients of both products while a master dies. Three tests run at the same time, because they mostly wait for
+// Apache's timers.
 import { after, describe, test } from 'node:test'
 import { endAllProcesses } from '../harness/processes.ts'
 import { failover } from './failover-clients.ts'
@@ -8,9 +8,9 @@ import { walk } from './migration.ts'
 import { seed } from './options.ts'
 import { ourSlave, theirSlave } from './replication.ts'
 
-const timeout = 300_000
+const timeout = 600_000
 
-describe(`Apogee and Apache in one cluster, seed ${seed}`, { concurrency: 2 }, () => {
+describe(`Apogee and Apache in one cluster, seed ${seed}`, { concurrency: 3 }, () => {
   after(endAllProcesses)
 
   test("a slave of Apache's follows our master and goes on as master", { timeout }, theirSlave)

@@ -33,7 +33,7 @@ async function startClient(kind: ClientKind, place: Place): Promise<ClientProgra
   }
 }
 
-const PAUSE_MS = 5
+const PAUSE_MS = 20
 const JUDGE_EVERY_MS = 300
 const DRAIN_MS = 40_000
 const WRITES_MS = 40_000

@@ -76,10 +76,11 @@ async function startScene(): Promise<Scene> {
     await until('topics on the slaves', METADATA_MS, () => knowsTopic(address, TOPIC))
   }
   const place = { namesrvAddr, brokerAddr: a.address, dir }
-  const [traffic, admin] = await Promise.all([
-    ClientTraffic.start(clientKinds, TOPIC, place),
-    startMqadmin(namesrvAddr, dir),
-  ])
+  // mqadmin has fixed timeouts of 3 and 5 s, and its first request also loads its network code. So that request must not
+  // compete with the start of the clients.
+  const admin = await startMqadmin(namesrvAddr, dir)
+  match((await admin.run('brokerStatus', { b: a.address })).output, roleOf('SYNC_MASTER'))
+  const traffic = await ClientTraffic.start(clientKinds, TOPIC, place)
   await traffic.consume('steady')
   traffic.startSending()
   return { namesrv, namesrvAddr, masters: [a, b], slaves: [as, bs], admin, traffic }
@@ -98,17 +99,20 @@ async function output(
   command: string,
   args: Record<string, string>,
 ): Promise<string> {
-  // mqadmin gives up after a few seconds, which a busy machine can exceed. These commands only read.
-  const deadlineMs = performance.now() + STEP_MS
-  for (;;) {
-    const text = (await scene.admin.run(command, args)).output
-    if (!text.includes('RemotingTimeoutException') || performance.now() > deadlineMs) return text
-  }
+  const text = (await scene.admin.run(command, args)).output
+  doesNotMatch(text, /RemotingTimeoutException/)
+  return text
 }
 
 /** Matches the line of `brokerStatus` with the role. Apache's broker does not print one. */
 function roleOf(role: string): RegExp {
   return ours === 'apogee' ? new RegExp(`brokerRole\\s*:\\s*${role}`) : /brokerVersionDesc/
+}
+
+async function waitForSlave(scene: Scene, master: BrokerNode): Promise<void> {
+  const isInSync = async (): Promise<boolean> =>
+    /#InSyncSlaveNum\s+1/.test(await output(scene, 'haStatus', { b: master.address }))
+  await until(`the slave of ${master.brokerName} is in sync`, STEP_MS, isInSync, { failFast: true })
 }
 
 /** Checks that both masters run, and that each has its slave in sync. */
@@ -211,10 +215,8 @@ export async function failover(t: TestContext): Promise<void> {
     step(`new groups have read them there in ${late.tookMs} ms`)
     await a.start()
     await traffic.waitForWrites(a.brokerName, LOOK_OFTEN)
-    await until('mqadmin sees all of it again', STEP_MS, async () => {
-      await assertWhole(scene)
-      return true
-    })
+    await waitForSlave(scene, a)
+    await assertWhole(scene)
     step('broker-a is back and takes writes')
     await traffic.stopSending()
     const { problems, repeated } = await traffic.waitUntilDrained(/./)
