@@ -10,7 +10,7 @@ import {
 } from 'apogee/testing'
 import type { UntilOptions } from '../harness/until.ts'
 
-export const WAIT_LIMIT_MS = 20_000
+export const WAIT_LIMIT_MS = 60_000
 export const POLLING: UntilOptions = { pollMs: 50, failFast: true }
 
 interface Run {

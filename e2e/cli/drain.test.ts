@@ -33,6 +33,8 @@ async function serveBroker(
     store,
     '--set',
     `brokerName=${name}`,
+    '--set',
+    'drainLingerMillis=3000',
   ])
   return { run, address: `127.0.0.1:${run.ports.broker}`, store }
 }
@@ -75,6 +77,10 @@ test('TERM under load: who follows routes sees no error, nothing acknowledged is
   for (const { address } of [a, b]) await seeds.send(address, TOPIC, 'seed')
   while ((await seeds.masters(namesrv, TOPIC)).length < 2) await sleep(10)
 
+  // The first fetch() loads its code, which pauses this process. A stopping broker would conclude that its clients have left.
+  const readyz = `http://127.0.0.1:${a.run.ports.http}/readyz`
+  equal((await fetch(readyz)).status, 200)
+
   const client = new RawClient()
   const { sends, lookups } = await followRoute(client, namesrv)
   const stop = (): Promise<unknown> => Promise.all([sends.stop(), lookups.stop()])
@@ -84,8 +90,8 @@ test('TERM under load: who follows routes sees no error, nothing acknowledged is
   await until('sends to broker-a', WAIT_MS, () => acknowledgedByA().length > 100, { pollMs: 10 })
   ok(existsSync(join(a.store, 'abort')))
   a.run.kill('SIGTERM')
-  const readiness = fetch(`http://127.0.0.1:${a.run.ports.http}/readyz`)
-  equal((await readiness).status, 503)
+  await a.run.event('shutdown_started')
+  equal((await fetch(readyz)).status, 503)
   equal(await a.run.ended, 0)
   await sends.waitForAcknowledged(100, WAIT_MS)
   await stop()
@@ -172,7 +178,8 @@ test('a long poll is answered before the end; a second signal forces', async (t)
   await client.send(address, TOPIC, 'two')
   equal((await waiting).code, ResponseCode.SUCCESS)
   const parked = client.pullReply(address, TOPIC, { offset: 2, suspendMs: 15_000 })
-  await sleep(50)
+  // The broker has read the long poll once it answers a later request on the same connection.
+  await client.pullReply(address, TOPIC, { offset: 0 })
   polite.kill('SIGTERM')
   equal((await parked).code, ResponseCode.PULL_NOT_FOUND)
   equal(await polite.ended, 0)

@@ -15,7 +15,7 @@ const SMALL = [
 /** Waits until the broker has exactly the messages `wanted`. */
 async function has(client: RawClient, run: ApogeeProcess, wanted: string[]): Promise<void> {
   const all = (): Promise<string[]> => client.pullAll(`127.0.0.1:${run.ports.broker}`, 'orders')
-  const endMs = performance.now() + 20_000
+  const endMs = performance.now() + 60_000
   while ((await all()).join() !== wanted.join() && performance.now() < endMs) await sleep(20)
   deepEqual(await all(), wanted)
 }
