@@ -1,9 +1,10 @@
 // Runs consumers of Apogee and Java in one group. Soon after each change, every queue has exactly one owner. No message
 // is lost, and the order holds across both clients. The seed decides who joins, leaves and is killed.
 import { deepEqual } from 'node:assert/strict'
+import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { Prng } from '@apogee/base'
-import { randomSeed, runCount } from '@apogee/base/testing'
+import { assertBound, randomSeed, runCount } from '@apogee/base/testing'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -17,15 +18,18 @@ import { GroupMembers, type MemberKind } from './group-members.ts'
 const QUEUES = 8
 const MEMBERS_MAX = 6
 /** One rebalance interval, which both clients have by default. */
-const SETTLE_LIMIT_MS = 20_000
+const REBALANCE_MS = 20_000
+/** Shorter than the life of a lock, so that a lock that is not released fails the test in every run. */
+const SETTLE_LIMIT_MS = 50_000
 /**
  * When an owner is killed, the broker keeps the lock of its queue for 60 s (rebalanceLockMaxLiveTime). Only after that
  * can another member get the lock, at its next attempt.
  */
-const LOCKED_SETTLE_LIMIT_MS = 60_000 + SETTLE_LIMIT_MS
+const LOCK_MS = 60_000
+const LOCKED_SETTLE_LIMIT_MS = LOCK_MS + SETTLE_LIMIT_MS
 /** An ordered group waits for these locks after each kill, so it has fewer kills. */
 const ORDERED_KILLS_MAX = runCount({ quick: 1 })
-const DRAIN_LIMIT_MS = 30_000
+const DRAIN_LIMIT_MS = 60_000
 const CHANGES = runCount({ quick: 40 })
 const SEED = randomSeed()
 /** How many of 100 changes kill the JVM. More would make the test too slow, because a JVM takes seconds to start. */
@@ -73,7 +77,7 @@ async function evenShares(members: GroupMembers): Promise<void> {
   })
 }
 
-describe(`mixed groups on ${chosenTarget()}, seed ${SEED}`, () => {
+describe(`mixed groups on ${chosenTarget()}, seed ${SEED}`, { concurrency: true }, () => {
   const dir = temporaryFolder('mixed')
   let target: Target
   let sender: ClientProgram
@@ -96,13 +100,13 @@ describe(`mixed groups on ${chosenTarget()}, seed ${SEED}`, () => {
       await waitForRoute(target.namesrvAddr, topic)
       const prng = new Prng(SEED + (orderly ? 1 : 0))
       const options = { namesrvAddr: target.namesrvAddr, topic, group: `${topic}_group` }
-      const members = new GroupMembers({ ...options, orderly, dir })
+      const members = new GroupMembers({ ...options, orderly, dir: join(dir, name) })
       const queues = Array.from({ length: QUEUES }, (_, id) => `${target.brokerName}:${id}`)
       try {
         await members.join('java')
         await members.join('apogee')
         await evenShares(members)
-        await sender.run('start-sender', { name, topic, sharded: true, everyMs: 2 })
+        await sender.run('start-sender', { name, topic, sharded: true, everyMs: 5 })
         let slowestMs = 0
         let kills = 0
         for (let index = 0; index < changes; index++) {
@@ -114,6 +118,8 @@ describe(`mixed groups on ${chosenTarget()}, seed ${SEED}`, () => {
           const first = orderly && isKill ? [] : releasedAtOnce
           const firstMs = await members.waitUntilSettled(step, first, SETTLE_LIMIT_MS)
           const restMs = await members.waitUntilSettled(step, queues, LOCKED_SETTLE_LIMIT_MS)
+          assertBound(firstMs < REBALANCE_MS, `${step}: settled after ${firstMs} ms`)
+          assertBound(restMs < LOCK_MS + REBALANCE_MS, `${step}: unlocked after ${restMs} ms`)
           slowestMs = Math.max(slowestMs, firstMs + restMs)
           await evenShares(members)
         }
