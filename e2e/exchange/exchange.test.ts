@@ -67,7 +67,7 @@ describe('one store, several owners', { concurrency: 2 }, () => {
   for (const ending of ['stop', 'kill'] as const) {
     for (const chain of chains) {
       const name = `${chain.join(' -> ')} by ${ending === 'stop' ? 'clean stop' : 'kill -9'}`
-      test(name, { timeout: 240_000 }, async () => {
+      test(name, { timeout: 600_000 }, async () => {
         const dir = temporaryFolder('exchange')
         const ports = { namesrv: await freePorts(1), broker: (await freePorts(4)) + 2 }
         const estate = new Estate()

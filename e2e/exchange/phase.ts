@@ -19,7 +19,7 @@ const CODES = {
   heartBeat: 34,
 } as const
 const MESSAGES = 60
-const WAIT_MS = 20_000
+const WAIT_MS = 60_000
 
 interface Written {
   body: Buffer

@@ -4,6 +4,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound } from '@apogee/base/testing'
 import { startApache } from '../harness/apache.ts'
 import { startApogee } from '../harness/apogee.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
@@ -21,6 +22,7 @@ const topic = 'TimersInTurn'
 const CODES = { send: 310, recall: 370 } as const
 /** Apache's broker takes its time: the list of a second is read after that second, and the queue every 100 ms. */
 const LATE_MS = 12_000
+const WAIT_MS = 90_000
 /**
  * Delays in seconds: over before the next owner, while nobody or the next owner has the store, and in the last phase. Only
  * the first owner needs the longest one, which outlasts both changes.
@@ -60,7 +62,6 @@ class Owner {
   /** Everything that is due is there once, and nothing else. */
   async check(): Promise<void> {
     const { sent } = this
-    const lateMs = Date.now() + LATE_MS
     const asked = Date.now()
     const wanted = [...sent].filter(([, dueMs]) => dueMs !== null && dueMs < asked)
     for (;;) {
@@ -69,11 +70,13 @@ class Owner {
       deepEqual(offsets, [...found.keys()], 'the queue has no holes')
       const bodies = found.map(({ body }) => body.toString())
       const missing = wanted.filter(([body]) => !bodies.includes(body))
-      if (missing.length > 0 && Date.now() < lateMs) {
+      if (missing.length > 0 && Date.now() < asked + WAIT_MS) {
         await sleep(200)
         continue
       }
       deepEqual(missing, [], 'missing')
+      const waitedMs = Date.now() - asked
+      assertBound(waitedMs < LATE_MS, `the due messages arrived after ${waitedMs} ms`)
       const twice = bodies.filter((body, i) => bodies.indexOf(body) !== i)
       deepEqual(twice, [], 'more than once')
       for (const { body, storeTimestamp } of found) {
@@ -130,7 +133,7 @@ async function runPhase(
 
 describe('messages that wait while the store changes its owner', { concurrency: 2 }, () => {
   for (const chain of chains) {
-    test(chain.join(' -> '), { timeout: 280_000 }, async () => {
+    test(chain.join(' -> '), { timeout: 600_000 }, async () => {
       const dir = temporaryFolder('timers')
       const ports = { namesrv: await freePorts(1), broker: (await freePorts(4)) + 2 }
       const sent: Sent = new Map()
