@@ -77,7 +77,7 @@ test('TERM under load: who follows routes sees no error, nothing acknowledged is
   for (const { address } of [a, b]) await seeds.send(address, TOPIC, 'seed')
   while ((await seeds.masters(namesrv, TOPIC)).length < 2) await sleep(10)
 
-  // The first fetch() loads its code, which pauses this process. A stopping broker would conclude that its clients have left.
+  // The first fetch() pauses this process to load code. A stopping broker would conclude that its clients have left.
   const readyz = `http://127.0.0.1:${a.run.ports.http}/readyz`
   equal((await fetch(readyz)).status, 200)
 
