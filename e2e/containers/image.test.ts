@@ -1,6 +1,7 @@
 // The image by itself: its users, its process 1, its health check and its memory.
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
+import { assertBound } from '@apogee/base/testing'
 import { Host, sendAndRead } from './host.ts'
 import { baseImage } from './podman.ts'
 
@@ -86,14 +87,19 @@ test('with 256 MB it takes more messages than that, and serves them again', asyn
   await host.waitForLog('single', /boot success/)
   const config = await host.run('apogee admin getBrokerConfig -b 127.0.0.1:10911')
   match(config, /connectionMemoryMax\s+33554432/)
+  // Exit code 5 means that some requests failed.
   const bench = async (words: string): Promise<{ messages: number; failures: object }> =>
-    JSON.parse(await host.run(`apogee bench ${words} -o json`))
+    JSON.parse(await host.run(`apogee bench ${words} -o json || [ $? = 5 ]`))
   const sent = await Promise.all([
     bench('produce --topic small --count 50000 --size 1024 --keys --producers 4 --timeout 60s'),
     bench('produce --topic large --count 260 --size 1000000 --in-flight 8 --timeout 60s'),
   ])
   // A broker whose disk is slow refuses sends, and must still not be killed.
   ok(sent[0].messages > 25_000 && sent[1].messages > 200, JSON.stringify(sent))
+  assertBound(
+    sent.every(({ failures }) => Object.keys(failures).length === 0),
+    `the broker was too slow for some sends: ${JSON.stringify(sent)}`,
+  )
   const read = await Promise.all(
     ['small', 'large'].map((topic, at) => {
       const options = `--from first --count ${sent[at]!.messages} --idle 60s`
@@ -101,6 +107,10 @@ test('with 256 MB it takes more messages than that, and serves them again', asyn
     }),
   )
   ok(read.every(({ messages }, at) => messages >= sent[at]!.messages))
+  deepEqual(
+    read.map(({ failures }) => failures),
+    [{}, {}],
+  )
   const statuses = await host.run("docker exec single sh -c 'cat /proc/[0-9]*/status'")
   const peaks = [...statuses.matchAll(/VmHWM:\s+(\d+)/g)].map(([, kib]) => Number(kib) / 1024)
   t.diagnostic(`peak of resident memory: ${Math.max(...peaks).toFixed(0)} MiB`)
