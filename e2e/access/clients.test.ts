@@ -74,23 +74,7 @@ function play<Client extends { kill(): Promise<void> }>(name: string, cast: Cast
   })
 }
 
-describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }, () => {
-  before(async () => {
-    servers = await startTogether(chosenTarget(), dir, {
-      namesrv: accessConf,
-      broker: {
-        ...brokerAccessConf,
-        traceTopicEnable: true,
-      },
-      proxy: apacheProxyAccessConf,
-    })
-    operator = await Operator.connect(servers.brokerAddr)
-  })
-  after(async () => {
-    operator.close()
-    await servers.end()
-  })
-
+function playClients(): void {
   const common = [...basicScenarios(), batchScenario, ...richScenarios]
   const versions = isFullRun() ? Object.values(rocketmqVersions) : [rocketmqVersions.current]
   for (const version of versions) {
@@ -110,12 +94,6 @@ describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }
       start: () => startAliOnsClient(servers.namesrvAddr, dir),
       scenarios: basicScenarios(/times, still failed/),
     })
-    play('mqadmin', {
-      start: () => Mqadmin.start(servers.namesrvAddr, dir),
-      scenarios: mqadminScenarios,
-      concurrency: 1,
-      warmUp: (admin) => admin.run('listUser', { c: CLUSTER_NAME }),
-    })
   }
   for (const language of languages) {
     play(`gRPC ${language}`, {
@@ -129,4 +107,33 @@ describe(`access control of ${chosenTarget()}`, { concurrency: CLIENTS_AT_ONCE }
     start: () => startApogeeClient(servers.namesrvAddr, dir),
     scenarios: [...popScenarios, ...common],
   })
+}
+
+describe(`access control of ${chosenTarget()}`, () => {
+  before(async () => {
+    servers = await startTogether(chosenTarget(), dir, {
+      namesrv: accessConf,
+      broker: {
+        ...brokerAccessConf,
+        traceTopicEnable: true,
+      },
+      proxy: apacheProxyAccessConf,
+    })
+    operator = await Operator.connect(servers.brokerAddr)
+  })
+  after(async () => {
+    operator.close()
+    await servers.end()
+  })
+
+  describe('clients', { concurrency: CLIENTS_AT_ONCE }, playClients)
+  // mqadmin has a fixed timeout of 5 s, so it must not compete with the hundreds of threads of the other clients.
+  if (isFullRun()) {
+    play('mqadmin', {
+      start: () => Mqadmin.start(servers.namesrvAddr, dir),
+      scenarios: mqadminScenarios,
+      concurrency: 1,
+      warmUp: (admin) => admin.run('listUser', { c: CLUSTER_NAME }),
+    })
+  }
 })
