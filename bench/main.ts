@@ -9,16 +9,11 @@ import { hotFunctions, printHotFunctions, readProfiles } from './measure/cpu-pro
 import { machineFacts, watchSteal } from './measure/machine.ts'
 import { printResult, writeResult } from './report/print.ts'
 import { Samples, type ScenarioResult } from './report/result.ts'
-import { access } from './scenarios/access.ts'
 import { backlog } from './scenarios/backlog.ts'
 import { batches } from './scenarios/batches.ts'
 import { catchUp } from './scenarios/catch-up.ts'
-import { clients } from './scenarios/clients.ts'
-import { clusterStart } from './scenarios/cluster-start.ts'
-import { webConsole } from './scenarios/console.ts'
 import { convert } from './scenarios/convert.ts'
 import { dedup } from './scenarios/dedup.ts'
-import { failoverRead, failoverSend } from './scenarios/failover.ts'
 import { grpc, grpcIdle } from './scenarios/grpc.ts'
 import { grpcTransport } from './scenarios/grpc-transport.ts'
 import { latency } from './scenarios/latency.ts'
@@ -28,7 +23,6 @@ import { pop } from './scenarios/pop.ts'
 import { production } from './scenarios/production.ts'
 import { queues } from './scenarios/queues.ts'
 import { raftCatchUp } from './scenarios/raft-catch-up.ts'
-import { raftFailover } from './scenarios/raft-failover.ts'
 import { raftOutage } from './scenarios/raft-outage.ts'
 import { raftWrites } from './scenarios/raft-writes.ts'
 import { replicationAsync } from './scenarios/replication-async.ts'
@@ -36,7 +30,6 @@ import { replicationCatchUp } from './scenarios/replication-catch-up.ts'
 import { replicationSync, replicationSyncFlush } from './scenarios/replication-writes.ts'
 import { restart } from './scenarios/restart.ts'
 import type { BenchOptions, Scenario } from './scenarios/scenario.ts'
-import { scrape } from './scenarios/scrape.ts'
 import { security } from './scenarios/security.ts'
 import { sendAsync, sendSync } from './scenarios/send.ts'
 import { start } from './scenarios/start.ts'
@@ -50,7 +43,6 @@ const scenarios: readonly Scenario[] = [
   backlog,
   production,
   security,
-  access,
   dedup,
   grpc,
   grpcIdle,
@@ -61,23 +53,16 @@ const scenarios: readonly Scenario[] = [
   queues,
   offsets,
   timers,
-  scrape,
-  webConsole,
   start,
   restart,
   convert,
   memory,
-  clients,
-  clusterStart,
   replicationSync,
   replicationSyncFlush,
   replicationAsync,
   replicationCatchUp,
-  failoverRead,
-  failoverSend,
   raftWrites,
   raftCatchUp,
-  raftFailover,
   raftOutage,
   witness,
 ]

@@ -12,7 +12,7 @@ import { type Experiment, withExperiment } from '../ceilings/experiment.ts'
 import { BENCH_PASSWORD, BENCH_USER } from '../load/frames.ts'
 import { NATS_STREAM } from '../load/nats-socket.ts'
 import { ClientProcess } from './client-process.ts'
-import { publishedEntry } from './run-client.ts'
+import { publishedEntry } from './published-entry.ts'
 
 export const PRODUCT_TOPIC = 'BenchTopic'
 /** Number of Apogee's queues and of Kafka's partitions. */

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { RunningProcess } from '../../e2e/harness/processes.ts'
-import { publishedEntry } from '../clients/run-client.ts'
+import { publishedEntry } from '../clients/published-entry.ts'
 import { pause } from '../load/measured-window.ts'
 import { PullConnection } from '../load/pull-connection.ts'
 import { SendConnection } from '../load/send-connection.ts'

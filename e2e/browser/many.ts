@@ -1,7 +1,7 @@
 import type { Scene } from './clusters.ts'
 
-export const TOPICS = 1000
-export const GROUPS = 2300
+const TOPICS = 1000
+const GROUPS = 2300
 const QUEUES = 4
 
 /** Makes the topics and groups of a large company. Each group has offsets in one topic, and group-1234 has the most lag. */

@@ -22,10 +22,7 @@ import { haStatus, ReplicaCluster } from './replica-cluster.ts'
 const SEED = randomSeed()
 const OK = 0
 const SERVICE_NOT_AVAILABLE = 14
-/**
- * The longest time until a consumer reads from the slave after its master has died. bench/scenarios/failover.ts
- * measures it.
- */
+/** The longest time until a consumer reads from the slave after its master has died. */
 const TAKE_OVER_MS = 5000
 const SETTLE_MS = 20_000
 const BROKEN: ReadonlySet<string> = new Set(['lost', 'moved', 'altered'])
