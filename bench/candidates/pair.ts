@@ -1,14 +1,15 @@
 // The candidates of the replication scenarios: brokers that replicate to each other, with their NameServer. They are
 // masters and slaves, or a Raft group, and all of them are Apogee's or all are Apache's.
+
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { ADMIN, accessConf, brokerAccessConf } from '../../e2e/access/conf.ts'
 import { sendWhole } from '../../e2e/cluster/one-send.ts'
-import { haStatus } from '../../e2e/cluster/replica-cluster.ts'
 import { startApacheNamesrv } from '../../e2e/harness/apache.ts'
 import { startApogeeNamesrv } from '../../e2e/harness/apogee.ts'
 import { BrokerNode, type BrokerRole } from '../../e2e/harness/broker-node.ts'
+import { haStatus } from '../../e2e/harness/ha-status.ts'
 import { freePorts, type RunningProcess } from '../../e2e/harness/processes.ts'
 import type { Keys } from '../../e2e/harness/raw-client.ts'
 import type { BrokerConf, TargetKind } from '../../e2e/harness/target.ts'

@@ -1,10 +1,11 @@
 // The clusters that the browser tests look at. Each has a console, and an Admin and clients that sign as its owner.
+
 import { join } from 'node:path'
 import { type Admin, connectAdmin, RocketMQ } from 'apogee'
 import { ADMIN, accessConf, brokerAccessConf } from '../access/conf.ts'
-import { RaftGroup } from '../cluster/raft-group.ts'
 import { startApache } from '../harness/apache.ts'
 import { type ApogeeProcess, startApogeeProcess } from '../harness/apogee.ts'
+import { Cluster } from '../harness/cluster.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
 
@@ -85,11 +86,13 @@ export async function startSingle(): Promise<Scene> {
 }
 
 /** A Raft group with access control. The console is that of its NameServer, which outlives a failover. */
-export async function startRaft(): Promise<{ scene: Scene; group: RaftGroup }> {
+export async function startRaft(): Promise<{ scene: Scene; group: Cluster }> {
   const httpPort = await freePorts(1)
-  const group = await RaftGroup.start({
+  const group = await Cluster.start({
     dir: temporaryFolder('browser'),
-    conf: { ...accessConf, brokerName: 'broker-a', brokerClusterName: 'shop', grpcServerPort: -1 },
+    topology: 'raft',
+    groupName: 'broker-a',
+    conf: { ...accessConf, brokerClusterName: 'shop', grpcServerPort: -1 },
     namesrvConf: { ...accessConf, httpPort },
     keys: ADMIN,
   })

@@ -1,16 +1,17 @@
 // The console of a NameServer, before a Raft group with access control. The walk uses only the keyboard.
+
 import { equal } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type { Browser } from 'playwright-core'
 import { ADMIN } from '../access/conf.ts'
-import type { RaftGroup } from '../cluster/raft-group.ts'
+import type { Cluster } from '../harness/cluster.ts'
 import { endAllProcesses } from '../harness/processes.ts'
 import { type Scene, startRaft } from './clusters.ts'
 import { startChromium, Visitor } from './visitor.ts'
 import { testWalk } from './walk.ts'
 
 let scene: Scene
-let group: RaftGroup
+let group: Cluster
 let browser: Browser
 
 before(async () => {
@@ -29,23 +30,23 @@ test('the picture follows a transfer of the leadership, and a failover', async (
   await visitor.logIn(ADMIN)
   const first = await group.leader()
   const second = group.nodes.find((node) => node !== first)!
-  const nodeOf = ({ id }: typeof first, role: string): Promise<void> =>
+  const nodeOf = ({ name }: typeof first, role: string): Promise<void> =>
     visitor.page
-      .locator('.node', { hasText: `broker-a/${id}` })
+      .locator('.node', { hasText: `broker-a/${name}` })
       .getByText(role, { exact: true })
       .waitFor()
   await nodeOf(first, 'Leader')
-  await visitor.press(`Make leader: broker-a/${second.id}`)
+  await visitor.press(`Make leader: broker-a/${second.name}`)
   await visitor.sees('No acknowledged message is lost.')
   await visitor.press('Transfer leadership')
-  await visitor.sees(`Leadership moved from broker-a/${first.id} to broker-a/${second.id}.`)
-  await visitor.sees(`broker-a/${second.id} is the leader.`)
+  await visitor.sees(`Leadership moved from broker-a/${first.name} to broker-a/${second.name}.`)
+  await visitor.sees(`broker-a/${second.name} is the leader.`)
   equal(await group.leader(), second)
-  await second.server.kill()
+  await second.kill()
   await nodeOf(await group.leader(), 'Leader')
   await nodeOf(second, 'Unreachable')
   await visitor.check()
-  await second.server.start()
+  await second.start()
   await nodeOf(second, 'Follower')
   await visitor.sees('Uptime')
   await visitor.page.goto(`${scene.url}#/events`)

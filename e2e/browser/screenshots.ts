@@ -69,7 +69,7 @@ if (values.all === undefined) {
     topics: 'topics',
     topic: 'topics/orders',
     cluster: 'cluster',
-    broker: `cluster/${group.nodes[0]!.server.address}`,
+    broker: `cluster/${group.nodes[0]!.address}`,
     connections: 'connections',
     users: 'users',
     user: 'users/billing',

@@ -1,16 +1,18 @@
 // POP consumers of Apogee's client while brokers and consumers are killed, paused and restarted. Each acknowledged
 // message must be delivered at least once.
+
 import { deepEqual, equal } from 'node:assert/strict'
 import { afterEach, beforeEach, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
 import { randomSeed, runCount } from '@apogee/base/testing'
 import type { ClientProgram } from '../harness/client-program.ts'
+import { Cluster } from '../harness/cluster.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
+import { disturbServer } from './disturb-server.ts'
 import { judgeWhenDelivered, unsureBodies } from './group-judge.ts'
 import { GroupMembers } from './group-members.ts'
-import { disturbServer, Masters } from './masters.ts'
 
 const SEED = randomSeed()
 const STEPS = runCount({ quick: 7 })
@@ -19,13 +21,13 @@ const PAUSE_MS = 6_000
 /** Long enough for messages of a consumer that was killed to become visible again. */
 const DRAIN_LIMIT_MS = 60_000
 
-let masters: Masters
+let masters: Cluster
 let sender: ClientProgram
 let members: GroupMembers
 
 /** Kills, restarts or pauses a broker or a consumer, and says what it did. */
 async function disturb(prng: Prng): Promise<string> {
-  const broker = masters.brokers[prng.below(masters.brokers.length)]!
+  const broker = masters.nodes[prng.below(masters.nodes.length)]!
   switch (prng.below(6)) {
     case 0:
     case 1:
@@ -61,7 +63,7 @@ async function allDelivered(): Promise<number> {
 describe(`POP consumers under restarts, seed ${SEED}`, () => {
   beforeEach(async () => {
     const dir = temporaryFolder('pop-restarts')
-    masters = await Masters.start(dir, 1, 2)
+    masters = await Cluster.start({ dir, topology: 'masters', masters: 2 })
     await masters.createTopic(TOPIC, 1)
     const { namesrvAddr } = masters
     const options = { namesrvAddr, topic: TOPIC, group: 'pop_restarts', orderly: false, dir }

@@ -1,18 +1,20 @@
 // Tests Apogee's producer and consumer while servers and consumers are killed, paused and restarted. Each message is
 // delivered at least once, and the number of repetitions is reported. The queues of a running broker never pause. A
 // consumer that is stopped with SIGTERM loses and repeats nothing.
+
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { afterEach, beforeEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
 import { randomSeed, runCount } from '@apogee/base/testing'
 import type { ClientProgram, CommandResults } from '../harness/client-program.ts'
+import { Cluster } from '../harness/cluster.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
+import { disturbServer } from './disturb-server.ts'
 import { judgeWhenDelivered, unsureBodies, type Verdict } from './group-judge.ts'
 import { GroupMembers } from './group-members.ts'
-import { disturbServer, Masters } from './masters.ts'
 
 const SEED = randomSeed()
 const STEPS = runCount({ quick: 7 })
@@ -24,13 +26,13 @@ const DRAIN_LIMIT_MS = 60_000
 const SEND_TIMEOUT_MS = 10_000
 
 interface Scene {
-  masters: Masters
+  masters: Cluster
   members: GroupMembers
   sender: ClientProgram
 }
 
 async function disturb({ masters, members }: Scene, prng: Prng): Promise<string> {
-  const broker = masters.brokers[prng.below(masters.brokers.length)]!
+  const broker = masters.nodes[prng.below(masters.nodes.length)]!
   const namesrv = masters.namesrvs[prng.below(masters.namesrvs.length)]!
   switch (prng.below(7)) {
     case 0:
@@ -102,7 +104,7 @@ async function deliveryFrom(brokerName: string, afterMs: number): Promise<void> 
 }
 
 async function oneBrokerDead(t: TestContext): Promise<void> {
-  const [dead, alive] = scene.masters.brokers
+  const [dead, alive] = scene.masters.nodes
   ok(dead !== undefined && alive !== undefined)
   await scene.members.join('apogee')
   await startSender()
@@ -143,7 +145,7 @@ async function terminated(t: TestContext): Promise<void> {
 describe(`our client under restarts, seed ${SEED}`, () => {
   beforeEach(async () => {
     const dir = temporaryFolder('restarts')
-    const masters = await Masters.start(dir, 2, 2)
+    const masters = await Cluster.start({ dir, topology: 'masters', masters: 2, namesrvs: 2 })
     await masters.createTopic(TOPIC, QUEUES_OF_EACH)
     const { namesrvAddr } = masters
     const options = { namesrvAddr, topic: TOPIC, group: 'restarts_group', orderly: false, dir }

@@ -1,15 +1,16 @@
 // Runs 10,000 transactions with all outcomes, while the producer and the broker are killed. Consumers get every
 // committed message, and never one that was rolled back. The seed decides the times of the kills.
+
 import { deepEqual, ok } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
 import { randomSeed, runCount } from '@apogee/base/testing'
 import type { ClientProgram } from '../harness/client-program.ts'
+import { Cluster } from '../harness/cluster.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { GroupMembers } from './group-members.ts'
-import { Masters } from './masters.ts'
 import { planOf } from './outcomes.ts'
 
 const COUNT = runCount({ quick: 10_000 })
@@ -30,13 +31,13 @@ const FAST_CHECKS = {
 class Transactions {
   /** Bodies of the half messages that the broker has stored. */
   readonly halves = new Set<string>()
-  private readonly masters: Masters
+  private readonly masters: Cluster
   private readonly dir: string
   private program: ClientProgram | null = null
   private starts = 0
   private finished = 0
 
-  constructor(masters: Masters, dir: string) {
+  constructor(masters: Cluster, dir: string) {
     this.masters = masters
     this.dir = dir
   }
@@ -79,12 +80,12 @@ class Transactions {
 
 describe(`transactions under kills, seed ${SEED}`, () => {
   const dir = temporaryFolder('transactions')
-  let masters: Masters
+  let masters: Cluster
   let members: GroupMembers
   let transactions: Transactions
 
   before(async () => {
-    masters = await Masters.start(dir, 1, 1, FAST_CHECKS)
+    masters = await Cluster.start({ dir, topology: 'masters', conf: FAST_CHECKS })
     await masters.createTopic(TOPIC, 8)
     const { namesrvAddr } = masters
     const options = { namesrvAddr, topic: TOPIC, group: 'tx_readers', orderly: false, dir }
@@ -100,7 +101,7 @@ describe(`transactions under kills, seed ${SEED}`, () => {
 
   test(`${COUNT} transactions: committed ones are seen, rolled back ones never`, async (t) => {
     const prng = new Prng(SEED)
-    const [broker] = masters.brokers
+    const [broker] = masters.nodes
     const size = Math.ceil(COUNT / BATCHES)
     for (let batch = 0; batch < BATCHES; batch++) {
       const before = transactions.batchesFinished

@@ -1,5 +1,6 @@
 // Tests a master of the role ASYNC_MASTER with its slave: the copy, reads while the master is dead, offsets that return
 // to the master, and a master that comes back with a shorter or an empty log.
+
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,6 +10,8 @@ import { Prng } from '@apogee/base'
 import { randomSeed } from '@apogee/base/testing'
 import { committedOffset } from '../harness/broker-facts.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
+import { Cluster } from '../harness/cluster.ts'
+import { haStatus } from '../harness/ha-status.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
@@ -17,7 +20,6 @@ import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { assertSameLogs } from './compare-logs.ts'
 import { loseTheTail } from './lost-tail.ts'
 import { sendOnce, sendWhole } from './one-send.ts'
-import { haStatus, ReplicaCluster } from './replica-cluster.ts'
 
 const SEED = randomSeed()
 const OK = 0
@@ -27,25 +29,25 @@ const TAKE_OVER_MS = 5000
 const SETTLE_MS = 20_000
 const BROKEN: ReadonlySet<string> = new Set(['lost', 'moved', 'altered'])
 
-let cluster: ReplicaCluster
+let cluster: Cluster
 let dir: string
 const clients: ClientProgram[] = []
 
 async function prepare(): Promise<void> {
   dir = temporaryFolder('async-replica')
-  cluster = await ReplicaCluster.prepare({ dir, masters: 1, slaves: 1, role: 'ASYNC_MASTER' })
+  cluster = await Cluster.prepare({ dir, topology: 'async-replica' })
 }
 
 async function start(): Promise<void> {
   await prepare()
-  for (const { server } of cluster.nodes) await server.start()
+  await cluster.startNodes()
   await cluster.waitUntilInSync()
   await cluster.createTopic(topic, queues)
 }
 
 async function loadFor(ms: number, history: History, nextId = 0): Promise<number> {
   const load = new Load(history, new Prng(SEED), nextId, new Map())
-  await load.start(cluster.master.server.address)
+  await load.start(cluster.master.address)
   await sleep(ms)
   await load.stop()
   return load.nextId
@@ -60,22 +62,22 @@ async function client(name: string): Promise<ClientProgram> {
 async function copiesFromTheFirstMessage(t: TestContext): Promise<void> {
   await prepare()
   const { master, slave } = cluster
-  await master.server.start()
+  await master.start()
   await cluster.createTopic(topic, queues)
   const history = new History()
   const nextId = await loadFor(3000, history)
-  await slave.server.start()
+  await slave.start()
   await loadFor(1000, history, nextId)
   await cluster.waitUntilInSync()
-  deepEqual(history.judge(await readAll(slave.server.address)), [], `seed ${SEED}`)
+  deepEqual(history.judge(await readAll(slave.address)), [], `seed ${SEED}`)
   const equalBytes = assertSameLogs(master.storeDir, slave.storeDir)
-  ok(equalBytes >= (await haStatus(master.server.address)).masterCommitLogMaxOffset - (64 << 20))
+  ok(equalBytes >= (await haStatus(master.address)).masterCommitLogMaxOffset - (64 << 20))
   t.diagnostic(`${history.acknowledged.size} messages, ${equalBytes} equal bytes`)
 }
 
 async function refusesSends(): Promise<void> {
   await start()
-  const { code, remark } = await sendWhole(cluster.slave.server.address, topic, 'no')
+  const { code, remark } = await sendWhole(cluster.slave.address, topic, 'no')
   equal(code, SERVICE_NOT_AVAILABLE)
   match(remark, /slave/i)
   match(remark, /broker-a/)
@@ -97,10 +99,10 @@ async function servesReads(t: TestContext): Promise<void> {
   // slave.
   const { sent } = await ours.run('send', { topic, count: 3000, prefix: 'one', mode: 'async' })
   await until('the slave has all messages', SETTLE_MS, async () => {
-    return (await haStatus(master.server.address)).haConnectionInfo[0]?.diff === 0
+    return (await haStatus(master.address)).haConnectionInfo[0]?.diff === 0
   })
   const killedAt = Date.now()
-  await master.server.kill()
+  await master.kill()
   await until('all messages are read from the slave', SETTLE_MS, () => {
     return sent.every(({ body }) => seen.has(body))
   })
@@ -127,15 +129,15 @@ async function servesReads(t: TestContext): Promise<void> {
   await ours.run('stop-consumer', { name: 'c' })
   await late.run('stop-consumer', { name: 'late' })
   // The master must know the offsets that the consumers have committed to the slave.
-  await master.server.start()
+  await master.start()
   await cluster.waitUntilInSync()
-  equal(await sendOnce(master.server.address, topic), OK)
+  equal(await sendOnce(master.address, topic), OK)
   const again = await client('again')
   for (const group of ['failover', 'late_group']) {
     await until(`the master has the offsets of ${group}`, SETTLE_MS, async () => {
       let sum = 0
       for (let queueId = 0; queueId < queues; queueId++) {
-        sum += await committedOffset(master.server.address, group, topic, queueId)
+        sum += await committedOffset(master.address, group, topic, queueId)
       }
       return sum === sent.length
     })
@@ -145,7 +147,7 @@ async function servesReads(t: TestContext): Promise<void> {
     equal(old.length, 0, `${group} was given ${old.length} old messages again`)
     equal(got.received.length, 1)
   }
-  equal(slave.server.isRunning, true)
+  equal(slave.isRunning, true)
 }
 
 async function lostTail(t: TestContext): Promise<void> {
@@ -154,10 +156,10 @@ async function lostTail(t: TestContext): Promise<void> {
   const history = new History()
   await loadFor(1500, history)
   await cluster.waitUntilInSync()
-  await master.server.kill()
+  await master.kill()
   const lost = loseTheTail(master.storeDir, 0.2)
   t.diagnostic(`the master lost ${lost} bytes of its log, as in a power cut`)
-  await master.server.start()
+  await master.start()
   await assertNothingIsLost(history)
 }
 
@@ -167,22 +169,22 @@ async function emptiedMaster(): Promise<void> {
   const history = new History()
   await loadFor(500, history)
   await cluster.waitUntilInSync()
-  await master.server.kill()
+  await master.kill()
   rmSync(master.storeDir, { recursive: true })
-  await master.server.start()
+  await master.start()
   await assertNothingIsLost(history)
 }
 
 /** Checks that the master has taken back all that its slave had, and that the slave follows it with further messages. */
 async function assertNothingIsLost(history: History): Promise<void> {
   const { master, slave } = cluster
-  deepEqual(history.judge(await readAll(master.server.address)), [])
+  deepEqual(history.judge(await readAll(master.address)), [])
   const later = new History()
   await loadFor(500, later, 1_000_000)
   await cluster.waitUntilInSync()
   assertSameLogs(master.storeDir, slave.storeDir)
-  const shown = await readAll(master.server.address)
-  deepEqual(await readAll(slave.server.address), shown)
+  const shown = await readAll(master.address)
+  deepEqual(await readAll(slave.address), shown)
   // This history does not know the earlier messages, so only these kinds of problems count.
   const broken = later.judge(shown).filter(({ kind }) => BROKEN.has(kind))
   deepEqual(broken, [])

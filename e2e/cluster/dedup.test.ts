@@ -1,15 +1,16 @@
 // Kills the leader of a Raft group ten times while clients on their default settings send through a stable address.
+
 import { equal, ok } from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RequestCode } from '@apogee/protocol'
+import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { createTopic, RawClient, waitForRoute } from '../harness/raw-client.ts'
 import { startDefaultClient } from './client-drivers.ts'
 import { ClientUser } from './client-user.ts'
 import { LoadBalancer } from './load-balancer.ts'
-import { RaftGroup } from './raft-group.ts'
 
 const KILLS = 10
 const QUEUES = 2
@@ -23,22 +24,22 @@ const CLIENTS = [
 ] as const
 
 /** Kills the leader after it has sent messages to its followers, but before it can acknowledge them. */
-async function killLeader(group: RaftGroup): Promise<void> {
+async function killLeader(group: Cluster): Promise<void> {
   const leader = await group.leader()
   const followers = group.nodes.filter((node) => node !== leader)
-  for (const { server } of followers) server.suspend()
+  for (const server of followers) server.suspend()
   await sleep(FREEZE_MS)
-  leader.server.suspend()
-  for (const { server } of followers) server.resume()
+  leader.suspend()
+  for (const server of followers) server.resume()
   await sleep(FREEZE_MS)
-  await leader.server.kill()
+  await leader.kill()
   await group.leader(followers)
-  await leader.server.start()
-  await group.waitForCopies()
+  await leader.start()
+  await group.waitUntilInSync()
 }
 
-async function countStored(group: RaftGroup, topic: string): Promise<number> {
-  const client = await RawClient.connect((await group.leader()).server.address)
+async function countStored(group: Cluster, topic: string): Promise<number> {
+  const client = await RawClient.connect((await group.leader()).address)
   let count = 0
   for (let queueId = 0; queueId < QUEUES; queueId++) {
     const { fields } = await client.request(RequestCode.GET_MAX_OFFSET, {
@@ -55,7 +56,7 @@ test('ten leader kills lose no message and store none twice [full]', async (t) =
   const dir = temporaryFolder('dedup')
   const balancer = await LoadBalancer.start(dir)
   t.after(() => balancer.kill())
-  const group = await RaftGroup.start({ dir, memberConfs: balancer.memberConfs })
+  const group = await Cluster.start({ dir, topology: 'raft', nodeConfs: balancer.memberConfs })
   t.after(() => group.kill())
   const clients = []
   for (const { kind, name, window } of CLIENTS) {
@@ -63,7 +64,7 @@ test('ten leader kills lose no message and store none twice [full]', async (t) =
     const user = new ClientUser(name, driver)
     t.after(() => user.kill())
     const attributes = window > 0 ? `+dedup.window=${window}` : ''
-    await createTopic((await group.leader()).server.address, user.topic, QUEUES, { attributes })
+    await createTopic((await group.leader()).address, user.topic, QUEUES, { attributes })
     await waitForRoute(group.namesrv.address, user.topic)
     await user.start()
     await user.catchUp()

@@ -2,18 +2,20 @@
 // raw load with consumers, whose history is compared with the messages on the master and on its slave. Producers and
 // consumers of the real clients use all masters, and are judged by what was delivered. The seed decides the order of
 // the faults, but not what the brokers are doing at that moment.
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
 import { judgeWhenDelivered, unsureBodies } from '../client/group-judge.ts'
 import { GroupMembers } from '../client/group-members.ts'
+import type { BrokerNode } from '../harness/broker-node.ts'
 import { rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
+import { Cluster } from '../harness/cluster.ts'
 import { startJavaClient } from '../harness/java-client.ts'
 import { startApogeeClient, startGoClient } from '../harness/other-clients.ts'
 import { History, type Problem } from '../kill/history.ts'
 import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { assertSameLogs } from './compare-logs.ts'
-import { ReplicaCluster, type ReplicaNode } from './replica-cluster.ts'
 
 const MASTERS = 3
 const USERS_TOPIC = 'UsersTopic'
@@ -52,7 +54,7 @@ interface FaultReport {
 
 /** The load of one master. It needs a new Load after each restart of the master, and keeps one history for all of them. */
 class MasterLoad {
-  readonly master: ReplicaNode
+  readonly master: BrokerNode
   readonly history: History = new History()
   readonly report: MasterReport
   private readonly random: Prng
@@ -60,7 +62,7 @@ class MasterLoad {
   private load: Load | null = null
   private nextId = 0
 
-  constructor(master: ReplicaNode, random: Prng) {
+  constructor(master: BrokerNode, random: Prng) {
     this.master = master
     this.random = random
     this.report = {
@@ -76,7 +78,7 @@ class MasterLoad {
 
   async start(): Promise<void> {
     this.load = new Load(this.history, this.random, this.nextId, this.positions, LIGHT)
-    await this.load.start(this.master.server.address)
+    await this.load.start(this.master.address)
   }
 
   async stop(): Promise<void> {
@@ -103,7 +105,7 @@ export class FaultRun {
   private readonly random: Prng
   private readonly faults = new Map<string, number>()
   private readonly programs: ClientProgram[] = []
-  private cluster!: ReplicaCluster
+  private cluster!: Cluster
   private loads: MasterLoad[] = []
   private kinds: number[] = []
   private members!: GroupMembers
@@ -116,8 +118,7 @@ export class FaultRun {
   async run(): Promise<FaultReport> {
     const { dir } = this.options
     const conf = { slaveTimeout: 1000, flushDiskType: 'ASYNC_FLUSH' }
-    const shape = { dir, masters: MASTERS, slaves: 1, role: 'SYNC_MASTER' as const, conf }
-    this.cluster = await ReplicaCluster.start(shape)
+    this.cluster = await Cluster.start({ dir, topology: 'sync-replica', masters: MASTERS, conf })
     try {
       return await this.runOn(this.cluster)
     } finally {
@@ -127,7 +128,7 @@ export class FaultRun {
     }
   }
 
-  private async runOn(cluster: ReplicaCluster): Promise<FaultReport> {
+  private async runOn(cluster: Cluster): Promise<FaultReport> {
     await cluster.createTopic(topic, queues)
     await cluster.createTopic(USERS_TOPIC, 4)
     await cluster.waitUntilInSync()
@@ -159,7 +160,7 @@ export class FaultRun {
     if (others) {
       const version = rocketmqVersions.current
       senders.push(await startJavaClient({ version, namesrvAddr, dir }))
-      senders.push(await startGoClient(namesrvAddr, this.cluster.master.server.address, dir))
+      senders.push(await startGoClient(namesrvAddr, this.cluster.master.address, dir))
     }
     this.programs.push(...senders)
     await senders[0]!.run('start-sender', {
@@ -199,8 +200,8 @@ export class FaultRun {
 
   private async judge({ history, master, report }: MasterLoad): Promise<Problem[]> {
     const [slave] = this.cluster.slavesOf(master)
-    const onMaster = await readAll(master.server.address)
-    const onSlave = await readAll(slave!.server.address)
+    const onMaster = await readAll(master.address)
+    const onSlave = await readAll(slave!.address)
     report.messages = onMaster.length
     report.equalBytes = assertSameLogs(master.storeDir, slave!.storeDir)
     const named = (where: string) => (problem: Problem) => ({
@@ -225,13 +226,13 @@ export class FaultRun {
       case 1:
         return await this.killMaster(load, downMs)
       case 2:
-        return await this.restart('slave killed', slave!, () => slave!.server.kill(), downMs)
+        return await this.restart('slave killed', slave!, () => slave!.kill(), downMs)
       case 3:
         return await this.pause('slave paused', slave!)
       case 4:
         return await this.pause('master paused', load.master)
       case 5:
-        return await this.restart('slave stopped', slave!, () => slave!.server.stop(), downMs)
+        return await this.restart('slave stopped', slave!, () => slave!.stop(), downMs)
       case 6:
         return await this.killBoth(load, slave!, downMs)
       default:
@@ -243,41 +244,41 @@ export class FaultRun {
   }
 
   private async killMaster(load: MasterLoad, downMs: number): Promise<void> {
-    this.note('master killed', load.master.server.name)
-    await load.master.server.kill()
+    this.note('master killed', load.master.name)
+    await load.master.kill()
     await load.stop()
     await sleep(downMs)
-    await load.master.server.start()
+    await load.master.start()
     await load.start()
   }
 
-  private async killBoth(load: MasterLoad, slave: ReplicaNode, downMs: number): Promise<void> {
+  private async killBoth(load: MasterLoad, slave: BrokerNode, downMs: number): Promise<void> {
     this.note('pair killed', load.master.brokerName)
-    await Promise.all([load.master.server.kill(), slave.server.kill()])
+    await Promise.all([load.master.kill(), slave.kill()])
     await load.stop()
     await sleep(downMs)
-    await slave.server.start()
-    await load.master.server.start()
+    await slave.start()
+    await load.master.start()
     await load.start()
   }
 
   private async restart(
     what: string,
-    node: ReplicaNode,
+    node: BrokerNode,
     end: () => Promise<void>,
     downMs: number,
   ): Promise<void> {
-    this.note(what, node.server.name)
+    this.note(what, node.name)
     await end()
     await sleep(downMs)
-    await node.server.start()
+    await node.start()
   }
 
-  private async pause(what: string, node: ReplicaNode): Promise<void> {
-    this.note(what, node.server.name)
-    node.server.suspend()
+  private async pause(what: string, node: BrokerNode): Promise<void> {
+    this.note(what, node.name)
+    node.suspend()
     await sleep(this.random.below(PAUSE_MS_MAX))
-    node.server.resume()
+    node.resume()
   }
 
   private note(what: string, where: string): void {

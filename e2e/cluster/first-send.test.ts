@@ -1,20 +1,21 @@
 // A producer derives the route of a new topic from that of the default topic, and must not cache one without a master.
+
 import { rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
 import { until } from '../harness/until.ts'
 import { startDefaultClient } from './client-drivers.ts'
-import { ReplicaCluster } from './replica-cluster.ts'
 
 /** Longer than the 30 s for which Java caches a route. */
 const RECOVERY_MS = 45_000
 
 test('a Java producer recovers when its first send to a new topic found no master [full]', async (t) => {
   const dir = temporaryFolder('first-send')
-  const pair = await ReplicaCluster.start({ dir, masters: 1, slaves: 1, role: 'ASYNC_MASTER' })
+  const pair = await Cluster.start({ dir, topology: 'async-replica' })
   t.after(() => pair.kill())
-  const { server: master } = pair.master
+  const { master } = pair
   await master.kill()
   const namesrv = await RawClient.connect(pair.namesrv.address)
   t.after(() => namesrv.close())

@@ -1,10 +1,12 @@
 // The state of a Raft group as Apache's mqadmin shows it to an operator: the list of the cluster, the route of a topic,
 // and the status and the epochs of each broker.
+
 import { deepEqual } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { BrokerNode } from '../harness/broker-node.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
+import { type Cluster, RAFT_GROUP } from '../harness/cluster.ts'
 import { CLUSTER_NAME } from '../harness/target.ts'
-import { GROUP, type RaftGroup, type RaftMember } from './raft-group.ts'
 
 const SHOWN_MS = 60_000
 const POLL_MS = 200
@@ -28,7 +30,7 @@ interface View {
  */
 export async function untilShown(
   admin: ClientProgram,
-  group: RaftGroup,
+  group: Cluster,
   topic: string,
   before: number,
 ): Promise<number> {
@@ -36,10 +38,10 @@ export async function untilShown(
   for (;;) {
     // Ask for the leader in each round, because a busy machine can cost a leader its majority.
     const leader = await group.leader()
-    const running = group.nodes.filter(({ server }) => server.isRunning)
+    const running = group.nodes.filter((server) => server.isRunning)
     const view = await readView(admin, running, topic)
     const [term = 0] = view.terms
-    const roles = rolesOf(running.map(({ server }) => [server.address, server === leader.server]))
+    const roles = rolesOf(running.map((server) => [server.address, server === leader]))
     const wanted: View = {
       clusterList: roles,
       topicRoute: roles,
@@ -59,18 +61,18 @@ export async function untilShown(
 
 async function readView(
   admin: ClientProgram,
-  running: readonly RaftMember[],
+  running: readonly BrokerNode[],
   topic: string,
 ): Promise<View> {
   const print = async (command: string, args: Record<string, string>): Promise<string> => {
     return (await admin.run(command, args)).output
   }
   const list = await print('clusterList', {})
-  const row = new RegExp(`^${CLUSTER_NAME}\\s+${GROUP}\\s+(\\d+)\\s+(\\S+)`, 'gm')
+  const row = new RegExp(`^${CLUSTER_NAME}\\s+${RAFT_GROUP}\\s+(\\d+)\\s+(\\S+)`, 'gm')
   const route = await print('topicRoute', { t: topic })
-  const epochs = (await print('getBrokerEpoch', { b: GROUP })).split('#clusterName').slice(1)
+  const epochs = (await print('getBrokerEpoch', { b: RAFT_GROUP })).split('#clusterName').slice(1)
   const statuses: string[] = []
-  for (const { server } of running) {
+  for (const server of running) {
     statuses.push(await print('brokerStatus', { b: server.address }))
   }
   const terms = [
@@ -86,7 +88,7 @@ async function readView(
       statuses.map((text, place) => {
         const leads =
           /^raftRole\s*: leader$/m.test(text) && /^brokerRole\s*: SYNC_MASTER$/m.test(text)
-        return [running[place]!.server.address, leads]
+        return [running[place]!.address, leads]
       }),
     ),
     getBrokerEpoch: rolesOf(

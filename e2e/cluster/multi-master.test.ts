@@ -6,11 +6,11 @@ import { afterEach, describe, type TestContext, test } from 'node:test'
 import { promisify } from 'node:util'
 import { RocketMQ, type SendResult } from '@apogee/client'
 import { apogeeBin } from '../harness/builds.ts'
+import { Cluster, SMALL_FILES } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
 import { Traffic } from '../harness/traffic.ts'
 import { until } from '../harness/until.ts'
-import { ReplicaCluster } from './replica-cluster.ts'
 import { assertSteady } from './steady-sends.ts'
 
 const run = promisify(execFile)
@@ -18,12 +18,12 @@ const SETTLE_MS = 15_000
 /** Enough sends to reach every queue of two masters. */
 const SENDS = 40
 
-let cluster: ReplicaCluster
+let cluster: Cluster
 let mq: RocketMQ
 
 async function start(masters: number): Promise<void> {
   const dir = temporaryFolder('multi-master')
-  cluster = await ReplicaCluster.start({ dir, masters, slaves: 0, role: 'ASYNC_MASTER' })
+  cluster = await Cluster.start({ dir, topology: 'masters', masters, conf: SMALL_FILES })
   mq = new RocketMQ({ nameservers: cluster.namesrv.address, clientIp: '127.0.0.1' })
 }
 
@@ -95,7 +95,7 @@ async function oneDies(t: TestContext): Promise<void> {
   t.after(() => sender.stop())
   await sender.waitForAcknowledged(SENDS, SETTLE_MS)
   ok(sender.acknowledged.some(({ queue }) => queue.brokerName === a!.brokerName))
-  await a!.server.kill()
+  await a!.kill()
   t.diagnostic(
     `out of the route after ${Math.round(await untilWritable('T', { 'broker-b': 4 }))} ms`,
   )
@@ -112,7 +112,7 @@ async function oneDies(t: TestContext): Promise<void> {
   })
   await until('the consumer reads the other master', SETTLE_MS, () => got.length > 0)
   ok(got.every(({ brokerName }) => brokerName === b!.brokerName))
-  await a!.server.start()
+  await a!.start()
   await untilWritable('T', { 'broker-a': 4, 'broker-b': 4 })
   await sender.waitForAcknowledged(SENDS, SETTLE_MS)
   await sender.stop()
@@ -158,14 +158,14 @@ async function sharded(): Promise<void> {
     homes.set(`k${key}`, `${queue.brokerName}:${queue.queueId}`)
   }
   const [a] = cluster.masters
-  await a!.server.kill()
+  await a!.kill()
   await untilWritable('Sharded', { 'broker-b': 4 })
   for (const [shardingKey, home] of homes) {
     const send = producer.send({ topic: 'Sharded', body: 'y' }, { shardingKey })
     if (home.startsWith('broker-a')) await rejects(send, /broker-a/)
     else equal(place(await send), home)
   }
-  await a!.server.start()
+  await a!.start()
   await untilWritable('Sharded', { 'broker-a': 4, 'broker-b': 4 })
   for (const [shardingKey, home] of homes) {
     const again = async (): Promise<string> =>
@@ -181,12 +181,11 @@ function place({ queue }: SendResult): string {
 async function plannedStop(t: TestContext): Promise<void> {
   await start(2)
   await cluster.createTopic('Planned', 4)
-  const { server } = cluster.master
   await untilWritable('Planned', { 'broker-a': 4, 'broker-b': 4 })
   const sender = await startSender('Planned')
   t.after(() => sender.stop())
   await sender.waitForAcknowledged(SENDS, SETTLE_MS)
-  const stopped = server.stop()
+  const stopped = cluster.master.stop()
   await untilWritable('Planned', { 'broker-b': 4 })
   await stopped
   await sender.waitForAcknowledged(SENDS, SETTLE_MS)

@@ -1,13 +1,14 @@
 // Tests names that are used a second time: the name of a broker, when an old master returns after its slave was
 // promoted, and the name of a topic, when it is deleted and created again while messages arrive.
+
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { afterEach, describe, test } from 'node:test'
+import { Cluster, SMALL_FILES } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
 import { until } from '../harness/until.ts'
 import { readAll, topic } from '../kill/load.ts'
 import { sendOnce, sendWhole } from './one-send.ts'
-import { ReplicaCluster } from './replica-cluster.ts'
 
 const OK = 0
 const SERVICE_NOT_AVAILABLE = 14
@@ -15,37 +16,37 @@ const DELETE_TOPIC = 215
 const ROUNDS = 4
 const IN_FLIGHT = 16
 
-let cluster: ReplicaCluster
+let cluster: Cluster
 
-async function start(slaves: number): Promise<void> {
+async function start(topology: 'masters' | 'async-replica'): Promise<void> {
   const dir = temporaryFolder('names-used-again')
-  cluster = await ReplicaCluster.start({ dir, masters: 1, slaves, role: 'ASYNC_MASTER' })
+  cluster = await Cluster.start({ dir, topology, conf: SMALL_FILES })
   await cluster.createTopic(topic, 8)
 }
 
 async function oldMasterReturns(): Promise<void> {
-  await start(1)
+  await start('async-replica')
   const { master, slave } = cluster
-  equal(await sendOnce(master.server.address, topic), OK)
+  equal(await sendOnce(master.address, topic), OK)
   await cluster.waitUntilInSync()
-  await master.server.kill()
-  await slave.server.stop()
-  slave.conf = { brokerRole: 'ASYNC_MASTER', brokerId: 0 }
-  await slave.server.start()
-  equal(await sendOnce(slave.server.address, topic), OK)
+  await master.kill()
+  await slave.stop()
+  slave.set({ brokerRole: 'ASYNC_MASTER', brokerId: 0 })
+  await slave.start()
+  equal(await sendOnce(slave.address, topic), OK)
   // The old master is started with its old configuration, as its service would do it.
-  await master.server.start()
+  await master.start()
   await until('the old master refuses sends', 5000, async () => {
-    const { code, remark } = await sendWhole(master.server.address, topic, 'no')
-    return code === SERVICE_NOT_AVAILABLE && remark.includes(slave.server.address)
+    const { code, remark } = await sendWhole(master.address, topic, 'no')
+    return code === SERVICE_NOT_AVAILABLE && remark.includes(slave.address)
   })
-  equal(await sendOnce(slave.server.address, topic), OK)
+  equal(await sendOnce(slave.address, topic), OK)
 }
 
 /** Checks that every message that was sent after the answer to the deletion is in the new topic. */
 async function topicMadeAgain(): Promise<void> {
-  await start(0)
-  const { address } = cluster.master.server
+  await start('masters')
+  const { address } = cluster.master
   for (let round = 0; round < ROUNDS; round++) {
     let isDeleted = false
     let isOver = false

@@ -1,12 +1,14 @@
 // Stops the leader of a Raft group that has no stable address. The clients cache its address for 30 s.
+
 import { equal } from 'node:assert/strict'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { assertBound } from '@apogee/base/testing'
+import type { BrokerNode } from '../harness/broker-node.ts'
+import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { type ClientKind, startDefaultClient } from './client-drivers.ts'
 import { ClientUser } from './client-user.ts'
-import { RaftGroup, type RaftMember } from './raft-group.ts'
 
 /** The longest wait for clients, plus the ordinary shutdown. */
 const STOP_MS = 35_000 + 5000
@@ -15,9 +17,9 @@ const PROMPT_STOP_MS = 5000
 async function start(
   t: TestContext,
   kinds: readonly ClientKind[],
-): Promise<{ leader: RaftMember; users: ClientUser[] }> {
+): Promise<{ leader: BrokerNode; users: ClientUser[] }> {
   const dir = temporaryFolder('planned-stop')
-  const group = await RaftGroup.start({ dir })
+  const group = await Cluster.start({ dir, topology: 'raft' })
   t.after(() => group.kill())
   const users: ClientUser[] = []
   for (const kind of kinds) {
@@ -35,7 +37,7 @@ async function start(
 test('SIGTERM of the leader fails no send of a client on default settings [full]', async (t) => {
   const { leader, users } = await start(t, ['java5', 'java4', 'go', 'apogee'])
   const sinceMs = Date.now()
-  await leader.server.stop()
+  await leader.stop()
   const tookMs = Date.now() - sinceMs
   t.diagnostic(`the leader exited after ${tookMs} ms`)
   await Promise.all(users.map((user) => user.catchUp()))
@@ -52,9 +54,9 @@ test('SIGTERM of the leader fails no send of a client on default settings [full]
 
 test('a second signal ends the wait for clients [full]', async (t) => {
   const { leader, users } = await start(t, ['java5'])
-  const { pid } = leader.server
+  const { pid } = leader
   let exitedMs = 0
-  const stopped = leader.server.stop().finally(() => {
+  const stopped = leader.stop().finally(() => {
     exitedMs = Date.now()
   })
   // The client keeps using the old leader for longer than an ordinary shutdown takes.

@@ -1,15 +1,17 @@
 // Kills the leader of a Raft group of three brokers under full load, and checks that every acknowledged message stays.
+
 import { deepEqual } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { Prng } from '@apogee/base'
 import { assertBound, isFullRun, randomSeed, runCount } from '@apogee/base/testing'
+import type { BrokerNode } from '../harness/broker-node.ts'
+import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { RawClient } from '../harness/raw-client.ts'
 import { until } from '../harness/until.ts'
 import { History } from '../kill/history.ts'
 import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { assertSameLogs } from './compare-logs.ts'
-import { RaftGroup, type RaftMember } from './raft-group.ts'
 import { USERS_TOPIC, Users } from './users.ts'
 
 const SEED = randomSeed()
@@ -24,7 +26,7 @@ const PROGRESS = 200
 const USERS_QUEUES = 4
 const WAIT_MS = 120_000
 
-let group: RaftGroup
+let group: Cluster
 
 /**
  * Loads the leader until it has acknowledged `wanted` messages, and returns with the load still running. A busy machine
@@ -33,12 +35,12 @@ let group: RaftGroup
 async function loadLeader(
   nextLoad: () => Load,
   wanted: number,
-): Promise<{ leader: RaftMember; load: Load }> {
+): Promise<{ leader: BrokerNode; load: Load }> {
   for (let elections = 0; elections < ELECTIONS_MAX; elections++) {
     const leader = await group.leader()
     const load = nextLoad()
     const { counts } = load
-    await load.start(leader.server.address)
+    await load.start(leader.address)
     await until(`${wanted} acknowledgements or a new leader`, WAIT_MS, async () => {
       return counts.acknowledged >= wanted || (await group.leader()) !== leader
     })
@@ -54,7 +56,7 @@ async function loadLeader(
  * next round begins.
  */
 async function kills(t: TestContext): Promise<void> {
-  group = await RaftGroup.start({ dir: temporaryFolder('raft-group') })
+  group = await Cluster.start({ dir: temporaryFolder('raft-group'), topology: 'raft' })
   await group.createTopic(topic, queues)
   const random = new Prng(SEED)
   const history = new History()
@@ -68,19 +70,19 @@ async function kills(t: TestContext): Promise<void> {
   let stored = 0
   for (let round = 0; round < KILLS; round++) {
     const { leader, load } = await loadLeader(nextLoad, ENOUGH + random.below(MESSAGES_SPREAD))
-    await leader.server.kill()
+    await leader.kill()
     const { leader: next, tookMs } = await group.waitForLeader('AfterKill')
     await load.stop()
     const { acknowledged, consumed } = load.counts
-    const shown = await readAll(next.server.address)
+    const shown = await readAll(next.address)
     stored = shown.length
     const report = `${acknowledged} SEND_OK, ${consumed} consumed, ${shown.length} on the next`
     t.diagnostic(`round ${round}: ${report}, writable after ${Math.round(tookMs)} ms`)
     deepEqual(history.judge(shown), [], `seed ${SEED}`)
-    await leader.server.start()
-    await group.waitForCopies()
+    await leader.start()
+    await group.waitUntilInSync()
   }
-  for (const { server } of group.nodes) {
+  for (const server of group.nodes) {
     // A follower serves a message only after it has learned that the message is committed.
     await until(`${server.name} serves all messages`, WAIT_MS, async () => {
       return (await countMessages(server.address, topic, queues)) >= stored
@@ -105,7 +107,7 @@ async function countMessages(address: string, name: string, queueCount: number):
 
 async function awaitProgress(): Promise<void> {
   const count = async (): Promise<number> => {
-    return await countMessages((await group.leader()).server.address, USERS_TOPIC, USERS_QUEUES)
+    return await countMessages((await group.leader()).address, USERS_TOPIC, USERS_QUEUES)
   }
   const wanted = (await count()) + PROGRESS
   await until(`${wanted} messages are stored`, WAIT_MS, async () => (await count()) >= wanted)
@@ -114,16 +116,16 @@ async function awaitProgress(): Promise<void> {
 /** Kills one leader after another while a producer and two consumers run. */
 async function clientsGoOn(t: TestContext): Promise<void> {
   const dir = temporaryFolder('raft-clients')
-  group = await RaftGroup.start({ dir })
+  group = await Cluster.start({ dir, topology: 'raft' })
   await group.createTopic(USERS_TOPIC, USERS_QUEUES)
   const users = await Users.start(group.namesrv.address, dir)
   try {
     for (let round = 0; round < CLIENTS_KILLS; round++) {
       await awaitProgress()
       const leader = await group.leader()
-      await leader.server.kill()
+      await leader.kill()
       await awaitProgress()
-      await leader.server.start()
+      await leader.start()
     }
     await awaitProgress()
     await users.judge(t, CLIENTS_KILLS * 100)

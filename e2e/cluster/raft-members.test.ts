@@ -1,13 +1,12 @@
 // Replaces every broker of a Raft group, with the commands that an operator would use, while clients send and consume.
-import { deepEqual } from 'node:assert/strict'
+
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { apogeeCommand } from '../harness/apogee.ts'
+import { Cluster, RAFT_GROUP } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
-import { GROUP, RaftGroup } from './raft-group.ts'
 import { USERS_TOPIC, Users } from './users.ts'
 
-const SIZE = 3
 const CHANGED_MS = 30_000
 
 interface MemberLine {
@@ -15,10 +14,10 @@ interface MemberLine {
   role: string
 }
 
-let group: RaftGroup
+let group: Cluster
 
 async function broker(...words: readonly string[]): Promise<string> {
-  const all = ['broker', ...words, '-b', GROUP, '-n', group.namesrv.address]
+  const all = ['broker', ...words, '-b', RAFT_GROUP, '-n', group.namesrv.address]
   return await apogeeCommand(all)
 }
 
@@ -37,24 +36,24 @@ async function untilMembers(ids: readonly string[]): Promise<void> {
 
 async function replaceAll(t: TestContext): Promise<void> {
   const dir = temporaryFolder('raft-members')
-  group = await RaftGroup.start({ dir, size: SIZE })
+  group = await Cluster.start({ dir, topology: 'raft' })
   await group.createTopic(USERS_TOPIC, 4)
   const users = await Users.start(group.namesrv.address, dir)
   try {
-    for (const [place, old] of group.nodes.entries()) {
-      const { id, peerAddress } = await group.startNewcomer(`n${SIZE + place}`)
-      await broker('add-member', '-m', id, '-p', peerAddress)
-      await untilMembers(group.nodes.map((node) => node.id))
-      await broker('remove-member', '-m', old.id, '--yes')
-      await untilMembers(group.nodes.filter((node) => node !== old).map((node) => node.id))
-      await group.dismiss(old)
+    for (const name of ['n3', 'n4', 'n5']) {
+      const newcomer = await group.placeNewcomer(name)
+      group.nodes.push(newcomer)
+      await newcomer.start()
+      await broker('add-member', '-m', name, '-p', newcomer.haAddress)
+      await untilMembers(group.nodes.map((node) => node.name))
+      const old = group.nodes.shift()!
+      await broker('remove-member', '-m', old.name, '--yes')
+      await untilMembers(group.nodes.map((node) => node.name))
+      await old.stop()
     }
-    deepEqual(
-      group.nodes.map(({ id }) => id),
-      ['n3', 'n4', 'n5'],
-    )
+    await untilMembers(['n3', 'n4', 'n5'])
     await users.judge(t, 500)
-    await group.waitForCopies()
+    await group.waitUntilInSync()
   } finally {
     await users.kill()
   }

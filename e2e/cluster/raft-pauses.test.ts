@@ -6,13 +6,13 @@ import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
 import { randomSeed, runCount } from '@apogee/base/testing'
+import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { RawClient } from '../harness/raw-client.ts'
 import { until } from '../harness/until.ts'
 import { History } from '../kill/history.ts'
 import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { sendOnce } from './one-send.ts'
-import { RaftGroup } from './raft-group.ts'
 import { assertSteady, longestPauseMs } from './steady-sends.ts'
 
 const SEED = randomSeed()
@@ -26,7 +26,7 @@ const ABSENT_MS = 1500
 const LEASE_END_MS = 15_000
 const LIGHT = { connections: 2, inFlight: 8, bodyBytesMax: 1500 }
 
-let group: RaftGroup
+let group: Cluster
 
 /** How many messages a broker has in the queue to which `sendOnce` sends. */
 async function singles(address: string): Promise<number> {
@@ -39,7 +39,7 @@ async function singles(address: string): Promise<number> {
 }
 
 async function pauses(t: TestContext): Promise<void> {
-  group = await RaftGroup.start({ dir: temporaryFolder('raft-pauses') })
+  group = await Cluster.start({ dir: temporaryFolder('raft-pauses'), topology: 'raft' })
   await group.createTopic(topic, queues)
   const random = new Prng(SEED)
   const history = new History()
@@ -47,38 +47,38 @@ async function pauses(t: TestContext): Promise<void> {
   for (let round = 0; round < PAUSES; round++) {
     const old = await group.leader()
     const load = new Load(history, random, nextId, new Map(), LIGHT)
-    await load.start(old.server.address)
+    await load.start(old.address)
     await sleep(500 + random.below(500))
-    old.server.suspend()
+    old.suspend()
     const others = group.nodes.filter((node) => node !== old)
     const startMs = performance.now()
     const next = await group.leader(others)
     const tookMs = Math.round(performance.now() - startMs)
-    equal(await sendOnce(next.server.address, SINGLES), OK)
-    const before = await singles(next.server.address)
-    old.server.resume()
+    equal(await sendOnce(next.address, SINGLES), OK)
+    const before = await singles(next.address)
+    old.resume()
     // The old leader may still believe that it leads. It must not acknowledge messages before it passes them on.
-    const code = await sendOnce(old.server.address, SINGLES).catch(() => -1)
-    const added = (await singles(next.server.address)) - before
+    const code = await sendOnce(old.address, SINGLES).catch(() => -1)
+    const added = (await singles(next.address)) - before
     if (code === OK) equal(added, 1, 'a leader that was replaced acknowledges')
     await load.stop()
     nextId = load.nextId
-    await group.waitForCopies()
-    const shown = await readAll((await group.leader()).server.address)
+    await group.waitUntilInSync()
+    const shown = await readAll((await group.leader()).address)
     t.diagnostic(`round ${round}: another leader after ${tookMs} ms, ${shown.length} messages`)
     deepEqual(history.judge(shown).slice(0, 5), [], `seed ${SEED}`)
   }
 }
 
 async function followerFails(t: TestContext): Promise<void> {
-  group = await RaftGroup.start({ dir: temporaryFolder('raft-follower') })
+  group = await Cluster.start({ dir: temporaryFolder('raft-follower'), topology: 'raft' })
   await group.createTopic(topic, queues)
   const random = new Prng(SEED)
   const history = new History()
   const leader = await group.leader()
-  const { server } = group.nodes.filter((node) => node !== leader)[random.below(2)]!
+  const server = group.nodes.filter((node) => node !== leader)[random.below(2)]!
   const load = new Load(history, random, 0, new Map(), LIGHT)
-  await load.start(leader.server.address)
+  await load.start(leader.address)
   const pauseMs = await longestPauseMs(group, leader, load, async () => {
     await sleep(random.below(500))
     await server.kill()
@@ -91,26 +91,26 @@ async function followerFails(t: TestContext): Promise<void> {
     await sleep(random.below(500))
   })
   await load.stop()
-  await group.waitForCopies()
+  await group.waitUntilInSync()
   const problems = history.judge(await readAll(server.address))
   deepEqual(problems.slice(0, 5), [], `on the follower, seed ${SEED}`)
   assertSteady(t, pauseMs)
 }
 
 async function minority(): Promise<void> {
-  group = await RaftGroup.start({ dir: temporaryFolder('raft-minority') })
+  group = await Cluster.start({ dir: temporaryFolder('raft-minority'), topology: 'raft' })
   await group.createTopic(topic, queues)
   const leader = await group.leader()
   const others = group.nodes.filter((node) => node !== leader)
-  for (const { server } of others) await server.kill()
+  for (const server of others) await server.kill()
   // Other refusals are possible until the lease of the last broker has ended.
   const answers: number[] = []
   await until('the last broker refuses sends', LEASE_END_MS, async () => {
-    answers.push(await sendOnce(leader.server.address, topic))
+    answers.push(await sendOnce(leader.address, topic))
     return answers.at(-1) === SERVICE_NOT_AVAILABLE
   })
   ok(!answers.includes(OK), `answered ${answers.join(', ')}`)
-  await others[0]!.server.start()
+  await others[0]!.start()
   await group.waitForLeader(topic)
 }
 

@@ -1,15 +1,16 @@
 // Fails the leader of a Raft group behind HAProxy, while unmodified clients on their default settings send and consume.
 // Each client runs twice: connected through the leader, and connected through a follower.
+
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assertBound } from '@apogee/base/testing'
+import type { BrokerNode } from '../harness/broker-node.ts'
+import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
-import type { Server } from '../harness/server.ts'
 import { type ClientKind, startDefaultClient } from './client-drivers.ts'
 import { ClientUser, type Outage } from './client-user.ts'
 import { LoadBalancer } from './load-balancer.ts'
-import { RaftGroup } from './raft-group.ts'
 
 const KINDS: readonly ClientKind[] = ['java5', 'java4', 'go', 'grpc', 'apogee']
 const TARGET: Outage = { sendGapMs: 3000, consumeGapMs: 5000, failedSends: 0 }
@@ -19,11 +20,11 @@ const FREEZE_MS = 100
 /** The bounds of the clients that cannot meet the target. */
 type Exceptions = Partial<Record<`${ClientKind}_via_${'leader' | 'follower'}`, Partial<Outage>>>
 
-async function start(t: TestContext): Promise<{ group: RaftGroup; users: ClientUser[] }> {
+async function start(t: TestContext): Promise<{ group: Cluster; users: ClientUser[] }> {
   const dir = temporaryFolder('stable-address')
   const balancer = await LoadBalancer.start(dir)
   t.after(() => balancer.kill())
-  const group = await RaftGroup.start({ dir, memberConfs: balancer.memberConfs })
+  const group = await Cluster.start({ dir, topology: 'raft', nodeConfs: balancer.memberConfs })
   t.after(() => group.kill())
   const leader = group.nodes.indexOf(await group.leader())
   const follower = (leader + 1) % group.nodes.length
@@ -48,13 +49,13 @@ async function start(t: TestContext): Promise<{ group: RaftGroup; users: ClientU
 
 async function failLeader(
   t: TestContext,
-  fault: (leader: Server) => Promise<void> | void,
+  fault: (leader: BrokerNode) => Promise<void> | void,
   exceptions: Exceptions = {},
 ): Promise<void> {
   const { group, users } = await start(t)
   const leader = await group.leader()
   const sinceMs = Date.now()
-  await fault(leader.server)
+  await fault(leader)
   await group.leader(group.nodes.filter((node) => node !== leader))
   t.diagnostic(`another member is the leader after ${Date.now() - sinceMs} ms`)
   // A send that was in flight can block its thread until it times out, while other threads already succeed.
@@ -73,7 +74,7 @@ async function failLeader(
 }
 
 test('clients continue when the leader is killed with sends in flight [full]', async (t) => {
-  const kill = async (leader: Server): Promise<void> => {
+  const kill = async (leader: BrokerNode): Promise<void> => {
     leader.suspend()
     await sleep(FREEZE_MS)
     await leader.kill()
@@ -97,14 +98,14 @@ test('SIGTERM of the leader fails no send [full]', async (t) => {
 
 async function failLeaderWithWitness(
   t: TestContext,
-  fault: (leader: Server) => Promise<void> | void,
+  fault: (leader: BrokerNode) => Promise<void> | void,
 ): Promise<void> {
   const dir = temporaryFolder('stable-address')
   const balancer = await LoadBalancer.start(dir)
   t.after(() => balancer.kill())
   // The witness does not answer HAProxy's check, and so gets no connections.
-  const memberConfs = balancer.memberConfs.with(2, { ...balancer.memberConfs[2], httpPort: 0 })
-  const group = await RaftGroup.start({ dir, memberConfs, conf: { dLegerWitnesses: 'n2' } })
+  const nodeConfs = balancer.memberConfs.with(2, { ...balancer.memberConfs[2], httpPort: 0 })
+  const group = await Cluster.start({ dir, topology: 'witness', nodeConfs })
   t.after(() => group.kill())
   const client = await startDefaultClient('java5', group.namesrv.address, join(dir, 'java'))
   const user = new ClientUser('java5', client)
@@ -114,7 +115,7 @@ async function failLeaderWithWitness(
   await user.catchUp()
   const leader = await group.leader()
   const sinceMs = Date.now()
-  await fault(leader.server)
+  await fault(leader)
   await group.leader(group.nodes.filter((node) => node !== leader))
   await user.catchUp()
   const outage = await user.outageSince(sinceMs)

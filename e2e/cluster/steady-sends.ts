@@ -1,9 +1,11 @@
 // Checks that a cluster accepts messages all the time, for example a Raft group while its followers fail.
+
 import { ok } from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { BrokerNode } from '../harness/broker-node.ts'
+import type { Cluster } from '../harness/cluster.ts'
 import type { Load } from '../kill/load.ts'
-import type { RaftGroup, RaftMember } from './raft-group.ts'
 
 const PAUSE_MS_MAX = 1000
 const POLL_MS = 10
@@ -13,8 +15,8 @@ const POLL_MS = 10
  * leader afterwards.
  */
 export async function longestPauseMs(
-  group: RaftGroup,
-  leader: RaftMember,
+  group: Cluster,
+  leader: BrokerNode,
   load: Load,
   trouble: () => Promise<void>,
 ): Promise<number> {

@@ -6,13 +6,14 @@ import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
 import { randomSeed, runCount } from '@apogee/base/testing'
+import { Cluster } from '../harness/cluster.ts'
+import { haStatus } from '../harness/ha-status.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
 import { History } from '../kill/history.ts'
 import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { assertSameLogs } from './compare-logs.ts'
 import { sendOnce } from './one-send.ts'
-import { haStatus, ReplicaCluster } from './replica-cluster.ts'
 
 const SEED = randomSeed()
 const KILLS = runCount({ quick: 3 })
@@ -29,11 +30,11 @@ const ENOUGH_MS_MAX = 30_000
  */
 const FOREVER_MS = 30_000
 
-let cluster: ReplicaCluster
+let cluster: Cluster
 
 async function start(conf: Record<string, string | number | boolean>): Promise<void> {
   const dir = temporaryFolder('sync-replica')
-  cluster = await ReplicaCluster.start({ dir, masters: 1, slaves: 1, role: 'SYNC_MASTER', conf })
+  cluster = await Cluster.start({ dir, topology: 'sync-replica', conf })
   await cluster.createTopic(topic, queues)
   await cluster.waitUntilInSync()
 }
@@ -51,24 +52,24 @@ async function kills(flushDiskType: string, t: TestContext): Promise<void> {
   let nextId = 0
   for (let round = 0; round < KILLS; round++) {
     const load = new Load(history, random, nextId, positions)
-    await load.start(master.server.address)
+    await load.start(master.address)
     await load.waitForAcknowledged(ENOUGH, ENOUGH_MS_MAX)
     await sleep(random.below(1200))
-    await master.server.kill()
+    await master.kill()
     await load.stop()
     nextId = load.nextId
     const { acknowledged, consumed, refused } = load.counts
     ok(acknowledged >= ENOUGH, `only ${acknowledged} acknowledged in round ${round}`)
     equal(refused, 0, JSON.stringify([...load.refusals]))
-    const shown = await readAll(slave.server.address)
+    const shown = await readAll(slave.address)
     t.diagnostic(
       `round ${round}: ${acknowledged} SEND_OK, ${consumed} consumed, ${shown.length} on the slave`,
     )
     deepEqual(history.judge(shown), [], `seed ${SEED}`)
-    await master.server.start()
+    await master.start()
     await cluster.waitUntilInSync()
   }
-  deepEqual(history.judge(await readAll(master.server.address)), [], `seed ${SEED}`)
+  deepEqual(history.judge(await readAll(master.address)), [], `seed ${SEED}`)
   t.diagnostic(`${assertSameLogs(master.storeDir, slave.storeDir)} equal bytes in both logs`)
 }
 
@@ -89,27 +90,27 @@ describe(`synchronous double write, seed ${SEED}`, () => {
   test('without a slave the answer is SLAVE_NOT_AVAILABLE, at once; with it SEND_OK again', async () => {
     await start({ slaveTimeout: FOREVER_MS })
     const { master, slave } = cluster
-    const send = (): Promise<number> => sendOnce(master.server.address, topic)
+    const send = (): Promise<number> => sendOnce(master.address, topic)
     equal(await send(), OK)
-    await slave.server.kill()
+    await slave.kill()
     const { code, tookMs } = await timed(send)
     equal(code, SLAVE_NOT_AVAILABLE)
     ok(tookMs < FOREVER_MS / 3, `${tookMs} ms`)
-    await slave.server.start()
+    await slave.start()
     await cluster.waitUntilInSync()
     equal(await send(), OK)
-    await slave.server.stop()
+    await slave.stop()
     equal(await send(), SLAVE_NOT_AVAILABLE)
   })
 
   test('a slave that hangs: FLUSH_SLAVE_TIMEOUT, then SLAVE_NOT_AVAILABLE at once, SEND_OK when it is back', async () => {
     await start({ slaveTimeout: 1000 })
     const { master, slave } = cluster
-    const send = (): Promise<number> => sendOnce(master.server.address, topic)
-    slave.server.suspend()
+    const send = (): Promise<number> => sendOnce(master.address, topic)
+    slave.suspend()
     equal(await send(), FLUSH_SLAVE_TIMEOUT)
     equal(await send(), SLAVE_NOT_AVAILABLE)
-    slave.server.resume()
+    slave.resume()
     await cluster.waitUntilInSync()
     equal(await send(), OK)
   })
@@ -117,9 +118,9 @@ describe(`synchronous double write, seed ${SEED}`, () => {
   test('WAIT=false does not wait for a slave that hangs', async () => {
     await start({ slaveTimeout: FOREVER_MS, haHousekeepingInterval: FOREVER_MS })
     const { master, slave } = cluster
-    slave.server.suspend()
-    const { code, tookMs } = await timed(() => sendOnce(master.server.address, topic, false))
-    slave.server.resume()
+    slave.suspend()
+    const { code, tookMs } = await timed(() => sendOnce(master.address, topic, false))
+    slave.resume()
     equal(code, OK)
     ok(tookMs < FOREVER_MS / 3, `${tookMs} ms`)
   })
@@ -127,22 +128,22 @@ describe(`synchronous double write, seed ${SEED}`, () => {
   test('minInSyncReplicas refuses before anything is stored', async () => {
     await start({ minInSyncReplicas: 2 })
     const { master, slave } = cluster
-    equal(await sendOnce(master.server.address, topic), OK)
-    await slave.server.kill()
+    equal(await sendOnce(master.address, topic), OK)
+    await slave.kill()
     await until('the master misses its slave', FOREVER_MS, async () => {
-      return (await haStatus(master.server.address)).inSyncSlaveNums === 0
+      return (await haStatus(master.address)).inSyncSlaveNums === 0
     })
-    const before = (await readAll(master.server.address)).length
-    equal(await sendOnce(master.server.address, topic), SYSTEM_ERROR)
-    equal((await readAll(master.server.address)).length, before)
+    const before = (await readAll(master.address)).length
+    equal(await sendOnce(master.address, topic), SYSTEM_ERROR)
+    equal((await readAll(master.address)).length, before)
   })
 
   test('inSyncReplicas=1 waits for nobody, as the original without saying so', async () => {
     await start({ inSyncReplicas: 1, slaveTimeout: FOREVER_MS })
     const { master, slave } = cluster
-    slave.server.suspend()
-    const code = await sendOnce(master.server.address, topic)
-    slave.server.resume()
+    slave.suspend()
+    const code = await sendOnce(master.address, topic)
+    slave.resume()
     equal(code, OK)
   })
 })

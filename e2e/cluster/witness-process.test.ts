@@ -1,31 +1,43 @@
 // A witness as a server process: ports, probes, signals, security, and `apogee cluster`.
+
 import { deepEqual, doesNotMatch, equal, match, rejects } from 'node:assert/strict'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { issue } from 'apogee/testing'
 import { apogeeCommand } from '../harness/apogee.ts'
+import type { BrokerNode } from '../harness/broker-node.ts'
 import { apogeeBin } from '../harness/builds.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
 import { RawClient } from '../harness/raw-client.ts'
 import { until } from '../harness/until.ts'
-import { type Member, WAIT_MS, WitnessGroup } from './witness-group.ts'
+import {
+  get,
+  type Members,
+  prepareGroup,
+  run,
+  startGroup,
+  untilAnswers,
+  untilLeads,
+  WAIT_MS,
+} from './witness-steps.ts'
 
-const logOf = ({ dir }: Member): string => readFileSync(join(dir, 'broker.out'), 'utf8')
+const logOf = ({ outputFile }: BrokerNode): string => readFileSync(outputFile, 'utf8')
 
 test('a witness serves only its Raft and HTTP ports [full]', async (t) => {
-  const group = await WitnessGroup.place(t)
-  const witness = group.members[2]
+  const group = await prepareGroup(t)
+  const witness = group.nodes[2]!
   witness.command = [join(dirname(apogeeBin), 'mqbroker.js'), '--enable-proxy']
   await witness.start()
-  await witness.untilAnswers('/livez', /^200/)
-  await witness.untilAnswers('/readyz', /^503.*has no leader/)
-  await group.start()
-  await witness.untilAnswers(
+  await untilAnswers(witness, '/livez', /^200/)
+  await untilAnswers(witness, '/readyz', /^503.*has no leader/)
+  await startGroup(group)
+  await untilAnswers(
+    witness,
     '/metrics',
     /^apogee_raft_witness_mark_bytes\{.*node_id="broker-a".*\} [1-9]/m,
   )
-  equal((await witness.get('/console/')).status, 404)
+  equal((await get(witness, '/console/')).status, 404)
   for (const offset of [-2, -1, 0])
     await rejects(RawClient.connect(`127.0.0.1:${witness.port + offset}`))
   match(logOf(witness), /serves no clients, gRPC or console/)
@@ -43,19 +55,19 @@ test('a witness serves only its Raft and HTTP ports [full]', async (t) => {
 })
 
 test('only a data member can bootstrap a group [full]', async (t) => {
-  const group = await WitnessGroup.place(t)
-  const [member, , witness] = group.members
+  const group = await prepareGroup(t)
+  const [member, , witness] = group.nodes as Members
   witness.set({ dLegerBootstrap: true })
   match(await apogeeCommand(['config', 'check', witness.writeConf()]), /no effect on a witness/)
   await witness.start()
   await member.start()
   const graceEndMs = performance.now() + 5000
   await until('the grace period ends', WAIT_MS, () => performance.now() > graceEndMs)
-  await member.untilAnswers('/readyz', /RAFT_BOOTSTRAP_WAITING/)
+  await untilAnswers(member, '/readyz', /RAFT_BOOTSTRAP_WAITING/)
   await member.stop()
   member.set({ dLegerBootstrap: true })
   await member.start()
-  await group.untilLeads(member)
+  await untilLeads(group, member)
 })
 
 const secret = (secretKey: string) => ({
@@ -63,39 +75,40 @@ const secret = (secretKey: string) => ({
 })
 
 test('a group with access control and TLS fails over during a secret rotation [full]', async (t) => {
-  const group = await WitnessGroup.place(t, {
+  const conf = {
     authenticationEnabled: true,
     authorizationEnabled: true,
     initAuthenticationUser: JSON.stringify({ username: 'admin', password: 'admin-password' }),
     ...secret('a'.repeat(32)),
-  })
+  }
+  const keys = { accessKey: 'admin', secretKey: 'admin-password' }
+  const group = await prepareGroup(t, { conf, namesrvConf: conf, keys })
   const file = (name: string, text: string): string => {
-    writeFileSync(join(group.dir, name), text)
-    return join(group.dir, name)
+    writeFileSync(join(group.options.dir, name), text)
+    return join(group.options.dir, name)
   }
   const issuer = issue('ca', { isCa: true })
   const { cert, key } = issue('server', { issuer })
   const tls = ['--tls-cert', file('cert.pem', cert), '--tls-key', file('key.pem', key)]
-  const witness = group.members[2]
-  for (const member of group.members) member.command.push(...tls)
+  const witness = group.nodes[2]!
+  for (const member of group.nodes) member.command.push(...tls)
   witness.command.push('--tls-mode', 'enforcing', '--tls-peer-ca', file('ca.pem', issuer.cert))
   group.set({ useTLS: true })
-  group.environment = { APOGEE_ACCESS_KEY: 'admin', APOGEE_SECRET_KEY: 'admin-password' }
-  const { follower, leader } = await group.start()
-  await witness.untilAnswers('/metrics', /^200/)
+  const { follower, leader } = await startGroup(group)
+  await untilAnswers(witness, '/metrics', /^200/)
 
   await witness.stop()
   // It needs no ACL 1.0 files.
   witness.set({ ...secret('b'.repeat(32)), aclEnable: true })
   await witness.start()
   await until('a refusal', WAIT_MS, () => logOf(witness).includes('RAFT_PROOF_WRONG'))
-  equal((await witness.get('/readyz')).status, 503)
+  equal((await get(witness, '/readyz')).status, 503)
   await witness.stop()
-  const rotated = await group.run('access rotate apogee-server -o json')
+  const rotated = await run(group, 'access rotate apogee-server -o json')
   witness.set(secret(/"password": "(.+?)"/.exec(rotated)![1]!))
-  await group.start()
+  await startGroup(group)
   await leader.kill()
-  await group.untilLeads(follower)
+  await untilLeads(group, follower)
   doesNotMatch(logOf(follower), /tls_peer_plain/)
 })
 

@@ -1,4 +1,5 @@
 // The guarantees and procedures in docs/operating/witness.md, with real processes.
+
 import { deepEqual, equal, match, notEqual } from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
@@ -6,52 +7,67 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { assertBound } from '@apogee/base/testing'
 import { caughtUp, commitOffset, committedOffset } from '../harness/broker-facts.ts'
+import type { BrokerNode } from '../harness/broker-node.ts'
 import { apogeeBin, rootFolder } from '../harness/builds.ts'
+import { type Cluster, peersOf } from '../harness/cluster.ts'
 import { createTopic } from '../harness/raw-client.ts'
 import type { BrokerConf } from '../harness/target.ts'
 import { sendWhole } from './one-send.ts'
-import { type Member, peersOf, TOPIC, WAIT_MS, WitnessGroup } from './witness-group.ts'
+import {
+  bodies,
+  type Members,
+  openPorts,
+  prepareGroup,
+  run,
+  send,
+  startGroup,
+  TOPIC,
+  untilAnswers,
+  untilLeads,
+  untilShown,
+  WAIT_MS,
+} from './witness-steps.ts'
 
 const ACCEPT = 'broker accept-loss -b broker-a'
 const singleCopy = (value: number): RegExp =>
   new RegExp(`^apogee_raft_single_copy\\S* ${value}`, 'm')
-const offsetAt = ({ address }: Member) => committedOffset(address, 'billing', TOPIC, 0)
+const offsetAt = ({ address }: BrokerNode) => committedOffset(address, 'billing', TOPIC, 0)
 
 /** Sends and consumes the message a. */
-async function fill(member: Member): Promise<void> {
+async function fill(member: BrokerNode): Promise<void> {
   await createTopic(member.address, TOPIC, 1)
-  await member.send('a')
-  await member.bodies()
+  await send(member, 'a')
+  await bodies(member)
   await commitOffset(member.address, 'billing', TOPIC, 0, 1)
 }
 
 async function running(t: TestContext, conf: BrokerConf = {}) {
-  const group = await WitnessGroup.place(t)
+  const group = await prepareGroup(t)
   group.set(conf)
-  const roles = await group.start()
+  const roles = await startGroup(group)
   await fill(roles.leader)
-  return { group, witness: group.members[2], ...roles }
+  return { group, witness: group.nodes[2]!, ...roles }
 }
 
 /** Kills the leader, and checks that the other data member has what `fill` has written. */
-async function failOver(group: WitnessGroup): Promise<void> {
-  const { follower, leader } = await group.start()
+async function failOver(group: Cluster): Promise<void> {
+  const { follower, leader } = await startGroup(group)
   await leader.kill()
-  await group.untilLeads(follower)
-  await follower.send('b')
-  deepEqual([await follower.bodies(), await offsetAt(follower)], [['a', 'b'], 1])
+  await untilLeads(group, follower)
+  await send(follower, 'b')
+  deepEqual([await bodies(follower), await offsetAt(follower)], [['a', 'b'], 1])
 }
 
 test('without the witness, a send needs both data members [full]', async (t) => {
   const { follower, group, leader, witness } = await running(t)
   await witness.kill()
-  await leader.send('b')
+  await send(leader, 'b')
   await leader.loseDisk()
-  await follower.untilAnswers('/readyz', /^503/)
+  await untilAnswers(follower, '/readyz', /^503/)
   notEqual((await sendWhole(follower.address, TOPIC, 'refused')).code, 0)
   await witness.start()
-  await group.untilLeads(follower)
-  deepEqual(await follower.bodies(), ['a', 'b'])
+  await untilLeads(group, follower)
+  deepEqual(await bodies(follower), ['a', 'b'])
 })
 
 for (const role of ['leader', 'follower'] as const) {
@@ -60,47 +76,51 @@ for (const role of ['leader', 'follower'] as const) {
     const [stale, survivor] = role === 'leader' ? [leader, follower] : [follower, leader]
     const startMs = performance.now()
     await stale.kill()
-    await group.untilLeads(survivor)
-    await survivor.send('b')
+    await untilLeads(group, survivor)
+    await send(survivor, 'b')
     const tookMs = Math.round(performance.now() - startMs)
     t.diagnostic(`served after ${tookMs} ms`)
     assertBound(tookMs < 3000, `served after ${tookMs} ms`)
     equal(await offsetAt(survivor), 1)
-    await survivor.untilAnswers('/metrics', singleCopy(1))
+    await untilAnswers(survivor, '/metrics', singleCopy(1))
 
     await survivor.kill()
     await stale.start()
-    await stale.untilAnswers('/readyz', /^503.*RAFT_MEMBER_STALE/)
-    deepEqual(await stale.bodies(), ['a'])
-    await group.start()
-    await survivor.untilAnswers('/metrics', singleCopy(0))
+    await untilAnswers(stale, '/readyz', /^503.*RAFT_MEMBER_STALE/)
+    deepEqual(await bodies(stale), ['a'])
+    await startGroup(group)
+    await untilAnswers(survivor, '/metrics', singleCopy(0))
     await survivor.stop()
-    await group.untilLeads(stale)
-    deepEqual(await stale.bodies(), ['a', 'b'])
+    await untilLeads(group, stale)
+    deepEqual(await bodies(stale), ['a', 'b'])
   })
 }
 
 test('after the only copy is lost, an operator must accept the loss [full]', async (t) => {
   const { follower, group, leader } = await running(t)
   await follower.kill()
-  await leader.send('lost')
+  await send(leader, 'lost')
   await leader.loseDisk()
   await Promise.all([leader.start(), follower.start()])
-  await group.untilShown(ACCEPT, new RegExp(`${follower.id} will lead without at least \\d+ bytes`))
-  match(await group.run(`${ACCEPT} --yes`), /is the leader/)
-  await follower.send('c')
-  await group.start()
+  await untilShown(
+    group,
+    ACCEPT,
+    new RegExp(`${follower.name} will lead without at least \\d+ bytes`),
+  )
+  match(await run(group, `${ACCEPT} --yes`), /is the leader/)
+  await send(follower, 'c')
+  await startGroup(group)
   await follower.stop()
-  await group.untilLeads(leader)
-  deepEqual(await leader.bodies(), ['a', 'c'])
+  await untilLeads(group, leader)
+  deepEqual(await bodies(leader), ['a', 'c'])
 })
 
 test('the loss of both data members can be accepted [full]', async (t) => {
   const { follower, group, leader } = await running(t)
   await Promise.all([leader.loseDisk(), follower.loseDisk()])
   await Promise.all([leader.start(), follower.start()])
-  await group.untilShown(`${ACCEPT} --yes`, /is the leader/)
-  await group.start()
+  await untilShown(group, `${ACCEPT} --yes`, /is the leader/)
+  await startGroup(group)
 })
 
 test('minInSyncReplicas=2 refuses sends with one copy, but serves consumers [full]', async (t) => {
@@ -108,21 +128,21 @@ test('minInSyncReplicas=2 refuses sends with one copy, but serves consumers [ful
   await follower.kill()
   await commitOffset(leader.address, 'billing', TOPIC, 0, 0)
   match((await sendWhole(leader.address, TOPIC, 'refused')).remark, /minInSyncReplicas=2/)
-  deepEqual([await leader.bodies(), await offsetAt(leader)], [['a'], 0])
-  await group.start()
-  await leader.untilAnswers('/metrics', singleCopy(0))
-  await leader.send('b')
+  deepEqual([await bodies(leader), await offsetAt(leader)], [['a'], 0])
+  await startGroup(group)
+  await untilAnswers(leader, '/metrics', singleCopy(0))
+  await send(leader, 'b')
 })
 
 test('a master and its slave become a group with their data [full]', async (t) => {
-  const group = await WitnessGroup.place(t)
-  const [master, slave] = group.members
+  const group = await prepareGroup(t)
+  const [master, slave] = group.nodes as Members
   const confs = [master.conf, slave.conf] as const
   master.set({ enableDLegerCommitLog: false, brokerRole: 'SYNC_MASTER' })
   slave.set({ enableDLegerCommitLog: false, brokerRole: 'SLAVE', brokerId: 1 })
   await master.start()
   await slave.start()
-  await group.untilShown('doctor', /2 replicas in sync/)
+  await untilShown(group, 'doctor', /2 replicas in sync/)
   await fill(master)
   await caughtUp(master.address, slave.address, WAIT_MS)
   await master.stop()
@@ -141,10 +161,10 @@ test('one of three full members becomes a witness [full]', async (t) => {
   })
   match(`${refused.status} ${refused.output.join()}`, /^3 .*RAFT_WITNESS_HAS_LOG/s)
   await witness.loseDisk()
-  await group.start()
-  for (const member of group.members.slice(0, 2)) {
+  await startGroup(group)
+  for (const member of group.nodes.slice(0, 2)) {
     await member.stop()
-    await group.start()
+    await startGroup(group)
   }
   await failOver(group)
 })
@@ -152,20 +172,21 @@ test('one of three full members becomes a witness [full]', async (t) => {
 test('set-members replaces a data member, and then the witness [full]', async (t) => {
   const { group, leader } = await running(t)
   const steps = [
-    [group.members.indexOf(leader), 'n3', 'n2'],
+    [group.nodes.indexOf(leader), 'n3', 'n2'],
     [2, 'n4', 'n2;n4'],
   ] as const
   for (const [index, id, dLegerWitnesses] of steps) {
-    const [old, next] = [group.members[index]!, await group.member(id)]
-    next.set({ dLegerPeers: peersOf([...group.members, next]), dLegerWitnesses })
+    const [old, next] = [group.nodes[index]!, await group.placeNewcomer(id)]
+    openPorts(next)
+    next.set({ dLegerWitnesses })
     await next.start()
-    group.members[index] = next
-    const line = `broker set-members ${peersOf(group.members)} --linger 1 --wait 30 --yes`
-    match(await group.run(line), /has the members of the list/)
+    group.nodes[index] = next
+    const line = `broker set-members ${peersOf(group.nodes)} --linger 1 --wait 30 --yes`
+    match(await run(group, line), /has the members of the list/)
     await old.kill()
   }
   // Its file still lists the old witness.
-  await group.members[2].stop()
+  await group.nodes[2]!.stop()
   await failOver(group)
 })
 
@@ -189,8 +210,8 @@ function releasedProgram(): string {
 }
 
 test('a witness stays a learner until all members are upgraded [full]', { skip }, async (t) => {
-  const group = await WitnessGroup.place(t)
-  const [leader, old, witness] = group.members
+  const group = await prepareGroup(t)
+  const [leader, old, witness] = group.nodes as Members
   old.command = [releasedProgram(), 'broker']
   for (const member of [leader, old]) {
     member.set({
@@ -200,15 +221,15 @@ test('a witness stays a learner until all members are upgraded [full]', { skip }
     })
     await member.start()
   }
-  await group.untilLeads(leader)
+  await untilLeads(group, leader)
   await witness.start()
-  await group.run(`broker add-member n2 -p ${witness.peerAddress}`)
-  await group.untilShown('broker members', /n2 +witness +joining/)
+  await run(group, `broker add-member n2 -p ${witness.haAddress}`)
+  await untilShown(group, 'broker members', /n2 +witness +joining/)
   await fill(leader)
-  await witness.untilAnswers('/readyz', /^503.*RAFT_VERSION_MISMATCH/)
-  match(await group.run('doctor'), /n2.*cannot vote yet/)
+  await untilAnswers(witness, '/readyz', /^503.*RAFT_VERSION_MISMATCH/)
+  match(await run(group, 'doctor'), /n2.*cannot vote yet/)
   await old.stop()
-  await leader.untilAnswers('/readyz', /^503/)
+  await untilAnswers(leader, '/readyz', /^503/)
   old.command = [apogeeBin, 'broker']
   await failOver(group)
 })

@@ -1,5 +1,6 @@
 // Cuts the power of a master with Apache's default settings for flushing. The messages that its slave has come back,
 // and no committed offset is ahead of its queue.
+
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,8 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
 import { randomSeed, runCount } from '@apogee/base/testing'
 import { sendWhole } from '../cluster/one-send.ts'
-import { ReplicaCluster } from '../cluster/replica-cluster.ts'
 import { commitOffset, committedOffset } from '../harness/broker-facts.ts'
+import { Cluster, SMALL_FILES } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { codes, createGroup, RawClient } from '../harness/raw-client.ts'
 import { History } from '../kill/history.ts'
@@ -25,19 +26,17 @@ const OK = 0
 const SAVED_MS = 5500
 
 let volume: LoopVolume
-let cluster: ReplicaCluster
+let cluster: Cluster
 
 /** Starts a master whose store is on a volume that can lose its power, and its slaves. */
-async function start(slaves: number): Promise<void> {
+async function start(topology: 'masters' | 'sync-replica'): Promise<void> {
   volume = await LoopVolume.create('ext4', 1024)
   const dir = temporaryFolder('master-power-cut')
-  const role = slaves > 0 ? 'SYNC_MASTER' : 'ASYNC_MASTER'
-  cluster = await ReplicaCluster.prepare({ dir, masters: 1, slaves, role })
+  cluster = await Cluster.prepare({ dir, topology, conf: SMALL_FILES })
   const { master } = cluster
   mkdirSync(join(volume.path, 'store'))
-  mkdirSync(master.dir, { recursive: true })
   symlinkSync(join(volume.path, 'store'), master.storeDir)
-  for (const { server } of cluster.nodes) await server.start()
+  await cluster.startNodes()
   await cluster.waitUntilInSync()
   await cluster.createTopic(topic, queues)
 }
@@ -48,10 +47,10 @@ async function cutPower(): Promise<void> {
 }
 
 async function powerIsBack(): Promise<void> {
-  await cluster.master.server.kill()
+  await cluster.master.kill()
   await volume.remount()
   nameAnotherBoot(cluster.master.storeDir)
-  await cluster.master.server.start()
+  await cluster.master.start()
 }
 
 async function stop(): Promise<void> {
@@ -61,13 +60,13 @@ async function stop(): Promise<void> {
 
 /** Cuts the power several times under load. The master must have every message with SEND_OK at its offset. */
 async function pairKeepsPromises(t: TestContext): Promise<void> {
-  await start(1)
+  await start('sync-replica')
   const history = new History()
   const random = new Prng(SEED)
   let nextId = 0
   for (let cut = 0; cut < CUTS; cut++) {
     const load = new Load(history, random, nextId, new Map())
-    await load.start(cluster.master.server.address)
+    await load.start(cluster.master.address)
     await load.waitForAcknowledged(51, 30_000)
     await sleep(random.below(900))
     await cutPower()
@@ -75,7 +74,7 @@ async function pairKeepsPromises(t: TestContext): Promise<void> {
     nextId = load.nextId
     await powerIsBack()
     await cluster.waitUntilInSync()
-    const problems = history.judge(await readAll(cluster.master.server.address))
+    const problems = history.judge(await readAll(cluster.master.address))
     deepEqual(problems.slice(0, 5), [], `cut ${cut}, seed ${SEED}`)
   }
   ok(history.acknowledged.size > 50 * CUTS, 'the master was under load')
@@ -84,8 +83,8 @@ async function pairKeepsPromises(t: TestContext): Promise<void> {
 
 /** Cuts the power while a consumer has read all messages. The consumer must get every message that is sent afterwards. */
 async function offsetsStayBehind(t: TestContext): Promise<void> {
-  await start(0)
-  const { address } = cluster.master.server
+  await start('masters')
+  const { address } = cluster.master
   await createGroup(address, GROUP)
   const endMs = Date.now() + SAVED_MS
   let sent = 0

@@ -1,4 +1,5 @@
 // Consumers of unmodified SDKs in front of two masters and two proxies.
+
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
@@ -9,6 +10,7 @@ import { MessageSysFlag } from '@apogee/protocol'
 import { apogeeCommand, startApogeeProcess } from '../harness/apogee.ts'
 import { BrokerNode } from '../harness/broker-node.ts'
 import { bodies, bodiesOf } from '../harness/expect.ts'
+import { startNamesrv } from '../harness/name-server.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
 import { codes, RawClient } from '../harness/raw-client.ts'
 import { Server, type ServerProcess } from '../harness/server.ts'
@@ -16,7 +18,7 @@ import { chosenTarget } from '../harness/target.ts'
 import { createRetryGroup, createTypedTopic, type GroupOptions, type TopicType } from './admin.ts'
 import { awaitStored } from './scenario.ts'
 import { Sdk } from './sdks.ts'
-import { grpcConf, startNamesrv } from './servers.ts'
+import { grpcConf } from './servers.ts'
 
 const LIMIT = { timeout: 120_000 }
 const MIB = 1024 * 1024

@@ -1,9 +1,11 @@
 // The gRPC clients go on when a broker dies, and get every message that was acknowledged.
+
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { temporaryFolder } from '../harness/processes.ts'
+import { endAllProcesses, temporaryFolder } from '../harness/processes.ts'
+import { waitForRoute } from '../harness/raw-client.ts'
 import { chosenTarget } from '../harness/target.ts'
-import { GrpcRaftGroup } from './raft-servers.ts'
+import { startRaftServers, untilFirstLeads } from './raft-servers.ts'
 import { type Place, ScenarioContext, warmUp } from './scenario.ts'
 import { type Language, languages, Sdk } from './sdks.ts'
 import { type GrpcServers, startApart, startTogether } from './servers.ts'
@@ -13,7 +15,6 @@ const TEST_MS = 300_000
 const DOWN_MS = 500
 const target = chosenTarget()
 
-let servers: { end(): Promise<void> } | null = null
 let sdks: readonly Sdk[] = []
 
 async function startSdks(
@@ -73,15 +74,13 @@ async function restart({ broker }: GrpcServers): Promise<void> {
 describe(`gRPC clients with ${target}, while brokers die`, () => {
   afterEach(async () => {
     await Promise.all(sdks.map((sdk) => sdk.kill()))
-    await servers?.end()
+    await endAllProcesses()
     sdks = []
-    servers = null
   })
 
   test('a broker is killed behind its proxy, and comes back', { timeout: TEST_MS }, async (t) => {
     const dir = temporaryFolder('grpc-apart')
     const running = await startApart({ dir, broker: target, proxy: target })
-    servers = running
     await startSdks(languages, dir, () => running.endpoints)
     await through(t, running, { hitsProxies: false, run: () => restart(running) })
   })
@@ -89,7 +88,6 @@ describe(`gRPC clients with ${target}, while brokers die`, () => {
   test('a broker is killed with its proxy, and comes back', { timeout: TEST_MS }, async (t) => {
     const dir = temporaryFolder('grpc-together')
     const running = await startTogether(target, dir)
-    servers = running
     // Go and Python tell their settings every five minutes, and Apache's proxy serves nobody whose settings it lacks.
     const patient = languages.filter(
       (name) => target === 'apogee' || !['go', 'python'].includes(name),
@@ -100,20 +98,20 @@ describe(`gRPC clients with ${target}, while brokers die`, () => {
 
   test('the master of a Raft group is killed with its proxy', { timeout: TEST_MS }, async (t) => {
     const dir = temporaryFolder('grpc-raft')
-    const group = await GrpcRaftGroup.start(target, dir)
-    servers = group
-    const [leader, second] = group.nodes
-    const endpoints = group.nodes.map(({ endpoint }) => endpoint).join(';')
+    const { endpoints, group, proxies } = await startRaftServers(target, dir)
+    const leader = group.nodes[0]!
     // The Node.js client can resolve only one address.
-    await startSdks(languages, dir, (name) => (name === 'nodejs' ? second!.endpoint : endpoints))
+    const endpointsOf = (name: Language): string =>
+      name === 'nodejs' ? endpoints[1]! : endpoints.join(';')
+    await startSdks(languages, dir, endpointsOf)
     // The start of the clients has kept the machine busy, which can cost a master its majority.
-    await group.firstLeads()
+    await untilFirstLeads(group)
     const place: Place = {
-      brokerAddr: leader!.address,
-      awaitRoute: async (topic) => await group.awaitRoute(topic),
+      brokerAddr: leader.address,
+      awaitRoute: async (topic) => await waitForRoute(group.namesrvAddr, topic),
     }
     const run = async (): Promise<void> => {
-      await Promise.all(leader!.processes.map((server) => server.kill()))
+      await Promise.all([leader.kill(), proxies[0]?.kill()])
     }
     await through(t, place, { hitsProxies: true, run })
   })

@@ -1,8 +1,10 @@
 // The servers that the gRPC clients talk to: a NameServer, a broker and a proxy, of Apogee or of Apache.
+
 import { join } from 'node:path'
-import { startApacheNamesrv, startApacheProxy } from '../harness/apache.ts'
-import { startApogeeBroker, startApogeeNamesrv, startApogeeProxy } from '../harness/apogee.ts'
+import { startApacheProxy } from '../harness/apache.ts'
+import { startApogeeBroker, startApogeeProxy } from '../harness/apogee.ts'
 import { BrokerNode } from '../harness/broker-node.ts'
+import { startNamesrv } from '../harness/name-server.ts'
 import { freePorts, type RunningProcess } from '../harness/processes.ts'
 import { waitForRoute } from '../harness/raw-client.ts'
 import { Server, type ServerProcess } from '../harness/server.ts'
@@ -13,6 +15,8 @@ import {
   type TargetKind,
 } from '../harness/target.ts'
 import { transactionConf } from '../interop/transaction-scenarios.ts'
+
+export { startNamesrv }
 
 const SYSTEM_TOPIC = 'SELF_TEST_TOPIC'
 const BOOT_TIMEOUT_MS = 60_000
@@ -109,20 +113,6 @@ export async function startTogether(
   }
   const node = new Server('broker and proxy', grpcServerPort, start)
   return await started(namesrv, node, `127.0.0.1:${port}`, node)
-}
-
-export async function startNamesrv(
-  kind: TargetKind,
-  dir: string,
-  conf: BrokerConf = {},
-): Promise<Server> {
-  const port = await freePorts(1)
-  const namesrv = new Server('namesrv', port, async () => {
-    if (kind === 'apache') return await startApacheNamesrv(dir, port, conf)
-    return (await startApogeeNamesrv(dir, port, conf)).running
-  })
-  await namesrv.start()
-  return namesrv
 }
 
 export async function placeProxy(

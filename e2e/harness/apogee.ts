@@ -68,13 +68,19 @@ async function untilReady(launched: {
   portsFile: string
 }): Promise<ApogeeProcess> {
   const { running, portsFile } = launched
+  await untilBooted(running)
+  return { running, ports: JSON.parse(readFileSync(portsFile, 'utf8')) as PortsFile }
+}
+
+/** Waits until a server of Apogee is ready. Kills it if its start fails. */
+export async function untilBooted(running: RunningProcess): Promise<RunningProcess> {
   try {
     await running.waitForLine(BOOT_LINE, BOOT_TIMEOUT_MS)
   } catch (error) {
     running.kill()
     throw error
   }
-  return { running, ports: JSON.parse(readFileSync(portsFile, 'utf8')) as PortsFile }
+  return running
 }
 
 /** Starts only Apogee's NameServer. Port 0 takes a free one. */

@@ -6,11 +6,12 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
-import { randomSeed, runCount } from '@apogee/base/testing'
+import { assertBound, randomSeed, runCount } from '@apogee/base/testing'
 import { ATTACK_NAMES, attackBytes } from '@apogee/ha/testing'
 import { sendOnce } from '../cluster/one-send.ts'
-import { haStatus, ReplicaCluster } from '../cluster/replica-cluster.ts'
 import { SteadySender } from '../faults/steady-sender.ts'
+import { Cluster, SMALL_FILES } from '../harness/cluster.ts'
+import { haStatus } from '../harness/ha-status.ts'
 import { freePorts, temporaryFolder } from '../harness/processes.ts'
 import type { BrokerConf } from '../harness/target.ts'
 import { until } from '../harness/until.ts'
@@ -33,30 +34,25 @@ const RSS_MIB_MAX = 150
 const SLAVE_NOT_AVAILABLE = 11
 const CALM_MS = 6000
 
-let cluster: ReplicaCluster
+let cluster: Cluster
 let recorder: SessionRecorder | null = null
 
 async function startPair(): Promise<void> {
   const dir = temporaryFolder('ha-port')
-  const shape = { dir, masters: 1, slaves: 1, role: 'SYNC_MASTER', conf: SECRET } as const
-  cluster = await ReplicaCluster.prepare(shape)
-  const { master, slave } = cluster
+  cluster = await Cluster.prepare({ dir, topology: 'sync-replica', conf: SECRET })
+  const { slave } = cluster
   const port = await freePorts(1)
-  recorder = await SessionRecorder.start(port, haAddress())
-  slave.conf = { ...SECRET, haMasterAddress: `127.0.0.1:${port}` }
-  for (const { server } of [master, slave]) await server.start()
+  recorder = await SessionRecorder.start(port, cluster.master.haAddress)
+  slave.set({ haMasterAddress: `127.0.0.1:${port}` })
+  await cluster.startNodes()
   await cluster.waitUntilInSync()
   await cluster.createTopic(topic, queues)
 }
 
-function haAddress(): string {
-  return `127.0.0.1:${cluster.master.server.port + 1}`
-}
-
 async function target(): Promise<HaTarget> {
-  const { masterCommitLogMaxOffset } = await haStatus(cluster.master.server.address)
+  const { masterCommitLogMaxOffset } = await haStatus(cluster.master.address)
   return {
-    address: haAddress(),
+    address: cluster.master.haAddress,
     brokerName: cluster.master.brokerName,
     clusterName: 'InteropCluster',
     fileSize: 16 << 20,
@@ -70,7 +66,7 @@ async function target(): Promise<HaTarget> {
  * first large flush starts a thread, which has some of its own.
  */
 function footprint(): { rssMiB: number; handles: number } {
-  const { pid } = cluster.master.server
+  const { pid } = cluster.master
   const status = readFileSync(`/proc/${pid}/status`, 'latin1')
   const rssMiB = Math.round(Number(/VmRSS:\s+(\d+)/.exec(status)?.[1] ?? 0) / 1024)
   const handles = readdirSync(`/proc/${pid}/fd`).filter((fd) => isFileOrSocket(pid, fd)).length
@@ -92,7 +88,7 @@ async function whileServing(task: () => Promise<void>): Promise<{ acknowledged: 
   const pauses = { pauseMs: 5, refusedPauseMs: 5 }
   const shape = { connections: 2, inFlightPerConnection: 2, bodySize: 500 }
   const sender = new SteadySender({ history, firstId: 0, ...shape, ...pauses })
-  await sender.start(cluster.master.server.address)
+  await sender.start(cluster.master.address)
   try {
     await sender.waitForAcknowledged(20, 10_000)
     await task()
@@ -103,8 +99,8 @@ async function whileServing(task: () => Promise<void>): Promise<{ acknowledged: 
   deepEqual([...sender.refusals()], [], 'sends that were not stored on both')
   await cluster.waitUntilInSync()
   const { slave, master } = cluster
-  deepEqual(history.judge(await readAll(slave.server.address)), [])
-  const status = await haStatus(master.server.address)
+  deepEqual(history.judge(await readAll(slave.address)), [])
+  const status = await haStatus(master.address)
   equal(status.haConnectionInfo.length, 1, 'only the slave is listed')
   return { acknowledged: sender.traffic.acknowledged.length }
 }
@@ -121,7 +117,7 @@ async function assertLetGo(before: { handles: number; rssMiB: number }): Promise
   const handlesMax = before.handles + 4
   await until(`at most ${handlesMax} handles`, CALM_MS, () => footprint().handles <= handlesMax)
   const { rssMiB } = footprint()
-  ok(rssMiB <= before.rssMiB + RSS_MIB_MAX, `${rssMiB} MiB after ${before.rssMiB}`)
+  assertBound(rssMiB <= before.rssMiB + RSS_MIB_MAX, `${rssMiB} MiB after ${before.rssMiB}`)
 }
 
 /** Each kind of attack, whole and byte by byte, from `from`. */
@@ -223,8 +219,7 @@ async function everyKind(): Promise<void> {
 }
 
 async function assertToldOf(...patterns: RegExp[]): Promise<void> {
-  const { dir } = cluster.master
-  const log = readFileSync(`${dir}/logs/broker.out`, 'utf8')
+  const log = readFileSync(cluster.master.outputFile, 'utf8')
   for (const pattern of patterns) match(log, pattern, 'the operator is told')
   ok(!log.includes('only we two know'), 'the secret is in no log')
 }
@@ -232,20 +227,21 @@ async function assertToldOf(...patterns: RegExp[]): Promise<void> {
 /** No secret, no slave: an acknowledgement that is made up must release nothing (rocketmq#3015). */
 async function forgedAcknowledgements(): Promise<void> {
   const dir = temporaryFolder('ha-forged')
-  cluster = await ReplicaCluster.start({ dir, masters: 1, slaves: 0, role: 'SYNC_MASTER' })
+  const conf = { ...SMALL_FILES, brokerRole: 'SYNC_MASTER' }
+  cluster = await Cluster.start({ dir, topology: 'masters', conf })
   await cluster.createTopic(topic, queues)
-  const address = cluster.master.server.address
+  const address = cluster.master.address
   equal(await sendOnce(address, topic), SLAVE_NOT_AVAILABLE)
   const { end } = await target()
   for (const offset of [end + 1, 2 ** 40, -1, -(2 ** 62)]) {
-    const peer = await HaPeer.open(haAddress(), ALLOWED)
+    const peer = await HaPeer.open(cluster.master.haAddress, ALLOWED)
     peer.send(report(offset))
     await until(`who reports ${offset} is closed`, CALM_MS, () => peer.isClosed)
     equal(await sendOnce(address, topic), SLAVE_NOT_AVAILABLE)
     ok(!peer.heardTheLog)
   }
   // It follows as a slave does, and then claims more than it was sent.
-  const peer = await HaPeer.open(haAddress(), ALLOWED)
+  const peer = await HaPeer.open(cluster.master.haAddress, ALLOWED)
   peer.send(report(0))
   await until('who may follow gets the log', CALM_MS, () => peer.heardTheLog)
   const { end: later } = await target()

@@ -19,7 +19,7 @@ import {
   readOn,
   readTopic,
 } from './facts.ts'
-import { startGroup, stopGroup, writeGroupConf } from './raft-group.ts'
+import { startGroup, stopGroup } from './raft-group.ts'
 import {
   command,
   confText,
@@ -243,7 +243,6 @@ async function operated(): Promise<void> {
  */
 async function group(): Promise<void> {
   const dir = join(work, 'group')
-  writeGroupConf(dir)
   const running = await startGroup(project, dir)
   const nameservers = running.namesrv.address
   await running.createTopic('orders', 4)
@@ -255,18 +254,22 @@ async function group(): Promise<void> {
   const ordered = { group: 'ordered', isOrdered: true, topic: 'orders', least: 20 }
   await readOn(library, nameservers, ordered)
   const first = await running.leader()
-  await first.server.stop()
+  await first.stop()
   await running.waitForLeader('AfterStop')
-  await first.server.start()
+  await first.start()
   const unread: string[] = []
   for (let n = 20; n < 30; n++) {
     messages.push(await send(producer, 'orders', `order ${n}`, n))
     unread.push(`order ${n}`)
   }
   await mq.close()
-  await running.waitForCopies()
+  await running.waitUntilInSync()
   await stopGroup(running)
-  writeGroupConf(dir)
+  // Only the stores are kept. The other files contain the paths and ports of this run.
+  rmSync(join(dir, running.namesrv.name), { recursive: true })
+  for (const node of running.nodes) {
+    for (const name of ['broker.conf', 'logs']) rmSync(join(node.dir, name), { recursive: true })
+  }
   await save('group', { messages: messages.toSorted(), unread: unread.toSorted() })
 }
 

@@ -55,9 +55,9 @@ export const confText = (keys: Readonly<Record<string, string>>): string =>
 
 /** The files of a cluster contain its path and ports. In the archive, these words replace them. */
 const FOLDER = '@FOLDER@'
-export const port = (place: number): string => `@PORT+${place}@`
+const port = (place: number): string => `@PORT+${place}@`
 /** How many adjacent ports such a cluster can use. */
-export const PORTS = 100
+const PORTS = 100
 
 export function forget(folder: string, basePort: number): void {
   rewrite(folder, (text) => {
@@ -95,7 +95,7 @@ export async function unpack(archive: string, into: string): Promise<void> {
 export const START: readonly string[] =
   'start -c broker.conf --store store --port 0 --namesrv-port 0'.split(' ')
 
-function programOf(project: string): string {
+export function programOf(project: string): string {
   return project === rootFolder ? apogeeBin : join(project, 'packages/apogee/bin/apogee.js')
 }
 

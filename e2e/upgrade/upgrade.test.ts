@@ -205,7 +205,7 @@ describe('the folder of a Raft group of an earlier version', () => {
       const [dir, manifest] = await unpackFixture(commit, 'group')
       const group = await startGroup(rootFolder, dir)
       const nameservers = group.namesrv.address
-      await group.waitForCopies()
+      await group.waitUntilInSync()
       await assertHolds(nameservers, 'orders', manifest)
       deepEqual(await readUnread(nameservers, manifest.unread!.length), manifest.unread)
       // Each broker but the last one stops as the master once, so that another one takes over with the old messages.
@@ -214,13 +214,13 @@ describe('the folder of a Raft group of an earlier version', () => {
       const sent: string[] = []
       for (const round of [1, 2]) {
         const leader = await group.leader()
-        await leader.server.stop()
+        await leader.stop()
         await group.waitForLeader('AfterStop')
         sent.push(`new ${round}`)
         await producer.send({ topic: 'orders', body: `new ${round}` })
         await assertHolds(nameservers, 'orders', manifest)
-        await leader.server.start()
-        await group.waitForCopies()
+        await leader.start()
+        await group.waitUntilInSync()
       }
       await mq.close()
       const unread = await readUnread(nameservers, sent.length)

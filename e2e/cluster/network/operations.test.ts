@@ -1,16 +1,18 @@
 // Events of daily operation in which a broker without the data could win against the one that has it. A producer and a
 // consumer run through each of them, and no acknowledged message may be lost. This test needs root.
+
 import { equal, match, notEqual } from 'node:assert/strict'
 import { renameSync, rmSync } from 'node:fs'
 import { afterEach, beforeEach, test } from 'node:test'
 import { knowsTopic, logRange } from '../../harness/broker-facts.ts'
+import type { BrokerNode } from '../../harness/broker-node.ts'
+import { haStatus } from '../../harness/ha-status.ts'
 import { mustRun } from '../../harness/processes.ts'
 import { createTopic, waitForRoute } from '../../harness/raw-client.ts'
 import { until } from '../../harness/until.ts'
 import { sendOnce } from '../one-send.ts'
-import { haStatus } from '../replica-cluster.ts'
 import { MainJob } from './main-job.ts'
-import { type Pod, Site } from './site.ts'
+import { Site } from './site.ts'
 
 const SUBNET = 80
 const TOPIC = 'orders'
@@ -34,7 +36,7 @@ afterEach(async () => {
   await site.end()
 })
 
-async function startJob(...masters: readonly Pod[]): Promise<void> {
+async function startJob(...masters: readonly BrokerNode[]): Promise<void> {
   const { address } = masters[0]!
   await createTopic(address, WAITING, 1)
   for (let i = 0; i < WAITING_COUNT; i++) equal(await sendOnce(address, WAITING), OK)
@@ -44,14 +46,14 @@ async function startJob(...masters: readonly Pod[]): Promise<void> {
   await job.acknowledges(100)
 }
 
-async function startPair(): Promise<[master: Pod, slave: Pod]> {
+async function startPair(): Promise<[master: BrokerNode, slave: BrokerNode]> {
   const master = await site.startPod(0, MASTER)
   const slave = await site.startPod(1, SLAVE)
   await untilInSync(master, 1)
   return [master, slave]
 }
 
-function untilInSync({ address }: Pod, count: number): Promise<unknown> {
+function untilInSync({ address }: BrokerNode, count: number): Promise<unknown> {
   return until(`${count} replicas are in sync`, WAIT_MS, async () => {
     const status = await haStatus(address).catch(() => null)
     return status?.haConnectionInfo.filter(({ inSync }) => inSync).length === count
@@ -81,7 +83,7 @@ test('a slave ignores the master of another name that has got the address of its
 
   await master.kill()
   await other.stop()
-  ;[master.place, other.place] = [other.place, master.place]
+  ;[master.host, other.host] = [other.host, master.host]
   await other.start()
   await job.acknowledges(500)
   await readWaiting('at-the-slave')
@@ -160,7 +162,7 @@ test('a copy of a configuration with an empty store gets no message', async (t) 
 
 test('two new brokers found no Raft group beside the one that has the messages', async (t) => {
   const peers = site.network.places.map(({ address }, i) => `n${i}-${address}:40911`)
-  const member = (i: number, size: number): Pod['conf'] => ({
+  const member = (i: number, size: number): BrokerNode['conf'] => ({
     brokerName: 'broker-a',
     enableDLegerCommitLog: true,
     dLegerSelfId: `n${i}`,
@@ -197,10 +199,10 @@ test('a Raft group replicates over its own network, and clients reach it over an
     for (const other of network.places) if (other !== place) await network.cut(other, place)
   }
   const conf = { brokerName: 'broker-a', enableDLegerCommitLog: true, dLegerPeers: peers.join(';') }
-  const pods: Pod[] = []
+  const pods: BrokerNode[] = []
   for (const i of peers.keys())
     pods.push(await site.startPod(i, { ...conf, dLegerSelfId: `n${i}` }))
-  let leader: Pod | undefined
+  let leader: BrokerNode | undefined
   await until('a broker leads', WAIT_MS, async () => {
     for (const pod of pods) if ((await haStatus(pod.address)).master) leader = pod
     return leader !== undefined

@@ -1,89 +1,55 @@
 // A NameServer, and brokers in network namespaces. All brokers have the same ports, as pods do, so that one broker can get
 // the address of another. This needs root.
 import { join } from 'node:path'
-import { type Place, SwitchedNetwork } from '../../faults/network/switched-network.ts'
-import { apogeeCommand, startApogeeBrokerIn, startApogeeNamesrv } from '../../harness/apogee.ts'
-import { freePorts, type RunningProcess, temporaryFolder } from '../../harness/processes.ts'
-import { ServerProcess } from '../../harness/server.ts'
-import { type BrokerConf, commonBrokerConf } from '../../harness/target.ts'
+import { SwitchedNetwork } from '../../faults/network/switched-network.ts'
+import { apogeeCommand } from '../../harness/apogee.ts'
+import { BrokerNode } from '../../harness/broker-node.ts'
+import { startNamesrv } from '../../harness/name-server.ts'
+import { temporaryFolder } from '../../harness/processes.ts'
+import type { Server } from '../../harness/server.ts'
+import type { BrokerConf } from '../../harness/target.ts'
 
 const BROKER_PORT = 10_911
 const PLACES = 3
-
-/** A broker with its volume. Its place and its configuration can change between two starts. */
-export class Pod extends ServerProcess {
-  place: Place
-  conf: BrokerConf
-  readonly storeDir: string
-  private readonly dir: string
-  private readonly namesrvAddr: string
-
-  constructor(dir: string, namesrvAddr: string, place: Place, conf: BrokerConf) {
-    super()
-    this.dir = dir
-    this.storeDir = join(dir, 'store')
-    this.namesrvAddr = namesrvAddr
-    this.place = place
-    this.conf = conf
-  }
-
-  get address(): string {
-    return `${this.place.address}:${BROKER_PORT}`
-  }
-
-  protected override async launch(): Promise<RunningProcess> {
-    const { dir, namesrvAddr, storeDir } = this
-    const { address, command } = this.place
-    const haAllowedPeers = address.replace(/\d+$/, '0/24')
-    const hosts = { brokerIP1: address, brokerIP2: address, bindAddress: address, haAllowedPeers }
-    const brokerConf = { ...hosts, ...this.conf }
-    const conf = commonBrokerConf(
-      { dir, brokerConf },
-      { namesrv: 0, broker: BROKER_PORT },
-      storeDir,
-    )
-    return (await startApogeeBrokerIn(command, dir, conf, namesrvAddr)).running
-  }
-
-  protected override async end(running: RunningProcess): Promise<void> {
-    const { code } = await running.stop()
-    if (code !== 0) throw new Error(`the broker at ${this.address} ended with ${code}`)
-  }
-}
 
 export class Site {
   readonly dir: string
   readonly network: SwitchedNetwork
   readonly namesrvAddr: string
-  private readonly namesrv: RunningProcess
-  private readonly pods: Pod[] = []
+  private readonly namesrv: Server
+  private readonly pods: BrokerNode[] = []
 
-  private constructor(
-    dir: string,
-    network: SwitchedNetwork,
-    namesrv: RunningProcess,
-    port: number,
-  ) {
+  private constructor(dir: string, network: SwitchedNetwork, namesrv: Server) {
     this.dir = dir
     this.network = network
     this.namesrv = namesrv
-    this.namesrvAddr = `${network.hostAddress}:${port}`
+    this.namesrvAddr = namesrv.address
   }
 
   /** `subnet`: see SwitchedNetwork. */
   static async start(name: string, subnet: number): Promise<Site> {
     const dir = temporaryFolder(name)
     const network = await SwitchedNetwork.create(`apogee-${name}`, subnet, PLACES)
-    const port = await freePorts(1)
     const conf = { bindAddress: network.hostAddress }
-    const { running } = await startApogeeNamesrv(join(dir, 'namesrv'), port, conf)
-    return new Site(dir, network, running, port)
+    const namesrv = await startNamesrv('apogee', join(dir, 'namesrv'), conf, network.hostAddress)
+    return new Site(dir, network, namesrv)
   }
 
   /** Starts a broker with a new volume at one of the places. */
-  async startPod(place: number, conf: BrokerConf): Promise<Pod> {
+  async startPod(place: number, conf: BrokerConf): Promise<BrokerNode> {
     const dir = join(this.dir, `pod-${this.pods.length}`)
-    const pod = new Pod(dir, this.namesrvAddr, this.network.places[place]!, conf)
+    const host = this.network.places[place]!
+    const pod = await BrokerNode.place({
+      kind: 'apogee',
+      dir,
+      brokerName: 'broker-a',
+      brokerId: 0,
+      role: 'ASYNC_MASTER',
+      namesrvAddr: this.namesrvAddr,
+      host,
+      port: BROKER_PORT,
+      conf: { haAllowedPeers: host.address.replace(/\d+$/, '0/24'), ...conf },
+    })
     this.pods.push(pod)
     await pod.start()
     return pod
@@ -101,8 +67,7 @@ export class Site {
 
   async end(): Promise<void> {
     for (const pod of this.pods) await pod.kill()
-    this.namesrv.kill()
-    await this.namesrv.exited
+    await this.namesrv.kill()
     await this.network.dispose()
   }
 }

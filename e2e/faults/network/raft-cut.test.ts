@@ -1,13 +1,15 @@
 // Cuts the cables between the leader of a Raft group and the others under load: in one direction, in the other one, in
 // both, and to a single follower. Then it does the same to a follower. This test needs root.
+
 import { deepEqual, equal, notEqual, ok } from 'node:assert/strict'
 import { after, before, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
 import { randomSeed } from '@apogee/base/testing'
 import { sendOnce } from '../../cluster/one-send.ts'
-import { RaftGroup, type RaftMember } from '../../cluster/raft-group.ts'
 import { assertSteady, longestPauseMs } from '../../cluster/steady-sends.ts'
+import type { BrokerNode } from '../../harness/broker-node.ts'
+import { Cluster } from '../../harness/cluster.ts'
 import { temporaryFolder } from '../../harness/processes.ts'
 import { History } from '../../kill/history.ts'
 import { Load, queues, readAll, topic } from '../../kill/load.ts'
@@ -31,11 +33,11 @@ const history = new History()
 const random = new Prng(SEED)
 let nextId = 0
 let network: SwitchedNetwork
-let group: RaftGroup
+let group: Cluster
 
 async function start(): Promise<void> {
   network = await SwitchedNetwork.create('apogee-raft', SUBNET, 3)
-  group = await RaftGroup.start({ dir: temporaryFolder('raft-cut'), network })
+  group = await Cluster.start({ dir: temporaryFolder('raft-cut'), topology: 'raft', network })
   await group.createTopic(topic, queues)
 }
 
@@ -44,7 +46,7 @@ async function end(): Promise<void> {
   await network?.dispose()
 }
 
-function placeOf(member: RaftMember): Place {
+function placeOf(member: BrokerNode): Place {
   return network.places[group.nodes.indexOf(member)]!
 }
 
@@ -53,11 +55,11 @@ function placeOf(member: RaftMember): Place {
  */
 async function underLoad<T>(
   t: TestContext,
-  cut: (leader: RaftMember, followers: readonly RaftMember[], load: Load) => Promise<T>,
+  cut: (leader: BrokerNode, followers: readonly BrokerNode[], load: Load) => Promise<T>,
 ): Promise<T> {
   const leader = await group.leader()
   const load = new Load(history, random, nextId, new Map(), LIGHT)
-  await load.start(leader.server.address)
+  await load.start(leader.address)
   await load.waitForAcknowledged(1, 30_000)
   const others = group.nodes.filter((node) => node !== leader)
   const result = await cut(leader, others, load)
@@ -65,10 +67,10 @@ async function underLoad<T>(
   await load.stop()
   nextId = load.nextId
   await group.waitForLeader(SINGLES)
-  await group.waitForCopies()
-  for (const { id, server } of group.nodes) {
-    const problems = history.judge(await readAll(server.address))
-    deepEqual(problems.slice(0, 5), [], `on ${id}, seed ${SEED}`)
+  await group.waitUntilInSync()
+  for (const { address, name } of group.nodes) {
+    const problems = history.judge(await readAll(address))
+    deepEqual(problems.slice(0, 5), [], `on ${name}, seed ${SEED}`)
   }
   // After SERVICE_NOT_AVAILABLE (14), every client sends the message again to the next leader.
   ok([...load.refusals.keys()].every((answer) => answer.startsWith('14 ')))
@@ -77,10 +79,10 @@ async function underLoad<T>(
 }
 
 /** Checks that the followers have a new leader, and that the old one acknowledges nothing. */
-async function assertReplaced(old: RaftMember, others: readonly RaftMember[]): Promise<void> {
+async function assertReplaced(old: BrokerNode, others: readonly BrokerNode[]): Promise<void> {
   const next = await group.leader(others)
-  equal(await sendOnce(next.server.address, SINGLES), OK)
-  notEqual(await sendOnce(old.server.address, SINGLES), OK)
+  equal(await sendOnce(next.address, SINGLES), OK)
+  notEqual(await sendOnce(old.address, SINGLES), OK)
 }
 
 /**
@@ -88,8 +90,8 @@ async function assertReplaced(old: RaftMember, others: readonly RaftMember[]): P
  * Returns the longest time without a SEND_OK.
  */
 async function cutFollower(
-  leader: RaftMember,
-  followers: readonly RaftMember[],
+  leader: BrokerNode,
+  followers: readonly BrokerNode[],
   load: Load,
 ): Promise<number> {
   const choice = random.below(2)

@@ -1,6 +1,7 @@
 // Cuts the cable between a master and its slave: in one direction, in the other one, and in both. A message that the
 // slave does not have never gets SEND_OK. Both brokers go on by themselves when the cable works again. This test needs
 // root.
+
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, type TestContext, test } from 'node:test'
@@ -9,8 +10,8 @@ import { Prng } from '@apogee/base'
 import { randomSeed } from '@apogee/base/testing'
 import { assertSameLogs } from '../../cluster/compare-logs.ts'
 import { sendOnce } from '../../cluster/one-send.ts'
-import { type HaStatus, haStatus } from '../../cluster/replica-cluster.ts'
 import { startApogee, startApogeeBrokerIn } from '../../harness/apogee.ts'
+import { type HaStatus, haStatus } from '../../harness/ha-status.ts'
 import { freePorts, type RunningProcess, temporaryFolder } from '../../harness/processes.ts'
 import { createTopic } from '../../harness/raw-client.ts'
 import { endTarget } from '../../harness/start-target.ts'

@@ -1,0 +1,96 @@
+// What the witness tests do with their group: HTTP probes, operator commands, and single sends.
+import { equal, match, ok } from 'node:assert/strict'
+import type { TestContext } from 'node:test'
+import { runCli } from 'apogee/testing'
+import type { BrokerNode } from '../harness/broker-node.ts'
+import { Cluster, type ClusterOptions } from '../harness/cluster.ts'
+import { temporaryFolder } from '../harness/processes.ts'
+import { RawClient } from '../harness/raw-client.ts'
+import { readQueue } from '../harness/read-queue.ts'
+import { until } from '../harness/until.ts'
+import { sendWhole } from './one-send.ts'
+
+export const TOPIC = 'orders'
+export const WAIT_MS = 60_000
+
+/** n0, n1 and the witness n2. */
+export type Members = [BrokerNode, BrokerNode, BrokerNode]
+
+/** Starts only the NameServer of the group broker-a. */
+export async function prepareGroup(
+  t: TestContext,
+  options: Pick<ClusterOptions, 'conf' | 'keys' | 'namesrvConf'> = {},
+): Promise<Cluster> {
+  const dir = temporaryFolder('witness')
+  const conf = { dLegerStopForwardMillis: 0, ...options.conf }
+  const topology = 'witness'
+  const group = await Cluster.prepare({ ...options, dir, topology, groupName: 'broker-a', conf })
+  t.after(() => group.kill())
+  for (const node of group.nodes) openPorts(node)
+  return group
+}
+
+/** Gives a member an HTTP port and a gRPC port. */
+export function openPorts(node: BrokerNode): void {
+  node.set({ httpPort: node.port + 2, grpcServerPort: node.port - 1 })
+}
+
+/** Starts the members that are down, and waits until all are ready. Returns the data members. */
+export async function startGroup(
+  group: Cluster,
+): Promise<{ leader: BrokerNode; follower: BrokerNode }> {
+  await group.startNodes()
+  for (const node of group.nodes) await untilAnswers(node, '/readyz', /^200/)
+  const shown = await untilShown(group, 'broker members', /leader +up/)
+  // The third member can lead too, until it becomes a witness.
+  const leader = group.nodes.find(({ name }) => new RegExp(`${name} +leader +up`).test(shown))
+  ok(leader !== undefined, shown)
+  return { leader, follower: group.nodes.find((node) => node !== leader)! }
+}
+
+export function get({ port }: BrokerNode, path: string): Promise<Response> {
+  return fetch(`http://127.0.0.1:${port + 2}${path}`)
+}
+
+export async function untilAnswers(node: BrokerNode, path: string, text: RegExp): Promise<void> {
+  await until(`${path} of ${node.name}`, WAIT_MS, async () => {
+    const response = await get(node, path)
+    match(`${response.status} ${await response.text()}`, text)
+    return true
+  })
+}
+
+export async function send({ address }: BrokerNode, body: string): Promise<void> {
+  const { code, remark } = await sendWhole(address, TOPIC, body)
+  equal(code, 0, remark)
+}
+
+export async function bodies({ address }: BrokerNode): Promise<string[]> {
+  const client = await RawClient.connect(address)
+  const queue = { group: 'billing', topic: TOPIC, queueId: 0 }
+  const records = await readQueue(client, queue).finally(() => client.close())
+  return records.map(({ body }) => String(body))
+}
+
+/** Returns the output of a command, including its errors. */
+export async function run({ namesrvAddr, options }: Cluster, line: string): Promise<string> {
+  const { keys } = options
+  const login = keys && { APOGEE_ACCESS_KEY: keys.accessKey, APOGEE_SECRET_KEY: keys.secretKey }
+  const environment = { ...login, NAMESRV_ADDR: namesrvAddr }
+  const { err, out } = await runCli(line.split(' '), { environment })
+  return out + err
+}
+
+export async function untilShown(group: Cluster, line: string, text: RegExp): Promise<string> {
+  let shown = ''
+  const isShown = async (): Promise<boolean> => {
+    shown = await run(group, line)
+    return text.test(shown)
+  }
+  await until(`${line} shows ${text}`, WAIT_MS, isShown, { state: () => shown })
+  return shown
+}
+
+export async function untilLeads(group: Cluster, { name }: BrokerNode): Promise<void> {
+  await untilShown(group, 'broker members', new RegExp(`${name} +leader`))
+}
