@@ -5,9 +5,8 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
-import { randomSeed } from '@apogee/base/testing'
+import { assertBound, randomSeed } from '@apogee/base/testing'
 import { committedOffset } from '../harness/broker-facts.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
 import { Cluster } from '../harness/cluster.ts'
@@ -26,7 +25,7 @@ const OK = 0
 const SERVICE_NOT_AVAILABLE = 14
 /** The longest time until a consumer reads from the slave after its master has died. */
 const TAKE_OVER_MS = 5000
-const SETTLE_MS = 20_000
+const SETTLE_MS = 60_000
 const BROKEN: ReadonlySet<string> = new Set(['lost', 'moved', 'altered'])
 
 let cluster: Cluster
@@ -45,10 +44,10 @@ async function start(): Promise<void> {
   await cluster.createTopic(topic, queues)
 }
 
-async function loadFor(ms: number, history: History, nextId = 0): Promise<number> {
+async function sendMessages(count: number, history: History, nextId = 0): Promise<number> {
   const load = new Load(history, new Prng(SEED), nextId, new Map())
   await load.start(cluster.master.address)
-  await sleep(ms)
+  await load.waitForMore(count)
   await load.stop()
   return load.nextId
 }
@@ -65,9 +64,10 @@ async function copiesFromTheFirstMessage(t: TestContext): Promise<void> {
   await master.start()
   await cluster.createTopic(topic, queues)
   const history = new History()
-  const nextId = await loadFor(3000, history)
+  // These messages fill more than two files of the log.
+  const nextId = await sendMessages(20_000, history)
   await slave.start()
-  await loadFor(1000, history, nextId)
+  await sendMessages(5000, history, nextId)
   await cluster.waitUntilInSync()
   deepEqual(history.judge(await readAll(slave.address)), [], `seed ${SEED}`)
   const equalBytes = assertSameLogs(master.storeDir, slave.storeDir)
@@ -116,11 +116,14 @@ async function servesReads(t: TestContext): Promise<void> {
     workMs: 0,
     stream: false,
   })
+  const startedAt = Date.now()
   const { received } = await late.run('await-consumer', {
     name: 'late',
     expected: 3000,
-    timeoutMs: TAKE_OVER_MS,
+    timeoutMs: SETTLE_MS,
   })
+  const tookMs = Math.max(...received.map(({ receivedAt }) => receivedAt)) - startedAt
+  assertBound(tookMs <= TAKE_OVER_MS, `a new group read from the slave for ${tookMs} ms`)
   equal(
     new Set(received.map(({ body }) => body)).size,
     3000,
@@ -154,7 +157,7 @@ async function lostTail(t: TestContext): Promise<void> {
   await start()
   const { master } = cluster
   const history = new History()
-  await loadFor(1500, history)
+  await sendMessages(10_000, history)
   await cluster.waitUntilInSync()
   await master.kill()
   const lost = loseTheTail(master.storeDir, 0.2)
@@ -167,7 +170,7 @@ async function emptiedMaster(): Promise<void> {
   await start()
   const { master } = cluster
   const history = new History()
-  await loadFor(500, history)
+  await sendMessages(2000, history)
   await cluster.waitUntilInSync()
   await master.kill()
   rmSync(master.storeDir, { recursive: true })
@@ -180,7 +183,7 @@ async function assertNothingIsLost(history: History): Promise<void> {
   const { master, slave } = cluster
   deepEqual(history.judge(await readAll(master.address)), [])
   const later = new History()
-  await loadFor(500, later, 1_000_000)
+  await sendMessages(2000, later, 1_000_000)
   await cluster.waitUntilInSync()
   assertSameLogs(master.storeDir, slave.storeDir)
   const shown = await readAll(master.address)

@@ -1,11 +1,18 @@
 // A client program that sends messages all the time, and consumes its own messages.
+
 import { deepEqual } from 'node:assert/strict'
+import { basename } from 'node:path'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { judgeDeliveries } from '../client/group-judge.ts'
 import { Traffic } from '../harness/traffic.ts'
 import { until } from '../harness/until.ts'
-import type { ClientDriver, Received } from './client-drivers.ts'
+import {
+  type ClientDriver,
+  type ClientKind,
+  type Received,
+  startDefaultClient,
+} from './client-drivers.ts'
 
 /** Pause between two sends of a client. */
 const PAUSE_MS = 20
@@ -54,9 +61,13 @@ export class ClientUser {
     this.traffic.start((id) => this.send(`${this.name}-${id}`), { pauseMs: PAUSE_MS })
   }
 
-  /** Waits until a message is acknowledged that was sent after this call. Returns the time that it took. */
-  async waitForSend(): Promise<number> {
-    return await this.traffic.waitForAcknowledged(2, NEXT_MASTER_MS, `sends of ${this.name}`)
+  /** Waits until `count` messages are acknowledged that were sent after this call. Returns the time that it took. */
+  async waitForSend(count = 1): Promise<number> {
+    return await this.traffic.waitForAcknowledged(
+      count + 1,
+      NEXT_MASTER_MS,
+      `sends of ${this.name}`,
+    )
   }
 
   /** Waits until new messages are acknowledged, and until the consumer has received them and all earlier ones. */
@@ -116,7 +127,7 @@ export class ClientUser {
       expected = received.length + missing.length
       return missing.length === 0
     }
-    const options = { pollMs: 500, failFast: true, state: () => `missing: ${missing.join()}` }
+    const options = { pollMs: 200, failFast: true, state: () => `missing: ${missing.join()}` }
     await until(`${this.name} receives its messages`, DRAIN_MS, isDrained, options)
   }
 
@@ -128,6 +139,18 @@ export class ClientUser {
     })
     return { body, at: Date.now() }
   }
+}
+
+/** Starts the process of a client on its default settings, until the test ends. The user is named after `dir`. */
+export async function startDefaultUser(
+  t: TestContext,
+  kind: ClientKind,
+  address: string,
+  dir: string,
+): Promise<ClientUser> {
+  const user = new ClientUser(basename(dir), await startDefaultClient(kind, address, dir))
+  t.after(() => user.kill())
+  return user
 }
 
 function longestGapMs(times: readonly number[], sinceMs: number): number {

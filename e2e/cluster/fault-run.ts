@@ -23,10 +23,14 @@ const PAUSE_MS_MAX = 2500
 const DOWN_MS_MAX = 2000
 const CALM_MS_MAX = 2000
 const DRAIN_MS = 60_000
+/** The cases of `disturb`. A run has each of them, however long they take. */
+const KINDS = [0, 1, 2, 3, 4, 5, 6, 7]
 
 interface FaultRunOptions {
   seed: number
   seconds: number
+  /** The load continues until each master has acknowledged this many messages. */
+  acknowledgedMin: number
   /** Whether the clients for Java and Go take part. */
   others: boolean
   dir: string
@@ -79,6 +83,11 @@ class MasterLoad {
   async start(): Promise<void> {
     this.load = new Load(this.history, this.random, this.nextId, this.positions, LIGHT)
     await this.load.start(this.master.address)
+  }
+
+  async waitForTotal(count: number): Promise<void> {
+    const load = this.load!
+    await load.waitForMore(Math.max(0, count - this.report.acknowledged - load.counts.acknowledged))
   }
 
   async stop(): Promise<void> {
@@ -136,10 +145,11 @@ export class FaultRun {
     for (const load of this.loads) await load.start()
     const senders = await this.startUsers()
     const until = Date.now() + this.options.seconds * 1000
-    while (Date.now() < until) {
+    for (let count = 0; count < KINDS.length || Date.now() < until; count++) {
       await this.disturb()
       await sleep(this.random.below(CALM_MS_MAX))
     }
+    for (const load of this.loads) await load.waitForTotal(this.options.acknowledgedMin)
     for (const load of this.loads) await load.stop()
     const users = await this.judgeUsers(senders)
     await cluster.waitUntilInSync()
@@ -219,7 +229,7 @@ export class FaultRun {
     const [slave] = this.cluster.slavesOf(load.master)
     const downMs = this.random.below(DOWN_MS_MAX)
     // Each kind of fault comes once before any comes again, so that a short run has all of them.
-    if (this.kinds.length === 0) this.kinds = [0, 1, 2, 3, 4, 5, 6, 7]
+    if (this.kinds.length === 0) this.kinds = [...KINDS]
     const [kind] = this.kinds.splice(this.random.below(this.kinds.length), 1)
     switch (kind) {
       case 0:

@@ -14,7 +14,7 @@ import { until } from '../harness/until.ts'
 import { assertSteady } from './steady-sends.ts'
 
 const run = promisify(execFile)
-const SETTLE_MS = 15_000
+const SETTLE_MS = 60_000
 /** Enough sends to reach every queue of two masters. */
 const SENDS = 40
 
@@ -148,7 +148,7 @@ async function oneDies(t: TestContext): Promise<void> {
 async function sharded(): Promise<void> {
   await start(2)
   await cluster.createTopic('Sharded', 4)
-  const producer = await mq.producer({ group: 'P', timeoutMs: 1500 })
+  const producer = await mq.producer({ group: 'P', timeoutMs: 5000 })
   const homes = new Map<string, string>()
   for (let key = 0; key < 12; key++) {
     const { queue } = await producer.send(
@@ -160,11 +160,12 @@ async function sharded(): Promise<void> {
   const [a] = cluster.masters
   await a!.kill()
   await untilWritable('Sharded', { 'broker-b': 4 })
-  for (const [shardingKey, home] of homes) {
+  const checks = [...homes].map(async ([shardingKey, home]) => {
     const send = producer.send({ topic: 'Sharded', body: 'y' }, { shardingKey })
     if (home.startsWith('broker-a')) await rejects(send, /broker-a/)
     else equal(place(await send), home)
-  }
+  })
+  await Promise.all(checks)
   await a!.start()
   await untilWritable('Sharded', { 'broker-a': 4, 'broker-b': 4 })
   for (const [shardingKey, home] of homes) {

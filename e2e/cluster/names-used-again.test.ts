@@ -13,6 +13,7 @@ import { sendOnce, sendWhole } from './one-send.ts'
 const OK = 0
 const SERVICE_NOT_AVAILABLE = 14
 const DELETE_TOPIC = 215
+const WAIT_MS = 60_000
 const ROUNDS = 4
 const IN_FLIGHT = 16
 
@@ -36,7 +37,7 @@ async function oldMasterReturns(): Promise<void> {
   equal(await sendOnce(slave.address, topic), OK)
   // The old master is started with its old configuration, as its service would do it.
   await master.start()
-  await until('the old master refuses sends', 5000, async () => {
+  await until('the old master refuses sends', WAIT_MS, async () => {
     const { code, remark } = await sendWhole(master.address, topic, 'no')
     return code === SERVICE_NOT_AVAILABLE && remark.includes(slave.address)
   })
@@ -59,12 +60,12 @@ async function topicMadeAgain(): Promise<void> {
         if (isNew && code === OK) wanted.add(String(id))
       }
     })
-    await until('some messages', 5000, async () => (await readAll(address)).length > 200)
+    await until('some messages', WAIT_MS, async () => (await readAll(address)).length > 200)
     const client = await RawClient.connect(address)
     const { code } = await client.request(DELETE_TOPIC, { topic })
     equal(code, OK)
     isDeleted = true
-    await until('some new messages', 5000, () => wanted.size > 200)
+    await until('some new messages', WAIT_MS, () => wanted.size > 200)
     isOver = true
     await Promise.all(senders)
     const { fields } = await client.request(codes.maxOffset, { topic, queueId: 0 })

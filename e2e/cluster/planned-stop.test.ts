@@ -2,13 +2,13 @@
 
 import { equal } from 'node:assert/strict'
 import { join } from 'node:path'
-import { type TestContext, test } from 'node:test'
-import { assertBound } from '@apogee/base/testing'
+import { describe, type TestContext, test } from 'node:test'
+import { assertBound, isTimingRun } from '@apogee/base/testing'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
-import { type ClientKind, startDefaultClient } from './client-drivers.ts'
-import { ClientUser } from './client-user.ts'
+import type { ClientKind } from './client-drivers.ts'
+import { type ClientUser, startDefaultUser } from './client-user.ts'
 
 /** The longest wait for clients, plus the ordinary shutdown. */
 const STOP_MS = 35_000 + 5000
@@ -21,50 +21,51 @@ async function start(
   const dir = temporaryFolder('planned-stop')
   const group = await Cluster.start({ dir, topology: 'raft' })
   t.after(() => group.kill())
-  const users: ClientUser[] = []
-  for (const kind of kinds) {
-    const driver = await startDefaultClient(kind, group.namesrv.address, join(dir, kind))
-    const user = new ClientUser(kind, driver)
-    t.after(() => user.kill())
+  const users = await Promise.all(
+    kinds.map((kind) => startDefaultUser(t, kind, group.namesrv.address, join(dir, kind))),
+  )
+  for (const user of users) {
     await group.createTopic(user.topic, 4)
     await user.start()
-    users.push(user)
   }
   await Promise.all(users.map((user) => user.catchUp()))
   return { users, leader: await group.leader() }
 }
 
-test('SIGTERM of the leader fails no send of a client on default settings [full]', async (t) => {
-  const { leader, users } = await start(t, ['java5', 'java4', 'go', 'apogee'])
-  const sinceMs = Date.now()
-  await leader.stop()
-  const tookMs = Date.now() - sinceMs
-  t.diagnostic(`the leader exited after ${tookMs} ms`)
-  await Promise.all(users.map((user) => user.catchUp()))
-  const outages = await Promise.all(users.map((user) => user.outageSince(sinceMs)))
-  await Promise.all(users.map((user, i) => user.judge(t, JSON.stringify(outages[i]))))
-  for (const [i, { consumeGapMs, failedSends, sendGapMs }] of outages.entries()) {
-    const { name } = users[i]!
-    equal(failedSends, 0, `failed sends of ${name}`)
-    assertBound(sendGapMs <= 3000, `${name} sent nothing for ${sendGapMs} ms`)
-    assertBound(consumeGapMs <= 5000, `${name} consumed nothing for ${consumeGapMs} ms`)
-  }
-  assertBound(tookMs <= STOP_MS, `the leader exited after ${tookMs} ms`)
-})
-
-test('a second signal ends the wait for clients [full]', async (t) => {
-  const { leader, users } = await start(t, ['java5'])
-  const { pid } = leader
-  let exitedMs = 0
-  const stopped = leader.stop().finally(() => {
-    exitedMs = Date.now()
+// Both tests mostly wait for the leader to exit.
+describe('a planned stop', { concurrency: !isTimingRun() }, () => {
+  test('SIGTERM of the leader fails no send of a client on default settings [full]', async (t) => {
+    const { leader, users } = await start(t, ['java5', 'java4', 'go', 'apogee'])
+    const sinceMs = Date.now()
+    await leader.stop()
+    const tookMs = Date.now() - sinceMs
+    t.diagnostic(`the leader exited after ${tookMs} ms`)
+    await Promise.all(users.map((user) => user.catchUp()))
+    const outages = await Promise.all(users.map((user) => user.outageSince(sinceMs)))
+    await Promise.all(users.map((user, i) => user.judge(t, JSON.stringify(outages[i]))))
+    for (const [i, { consumeGapMs, failedSends, sendGapMs }] of outages.entries()) {
+      const { name } = users[i]!
+      equal(failedSends, 0, `failed sends of ${name}`)
+      assertBound(sendGapMs <= 3000, `${name} sent nothing for ${sendGapMs} ms`)
+      assertBound(consumeGapMs <= 5000, `${name} consumed nothing for ${consumeGapMs} ms`)
+    }
+    assertBound(tookMs <= STOP_MS, `the leader exited after ${tookMs} ms`)
   })
-  // The client keeps using the old leader for longer than an ordinary shutdown takes.
-  const untilMs = Date.now() + PROMPT_STOP_MS
-  while (Date.now() < untilMs) await users[0]!.waitForSend()
-  equal(exitedMs, 0, 'the leader must wait for its client')
-  const sinceMs = Date.now()
-  process.kill(pid, 'SIGTERM')
-  await stopped
-  assertBound(exitedMs - sinceMs <= PROMPT_STOP_MS, `it exited after ${exitedMs - sinceMs} ms`)
+
+  test('a second signal ends the wait for clients [full]', async (t) => {
+    const { leader, users } = await start(t, ['java5'])
+    const { pid } = leader
+    let exitedMs = 0
+    const stopped = leader.stop().finally(() => {
+      exitedMs = Date.now()
+    })
+    // The client keeps using the old leader for longer than an ordinary shutdown takes.
+    const untilMs = Date.now() + PROMPT_STOP_MS
+    while (Date.now() < untilMs) await users[0]!.waitForSend()
+    equal(exitedMs, 0, 'the leader must wait for its client')
+    const sinceMs = Date.now()
+    process.kill(pid, 'SIGTERM')
+    await stopped
+    assertBound(exitedMs - sinceMs <= PROMPT_STOP_MS, `it exited after ${exitedMs - sinceMs} ms`)
+  })
 })

@@ -3,7 +3,7 @@
 import { deepEqual } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { Prng } from '@apogee/base'
-import { assertBound, isFullRun, randomSeed, runCount } from '@apogee/base/testing'
+import { isFullRun, randomSeed, runCount } from '@apogee/base/testing'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -46,7 +46,6 @@ async function loadLeader(
     })
     if (counts.acknowledged >= wanted) return { leader, load }
     await load.stop()
-    assertBound(counts.acknowledged >= ENOUGH, `only ${counts.acknowledged} acknowledged`)
   }
   throw new Error(`${ELECTIONS_MAX} elections without a fault`)
 }

@@ -23,7 +23,8 @@ const OK = 0
 const SERVICE_NOT_AVAILABLE = 14
 /** Longer than a follower waits before it stands for election. */
 const ABSENT_MS = 1500
-const LEASE_END_MS = 15_000
+const LEASE_END_MS = 60_000
+const PROGRESS = 200
 const LIGHT = { connections: 2, inFlight: 8, bodyBytesMax: 1500 }
 
 let group: Cluster
@@ -48,7 +49,8 @@ async function pauses(t: TestContext): Promise<void> {
     const old = await group.leader()
     const load = new Load(history, random, nextId, new Map(), LIGHT)
     await load.start(old.address)
-    await sleep(500 + random.below(500))
+    await load.waitForMore(PROGRESS)
+    await sleep(random.below(500))
     old.suspend()
     const others = group.nodes.filter((node) => node !== old)
     const startMs = performance.now()
@@ -83,10 +85,12 @@ async function followerFails(t: TestContext): Promise<void> {
     await sleep(random.below(500))
     await server.kill()
     await sleep(ABSENT_MS)
+    await load.waitForMore(PROGRESS)
     await server.start()
     await sleep(random.below(500))
     server.suspend()
     await sleep(ABSENT_MS)
+    await load.waitForMore(PROGRESS)
     server.resume()
     await sleep(random.below(500))
   })

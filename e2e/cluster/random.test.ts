@@ -15,6 +15,7 @@ describe(`three masters and three slaves, seed ${SEED}`, () => {
     const run = new FaultRun({
       seed: SEED,
       seconds: SECONDS,
+      acknowledgedMin: SECONDS * 10 + 1,
       others: OTHERS,
       dir: temporaryFolder('cluster-faults'),
       log: (line) => t.diagnostic(line),

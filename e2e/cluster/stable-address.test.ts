@@ -1,6 +1,7 @@
 // Fails the leader of a Raft group behind HAProxy, while unmodified clients on their default settings send and consume.
 // Each client runs twice: connected through the leader, and connected through a follower.
 
+import { ok } from 'node:assert/strict'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -8,8 +9,8 @@ import { assertBound } from '@apogee/base/testing'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
-import { type ClientKind, startDefaultClient } from './client-drivers.ts'
-import { ClientUser, type Outage } from './client-user.ts'
+import type { ClientKind } from './client-drivers.ts'
+import { type ClientUser, type Outage, startDefaultUser } from './client-user.ts'
 import { LoadBalancer } from './load-balancer.ts'
 
 const KINDS: readonly ClientKind[] = ['java5', 'java4', 'go', 'grpc', 'apogee']
@@ -26,25 +27,36 @@ async function start(t: TestContext): Promise<{ group: Cluster; users: ClientUse
   t.after(() => balancer.kill())
   const group = await Cluster.start({ dir, topology: 'raft', nodeConfs: balancer.memberConfs })
   t.after(() => group.kill())
-  const leader = group.nodes.indexOf(await group.leader())
-  const follower = (leader + 1) % group.nodes.length
-  const users: ClientUser[] = []
-  for (const [role, member] of Object.entries({ leader, follower })) {
-    const startUser = async (kind: ClientKind): Promise<void> => {
-      const name = `${kind}_via_${role}`
+  const startUsers = (role: string): Promise<ClientUser[]> => {
+    const starts = KINDS.map((kind) => {
       const address = kind === 'grpc' ? balancer.grpcAddress : group.namesrv.address
-      const user = new ClientUser(name, await startDefaultClient(kind, address, join(dir, name)))
-      t.after(() => user.kill())
-      users.push(user)
-      await group.createTopic(user.topic, 4)
-      await user.start()
-    }
-    await balancer.through(member, async () => {
-      for (const kind of KINDS) await startUser(kind)
-      await Promise.all(users.map((user) => user.catchUp()))
+      return startDefaultUser(t, kind, address, join(dir, `${kind}_via_${role}`))
     })
+    return Promise.all(starts)
   }
+  // The processes start first, because that load can cause an election. They connect later.
+  const [viaLeader, viaFollower] = await Promise.all([startUsers('leader'), startUsers('follower')])
+  const users = [...viaLeader, ...viaFollower]
+  for (const { topic } of users) await group.createTopic(topic, 4)
+  const connect = (member: number, some: readonly ClientUser[]): Promise<void> =>
+    balancer.through(member, async () => {
+      for (const user of some) await user.start()
+      await Promise.all(some.map((user) => user.catchUp()))
+    })
+  const leader = group.nodes.indexOf(await group.leader())
+  await connect(leader, viaLeader)
+  await connect((leader + 1) % group.nodes.length, viaFollower)
   return { group, users }
+}
+
+function assertOutage(name: string, outage: Outage, limits: Outage): void {
+  const { consumeGapMs, failedSends, sendGapMs } = outage
+  ok(failedSends <= limits.failedSends, `${failedSends} sends of ${name} failed`)
+  assertBound(sendGapMs <= limits.sendGapMs, `${name} sent nothing for ${sendGapMs} ms`)
+  assertBound(
+    consumeGapMs <= limits.consumeGapMs,
+    `${name} consumed nothing for ${consumeGapMs} ms`,
+  )
 }
 
 async function failLeader(
@@ -61,16 +73,11 @@ async function failLeader(
   // A send that was in flight can block its thread until it times out, while other threads already succeed.
   for (const user of users) user.addSender()
   await Promise.all(users.map((user) => user.catchUp()))
-  const checks = users.map(async (user) => {
-    const outage = await user.outageSince(sinceMs)
-    await user.judge(t, JSON.stringify(outage))
-    const bounds = { ...TARGET, ...exceptions[user.name as keyof Exceptions] }
-    return (['sendGapMs', 'consumeGapMs', 'failedSends'] as const)
-      .filter((key) => outage[key] > bounds[key])
-      .map((key) => `${user.name}: ${key} is ${outage[key]}, above ${bounds[key]}`)
-  })
-  const exceeded = (await Promise.all(checks)).flat()
-  assertBound(exceeded.length === 0, exceeded.join('\n'))
+  const outages = await Promise.all(users.map((user) => user.outageSince(sinceMs)))
+  await Promise.all(users.map((user, i) => user.judge(t, JSON.stringify(outages[i]))))
+  for (const [i, { name }] of users.entries()) {
+    assertOutage(name, outages[i]!, { ...TARGET, ...exceptions[name as keyof Exceptions] })
+  }
 }
 
 test('clients continue when the leader is killed with sends in flight [full]', async (t) => {
@@ -107,9 +114,7 @@ async function failLeaderWithWitness(
   const nodeConfs = balancer.memberConfs.with(2, { ...balancer.memberConfs[2], httpPort: 0 })
   const group = await Cluster.start({ dir, topology: 'witness', nodeConfs })
   t.after(() => group.kill())
-  const client = await startDefaultClient('java5', group.namesrv.address, join(dir, 'java'))
-  const user = new ClientUser('java5', client)
-  t.after(() => user.kill())
+  const user = await startDefaultUser(t, 'java5', group.namesrv.address, join(dir, 'java5'))
   await group.createTopic(user.topic, 4)
   await user.start()
   await user.catchUp()
@@ -120,8 +125,7 @@ async function failLeaderWithWitness(
   await user.catchUp()
   const outage = await user.outageSince(sinceMs)
   await user.judge(t, JSON.stringify(outage))
-  for (const key of ['sendGapMs', 'consumeGapMs', 'failedSends'] as const)
-    assertBound(outage[key] <= TARGET[key], `${key} is ${outage[key]}`)
+  assertOutage(user.name, outage, TARGET)
 }
 
 test('a default Java client continues when the leader of a group with a witness is killed [full]', async (t) => {

@@ -1,8 +1,8 @@
 // Checks that a cluster accepts messages all the time, for example a Raft group while its followers fail.
 
-import { ok } from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound } from '@apogee/base/testing'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import type { Cluster } from '../harness/cluster.ts'
 import type { Load } from '../kill/load.ts'
@@ -47,5 +47,5 @@ export async function longestPauseMs(
 /** Checks that the longest pause was short. */
 export function assertSteady(t: TestContext, pauseMs: number): void {
   t.diagnostic(`at most ${Math.round(pauseMs)} ms without SEND_OK`)
-  ok(pauseMs <= PAUSE_MS_MAX, `no SEND_OK for ${Math.round(pauseMs)} ms`)
+  assertBound(pauseMs <= PAUSE_MS_MAX, `no SEND_OK for ${Math.round(pauseMs)} ms`)
 }

@@ -1,11 +1,11 @@
 // Tests a master of the role SYNC_MASTER with its slave. After SEND_OK, a message is still there when the master is
 // killed. When the master cannot guarantee that, it gives other answers.
 
-import { deepEqual, equal, ok } from 'node:assert/strict'
+import { deepEqual, equal } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
-import { randomSeed, runCount } from '@apogee/base/testing'
+import { assertBound, randomSeed, runCount } from '@apogee/base/testing'
 import { Cluster } from '../harness/cluster.ts'
 import { haStatus } from '../harness/ha-status.ts'
 import { temporaryFolder } from '../harness/processes.ts'
@@ -23,7 +23,6 @@ const SLAVE_NOT_AVAILABLE = 11
 const FLUSH_SLAVE_TIMEOUT = 12
 /** The master is killed after this many SEND_OK. This is a number and not a time, because machines differ in speed. */
 const ENOUGH = 200
-const ENOUGH_MS_MAX = 30_000
 /**
  * No answer in these tests may take this long. An answer that comes within a third of this time has not waited for the
  * slave.
@@ -44,7 +43,7 @@ async function start(conf: Record<string, string | number | boolean>): Promise<v
  * round begins.
  */
 async function kills(flushDiskType: string, t: TestContext): Promise<void> {
-  await start({ flushDiskType })
+  await start({ flushDiskType, slaveTimeout: FOREVER_MS, syncFlushTimeout: FOREVER_MS })
   const { master, slave } = cluster
   const random = new Prng(SEED)
   const history = new History()
@@ -53,13 +52,12 @@ async function kills(flushDiskType: string, t: TestContext): Promise<void> {
   for (let round = 0; round < KILLS; round++) {
     const load = new Load(history, random, nextId, positions)
     await load.start(master.address)
-    await load.waitForAcknowledged(ENOUGH, ENOUGH_MS_MAX)
+    await load.waitForMore(ENOUGH)
     await sleep(random.below(1200))
     await master.kill()
     await load.stop()
     nextId = load.nextId
     const { acknowledged, consumed, refused } = load.counts
-    ok(acknowledged >= ENOUGH, `only ${acknowledged} acknowledged in round ${round}`)
     equal(refused, 0, JSON.stringify([...load.refusals]))
     const shown = await readAll(slave.address)
     t.diagnostic(
@@ -95,7 +93,7 @@ describe(`synchronous double write, seed ${SEED}`, () => {
     await slave.kill()
     const { code, tookMs } = await timed(send)
     equal(code, SLAVE_NOT_AVAILABLE)
-    ok(tookMs < FOREVER_MS / 3, `${tookMs} ms`)
+    assertBound(tookMs < FOREVER_MS / 3, `${tookMs} ms`)
     await slave.start()
     await cluster.waitUntilInSync()
     equal(await send(), OK)
@@ -122,7 +120,7 @@ describe(`synchronous double write, seed ${SEED}`, () => {
     const { code, tookMs } = await timed(() => sendOnce(master.address, topic, false))
     slave.resume()
     equal(code, OK)
-    ok(tookMs < FOREVER_MS / 3, `${tookMs} ms`)
+    assertBound(tookMs < FOREVER_MS / 3, `${tookMs} ms`)
   })
 
   test('minInSyncReplicas refuses before anything is stored', async () => {

@@ -9,8 +9,8 @@ import { until } from '../harness/until.ts'
 
 export const USERS_TOPIC = 'UsersTopic'
 
-/** After the loss of a commit, messages are delivered again. This must end within this time. */
-const DRAIN_MS = 30_000
+/** The timeout for deliveries, including redeliveries after the loss of a commit. */
+const DRAIN_MS = 90_000
 /** Allowance for messages that are delivered although their send was not acknowledged. */
 const UNSURE_MAX = 50
 

@@ -2,7 +2,7 @@
 
 import { deepEqual, equal, match, notEqual } from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
+import { mkdirSync, readdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { assertBound } from '@apogee/base/testing'
@@ -10,6 +10,7 @@ import { caughtUp, commitOffset, committedOffset } from '../harness/broker-facts
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { apogeeBin, rootFolder } from '../harness/builds.ts'
 import { type Cluster, peersOf } from '../harness/cluster.ts'
+import { temporaryFolder } from '../harness/processes.ts'
 import { createTopic } from '../harness/raw-client.ts'
 import type { BrokerConf } from '../harness/target.ts'
 import { sendWhole } from './one-send.ts'
@@ -195,8 +196,10 @@ const RELEASE = '875286f1'
 const skip = spawnSync('git', ['cat-file', '-e', RELEASE], { cwd: rootFolder }).status !== 0
 
 function releasedProgram(): string {
-  const dir = join(rootFolder, '.cache', `release-${RELEASE}`)
-  rmSync(dir, { recursive: true, force: true })
+  const parent = temporaryFolder('release')
+  // The release finds its own packages first, and then the dependencies of this checkout.
+  symlinkSync(join(rootFolder, 'node_modules'), join(parent, 'node_modules'))
+  const dir = join(parent, RELEASE)
   mkdirSync(join(dir, 'node_modules/@apogee'), { recursive: true })
   execFileSync(
     'git',

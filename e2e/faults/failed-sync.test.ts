@@ -1,9 +1,11 @@
 // Lets system calls of the broker fail. After a failed sync the broker never acknowledges a message again. It logs the
 // reason, ends, and reads the disk at its next start. Only when the device is full may it go on after there is space
 // again.
+
 import { deepEqual, match, ok } from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { Prng } from '@apogee/base'
+import { assertBound } from '@apogee/base/testing'
 import type { ApogeeProcess } from '../harness/apogee.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { createTopic } from '../harness/raw-client.ts'
@@ -19,7 +21,7 @@ import { attachTrace, linesOf } from './traced-broker.ts'
 
 const LOAD_MS = 300
 /** Time until the error occurs. strace makes the broker slow. */
-const FAILURE_MS_MAX = 15_000
+const FAILURE_MS_MAX = 60_000
 /** The broker ends within about 30 ms on an idle machine, but this one may be busy. */
 const EXIT_MS_MAX = 3000
 
@@ -59,7 +61,7 @@ async function failUnderLoad(
   console.log(`${failed.inject}: ended ${exitMs.toFixed(0)} ms after the error`)
   if (exitMs > EXIT_MS_MAX) console.log(broker.logText())
   ok(end !== null && end.code !== null && end.code !== 0, `exit code is ${end?.code}`)
-  ok(exitMs < EXIT_MS_MAX, `the process ended within ${EXIT_MS_MAX} ms`)
+  assertBound(exitMs < EXIT_MS_MAX, `the process ended after ${exitMs} ms`)
   match(broker.logText(), failureOf(failed.logged))
   // Messages that were acknowledged before strace was attached are not in the trace. They do not count.
   if (failed.flush === 'SYNC_FLUSH') {
@@ -100,8 +102,10 @@ async function waitForRoom(broker: FaultBroker, { running }: ApogeeProcess): Pro
   const trace = await attachTrace(running.pid, 'fdatasync:error=ENOSPC:when=3')
   await until('space is back', FAILURE_MS_MAX, () => /"disk_space_back"/.test(broker.logText()))
   match(broker.logText(), /"disk_full"/)
-  const { acknowledged } = load.counts
-  await until('sends are taken', EXIT_MS_MAX, () => load.counts.acknowledged > acknowledged + 10)
+  const startedMs = performance.now()
+  await load.waitForMore(11)
+  const tookMs = performance.now() - startedMs
+  assertBound(tookMs <= EXIT_MS_MAX, `sends were accepted after ${tookMs} ms`)
   ok(running.running, 'the broker goes on')
   await killAndWait(running)
   await load.stop()

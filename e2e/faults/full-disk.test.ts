@@ -1,10 +1,12 @@
 // Tests a full disk. The broker refuses new messages and serves all other requests. It accepts messages again as soon
 // as there is space.
+
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { closeSync, openSync, rmSync, statfsSync, utimesSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound } from '@apogee/base/testing'
 import { logFileNames } from '../cluster/compare-logs.ts'
 import { codes, createTopic, RawClient } from '../harness/raw-client.ts'
 import type { BrokerConf } from '../harness/target.ts'
@@ -19,7 +21,7 @@ import { LoopVolume, MemoryVolume } from './volume.ts'
 const VOLUME_MIB = 96
 /** XFS cannot create a file system of less than 300 MiB. */
 const VOLUME_SIZES_MIB = { ext4: VOLUME_MIB, xfs: 320 } as const
-const FULL_MS_MAX = 20_000
+const WAIT_MS = 120_000
 const RESUME_MS_MAX = 5000
 const DELETE_EXPIRED_COMMITLOG = 329
 const REFUSED = /^14 .*disk/
@@ -78,6 +80,11 @@ async function judge(
   deepEqual(refusedButThere, [], 'a refused message is in the log')
 }
 
+async function assertAccepted(sender: SteadySender, count: number): Promise<void> {
+  const tookMs = await sender.waitForAcknowledged(count, WAIT_MS)
+  assertBound(tookMs <= RESUME_MS_MAX, `${count} sends took ${tookMs} ms`)
+}
+
 function assertRefusedWithReason(sender: SteadySender): void {
   for (const reason of sender.refusals().keys()) match(reason, REFUSED)
 }
@@ -90,26 +97,26 @@ async function fillAndReturn(broker: FaultBroker, ballast: Ballast): Promise<voi
   ballast.leave(12)
   const first = newSender(history, 0)
   await first.start(broker.brokerAddr)
-  await first.waitForRefused(50, FULL_MS_MAX)
+  await first.waitForRefused(50, WAIT_MS)
   // The consume queues, the index and the checkpoint need space too, and this is enough time for all of them.
   await sleep(2500)
   await judge(broker, history, [first])
   assertRefusedWithReason(first)
   ok(running.running, 'the broker lives on')
   ballast.remove()
-  await first.waitForAcknowledged(500, RESUME_MS_MAX)
+  await assertAccepted(first, 500)
 
   ballast.leave(1)
-  await first.waitForRefused(50, FULL_MS_MAX)
+  await first.waitForRefused(50, WAIT_MS)
   await killAndWait(running)
   await first.stop()
   ;({ running } = await broker.start())
   const second = newSender(history, first.nextId)
   await second.start(broker.brokerAddr)
-  await second.waitForRefused(50, FULL_MS_MAX)
+  await second.waitForRefused(50, WAIT_MS)
   await judge(broker, history, [first, second])
   ballast.remove()
-  await second.waitForAcknowledged(500, RESUME_MS_MAX)
+  await assertAccepted(second, 500)
   await second.stop()
   assertRefusedWithReason(second)
 
@@ -148,14 +155,14 @@ async function refusedByRatio(): Promise<void> {
     const { running } = await broker.start()
     await createTopic(broker.brokerAddr, topic, queues)
     await sender.start(broker.brokerAddr)
-    await sender.waitForAcknowledged(100, RESUME_MS_MAX)
+    await assertAccepted(sender, 100)
     ballast.leave(8)
-    await sender.waitForRefused(50, FULL_MS_MAX)
+    await sender.waitForRefused(50, WAIT_MS)
     ok(usedRatio(volume.path) > 0.9)
     ok(usedRatio(volume.path) < 0.97, 'refused though the device has space')
     await judge(broker, history, [sender])
     ballast.remove()
-    await sender.waitForAcknowledged(100, RESUME_MS_MAX)
+    await assertAccepted(sender, 100)
     await sender.stop()
     assertRefusedWithReason(sender)
     await judge(broker, history, [sender])
@@ -174,7 +181,7 @@ async function expiredFilesGo(): Promise<void> {
     const { running } = await broker.start()
     await createTopic(broker.brokerAddr, topic, queues)
     await sender.start(broker.brokerAddr)
-    await sender.waitForAcknowledged(8000, FULL_MS_MAX)
+    await sender.waitForAcknowledged(8000, WAIT_MS)
     await sender.stop()
     const logDir = join(broker.storeDir, 'commitlog')
     const names = logFileNames(logDir)

@@ -1,8 +1,10 @@
 // Suspends a broker for longer than its timeouts, and resumes it.
+
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
+import { assertBound, isTimingRun } from '@apogee/base/testing'
 import { temporaryFolder } from '../harness/processes.ts'
 import { createTopic, RawClient } from '../harness/raw-client.ts'
 import { History } from '../kill/history.ts'
@@ -14,11 +16,17 @@ import { requireTools } from './tools.ts'
 const LONG_PAUSE_MS = 10_000
 const SHORT_PAUSES = 10
 const RECOVER_MS_MAX = 5000
+const WAIT_MS = 60_000
 
 async function pause(pid: number, ms: number): Promise<void> {
   process.kill(pid, 'SIGSTOP')
   await sleep(ms)
   process.kill(pid, 'SIGCONT')
+}
+
+async function assertServed(sender: SteadySender, count: number): Promise<void> {
+  const tookMs = await sender.waitForAcknowledged(count, WAIT_MS)
+  assertBound(tookMs <= RECOVER_MS_MAX, `${count} sends took ${tookMs} ms`)
 }
 
 async function pausesUnderLoad(broker: FaultBroker): Promise<void> {
@@ -29,13 +37,13 @@ async function pausesUnderLoad(broker: FaultBroker): Promise<void> {
   const pauses = { pauseMs: 1, refusedPauseMs: 20 }
   const sender = new SteadySender({ history, firstId: 0, ...shape, ...pauses })
   await sender.start(broker.brokerAddr)
-  await sender.waitForAcknowledged(200, RECOVER_MS_MAX)
+  await assertServed(sender, 200)
   await pause(running.pid, LONG_PAUSE_MS)
   // The sender still uses the same connections, and nothing was restarted.
-  await sender.waitForAcknowledged(200, RECOVER_MS_MAX)
+  await assertServed(sender, 200)
   for (let number = 0; number < SHORT_PAUSES; number++) {
     await pause(running.pid, 100)
-    await sender.waitForAcknowledged(20, RECOVER_MS_MAX)
+    await assertServed(sender, 20)
   }
   const newcomer = await RawClient.connect(broker.brokerAddr)
   newcomer.close()
@@ -67,7 +75,7 @@ async function killWhilePaused(broker: FaultBroker): Promise<void> {
   await killAndWait(restarted.running)
 }
 
-describe('pauses', () => {
+describe('pauses', { concurrency: !isTimingRun() }, () => {
   before(requireTools)
 
   for (const flushDiskType of ['ASYNC_FLUSH', 'SYNC_FLUSH']) {

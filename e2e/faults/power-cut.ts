@@ -5,8 +5,10 @@
 // With SYNC_FLUSH, the exit code is 0 when no acknowledged message was lost. With ASYNC_FLUSH, it is 0 when some were
 // lost, but only the newest ones. Otherwise it is 1. The seed decides when the power is cut, but not what the broker is
 // doing then.
+
 import { parseArgs } from 'node:util'
 import { Prng } from '@apogee/base'
+import { assertBound } from '@apogee/base/testing'
 import type { RunningProcess } from '../harness/processes.ts'
 import { createTopic } from '../harness/raw-client.ts'
 import type { Problem, Sighting } from '../kill/history.ts'
@@ -20,12 +22,14 @@ import { type FileSystem, LoopVolume, nameAnotherBoot } from './volume.ts'
 const VOLUME_MIB = 1024
 /** After this many bytes of log, the test creates a new file system, so that the volume never becomes full. */
 const LOG_BYTES_MAX = 256 << 20
+const ACKNOWLEDGED_MIN = 51
 const LOAD_MS_MIN = 100
 const LOAD_MS_SPREAD = 700
 /** After every fourth power cut, another one follows while the broker recovers. */
 const CUT_DURING_RECOVERY = 4
 /** A broker under load notices the dead disk at once, and must end by itself within this time. */
 const EXIT_MS_MAX = 3000
+const EXIT_TIMEOUT_MS = 60_000
 
 export interface PowerCutOptions {
   fileSystem: FileSystem
@@ -75,7 +79,7 @@ class PowerCutRun {
       this.fresh = false
       const load = new Load(this.history, this.random, this.nextId, this.positions)
       await load.start(this.broker.brokerAddr)
-      await load.waitForAcknowledged(1, 30_000)
+      await load.waitForMore(ACKNOWLEDGED_MIN)
       const loadMs = LOAD_MS_MIN + this.random.below(LOAD_MS_SPREAD)
       await new Promise((resolve) => setTimeout(resolve, loadMs))
       const power = await this.volume.armPowerCut()
@@ -88,7 +92,6 @@ class PowerCutRun {
       this.report.acknowledged += load.counts.acknowledged
       const { acknowledged, consumed } = load.counts
       const line = `cycle ${cycle}: ${loadMs} ms, ${acknowledged} acknowledged, ${consumed} consumed`
-      if (acknowledged === 0) throw new Error(`${line}: no load`)
       this.options.log(line)
     } finally {
       await killAndWait(running)
@@ -100,9 +103,12 @@ class PowerCutRun {
   }
 
   private async expectExit(running: RunningProcess): Promise<void> {
-    const end = await endOf(running, EXIT_MS_MAX)
+    const startedMs = performance.now()
+    const end = await endOf(running, EXIT_TIMEOUT_MS)
+    const tookMs = performance.now() - startedMs
+    assertBound(tookMs <= EXIT_MS_MAX, `the broker ran on a dead disk for ${tookMs} ms`)
     if (end !== null && end.code !== 0 && end.code !== null) return
-    const how = end === null ? `still ran after ${EXIT_MS_MAX} ms` : `exited ${end.code}`
+    const how = end === null ? `still ran after ${EXIT_TIMEOUT_MS} ms` : `exited ${end.code}`
     throw new Error(`the broker met a dead disk and ${how}`)
   }
 

@@ -53,9 +53,9 @@ export class SteadySender {
     for (const client of this.clients) client.close()
   }
 
-  /** Waits until `count` more messages are acknowledged. Rejects when the time is up. */
-  async waitForAcknowledged(count: number, timeoutMs: number): Promise<void> {
-    await this.traffic.waitForAcknowledged(count, timeoutMs)
+  /** Waits until `count` more messages are acknowledged, and returns the time that it took in ms. */
+  async waitForAcknowledged(count: number, timeoutMs: number): Promise<number> {
+    return await this.traffic.waitForAcknowledged(count, timeoutMs)
   }
 
   /** Waits until `count` more messages are refused. Rejects when the time is up. */

@@ -13,7 +13,8 @@ import { traceEvents } from './system-call-trace.ts'
 import { requireTools } from './tools.ts'
 import { attachTrace, linesOf } from './traced-broker.ts'
 
-const LOAD_MS = 2500
+/** With 96 sends in flight, this many need more than 50 syncs. */
+const MESSAGES = 5000
 
 /**
  * Runs a load while strace traces the broker. Each acknowledgement that the client got must be in the trace; otherwise
@@ -27,15 +28,13 @@ async function tracedRun(flushDiskType: string): Promise<SyncOrderVerdict> {
     const trace = await attachTrace(running.pid)
     const load = new Load(new History(), new Prng(1), 0, new Map())
     await load.start(broker.brokerAddr)
-    await load.waitForAcknowledged(201, 30_000)
-    await new Promise((resolve) => setTimeout(resolve, LOAD_MS))
+    await load.waitForMore(MESSAGES)
     await killAndWait(running)
     await load.stop()
     await trace.running.exited
     const verdict = judgeSyncOrder(traceEvents(linesOf(trace.file)), readLog(broker.storeDir).sizes)
     const { acknowledged, early, syncs } = verdict
     console.log(`${flushDiskType}: ${acknowledged} replies, ${early.length} early, ${syncs} syncs`)
-    ok(load.counts.acknowledged > 200, 'the broker was under load')
     ok(acknowledged >= load.counts.acknowledged, 'every reply is in the trace')
     return verdict
   } finally {

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { after, before, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { deflateSync } from 'node:zlib'
+import { assertBound } from '@apogee/base/testing'
 import { MessageSysFlag } from '@apogee/protocol'
 import { apogeeCommand, startApogeeProcess } from '../harness/apogee.ts'
 import { BrokerNode } from '../harness/broker-node.ts'
@@ -154,7 +155,7 @@ async function twoMasters(): Promise<void> {
     await store(masters[master]!, 'singles', Buffer.from(`m${index}`))
     const startMs = Date.now()
     const received = await python.receive('singles', HIDDEN_MS)
-    ok(Date.now() - startMs < PROMPT_MS, `m${index} took ${Date.now() - startMs} ms`)
+    assertBound(Date.now() - startMs < PROMPT_MS, `m${index} took ${Date.now() - startMs} ms`)
     deepEqual(bodiesOf(received), [`m${index}`])
     await python.acknowledge('singles', received[0]!.messageId)
   }

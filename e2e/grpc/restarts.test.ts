@@ -1,6 +1,6 @@
 // The gRPC clients go on when a broker dies, and get every message that was acknowledged.
 
-import { afterEach, describe, type TestContext, test } from 'node:test'
+import { after, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { endAllProcesses, temporaryFolder } from '../harness/processes.ts'
 import { waitForRoute } from '../harness/raw-client.ts'
@@ -11,22 +11,26 @@ import { type Language, languages, Sdk } from './sdks.ts'
 import { type GrpcServers, startApart, startTogether } from './servers.ts'
 import { SdkTraffic } from './traffic.ts'
 
-const TEST_MS = 300_000
+const TEST_MS = 600_000
 const DOWN_MS = 500
 const target = chosenTarget()
 
-let sdks: readonly Sdk[] = []
+/** Resolves when the tests that have begun have had their fault. */
+let turn: Promise<unknown> = Promise.resolve()
 
 async function startSdks(
+  t: TestContext,
   wanted: readonly Language[],
   dir: string,
   endpoints: (language: Language) => string,
-): Promise<void> {
+): Promise<Sdk[]> {
   // A send to a dead broker shall fail as soon as it does for users.
   const usualTimeoutMs = 3000
-  sdks = await Promise.all(
+  const sdks = await Promise.all(
     wanted.map((name) => Sdk.start(name, endpoints(name), dir, usualTimeoutMs)),
   )
+  t.after(() => Promise.all(sdks.map((sdk) => sdk.kill())))
+  return sdks
 }
 
 interface Trouble {
@@ -44,8 +48,13 @@ function isAskedSoon({ language }: Sdk, { hitsProxies }: Trouble): boolean {
   return !hitsProxies || language === 'java' || language === 'nodejs'
 }
 
-/** Lets every client send and consume before, during and after the trouble, and then checks the messages. */
-async function through(t: TestContext, place: Place, trouble: Trouble): Promise<void> {
+/** Lets every client send and consume before, during and after the trouble. */
+async function through(
+  t: TestContext,
+  sdks: readonly Sdk[],
+  place: Place,
+  trouble: Trouble,
+): Promise<SdkTraffic[]> {
   await Promise.all(sdks.map((sdk) => warmUp(sdk, place)))
   const traffic = await Promise.all(
     sdks.map(async (sdk) => {
@@ -62,7 +71,16 @@ async function through(t: TestContext, place: Place, trouble: Trouble): Promise<
   await trouble.run()
   const tookMs = await Promise.all(traffic.map((one) => one.flows()))
   t.diagnostic(`messages flow again after ${tookMs.map(Math.round).join(', ')} ms`)
-  await Promise.all(traffic.map((one) => one.judge(t)))
+  return traffic
+}
+
+/** The tests cause their faults one at a time, which needs the CPU. They then wait for redeliveries concurrently. */
+function testFault(title: string, cause: (t: TestContext) => Promise<SdkTraffic[]>): void {
+  test(title, { timeout: TEST_MS }, async (t) => {
+    const caused = turn.then(() => cause(t))
+    turn = Promise.allSettled([caused])
+    await Promise.all((await caused).map((one) => one.judge(t)))
+  })
 }
 
 async function restart({ broker }: GrpcServers): Promise<void> {
@@ -71,39 +89,35 @@ async function restart({ broker }: GrpcServers): Promise<void> {
   await broker.start()
 }
 
-describe(`gRPC clients with ${target}, while brokers die`, () => {
-  afterEach(async () => {
-    await Promise.all(sdks.map((sdk) => sdk.kill()))
-    await endAllProcesses()
-    sdks = []
-  })
+describe(`gRPC clients with ${target}, while brokers die`, { concurrency: true }, () => {
+  after(endAllProcesses)
 
-  test('a broker is killed behind its proxy, and comes back', { timeout: TEST_MS }, async (t) => {
+  testFault('a broker is killed behind its proxy, and comes back', async (t) => {
     const dir = temporaryFolder('grpc-apart')
     const running = await startApart({ dir, broker: target, proxy: target })
-    await startSdks(languages, dir, () => running.endpoints)
-    await through(t, running, { hitsProxies: false, run: () => restart(running) })
+    const sdks = await startSdks(t, languages, dir, () => running.endpoints)
+    return await through(t, sdks, running, { hitsProxies: false, run: () => restart(running) })
   })
 
-  test('a broker is killed with its proxy, and comes back', { timeout: TEST_MS }, async (t) => {
+  testFault('a broker is killed with its proxy, and comes back', async (t) => {
     const dir = temporaryFolder('grpc-together')
     const running = await startTogether(target, dir)
     // Go and Python tell their settings every five minutes, and Apache's proxy serves nobody whose settings it lacks.
     const patient = languages.filter(
       (name) => target === 'apogee' || !['go', 'python'].includes(name),
     )
-    await startSdks(patient, dir, () => running.endpoints)
-    await through(t, running, { hitsProxies: true, run: () => restart(running) })
+    const sdks = await startSdks(t, patient, dir, () => running.endpoints)
+    return await through(t, sdks, running, { hitsProxies: true, run: () => restart(running) })
   })
 
-  test('the master of a Raft group is killed with its proxy', { timeout: TEST_MS }, async (t) => {
+  testFault('the master of a Raft group is killed with its proxy', async (t) => {
     const dir = temporaryFolder('grpc-raft')
     const { endpoints, group, proxies } = await startRaftServers(target, dir)
     const leader = group.nodes[0]!
     // The Node.js client can resolve only one address.
     const endpointsOf = (name: Language): string =>
       name === 'nodejs' ? endpoints[1]! : endpoints.join(';')
-    await startSdks(languages, dir, endpointsOf)
+    const sdks = await startSdks(t, languages, dir, endpointsOf)
     // The start of the clients has kept the machine busy, which can cost a master its majority.
     await untilFirstLeads(group)
     const place: Place = {
@@ -113,6 +127,6 @@ describe(`gRPC clients with ${target}, while brokers die`, () => {
     const run = async (): Promise<void> => {
       await Promise.all([leader.kill(), proxies[0]?.kill()])
     }
-    await through(t, place, { hitsProxies: true, run })
+    return await through(t, sdks, place, { hitsProxies: true, run })
   })
 })

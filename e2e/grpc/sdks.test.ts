@@ -9,7 +9,7 @@ import { consumeScenarios } from './consume-scenarios.ts'
 import { consumerScenario, producerScenario, singleMessageScenario } from './operator-scenarios.ts'
 import { runPageProgram } from './page-programs.ts'
 import { awaitStored, ScenarioContext, warmUp } from './scenario.ts'
-import { type Language, languages, Sdk } from './sdks.ts'
+import { languages, Sdk } from './sdks.ts'
 import { liteScenario, liteSimpleScenario, sendScenarios } from './send-scenarios.ts'
 import { type GrpcServers, isApart, startTarget } from './servers.ts'
 
@@ -24,31 +24,31 @@ if (chosenTarget() === 'apogee' || isApart) scenarios.unshift(liteScenario)
 if (chosenTarget() === 'apogee' || !isApart) scenarios.push(consumerScenario, producerScenario)
 if (chosenTarget() === 'apogee') scenarios.push(singleMessageScenario)
 
+const dir = temporaryFolder('grpc')
+let servers: GrpcServers
+before(async () => {
+  servers = await startTarget(dir)
+})
+after(async () => {
+  await servers.end()
+})
+
+// These programs use the SDKs' default timeout of 3 s, so they run one at a time, before the other tests.
+if (isFullRun()) {
+  // Apache's proxy fails the first receive of Python's SDK, which does not wait for its settings.
+  const page = { timeout: 3 * SCENARIO_MS, skip: chosenTarget() !== 'apogee' }
+  test('the programs of docs/guide/grpc-sdks.md send and receive', page, async () => {
+    await createTypedTopic(servers.brokerAddr, 'orders', { queues: 1 })
+    await servers.awaitRoute('orders')
+    const folder = temporaryFolder('grpc-page')
+    for (const name of languages) {
+      match(await runPageProgram(name, servers.endpoints, folder), /^order 17$/m)
+    }
+    await awaitStored(servers.brokerAddr, 'orders', languages.length)
+  })
+}
+
 describe(`gRPC clients with ${chosenTarget()}`, { concurrency: true }, () => {
-  const dir = temporaryFolder('grpc')
-  let servers: GrpcServers
-  before(async () => {
-    servers = await startTarget(dir)
-  })
-  after(async () => {
-    await servers.end()
-  })
-
-  // These programs use the SDKs' default timeout of 3 s, which needs a quiet machine.
-  if (isFullRun()) {
-    // Apache's proxy fails the first receive of Python's SDK, which does not wait for its settings.
-    const page = { timeout: SCENARIO_MS, skip: chosenTarget() !== 'apogee' }
-    test('the programs of docs/guide/grpc-sdks.md send and receive', page, async () => {
-      await createTypedTopic(servers.brokerAddr, 'orders', { queues: 1 })
-      await servers.awaitRoute('orders')
-      const folder = temporaryFolder('grpc-page')
-      const run = (name: Language): Promise<string> =>
-        runPageProgram(name, servers.endpoints, folder)
-      for (const printed of await Promise.all(languages.map(run))) match(printed, /^order 17$/m)
-      await awaitStored(servers.brokerAddr, 'orders', languages.length)
-    })
-  }
-
   for (const language of languages) {
     describe(language, { concurrency: SCENARIOS_AT_ONCE }, () => {
       let sdk: Sdk

@@ -1,10 +1,12 @@
 // Puts full load on a broker: producers send unique messages, and consumers read them at once.
+
 import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Prng } from '@apogee/base'
 import { codes, type Fields, RawClient } from '../harness/raw-client.ts'
 import { FOUND, pullFields, readQueue } from '../harness/read-queue.ts'
 import { parseRecords, type StoredRecord } from '../harness/records.ts'
+import { until } from '../harness/until.ts'
 import type { History, Sighting } from './history.ts'
 
 export const topic = 'KillTopic'
@@ -12,6 +14,7 @@ export const queues = 8
 
 const STOP_TIMEOUT_MS = 2000
 const POLL_MS = 20
+const PROGRESS_TIMEOUT_MS = 120_000
 const PULL_SUSPEND_MS = 1000
 const GROUP = 'kill_group'
 
@@ -82,6 +85,17 @@ export class Load {
   async waitForAcknowledged(count: number, limitMs: number): Promise<void> {
     const untilMs = performance.now() + limitMs
     while (this.counts.acknowledged < count && performance.now() < untilMs) await sleep(POLL_MS)
+  }
+
+  /** Waits until `count` more messages have got SEND_OK. */
+  async waitForMore(count: number): Promise<void> {
+    const wanted = this.counts.acknowledged + count
+    const isReached = (): boolean => this.counts.acknowledged >= wanted
+    const state = (): string => JSON.stringify([this.counts, ...this.refusals])
+    await until(`${count} more acknowledgements`, PROGRESS_TIMEOUT_MS, isReached, {
+      pollMs: POLL_MS,
+      state,
+    })
   }
 
   /**

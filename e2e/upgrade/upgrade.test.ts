@@ -1,10 +1,11 @@
 // Opens the folders that earlier versions have written, and runs the programs that were written for them.
+
 import { deepEqual, equal } from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assertBound, isFullRun } from '@apogee/base/testing'
+import { isFullRun } from '@apogee/base/testing'
 import { RocketMQ } from '@apogee/client'
 import { connectAdmin, startCluster } from 'apogee'
 import { apogeeBin, rootFolder } from '../harness/builds.ts'
@@ -16,6 +17,7 @@ import {
   RunningProcess,
   temporaryFolder,
 } from '../harness/processes.ts'
+import { createTopic } from '../harness/raw-client.ts'
 import { until } from '../harness/until.ts'
 import { type Library, popTopic, readOn, readTopic } from './facts.ts'
 import { startGroup, stopGroup } from './raft-group.ts'
@@ -208,6 +210,9 @@ describe('the folder of a Raft group of an earlier version', () => {
       await group.waitUntilInSync()
       await assertHolds(nameservers, 'orders', manifest)
       deepEqual(await readUnread(nameservers, manifest.unread!.length), manifest.unread)
+      // The producer retries a send that an election interrupts, which must not store it twice.
+      const attributes = '+dedup.window=600'
+      await createTopic((await group.leader()).address, 'orders', 4, { attributes })
       // Each broker but the last one stops as the master once, so that another one takes over with the old messages.
       const mq = new RocketMQ({ nameservers })
       const producer = await mq.producer({ group: 'shop', timeoutMs: 30_000 })
@@ -223,10 +228,7 @@ describe('the folder of a Raft group of an earlier version', () => {
         await group.waitUntilInSync()
       }
       await mq.close()
-      const unread = await readUnread(nameservers, sent.length)
-      deepEqual([...new Set(unread)], sent)
-      // A busy machine can cause an election, after which a retried send is stored twice.
-      assertBound(unread.length === sent.length, `duplicates among ${unread.join()}`)
+      deepEqual(await readUnread(nameservers, sent.length), sent)
       await stopGroup(group)
     })
   }

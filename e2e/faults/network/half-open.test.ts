@@ -3,7 +3,7 @@
 
 import { ok } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { assertBound } from '@apogee/base/testing'
 import { startApogee } from '../../harness/apogee.ts'
 import type { ClientProgram } from '../../harness/client-program.ts'
 import { startApogeeClientIn } from '../../harness/other-clients.ts'
@@ -17,7 +17,7 @@ import { NetworkNamespace } from './network-namespace.ts'
 const TOPIC = 'HalfOpen'
 /** The client must recover within this time. */
 const RECOVER_MS_MAX = 15_000
-const FLOW_MS_MAX = 30_000
+const FLOW_MS_MAX = 60_000
 
 describe('half-open connections', () => {
   const dir = temporaryFolder('half-open')
@@ -59,16 +59,18 @@ describe('half-open connections', () => {
     const cutAt = Date.now()
     const cut = await cable.silenceEstablished(target.ports.broker)
     ok(cut > 0, 'there was a connection to cut')
-    await sleep(RECOVER_MS_MAX + 2000)
+    const silentAt = Date.now()
+    const wanted = seen.size + 200
+    await until('messages flow after the cut', FLOW_MS_MAX, () => seen.size >= wanted)
     const { sent, failed } = await client.run('stop-sender', { name: 's' })
     await until('every message is delivered', FLOW_MS_MAX, () => {
       return sent.every(({ body }) => seen.has(body))
     })
-    const afterCut = [...seen.values()].filter((at) => at > cutAt + 500)
+    const afterCut = [...seen.values()].filter((at) => at > silentAt + 500)
     const recoveredMs = Math.min(...afterCut) - cutAt
     t.diagnostic(
       `${cut} connections cut, first delivery after ${recoveredMs} ms; ${sent.length} sent, ${failed.length} failed`,
     )
-    ok(recoveredMs < RECOVER_MS_MAX, `no delivery within ${RECOVER_MS_MAX} ms`)
+    assertBound(recoveredMs < RECOVER_MS_MAX, `no delivery within ${RECOVER_MS_MAX} ms`)
   })
 })

@@ -1,9 +1,11 @@
 // Servers that know each other by name, with a DNS server of the test: slow answers, and a machine that vanishes and
 // returns at another address. Each process has its own network and its own /etc/resolv.conf. This test needs root.
+
 import { equal, match } from 'node:assert/strict'
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, type TestContext, test } from 'node:test'
+import { assertBound } from '@apogee/base/testing'
 import { sendOnce } from '../../cluster/one-send.ts'
 import { apogeeBin } from '../../harness/builds.ts'
 import { mustRun, RunningProcess, temporaryFolder } from '../../harness/processes.ts'
@@ -13,7 +15,8 @@ import type { Zone } from './mock-resolver.ts'
 import { type Place, SwitchedNetwork } from './switched-network.ts'
 
 const SUBNET = 91
-const LIMIT_MS = 20_000
+const LIMIT_MS = 60_000
+const RECOVER_MS_MAX = 20_000
 const dir = temporaryFolder('names')
 const zoneFile = join(dir, 'zone.json')
 const resolvConf = join(dir, 'resolv.conf')
@@ -103,6 +106,7 @@ test('a slave follows a master and a NameServer whose machine has vanished to th
     return (await sendOnce(master, 'orders')) === 0
   })
   t.diagnostic(`SEND_OK ${backMs} ms after the machine had vanished`)
+  assertBound(backMs <= RECOVER_MS_MAX, `SEND_OK after ${backMs} ms`)
   await waitForRoute(`${fresh.address}:9876`, 'orders')
   equal(await isReady(slave), true)
 })

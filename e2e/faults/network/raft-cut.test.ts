@@ -60,7 +60,7 @@ async function underLoad<T>(
   const leader = await group.leader()
   const load = new Load(history, random, nextId, new Map(), LIGHT)
   await load.start(leader.address)
-  await load.waitForAcknowledged(1, 30_000)
+  await load.waitForMore(1)
   const others = group.nodes.filter((node) => node !== leader)
   const result = await cut(leader, others, load)
   await network.mend()
@@ -114,6 +114,7 @@ async function cutFollower(
     for (const cables of [[...outwards, ...inwards], outwards, inwards, toOther]) {
       for (const [from, to] of cables) await network.cut(from, to)
       await sleep(FOLLOWER_CUT_MS)
+      await load.waitForMore(100)
       await network.mend()
     }
   })

@@ -96,8 +96,7 @@ async function cutUnderLoad(direction: 'in' | 'out' | 'both', t: TestContext): P
   const { brokerAddr, ports, storeDir } = pair.master
   const load = new Load(history, random, nextId, positions, LIGHT)
   await load.start(brokerAddr)
-  await load.waitForAcknowledged(1, 10_000)
-  ok(load.counts.acknowledged > 0, `nothing flows: ${JSON.stringify([...load.refusals])}`)
+  await load.waitForMore(1)
   await pair.cable.cut(ports.broker + 1, direction)
   await sleep(4000)
   const during = await sendOnce(brokerAddr, topic)
