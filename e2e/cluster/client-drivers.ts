@@ -10,6 +10,14 @@ export type ClientKind = 'java5' | 'java4' | 'go' | 'grpc' | 'apogee'
 
 const RECEIVE_WAIT_MS = 10_000
 const SDK_DEFAULT_TIMEOUT_MS = 3000
+const LONG_TIMEOUT_MS = 15_000
+/** The default route refresh, with timeouts that a busy machine does not reach. */
+const LONG_TIMEOUTS: CommandArguments = {
+  pollMs: 30_000,
+  heartbeatMs: 30_000,
+  requestTimeoutMs: LONG_TIMEOUT_MS,
+  sendTimeoutMs: LONG_TIMEOUT_MS,
+}
 
 export interface Received {
   body: string
@@ -70,10 +78,13 @@ export async function startDefaultClient(
   kind: ClientKind,
   address: string,
   dir: string,
+  timeouts: 'default' | 'long' = 'default',
 ): Promise<ClientDriver> {
-  const options = { defaults: true }
-  if (kind === 'grpc')
-    return sdkDriver(await Sdk.start('nodejs', address, dir, SDK_DEFAULT_TIMEOUT_MS))
+  const options = timeouts === 'long' ? LONG_TIMEOUTS : { defaults: true }
+  if (kind === 'grpc') {
+    const timeoutMs = timeouts === 'long' ? LONG_TIMEOUT_MS : SDK_DEFAULT_TIMEOUT_MS
+    return sdkDriver(await Sdk.start('nodejs', address, dir, timeoutMs))
+  }
   // The Go program sets only a timeout that this client applies to transactions.
   if (kind === 'go') return remotingDriver(await startGoClient(address, '', dir))
   if (kind === 'apogee') return remotingDriver(await startApogeeClient(address, dir), options)

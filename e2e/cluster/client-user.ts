@@ -4,6 +4,7 @@ import { deepEqual } from 'node:assert/strict'
 import { basename } from 'node:path'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isTimingRun } from '@apogee/base/testing'
 import { judgeDeliveries } from '../client/group-judge.ts'
 import { Traffic } from '../harness/traffic.ts'
 import { until } from '../harness/until.ts'
@@ -141,14 +142,18 @@ export class ClientUser {
   }
 }
 
-/** Starts the process of a client on its default settings, until the test ends. The user is named after `dir`. */
+/**
+ * Starts the process of a client on its default settings, until the test ends. The user is named after `dir`. Only the
+ * timing run keeps the default timeouts, so that elsewhere the number of failed sends does not depend on the machine.
+ */
 export async function startDefaultUser(
   t: TestContext,
   kind: ClientKind,
   address: string,
   dir: string,
 ): Promise<ClientUser> {
-  const user = new ClientUser(basename(dir), await startDefaultClient(kind, address, dir))
+  const driver = await startDefaultClient(kind, address, dir, isTimingRun() ? 'default' : 'long')
+  const user = new ClientUser(basename(dir), driver)
   t.after(() => user.kill())
   return user
 }

@@ -1,4 +1,4 @@
-// What the witness tests do with their group: HTTP probes, operator commands, and single sends.
+// Steps of the witness tests: HTTP probes, operator commands, and single sends.
 import { equal, match, ok } from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { runCli } from 'apogee/testing'

@@ -142,8 +142,8 @@ export class Cluster {
 
   /** Creates a topic on each master, or on the leader, and waits until all NameServers know it. */
   async createTopic(topic: string, queuesOfEach: number): Promise<void> {
-    const masters = this.isRaft ? [await this.leader()] : this.masters
-    for (const { address } of masters) await createTopic(address, topic, queuesOfEach)
+    if (this.isRaft) await this.createOnLeader(topic, queuesOfEach)
+    else for (const { address } of this.masters) await createTopic(address, topic, queuesOfEach)
     for (const { address } of this.namesrvs) await waitForRoute(address, topic, WAIT_MS)
   }
 
@@ -195,6 +195,20 @@ export class Cluster {
 
   private get isRaft(): boolean {
     return this.options.topology === 'raft' || this.options.topology === 'witness'
+  }
+
+  /** A leader that cannot confirm the change in time asks for it to be repeated. Every other error is final. */
+  private async createOnLeader(topic: string, queues: number): Promise<void> {
+    const isCreated = async (): Promise<boolean> => {
+      try {
+        await createTopic((await this.leader()).address, topic, queues)
+        return true
+      } catch (error) {
+        if (String(error).endsWith('repeat it')) return false
+        throw error
+      }
+    }
+    await until(`the leader confirms ${topic}`, WAIT_MS, isCreated, { failFast: true })
   }
 
   private async untilReplicated(source: () => Promise<BrokerNode>, count: number): Promise<void> {
