@@ -94,8 +94,7 @@ async function mastersChange(t: TestContext): Promise<void> {
   )
 }
 
-// Both tests mostly wait for the clients' next route refresh.
-describe("RocketMQ's clients with a Raft group", { concurrency: true }, () => {
+describe("RocketMQ's clients with a Raft group", () => {
   test('they go on when the master is killed, and get all that was acknowledged', oneMasterDies)
 
   test(

@@ -197,14 +197,14 @@ export class Cluster {
     return this.options.topology === 'raft' || this.options.topology === 'witness'
   }
 
-  /** A leader that cannot confirm the change in time asks for it to be repeated. Every other error is final. */
+  /** Repeats the request if the leader asks for that or has been replaced. Every other error is final. */
   private async createOnLeader(topic: string, queues: number): Promise<void> {
     const isCreated = async (): Promise<boolean> => {
       try {
         await createTopic((await this.leader()).address, topic, queues)
         return true
       } catch (error) {
-        if (String(error).endsWith('repeat it')) return false
+        if (/repeat it$|is a slave/.test(String(error))) return false
         throw error
       }
     }
