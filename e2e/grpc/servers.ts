@@ -16,8 +16,6 @@ import {
 } from '../harness/target.ts'
 import { transactionConf } from '../interop/transaction-scenarios.ts'
 
-export { startNamesrv }
-
 const SYSTEM_TOPIC = 'SELF_TEST_TOPIC'
 const BOOT_TIMEOUT_MS = 60_000
 const BROKER_NAME = 'grpc-a'

@@ -167,7 +167,7 @@ export async function broker4Jars(): Promise<string> {
 
 /** Compiled programs of e2e/java/src/<program> against one version: the class path to run them with. */
 export async function javaProgram(
-  program: 'client' | 'admin' | 'bench',
+  program: 'client' | 'admin',
   version: ClientVersion,
 ): Promise<string> {
   const jars = await rocketmqJars(version)

@@ -254,13 +254,9 @@ export function temporaryFolder(name: string): string {
   return folder
 }
 
-/**
- * The ports that tests may take, E2E_PORTS=FIRST-LAST. All are below the range from which the kernel picks ports of
- * outgoing connections.
- */
-const [firstPort = 12_000, lastPort = 29_999] = (process.env['E2E_PORTS'] ?? '')
-  .split('-')
-  .flatMap((port) => (port === '' ? [] : [Number(port)]))
+/** The ports that tests may take. All are below the range from which the kernel picks ports of outgoing connections. */
+const FIRST_PORT = 12_000
+const LAST_PORT = 29_999
 
 /** `count` adjacent free ports on every given host. They stay reserved until this process exits. */
 export async function freePorts(
@@ -268,7 +264,7 @@ export async function freePorts(
   hosts: readonly string[] = ['0.0.0.0'],
 ): Promise<number> {
   for (let attempt = 0; attempt < 200; attempt++) {
-    const first = firstPort + Math.floor(Math.random() * (lastPort - firstPort + 2 - count))
+    const first = FIRST_PORT + Math.floor(Math.random() * (LAST_PORT - FIRST_PORT + 2 - count))
     const ports = Array.from({ length: count }, (_, index) => first + index)
     const locks = await Promise.all(ports.map(reserve))
     if (!locks.includes(null)) {

@@ -38,11 +38,7 @@ const SLOW = [
 const LONG_ONLY = 'e2e/seeds/*.test.ts'
 
 /** The long tests that use the clock of the machine. The others are simulated, so a busy machine only delays them. */
-const REAL_TIME = [
-  'e2e/seeds/leaks.test.ts',
-  'packages/apogee/src/embedded/replication.test.ts',
-  'packages/ha/src/master-slave/simulator/replication-stores.test.ts',
-]
+const REAL_TIME = ['e2e/seeds/leaks.test.ts', 'packages/apogee/src/embedded/replication.test.ts']
 
 export function quickTests(): string[] {
   const slow = new Set(slowTests())
