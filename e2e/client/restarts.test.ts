@@ -6,7 +6,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { afterEach, beforeEach, describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
-import { randomSeed, runCount } from '@apogee/base/testing'
+import { assertBound, randomSeed, runCount } from '@apogee/base/testing'
 import type { ClientProgram, CommandResults } from '../harness/client-program.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { startApogeeClient } from '../harness/other-clients.ts'
@@ -116,7 +116,7 @@ async function oneBrokerDead(t: TestContext): Promise<void> {
   const times = during.filter(({ queue }) => queue.startsWith(alive.name)).map(({ at }) => at)
   const gapMs = longestGapMs(times)
   t.diagnostic(`longest gap between deliveries of ${alive.name}: ${gapMs} ms`)
-  ok(gapMs < 2000, `the queues of the broker that lives paused for ${gapMs} ms`)
+  assertBound(gapMs < 2000, `the queues of the broker that lives paused for ${gapMs} ms`)
   await dead.start()
   const backAt = Date.now()
   await deliveryFrom(dead.name, backAt)
