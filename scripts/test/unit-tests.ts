@@ -25,13 +25,14 @@ const SLOW = [
   'packages/broker/src/replication/**/*.test.ts',
   'packages/admin/src/{commands,operations/search}/**/*.test.ts',
   'packages/proxy/src/{access,clients}/*.test.ts',
-  // Single files that need more than about a second of CPU time.
+  // Single files that need more than about two seconds of CPU time.
   'packages/access/src/user-conflicts.test.ts',
   'packages/broker/src/{referenced-files,reserved-room,stalled-disk}.test.ts',
   'packages/client/src/producer/masters.test.ts',
   'packages/console/src/console-app.test.ts',
   'packages/protocol/src/body/body.test.ts',
   'packages/proxy/src/transport/{grpc-server,gzip-message}.test.ts',
+  'packages/remoting/src/connection/peer-memory.test.ts',
 ]
 
 /** These have only a long form. */
