@@ -10,6 +10,8 @@ import { asFlags, chartFolder, documentedCommands, Release, SMALL_REQUEST } from
 import { parentChart } from './templates.ts'
 import { ReleaseTraffic, TOPIC } from './traffic.ts'
 
+/** kubectl can wait forever for the deletion of a pod that its StatefulSet has already recreated. */
+const NO_WAIT = '--wait=false'
 const WAIT_MS = 300_000
 /** Archives of earlier charts, named after their commits. */
 const CHARTS = join(import.meta.dirname, 'charts')
@@ -131,7 +133,13 @@ async function upgradeAlias(cluster: Cluster, release: Release): Promise<void> {
   const before = await names()
   await release.helm('upgrade', 'alias', chart, '--no-hooks', ...flags)
   doesNotMatch(await selector(), /installation/)
-  await release.kubectl('delete', 'pod', '--all')
+  const podIds = async (): Promise<string[]> =>
+    (await release.kubectl('get', 'pod', '--output=jsonpath={.items[*].metadata.uid}')).split(' ')
+  const oldIds = await podIds()
+  await release.kubectl('delete', 'pod', '--all', NO_WAIT)
+  await until('the old pods are deleted', WAIT_MS, async () => {
+    return !(await podIds()).some((id) => oldIds.includes(id))
+  })
   await release.helm('upgrade', 'alias', chart, '--no-hooks', ...flags)
   match(await selector(), /installation/)
   equal(await names(), before)
@@ -158,7 +166,7 @@ async function repair(cluster: Cluster, release: Release): Promise<void> {
     const [step] = /kubectl delete pod [^\\\n]+/.exec(
       readFileSync(join(cluster.dir, 'repair.log'), 'utf8'),
     )!
-    await cluster.shell('default', step)
+    await cluster.shell('default', `${step} ${NO_WAIT}`)
   }
   await Promise.all([cluster.shell('broken', upgrading), follow()])
   await release.test()
