@@ -83,7 +83,8 @@ function producer(options: Options): Promise<Producer> {
     const timeoutMs = Number(options['sendTimeoutMs'] ?? 10_000)
     const retries = Number(options['retries'] ?? 2)
     const trace = options['trace'] === 'true'
-    known = mq.producer({ group, trace, ...tuned(options, { timeoutMs, retries }) })
+    const chosen = options['sendTimeoutMs'] === undefined ? {} : { timeoutMs }
+    known = mq.producer({ group, trace, ...chosen, ...tuned(options, { timeoutMs, retries }) })
     producers.set(key, known)
   }
   return known

@@ -11,10 +11,9 @@ export type ClientKind = 'java5' | 'java4' | 'go' | 'grpc' | 'apogee'
 const RECEIVE_WAIT_MS = 10_000
 const SDK_DEFAULT_TIMEOUT_MS = 3000
 const LONG_TIMEOUT_MS = 15_000
-/** The default route refresh, with timeouts that a busy machine does not reach. */
+/** The default settings, with timeouts that a busy machine does not reach. */
 const LONG_TIMEOUTS: CommandArguments = {
-  pollMs: 30_000,
-  heartbeatMs: 30_000,
+  defaults: true,
   requestTimeoutMs: LONG_TIMEOUT_MS,
   sendTimeoutMs: LONG_TIMEOUT_MS,
 }

@@ -21,6 +21,7 @@ final class Clients {
         client.setClientIP("127.0.0.1");
         client.setInstanceName(options.text("instance", "e2e"));
         if (options.flag("defaults")) {
+            client.setMqClientApiTimeout(options.number("sendTimeoutMs", client.getMqClientApiTimeout()));
             client.setPollNameServerInterval(options.number("pollMs", client.getPollNameServerInterval()));
             return;
         }
@@ -55,7 +56,9 @@ final class Clients {
         }
         DefaultMQProducer producer = new DefaultMQProducer(group, signer(options), options.flag("trace"), null);
         prepare(producer, options);
-        if (!options.flag("defaults")) {
+        if (options.flag("defaults")) {
+            producer.setSendMsgTimeout(options.number("sendTimeoutMs", producer.getSendMsgTimeout()));
+        } else {
             producer.setSendMsgTimeout(options.number("requestTimeoutMs", 10_000));
         }
         producer.start();

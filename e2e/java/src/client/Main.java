@@ -19,7 +19,8 @@ import java.util.concurrent.Executors;
  * </pre>
  *
  * Every command that starts a client also takes `accessKey` and `secretKey`, `tls` and `requestTimeoutMs`.
- * A producer takes `trace`. With `defaults`, the client keeps its default settings, except for an explicit `pollMs`.
+ * A producer takes `trace`. With `defaults`, the client keeps its default settings, except for an explicit `pollMs`
+ * or `sendTimeoutMs`, which then applies to all requests.
  */
 public final class Main {
     private static final PrintStream OUT = System.out;
