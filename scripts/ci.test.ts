@@ -9,7 +9,7 @@ import { readOptions } from './ci/options.ts'
 import { PassedSections } from './ci/passed.ts'
 import { excerpt } from './ci/report.ts'
 import { schedule } from './ci/schedule.ts'
-import { sectionsOf } from './ci/sections.ts'
+import { environmentOf, sectionsOf } from './ci/sections.ts'
 import { filesOf, type Run, variablesOf } from './test/runs.ts'
 import { SUITES, type Suite } from './test/suites.ts'
 
@@ -56,6 +56,16 @@ test('only the timing run enables bounds, and it selects the files that have the
   ok(files.includes('e2e/interop/java.test.ts'), 'its bounds are in the scenarios that it imports')
   ok(!files.includes('e2e/transport/proto-tables.test.ts'))
   equal(readOptions(['--timing'], {}).jobs, 1)
+})
+
+test('only the end-to-end suites run the built program', (t) => {
+  t.mock.property(process, 'env', {})
+  const sections = sectionsOf('gate', 1)
+  const fromSources = sections.filter((one) => environmentOf(one)['APOGEE_BIN'] === undefined)
+  deepEqual(
+    fromSources.map(({ name }) => name),
+    ['check', 'test', 'slow', 'simulator'],
+  )
 })
 
 test('only the exploration run uses new seeds', () => {
@@ -142,23 +152,26 @@ test('a section is not recorded if the files changed while it ran', (t) => {
 })
 
 for (const [jobs, expected] of [
-  [1, ['a', 'a b', 'a b c', 'a b c d']],
-  [2, ['a b c', 'a b c d']],
+  [1, ['exclusive', 'a', 'background', 'b', 'c']],
+  [2, ['background exclusive', 'a b', 'c']],
 ] as const) {
-  test(`with ${jobs} jobs, a section starts when a job is free`, async () => {
-    const sections = ['a', 'b', 'c', 'd'].map((name) => ({ name, isBackground: name === 'c' }))
-    const started = new Map<string, () => void>()
-    const done = schedule(sections, jobs, ({ name }) => {
-      return new Promise((resolve) => started.set(name, resolve))
+  test(`with ${jobs} jobs, sections run in the batches ${expected.join(', ')}`, async () => {
+    const sections = ['a', 'background', 'b', 'exclusive', 'c'].map((name) => {
+      return { name, isBackground: name === 'background', isExclusive: name === 'exclusive' }
     })
-    const seen = new Set<string>()
-    for (const { name } of sections) {
-      seen.add([...started.keys()].sort().join(' '))
-      started.get(name)!()
+    const running = new Map<string, () => void>()
+    const done = schedule(sections, jobs, ({ name }) => {
+      return new Promise((resolve) => running.set(name, resolve))
+    })
+    const batches: string[] = []
+    while (running.size > 0) {
+      batches.push([...running.keys()].join(' '))
+      for (const finish of running.values()) finish()
+      running.clear()
       await new Promise(setImmediate)
     }
     await done
-    deepEqual([...seen], expected)
+    deepEqual(batches, expected)
   })
 }
 

@@ -1,7 +1,6 @@
 // The program behind .ci/run.
 import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { resolve } from 'node:path'
 import { affectedSuites, changedPaths } from './ci/affected.ts'
 import { type Options, readOptions, USAGE, UsageError } from './ci/options.ts'
 import { PassedSections } from './ci/passed.ts'
@@ -34,7 +33,6 @@ function prepareSuites(options: Options): void {
   const tools = missingTools(options.run)
   if (tools.length > 0) mustRun(asRoot(['sh', 'e2e/install-tools.sh', ...tools]))
   mustRun(['npm', 'run', '--silent', 'build', '--', '--folder-only', 'apogee'])
-  process.env['APOGEE_BIN'] = resolve('dist/packages/apogee/bin/apogee.js')
 }
 
 async function main(options: Options): Promise<number> {

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Section } from './sections.ts'
+import { environmentOf, type Section } from './sections.ts'
 
 export interface Result {
   readonly name: string
@@ -39,7 +39,7 @@ export async function runSection(section: Section, isLive: boolean): Promise<Res
   const priority = section.isBackground ? ['nice', '-n', '15'] : []
   const args = ['--kill-after=20', `${limitMinutes}m`, ...priority, ...section.command]
   const log = openSync(logFile, 'w')
-  const child = spawn('timeout', args, { stdio: ['ignore', log, log] })
+  const child = spawn('timeout', args, { env: environmentOf(section), stdio: ['ignore', log, log] })
   closeSync(log)
   running.add(child)
 

@@ -1,4 +1,5 @@
 // The sections of a run: the static checks, one for each suite that has files for it, and the simulators' new seeds.
+import { resolve } from 'node:path'
 import { filesOf, type Run } from '../test/runs.ts'
 import { SUITES, type Suite } from '../test/suites.ts'
 
@@ -9,6 +10,9 @@ export interface Section {
   readonly limitMinutes: number
   /** Simulations need only CPU time. They run at a low priority beside the other sections, which often wait. */
   readonly isBackground: boolean
+  /** Only background sections run beside it. */
+  readonly isExclusive: boolean
+  /** Whether the section runs the built program. Unit tests run the sources, and test their launcher. */
   readonly startsServers: boolean
 }
 
@@ -24,6 +28,11 @@ export function sectionsOf(run: Run, exploreMinutes: number): Section[] {
   return [npmSection('check', ['run', 'check']), ...sections]
 }
 
+export function environmentOf({ startsServers }: Section): NodeJS.ProcessEnv {
+  if (!startsServers) return process.env
+  return { ...process.env, APOGEE_BIN: resolve('dist/packages/apogee/bin/apogee.js') }
+}
+
 export function asRoot(command: readonly string[]): readonly string[] {
   if (process.getuid?.() === 0) return command
   return ['sudo', '-n', '-E', 'env', `PATH=${process.env['PATH']}`, ...command]
@@ -31,7 +40,14 @@ export function asRoot(command: readonly string[]): readonly string[] {
 
 function npmSection(name: string, args: readonly string[]): Section {
   const command = ['npm', ...args]
-  return { name, command, limitMinutes: LIMIT_MINUTES, isBackground: false, startsServers: false }
+  return {
+    name,
+    command,
+    limitMinutes: LIMIT_MINUTES,
+    isBackground: false,
+    isExclusive: false,
+    startsServers: false,
+  }
 }
 
 function suiteSection(suite: Suite, run: Run): Section {
@@ -43,6 +59,7 @@ function suiteSection(suite: Suite, run: Run): Section {
     command: suite.needsRoot === true ? asRoot(plain.command) : plain.command,
     limitMinutes: isBackground ? BACKGROUND_LIMIT_MINUTES : LIMIT_MINUTES,
     isBackground,
+    isExclusive: suite.isExclusive === true,
     startsServers: suite.kind === 'e2e',
   }
 }

@@ -17,6 +17,8 @@ export interface Suite {
   /** A script, relative to this file, that builds the clients, so that the builds do not compete with tests. */
   readonly build?: string
   readonly needsRoot?: boolean
+  /** Whether the suite claims so much CPU time that it would starve the servers of another one. */
+  readonly isExclusive?: boolean
   /** The part of a `long` or `e2e` suite that the gate runs. */
   readonly gateFile?: string
 }
@@ -45,6 +47,7 @@ export const SUITES: readonly Suite[] = [
   e2e('kubernetes', {
     concurrency: 1,
     needsRoot: true,
+    isExclusive: true,
     tools: [...PODMAN, NFT, 'containerd', '/usr/lib/cni/ptp=containernetworking-plugins'],
   }),
   e2e('bridges', { concurrency: 1 }),
