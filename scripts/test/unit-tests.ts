@@ -16,23 +16,30 @@ const SLOW = [
   '{sim,scripts,bench}/**/*.test.ts',
   'packages/*/src/**/simulator/*.test.ts',
   'packages/*/src/**/*{histories,crash,fuzz,random,sweep}*.test.ts',
-  'packages/store/src/{testing,recovery,replication}/*.test.ts',
+  'packages/store/src/{testing,recovery,replication,convert}/*.test.ts',
   // Real processes, sockets and timers.
   'packages/apogee/src/{commands,console,http,process,tls}/**/*.test.ts',
   'packages/apogee/src/embedded/{faults,nodes,raft-group,replication,time,users}.test.ts',
   'packages/env/src/node/*.test.ts',
   // Several simulated servers for minutes or hours.
-  'packages/broker/src/replication/**/*.test.ts',
-  'packages/admin/src/{commands,operations/search}/**/*.test.ts',
-  'packages/proxy/src/{access,clients}/*.test.ts',
-  // Single files that need more than about two seconds of CPU time.
+  'packages/broker/src/{replication,backup,admin/fence}/**/*.test.ts',
+  'packages/admin/src/{commands,diagnosis,operations/search}/**/*.test.ts',
+  'packages/proxy/src/{access,clients,lite}/*.test.ts',
+  // Single files that need more than about a second of CPU time.
   'packages/access/src/user-conflicts.test.ts',
+  'packages/admin/src/operations/history-operations.test.ts',
   'packages/broker/src/{referenced-files,reserved-room,stalled-disk}.test.ts',
-  'packages/client/src/producer/masters.test.ts',
-  'packages/console/src/console-app.test.ts',
+  'packages/broker/src/{limits/limits,name-servers/master-admission}.test.ts',
+  'packages/broker/src/{pop/leases,pop/promotion,position/position-guard}.test.ts',
+  'packages/broker/src/{pull/pull-results,transaction/transaction-limits}.test.ts',
+  'packages/client/src/{producer/masters,consumer/replication,consumer/slaves}.test.ts',
+  'packages/console/src/{console-app,api/restricted-users}.test.ts',
+  'packages/ha/src/master-slave/pressure.test.ts',
   'packages/protocol/src/body/body.test.ts',
-  'packages/proxy/src/transport/{grpc-server,gzip-message}.test.ts',
+  'packages/proxy/src/{transport/grpc-server,transport/gzip-message,receiving/renewals}.test.ts',
   'packages/remoting/src/connection/peer-memory.test.ts',
+  'packages/store/src/{consume-queue/recovery,dispatch/deleted-records}.test.ts',
+  'packages/store/src/lifecycle/truncate-closed-log.test.ts',
 ]
 
 /** These have only a long form. */
