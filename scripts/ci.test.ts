@@ -9,7 +9,7 @@ import { readOptions } from './ci/options.ts'
 import { PassedSections } from './ci/passed.ts'
 import { excerpt } from './ci/report.ts'
 import { schedule } from './ci/schedule.ts'
-import { environmentOf, sectionsOf } from './ci/sections.ts'
+import { affectedSections, environmentOf, sectionsOf } from './ci/sections.ts'
 import { filesOf, type Run, variablesOf } from './test/runs.ts'
 import { SUITES, type Suite } from './test/suites.ts'
 
@@ -106,6 +106,14 @@ test('a change of the broker, a client driver or an unknown file selects every s
   for (const path of ['packages/broker/src/broker.ts', 'e2e/java/pom.xml', 'new-file']) {
     equal(affectedSuites([path]).size, SUITES.length, path)
   }
+})
+
+test('--explore --since tries new seeds only if the simulators are affected', () => {
+  const triesNewSeeds = (suites: string[]): boolean => {
+    const sections = affectedSections(sectionsOf('explore', 1), new Set(suites))
+    return sections.some(({ name }) => name === 'new-seeds')
+  }
+  deepEqual([triesNewSeeds(['test', 'simulator']), triesNewSeeds(['test'])], [true, false])
 })
 
 test('--since rejects an unknown commit', () => {

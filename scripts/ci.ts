@@ -1,5 +1,4 @@
 // The program behind .ci/run.
-import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { affectedSuites, changedPaths } from './ci/affected.ts'
 import { type Options, readOptions, USAGE, UsageError } from './ci/options.ts'
@@ -7,8 +6,9 @@ import { PassedSections } from './ci/passed.ts'
 import { printSummary } from './ci/report.ts'
 import { type Result, runSection } from './ci/run-section.ts'
 import { schedule } from './ci/schedule.ts'
-import { asRoot, type Section, sectionsOf } from './ci/sections.ts'
+import { affectedSections, asRoot, type Section, sectionsOf } from './ci/sections.ts'
 import { missingTools } from './ci/tools.ts'
+import { mustRun } from './test/must-run.ts'
 
 function selectSections(options: Options): Section[] {
   const all = sectionsOf(options.run, options.minutes)
@@ -20,12 +20,7 @@ function selectSections(options: Options): Section[] {
   if (options.names.length > 0) return all.filter(({ name }) => options.names.includes(name))
   if (options.since === undefined) return all
   const affected = affectedSuites(changedPaths(options.since))
-  return all.filter(({ name }) => name === 'check' || affected.has(name))
-}
-
-function mustRun([program, ...args]: readonly string[]): void {
-  const { status } = spawnSync(program!, args, { stdio: 'inherit' })
-  if (status !== 0) process.exit(status ?? 1)
+  return affectedSections(all, affected)
 }
 
 /** Installs what most suites need, and builds the program, which starts in less than half the time of the sources. */

@@ -11,6 +11,7 @@ import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { isFullRun } from '@apogee/base/testing'
+import { mustRun } from './test/must-run.ts'
 import type { FileTime } from './test/run-files.ts'
 import { filesOf, RUNS, type Run, variablesOf } from './test/runs.ts'
 import { groupFiles, writeModules } from './test/shared-processes.ts'
@@ -40,12 +41,6 @@ function chosenFiles(suite: Suite, run: Run): string[] {
   if (patterns.length > 0) return globSync(patterns).sort()
   const suites = options.coverage ? SUITES.filter(({ kind }) => kind === 'unit') : [suite]
   return suites.flatMap((one) => filesOf(one, run))
-}
-
-/** Runs a step that the tests depend on, and exits if it fails. */
-function prepare(command: string, args: readonly string[], env: NodeJS.ProcessEnv): void {
-  const { status } = spawnSync(command, args, { stdio: 'inherit', env })
-  if (status !== 0) process.exit(status ?? 1)
 }
 
 function cacheVariables(suite: Suite): Record<string, string> {
@@ -89,9 +84,9 @@ const files = chosenFiles(suite, run)
 if (files.length === 0) throw new Error(`no test files in ${patterns.join(' or ') || suite.name}`)
 
 const env = { ...cacheVariables(suite), ...variablesOf(suite, run), ...process.env }
-if (suite.tools !== undefined) prepare('sh', ['e2e/install-tools.sh', ...suite.tools], env)
+if (suite.tools !== undefined) mustRun(['sh', 'e2e/install-tools.sh', ...suite.tools], env)
 if (suite.build !== undefined && run !== 'gate') {
-  prepare(process.execPath, [join(import.meta.dirname, 'test', suite.build)], env)
+  mustRun([process.execPath, join(import.meta.dirname, 'test', suite.build)], env)
 }
 
 const cores = availableParallelism()

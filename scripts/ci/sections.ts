@@ -28,6 +28,13 @@ export function sectionsOf(run: Run, exploreMinutes: number): Section[] {
   return [npmSection('check', ['run', 'check']), ...sections]
 }
 
+/** Keeps the static checks, the sections of the affected suites, and the new seeds if the simulators are affected. */
+export function affectedSections(all: readonly Section[], suites: ReadonlySet<string>): Section[] {
+  return all.filter(({ name }) => {
+    return name === 'check' || suites.has(name === 'new-seeds' ? 'simulator' : name)
+  })
+}
+
 export function environmentOf({ startsServers }: Section): NodeJS.ProcessEnv {
   if (!startsServers) return process.env
   return { ...process.env, APOGEE_BIN: resolve('dist/packages/apogee/bin/apogee.js') }
