@@ -1,4 +1,4 @@
-import { InternedText } from '@apogee/base'
+import { assert, InternedText } from '@apogee/base'
 import {
   isReadable,
   isSystemGroup,
@@ -55,18 +55,30 @@ const SLAVE_NOT_READ = '[REJECTREQUEST]system busy, start flow control for a whi
  */
 export class PullChecks {
   readonly fields: PullFields = new PullFields()
-  group: SubscriptionGroupConfig | null = null
-  topic: TopicConfig | null = null
-  subscription: Subscription | null = null
   code = 0
   remark = ''
   /** A ForbiddenType; −1 when the pull is not forbidden. */
   forbiddenType = -1
   private readonly services: PullServices
   private readonly names = new InternedText()
+  private foundGroup: SubscriptionGroupConfig | null = null
+  private foundTopic: TopicConfig | null = null
+  private foundSubscription: Subscription | null = null
 
   constructor(services: PullServices) {
     this.services = services
+  }
+
+  get group(): SubscriptionGroupConfig {
+    return found(this.foundGroup)
+  }
+
+  get topic(): TopicConfig {
+    return found(this.foundTopic)
+  }
+
+  get subscription(): Subscription {
+    return found(this.foundSubscription)
   }
 
   /** Whether the pull is allowed. If not, `code`, `remark` and `forbiddenType` say why. */
@@ -87,6 +99,26 @@ export class PullChecks {
     )
   }
 
+  /** Copies into `pull` what the request that has just passed `check` may read, and how long it may wait. */
+  describe(pull: PendingPull): void {
+    const { fields, topic } = this
+    const { query } = pull
+    const { values } = this.services.config
+    const count = Math.max(1, Math.min(fields.maxMsgNums, values.pullBatchMaxMessageCount))
+    const bytes = fields.maxMsgBytes > 0 ? fields.maxMsgBytes : Number.MAX_SAFE_INTEGER
+    query.topic = topic.topicName
+    query.queueId = fields.queueId
+    query.offset = fields.queueOffset
+    query.maxCount = Math.min(count, values.maxTransferCountOnMessageInMemory)
+    query.maxBytes = Math.min(bytes, values.maxTransferBytesOnMessageInMemory)
+    query.diskMaxCount = Math.min(count, values.maxTransferCountOnMessageInDisk)
+    query.diskMaxBytes = Math.min(bytes, values.maxTransferBytesOnMessageInDisk)
+    query.filter = this.filterOf(query.topic, this.subscription)
+    pull.topicSysFlag = topic.topicSysFlag
+    pull.isOfGroup = (fields.sysFlag & PullSysFlag.SUBSCRIPTION) === 0
+    pull.suspendMs = this.suspendMs()
+  }
+
   /**
    * Checks a pull that has waited once more, as Apache does: an operator may have forbidden it in the meantime. Gives it
    * the current filter of its group. With the old one, the consumer would skip messages that the group has come to want.
@@ -94,22 +126,29 @@ export class PullChecks {
   checkAgain(pull: PendingPull): boolean {
     const { query } = pull
     const { subscriptions, topics } = this.services
-    if (!this.checkBroker(pull.requestCode) || !this.checkGroup(pull.group!.groupName)) return false
-    const { remoteAddress } = pull.connection!
+    if (!this.checkBroker(pull.requestCode) || !this.checkGroup(pull.group)) return false
+    const { remoteAddress } = pull.connection
     // The read of a deleted topic tells the consumer where to go on.
     const isDeleted = topics.select(query.topic) === undefined
     if (!isDeleted && !this.checkTopic(query.topic, query.queueId, remoteAddress)) return false
     if (!pull.isOfGroup) return true
-    const subscription = subscriptions.fromHeartbeat(this.group!, query.topic, 0)
+    const subscription = subscriptions.fromHeartbeat(this.group, query.topic, 0)
     if (subscription === null) return this.refuse(subscriptions.code, subscriptions.remark)
     query.filter = this.filterOf(query.topic, subscription)
     return true
   }
 
   /** Returns the filter of the subscription. In its retry topic, the group also skips the messages of other owners. */
-  filterOf(topic: string, { filter }: Subscription): MessageFilter | null {
-    const own = this.services.retryOwners.filterOf(topic, this.group!.groupName)
+  private filterOf(topic: string, { filter }: Subscription): MessageFilter | null {
+    const own = this.services.retryOwners.filterOf(topic, this.group.groupName)
     return bothFilters(own, filter)
+  }
+
+  private suspendMs(): number {
+    const { suspendTimeoutMillis, sysFlag } = this.fields
+    if ((sysFlag & PullSysFlag.SUSPEND) === 0) return 0
+    const { longPollingEnable, shortPollingTimeMills } = this.services.config.values
+    return Math.max(0, longPollingEnable ? suspendTimeoutMillis : shortPollingTimeMills)
   }
 
   private checkBrokerName(): boolean {
@@ -146,7 +185,7 @@ export class PullChecks {
       const remark = `subscription group [${name}] does not exist`
       return this.refuse(ResponseCode.SUBSCRIPTION_GROUP_NOT_EXIST, remark)
     }
-    this.group = group
+    this.foundGroup = group
     if (group.consumeEnable) return true
     return this.forbid(ForbiddenType.GROUP, `subscription group no permission, ${name}`)
   }
@@ -159,7 +198,7 @@ export class PullChecks {
         `topic[${name}] not exist, apply first please!`,
       )
     }
-    this.topic = topic
+    this.foundTopic = topic
     if (!isReadable(topic.perm)) {
       return this.forbid(ForbiddenType.TOPIC, `the topic[${name}] pulling message is forbidden`)
     }
@@ -173,18 +212,18 @@ export class PullChecks {
   private checkSubscription(): boolean {
     const { fields } = this
     const { subscriptions } = this.services
-    const topic = this.topic!.topicName
-    this.subscription =
+    const topic = this.topic.topicName
+    this.foundSubscription =
       (fields.sysFlag & PullSysFlag.SUBSCRIPTION) !== 0
         ? subscriptions.fromRequest(
-            this.group!.groupName,
+            this.group.groupName,
             topic,
             this.text(fields.subscriptionStart, fields.subscriptionEnd),
             this.text(fields.expressionTypeStart, fields.expressionTypeEnd),
             fields.subVersion,
           )
-        : subscriptions.fromHeartbeat(this.group!, topic, fields.subVersion)
-    if (this.subscription !== null) return true
+        : subscriptions.fromHeartbeat(this.group, topic, fields.subVersion)
+    if (this.foundSubscription !== null) return true
     this.refuse(subscriptions.code, subscriptions.remark)
     if (subscriptions.forbiddenType !== ForbiddenType.NONE)
       this.forbiddenType = subscriptions.forbiddenType
@@ -194,7 +233,7 @@ export class PullChecks {
   /** With rejectPullConsumerEnable, refuses clients that pull without being members of their group. */
   private checkMember(connection: Connection): boolean {
     if (!this.services.config.values.rejectPullConsumerEnable) return true
-    const { groupName } = this.group!
+    const { groupName } = this.group
     const info = this.services.consumers.get(groupName)
     if (info !== undefined) {
       if (info.mode.consumeType !== 'CONSUME_ACTIVELY') return true
@@ -223,4 +262,9 @@ export class PullChecks {
     this.forbiddenType = -1
     return false
   }
+}
+
+function found<T>(value: T | null): T {
+  assert(value !== null, 'a part of a pull is used only after its check')
+  return value
 }

@@ -1,81 +1,85 @@
-import type { AccessControl, IsRevoked } from '@apogee/access'
-import type { Clock } from '@apogee/env'
+import type { AccessControl } from '@apogee/access'
+import { decodePull, type Frame, RequestCode, ResponseCode, TOOLS_GROUP } from '@apogee/protocol'
 import {
-  decodePull,
-  type Frame,
-  PullReply,
-  PullSysFlag,
-  pullReplySizeMax,
-  RequestCode,
-  ResponseCode,
-  TOOLS_GROUP,
-  writePullReplyHead,
-} from '@apogee/protocol'
-import type { Answer, Caller, Connection, FrameHandler } from '@apogee/remoting'
-import type { GetResult, GetStatus } from '@apogee/store'
-import type { DeliveryLimits, ReceiveLimit } from '../limits/receive-limits.ts'
-import type { PositionGuard } from '../position/position-guard.ts'
-import { revoked, TO_CONSUME } from '../rights/request-needs.ts'
+  type Answer,
+  type Caller,
+  type Connection,
+  type FrameHandler,
+  UNCHECKED_CALLER,
+} from '@apogee/remoting'
+import type { GetResult } from '@apogee/store'
+import { DeliveryRules, PROCEED, type Proceed } from '../delivery/delivery-rules.ts'
+import type { DeliveryLimits } from '../limits/receive-limits.ts'
+import { TO_CONSUME } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { EventTime } from '../stats/event-time.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
-import type { PullWait } from './core/pull-advice.ts'
-import type { LongPolling } from './long-polling.ts'
-import type { ParkOutcome, PullResumer } from './parked-pull.ts'
-import { PendingPull } from './pending-pull.ts'
+import type { PullResumer } from './parked-pull.ts'
+import type { PendingPull, PullRead } from './pending-pull.ts'
 import { PullChecks, type PullServices } from './pull-checks.ts'
 import { PullGuide, type PullGuideDeps } from './pull-guide.ts'
+import {
+  commitOffsetOf,
+  type Move,
+  PullPosition,
+  type PullPositionDeps,
+  rewindVerdict,
+} from './pull-position.ts'
+import { PullTable, type PullTableDeps } from './pull-table.ts'
+import { PullWriter, REMARKS } from './pull-writer.ts'
 
 const EMPTY: Buffer = Buffer.alloc(0)
-/**
- * Longest wait on a slave for messages that only its master has. After it the slave looks again whether the master is back,
- * to send the consumer there.
- */
-const MASTER_WAIT_MAX_MS = 5000
-/** Wait on a master before it reads a message again that the disk has not given back. */
-const UNREAD_WAIT_MAX_MS = 1000
+/** In place of a response code: the pull was abandoned, and does not count in the request metrics. */
+const DROPPED = -1
 
-export interface PullDeps extends PullServices, PullGuideDeps, DeliveryLimits {
+export interface PullDeps
+  extends PullServices,
+    PullGuideDeps,
+    PullPositionDeps,
+    PullTableDeps,
+    DeliveryLimits {
   access: AccessControl | null
   stats: BrokerStats
   requests: RequestMetrics
-  longPolling: LongPolling
-  positions: PositionGuard
-  clock: Clock
 }
 
 /** PULL_MESSAGE (11) and LITE_PULL_MESSAGE (361); Java: PullMessageProcessor, DefaultPullMessageResultHandler. */
 export function pullHandlers(deps: PullDeps): FrameHandler[] {
   const puller = new Puller(deps)
-  deps.access?.revocations.onCheck((isRevoked) => puller.revoke(isRevoked))
   return [RequestCode.PULL_MESSAGE, RequestCode.LITE_PULL_MESSAGE].map((code) => ({
     code,
     lane: 'pull',
     access: TO_CONSUME,
     mainPortOnly: true,
-    handleFrame: (frame, connection, caller) => puller.handle(frame, connection, caller),
+    handleFrame: (frame, connection, caller = UNCHECKED_CALLER) =>
+      puller.handle(frame, connection, caller),
   }))
 }
 
+/** Takes each pull through the states of PendingPull. Every path ends in `finish`, or leaves the pull with one owner. */
 class Puller implements PullResumer {
   private readonly deps: PullDeps
   private readonly checks: PullChecks
-  private readonly pulls: PendingPull[] = []
-  private readonly free: PendingPull[] = []
-  private readonly reply = new PullReply()
-  private readonly time: EventTime
+  private readonly position: PullPosition
+  private readonly table: PullTable
+  private readonly rules: DeliveryRules<PendingPull>
   private readonly guide: PullGuide
-  /** By group: settles when the Raft log records that the group has picked up its resets, or the leader steps down. */
-  private readonly pickups = new Map<string, Promise<unknown>>()
+  private readonly writer: PullWriter
+  private readonly time: EventTime
 
   constructor(deps: PullDeps) {
     this.deps = deps
-    this.guide = new PullGuide(deps)
     this.checks = new PullChecks(deps)
+    this.position = new PullPosition(deps)
+    this.table = new PullTable(deps, this, this.onRead)
+    this.rules = new DeliveryRules(deps, deps.offsets.history, this.table)
+    this.guide = new PullGuide(deps)
+    this.writer = new PullWriter(deps.store)
     this.time = new EventTime(deps.clock)
+    deps.access?.revocations.onCheck((isRevoked) => this.table.revoke(isRevoked))
   }
 
-  handle(frame: Frame, connection: Connection, caller?: Caller): void {
+  handle(frame: Frame, connection: Connection, caller: Caller): void {
     if (frame.isOneway) return
     const { checks } = this
     const problem = decodePull(frame, checks.fields)
@@ -85,376 +89,175 @@ class Puller implements PullResumer {
         : checks.refuse(ResponseCode.SYSTEM_ERROR, `${problem.code}: ${problem.detail}`)
     if (ok) this.start(frame, connection, caller)
     else {
-      this.refuse(frame, connection)
-      this.done(frame.code, checks.code, connection.receivedMs, false)
+      this.writer.writeRefusal(frame, connection, checks)
+      this.countRequest(frame.code, checks.code, connection.receivedMs, false)
     }
     checks.fields.buffer = EMPTY
   }
 
-  /**
-   * Reads again, since a message may have come or the time is up, and answers with the result: the pull does not wait
-   * twice. A consumer that may not read any more gets nothing. It asks again at once, and hears why.
-   */
   resumePull(token: number): void {
-    const pull = this.pulls[token]!
-    pull.suspendMs = 0
-    pull.waited = true
-    pull.readMs = this.time.nowMs()
-    if (!pull.connection!.open) return this.dropPull(token)
-    pull.connection!.requestParked()
+    this.resume(this.table.get(token))
+  }
+
+  dropPull(token: number): void {
+    this.drop(this.table.get(token))
+  }
+
+  private start(frame: Frame, connection: Connection, caller: Caller): void {
     const { checks } = this
-    if (checks.checkAgain(pull)) this.read(pull)
-    else {
-      const remark = Buffer.from(checks.remark)
-      this.answerEmpty(pull, ResponseCode.PULL_NOT_FOUND, remark, pull.query.offset)
-    }
-  }
-
-  dropPull(token: number, remark = 'the leader has changed'): void {
-    const pull = this.pulls[token]!
-    const refusal = { code: ResponseCode.SERVICE_NOT_AVAILABLE, remark }
-    pull.connection!.answer(pull.opaque, pull.type, refusal)
-    this.release(pull)
-  }
-
-  /** Marks the pulls that wait for a message or for the disk, so that they are refused after their read. */
-  revoke(isRevoked: IsRevoked): void {
-    for (const pull of this.pulls) {
-      const { caller, group, query } = pull
-      if (caller && group) pull.isRevoked ||= isRevoked(caller, group.groupName, [query.topic])
-    }
-    this.deps.longPolling.resumeWhere((token) => this.pulls[token]!.isRevoked)
-  }
-
-  private start(frame: Frame, connection: Connection, caller?: Caller): void {
-    const { checks, deps } = this
-    const { fields } = checks
-    // The first use of a queue loads it from disk, and throws when that fails. Keep nothing for the pull before that.
-    deps.store.maxOffset(checks.topic!.topicName, fields.queueId)
-    const back = this.checkPosition(connection)
-    const pull = this.acquirePending()
-    pull.connection = connection
-    pull.caller = caller ?? null
-    pull.isRevoked = false
-    pull.requestCode = frame.code
-    pull.opaque = frame.opaque
-    pull.type = frame.serializeType
-    pull.group = checks.group
-    pull.counters = checks.subscription!.counters
-    pull.counters.pulledMs = connection.receivedMs
-    pull.topicSysFlag = checks.topic!.topicSysFlag
-    pull.suspendMs = this.mayWait(fields.sysFlag, fields.suspendTimeoutMillis)
-    pull.startedMs = pull.readMs = connection.receivedMs
-    pull.waited = false
-    pull.isOfGroup = (fields.sysFlag & PullSysFlag.SUBSCRIPTION) === 0
-    this.fillQuery(pull)
-    pull.subscription = checks.subscription!.data
-    connection.requestParked()
-    if (typeof back === 'number') this.commitAndRead(pull, this.commitOffset, back)
-    else this.awaitPosition(pull, back)
-  }
-
-  /** The offset that the current request commits; negative for none. */
-  private get commitOffset(): number {
-    const { commitOffset, sysFlag } = this.checks.fields
-    return (sysFlag & PullSysFlag.COMMIT_OFFSET) === 0 ? -1 : commitOffset
-  }
-
-  /** See PositionGuard.check. */
-  private checkPosition(connection: Connection): number | Promise<number> {
-    const { checks, deps } = this
-    const { queueId, queueOffset: offset, subVersion, sysFlag } = checks.fields
-    const group = checks.group!.groupName
-    const topic = checks.topic!.topicName
-    // Clients whose route names a slave clear the commit flag, but still send the offset.
-    const finished = checks.fields.commitOffset || this.commitOffset
-    const asksLeader = deps.positions.needsLeader(group, topic, queueId, offset, finished)
-    if (!asksLeader && deps.positions.isKnown(group, topic, queueId, offset)) return -1
-    if (deps.offsets.hasOffsetReset(topic, group, queueId)) return -1
-    const position = { client: connection.remoteAddress, group, topic, queueId, offset }
-    const pulled = { ...position, request: { subVersion, sysFlag }, finished }
-    return asksLeader ? deps.positions.askLeader(pulled) : deps.positions.check(pulled)
+    const { fields, group, subscription } = checks
+    const topic = checks.topic.topicName
+    // These two calls throw when the queue cannot be loaded from disk, so no pull is acquired before them.
+    this.deps.store.maxOffset(topic, fields.queueId)
+    const lost = this.position.checkLost(connection.remoteAddress, group.groupName, topic, fields)
+    const pull = this.table.acquire()
+    pull.begin(frame, connection, caller, group, subscription)
+    checks.describe(pull)
+    pull.counters.pulledMs = pull.startedMs
+    if (lost.kind === 'wait') this.awaitPosition(pull, lost.until)
+    else this.commitAndRead(pull, commitOffsetOf(fields), lost)
   }
 
   /** The commit of a pull that has waited is dropped, because a newer one may have arrived. */
   private awaitPosition(pull: PendingPull, checked: Promise<number>): void {
-    const refuse = (): void => {
-      pull.connection!.requestFinished()
-      this.dropPull(pull.token, 'the queue could not be read')
+    const { serial } = pull
+    const onChecked = (offset: number): void => {
+      pull.assertAwaits(serial)
+      const lost = rewindVerdict(offset)
+      if (lost.kind === 'refuse' && pull.connection.open) this.commitAndRead(pull, -1, lost)
+      else this.resume(pull)
     }
-    void checked.then((back) => {
-      if (back !== -1 && pull.connection!.open) return this.commitAndRead(pull, -1, back)
-      pull.connection!.requestFinished()
-      this.resumePull(pull.token)
-    }, refuse)
+    const onFailed = (): void => {
+      pull.assertAwaits(serial)
+      this.drop(pull, 'the queue could not be read')
+    }
+    void checked.then(onChecked, onFailed)
   }
 
-  private commitAndRead(pull: PendingPull, asked: number, back: number): void {
-    const { groupName } = pull.group!
-    const { queueId, topic } = pull.query
-    const reset = this.takeReset(groupName, topic, queueId)
-    const own = back === -1 ? asked : Math.min(asked, back)
-    // A consumer that dies before its next commit must not undo the reset with the offset that it had.
-    const commitOffset = reset >= 0 ? reset : own
-    if (commitOffset >= 0) this.deps.offsets.commitOffset(groupName, topic, queueId, commitOffset)
-    const moved = ResponseCode.PULL_OFFSET_MOVED
-    if (reset >= 0) this.answerEmpty(pull, moved, OFFSET_RESET, reset)
-    else if (back === -1) this.readAfterPickup(pull)
-    else this.answerEmpty(pull, moved, REMARKS.OFFSET_OVERFLOW_BADLY, back)
+  private commitAndRead(pull: PendingPull, commitOffset: number, lost: Proceed | Move): void {
+    const move = this.position.commitOrReset(pull, commitOffset, lost)
+    if (move.kind === 'refuse') {
+      this.answerEmpty(pull, ResponseCode.PULL_OFFSET_MOVED, REMARKS[move.remark], move.offset)
+      return
+    }
+    const pickup = this.position.checkPickup(pull)
+    if (pickup.kind === 'wait') this.awaitPickup(pull, pickup.until)
+    else this.read(pull)
   }
 
-  private fillQuery(pull: PendingPull): void {
-    const { checks } = this
-    const { fields } = checks
-    const { query } = pull
-    const values = this.deps.config.values
-    const count = Math.max(1, Math.min(fields.maxMsgNums, values.pullBatchMaxMessageCount))
-    const bytes = fields.maxMsgBytes > 0 ? fields.maxMsgBytes : Number.MAX_SAFE_INTEGER
-    query.topic = checks.topic!.topicName
-    query.queueId = fields.queueId
-    query.offset = fields.queueOffset
-    query.maxCount = Math.min(count, values.maxTransferCountOnMessageInMemory)
-    query.maxBytes = Math.min(bytes, values.maxTransferBytesOnMessageInMemory)
-    query.diskMaxCount = Math.min(count, values.maxTransferCountOnMessageInDisk)
-    query.diskMaxBytes = Math.min(bytes, values.maxTransferBytesOnMessageInDisk)
-    query.filter = checks.filterOf(query.topic, checks.subscription!)
-  }
-
-  private mayWait(sysFlag: number, timeoutMs: number): number {
-    if ((sysFlag & PullSysFlag.SUSPEND) === 0) return 0
-    const { longPollingEnable, shortPollingTimeMills } = this.deps.config.values
-    return Math.max(0, longPollingEnable ? timeoutMs : shortPollingTimeMills)
-  }
-
-  /** Returns the offset that an operator has set for this queue, and forgets it; −1 when there is none. */
-  private takeReset(group: string, topic: string, queueId: number): number {
-    if (!this.deps.config.values.useServerSideResetOffset) return -1
-    const offset = this.deps.offsets.queryThenEraseResetOffset(topic, group, queueId)
-    if (offset !== -1) this.replicatePickup(group)
-    return offset
-  }
-
-  private replicatePickup(group: string): void {
-    const committed = this.deps.offsets.whenCommitted?.()
-    if (committed === undefined) return
-    this.pickups.set(group, committed)
-    void committed.then(() => {
-      if (this.pickups.get(group) === committed) this.pickups.delete(group)
+  private awaitPickup(pull: PendingPull, replicated: Promise<unknown>): void {
+    const { serial } = pull
+    void replicated.then(() => {
+      pull.assertAwaits(serial)
+      this.resume(pull)
     })
   }
 
   /**
-   * A leader that does not know of a pickup repeats the reset, and ignores the commits of what was consumed since. The
-   * reply that announces the reset does not wait: if the leader died before sending it, the consumer would miss the reset.
+   * Reads again, since a message may have come or the time is up, and answers with the result. A consumer that may not
+   * read any more gets nothing. It asks again at once, and is then refused with the reason.
    */
-  private readAfterPickup(pull: PendingPull): void {
-    const pickup = this.pickups.size === 0 ? undefined : this.pickups.get(pull.group!.groupName)
-    if (pickup === undefined) return this.read(pull)
-    void pickup.then(() => {
-      pull.connection!.requestFinished()
-      this.resumePull(pull.token)
-    })
+  private resume(pull: PendingPull): void {
+    const { checks } = this
+    pull.resume(this.time.nowMs())
+    if (!pull.connection.open) this.drop(pull)
+    else if (checks.checkAgain(pull)) this.read(pull)
+    else this.answerEmpty(pull, ResponseCode.PULL_NOT_FOUND, Buffer.from(checks.remark))
   }
 
   private read(pull: PendingPull): void {
-    const { expiry, receiveLimits, store } = this.deps
     const { query } = pull
-    const { groupName } = pull.group!
-    const limit = receiveLimits.of(groupName)
-    const isLimited =
-      limit !== null &&
-      !pull.isRevoked &&
-      query.offset < store.maxOffset(query.topic, query.queueId)
-    if (isLimited && !this.takeTokens(pull, limit)) return this.awaitTurn(pull)
-    expiry.read(groupName, pull.caller, query, (result, refusal, start = query.offset) => {
-      if (isLimited) limit.refund(query.maxCount - (refusal ? 0 : result.count))
-      if (refusal === undefined) this.got(pull, result, start)
-      else this.refuseRead(pull, refusal)
-    })
-  }
-
-  private takeTokens({ connection, counters, query }: PendingPull, limit: ReceiveLimit): boolean {
-    const queue = this.deps.store.consumeQueue(query.topic, query.queueId)
-    // The members of a broadcasting group read the same queues, and each needs its own turn.
-    const reader = `${connection!.remoteAddress} ${query.topic} ${query.queueId}`
-    const isOfReader = (token: number): boolean =>
-      this.pulls[token]!.connection === connection && this.pulls[token]!.counters === counters
-    if (!limit.admits(reader, () => this.deps.longPolling.resumeIn(queue, isOfReader))) return false
-    query.maxCount = limit.take(reader, query.maxCount)
-    query.diskMaxCount = Math.min(query.diskMaxCount, query.maxCount)
-    return true
+    const hasMessages = query.offset < this.deps.store.maxOffset(query.topic, query.queueId)
+    const verdict = hasMessages ? this.rules.admit(pull, query) : PROCEED
+    if (verdict.kind === 'refuse') this.refuse(pull, verdict.answer)
+    else if (verdict.kind === 'wait') this.awaitTurn(pull)
+    else {
+      pull.startReading()
+      this.rules.read(pull, hasMessages)
+    }
   }
 
   private awaitTurn(pull: PendingPull): void {
-    const outcome = pull.suspendMs > 0 ? this.park(pull, 'time') : null
-    if (outcome === 'parked') return pull.connection!.requestFinished()
-    const code = outcome === 'full' ? ResponseCode.POLLING_FULL : ResponseCode.PULL_NOT_FOUND
-    this.answerEmpty(pull, code, outcome === 'full' ? POLLING_FULL : THROTTLED, pull.query.offset)
+    const outcome = this.table.park(pull, 'time')
+    if (outcome === 'parked') return
+    if (outcome === 'full') this.answerEmpty(pull, ResponseCode.POLLING_FULL, REMARKS.POLLING_FULL)
+    else this.answerEmpty(pull, ResponseCode.PULL_NOT_FOUND, REMARKS.THROTTLED)
   }
 
-  private refuseRead(pull: PendingPull, refusal: Answer): void {
-    pull.connection!.requestFinished()
-    pull.connection!.answer(pull.opaque, pull.type, refusal)
-    this.done(pull.requestCode, refusal.code, pull.startedMs, pull.waited)
-    this.release(pull)
+  private readonly onRead: PullRead = (pull, result, refusal, start) => {
+    this.rules.settle(pull, refusal === undefined ? result.count : 0)
+    const access = this.rules.checkAccess(pull)
+    if (refusal !== undefined) this.refuse(pull, refusal)
+    else if (access.kind === 'refuse') this.refuse(pull, access.answer)
+    else this.answerOrWait(pull, result, start)
   }
 
-  private got(pull: PendingPull, result: GetResult, start: number): void {
-    if (pull.isRevoked) return this.refuseRead(pull, revoked(pull.caller!))
-    const connection = pull.connection!
-    connection.requestFinished()
-    const { reply } = this
-    const advice = this.guide.advise(result, pull.query, pull.group!)
-    reply.code = advice.code
-    reply.remark = REMARKS[result.status]
-    reply.suggestWhichBrokerId = advice.suggestWhichBrokerId
-    reply.nextBeginOffset = advice.nextBeginOffset
-    if (advice.wait !== 'no' && pull.suspendMs > 0) {
-      const outcome = this.park(pull, advice.wait)
-      if (outcome === 'parked') return
-      if (outcome === 'full') this.pollingFull()
+  private answerOrWait(pull: PendingPull, result: GetResult, start: number): void {
+    const advice = this.guide.advise(result, pull.query, pull.groupConfig)
+    const outcome = this.table.park(pull, advice.wait)
+    if (outcome === 'parked') return
+    if (!pull.connection.open) {
+      this.finish(pull, DROPPED)
+      return
     }
-    if (connection.open) {
-      reply.minOffset = result.minOffset
-      reply.maxOffset = result.maxOffset
-      this.write(pull, connection, result)
-      this.answered(pull, reply.nextBeginOffset)
-      this.count(pull, result)
-      const { group, query, subscription } = pull
-      const end = Math.min(result.nextBeginOffset, reply.nextBeginOffset)
-      this.deps.expiry.skipped(group!.groupName, query, Math.min(start, end))
-      this.deps.offsets.history.add(group!.groupName, query, start, end, subscription)
-    }
-    this.release(pull)
+    // After POLLING_FULL, clients pause before they retry (3 s in Java). After PULL_NOT_FOUND they would retry at once.
+    const code = outcome === 'full' ? ResponseCode.POLLING_FULL : advice.code
+    const remark = outcome === 'full' ? REMARKS.POLLING_FULL : REMARKS[result.status]
+    const next = advice.nextBeginOffset
+    this.writer.writeResult(pull, code, remark, result, advice)
+    this.recordNext(pull, next)
+    this.countMessages(pull, result)
+    this.rules.record(pull, start, Math.min(result.nextBeginOffset, next), pull.subscription)
+    this.finish(pull, code)
   }
 
-  private count(
-    { counters, group, query, readMs }: PendingPull,
-    { bytes, count }: GetResult,
+  private answerEmpty(
+    pull: PendingPull,
+    code: number,
+    remark: Buffer,
+    next: number = pull.query.offset,
   ): void {
+    this.writer.writeEmpty(pull, code, remark, next)
+    this.recordNext(pull, next)
+    this.finish(pull, code)
+  }
+
+  private refuse(pull: PendingPull, refusal: Answer): void {
+    pull.connection.answer(pull.opaque, pull.type, refusal)
+    this.finish(pull, refusal.code)
+  }
+
+  private drop(pull: PendingPull, remark = 'the leader has changed'): void {
+    const code = ResponseCode.SERVICE_NOT_AVAILABLE
+    pull.connection.answer(pull.opaque, pull.type, { code, remark })
+    this.finish(pull, DROPPED)
+  }
+
+  /** The only way in which a pull ends. Its response has been written, and the object must not be used afterwards. */
+  private finish(pull: PendingPull, code: number): void {
+    if (code !== DROPPED) this.countRequest(pull.requestCode, code, pull.startedMs, pull.waited)
+    this.table.release(pull)
+  }
+
+  /** Records where a response has sent the consumer. */
+  private recordNext({ group, query }: PendingPull, next: number): void {
+    const { offset, queueId, topic } = query
+    this.deps.positions.served(group, topic, queueId, offset, next)
+    this.deps.offsets.commitPullOffset(group, topic, queueId, next)
+  }
+
+  private countMessages(pull: PendingPull, { bytes, count }: GetResult): void {
     // Searching, browsing and tailing are not deliveries.
-    if (group!.groupName === TOOLS_GROUP) return
+    if (pull.group === TOOLS_GROUP) return
     const { stats } = this.deps
-    stats.messageGot(counters!, count, bytes)
-    if (count > 0) {
-      stats.messageLatency(counters!, query.queueId, Math.round(this.time.nowMs() - readMs))
-    }
+    const { counters, query, readMs } = pull
+    stats.messageGot(counters, count, bytes)
+    if (count === 0) return
+    stats.messageLatency(counters, query.queueId, Math.round(this.time.nowMs() - readMs))
   }
 
-  /**
-   * Answers POLLING_FULL, because no more pulls may wait. Clients then come again after their delay for errors (3 s in
-   * Java's). After PULL_NOT_FOUND they would ask again at once, without end.
-   */
-  private pollingFull(): void {
-    this.reply.code = ResponseCode.POLLING_FULL
-    this.reply.remark = POLLING_FULL
-  }
-
-  private answered(pull: PendingPull, nextBeginOffset: number): void {
-    const { offset, topic, queueId } = pull.query
-    this.deps.positions.served(pull.group!.groupName, topic, queueId, offset, nextBeginOffset)
-    this.deps.offsets.commitPullOffset(pull.group!.groupName, topic, queueId, nextBeginOffset)
-    this.done(pull.requestCode, this.reply.code, pull.startedMs, pull.waited)
-  }
-
-  private done(requestCode: number, code: number, startedMs: number, waited: boolean): void {
+  private countRequest(request: number, code: number, startedMs: number, waited: boolean): void {
     const micros = (this.time.nowMs() - startedMs) * 1000
-    this.deps.requests.requestDone(requestCode, code, micros, waited)
+    this.deps.requests.requestDone(request, code, micros, waited)
   }
-
-  private park(pull: PendingPull, wait: PullWait): ParkOutcome {
-    const { deps } = this
-    const queue = deps.store.consumeQueue(pull.query.topic, pull.query.queueId)
-    const isForTime = wait === 'time'
-    const waitMaxMs = deps.ha.slave === null ? UNREAD_WAIT_MAX_MS : MASTER_WAIT_MAX_MS
-    const waitMs = isForTime ? Math.min(pull.suspendMs, waitMaxMs) : pull.suspendMs
-    const { filter, offset } = pull.query
-    return deps.longPolling.park(
-      queue,
-      isForTime ? NO_OFFSET : offset,
-      filter,
-      deps.clock.monotonicMs() + waitMs,
-      pull.connection!,
-      this,
-      pull.token,
-    )
-  }
-
-  private write(pull: PendingPull, connection: Connection, result: GetResult | null): void {
-    const { reply } = this
-    const bytes = result === null ? 0 : result.bytes
-    reply.opaque = pull.opaque
-    reply.topicSysFlag = pull.topicSysFlag
-    reply.groupSysFlag = pull.group!.groupSysFlag
-    reply.forbiddenType = -1
-    const buffer = connection.reserve(pullReplySizeMax(reply) + bytes)
-    const at = connection.outputEnd
-    const head = writePullReplyHead(buffer, at, pull.type, reply, bytes)
-    if (bytes > 0) result!.copyBody(buffer, head)
-    connection.commit(head + bytes - at)
-  }
-
-  /** Sends the consumer to `offset` without reading messages. */
-  private answerEmpty(pull: PendingPull, code: number, remark: Buffer, offset: number): void {
-    const { reply } = this
-    const { store } = this.deps
-    pull.connection!.requestFinished()
-    reply.code = code
-    reply.remark = remark
-    reply.suggestWhichBrokerId = 0
-    reply.nextBeginOffset = offset
-    reply.minOffset = store.minOffset(pull.query.topic, pull.query.queueId)
-    reply.maxOffset = store.maxOffset(pull.query.topic, pull.query.queueId)
-    this.write(pull, pull.connection!, null)
-    this.answered(pull, offset)
-    this.release(pull)
-  }
-
-  private refuse(frame: Frame, connection: Connection): void {
-    const { checks, reply } = this
-    reply.code = checks.code
-    reply.opaque = frame.opaque
-    reply.remark = Buffer.from(checks.remark)
-    reply.nextBeginOffset = reply.minOffset = reply.maxOffset = reply.suggestWhichBrokerId = 0
-    reply.topicSysFlag = reply.groupSysFlag = 0
-    reply.forbiddenType = checks.forbiddenType
-    const buffer = connection.reserve(pullReplySizeMax(reply))
-    const at = connection.outputEnd
-    connection.commit(writePullReplyHead(buffer, at, frame.serializeType, reply, 0) - at)
-  }
-
-  private acquirePending(): PendingPull {
-    const pull = this.free.pop() ?? new PendingPull()
-    if (this.pulls[pull.token] !== pull) {
-      pull.token = this.pulls.length
-      this.pulls.push(pull)
-    }
-    return pull
-  }
-
-  private release(pull: PendingPull): void {
-    pull.connection = null
-    pull.group = null
-    pull.counters = pull.subscription = null
-    pull.query.filter = null
-    this.free.push(pull)
-  }
-}
-
-/** Pulls that no message must wake are parked at this offset. */
-const NO_OFFSET = Number.MAX_SAFE_INTEGER
-const POLLING_FULL: Buffer = Buffer.from('parkedPullsMax or parkedPullsPerConnectionMax is reached')
-const THROTTLED: Buffer = Buffer.from('the group has reached max.receive.tps')
-const OFFSET_RESET: Buffer = Buffer.from('OFFSET_RESET')
-
-const REMARKS: Record<GetStatus, Buffer> = {
-  FOUND: Buffer.from('FOUND'),
-  NO_MATCHED_MESSAGE: Buffer.from('NO_MATCHED_MESSAGE'),
-  MESSAGE_WAS_REMOVING: Buffer.from('MESSAGE_WAS_REMOVING'),
-  OFFSET_FOUND_NULL: Buffer.from('OFFSET_FOUND_NULL'),
-  OFFSET_OVERFLOW_BADLY: Buffer.from('OFFSET_OVERFLOW_BADLY'),
-  OFFSET_OVERFLOW_ONE: Buffer.from('OFFSET_OVERFLOW_ONE'),
-  OFFSET_TOO_SMALL: Buffer.from('OFFSET_TOO_SMALL'),
-  NO_MATCHED_LOGIC_QUEUE: Buffer.from('NO_MATCHED_LOGIC_QUEUE'),
-  NO_MESSAGE_IN_QUEUE: Buffer.from('NO_MESSAGE_IN_QUEUE'),
 }
