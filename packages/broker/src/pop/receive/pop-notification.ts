@@ -10,12 +10,11 @@ import {
   type Caller,
   type Connection,
   type FrameHandler,
-  mayConsume,
   succeedWith,
   UNCHECKED_CALLER,
 } from '@apogee/remoting'
 import { AT_MASTER } from '../../config/at-master.ts'
-import { revoked, TO_CONSUME } from '../../rights/request-needs.ts'
+import { TO_CONSUME } from '../../rights/request-needs.ts'
 import type { LiteSubscriptions } from '../lite/lite-subscriptions.ts'
 import { headerOf, refusalToRead } from '../pop-checks.ts'
 import type { PopWaiter } from './pop-polling.ts'
@@ -78,8 +77,8 @@ class PopNotification implements PopWaiter {
   }
 
   private answer(hasMsg: boolean, pollingFull: boolean, hasWaited: boolean): void {
-    if (!mayConsume(this.caller, this.group, [this.topic]))
-      return this.reply(revoked(this.caller), hasWaited)
+    const access = this.source.rules.checkAccess(this)
+    if (access.kind === 'refuse') return this.reply(access.answer, hasWaited)
     this.reply(succeedWith(NotificationResponseHeader, { hasMsg, pollingFull }), hasWaited)
   }
 }

@@ -1,11 +1,18 @@
 import { insert, LimitedLog, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { isRetryTopic } from '@apogee/protocol'
-import type { Connection } from '@apogee/remoting'
+import { type Connection, mayConsume } from '@apogee/remoting'
 import type { GetQuery, MessageStore } from '@apogee/store'
 import type { PullSubscriptions } from '../../clients/pull-subscriptions.ts'
 import type { Subscription } from '../../clients/subscription.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'
+import {
+  type DeliveryMode,
+  DeliveryRules,
+  type QueueName,
+  type Verdict,
+  WAIT,
+} from '../../delivery/delivery-rules.ts'
 import type { DeliveryLimits } from '../../limits/receive-limits.ts'
 import { RetryPause } from '../../redelivery/retry-pauses.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
@@ -47,10 +54,11 @@ type ReadBy = Pick<
 >
 
 /** The services and the state that all POP requests share: the queues that they read, the limits, the counters. */
-export class PopSource {
+export class PopSource implements DeliveryMode<PopWaiter> {
   readonly config: BrokerConfig
   readonly deps: PopSourceDeps
   readonly unwanted: UnwantedRetries
+  readonly rules: DeliveryRules<PopWaiter>
   private readonly limited: LimitedLog
   private readonly rooms = new WeakMap<Connection, AnswerRoom>()
   private turn = 0
@@ -59,6 +67,7 @@ export class PopSource {
     this.config = config
     this.deps = deps
     this.unwanted = new UnwantedRetries(deps)
+    this.rules = new DeliveryRules(deps, deps.offsets.history, this)
     this.limited = new LimitedLog(deps.log, () => deps.clock.monotonicMs(), FULL_WARNING_MS)
   }
 
@@ -101,17 +110,22 @@ export class PopSource {
     for (const section of this.sectionsOf(waiter)) {
       for (let i = 0; i < section.count; i++) {
         const queue = inFlight.queue(section.topic, waiter.group, queueIdAt(section, i))
-        if (offsets.restIfLoaded(queue) > 0 && this.mayRead(queue, waiter)) return true
+        if (offsets.restIfLoaded(queue) > 0 && this.admit(queue, waiter) !== WAIT) return true
       }
     }
     return false
+  }
+
+  /** Decides whether a request may read a queue that has messages. */
+  admit(queue: PopQueue, waiter: PopWaiter): Verdict {
+    return this.isAvailable(queue, waiter) ? this.rules.admit(waiter, queue) : WAIT
   }
 
   /**
    * Whether the queue may be read now. It may not while another request reads it, shortly after a failed read, while the
    * group has too many messages that are not acknowledged, and while messages that were received in order are not done.
    */
-  mayRead(queue: PopQueue, { attemptId, expression, isOrdered }: PopWaiter): boolean {
+  private isAvailable(queue: PopQueue, { attemptId, expression, isOrdered }: PopWaiter): boolean {
     const { enablePopMessageThreshold, popCkMaxBufferSize, popInflightMessageThreshold } =
       this.config.values
     const { clock, inFlight, polling } = this.deps
@@ -125,8 +139,7 @@ export class PopSource {
     const isFull =
       inFlight.isFull(queue.group, popCkMaxBufferSize) ||
       (enablePopMessageThreshold && queue.messages >= popInflightMessageThreshold)
-    const limit = this.deps.receiveLimits.of(queue.group)
-    if (!isFull) return limit?.admits(this.readerOf(queue), this.wakerOf(queue)) ?? true
+    if (!isFull) return true
     polling.blocked.add(queue.group)
     this.limited.warn(
       'pop_in_flight_limit',
@@ -136,12 +149,16 @@ export class PopSource {
     return false
   }
 
-  private wakerOf({ group, topic }: PopQueue): () => void {
+  isRevoked({ caller, group, topic }: PopWaiter): boolean {
+    return !mayConsume(caller, group, [topic])
+  }
+
+  wakerOf({ group }: PopWaiter, { topic }: QueueName): () => void {
     return () => this.deps.polling.more(group, topic)
   }
 
   /** Names a queue for ReceiveLimit. The queues of a priority topic share their turns, so that the highest comes first. */
-  readerOf({ queueId, topic }: PopQueue): string {
+  readerOf(_waiter: PopWaiter, { queueId, topic }: QueueName): string {
     const type = this.deps.topics.select(topic)?.attributes.get('message.type')
     return type === 'PRIORITY' ? topic : `${topic} ${queueId}`
   }

@@ -4,9 +4,10 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { type Answer, type Caller, type Connection, mayConsume, refuse } from '@apogee/remoting'
+import { type Answer, type Caller, type Connection, refuse } from '@apogee/remoting'
 import { type AckSink, APPEND_OK, type GetQuery, isStored, type MessageFilter } from '@apogee/store'
 import type { Subscription } from '../../clients/subscription.ts'
+import type { Reading } from '../../delivery/delivery-rules.ts'
 import type { ReadDone } from '../../limits/message-expiry.ts'
 import type { ReceiveLimit } from '../../limits/receive-limits.ts'
 import {
@@ -14,7 +15,6 @@ import {
   appendedTo,
   awaitAppendOutcome,
 } from '../../redelivery/late-record.ts'
-import { revoked } from '../../rights/request-needs.ts'
 import { appendRefusal } from '../../send/append-refusal.ts'
 import { CheckPoint, OrderLock, POINT_MESSAGES_MAX, type PopQueue } from '../core/check-point.ts'
 import { NOT_DELIVERED, type OrderedBatch, orderedBatch } from '../core/ordered-batch.ts'
@@ -50,7 +50,7 @@ interface Piece {
  * One request for messages by POP. It reads the queues one after the other until it has enough messages, appends a check
  * point for each queue with messages, and is answered when all of them are stored. Without messages it waits for some.
  */
-export class PopTask implements PopWaiter, AckSink {
+export class PopTask implements PopWaiter, Reading, AckSink {
   readonly group: string
   readonly topic: string
   readonly queueId: number
@@ -76,7 +76,7 @@ export class PopTask implements PopWaiter, AckSink {
   private readonly endMs: number
   private readonly room: AnswerRoom
   private sections: readonly QueueSection[] = []
-  private readonly query: GetQuery = {
+  readonly query: GetQuery = {
     topic: '',
     queueId: 0,
     offset: 0,
@@ -93,7 +93,7 @@ export class PopTask implements PopWaiter, AckSink {
   private queue: PopQueue | null = null
   /** The epoch of that queue when its read began. */
   private epoch = 0
-  private limit: ReceiveLimit | null = null
+  limit: ReceiveLimit | null = null
   private isSync = false
   private count = 0
   /** Size of the messages in `pieces`. */
@@ -155,7 +155,7 @@ export class PopTask implements PopWaiter, AckSink {
       this.source.deps.polling.more(this.group, this.topic)
       return
     }
-    if (!mayConsume(this.caller, this.group, [this.topic])) {
+    if (this.source.rules.checkAccess(this).kind === 'refuse') {
       this.answerEmpty(ResponseCode.NO_PERMISSION)
       return this.source.deps.polling.more(this.group, this.topic)
     }
@@ -256,7 +256,12 @@ export class PopTask implements PopWaiter, AckSink {
       }
       if (rest === 0) offsets.beginEmpty(queue, this.header.initMode)
       const isFull = this.count >= countMax || this.bytes >= ANSWER_BYTES_ENOUGH || this.lacksRoom
-      if (rest === 0 || isFull || !this.source.mayRead(queue, this)) {
+      const verdict = rest === 0 || isFull ? null : this.source.admit(queue, this)
+      if (verdict?.kind === 'refuse') {
+        this.refusal = verdict.answer
+        break
+      }
+      if (verdict?.kind !== 'proceed') {
         // In ordered consumption, the queue may be locked. Other requests could not read it either, and are woken when
         // the lock ends.
         if (!this.isOrdered) this.rest += rest
@@ -275,11 +280,10 @@ export class PopTask implements PopWaiter, AckSink {
     if (this.rest > 0 || this.limit !== null) this.source.deps.polling.more(this.group, this.topic)
   }
 
-  /** Returns false when the read has to wait for the disk. `got` then continues the request. */
+  /** Returns false when the read has to wait for the disk. `onRead` then continues the request. */
   private read(queue: PopQueue, offset: number, count: number): boolean {
     const { query } = this
-    this.limit = this.source.deps.receiveLimits.of(this.group)
-    this.source.limit(query, this.limit?.take(this.source.readerOf(queue), count) ?? count)
+    this.source.limit(query, count)
     query.topic = queue.topic
     query.queueId = queue.queueId
     query.offset = offset
@@ -292,7 +296,7 @@ export class PopTask implements PopWaiter, AckSink {
     this.queue = queue
     this.epoch = queue.epoch
     this.isSync = true
-    this.source.deps.expiry.read(this.group, this.caller, query, this.got)
+    this.source.rules.read(this, true)
     const isDone = !queue.isReading
     this.isSync = false
     return isDone
@@ -307,20 +311,18 @@ export class PopTask implements PopWaiter, AckSink {
     return !this.lacksRoom
   }
 
-  private readonly got: ReadDone = (result, refusal, offset = this.query.offset) => {
+  readonly onRead: ReadDone = (result, refusal, offset = this.query.offset) => {
     const queue = this.queue!
     queue.isReading = false
     const countBefore = this.count
     const hasSkipped = offset > this.query.offset && queue.epoch === this.epoch
-    if (hasSkipped) {
-      this.source.deps.expiry.skipped(this.group, this.query, offset)
-      this.source.deps.offsets.advance(queue, offset)
+    if (queue.epoch === this.epoch) {
+      const end = refusal === undefined ? result.nextBeginOffset : offset
+      this.source.rules.record(this, offset, end, this.subscription.data)
     }
+    if (hasSkipped) this.source.deps.offsets.advance(queue, offset)
     this.room.readBytes -= this.reserved
     this.reserved = 0
-    const { history } = this.source.deps.offsets
-    const end = queue.epoch === this.epoch && !refusal ? result.nextBeginOffset : offset
-    history.add(queue.group, queue, offset, end, this.subscription.data)
     // The group was sent to another offset during the read. This request is resumed, or the next one reads from there.
     if (queue.epoch !== this.epoch) this.rest++
     else if (refusal !== undefined) this.refusal = refusal
@@ -330,7 +332,7 @@ export class PopTask implements PopWaiter, AckSink {
     } else if (result.nextBeginOffset !== offset) {
       this.source.deps.offsets.advance(queue, result.nextBeginOffset)
     } else if (!this.lacksRoom && !hasSkipped) this.source.unreadable(queue)
-    this.limit?.refund(this.query.maxCount - (this.count - countBefore))
+    this.source.rules.settle(this, this.count - countBefore)
     this.rest += this.source.deps.offsets.remainingCount(queue)
     if (!this.isSync) this.readOn()
   }
@@ -432,7 +434,8 @@ export class PopTask implements PopWaiter, AckSink {
 
   private answerEmpty(code: number): void {
     if (this.lacksRoom) this.room.waiting.delete(this)
-    if (!mayConsume(this.caller, this.group, [this.topic])) return this.answer(revoked(this.caller))
+    const access = this.source.rules.checkAccess(this)
+    if (access.kind === 'refuse') return this.answer(access.answer)
     this.source.count(null, this.subscription, null)
     const fields = this.writer.fields([], this.popTime, this.rest)
     this.answer({ code, remark: 'NO_MESSAGE_IN_QUEUE', fields })
