@@ -26,6 +26,7 @@ const BROKER_ROOMS: readonly string[] = [
   'name-servers',
   'replication',
   'limits',
+  'delivery',
   'send',
   'pull',
   'pop',
