@@ -27,7 +27,7 @@ import {
   type SendPlace,
   type SentMessage,
 } from './message-sender.ts'
-import { parseTraces, type TraceRecord } from './message-trace.ts'
+import { orderTraces, parseTraces, type TraceRecord } from './message-trace.ts'
 import { QueueReader, type ScanOptions, scanQueues } from './queue-reader.ts'
 
 /** The messages that `find` looks for. All queries need a topic, except the one for an offset id. */
@@ -234,7 +234,7 @@ export class MessageOperations {
     const { results, ...rest } = await this.byKey(traceTopic, msgId, range).catch(noTraces)
     const records = results.flatMap(({ body }) => parseTraces(Buffer.from(body).toString('utf8')))
     const ours = records.filter((record) => record.msgId === msgId)
-    return { results: ours.sort((a, b) => (a.atMs ?? 0) - (b.atMs ?? 0)), ...rest }
+    return { results: orderTraces(ours), ...rest }
   }
 
   private async byTime(query: TimeQuery): Promise<Matches<FoundMessage>> {

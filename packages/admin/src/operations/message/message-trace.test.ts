@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseTraces } from './message-trace.ts'
+import { orderTraces, parseTraces } from './message-trace.ts'
 
 function line(...fields: (string | number)[]): string {
   return `${fields.join('\x01')}\x02`
@@ -24,6 +24,28 @@ test('consumption is read with and without the time at its end', () => {
   deepEqual([now?.isSuccess, now?.atMs, now?.group], [true, 99, 'billing'])
   const [before] = parseTraces(line('SubBefore', 5, 'r', 'billing', 'req', 'id', 2, 'k'))
   deepEqual([before?.retryTimes, before?.requestId, before?.atMs], [2, 'req', 5])
+})
+
+test('an end of consumption without a time takes its time and group from its start', () => {
+  const text = [
+    line('SubAfter', 'unpaired', 'id', 1, 'true', 'k'),
+    line('SubAfter', 'second', 'id', 0, 'true', 'k'),
+    line('SubAfter', 'first', 'id', 12, 'false', 'k'),
+    line('SubBefore', 50, 'r', 'audit', 'second', 'id', 0, 'k'),
+    line('SubBefore', 20, 'r', 'billing', 'first', 'id', 0, 'k'),
+    line(...SENT, 'true'),
+  ].join('')
+  deepEqual(
+    orderTraces(parseTraces(text)).map(({ atMs, group, type }) => [type, atMs, group]),
+    [
+      ['Pub', 5, 'shop'],
+      ['SubBefore', 20, 'billing'],
+      ['SubAfter', 32, 'billing'],
+      ['SubBefore', 50, 'audit'],
+      ['SubAfter', 50, 'audit'],
+      ['SubAfter', null, null],
+    ],
+  )
 })
 
 test('the end of a transaction and a recall are read', () => {

@@ -45,6 +45,24 @@ export function parseTraces(text: string): TraceRecord[] {
   return records
 }
 
+/**
+ * Returns the records of one message, oldest first. Older clients, such as Java 4.7, record the end of consumption without
+ * a time or group, so these come from the start with the same request id. Records that still have no time come last.
+ */
+export function orderTraces(records: readonly TraceRecord[]): TraceRecord[] {
+  const starts = records.filter(({ type }) => type === 'SubBefore')
+  const startOf = new Map(starts.map((start) => [start.requestId, start]))
+  const completed = records.map((record) => {
+    const start = record.type === 'SubAfter' ? startOf.get(record.requestId) : undefined
+    if (start === undefined) return record
+    const endMs = start.atMs === null ? null : start.atMs + (record.costMs ?? 0)
+    return { ...record, atMs: record.atMs ?? endMs, group: record.group ?? start.group }
+  })
+  const timeOf = ({ atMs }: TraceRecord): number => atMs ?? Number.MAX_SAFE_INTEGER
+  const rankOf = ({ type }: TraceRecord): number => (type === 'SubAfter' ? 1 : 0)
+  return completed.sort((a, b) => timeOf(a) - timeOf(b) || rankOf(a) - rankOf(b))
+}
+
 const NOTHING = {
   atMs: null,
   group: null,
