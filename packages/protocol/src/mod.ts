@@ -52,6 +52,8 @@ export {
   ExpressionType,
   isTagType,
   matchesSubscription,
+  NO_CLASS_FILTERS,
+  normalizeSubscription,
   SUB_ALL,
   TagFilter,
 } from './filter/subscription.ts'

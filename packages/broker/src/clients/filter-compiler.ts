@@ -93,7 +93,7 @@ export class FilterCompiler {
     const known = this.compiled.get(expression)
     if (known !== undefined) return known
     const { filterExpressionSizeMax, filterCacheMax } = this.config.values
-    const sql = compileSql(expression, { maxLength: filterExpressionSizeMax, ignoreRest: true })
+    const sql = compileSql(expression, { maxLength: filterExpressionSizeMax })
     if (isMalformed(sql)) return sql
     const filter = new SqlMessageFilter(sql, this.view, this.lookup)
     if (this.compiled.size >= filterCacheMax) {

@@ -1,5 +1,5 @@
 import { isMalformed, type Malformed } from '@apogee/base'
-import { isTagType } from '@apogee/protocol'
+import { isTagType, normalizeSubscription } from '@apogee/protocol'
 import type { MessageFilter } from '@apogee/store'
 import type { GroupCounters } from '../stats/topic-counters.ts'
 import type { FilterCompiler, SubscriptionFields } from './filter-compiler.ts'
@@ -9,6 +9,7 @@ import type { FilterCompiler, SubscriptionFields } from './filter-compiler.ts'
  * pull. Java: SubscriptionData and ConsumerFilterData.
  */
 export class Subscription {
+  /** Derived from the expression. With a `problem`, it can be as the client sent it. */
   readonly data: SubscriptionFields
   /** `null`: every message passes. Meaningless while there is a `problem`. */
   readonly filter: MessageFilter | null
@@ -22,12 +23,13 @@ export class Subscription {
   usedMs = 0
 
   /** `countersOf` returns the counters of the group on the topic. */
-  constructor(data: SubscriptionFields, compiler: FilterCompiler, countersOf: () => GroupCounters) {
-    const filter = compiler.filterOf(data)
-    this.data = data
+  constructor(sent: SubscriptionFields, compiler: FilterCompiler, countersOf: () => GroupCounters) {
+    const data = normalizeSubscription(sent)
+    const filter = isMalformed(data) ? data : compiler.filterOf(data)
+    this.data = isMalformed(data) ? sent : data
     this.filter = isMalformed(filter) ? null : filter
     this.problem = isMalformed(filter) ? filter : null
-    this.byProperties = !isTagType(data.expressionType)
+    this.byProperties = !isTagType(sent.expressionType)
     this.countersOf = countersOf
     this.current = countersOf()
   }

@@ -37,6 +37,8 @@ test('an expression of bars only, an empty SQL92 one and an unknown type are ref
     return data instanceof Malformed ? data.code : null
   }
   equal(codeOf('||', 'TAG'), 'SUBSCRIPTION_EXPRESSION_ILLEGAL')
+  equal(codeOf('  || ', 'TAG'), 'SUBSCRIPTION_EXPRESSION_ILLEGAL')
+  equal(codeOf(' ', 'TAG'), 'SUBSCRIPTION_EXPRESSION_ILLEGAL')
   equal(codeOf('', 'SQL92'), 'SUBSCRIPTION_EXPRESSION_ILLEGAL')
   equal(codeOf('a', 'XPATH'), 'SUBSCRIPTION_TYPE_UNKNOWN')
   equal(codeOf('a = 1', 'SQL92'), null)
@@ -57,7 +59,6 @@ test('a tag filter passes the hashes of its tags and no other', () => {
       },
     ),
   )
-  equal(new TagFilter(subscription('  || ')).matches(0), false)
   equal(new TagFilter(subscription('a')).matches(0), false)
 })
 

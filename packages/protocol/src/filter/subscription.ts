@@ -13,6 +13,8 @@ export function isTagType(type: string | null | undefined): boolean {
 /** The expression for all messages of a topic. */
 export const SUB_ALL = '*'
 
+export const NO_CLASS_FILTERS = 'class filters are not supported; filter by tag or SQL92'
+
 /**
  * Creates a subscription from an expression (Java FilterAPI.build). Without a type the expression contains tags, and an
  * empty one means all messages. SQL92 is not compiled here. Errors: SUBSCRIPTION_EXPRESSION_ILLEGAL,
@@ -29,7 +31,7 @@ export function buildSubscription(
   if (type !== ExpressionType.SQL92) {
     return new Malformed(
       'SUBSCRIPTION_TYPE_UNKNOWN',
-      `unsupported filter type ${JSON.stringify(type)}`,
+      `unsupported filter type ${JSON.stringify(type?.slice(0, 40))}`,
     )
   }
   if (subString === '') {
@@ -47,6 +49,15 @@ export function buildSubscription(
     expressionType: ExpressionType.SQL92,
     classFilterMode: false,
   }
+}
+
+/**
+ * Returns a client's subscription with everything derived from its expression, because clients fill the other fields
+ * differently. Errors: those of `buildSubscription`, and SUBSCRIPTION_TYPE_UNKNOWN for a class filter.
+ */
+export function normalizeSubscription(data: SubscriptionData): Decoded<SubscriptionData> {
+  if (data.classFilterMode) return new Malformed('SUBSCRIPTION_TYPE_UNKNOWN', NO_CLASS_FILTERS)
+  return buildSubscription(data.topic, data.subString, data.expressionType, data.subVersion)
 }
 
 /** Whether a consumer's handler receives a message. Compiles SQL92 at each call, so it is not for the delivery path. */
@@ -68,16 +79,10 @@ function tagSubscription(
   subVersion: number,
 ): Decoded<SubscriptionData> {
   const subString = expression === '' ? SUB_ALL : expression
-  const tags = new Set<string>()
-  if (subString !== SUB_ALL) {
-    const parts = subString.split('||')
-    if (parts.every((part) => part === '')) {
-      return new Malformed('SUBSCRIPTION_EXPRESSION_ILLEGAL', 'the expression has no tags, only ||')
-    }
-    for (const part of parts) {
-      const tag = javaTrim(part)
-      if (tag !== '') tags.add(tag)
-    }
+  const tags = new Set(subString === SUB_ALL ? [] : tagsOf(subString, javaTrim))
+  if (subString !== SUB_ALL && tags.size === 0) {
+    const detail = 'the expression has no tags, only || and spaces; use * for all messages'
+    return new Malformed('SUBSCRIPTION_EXPRESSION_ILLEGAL', detail)
   }
   return {
     topic,
@@ -102,9 +107,28 @@ function javaTrim(text: string): string {
   return text.slice(start, end)
 }
 
+/** The ways in which clients trim a tag: Java's, Go's and JavaScript's. */
+const TRIMS = [javaTrim, spaceTrim, (text: string) => text.trim()]
+
+function spaceTrim(text: string): string {
+  let start = 0
+  let end = text.length
+  while (start < end && text[start] === ' ') start++
+  while (end > start && text[end - 1] === ' ') end--
+  return text.slice(start, end)
+}
+
+function tagsOf(expression: string, trim: (text: string) => string): string[] {
+  const parts = expression.split('||').map(trim)
+  return parts.filter((tag) => tag !== '')
+}
+
 /**
  * Selects messages by the hash of their tag, which the consume queue stores (Java ExpressionMessageFilter). Different
  * tags can have the same hash, so clients compare the text of the tag again.
+ *
+ * The hashes come from the expression, never from a client's `codeSet`: Go hashes UTF-8 bytes instead of UTF-16 units. A
+ * tag passes as any client would trim it, so that the client's own comparison decides.
  */
 export class TagFilter {
   private readonly all: boolean
@@ -112,14 +136,14 @@ export class TagFilter {
   private readonly only: number
   private readonly codes: ReadonlySet<number> | null
 
-  constructor(subscription: SubscriptionData) {
-    this.all =
-      subscription.classFilterMode ||
-      subscription.subString === SUB_ALL ||
-      !isTagType(subscription.expressionType)
-    const codes = new Set<number>()
-    for (const code of subscription.codeSet) codes.add(code | 0)
-    this.only = codes.size === 1 ? subscription.codeSet[0]! | 0 : 0
+  constructor({
+    expressionType,
+    subString,
+  }: Pick<SubscriptionData, 'expressionType' | 'subString'>) {
+    this.all = subString === SUB_ALL || subString === '' || !isTagType(expressionType)
+    const codes = new Set(TRIMS.flatMap((trim) => tagsOf(subString, trim)).map(javaHash))
+    const [first = 0] = codes
+    this.only = first
     this.codes = codes.size === 1 ? null : codes
   }
 

@@ -11,12 +11,17 @@ import { Action, type Right } from '@apogee/remoting'
 import { CallError } from '../calls/status.ts'
 import { ClientType, Code, type FilterExpression, FilterType } from '../proto/mod.ts'
 
+const FILTER_TYPES: ReadonlySet<number> = new Set(Object.values(FilterType))
+
 /** Throws ILLEGAL_FILTER_EXPRESSION. */
 export function subscriptionOf(
   topic: string,
   filter: FilterExpression | undefined,
   subVersion: number,
 ): SubscriptionData {
+  if (filter !== undefined && !FILTER_TYPES.has(filter.type)) {
+    throw new CallError(Code.ILLEGAL_FILTER_EXPRESSION, `unsupported filter type ${filter.type}`)
+  }
   const type = filter?.type === FilterType.SQL ? ExpressionType.SQL92 : ExpressionType.TAG
   const subscription = buildSubscription(topic, filter?.expression, type, subVersion)
   if (!isMalformed(subscription)) return subscription

@@ -33,6 +33,8 @@ test('times and filters that are not allowed are refused', async () => {
   equal(await codeFor({ invisibleDuration: 43_200_001 }), Code.ILLEGAL_INVISIBLE_TIME)
   const nothing = { type: FilterType.TAG, expression: '||' }
   equal(await codeFor({ filterExpression: nothing }), Code.ILLEGAL_FILTER_EXPRESSION)
+  const unknown = { type: 3, expression: 'paid' }
+  equal(await codeFor({ filterExpression: unknown }), Code.ILLEGAL_FILTER_EXPRESSION)
   const broken = { type: FilterType.SQL, expression: 'a >' }
   equal(await codeFor({ filterExpression: broken }), Code.ILLEGAL_FILTER_EXPRESSION)
 })

@@ -83,6 +83,15 @@ class PopNotification implements PopWaiter {
   }
 }
 
+/** Refuses a filter that the following POP request could not use. Older clients send none. */
+function refusalOfFilter(source: PopSource, header: NotificationRequestHeader): Answer | null {
+  const { consumerGroup, exp, expType, topic } = header
+  if (exp === null) return null
+  const { subscriptions } = source.deps
+  const subscription = subscriptions.fromRequest(consumerGroup, topic, exp, expType, 0)
+  return subscription === null ? { code: subscriptions.code, remark: subscriptions.remark } : null
+}
+
 /** Java: NotificationProcessor. `whenReady` calls back when messages can be received, or with a refusal. */
 export function notificationHandler(
   source: () => PopSource,
@@ -108,7 +117,8 @@ export function notificationHandler(
       if ('refusal' in decoded) return reply(decoded.refusal, false)
       const header = decoded.value
       whenReady((notReady) => {
-        const refusal = notReady ?? refusalToRead(source().deps, header)
+        const refusal =
+          notReady ?? refusalToRead(source().deps, header) ?? refusalOfFilter(source(), header)
         if (refusal !== null) return reply(refusal, false)
         const waitMs = startedMs + header.pollTime - clock.monotonicMs()
         const { clientId, consumerGroup: group, isLiteConsumer, topic } = header

@@ -66,7 +66,10 @@ class Parser {
   parse(): BooleanExpression {
     const at = this.token.at
     const expression = need(build.asCondition(this.or(), at))
-    if (this.token.kind !== 'end' && !this.options.ignoreRest) {
+    if (this.options.ignoreRest) return expression
+    // Surplus closing brackets change no meaning, and Apache's broker accepts them.
+    while (this.isSymbol(')')) this.advance()
+    if (this.token.kind !== 'end') {
       throw failure('SQL_REST', `expected the end of the expression, found ${describe(this.token)}`)
     }
     return expression
