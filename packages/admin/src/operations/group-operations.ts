@@ -343,7 +343,6 @@ const SYSTEM_GROUPS: ReadonlySet<string> = new Set([
   'CID_ONSAPI_PULL',
   'CID_ONSAPI_PERMISSION',
   'CID_ONSAPI_OWNER',
-  'CID_SYS_RMQ_TRANS',
 ])
 
 /** Whether brokers make this group by themselves. */

@@ -44,7 +44,6 @@ const TOOL_GROUPS: ReadonlySet<string> = new Set([
   'CID_ONSAPI_PERMISSION',
   'CID_ONSAPI_OWNER',
   'CID_ONSAPI_PULL',
-  'CID_SYS_RMQ_TRANS',
 ])
 
 const SUPPORTED_FLAGS =
