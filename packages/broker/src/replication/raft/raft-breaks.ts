@@ -1,4 +1,5 @@
 import type { LogBreak, LogBreaks, ReaderRow } from '../../position/log-breaks.ts'
+import { type LostOffsetsDeps, lowerLostOffsets } from '../../position/lost-offsets.ts'
 import { type ControlLog, inBatches, type ReplicatedTable, recordsOf } from './control-log.ts'
 
 /**
@@ -7,7 +8,11 @@ import { type ControlLog, inBatches, type ReplicatedTable, recordsOf } from './c
  *     breaks           the leader's breaks, in the form of logBreaks.json
  *     breaks-passed    readers that were at a valid position after a break, and that the next leader must not rewind
  */
-export function raftBreaks(breaks: LogBreaks, log: ControlLog): ReplicatedTable {
+export function raftBreaks(
+  deps: LostOffsetsDeps & { logBreaks: LogBreaks },
+  log: ControlLog,
+): ReplicatedTable {
+  const { logBreaks: breaks, slaveOffsets } = deps
   const unwritten: ReaderRow[] = []
   breaks.onPass = (row) => {
     if (log.isRecording()) unwritten.push(row)
@@ -21,7 +26,13 @@ export function raftBreaks(breaks: LogBreaks, log: ControlLog): ReplicatedTable 
     kinds: {
       breaks: {
         apply: ({ end, json }) => {
-          if (isCurrent(end)) breaks.replace(JSON.parse(json.toString()) as LogBreak[])
+          if (!isCurrent(end)) return
+          const all = JSON.parse(json.toString()) as LogBreak[]
+          const last = all.at(-1)
+          // The offsets of the leader's snapshot follow this record, and raise those that are lowered too far.
+          if (last !== undefined && last.atMs !== breaks.all.at(-1)?.atMs)
+            lowerLostOffsets(deps, [...slaveOffsets.all()], last.position)
+          breaks.replace(all)
         },
       },
       'breaks-passed': {

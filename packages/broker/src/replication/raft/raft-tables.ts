@@ -156,7 +156,7 @@ export class RaftTables {
     // All replicated tables, in the order of a snapshot.
     const tables = [
       raftProgress(deps, log),
-      raftBreaks(memory.logBreaks, log),
+      raftBreaks({ ...memory, store }, log),
       topics,
       new RaftSubscriptions(memory.groups, log),
       new RaftModes(memory.modes, log),

@@ -2,6 +2,7 @@
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
+import { pullRequest } from '../../testing/requests.ts'
 import { problemsOf } from './testing/stores.ts'
 import { WitnessGroup } from './testing/witness-group.ts'
 
@@ -90,6 +91,28 @@ test('an offset from the lost part skips no later message [full]', async () => {
   deepEqual(await group.cluster.texts(stale, 'orders', 2), [])
   deepEqual(await group.cluster.texts(stale, 'orders', 1), ['c', 'd'])
 })
+
+for (const holder of ['stale', 'survivor'] as const) {
+  test(`an offset that the ${holder} member accepted before the loss skips no message`, async () => {
+    const { backup, group, ...members } = await bothDown(3)
+    const { cluster } = group
+    const { stale, survivor } = members
+    survivor.simHost.restore(backup)
+    for (const node of group.nodes) await node.start()
+    await group.untilStale(stale)
+    await group.pass(3000)
+    members[holder].services.groups.find('g')
+    equal(await cluster.commit(members[holder], 'g', 'orders', 2), ResponseCode.SUCCESS)
+    await group.acceptLoss(stale)
+    await group.send(await group.leader([stale]), 'c', 'd')
+    const pulled = await cluster.ask(stale.address, pullRequest({ queueOffset: 2 }))
+    equal(pulled.fields.get('nextBeginOffset'), '1')
+    deepEqual(await cluster.texts(stale, 'orders', 1), ['c', 'd'])
+    await group.pass(3000)
+    const stored = group.nodes.map(({ services }) => services.offsets.queryOffset('g', 'orders', 0))
+    deepEqual(stored, [1, 1])
+  })
+}
 
 test('running as a single master does not make a stale member eligible [full]', async () => {
   const { group, stale } = await bothDown(4)

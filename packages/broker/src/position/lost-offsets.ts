@@ -1,0 +1,31 @@
+import { isSystemGroup } from '@apogee/protocol'
+import type { MessageStore } from '@apogee/store'
+import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import type { QueueOffset } from '../replication/slave/core/offset-merge.ts'
+import type { SlaveOffsets } from '../replication/slave/slave-offsets.ts'
+import { offsetAt } from './offset-at.ts'
+
+export interface LostOffsetsDeps {
+  store: MessageStore
+  offsets: ConsumerOffsetManager
+  slaveOffsets: SlaveOffsets
+}
+
+/**
+ * Lowers the offsets that a Raft member accepted before it knew that the log after `position` is lost. They may count
+ * messages that no longer exist, and PositionGuard trusts every stored offset. Throws a DiskError.
+ */
+export function lowerLostOffsets(
+  { offsets, slaveOffsets, store }: LostOffsetsDeps,
+  accepted: readonly QueueOffset[],
+  position: number,
+): void {
+  for (const { group, offset, queueId, topic } of accepted) {
+    if (isSystemGroup(group)) continue
+    const end = offsetAt(store, topic, queueId, position)
+    if (offset <= end) continue
+    const entries = [{ group, topic, offsets: [[queueId, end] as const] }]
+    offsets.merge(entries)
+    if (slaveOffsets.among(entries).length > 0) slaveOffsets.committed(group, topic, queueId, end)
+  }
+}
