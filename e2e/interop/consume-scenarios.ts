@@ -289,6 +289,15 @@ async function lastOffset(context: ScenarioContext): Promise<void> {
   assertDelivered(await consume(context, args), sent)
 }
 
+/** On Apogee, the broker learns the start rule from the first pull, and moves that pull back. */
+async function litePullLastOffset(context: ScenarioContext): Promise<void> {
+  const { client, topic } = context
+  await client.run('create-topic', { topic, queues: 2 })
+  const { sent } = await client.run('send', { topic, count: 6 })
+  const args = { topic, group: `${topic}_group`, expected: 6, seek: 'committed' }
+  assertDelivered((await client.run('lite-pull', args)).received, sent)
+}
+
 export const consumeScenarios: readonly Scenario[] = [
   { name: 'tags select messages', run: tags },
   { name: 'SQL92 expressions select messages', run: sql },
@@ -309,4 +318,5 @@ export const consumeScenarios: readonly Scenario[] = [
   { name: 'messages are found by key, unique id and offset id', run: lookup },
   { name: 'offsets are found by time', run: timeSearch },
   { name: 'a new group of a young topic starts at its first message', run: lastOffset },
+  { name: 'a new lite pull group reads a young topic from its start', run: litePullLastOffset },
 ]

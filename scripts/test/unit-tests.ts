@@ -30,7 +30,7 @@ const SLOW = [
   'packages/admin/src/operations/history-operations.test.ts',
   'packages/broker/src/{referenced-files,reserved-room,stalled-disk}.test.ts',
   'packages/broker/src/{limits/limits,name-servers/master-admission}.test.ts',
-  'packages/broker/src/{pop/leases,pop/promotion,position/position-guard}.test.ts',
+  'packages/broker/src/{pop/leases,pop/promotion,position/position-guard,position/start-matrix}.test.ts',
   'packages/broker/src/{pull/pull-results,transaction/transaction-limits}.test.ts',
   'packages/client/src/{producer/masters,consumer/replication,consumer/slaves}.test.ts',
   'packages/console/src/{console-app,api/restricted-users}.test.ts',

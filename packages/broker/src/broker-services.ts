@@ -19,6 +19,7 @@ import { Resolutions } from './lag/resolutions.ts'
 import { UnreadMessages } from './lag/unread-messages.ts'
 import { BrokerMetrics } from './metrics/broker-metrics.ts'
 import { PopService } from './pop/pop-service.ts'
+import { FirstPulls } from './position/first-pulls.ts'
 import { GroupStarts } from './position/group-starts.ts'
 import { OffsetLookups } from './position/offset-lookups.ts'
 import { PositionGuard } from './position/position-guard.ts'
@@ -40,6 +41,7 @@ export interface BrokerServices extends BaseServices, ReplicationServices {
   resolutions: Resolutions
   groupStarts: GroupStarts
   lookups: OffsetLookups
+  firstPulls: FirstPulls
   positions: PositionGuard
   fenceLog: FenceLog
   groupChanges: GroupChanges
@@ -151,7 +153,7 @@ async function servicesOf(
   }
   return {
     ...parts,
-    ...positionServices(parts, deps),
+    ...positionServices(parts, groupStarts, deps),
     groupStarts,
     crashed: opened.report.crashed,
     startTruncation: tailRecovery.truncation,
@@ -190,10 +192,12 @@ async function groupChangeServices(
 
 function positionServices(
   parts: BaseServices & ReplicationServices,
+  groupStarts: GroupStarts,
   { env: { clock }, log }: StartDeps,
-): Pick<BrokerServices, 'lookups' | 'positions'> {
+): Pick<BrokerServices, 'firstPulls' | 'lookups' | 'positions'> {
   const { copies, ha, replicaState } = parts
-  const lookups = new OffsetLookups(clock)
+  const lookups = new OffsetLookups()
+  const firstPulls = new FirstPulls({ ...parts, groupStarts, lookups })
   const replication = {
     replicas: replicasOf(parts),
     replicaAddresses: () => copies.holders(),
@@ -206,8 +210,9 @@ function positionServices(
     hasReplicas: () => Boolean(ha.raft || replicaState.slaves?.length || ha.master?.peers.length),
   }
   return {
+    firstPulls,
     lookups,
-    positions: new PositionGuard({ ...parts, ...replication, clock, log, lookups }),
+    positions: new PositionGuard({ ...parts, ...replication, clock, log, firstPulls, lookups }),
   }
 }
 

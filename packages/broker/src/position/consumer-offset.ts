@@ -1,4 +1,5 @@
 import {
+  LanguageCode,
   QueryConsumerOffsetRequestHeader,
   QueryConsumerOffsetResponseHeader,
   RequestCode,
@@ -16,7 +17,6 @@ import {
   succeedWith,
   success,
 } from '@apogee/remoting'
-import type { MessageStore } from '@apogee/store'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager, LoadedOffsets } from '../offset/consumer-offset-manager.ts'
@@ -24,8 +24,8 @@ import type { SubscriptionGroupManager } from '../subscription/subscription-grou
 import { illegalTopic } from '../topic/illegal-topic.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { FORWARD_ONLY_FIELD } from '../versions/table-version.ts'
+import type { FirstPulls, StartQuery } from './first-pulls.ts'
 import type { GroupStarts } from './group-starts.ts'
-import type { OffsetLookups } from './offset-lookups.ts'
 import { POSITION_FIELD, type PositionGuard, SERVED_FIELD } from './position-guard.ts'
 
 export interface ConsumerOffsetDeps {
@@ -35,10 +35,9 @@ export interface ConsumerOffsetDeps {
   offsets: ConsumerOffsetManager
   /** The offsets that were committed to this follower and that the log does not have yet. */
   slaveOffsets: { among(entries: LoadedOffsets[]): readonly { readonly offset: number }[] }
-  store: MessageStore
   consumers: ConsumerManager
   groupStarts: GroupStarts
-  lookups: OffsetLookups
+  firstPulls: FirstPulls
   positions: PositionGuard
 }
 
@@ -88,9 +87,9 @@ function checkAndCommit(
     offset,
     finished: offset,
   }
-  // A replica hands over the commits of consumers, so the allowances for tools do not apply.
-  const isOneway = oneway || request.fields.has(FORWARD_ONLY_FIELD)
-  const checked = positions.check({ ...position, request: isOneway ? 'oneway-commit' : 'commit' })
+  const own = oneway ? 'oneway-commit' : 'commit'
+  const kind = request.fields.has(FORWARD_ONLY_FIELD) ? 'handover' : own
+  const checked = positions.check({ ...position, request: kind })
   const finish = (back: number): Answer | Promise<Answer> => {
     if (back === -1) return commit(deps, request)
     const commitOffset = Math.max(back, offsets.queryOffset(group, topic, queueId))
@@ -131,7 +130,7 @@ function commit(
 
 function query(
   deps: ConsumerOffsetDeps,
-  { connection, fields, header }: Request<QueryConsumerOffsetRequestHeader>,
+  { connection, fields, header, language }: Request<QueryConsumerOffsetRequestHeader>,
 ): Answer | Promise<Answer> {
   const { consumerGroup: group, queueId, topic } = header
   if (fields.has(SERVED_FIELD)) {
@@ -141,7 +140,16 @@ function query(
   const position = fields.get(POSITION_FIELD)
   if (position !== undefined)
     return checkForFollower(deps, header, position, connection.remoteAddress)
-  const local = (): Answer | Promise<Answer> => queryOffset(deps, header, connection.remoteAddress)
+  const asked: StartQuery = {
+    connection,
+    group,
+    topic,
+    queueId,
+    arrival: deps.groupStarts.now(),
+    isExact: header.setZeroIfNotFound === false,
+    isNodeClient: language === LanguageCode.NODE_JS,
+  }
+  const local = (): Answer | Promise<Answer> => queryOffset(deps, asked)
   const { replicas } = deps.offsets
   const isOwn = replicas === null || (replicas.isLeader && !fields.has(FORWARD_ONLY_FIELD))
   if (isOwn) return local()
@@ -209,40 +217,24 @@ function updateOffset(
   return success()
 }
 
-function queryOffset(
-  deps: ConsumerOffsetDeps,
-  header: QueryConsumerOffsetRequestHeader,
-  client: string,
-): Answer | Promise<Answer> {
-  const { consumers, groupStarts, lookups, offsets, store, topics } = deps
-  const { consumerGroup: group, topic, queueId } = header
-  const offset = offsets.queryOffset(group, topic, queueId)
-  if (offset >= 0) return succeedWith(QueryConsumerOffsetResponseHeader, { offset })
-  const isExact = header.setZeroIfNotFound === false
+function queryOffset(deps: ConsumerOffsetDeps, asked: StartQuery): Answer | Promise<Answer> {
+  const { consumers, firstPulls, groupStarts, offsets, topics } = deps
+  const { group, isExact, queueId, topic } = asked
+  const found = (offset: number): Answer =>
+    succeedWith(QueryConsumerOffsetResponseHeader, { offset })
+  const stored = offsets.queryOffset(group, topic, queueId)
+  if (stored >= 0 && !firstPulls.hides(asked)) return found(stored)
   const remark = isExact
     ? 'Not found, do not set to zero, maybe this group boot first'
     : 'Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first'
   const notFound = refuse(ResponseCode.QUERY_NOT_FOUND, remark)
-  const mode = consumers.get(group)?.mode
-  // The exact query of a tool does not start a group.
-  if (isExact && (mode === undefined || topics.select(topic) === undefined)) return notFound
   const illegal = illegalTopic(topic)
-  if (illegal !== null) return illegal
-  const confirming = groupStarts.confirm(group, topic)
-  if (confirming !== null) return confirming.then(() => queryOffset(deps, header, client))
-  const latest = (id: number): number => groupStarts.latest(group, topic, id, !isExact)
-  const start = latest(queueId)
-  // Only this rule is taken from heartbeats: a timestamp is not in them, and pull consumers may report a constant.
-  const isFromLast =
-    mode?.consumeType === 'CONSUME_PASSIVELY' &&
-    mode.consumeFromWhere === 'CONSUME_FROM_LAST_OFFSET' &&
-    consumers.findSubscription(group, topic) !== undefined
-  if (isFromLast && !isExact) groupStarts.commit(group, topic, latest)
-  const isOwed =
-    start === store.minOffset(topic, queueId) && start < store.maxOffset(topic, queueId)
-  if (!isExact && (isOwed || offsets.queryOffset(group, topic, queueId) >= 0)) {
-    return succeedWith(QueryConsumerOffsetResponseHeader, { offset: start })
-  }
-  lookups.limit(client, topic, queueId, start, isExact)
-  return notFound
+  if (illegal !== null) return isExact ? notFound : illegal
+  if (topics.select(topic) === undefined) return notFound
+  // The exact query of a tool does not wait for the other brokers.
+  const isTool = isExact && consumers.get(group) === undefined
+  const confirming = isTool ? null : groupStarts.confirm(group, topic)
+  if (confirming !== null) return confirming.then(() => queryOffset(deps, asked))
+  const start = firstPulls.answer(asked)
+  return start === -1 ? notFound : found(start)
 }

@@ -5,7 +5,7 @@ import type { BrokerConfigValues } from '../config/config-table.ts'
 import { RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { type BrokerNode, ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 import { popFields, poppedFrom } from '../testing/pop.ts'
-import { heartbeatRequest } from '../testing/requests.ts'
+import { heartbeatRequest, messagesOf, pullRequest } from '../testing/requests.ts'
 import { SECURED, signedClient } from '../testing/secured.ts'
 
 const LAST = heartbeatRequest({ consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET' })
@@ -31,6 +31,18 @@ async function fill(cluster: ClusterWorld, node: BrokerNode, queues: number): Pr
   await cluster.pass(100)
 }
 
+/** Pulls from `queueOffset`, and returns the offset at which the broker lets the consumer begin. */
+async function firstPull(
+  cluster: ClusterWorld,
+  node: BrokerNode,
+  queueId: number,
+  queueOffset: number,
+): Promise<number> {
+  const pulled = await cluster.ask(node.address, pullRequest({ queueId, queueOffset }))
+  if (pulled.code === 0) return messagesOf(pulled)[0]!.queueOffset
+  return Number(pulled.fields.get('nextBeginOffset'))
+}
+
 /** Finds the start offset as Java's consumers do by default. */
 async function startOf(
   cluster: ClusterWorld,
@@ -45,7 +57,7 @@ async function startOf(
   await between?.()
   if (found.code !== 0)
     found = await cluster.ask(node.address, { code: RequestCode.GET_MAX_OFFSET, fields })
-  return Number(found.fields.get('offset'))
+  return firstPull(cluster, node, queueId, Number(found.fields.get('offset')))
 }
 
 test('a group that never commits keeps its start over a kill, and reads added queues completely', async () => {
@@ -119,10 +131,10 @@ test('POP starts in all queues at once, and reads added queues and masters compl
     return poppedFrom(await cluster.ask(node.address, { code: RequestCode.POP_MESSAGE, fields }))
       .length
   }
-  equal(await pop(a, 0), 1)
+  equal(await pop(a, 0), 0)
   await fill(cluster, a, 3)
   await fill(cluster, b, 1)
-  deepEqual([await pop(a, 1), await pop(a, 2), await pop(b, 0)], [4, 3, 3])
+  deepEqual([await pop(a, 1), await pop(a, 2), await pop(b, 0)], [3, 3, 3])
 })
 
 for (const waitMs of [0, 20_000]) {
@@ -178,14 +190,14 @@ test('a timestamp start applies to old messages, and skips none since the first 
     const ask = (code: number) => cluster.ask(a.address, { code, fields })
     let found = await ask(RequestCode.QUERY_CONSUMER_OFFSET)
     if (found.code !== 0) found = await ask(RequestCode.SEARCH_OFFSET_BY_TIMESTAMP)
-    return Number(found.fields.get('offset'))
+    return firstPull(cluster, a, queueId, Number(found.fields.get('offset')))
   }
   await cluster.ask(a.address, heartbeatRequest({ consumeFromWhere: 'CONSUME_FROM_TIMESTAMP' }))
-  equal(await search(0, 1), 0)
-  await cluster.commit(a, 'g', 'orders', 1)
   await fill(cluster, a, 3)
   const nowMs = Math.ceil(cluster.world.clock.wallMs())
-  deepEqual([await search(1, 1), await search(1, nowMs), await search(2, nowMs)], [0, 3, 0])
+  deepEqual([await search(0, nowMs), await search(1, nowMs), await search(2, nowMs)], [3, 3, 0])
+  a.services.offsets.removeOffset('g')
+  equal(await search(1, 1), 0)
 })
 
 test('masters ask each other for their groups under access control', async () => {

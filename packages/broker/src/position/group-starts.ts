@@ -27,6 +27,7 @@ const ATTEMPTS_MAX = 100
 /** The time after which the NameServers usually know a created topic. */
 const REGISTRATION_MS = 50
 const SURVEYS_AT_ONCE = 16
+const NOT_STARTED: Moment = { position: Number.POSITIVE_INFINITY, atMs: Number.POSITIVE_INFINITY }
 
 export interface GroupStartsDeps extends StartSurveyDeps {
   log: Logger
@@ -39,12 +40,18 @@ export interface GroupStartsDeps extends StartSurveyDeps {
   files: { readonly offsets: TableFile }
 }
 
-/** The first start of a group on a topic. */
-interface Start {
-  /** The group must receive every message from this log position on. */
+export interface Moment {
+  /** The end of the visible log. */
   position: number
   /** Monotonic time. */
   atMs: number
+}
+
+/**
+ * The first start of a group on a topic, from which on it must receive every message. Both fields of the moment are
+ * Infinity while the group has only been queried, which a lag monitor also does.
+ */
+interface Start extends Moment {
   /** Whether the group has asked where to start. A group that commits without asking is older than this record. */
   isConfirmed: boolean
   confirming: Promise<void> | null
@@ -54,9 +61,9 @@ interface Start {
  * Decides where a group starts in a queue in which it has no offset: never after a message that was sent since the
  * group's first start on the topic, at any broker.
  *
- * First starts are kept in memory (at most offsetsMax), and become durable as ordinary offsets. A group that has offsets
- * on the topic but no recorded start reads its other queues from the beginning. A master asks the topic's other brokers
- * for their groups when it starts, when it gets the topic, and when an unknown group arrives.
+ * First starts are kept in memory (at most offsetsMax), and become durable as ordinary offsets: see FirstPulls. A group
+ * that has offsets on the topic but no recorded start reads its other queues from the beginning. A master asks the topic's
+ * other brokers for their groups when it starts, when it gets the topic, and when an unknown group arrives.
  */
 export class GroupStarts {
   private readonly deps: GroupStartsDeps
@@ -90,25 +97,27 @@ export class GroupStarts {
     for (const table of [this.topics, this.pending, this.due]) table.clear()
   }
 
-  /** Records a subscription. The topic may be unreadable, or not exist yet. */
-  subscribed(group: string, topic: string): void {
-    const { clock, config, store } = this.deps
-    if (this.hasOffsets(group, topic) || this.starts.get(topic, group) !== undefined) return
-    if (!this.covers(group, topic) || this.starts.size >= config.values.offsetsMax) return
-    const position = store.watermarks.dispatched
-    this.starts.set(topic, group, {
-      position,
-      atMs: clock.monotonicMs(),
-      isConfirmed: false,
-      confirming: null,
-    })
+  now(): Moment {
+    return { position: this.deps.store.watermarks.dispatched, atMs: this.deps.clock.monotonicMs() }
   }
 
-  /** Records a group's request for messages. Returns null when its start is known, else a promise that waits for that. */
+  /** Records a subscription or a POP request. The topic may be unreadable, or not exist yet. */
+  subscribed(group: string, topic: string): void {
+    if (this.hasOffsets(group, topic) || this.startOf(group, topic) !== undefined) return
+    this.add(group, topic, this.now())
+  }
+
+  /** Records the first pull or commit of a consumer that queried its offset at `moment`. It may have sent no heartbeat. */
+  started(group: string, topic: string, moment: Moment): void {
+    if (this.hasOffsets(group, topic)) return
+    const start = this.startOf(group, topic) ?? this.add(group, topic, moment)
+    if (start !== undefined) start.isConfirmed = true
+  }
+
+  /** Finds out whether the group has started at another broker. Returns null when that is known, else a promise. */
   confirm(group: string, topic: string): Promise<void> | null {
     if (this.hasOffsets(group, topic) || this.deps.topics.select(topic) === undefined) return null
-    this.subscribed(group, topic)
-    const start = this.starts.get(topic, group)
+    const start = this.starts.get(topic, group) ?? this.add(group, topic, NOT_STARTED)
     if (start === undefined || start.isConfirmed) return null
     start.isConfirmed = this.deps.config.values.namesrvAddr === ''
     if (!start.isConfirmed) start.confirming ??= this.askOthers(group, topic, start)
@@ -129,7 +138,7 @@ export class GroupStarts {
     return store.isRecent(store.positionOf(topic, queueId, 0) + end - position) ? 0 : offset
   }
 
-  /** On a master: commits a start offset in every queue of the topic in which the group has none. */
+  /** On a master: commits a start offset in every queue of the topic in which the group has none. −1 omits a queue. */
   commit(group: string, topic: string, offsetOf: (queueId: number) => number): void {
     const { files, offsets } = this.deps
     if (!this.isMaster || !this.covers(group, topic)) return
@@ -137,6 +146,7 @@ export class GroupStarts {
       for (const queueId of this.queueIds(topic)) {
         if (offsets.queryOffset(group, topic, queueId) >= 0) continue
         const first = offsetOf(queueId)
+        if (first === -1) continue
         if (!offsets.commitOffset(group, topic, queueId, first)) break
         offsets.history.add(group, { topic, queueId }, 0, first, null)
       }
@@ -144,6 +154,16 @@ export class GroupStarts {
       this.failed(topic, err)
     }
     void files.offsets.saveSoon()
+  }
+
+  /** Called at a group's first POP request. Java's push consumer sends no timestamp in POP mode. */
+  warnOfTimestamp(group: string, topic: string): void {
+    const { consumers, log } = this.deps
+    if (consumers.get(group)?.mode.consumeFromWhere !== 'CONSUME_FROM_TIMESTAMP') return
+    log.warn(
+      { event: 'pop_timestamp_unknown', group, topic },
+      'A POP consumer is set to start at a timestamp, but POP requests do not contain it; the group starts at the last offset',
+    )
   }
 
   /** See START_AGES_FIELD. */
@@ -157,11 +177,21 @@ export class GroupStarts {
 
   private subscribers(topic: string): string[] {
     const groups = [...(this.starts.topics.get(topic)?.keys() ?? [])]
-    return groups.filter((group) => this.deps.groups.select(group) !== undefined)
+    return groups.filter(
+      (group) =>
+        this.deps.groups.select(group) !== undefined && this.startOf(group, topic) !== undefined,
+    )
+  }
+
+  private add(group: string, topic: string, moment: Moment): Start | undefined {
+    const isFull = this.starts.size >= this.deps.config.values.offsetsMax
+    if (!this.covers(group, topic) || (isFull && !this.starts.get(topic, group))) return undefined
+    return this.starts.set(topic, group, { ...moment, isConfirmed: false, confirming: null })
   }
 
   private startOf(group: string, topic: string): Start | undefined {
     const start = this.starts.get(topic, group)
+    if (start?.atMs === NOT_STARTED.atMs) return undefined
     return start?.isConfirmed || !this.hasOffsets(group, topic) ? start : undefined
   }
 
@@ -169,7 +199,8 @@ export class GroupStarts {
     return this.deps.offsets.queryOffsets(group, topic) !== undefined
   }
 
-  private covers(group: string, topic: string): boolean {
+  /** Whether the broker keeps a start for this group and topic. */
+  covers(group: string, topic: string): boolean {
     if (
       isSystemGroup(group) ||
       group === TOOLS_GROUP ||
@@ -179,7 +210,7 @@ export class GroupStarts {
     return !isRetryTopic(topic) && !isLiteQueue(topic) && validateTopic(topic) === null
   }
 
-  private queueIds(topic: string): number[] {
+  queueIds(topic: string): number[] {
     const { readQueueNums = 0, writeQueueNums = 0 } = this.deps.topics.select(topic) ?? {}
     return Array.from({ length: Math.max(readQueueNums, writeQueueNums) }, (_, queueId) => queueId)
   }
@@ -205,6 +236,7 @@ export class GroupStarts {
     const { clock, deletedGroups, store } = this.deps
     if (startMs >= start.atMs) return
     start.atMs = startMs
+    start.position = Math.min(start.position, store.watermarks.dispatched)
     const wallMs = Math.floor(clock.wallMs() - clock.monotonicMs() + startMs)
     const sinceMs = Math.max(wallMs, deletedGroups.offsetsDeletedMs(group))
     if (sinceMs === 0) start.position = 0
@@ -303,7 +335,7 @@ export class GroupStarts {
     this.commit(group, topic, first)
   }
 
-  private failed(topic: string, err: unknown): void {
+  failed(topic: string, err: unknown): void {
     this.deps.log.warn(
       { event: 'group_start_failed', topic, err },
       'A queue could not be read to find where a group starts; the group may also receive older messages',

@@ -1,56 +1,61 @@
-import type { Clock } from '@apogee/env'
-
 const ENTRIES_MAX = 100_000
-/** A client applies its start rule immediately after QUERY_NOT_FOUND. */
-const LIMIT_MS = 3000
+/** Several groups of one process can share a connection, and look up their starts at the same time. */
+const START_LOOKUPS_MAX = 8
 
-/** Remembers recent GET_MAX_OFFSET and SEARCH_OFFSET_BY_TIMESTAMP requests, which name no consumer group. */
+/** The result of GET_MAX_OFFSET, or of SEARCH_OFFSET_BY_TIMESTAMP if there is a timestamp. */
+export interface Lookup {
+  readonly offset: number
+  readonly timestamp: number | null
+}
+
+/** Remembers the recent offset lookups of each client (ip:port). These requests name no consumer group. */
 export class OffsetLookups {
-  private readonly clock: Clock
-  private readonly limits = new Map<
-    string,
-    { offset: number; untilMs: number; isSearchOnly: boolean }
-  >()
+  /** The lookups since a client was told that its group has no offset, or `seeking` since it began a seek. */
+  private readonly starts = new Map<string, Lookup[] | 'seeking'>()
   private readonly byClient = new Map<string, number>()
   private readonly answers = new Map<string, true>()
 
-  constructor(clock: Clock) {
-    this.clock = clock
+  /** Called after QUERY_NOT_FOUND, when a consumer looks up its starting position. */
+  expectStart(client: string, topic: string, queueId: number): void {
+    const key = keyOf(client, topic, queueId)
+    if (!Array.isArray(this.starts.get(key))) put(this.starts, key, [])
   }
 
-  /** Limits the next lookup of a client (ip:port), so that it skips nothing that was sent since its group started. */
-  limit(
-    client: string,
-    topic: string,
-    queueId: number,
-    offset: number,
-    isSearchOnly: boolean,
-  ): void {
-    const untilMs = this.clock.monotonicMs() + LIMIT_MS
-    put(this.limits, `${topic}@${queueId}@${client}`, { offset, untilMs, isSearchOnly })
+  /** Called for GET_MIN_OFFSET. Java's lite pull consumer sends it before every seek, and no client for its start. */
+  expectSeek(client: string, topic: string, queueId: number): void {
+    put(this.starts, keyOf(client, topic, queueId), 'seeking')
   }
 
-  /** Returns the answer to a lookup for which the store has found `found`. */
-  answer(client: string, topic: string, queueId: number, found: number, isSearch: boolean): number {
-    const key = `${topic}@${queueId}@${client}`
-    const limit = this.limits.get(key)
-    this.limits.delete(key)
-    const applies =
-      limit && (isSearch || !limit.isSearchOnly) && this.clock.monotonicMs() <= limit.untilMs
-    const offset = applies ? Math.min(found, limit.offset) : found
-    put(this.byClient, key, Math.max(offset, this.byClient.get(key) ?? 0))
-    put(this.answers, `${topic}@${queueId}@${offset}`, true)
-    return offset
+  isSeeking(client: string, topic: string, queueId: number): boolean {
+    return this.starts.get(keyOf(client, topic, queueId)) === 'seeking'
+  }
+
+  record(client: string, topic: string, queueId: number, lookup: Lookup): void {
+    const key = keyOf(client, topic, queueId)
+    const recent = this.starts.get(key)
+    if (Array.isArray(recent) && recent.push(lookup) > START_LOOKUPS_MAX) recent.shift()
+    put(this.byClient, key, Math.max(lookup.offset, this.byClient.get(key) ?? 0))
+    put(this.answers, `${topic}@${queueId}@${lookup.offset}`, true)
+  }
+
+  /** Returns the lookups from which a client may have taken its starting position, oldest first. */
+  ofStart(client: string, topic: string, queueId: number): readonly Lookup[] {
+    const recent = this.starts.get(keyOf(client, topic, queueId))
+    return Array.isArray(recent) ? recent : []
   }
 
   /** The highest offset that a lookup has returned to a client; −1 for none. */
   highest(client: string, topic: string, queueId: number): number {
-    return this.byClient.get(`${topic}@${queueId}@${client}`) ?? -1
+    return this.byClient.get(keyOf(client, topic, queueId)) ?? -1
   }
 
   hasReturned(topic: string, queueId: number, offset: number): boolean {
     return this.answers.has(`${topic}@${queueId}@${offset}`)
   }
+}
+
+function keyOf(client: string, topic: string, queueId: number): string {
+  return `${topic}@${queueId}@${client}`
 }
 
 function put<T>(map: Map<string, T>, key: string, value: T): void {

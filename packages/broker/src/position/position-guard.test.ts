@@ -109,6 +109,18 @@ test('a lost position that a replica reports is not accepted as a clone', async 
   equal(await cluster.offset(master, 'g', 'orders'), 4)
 })
 
+test('a lost position that a slave hands over after the consumer was rewound is not stored', async () => {
+  const pair = await after('restore')
+  const { cluster, master } = pair
+  await pair.slave.start()
+  await pair.untilInSync()
+  equal(await movedTo(pair, 4), -1)
+  const header = { consumerGroup: 'g', topic: 'orders', queueId: '0', commitOffset: '8' }
+  const fields = new Map(Object.entries(header)).set(FORWARD_ONLY_FIELD, 'true')
+  await cluster.ask(master.address, { code: RequestCode.UPDATE_CONSUMER_OFFSET, fields })
+  equal(await cluster.offset(master, 'g', 'orders'), 4)
+})
+
 test('a seek after a kill is not rewound', async () => {
   equal(await movedTo(await after('kill'), 8), -1)
 })

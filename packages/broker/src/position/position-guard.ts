@@ -14,6 +14,7 @@ import type { MessageStore } from '@apogee/store'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import type { FirstPulls } from './first-pulls.ts'
 import { type LogBreak, type LogBreaks, QueueReader } from './log-breaks.ts'
 import { offsetAt } from './offset-at.ts'
 import type { OffsetLookups } from './offset-lookups.ts'
@@ -33,6 +34,7 @@ export interface PositionGuardDeps {
   consumers: ConsumerManager
   logBreaks: LogBreaks
   lookups: OffsetLookups
+  firstPulls: FirstPulls
   replicas: Pick<RemotingClient, 'invoke'>
   /** The address of the leader or master that this broker follows; otherwise null. */
   leaderAddress: () => string | null
@@ -49,7 +51,12 @@ export interface Position {
   readonly offset: number
   /** The consumer has finished the messages below this offset; negative when the request does not tell. */
   readonly finished: number
-  readonly request: 'commit' | 'oneway-commit' | { sysFlag: number; subVersion: number }
+  /** `handover`: a commit that a replica has accepted and passes on. */
+  readonly request:
+    | 'commit'
+    | 'oneway-commit'
+    | 'handover'
+    | { sysFlag: number; subVersion: number }
 }
 
 /**
@@ -75,6 +82,33 @@ export class PositionGuard {
 
   /** Whether an offset is valid without `check`. This is the path of nearly every pull, and allocates nothing. */
   isKnown(group: string, topic: string, queueId: number, offset: number): boolean {
+    if (this.deps.firstPulls.isTracked(group, topic, queueId)) return false
+    return this.isInLog(group, topic, queueId, offset)
+  }
+
+  /** Returns the offset at which the consumer must continue instead, or −1 for a valid position. Throws a DiskError. */
+  check(position: Position): number | Promise<number> {
+    const { firstPulls } = this.deps
+    const { group, offset, queueId, request, topic } = position
+    const finish = (back: number): number => {
+      if (back === -1 && typeof request === 'object') return firstPulls.pulled(position)
+      firstPulls.committed(position)
+      return back
+    }
+    const checked = this.isInLog(group, topic, queueId, offset) ? -1 : this.checkBreaks(position)
+    return typeof checked === 'number' ? finish(checked) : checked.then(finish)
+  }
+
+  /**
+   * Returns the response code for a pull that `check` has just moved to `offset`. After PULL_OFFSET_MOVED, Go and Java 4
+   * pause the queue for 10 s or more, which a consumer that is only starting must not do.
+   */
+  moveCode(group: string, topic: string, queueId: number, offset: number): number {
+    const isRetry = this.deps.firstPulls.isRetry(group, topic, queueId, offset)
+    return isRetry ? ResponseCode.PULL_RETRY_IMMEDIATELY : ResponseCode.PULL_OFFSET_MOVED
+  }
+
+  private isInLog(group: string, topic: string, queueId: number, offset: number): boolean {
     const { config, logBreaks } = this.deps
     const last = logBreaks.all.at(-1)
     if (last === undefined) return true
@@ -83,8 +117,7 @@ export class PositionGuard {
     return reader?.passed === last.id && offset <= reader.to && !this.isByHost(group)
   }
 
-  /** Returns the offset at which the consumer must continue instead, or −1 for a valid position. Throws a DiskError. */
-  check(position: Position, mayAskLeader = true): number | Promise<number> {
+  private checkBreaks(position: Position, mayAskLeader = true): number | Promise<number> {
     const { client, finished, group, offset, queueId, request, topic } = position
     const { hasReplicas, logBreaks, offsets } = this.deps
     const shared = this.readerOf(group, topic, queueId)
@@ -143,7 +176,8 @@ export class PositionGuard {
     const asked = replicas.invoke(leaderAddress()!, request, SLAVE_WAIT_MS).catch(() => null)
     const response = await within(clock, SLAVE_WAIT_MS, asked, null)
     if (response?.code !== ResponseCode.SUCCESS) {
-      return this.isKnown(group, topic, queueId, offset) ? -1 : await this.check(position, false)
+      if (this.isInLog(group, topic, queueId, offset)) return -1
+      return await this.checkBreaks(position, false)
     }
     const back = Number(response.fields.get(POSITION_FIELD) ?? -1)
     if (back === -1 && typeof position.request === 'object') logBreaks.pass(topic, group, queueId)
@@ -181,7 +215,10 @@ export class PositionGuard {
     for (const one of logBreaks.all) {
       const isCurrent = one === logBreaks.current
       // Another member of the group can still return with an old position, but it may also have read at a replica.
-      if (reader.passed >= one.id && !(isCurrent && isPush && !hasReplicas())) continue
+      const mayBeOld = isPush && !hasReplicas()
+      // A slave may have accepted a commit while its master was down, and hands it over at any time.
+      const isDoubtful = isCurrent && (mayBeOld || position.request === 'handover')
+      if (reader.passed >= one.id && !isDoubtful) continue
       if (!this.applies(one, position, committed)) continue
       const end = offsetAt(store, topic, queueId, one.position)
       // The group may have passed an earlier break under another master or version, which has not recorded that.
@@ -226,7 +263,7 @@ export class PositionGuard {
   private isPush({ group, request }: Position): boolean {
     const type = this.deps.consumers.get(group)?.mode.consumeType
     if (type === 'CONSUME_ACTIVELY' || request === 'commit') return false
-    if (request === 'oneway-commit') return true
+    if (request === 'oneway-commit' || request === 'handover') return true
     if ((request.sysFlag & PullSysFlag.LITE_PULL) !== 0) return false
     return type !== undefined || (request.sysFlag & PullSysFlag.COMMIT_OFFSET) !== 0
   }

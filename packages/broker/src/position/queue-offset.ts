@@ -36,8 +36,8 @@ export function queueOffsetHandlers({
         const illegal = illegalTopic(topic)
         if (illegal !== null) return illegal
         const boundary = boundaryType?.toUpperCase() === 'UPPER' ? 'upper' : 'lower'
-        const found = await store.searchOffset(topic, queueId, timestamp, boundary)
-        const offset = lookups.answer(connection.remoteAddress, topic, queueId, found, true)
+        const offset = await store.searchOffset(topic, queueId, timestamp, boundary)
+        lookups.record(connection.remoteAddress, topic, queueId, { offset, timestamp })
         return succeedWith(SearchOffsetResponseHeader, { offset })
       },
     }),
@@ -49,8 +49,8 @@ export function queueOffsetHandlers({
       handle: ({ connection, header: { queueId, topic } }) => {
         const illegal = illegalTopic(topic)
         if (illegal !== null) return illegal
-        const found = store.maxOffset(topic, queueId)
-        const offset = lookups.answer(connection.remoteAddress, topic, queueId, found, false)
+        const offset = store.maxOffset(topic, queueId)
+        lookups.record(connection.remoteAddress, topic, queueId, { offset, timestamp: null })
         return succeedWith(GetMaxOffsetResponseHeader, { offset })
       },
     }),
@@ -59,9 +59,10 @@ export function queueOffsetHandlers({
       lane: 'ack',
       access: [needs.topic(Action.Sub | Action.Get, 'topic')],
       header: GetMinOffsetRequestHeader,
-      handle: ({ header }) => {
+      handle: ({ connection, header }) => {
         const illegal = illegalTopic(header.topic)
         if (illegal !== null) return illegal
+        lookups.expectSeek(connection.remoteAddress, header.topic, header.queueId)
         const offset = store.minOffset(header.topic, header.queueId)
         return succeedWith(GetMinOffsetResponseHeader, { offset })
       },

@@ -98,6 +98,8 @@ export class PopOffsets {
     }
     const next = this.next(queue)
     if (next >= 0) return next
+    if (offsets.queryOffsets(group, topic) === undefined && !isRetryTopic(topic))
+      this.deps.groupStarts.warnOfTimestamp(group, topic)
     const first = this.first(queue, queueId, initMode)
     if (!offsets.commitOffset(group, topic, queueId, first)) return -1
     offsets.history.add(group, queue, 0, first, null)
@@ -111,13 +113,11 @@ export class PopOffsets {
 
   /** See GroupStarts.confirm. */
   confirmStart(group: string, topic: string): Promise<void> | null {
+    this.deps.groupStarts.subscribed(group, topic)
     return this.deps.groupStarts.confirm(group, topic)
   }
 
-  /**
-   * Gives a new group its offset in an empty queue. Without one, the group would begin with the newest message when several
-   * come together, although it has waited for all of them.
-   */
+  /** Gives a new group its offset in an empty queue, so that its start is stored before any message arrives. */
   beginEmpty(queue: PopQueue, initMode: number): void {
     if (this.next(queue) < 0 && !isRetryTopic(queue.topic)) this.begin(queue, initMode)
   }
@@ -147,8 +147,8 @@ export class PopOffsets {
   }
 
   /**
-   * A new group that wants only new messages begins with the newest one before its start, as with Apache's broker. On a
-   * young topic it begins with the first one, so that it misses nothing that was sent while it started.
+   * A new group that wants only new messages begins with the first one after its start. On a young topic it begins with the
+   * first message, as with Apache's broker, so that it misses nothing that was sent while it started.
    */
   private first({ group, topic }: PopQueue, queueId: number, initMode: number): number {
     const { groupStarts, store } = this.deps
@@ -156,7 +156,7 @@ export class PopOffsets {
     if (initMode === ConsumeInitMode.MIN || isRetryTopic(topic)) return min
     const readsYoung = this.config.values.initPopOffsetByCheckMsgInMem
     try {
-      return Math.max(min, groupStarts.latest(group, topic, queueId, readsYoung) - 1)
+      return groupStarts.latest(group, topic, queueId, readsYoung)
     } catch {
       // The queue cannot be read at the moment. Its first offset skips nothing.
       return min
