@@ -135,7 +135,6 @@ export class FirstPulls {
     const { group, offset, queueId, topic } = pull
     const queue = this.find(group, topic, queueId)
     if (queue === undefined) return -1
-    queue.retryAt = -1
     const stored = offsets.queryOffset(group, topic, queueId)
     if (stored >= 0 && stored === queue.provisional) this.lower(queue, pull)
     const query = this.queryBefore(queue, pull)
@@ -158,8 +157,11 @@ export class FirstPulls {
   }
 
   /** Whether `pulled` has just moved a consumer that has no messages to drop, and can pull again at once. */
-  isRetry(group: string, topic: string, queueId: number, offset: number): boolean {
-    return this.find(group, topic, queueId)?.retryAt === offset
+  takeRetry(group: string, topic: string, queueId: number, offset: number): boolean {
+    const queue = this.find(group, topic, queueId)
+    if (queue?.retryAt !== offset) return false
+    queue.retryAt = -1
+    return true
   }
 
   /** Ends the tracking of a queue, because the group has an offset of its own now. */

@@ -104,7 +104,7 @@ export class PositionGuard {
    * pause the queue for 10 s or more, which a consumer that is only starting must not do.
    */
   moveCode(group: string, topic: string, queueId: number, offset: number): number {
-    const isRetry = this.deps.firstPulls.isRetry(group, topic, queueId, offset)
+    const isRetry = this.deps.firstPulls.takeRetry(group, topic, queueId, offset)
     return isRetry ? ResponseCode.PULL_RETRY_IMMEDIATELY : ResponseCode.PULL_OFFSET_MOVED
   }
 

@@ -137,7 +137,9 @@ class Puller implements PullResumer {
   private commitAndRead(pull: PendingPull, commitOffset: number, lost: Proceed | Move): void {
     const move = this.position.commitOrReset(pull, commitOffset, lost)
     if (move.kind === 'refuse') {
-      this.answerEmpty(pull, ResponseCode.PULL_OFFSET_MOVED, REMARKS[move.remark], move.offset)
+      const { queueId, topic } = pull.query
+      const code = this.deps.positions.moveCode(pull.group, topic, queueId, move.offset)
+      this.answerEmpty(pull, code, REMARKS[move.remark], move.offset)
       return
     }
     const pickup = this.position.checkPickup(pull)

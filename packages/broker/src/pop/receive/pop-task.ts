@@ -273,6 +273,8 @@ export class PopTask implements PopWaiter, Reading, AckSink {
         this.refusal = refuse(ResponseCode.SYSTEM_ERROR, remark)
         break
       }
+      // A new group may begin at the end of the queue.
+      if (offsets.remainingCount(queue) === 0) continue
       if (!this.read(queue, start, countMax - this.count)) return
     }
     this.isRead = true
