@@ -1,14 +1,24 @@
 import { isSystemGroup } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
-import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
-import type { QueueOffset } from '../replication/slave/core/offset-merge.ts'
-import type { SlaveOffsets } from '../replication/slave/slave-offsets.ts'
+import type { ConsumerOffsetManager, LoadedOffsets } from '../offset/consumer-offset-manager.ts'
 import { offsetAt } from './offset-at.ts'
 
 export interface LostOffsetsDeps {
   store: MessageStore
   offsets: ConsumerOffsetManager
-  slaveOffsets: SlaveOffsets
+  /** The offsets that this member holds for a leader. */
+  slaveOffsets: {
+    all(): Iterable<QueueOffset>
+    among(entries: LoadedOffsets[]): QueueOffset[]
+    committed(group: string, topic: string, queueId: number, offset: number): void
+  }
+}
+
+interface QueueOffset {
+  readonly group: string
+  readonly topic: string
+  readonly queueId: number
+  readonly offset: number
 }
 
 /**

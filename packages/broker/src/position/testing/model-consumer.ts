@@ -26,17 +26,17 @@ interface Traits {
   readonly isNode?: true
 }
 
-/** What each client does, according to its source. The push consumers of Java and Go send the same requests. */
-export const KINDS = {
+export type Kind = 'push' | 'lite pull' | 'assigned lite pull' | 'Go pull' | 'Node.js pull' | 'POP'
+
+/** Each client's traits, according to its source. The push consumers of Java and Go send the same requests. */
+export const KINDS: Record<Kind, Traits> = {
   push: { isPush: true },
   'lite pull': { hidesRule: true, isLite: true },
   'assigned lite pull': { hidesRule: true, isLite: true, isAssigned: true },
   'Go pull': { hidesRule: true },
   'Node.js pull': { isNode: true },
   POP: { isPush: true, isPop: true },
-} satisfies Record<string, Traits>
-
-export type Kind = keyof typeof KINDS
+}
 
 const WHERE = { first: 'CONSUME_FROM_FIRST_OFFSET', last: 'CONSUME_FROM_LAST_OFFSET' } as const
 let hosts = 0
