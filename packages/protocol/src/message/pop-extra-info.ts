@@ -61,7 +61,8 @@ export function popTopicKindOf(topic: string): PopTopicKind {
 
 /** Returns the topic in which a message of `topic` is stored, given the kind in its extra info. */
 export function popRealTopicOf(topic: string, group: string, kind: PopTopicKind): string {
-  if (kind === PopTopicKind.NORMAL) return topic
+  // A retry topic has no retry topic of its own: its messages are redelivered through itself.
+  if (kind === PopTopicKind.NORMAL || isRetryTopic(topic)) return topic
   if (kind === PopTopicKind.RETRY) return popRetryTopicOf(topic, group)
   return popRetryTopicV2Of(topic, group)
 }

@@ -53,6 +53,19 @@ test('more members than queues share the messages, and each message is handled o
   for (const inbox of inboxes) ok(inbox.length >= 10, `${inbox.length} of 80`)
 })
 
+test('acknowledges messages in the retry topic that the group used for pulls', async () => {
+  const world = await worldOf(SEED + 57)
+  await world.makeTopic('%RETRY%G', 1)
+  await world.send('%RETRY%G', ['retry'])
+  const handled: string[] = []
+  const consumer = await consumerOf(world, 1, { invisibleMs: 5_000 })
+  await world.settle(consumer.run(slowly(world, 1, handled)))
+  await world.until(() => handled.length > 0)
+  await world.pass(15_000)
+  await world.settle(consumer.close())
+  deepEqual(handled, ['retry'])
+})
+
 test('nothing is lost when the broker loses power while messages are popped and acknowledged', async () => {
   const world = await worldOf(SEED + 1, 2)
   const handled: string[] = []
