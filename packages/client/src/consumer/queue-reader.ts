@@ -362,8 +362,10 @@ export class QueueReader<T> implements ReadQueue<T> {
     const added = this.process.put(messages, nextOffset, nowMs)
     if (added === 0) return
     this.account()
-    if (this.shedHead?.queueOffset === messages[0]!.queueOffset)
-      messages[0]!.reconsumeTimes = this.shedHead.reconsumeTimes
+    // An inner batch can begin below the offset that was asked for.
+    const first = messages[messages.length - added]!
+    if (this.shedHead?.queueOffset === first.queueOffset)
+      first.reconsumeTimes = this.shedHead.reconsumeTimes
     this.context.stats.received(this.queue.topic, added)
     if (this.isAnnounced) return
     this.isAnnounced = true

@@ -71,14 +71,13 @@ export class SendBack<T> {
   }
 
   protected async sendUntraced(message: PulledMessage<T>, delay: RetryDelay): Promise<void> {
-    const { settings, client, group } = this.context
+    const { settings } = this.context
     const { delayLevel } = delay
     const maxTimes = maxReconsumeTimes(settings.maxRetries, settings.isOrdered)
-    try {
-      await this.sendBack(message, delayLevel, maxTimes)
-    } catch (error) {
-      const { messageId, queue } = message
-      client.log.warn({ event: 'send_back_failed', group, messageId, queue, err: error })
+    // The broker finds a message by its physical offset, where it would find the whole batch of an entry.
+    const isSentBack =
+      !message.isBatchEntry && (await this.trySendBack(message, delayLevel, maxTimes))
+    if (!isSentBack) {
       const fields = retryMessageFields(message.reconsumeTimes, maxTimes, delayLevel)
       await this.sendToRetryTopic(message, fields)
     }
@@ -92,6 +91,22 @@ export class SendBack<T> {
     const fields = { group, messageId, topic, queue, queueOffset, reconsumeTimes }
     client.log.warn({ event: 'dead_letter', ...fields })
     client.status.emit({ type: 'dead-letter', group, messageId })
+  }
+
+  private async trySendBack(
+    message: PulledMessage<T>,
+    delayLevel: number,
+    maxTimes: number,
+  ): Promise<boolean> {
+    const { client, group } = this.context
+    try {
+      await this.sendBack(message, delayLevel, maxTimes)
+      return true
+    } catch (error) {
+      const { messageId, queue } = message
+      client.log.warn({ event: 'send_back_failed', group, messageId, queue, err: error })
+      return false
+    }
   }
 
   private async sendBack(

@@ -32,6 +32,7 @@ import type { Codec } from '../api/codec.ts'
 import type { AckableMessage } from '../api/consume.ts'
 import { ErrorCode, RocketMQError } from '../api/errors.ts'
 import type { MessageQueue, ReceivedMessage } from '../api/message.ts'
+import { isInnerBatch, unwrapBatch } from './inner-batch.ts'
 import { type RetryDelay, retryDelayOf } from './retry-policy.ts'
 
 /** Settings that all messages of one consumer share. */
@@ -57,6 +58,8 @@ export class MessagePage<T> {
   readonly source: MessageSource<T>
   /** Null when handlers acknowledge a message by returning. */
   readonly acknowledger: Acknowledger<T> | null
+  /** Whether the messages are the entries of one inner batch. */
+  isBatch = false
 
   constructor(
     bytes: Buffer,
@@ -74,6 +77,13 @@ export class MessagePage<T> {
   messageAt(at: number, view: RecordView): PulledMessage<T> {
     const Kind = this.acknowledger === null ? PulledMessage : AckedMessage
     return new Kind<T>(this, at, view)
+  }
+
+  /** Makes the page for `records`, the unwrapped entries of the inner batch at `at`. */
+  entriesOf(_at: number, _view: RecordView, records: Buffer): MessagePage<T> {
+    const page = new MessagePage<T>(records, this.queue, this.source, this.acknowledger)
+    page.isBatch = true
+    return page
   }
 }
 
@@ -222,6 +232,11 @@ export class PulledMessage<T> implements ReceivedMessage<T> {
     return readInt64(this.page.bytes, this.at + RECORD_PHYSICAL_OFFSET)
   }
 
+  /** Whether `physicalOffset` refers to a whole inner batch, of which this message is one entry. */
+  get isBatchEntry(): boolean {
+    return this.page.isBatch
+  }
+
   get shardingKey(): string | null {
     return this.property(SHARDING_KEY)
   }
@@ -343,7 +358,8 @@ export function messageOf<T>(
 
 /**
  * Appends the messages of a page to `into`, in their order and without those whose tag is not wanted. Returns false
- * when it meets bytes that are not a valid record; `into` then has the messages before them.
+ * when it meets bytes that are not a valid record; `into` then has the messages before them. An inner batch yields all
+ * its entries, also those below the offset that was asked for.
  */
 export function readRecords<T>(
   page: MessagePage<T>,
@@ -351,11 +367,15 @@ export function readRecords<T>(
   into: PulledMessage<T>[],
 ): boolean {
   const { bytes } = page
-  for (let at = 0; at < bytes.length; at += VIEW.totalSize) {
+  for (let at = 0, size = 0; at < bytes.length; at += size) {
     if (inspectRecord(bytes, at, bytes.length, VIEW) !== RECORD_OK) return false
     if (!Number.isSafeInteger(VIEW.queueOffset)) return false
-    if (tags !== null && !hasTag(bytes, tags)) continue
-    into.push(page.messageAt(at, VIEW))
+    size = VIEW.totalSize
+    if (isInnerBatch(VIEW.sysFlag)) {
+      const records = unwrapBatch(bytes, at, VIEW, INFLATED_BODY_MAX_SIZE)
+      if (records === null) return false
+      if (!readRecords(page.entriesOf(at, VIEW, records), tags, into)) return false
+    } else if (tags === null || hasTag(bytes, tags)) into.push(page.messageAt(at, VIEW))
   }
   return true
 }

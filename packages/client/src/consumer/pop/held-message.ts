@@ -18,11 +18,14 @@ import {
   type MessageSource,
 } from '../../core/pulled-message.ts'
 import type { PopAnswer, PopPoint, Popped } from './pop-answer.ts'
+import { PoppedBatch } from './popped-batch.ts'
 
 const POP_CK = Buffer.from(MessageConst.POP_CK)
 
 /** The messages of one answer to a POP request. */
 export class PoppedPage<T> extends MessagePage<T> {
+  /** The inner batch whose entries this page holds. */
+  batch: PoppedBatch | null = null
   private readonly answer: PopAnswer
   /** Name of the group on servers. */
   private readonly group: string
@@ -47,6 +50,15 @@ export class PoppedPage<T> extends MessagePage<T> {
 
   override messageAt(at: number, view: RecordView): HeldMessage<T> {
     return new HeldMessage<T>(this, at, view, this.nowMs)
+  }
+
+  override entriesOf(at: number, view: RecordView, records: Buffer): PoppedPage<T> {
+    const { group, source } = this
+    const answer = { ...this.answer, body: records }
+    const page = new PoppedPage<T>(answer, this.queue, { group, source }, this.nowMs)
+    page.isBatch = true
+    page.batch = new PoppedBatch(this.messageAt(at, view))
+    return page
   }
 
   /** Returns the check point of a message. `extraInfo` is its property POP_CK, which brokers add to some messages. */
@@ -115,6 +127,7 @@ export class HeldMessage<T> extends AckedMessage<T> implements Popped {
   hiddenUntilMs: number
   /** The check point by which the broker knows the message. Each change of the invisible time replaces it. */
   point: PopPoint
+  readonly batch: PoppedBatch | null
   /**
    * - `held`: this member has the message, and prolongs its invisible time.
    * - `forsaken`: the message may still be acknowledged, but its invisible time is not prolonged.
@@ -132,7 +145,9 @@ export class HeldMessage<T> extends AckedMessage<T> implements Popped {
   constructor(page: PoppedPage<T>, at: number, view: RecordView, nowMs: number) {
     super(page, at, view)
     this.poppedMs = nowMs
-    this.point = page.pointOf(this, this.property(POP_CK))
+    this.batch = page.batch
+    this.batch?.add(this)
+    this.point = page.batch?.point ?? page.pointOf(this, this.property(POP_CK))
     this.hiddenUntilMs = nowMs + this.point.invisibleTime
     const orderCount = page.orderCountOf(this)
     if (orderCount > 0) this.reconsumeTimes = orderCount

@@ -29,4 +29,14 @@ export interface Popped {
   point: PopPoint
   /** Monotonic time at which the message comes again. */
   hiddenUntilMs: number
+  /** For an entry of an inner batch: the batch, which the broker knows in its place. */
+  readonly batch: SharedReceipt | null
+}
+
+/** The receipt that the entries of an inner batch share; see PoppedBatch. */
+export interface SharedReceipt extends Popped {
+  /** Resolves to whether all entries are acknowledged, so that the batch must be. May be repeated. */
+  acknowledge(entry: Popped): Promise<boolean>
+  /** Calls `send` to change the invisible time, unless the same change is under way. */
+  change(invisibleMs: number, send: () => Promise<void>): Promise<void>
 }

@@ -127,7 +127,10 @@ export class PopCalls {
    * Acknowledges messages of one broker with BATCH_ACK_MESSAGE (200151), or one by one when the broker does not know
    * this request or there is only one message.
    */
-  async ack(brokerName: string, messages: readonly Popped[]): Promise<void> {
+  async ack(brokerName: string, consumed: readonly Popped[]): Promise<void> {
+    const hasEntries = consumed.some(({ batch }) => batch !== null)
+    const messages = hasEntries ? await withCompleteBatches(consumed) : consumed
+    if (messages.length === 0) return
     if (messages.length === 1 || this.singleAckers.has(brokerName)) {
       await Promise.all(messages.map((message) => this.ackOne(message)))
       return
@@ -156,7 +159,13 @@ export class PopCalls {
     invisibleMs: number,
     { failed = false, suspend = false }: { failed?: boolean; suspend?: boolean } = {},
   ): Promise<void> {
-    const { queueOffset, point } = message
+    const { batch, queueOffset, point } = message
+    if (batch !== null) {
+      const send = (): Promise<void> =>
+        this.changeInvisibleTime(batch, invisibleMs, { failed, suspend })
+      await batch.change(invisibleMs, send)
+      return
+    }
     const { brokerName } = point.queue
     const code = RequestCode.CHANGE_MESSAGE_INVISIBLETIME
     // Not every broker accepts 0.
@@ -234,6 +243,17 @@ export class PopCalls {
     const timeoutMs = pollMs === 0 ? requestTimeoutMs : pollMs + ANSWER_MS
     return { address, response: await remote.invoke(address, request, timeoutMs) }
   }
+}
+
+/** Replaces the entries of inner batches with the batches whose last entries are among them. */
+async function withCompleteBatches(consumed: readonly Popped[]): Promise<Popped[]> {
+  const messages = new Set<Popped>()
+  for (const message of consumed) {
+    const { batch } = message
+    if (batch === null) messages.add(message)
+    else if (await batch.acknowledge(message)) messages.add(batch)
+  }
+  return [...messages]
 }
 
 /** Makes the error for a refusal. A broker without POP gets a text that says what to do. */

@@ -39,6 +39,11 @@ export class PopSendBack<T> extends SendBack<T> {
       await super.sendUntraced(popped, TO_DEAD_LETTERS)
       return
     }
+    // Hiding an entry would redeliver its whole batch. It is retried as a copy, and the caller acknowledges it.
+    if (popped.isBatchEntry) {
+      await super.sendUntraced(popped, delay)
+      return
+    }
     await popped.change
     popped.state = 'returned'
     try {
