@@ -9,9 +9,9 @@ import {
 import type { Connection } from '@apogee/remoting'
 import { type AckSink, APPEND_OK, type AppendStatus } from '@apogee/store'
 import type { EventTime } from '../../stats/event-time.ts'
+import type { MessageRules } from '../message-rules.ts'
 import type { PendingSends } from '../pending-sends.ts'
 import type { SendRequest } from '../send-request.ts'
-import type { StoredProperties } from '../stored-properties.ts'
 import { DuplicateChecks, type DuplicateChecksDeps, type HeldSend } from './duplicate-checks.ts'
 import { hashOf, identityOf } from './message-identity.ts'
 
@@ -24,11 +24,9 @@ export type ProducerAddress = Pick<Connection, 'remoteHost' | 'remotePort'>
 /** The send handler, whose fields describe the current request. */
 export interface SendPath {
   readonly request: SendRequest
-  readonly properties: StoredProperties
-  readonly isHalf: boolean
+  readonly rules: MessageRules
   readonly pending: PendingSends
   readonly time: EventTime
-  draftEntry(frame: Frame, at: number): number
   accept(frame: Frame, connection: Connection, producer: ProducerAddress): boolean
   refuse(frame: Frame, connection: Connection): void
 }
@@ -81,7 +79,8 @@ export class Deduplicator {
   }
 
   private hashDraft(): void {
-    const { isHalf, properties, request } = this.path
+    const { request, rules } = this.path
+    const { isHalf, properties } = rules
     const { body, bodyEnd, bodyStart } = this.deps.store.draft
     const { key, seed } = request.topic!.dedup!
     // `dedup.key` may have changed while the send was held.
@@ -135,14 +134,15 @@ export class Deduplicator {
   }
 
   private describe(frame: Frame, isBatch: boolean): HeldSend {
-    const { isHalf, properties, request } = this.path
+    const { request, rules } = this.path
+    const { isHalf, properties } = rules
     const { spans } = properties
     const { draft } = this.deps.store
     const topic = request.topic!
     const key = isHalf ? null : topic.dedup!.key
     const send: HeldSend = { topic, isHalf, isExempt: false, messages: [] }
     for (let at = frame.bodyStart; at < frame.end; ) {
-      at = isBatch ? this.path.draftEntry(frame, at) : frame.end
+      at = isBatch ? rules.draftEntry(draft, frame, at) : frame.end
       // A message that comes with CLUSTER was consumed, and is published again on purpose.
       send.isExempt ||= spans.has(PropertySlot.CLUSTER) || spans.has(PropertySlot.TIMER_DEL_UNIQKEY)
       if (send.messages.length > 0) this.hashDraft()
