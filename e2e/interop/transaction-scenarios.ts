@@ -71,7 +71,7 @@ async function outcomes(context: ScenarioContext): Promise<void> {
     equal(message.topic, topic)
     equal(message.tags, message.properties['outcome'])
     equal(message.properties['PGROUP'], producerGroup)
-    equal(message.properties['TRAN_MSG'], 'true')
+    equal(message.properties['TRAN_MSG']?.toLowerCase(), 'true')
     equal(transactionValueOf(message.sysFlag), MessageSysFlag.TRANSACTION_COMMIT)
     const checkTimes = Number(message.properties['TRANSACTION_CHECK_TIMES'] ?? 0)
     equal(checkTimes, checksNeeded(message.body), `checks of ${message.body}`)

@@ -59,7 +59,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
       ...sendFacts(services, deps),
       log,
       clock,
-      delayLevelMax,
+      delayLevels: services.schedule.levels,
       liteTopics: services.pop.lite.topics,
     }),
     ...pullHandlers({

@@ -98,7 +98,7 @@ test('a delayed message is delivered when its level says, over a restart too', a
     delivered.map((message) => Buffer.from(message.body).toString()),
     ['soon', 'later'],
   )
-  equal(delivered[1]?.properties.get('DELAY'), '3')
+  equal(delivered[1]?.properties.get('DELAY'), '+3')
   equal(delivered[1]?.properties.get('REAL_TOPIC'), 'orders')
   await world.stop()
 })

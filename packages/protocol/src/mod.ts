@@ -194,7 +194,7 @@ export {
 } from './message/host.ts'
 export * from './message/key-queues.ts'
 export * from './message/lite-queue.ts'
-export { KEY_SEPARATOR, MessageConst, splitKeys } from './message/message-const.ts'
+export { KEY_SEPARATOR, MessageConst, ONS_DELIVER_MS, splitKeys } from './message/message-const.ts'
 export {
   formatOffsetMsgId,
   parseOffsetMsgId,
@@ -221,6 +221,7 @@ export {
   PropertySpan,
   PropertySpans,
   scanProperties,
+  slotMask,
 } from './message/property-bytes.ts'
 export {
   bodySizeOffset,
@@ -267,6 +268,7 @@ export {
   transactionValueOf,
   withCompression,
 } from './message/sys-flag.ts'
+export * from './message/system-properties.ts'
 export {
   DLQ_GROUP_TOPIC_PREFIX,
   dlqTopicOf,

@@ -1,4 +1,6 @@
 import {
+  Expendable,
+  fitProperties,
   isLiteTopicName,
   isWriteable,
   MessageConst,
@@ -58,6 +60,7 @@ export class ResentCopies {
       ? retryOwners.createForPull(groupName, Math.max(1, retryQueueNums))
       : retryOwners.createForPop(groupName, origin)
     if (retry === null) return 'the broker has too many topics to create the retry topic'
+    fitProperties(properties, Expendable.ORIGIN)
     // Messages without a key share one queue, because their producer may have ordered them in another way.
     return this.fill(letter, properties, retry, retryQueueOf(retry, letter, 0))
   }

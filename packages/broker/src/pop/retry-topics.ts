@@ -5,14 +5,13 @@ import {
   type MessageExt,
   offsetMsgIdOf,
   PermName,
-  PROPERTIES_MAX_SIZE,
-  popNormalTopicOf,
-  retryTopicOf,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
+import { placeCopy } from '../redelivery/failed-copy.ts'
 import { noteSourceTopics } from '../rights/source-topics.ts'
-import { draftCopy } from '../send/message-drafts.ts'
+import { draftContent } from '../send/message-drafts.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import { originOfRetry } from '../subscription/fences.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
 import type { RetryOwners } from '../topic/retry-owners.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
@@ -97,12 +96,8 @@ export function draftRetry(
     properties.set(MessageConst.ORIGIN_MESSAGE_ID, offsetMsgIdOf(message))
   }
   noteSourceTopics(properties, message)
-  draftCopy(draft, message, properties)
-  // The copy keeps its old properties when the new ones take more room than a record has for them.
-  if (draft.propertiesEnd > PROPERTIES_MAX_SIZE) draftCopy(draft, message, message.properties)
-  draft.topic = to.topic.topicName
-  draft.topicBytes = to.topic.topicBytes
-  draft.queueId = to.queueId
+  draftContent(draft, message)
+  placeCopy(draft, properties, to)
 }
 
 /** Returns the queue of a retry topic for a message. The messages of a message group share one, which keeps their order. */
@@ -113,6 +108,5 @@ export function retryQueueOf(topic: TopicConfig, { properties }: MessageExt, tur
 }
 
 function normalOf({ group, topic }: PopQueue, message: MessageExt): string {
-  if (topic !== retryTopicOf(group)) return popNormalTopicOf(topic, group)
-  return message.properties.get(MessageConst.RETRY_TOPIC) ?? topic
+  return originOfRetry(group, topic, message.properties).topic || topic
 }

@@ -1,11 +1,5 @@
 import type { Timer } from '@apogee/env'
-import {
-  isDlqTopic,
-  MessageConst,
-  type MessageExt,
-  popNormalTopicOf,
-  retryLimitOf,
-} from '@apogee/protocol'
+import { MessageConst, type MessageExt, popNormalTopicOf, retryLimitOf } from '@apogee/protocol'
 import {
   APPEND_BUSY,
   APPEND_OK,
@@ -15,12 +9,12 @@ import {
 } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { appendCopy } from '../redelivery/append-copy.ts'
+import { failedProperties } from '../redelivery/failed-copy.ts'
 import { appendedTo, awaitAppendOutcome } from '../redelivery/late-record.ts'
 import { readMessage } from '../redelivery/read-message.ts'
 import type { RedeliveryDeps } from '../redelivery/redelivery-deps.ts'
 import { RetryPause, verdictOf } from '../redelivery/retry-pauses.ts'
 import { StoredPromise } from '../redelivery/stored-appends.ts'
-import { noteOrigin } from '../subscription/fences.ts'
 import {
   type SubscriptionGroupConfig,
   subscriptionGroup,
@@ -297,11 +291,10 @@ export class Reviver {
   }
 
   private fill(point: CheckPoint, message: MessageExt, to: RetryPlace): void {
-    const properties = new Map(message.properties)
+    const properties = failedProperties(message, to)
     if (!properties.has(MessageConst.FIRST_POP_TIME)) {
       properties.set(MessageConst.FIRST_POP_TIME, String(point.popTime))
     }
-    if (!isDlqTopic(to.topic.topicName)) noteOrigin(properties, message)
     const { draft } = this.deps.store
     draftRetry(draft, message, properties, point.queue.group, to)
     if (!point.isSuspended) draft.reconsumeTimes++

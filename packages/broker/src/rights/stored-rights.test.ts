@@ -116,7 +116,8 @@ test('a dead letter is resent to the topic that it names only with the right to 
   const it = await RightsScene.start()
   const states: (string | number)[] = []
   for (const [queueOffset, origin] of ['payments', 'orders'].entries()) {
-    const { offset } = await it.stored(it.shop, 'orders', [MessageConst.RETRY_TOPIC, origin])
+    // Only a consumer's own copy can name any topic as its origin.
+    const { offset } = await it.stored(it.shop, '%RETRY%g', [MessageConst.RETRY_TOPIC, origin])
     await it.request(it.shop, SEND_BACK, { offset, group: 'g', delayLevel: -1 })
     const physicalOffset = it.services.store.positionOf('%DLQ%g', 0, queueOffset)
     const letters = [{ queueOffset, physicalOffset, toQueueId: 0 }]

@@ -181,7 +181,7 @@ test('an idle level has no timer; a message is delivered at its time and not bef
   equal(clock.timers, 0)
 })
 
-test('the copy is the message, its delay level too', async () => {
+test('the copy is the message, with its delay level marked as used', async () => {
   const { clock, store, delivery, due } = setUp()
   store.add('a', due(0))
   delivery.start()
@@ -192,7 +192,7 @@ test('the copy is the message, its delay level too', async () => {
     draft.propertiesStart,
     draft.propertiesEnd,
   )
-  equal(properties, 'DELAY\x011\x02REAL_TOPIC\x01orders\x02REAL_QID\x012\x02k\x01v\x02')
+  equal(properties, 'DELAY\x01+1\x02REAL_TOPIC\x01orders\x02REAL_QID\x012\x02k\x01v\x02')
   equal(draft.flag, 3)
   equal(draft.reconsumeTimes, 4)
   equal(draft.bornTimestamp, 5)

@@ -289,6 +289,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
       this.drop(queueOffset, physicalOffset, record)
       return 0
     }
+    due.markLevel(store.draft, record)
     const isDue = waitMs <= 0
     if (!isDue && !timers?.postpone(store.draft, waitMs)) return Math.min(waitMs, SLEEP_MAX_MS)
     const status =

@@ -3,6 +3,7 @@ import {
   inspectRecord,
   isNotAllowedSendTopic,
   isRetryTopic,
+  PROPERTIES_MAX_SIZE,
   PropertyBytesLookup,
   PropertySlot,
   PropertySpans,
@@ -13,6 +14,8 @@ import {
   validateTopic,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
+import { fitDraft } from '../send/message-drafts.ts'
+import { USED_SIGN } from '../send/used-options.ts'
 import type { Fences } from '../subscription/fences.ts'
 import { isDeletedSince, type OwnTopicDeps, ownTopicOf } from '../topic/own-topic.ts'
 
@@ -43,6 +46,7 @@ export class DueMessage {
   readonly view: RecordView = new RecordView()
   private readonly spans = new PropertySpans()
   private readonly properties = new PropertyBytesLookup()
+  private readonly bytes = Buffer.allocUnsafeSlow(PROPERTIES_MAX_SIZE + 1)
   private readonly topicBytes = new Map<string, Uint8Array>()
 
   constructor(deps: DueMessageDeps) {
@@ -99,6 +103,21 @@ export class DueMessage {
     // Progress must not move before the copy is as durable as the flush mode promises.
     draft.waitStore = true
     return true
+  }
+
+  /** Marks the delay level in the draft that `fill` has just filled from `record` as used. */
+  markLevel(draft: RecordDraft, record: Buffer): void {
+    const { bytes, spans, view } = this
+    const valueStart = spans.start(PropertySlot.DELAY)
+    if (valueStart < 0 || record[valueStart] === USED_SIGN.charCodeAt(0)) return
+    let end = record.copy(bytes, 0, view.propertiesStart, valueStart)
+    end += bytes.write(USED_SIGN, end)
+    end += record.copy(bytes, end, valueStart, view.propertiesEnd)
+    draft.setProperties(bytes, end)
+    fitDraft(draft)
+    // A retry can be full and have no notes left to remove. It must not block its level.
+    if (draft.propertiesEnd <= PROPERTIES_MAX_SIZE) return
+    draft.setProperties(record.subarray(view.propertiesStart, view.propertiesEnd))
   }
 
   private isVoidRetry(retryTopic: string, record: Buffer): boolean {

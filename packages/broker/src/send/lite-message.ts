@@ -16,12 +16,9 @@ export function toLiteTopic(
   draft: RecordDraft,
   { topicName }: TopicConfig,
   properties: StoredProperties,
-  source: Buffer,
   liteTopics: LiteTopics,
 ): { code: number; remark: string } | null {
-  const { spans } = properties
-  const start = spans.start(PropertySlot.LITE_TOPIC)
-  const name = source.toString('utf8', start, spans.end(PropertySlot.LITE_TOPIC))
+  const name = properties.textOf(PropertySlot.LITE_TOPIC)!
   if (!isLiteTopicName(name)) {
     const remark = `the message is illegal: ${JSON.stringify(name.slice(0, 80))} is not a valid lite topic name`
     return { code: ResponseCode.MESSAGE_ILLEGAL, remark }

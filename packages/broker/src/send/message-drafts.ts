@@ -1,4 +1,12 @@
-import { addressBytes, formatProperties, type MessageExt } from '@apogee/protocol'
+import {
+  addressBytes,
+  Expendable,
+  fitProperties,
+  formatProperties,
+  type MessageExt,
+  PROPERTIES_MAX_SIZE,
+  parseProperties,
+} from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
 
 // These functions fill a draft, except for its topic and queue.
@@ -31,6 +39,23 @@ export function draftCopy(
   message: MessageExt,
   properties: ReadonlyMap<string, string>,
 ): void {
+  draftContent(draft, message)
+  draft.setProperties(Buffer.from(formatProperties(properties), 'utf8'))
+  fitDraft(draft)
+}
+
+/** Removes the broker's notes from a draft whose properties exceed the size limit. */
+export function fitDraft(draft: RecordDraft): void {
+  const { properties, propertiesEnd, propertiesStart } = draft
+  if (propertiesEnd - propertiesStart <= PROPERTIES_MAX_SIZE) return
+  const text = Buffer.from(properties.subarray(propertiesStart, propertiesEnd)).toString()
+  const fitted = parseProperties(text)
+  fitProperties(fitted, Expendable.NOTES)
+  draft.setProperties(Buffer.from(formatProperties(fitted)))
+}
+
+/** Drafts a copy of a stored message, except for its properties. */
+export function draftContent(draft: RecordDraft, message: MessageExt): void {
   draft.flag = message.flag
   draft.sysFlag = message.sysFlag
   draft.bornTimestamp = message.bornTimestamp
@@ -39,7 +64,6 @@ export function draftCopy(
   draft.reconsumeTimes = message.reconsumeTimes
   draft.preparedTransactionOffset = 0
   draft.setBody(message.body)
-  draft.setProperties(Buffer.from(formatProperties(properties), 'utf8'))
   // The original must not count as done before the copy is as durable as the flush mode promises.
   draft.waitStore = true
 }

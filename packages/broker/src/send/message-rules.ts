@@ -2,33 +2,39 @@ import {
   BatchEntryView,
   type Frame,
   inspectBatchEntry,
-  MessageSysFlag,
+  MessageConst,
   PROPERTIES_MAX_SIZE,
+  type PropertyNameSet,
   PropertySlot,
-  ResponseCode,
+  parseProperties,
+  SystemTopic,
   type UniqKeySource,
+  WaitingRecordProperty,
 } from '@apogee/protocol'
 import { APPEND_PROPERTIES_TOO_LARGE, type AppendStatus, type RecordDraft } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { placeCopy } from '../redelivery/failed-copy.ts'
+import { keepDeadLetterSources } from '../rights/source-topics.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
-import type { TimerMessageService } from '../timer/timer-message-service.ts'
-import { TIMER_ILLEGAL } from '../timer/timer-time.ts'
 import type { LiteTopics } from '../topic/lite-topics.ts'
 import { appendRefusal } from './append-refusal.ts'
-import { isLite, toLiteTopic } from './lite-message.ts'
-import { prioritize } from './priority.ts'
+import { toLiteTopic } from './lite-message.ts'
+import { SendOptions, type SendOptionsDeps } from './send-options.ts'
 import type { SendRequest, SendServices } from './send-request.ts'
-import { StoredProperties } from './stored-properties.ts'
-import { checkTimer, toHalfTopic, toScheduleTopic, toTimerTopic } from './waiting-message.ts'
+import { removedBySend, StoredProperties } from './stored-properties.ts'
+import { toWaitingTopic } from './waiting-message.ts'
 
 /** Leaves room for the numbers that the broker adds to the properties when it writes a waiting message anew. */
 const WAITING_PROPERTIES_MAX = PROPERTIES_MAX_SIZE - 128
 
-export interface MessageRulesDeps extends Pick<SendServices, 'clock' | 'config'> {
+const WAITING = removedBySend('wait')
+const FORWARDED = removedBySend('forward')
+const SENT_BACK = removedBySend('send-back')
+const SENT_BACK_WAITING = removedBySend('send-back', 'wait')
+
+export interface MessageRulesDeps extends Pick<SendServices, 'clock'>, SendOptionsDeps {
   stats: BrokerStats
   uniqKeys: UniqKeySource
-  delayLevelMax: number
-  timers: Pick<TimerMessageService, 'nowMs' | 'refusal'>
   liteTopics: LiteTopics
 }
 
@@ -38,12 +44,7 @@ export interface MessageRulesDeps extends Pick<SendServices, 'clock' | 'config'>
  */
 export class MessageRules {
   properties: StoredProperties
-  /** Delay level of the current message; 0: none. */
-  level = 0
-  /** TIMER_OUT_MS of the current message; 0 when it does not wait for a time of its own. */
-  outMs = 0
-  /** Whether the current message is the half message of a transaction. */
-  isHalf = false
+  readonly options: SendOptions
   private readonly deps: MessageRulesDeps
   private readonly request: SendRequest
   private readonly entry = new BatchEntryView()
@@ -51,6 +52,7 @@ export class MessageRules {
   constructor(deps: MessageRulesDeps, request: SendRequest) {
     this.deps = deps
     this.request = request
+    this.options = new SendOptions(deps, request)
     this.properties = addedProperties(deps.config)
     deps.config.onChange((keys) => {
       if (keys.includes('traceOn')) this.properties = addedProperties(deps.config)
@@ -60,61 +62,67 @@ export class MessageRules {
   /** Fills the topic, queue and properties of the draft for a single message. */
   draftSingle(draft: RecordDraft): boolean {
     if (!this.readHeader(draft)) return false
-    const { properties, request } = this
-    const { fields } = request
+    const { deps, options, properties, request } = this
     const topic = request.topic!
-    if (properties.spans.has(PropertySlot.PRIORITY)) prioritize(request, properties, this.isHalf)
-    draft.queueId = request.queueId
-    if (this.isHalf) {
-      if (!toHalfTopic(draft, request, properties)) return false
-    } else if (this.level > 0) {
-      const level = Math.min(this.level, this.deps.delayLevelMax)
-      toScheduleTopic(draft, request, properties, level)
-    } else if (this.outMs > 0) toTimerTopic(draft, request, properties, this.outMs)
-    else if (properties.spans.has(PropertySlot.LITE_TOPIC) && isLite(topic)) {
-      const problem = toLiteTopic(draft, topic, properties, fields.buffer, this.deps.liteTopics)
+    if (options.priority >= 0) {
+      request.queueId = Math.max(0, Math.min(options.priority, topic.writeQueueNums - 1))
+      draft.queueId = request.queueId
+    }
+    const { buffer, propertiesEnd, propertiesStart } = request.fields
+    const removed = this.furtherRemoved()
+    if (removed !== null) properties.write(buffer, propertiesStart, propertiesEnd, removed)
+    if (!properties.spans.has(PropertySlot.UNIQ_KEY)) {
+      properties.addUniqKey(deps.uniqKeys.next(deps.clock.wallMs()))
+    }
+    const isRenewable = options.isHalf || options.outMs > 0
+    if (request.isSendBack && !isRenewable) {
+      this.draftSendBack(draft)
+      return true
+    }
+    if (options.isWaiting && !toWaitingTopic(draft, request, options, properties)) return false
+    if (options.isLite) {
+      const problem = toLiteTopic(draft, topic, properties, deps.liteTopics)
       if (problem !== null) return request.refuse(problem.code, problem.remark)
     }
-    if (!properties.spans.has(PropertySlot.UNIQ_KEY))
-      properties.addUniqKey(this.deps.uniqKeys.next(this.deps.clock.wallMs()))
-    if (this.isHalf) properties.addTransactionId()
-    if ((this.isHalf || this.outMs > 0) && properties.end > WAITING_PROPERTIES_MAX)
+    if (options.isHalf) properties.addTransactionId()
+    if (isRenewable && properties.end > WAITING_PROPERTIES_MAX) {
       return this.refuseAppend(APPEND_PROPERTIES_TOO_LARGE)
+    }
     this.useProperties(draft)
     return true
   }
 
+  /** Links the drafted half message to the first attempt of its send, so that only one of them is delivered. */
+  linkAttempt(draft: RecordDraft, firstAttempt: number): void {
+    this.properties.add(WaitingRecordProperty.FIRST_ATTEMPT, String(firstAttempt))
+    this.useProperties(draft)
+  }
+
   /** Fills the topic and queue of the draft for all messages of a batch. */
   draftBatch(draft: RecordDraft): boolean {
-    const { request } = this
-    if (!this.readHeader(draft)) return false
-    if (this.isHalf) {
-      const remark = 'a batch cannot be part of a transaction'
-      return request.refuse(ResponseCode.MESSAGE_ILLEGAL, remark)
-    }
-    if (this.level > 0 || this.outMs > 0) return this.refuseDelayedBatch()
-    return true
+    return this.readHeader(draft) && this.options.checkBatchable()
   }
 
   /** Checks the options of each message of a batch that `checkBatch` has accepted. */
-  checkEntries(frame: Frame): boolean {
-    const { entry, properties } = this
-    // Few batches contain the word at all, and only they are searched message by message.
-    const body = frame.buffer.subarray(frame.bodyStart, frame.end)
-    if (!body.includes(TIMER_WORD)) return true
+  checkEntries(draft: RecordDraft, frame: Frame): boolean {
+    const { entry, options, properties } = this
     for (let at = frame.bodyStart; at < frame.end; at += entry.totalSize) {
       inspectBatchEntry(frame.buffer, at, frame.end, entry)
-      properties.write(frame.buffer, entry.propertiesStart, entry.propertiesEnd)
-      if (properties.isTimer()) return this.refuseDelayedBatch()
+      properties.scan(frame.buffer, entry.propertiesStart, entry.propertiesEnd)
+      if (!options.read(properties) || !options.checkBatchable()) return false
+      draft.waitStore ||= properties.isReceived
     }
     return true
   }
 
   /** Fills the draft with the message at `at` of a batch that `checkEntries` has accepted. Returns its end. */
   draftEntry(draft: RecordDraft, frame: Frame, at: number): number {
-    const { entry } = this
+    const { entry, properties } = this
     inspectBatchEntry(frame.buffer, at, frame.end, entry)
-    this.properties.write(frame.buffer, entry.propertiesStart, entry.propertiesEnd)
+    properties.write(frame.buffer, entry.propertiesStart, entry.propertiesEnd)
+    if (properties.isReceived && !this.request.isSendBack) {
+      properties.write(frame.buffer, entry.propertiesStart, entry.propertiesEnd, FORWARDED)
+    }
     draft.flag = entry.flag
     draft.body = frame.buffer
     draft.bodyStart = entry.bodyStart
@@ -130,65 +138,40 @@ export class MessageRules {
     return this.request.refuse(code, remark)
   }
 
-  private refuseDelayedBatch(): false {
-    return this.request.refuse(ResponseCode.MESSAGE_ILLEGAL, 'a batch cannot be delayed')
-  }
-
   /** Reads the properties in the request's header, and fills the fields that follow from the request. */
   private readHeader(draft: RecordDraft): boolean {
     const { properties, request } = this
     const { buffer, propertiesEnd, propertiesStart } = request.fields
-    if (request.dead) properties.writeDead(buffer, propertiesStart, propertiesEnd)
-    else properties.write(buffer, propertiesStart, propertiesEnd)
-    if (!this.storable()) return false
+    properties.write(buffer, propertiesStart, propertiesEnd)
+    if (!this.options.read(properties)) return false
     draft.topic = request.topic!.topicName
     draft.topicBytes = request.topic!.topicBytes
     draft.queueId = request.queueId
     draft.sysFlag = request.sysFlag
-    draft.waitStore = !properties.isFalse(buffer, PropertySlot.WAIT)
+    // An earlier producer or a broker may have set WAIT, and must not weaken this send.
+    draft.waitStore = !properties.isFalse(PropertySlot.WAIT) || properties.isReceived
     return true
   }
 
-  /**
-   * Refuses messages that need a feature this broker does not have: they must not be stored as something else. Sets
-   * `level`, `outMs` and `isHalf` for the others.
-   */
-  private storable(): boolean {
-    const { properties, request } = this
-    this.level = request.dead ? 0 : properties.delayLevel(request.fields.buffer)
-    if (Number.isNaN(this.level)) {
-      const remark = 'the message is illegal: its delay level must be a number'
-      return request.refuse(ResponseCode.MESSAGE_ILLEGAL, remark)
+  /** Returns the properties to remove if this send removes more than every send does; otherwise null. */
+  private furtherRemoved(): PropertyNameSet | null {
+    const { options, properties, request } = this
+    if (request.isSendBack) {
+      return options.isWaiting || request.dead ? SENT_BACK_WAITING : SENT_BACK
     }
-    this.isHalf = this.isTransaction()
-    if (this.isHalf && this.deps.config.values.rejectTransactionMessage) {
-      const { brokerIP1 } = this.deps.config.values
-      const remark = `the broker[${brokerIP1}] sending transaction message is forbidden`
-      return request.refuse(ResponseCode.NO_PERMISSION, remark)
-    }
-    const isInnerBatch = (request.sysFlag & MessageSysFlag.INNER_BATCH) !== 0
-    if (isInnerBatch || properties.spans.has(PropertySlot.INNER_NUM)) {
-      const remark = 'the message is illegal: inner batches require a topic with batch queues'
-      return request.refuse(ResponseCode.MESSAGE_ILLEGAL, remark)
-    }
-    this.outMs = 0
-    if (!properties.isTimer() || this.level > 0 || request.dead) return true
-    const outMs = checkTimer(request, properties, this.deps)
-    // The time of a half message counts from its commit.
-    if (!this.isHalf && outMs !== TIMER_ILLEGAL) this.outMs = outMs
-    return outMs !== TIMER_ILLEGAL
+    // A record for the timer topic needs its properties.
+    if (properties.isReceived && request.topic!.topicName !== SystemTopic.TIMER) return FORWARDED
+    return options.isWaiting ? WAITING : null
   }
 
-  private isTransaction(): boolean {
-    const { properties, request } = this
-    const { buffer, reconsumeTimes } = request.fields
-    // The flag of roll-backs contains this bit too. A record with either flag would never reach a consumer.
-    const marked = (request.sysFlag & MessageSysFlag.TRANSACTION_PREPARED) !== 0
-    if (!marked && !properties.isTrue(buffer, PropertySlot.TRAN_MSG)) return false
-    // Clients before 4.6.1 leave these marks on a message that they send back to their group: it is no half message.
-    if (reconsumeTimes === 0 || (this.level <= 0 && !request.dead)) return true
-    request.sysFlag &= ~MessageSysFlag.TRANSACTION_MASK
-    return false
+  /** Completes a consumer's own copy of a failed message, like the copies that the broker makes. */
+  private draftSendBack(draft: RecordDraft): void {
+    const { options, properties, request } = this
+    const topic = request.topic!
+    const copy = parseProperties(properties.bytes.toString('utf8', 0, properties.end))
+    if (request.dead) copy.set(MessageConst.DELAY_TIME_LEVEL, '-1')
+    keepDeadLetterSources(copy, topic.topicName, properties.textOf(PropertySlot.SOURCE_TOPICS))
+    placeCopy(draft, copy, { topic, queueId: request.queueId }, options.level)
   }
 
   private useProperties(draft: RecordDraft): void {
@@ -197,9 +180,6 @@ export class MessageRules {
     draft.propertiesEnd = this.properties.end
   }
 }
-
-/** Part of TIMER_DELAY_SEC, TIMER_DELAY_MS and TIMER_DELIVER_MS. Node searches for up to seven bytes with memchr. */
-const TIMER_WORD: Buffer = Buffer.from('MER_DEL')
 
 /** The properties that the broker adds to each message. */
 function addedProperties({ values }: BrokerConfig): StoredProperties {

@@ -28,6 +28,7 @@ import {
 import { APPEND_OK, type MessageStore } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { failedProperties, placeCopy } from '../redelivery/failed-copy.ts'
 import { readMessage } from '../redelivery/read-message.ts'
 import { appendUntilKnown } from '../redelivery/stored-appends.ts'
 import type { HaServices } from '../replication/ha-services.ts'
@@ -35,15 +36,13 @@ import { replicaShortage } from '../replication/replica-shortage.ts'
 import { noteSourceTopics } from '../rights/source-topics.ts'
 import { refusalOfStored } from '../rights/stored-rights.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
-import { noteOrigin } from '../subscription/fences.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { RetryOwners } from '../topic/retry-owners.ts'
 import { type TopicConfig, TopicSysFlag } from '../topic/topic-config.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
-import { SCHEDULE_BYTES } from '../topic/waiting-topics.ts'
 import { isVoidSendBack, type LateSendBackDeps } from './late-send-back.ts'
-import { draftCopy } from './message-drafts.ts'
+import { draftContent } from './message-drafts.ts'
 
 export interface SendBackDeps extends LateSendBackDeps {
   config: BrokerConfig
@@ -175,7 +174,7 @@ class SendBack {
   }
 
   private async append(message: MessageExt, to: Destination, group: string): Promise<Answer> {
-    const properties = new Map(message.properties)
+    const properties = failedProperties(message, to)
     // A message that POP has delivered again is stored in a retry topic, `%RETRY%group+topic`.
     const storedOrigin = properties.get(MessageConst.RETRY_TOPIC) ?? message.topic
     const originTopic = popNormalTopicOf(storedOrigin, group)
@@ -184,19 +183,10 @@ class SendBack {
       properties.set(MessageConst.ORIGIN_MESSAGE_ID, offsetMsgIdOf(message))
     }
     noteSourceTopics(properties, message)
-    if (!to.isDead) noteOrigin(properties, message)
-    properties.set(MessageConst.WAIT_STORE_MSG_OK, 'false')
-    const level = Math.min(to.delayLevel, this.deps.delayLevelMax)
-    properties.set(MessageConst.DELAY_TIME_LEVEL, String(level))
-    if (level > 0) {
-      properties.set(MessageConst.REAL_TOPIC, to.topic.topicName)
-      properties.set(MessageConst.REAL_QUEUE_ID, String(to.queueId))
-    }
+    if (to.isDead) properties.set(MessageConst.DELAY_TIME_LEVEL, '0')
     const { draft } = this.deps.store
-    draftCopy(draft, message, properties)
-    draft.topic = level > 0 ? SystemTopic.SCHEDULE : to.topic.topicName
-    draft.topicBytes = level > 0 ? SCHEDULE_BYTES : to.topic.topicBytes
-    draft.queueId = level > 0 ? level - 1 : to.queueId
+    draftContent(draft, message)
+    placeCopy(draft, properties, to, Math.min(to.delayLevel, this.deps.delayLevelMax))
     draft.reconsumeTimes++
     const { clock } = this.deps
     const endMs = clock.monotonicMs() + ANSWER_MS

@@ -5,6 +5,7 @@ import {
   emptyReplySizeMax,
   type Frame,
   isRetryTopic,
+  MessageSysFlag,
   PROPERTIES_MAX_SIZE,
   RequestCode,
   ResponseCode,
@@ -20,9 +21,9 @@ import {
   type AppendStatus,
   type MessageStore,
   type RecordDraft,
-  ROOM_RESERVE,
 } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
+import { appendCopy } from '../redelivery/append-copy.ts'
 import { TO_SEND } from '../rights/request-needs.ts'
 import { EventTime } from '../stats/event-time.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
@@ -38,6 +39,9 @@ import { PROPERTIES_SOURCE_SIZE_MAX } from './stored-properties.ts'
 const EMPTY: Buffer = Buffer.alloc(0)
 /** Largest size of a record without its topic, body and properties: that of one with IPv6 hosts. */
 const RECORD_HEAD_SIZE_MAX = 120
+/** Zlib, LZ4 and zstd enlarge a body by at most this factor, and by their framing. */
+const COMPRESSED_GROWTH = 1.01
+const COMPRESSED_FRAMING = 128
 
 export interface SendDeps extends SendServices, MessageRulesDeps, DuplicateChecksDeps {
   requests: RequestMetrics
@@ -123,9 +127,15 @@ class Sender implements SendPath {
     if (fields.propertiesEnd - fields.propertiesStart > PROPERTIES_SOURCE_SIZE_MAX) {
       return this.rules.refuseAppend(APPEND_PROPERTIES_TOO_LARGE)
     }
-    return frame.bodySize > this.deps.config.values.maxMessageSize
-      ? this.rules.refuseAppend(APPEND_TOO_LARGE)
-      : true
+    const { maxMessageSize } = this.deps.config.values
+    if (frame.bodySize <= maxMessageSize) return true
+    // A consumer compresses its copy of a failed message, which makes an incompressible body larger.
+    const isCompressed = (fields.sysFlag & MessageSysFlag.COMPRESSED) !== 0
+    const isCopy = this.request.isSendBack && isCompressed
+    if (isCopy && frame.bodySize <= maxMessageSize * COMPRESSED_GROWTH + COMPRESSED_FRAMING) {
+      return true
+    }
+    return this.rules.refuseAppend(APPEND_TOO_LARGE)
   }
 
   private storeOne(frame: Frame, connection: Connection, from: ProducerAddress): boolean {
@@ -156,7 +166,8 @@ class Sender implements SendPath {
 
   private append(frame: Frame, connection: Connection, topic: TopicConfig, log: Appender): boolean {
     const { deps, pending, request } = this
-    const { outMs, properties } = this.rules
+    const { options, properties } = this.rules
+    const { outMs } = options
     const { draft } = deps.store
     if (frame.isOneway) {
       const status = log.append(null, 0)
@@ -167,8 +178,9 @@ class Sender implements SendPath {
     const token = pending.open(connection, frame)
     let status = log.append(pending, token)
     // Consumers send a failed message to their retry topic themselves when they consume in order.
-    if (status === APPEND_DISK_FULL && (request.dead || isRetryTopic(topic.topicName))) {
-      status = deps.store.append(pending, token, ROOM_RESERVE)
+    const isRetried = status === APPEND_DISK_FULL && (request.dead || isRetryTopic(topic.topicName))
+    if (isRetried || (status === APPEND_TOO_LARGE && request.isSendBack)) {
+      status = appendCopy(deps.store, pending, token)
     }
     if (status !== APPEND_OK) {
       pending.drop(token)
@@ -192,9 +204,7 @@ class Sender implements SendPath {
   private countMessage(topic: TopicConfig, draft: RecordDraft): void {
     const { stats, topics } = this.deps
     // A delayed message counts for its own topic when it is delivered, a half message when it is committed.
-    const { isHalf, level, outMs } = this.rules
-    const isElsewhere = isHalf || level > 0 || outMs > 0
-    const into = isElsewhere ? (topics.select(draft.topic) ?? topic) : topic
+    const into = this.rules.options.isWaiting ? (topics.select(draft.topic) ?? topic) : topic
     stats.messagePut(into, draft.size)
     if (this.request.dead) stats.sentToDlq++
   }
@@ -221,7 +231,7 @@ class Sender implements SendPath {
         return this.rules.refuseAppend(APPEND_PROPERTIES_TOO_LARGE)
       return request.refuse(ResponseCode.MESSAGE_ILLEGAL, `${count.code}: ${count.detail}`)
     }
-    if (!rules.checkEntries(frame)) return false
+    if (!rules.checkEntries(draft, frame)) return false
     if (topic.dedup !== null) {
       rules.draftEntry(draft, frame, frame.bodyStart)
       if (this.dedup.holdIfNeeded(frame, connection, true)) return true

@@ -2,6 +2,7 @@ import { InternedText } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import {
   dlqTopicOf,
+  isDlqTopic,
   isNotAllowedSendTopic,
   isRetryTopic,
   isWriteable,
@@ -26,6 +27,7 @@ import { type TopicConfig, TopicSysFlag } from '../topic/topic-config.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 
 const DLQ_NUMS_PER_GROUP = 1
+const PERCENT = 0x25
 
 export interface SendServices {
   config: BrokerConfig
@@ -61,6 +63,8 @@ export class SendRequest {
   sysFlag = 0
   /** Whether the message goes to the dead-letter topic, see `routeRetry`. It is then not delayed any more. */
   dead = false
+  /** Whether the topic is a retry or dead-letter topic, so that the message is a consumer's copy of a failed one. */
+  isSendBack = false
   code = 0
   remark = ''
   private readonly services: SendServices
@@ -69,6 +73,11 @@ export class SendRequest {
 
   constructor(services: SendServices) {
     this.services = services
+  }
+
+  get producerGroup(): string {
+    const { buffer, producerGroupEnd, producerGroupStart } = this.fields
+    return buffer.toString('utf8', producerGroupStart, producerGroupEnd)
   }
 
   /** Decides where the message goes. Returns false when it is refused; `code` and `remark` then say why. */
@@ -89,7 +98,8 @@ export class SendRequest {
     }
     this.queueId = fields.queueId < 0 ? this.anyQueue(topic.writeQueueNums) : fields.queueId
     this.sysFlag = fields.sysFlag
-    if (isRetryTopic(name) && !this.routeRetry(name, version)) return false
+    this.isSendBack = name.charCodeAt(0) === PERCENT && (isRetryTopic(name) || isDlqTopic(name))
+    if (this.isSendBack && isRetryTopic(name) && !this.routeRetry(name, version)) return false
     if (this.topic.topicFilterType === 'MULTI_TAG') this.sysFlag |= MessageSysFlag.MULTI_TAGS
     return true
   }

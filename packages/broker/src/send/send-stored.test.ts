@@ -175,7 +175,7 @@ test('a topic of 255 characters is stored in the second version of the record', 
   equal(messagesOf(await pullWith(world, client, { topic }))[0]?.topic, topic)
 })
 
-test('a priority chooses the queue, the highest the last one, unless the message is of another kind', async () => {
+test('a priority chooses the queue also for a delayed message, and the highest the last one', async () => {
   const { topics } = world.broker!.services!
   topics.update([topicUpdate('ranked')])
   const send = async (...entries: [string, string][]): Promise<[string, string | undefined]> => {
@@ -189,8 +189,11 @@ test('a priority chooses the queue, the highest the last one, unless the message
   }
   deepEqual(await send(), ['queue 2', '2'])
   deepEqual(await send(['_SYS_MSG_PRIORITY_', '9']), ['queue 3', '9'])
-  deepEqual(await send(['_SYS_MSG_PRIORITY_', 'high']), ['queue 1', 'high'])
-  deepEqual(await send(['__SHARDINGKEY', 'a']), ['queue 1', undefined])
+  const delayed = properties(['_SYS_MSG_PRIORITY_', '0'], ['DELAY', '1'])
+  await sendWith(world, client, { topic: 'ranked', queueId: 1, properties: delayed }, 'late')
+  await world.pass(1200)
+  const [late] = messagesOf(await pullWith(world, client, { topic: 'ranked', queueId: 0 }))
+  equal(late?.properties.get('_SYS_MSG_PRIORITY_'), '0')
 })
 
 test('MULTI_TAG topics mark their messages', async () => {

@@ -1,62 +1,32 @@
 import { copyBytes } from '@apogee/base'
 import {
   copyProperties,
+  type Hop,
   MessageConst,
   PropertyNameSet,
   PropertySlot,
   PropertySpans,
+  propertiesRemovedBy,
+  scanProperties,
+  slotMask,
 } from '@apogee/protocol'
-import { TIMER_FIRST, TIMER_ROLLED_FROM } from '../timer/timer-message.ts'
 
 const NAME_END = 0x01
 const VALUE_END = 0x02
 
-/**
- * Properties that are dropped when they come from a client: the broker adds its own, except the first two, which it omits.
- */
-const REPLACED: readonly string[] = [
-  MessageConst.POP_CK,
-  MessageConst.SOURCE_TOPICS,
-  MessageConst.MSG_REGION,
-  MessageConst.TRACE_SWITCH,
-  MessageConst.CLUSTER,
-]
+/** Returns the properties that a send removes, together with those of further hops. */
+export function removedBySend(...hops: Hop[]): PropertyNameSet {
+  return new PropertyNameSet(propertiesRemovedBy('send', ...hops))
+}
 
-/** The timer topic's own properties. They name other records of that topic, which a client must not be able to replace. */
-const OF_RENEWALS: readonly string[] = [TIMER_ROLLED_FROM, TIMER_FIRST]
-
-const DROP_ALWAYS = new PropertyNameSet(REPLACED)
-const DROP_WITHOUT_PRIORITY = new PropertyNameSet([...REPLACED, MessageConst.PRIORITY])
-const DROP_WHEN_DELAYED = new PropertyNameSet([
-  ...REPLACED,
-  MessageConst.PRIORITY,
-  MessageConst.DELAY_TIME_LEVEL,
-  MessageConst.REAL_TOPIC,
-  MessageConst.REAL_QUEUE_ID,
-  MessageConst.TIMER_DELAY_MS,
-  MessageConst.TIMER_DELAY_SEC,
-  MessageConst.TIMER_DELIVER_MS,
-])
-const DROP_WHEN_TIMED = new PropertyNameSet([
-  ...REPLACED,
-  ...OF_RENEWALS,
-  MessageConst.PRIORITY,
-  MessageConst.REAL_TOPIC,
-  MessageConst.REAL_QUEUE_ID,
-])
-
-const DROP_WHEN_HALF = new PropertyNameSet([
-  ...REPLACED,
-  ...OF_RENEWALS,
-  MessageConst.PRIORITY,
-  MessageConst.REAL_TOPIC,
-  MessageConst.REAL_QUEUE_ID,
-  MessageConst.TRANSACTION_PREPARED,
-  MessageConst.TRANSACTION_ID,
-  MessageConst.TRANSACTION_CHECK_TIMES,
-  MessageConst.TRANSACTION_PREPARED_QUEUE_OFFSET,
-])
-const DROP_WHEN_DEAD = new PropertyNameSet([...REPLACED, MessageConst.DELAY_TIME_LEVEL])
+const REMOVED = removedBySend()
+/** Brokers add these, so a message with any of them has been received. */
+const RECEIVED = slotMask(
+  PropertySlot.CLUSTER,
+  PropertySlot.REAL_TOPIC,
+  PropertySlot.RETRY_TOPIC,
+  PropertySlot.TIMER_OUT_MS,
+)
 
 /** Room for the properties that `add` appends. */
 const ADDED_SIZE_MAX = 2048
@@ -80,6 +50,7 @@ export class StoredProperties {
   uniqKeySource: Buffer = EMPTY
   uniqKeyStart = 0
   uniqKeyEnd = 0
+  private source: Buffer = EMPTY
   private readonly suffix: Buffer
   /** The position of the previous message's suffix. A message whose properties end there has not overwritten it. */
   private suffixAt = -1
@@ -99,69 +70,30 @@ export class StoredProperties {
     return this.suffix.length + 1
   }
 
+  /** Whether the application has received the message, and now sends it again. */
+  get isReceived(): boolean {
+    return this.spans.hasAny(RECEIVED)
+  }
+
   /** Rewrites the properties in [start, end) of `source`; −1 as start means none. */
-  write(source: Buffer, start: number, end: number): void {
-    this.copy(source, start, end, DROP_ALWAYS)
+  write(source: Buffer, start: number, end: number, removed: PropertyNameSet = REMOVED): void {
+    const { bytes, spans, suffix } = this
+    this.source = source
+    if (start < 0) {
+      spans.clear()
+      this.end = 0
+    } else this.end = copyProperties(source, start, end, bytes, 0, removed, spans)
+    if (spans.has(PropertySlot.UNIQ_KEY)) this.noteUniqKey(source)
+    this.contentEnd = this.end
+    if (this.end !== this.suffixAt) copyBytes(bytes, this.end, suffix, 0, suffix.length)
+    this.suffixAt = this.end
+    this.end += suffix.length
   }
 
-  /** As `write`, for a message whose priority does not count and is dropped. */
-  writeWithoutPriority(source: Buffer, start: number, end: number): void {
-    this.copy(source, start, end, DROP_WITHOUT_PRIORITY)
-  }
-
-  /** As `write`, for a message that waits in the schedule topic at `level` before it goes to `topic` and `queueId`. */
-  writeDelayed(
-    source: Buffer,
-    start: number,
-    end: number,
-    level: number,
-    topic: string,
-    queueId: number,
-  ): void {
-    this.copy(source, start, end, DROP_WHEN_DELAYED)
-    this.add(MessageConst.DELAY_TIME_LEVEL, String(level))
-    this.add(MessageConst.REAL_TOPIC, topic)
-    this.add(MessageConst.REAL_QUEUE_ID, String(queueId))
-  }
-
-  /**
-   * As `write`, for a message that waits in the timer topic until after `outMs` before it goes to `topic` and `queueId`.
-   */
-  writeTimed(
-    source: Buffer,
-    start: number,
-    end: number,
-    outMs: number,
-    topic: string,
-    queueId: number,
-  ): void {
-    this.copy(source, start, end, DROP_WHEN_TIMED)
-    this.add(MessageConst.TIMER_OUT_MS, String(outMs))
-    this.add(MessageConst.REAL_TOPIC, topic)
-    this.add(MessageConst.REAL_QUEUE_ID, String(queueId))
-  }
-
-  /** As `write`, for a message that goes to a dead-letter topic. It is not delayed any more. */
-  writeDead(source: Buffer, start: number, end: number): void {
-    this.copy(source, start, end, DROP_WHEN_DEAD)
-    this.add(MessageConst.DELAY_TIME_LEVEL, '-1')
-  }
-
-  /** As `write`, for a half message of the producer group `group`. A commit copies it to `topic` and `queueId`. */
-  writeHalf(
-    source: Buffer,
-    start: number,
-    end: number,
-    topic: string,
-    queueId: number,
-    group: string,
-  ): void {
-    this.copy(source, start, end, DROP_WHEN_HALF)
-    this.add(MessageConst.TRANSACTION_PREPARED, 'true')
-    this.add(MessageConst.REAL_TOPIC, topic)
-    this.add(MessageConst.REAL_QUEUE_ID, String(queueId))
-    // END_TRANSACTION is refused unless it names this group.
-    if (!this.spans.has(PropertySlot.PGROUP)) this.add(MessageConst.PRODUCER_GROUP, group)
+  /** Like `write`, but only finds the client's properties. */
+  scan(source: Buffer, start: number, end: number): void {
+    this.source = source
+    scanProperties(source, start, end, this.spans)
   }
 
   /** Adds a transaction id that is the same as the message's unique key. The message must have a unique key. */
@@ -186,71 +118,35 @@ export class StoredProperties {
   }
 
   /** Whether the client's property `slot` is `true`, in upper or lower case like Boolean.parseBoolean. */
-  isTrue(source: Buffer, slot: PropertySlot): boolean {
-    return this.isText(source, slot, 'true')
+  isTrue(slot: PropertySlot): boolean {
+    return this.isText(slot, 'true')
   }
 
-  isFalse(source: Buffer, slot: PropertySlot): boolean {
-    return this.isText(source, slot, 'false')
+  isFalse(slot: PropertySlot): boolean {
+    return this.isText(slot, 'false')
   }
 
-  /** Returns the priority that the client gave the message; −1 for none. */
-  priority(source: Buffer): number {
-    const { spans } = this
-    if (!spans.has(PropertySlot.PRIORITY)) return -1
-    const start = spans.start(PropertySlot.PRIORITY)
-    const priority = integer(source.toString('latin1', start, spans.end(PropertySlot.PRIORITY)))
-    return Number.isNaN(priority) ? -1 : priority
-  }
-
-  /** Returns the client's delay level; 0 when there is none, NaN when it is no 32-bit number (Integer.parseInt). */
-  delayLevel(source: Buffer): number {
-    if (!this.spans.has(PropertySlot.DELAY)) return 0
-    const start = this.spans.start(PropertySlot.DELAY)
-    return integer(source.toString('latin1', start, this.spans.end(PropertySlot.DELAY)))
-  }
-
-  /**
-   * Whether the client asks for delivery at a certain time, instead of a delay level. A message that has waited already,
-   * and is sent once more by its consumer, has TIMER_OUT_MS.
-   */
-  isTimer(): boolean {
-    const { spans } = this
-    if (spans.has(PropertySlot.TIMER_OUT_MS)) return false
-    return (
-      spans.has(PropertySlot.TIMER_DELAY_MS) ||
-      spans.has(PropertySlot.TIMER_DELAY_SEC) ||
-      spans.has(PropertySlot.TIMER_DELIVER_MS)
-    )
+  /** Returns a client's property as a number; null when it has none, NaN when it is no 32-bit integer. */
+  integerOf(slot: PropertySlot): number | null {
+    const text = this.textOf(slot)
+    return text === null ? null : integer(text)
   }
 
   /** Returns the text of a client's property; null when it has none. */
-  textOf(source: Buffer, slot: PropertySlot): string | null {
-    const { spans } = this
+  textOf(slot: PropertySlot): string | null {
+    const { source, spans } = this
     if (!spans.has(slot)) return null
     return source.toString('utf8', spans.start(slot), spans.end(slot))
   }
 
-  private isText(source: Buffer, slot: PropertySlot, text: string): boolean {
-    const start = this.spans.start(slot)
-    if (start < 0 || this.spans.end(slot) - start !== text.length) return false
+  private isText(slot: PropertySlot, text: string): boolean {
+    const { source, spans } = this
+    const start = spans.start(slot)
+    if (start < 0 || spans.end(slot) - start !== text.length) return false
     for (let i = 0; i < text.length; i++) {
       if ((source[start + i]! | 0x20) !== text.charCodeAt(i)) return false
     }
     return true
-  }
-
-  private copy(source: Buffer, start: number, end: number, drop: PropertyNameSet): void {
-    const { bytes, spans, suffix } = this
-    if (start < 0) {
-      spans.clear()
-      this.end = 0
-    } else this.end = copyProperties(source, start, end, bytes, 0, drop, spans)
-    if (spans.has(PropertySlot.UNIQ_KEY)) this.noteUniqKey(source)
-    this.contentEnd = this.end
-    if (this.end !== this.suffixAt) copyBytes(bytes, this.end, suffix, 0, suffix.length)
-    this.suffixAt = this.end
-    this.end += suffix.length
   }
 
   /** Remembers where the client's own unique key is in the receive buffer. */

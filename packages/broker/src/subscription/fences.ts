@@ -1,9 +1,7 @@
 import {
   inspectRecord,
   isDlqTopic,
-  isRetryTopic,
   MessageConst,
-  type MessageExt,
   PropertyBytesLookup,
   popNormalTopicOf,
   RECORD_OK,
@@ -162,15 +160,14 @@ export class Fences {
 export function originOfRetry(group: string, retryTopic: string, properties: Properties): Origin {
   const topic =
     retryTopic === retryTopicOf(group)
-      ? (properties.get(MessageConst.RETRY_TOPIC) ?? '')
+      ? receivedTopicOf(properties)
       : popNormalTopicOf(retryTopic, group)
   const place = /^(\d+):(\d+)$/.exec(properties.get(MessageConst.ORIGIN_QUEUE) ?? '')
   return { topic, queueId: Number(place?.[1] ?? -1), queueOffset: Number(place?.[2] ?? -1) }
 }
 
-/** Notes in the properties of a retry where the failed message lies, so that a reset of one queue finds its retries. */
-export function noteOrigin(properties: Map<string, string>, failed: MessageExt): void {
-  const { queueId, queueOffset, topic } = failed
-  if (isRetryTopic(topic) || isDlqTopic(topic)) return
-  properties.set(MessageConst.ORIGIN_QUEUE, `${queueId}:${queueOffset}`)
+/** Applications find a dead letter's first topic in RETRY_TOPIC, so its retry keeps that, and has another source. */
+function receivedTopicOf(properties: Properties): string {
+  const sources = properties.get(MessageConst.SOURCE_TOPICS)?.split(' ')
+  return sources?.findLast(isDlqTopic) ?? properties.get(MessageConst.RETRY_TOPIC) ?? ''
 }

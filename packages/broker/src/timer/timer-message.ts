@@ -10,6 +10,7 @@ import {
   PropertySlot,
   PropertySpan,
   PropertySpans,
+  propertiesRemovedBy,
   RECORD_OK,
   RECORD_QUEUE_OFFSET,
   RECORD_SYS_FLAG,
@@ -17,29 +18,29 @@ import {
   SystemTopic,
   scanProperties,
   storeTimestampOffset,
+  WaitingRecordProperty,
 } from '@apogee/protocol'
 import { type RecordDraft, timerCodeOf } from '@apogee/store'
 import { DueMessage, type DueMessageDeps } from '../schedule/due-message.ts'
+import { fitDraft } from '../send/message-drafts.ts'
+import { asUsed } from '../send/used-options.ts'
 import { TIMER_BYTES } from '../topic/waiting-topics.ts'
 import { ANY_TIME, type TimerOrigin } from './core/recalls.ts'
 import type { RolledRecord } from './core/replaced-records.ts'
 import { RECALL_TAG } from './recall-handle.ts'
 import { dueOfOut, outOfDue } from './timer-time.ts'
 
-/** The first TIMER_OUT_MS and position of a record that was written anew, with a blank between them; see TimerOrigin. */
-export const TIMER_FIRST = 'TIMER_FIRST'
+const { TIMER_FIRST, TIMER_ROLLED_FROM } = WaitingRecordProperty
 const FIRST_BYTES: Uint8Array = Buffer.from(TIMER_FIRST)
-/** The place of the record that was written anew. Apache's broker does not know this property. */
-export const TIMER_ROLLED_FROM = 'TIMER_ROLLED_FROM'
 const ROLLED_FROM_BYTES: Uint8Array = Buffer.from(TIMER_ROLLED_FROM)
 
-/** Properties that say where a message waits. They do not concern its consumers, so its delivered copy is without them. */
-const DROPPED = new PropertyNameSet([
-  MessageConst.REAL_TOPIC,
-  MessageConst.REAL_QUEUE_ID,
-  TIMER_ROLLED_FROM,
-  TIMER_FIRST,
-])
+const DROPPED = new PropertyNameSet(propertiesRemovedBy('timer-due'))
+/** The delivered copy gets these again, marked as used. */
+const USED = [
+  [MessageConst.TIMER_DELAY_SEC, PropertySlot.TIMER_DELAY_SEC],
+  [MessageConst.TIMER_DELAY_MS, PropertySlot.TIMER_DELAY_MS],
+  [MessageConst.TIMER_OUT_MS, PropertySlot.TIMER_OUT_MS],
+] as const
 const ADDED_SIZE_MAX = 256
 
 /** Properties that a record which is written anew gets again. */
@@ -87,8 +88,14 @@ export class TimerMessage {
     const { bytes, due, spans } = this
     const { propertiesEnd, propertiesStart, storeTimestamp } = due.view
     const end = copyProperties(record, propertiesStart, propertiesEnd, bytes, 0, DROPPED, spans)
-    const times = `${MessageConst.TIMER_ENQUEUE_MS}\x01${storeTimestamp}\x02${MessageConst.TIMER_DEQUEUE_MS}\x01${nowMs}\x02`
+    let times = `${MessageConst.TIMER_ENQUEUE_MS}\x01${storeTimestamp}\x02${MessageConst.TIMER_DEQUEUE_MS}\x01${nowMs}\x02`
+    for (const [name, slot] of USED) {
+      if (!spans.has(slot)) continue
+      const value = record.toString('latin1', spans.start(slot), spans.end(slot))
+      times += `${name}\x01${asUsed(value)}\x02`
+    }
     draft.setProperties(bytes, end + bytes.write(times, end, 'latin1'))
+    fitDraft(draft)
     return true
   }
 
@@ -113,6 +120,7 @@ export class TimerMessage {
       [TIMER_FIRST, `${first.outMs} ${first.position}`],
     ])
     draft.setProperties(bytes, end + bytes.write(added, end))
+    fitDraft(draft)
     draft.topic = SystemTopic.TIMER
     draft.topicBytes = TIMER_BYTES
     draft.queueId = 0

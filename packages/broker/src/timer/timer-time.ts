@@ -1,4 +1,4 @@
-import { MessageConst } from '@apogee/protocol'
+import { MessageConst, ONS_DELIVER_MS } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
 
 /** The time of the message is no number, or too far away. */
@@ -14,45 +14,23 @@ export const TIMER_AT_ONCE = 0
 const APACHE_STEP_MS = 100
 const APACHE_PRECISION_MS = 1000
 
-/**
- * The time that a producer asks for: the texts of TIMER_DELAY_SEC, TIMER_DELAY_MS and TIMER_DELIVER_MS. The first one
- * counts.
- */
-export interface RequestedTime {
-  readonly delaySec: string | null
-  readonly delayMs: string | null
-  readonly deliverMs: string | null
-}
-
-/**
- * Returns the TIMER_OUT_MS of a message, after which it is due, or TIMER_ILLEGAL or TIMER_AT_ONCE. Java:
- * HookUtils.transformTimerMessage.
- */
-export function timerOut(
-  { delayMs, delaySec, deliverMs }: RequestedTime,
-  nowMs: number,
-  maxDelaySec: number,
-): number {
-  let due = parseLong(deliverMs)
-  if (delaySec !== null) due = nowMs + parseLong(delaySec) * 1000
-  else if (delayMs !== null) due = nowMs + parseLong(delayMs)
-  if (Number.isNaN(due) || due - nowMs > maxDelaySec * 1000) return TIMER_ILLEGAL
-  return due <= nowMs ? TIMER_AT_ONCE : outOfDue(due)
-}
+/** The properties with which a producer names a time. `unitMs` is 0 for a point in time. */
+const TIMERS = [
+  { name: MessageConst.TIMER_DELAY_SEC, unitMs: 1000 },
+  { name: MessageConst.TIMER_DELAY_MS, unitMs: 1 },
+  { name: MessageConst.TIMER_DELIVER_MS, unitMs: 0 },
+  { name: ONS_DELIVER_MS, unitMs: 0 },
+]
 
 /** Whether the producer has named a time of its own for the message. */
 export function hasTimer(properties: ReadonlyMap<string, string>): boolean {
-  const names = [
-    MessageConst.TIMER_DELAY_SEC,
-    MessageConst.TIMER_DELAY_MS,
-    MessageConst.TIMER_DELIVER_MS,
-  ]
-  return !properties.has(MessageConst.TIMER_OUT_MS) && names.some((name) => properties.has(name))
+  if (properties.has(MessageConst.TIMER_OUT_MS)) return false
+  return TIMERS.some(({ name }) => properties.has(name))
 }
 
 /**
- * Returns the TIMER_OUT_MS of a message that is committed now: as `timerOut`, and TIMER_AT_ONCE for one without a time of
- * its own.
+ * Returns the TIMER_OUT_MS of a message that is sent or committed now, or TIMER_ILLEGAL, or TIMER_AT_ONCE if it names no
+ * time in the future. Of several times, the latest counts. Java: HookUtils.transformTimerMessage.
  */
 export function timerOutOf(
   properties: ReadonlyMap<string, string>,
@@ -60,12 +38,14 @@ export function timerOutOf(
   maxDelaySec: number,
 ): number {
   if (!hasTimer(properties)) return TIMER_AT_ONCE
-  const asked = {
-    delaySec: properties.get(MessageConst.TIMER_DELAY_SEC) ?? null,
-    delayMs: properties.get(MessageConst.TIMER_DELAY_MS) ?? null,
-    deliverMs: properties.get(MessageConst.TIMER_DELIVER_MS) ?? null,
+  let dueMs = nowMs
+  for (const { name, unitMs } of TIMERS) {
+    if (!properties.has(name)) continue
+    const value = parseLong(properties.get(name)!)
+    dueMs = Math.max(dueMs, unitMs === 0 ? value : nowMs + value * unitMs)
   }
-  return timerOut(asked, nowMs, maxDelaySec)
+  if (Number.isNaN(dueMs) || dueMs - nowMs > maxDelaySec * 1000) return TIMER_ILLEGAL
+  return dueMs <= nowMs ? TIMER_AT_ONCE : outOfDue(dueMs)
 }
 
 /** Returns the time from which on a message with this TIMER_OUT_MS is due. */
@@ -80,8 +60,8 @@ export function outOfDue(dueMs: number): number {
 }
 
 /** Parses a number like Java's Long.parseLong; NaN where that throws. */
-function parseLong(text: string | null): number {
-  const value = text !== null && /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN
+function parseLong(text: string): number {
+  const value = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN
   return Math.abs(value) < 2 ** 63 ? value : Number.NaN
 }
 

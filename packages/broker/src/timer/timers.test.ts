@@ -80,7 +80,7 @@ test('consumers see the message with its properties, and not where it waited', a
   await world.pass(1100)
   const [message] = messagesOf(await world.pull(world.user, 'g', 'orders', { subscription: 't' }))
   const seen = message!.properties
-  deepEqual([seen.get('k'), seen.get('UNIQ_KEY'), seen.get('TIMER_DELAY_SEC')], ['v', 'u', '1'])
+  deepEqual([seen.get('k'), seen.get('UNIQ_KEY'), seen.get('TIMER_DELAY_SEC')], ['v', 'u', '+1'])
   deepEqual([seen.has('REAL_TOPIC'), seen.has('REAL_QID')], [false, false])
   const outMs = Number(seen.get('TIMER_OUT_MS'))
   ok(outMs >= Number(seen.get('TIMER_ENQUEUE_MS')) && outMs < Number(seen.get('TIMER_DEQUEUE_MS')))
@@ -91,7 +91,7 @@ test('consumers see the message with its properties, and not where it waited', a
   await world.stop()
 })
 
-test('a time that is too far away or no number is refused; a delay level counts before a time', async () => {
+test('a time that is too far away or no number is refused; of several delays, the longest counts', async () => {
   const world = await started()
   const wrong: Property[] = [
     ['TIMER_DELAY_SEC', String(3 * DAY_SEC + 1)],
@@ -105,9 +105,16 @@ test('a time that is too far away or no number is refused; a delay level counts 
     match(answer.remark!, /not be bigger than the max delay 259200000ms/)
   }
   equal((await world.timed('x', ['TIMER_DELAY_SEC', String(3 * DAY_SEC)])).code, 0)
-  equal((await world.timed('level', ['TIMER_DELAY_SEC', '60'], ['DELAY', '1'])).code, 0)
-  await world.pass(1200)
-  deepEqual(await world.received(), ['level'])
+  const soon = String(world.world.clock.wallMs() + 500)
+  await world.timed('level', ['TIMER_DELAY_SEC', '1'], ['DELAY', '2'])
+  await world.timed('timer', ['TIMER_DELAY_SEC', '4'], ['DELAY', '1'])
+  await world.timed('second', ['TIMER_DELAY_SEC', '1'], ['TIMER_DELAY_MS', '3000'])
+  await world.timed('ons', ['__STARTDELIVERTIME', soon])
+  deepEqual(await world.received(), [])
+  await world.pass(2500)
+  deepEqual(await world.received(), ['ons'])
+  await world.pass(3000)
+  deepEqual(await world.received(), ['ons', 'second', 'timer', 'level'])
   world.broker!.config.update(new Map([['timerMaxDelaySec', String(30 * DAY_SEC)]]))
   equal((await world.timed('x', ['TIMER_DELAY_SEC', String(30 * DAY_SEC)])).code, 0)
   await world.stop()

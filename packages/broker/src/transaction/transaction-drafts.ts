@@ -3,10 +3,12 @@ import {
   MessageConst,
   type MessageExt,
   MessageSysFlag,
+  propertiesKeptBy,
   SystemTopic,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
 import { draftCopy, draftNew } from '../send/message-drafts.ts'
+import { USED_TRANSACTION_MARK } from '../send/used-options.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
 import { HALF_BYTES, SCHEDULE_BYTES, TIMER_BYTES } from '../topic/waiting-topics.ts'
 import { OP_TAG } from './core/op-body.ts'
@@ -18,8 +20,8 @@ const OP_PROPERTIES: Uint8Array = new Uint8Array(
 )
 
 /**
- * Fills the draft with the message that a commit makes visible to consumers (Java: endMessageTransaction). It keeps the
- * half message's properties, TRAN_MSG too, because clients that see TRAN_MSG take the transaction's id from UNIQ_KEY.
+ * Fills the draft with the message that a commit makes visible to consumers (Java: endMessageTransaction). It keeps
+ * TRAN_MSG, because clients that see TRAN_MSG take the transaction's id from UNIQ_KEY.
  * Only a delayed message loses TRAN_MSG. A delay counts from the commit. `outMs`: the message waits in the timer topic
  * until after this time; 0 when it does not.
  */
@@ -30,14 +32,14 @@ export function draftCommitted(
   { delayLevelMax, outMs }: { delayLevelMax: number; outMs: number },
 ): void {
   const level = Math.min(delayLevelOf(half), delayLevelMax)
-  const properties = new Map(half.properties)
+  const properties = propertiesKeptBy('commit', half.properties)
   if (level > 0) {
     properties.set(MessageConst.DELAY_TIME_LEVEL, String(level))
     properties.delete(MessageConst.TRANSACTION_PREPARED)
   } else if (outMs > 0) {
     properties.set(MessageConst.TIMER_OUT_MS, String(outMs))
     properties.delete(MessageConst.TRANSACTION_PREPARED)
-  }
+  } else properties.set(MessageConst.TRANSACTION_PREPARED, USED_TRANSACTION_MARK)
   copy(draft, half, properties)
   draft.topic = topic.topicName
   draft.topicBytes = topic.topicBytes

@@ -37,7 +37,7 @@ test('nobody sees a prepared message before its commit, and then as it was sent'
   const kept = ['TAGS', 'k', 'UNIQ_KEY', 'PGROUP', 'TRAN_MSG', '__transactionId__']
   deepEqual(
     kept.map((name) => message!.properties.get(name)),
-    ['a', 'v', 'one', 'tp', 'true', 'one'],
+    ['a', 'v', 'one', 'tp', 'TRUE', 'one'],
   )
   equal(message!.bornHost.address, '10.0.0.2')
   equal(await metric('rocketmq_half_messages', 'pay'), 0)

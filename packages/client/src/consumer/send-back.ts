@@ -3,6 +3,7 @@ import {
   formatProperties,
   MessageConst,
   MessageSysFlag,
+  propertiesKeptBy,
   RequestCode,
   retryTopicOf,
   SendMessageRequestHeaderV2,
@@ -32,16 +33,6 @@ const INNER_PRODUCER_GROUP = 'CLIENT_INNER_PRODUCER'
 const RETRY_TOPIC_ATTEMPTS = 3
 const RETRY_TOPIC_QUEUES = 1
 const KEPT_SYS_FLAGS = MessageSysFlag.COMPRESSED | MessageSysFlag.COMPRESSION_MASK
-/** Properties that the copy of a failed message must not have: they belong to the delivery of the original. */
-const DROPPED_PROPERTIES: ReadonlySet<string> = new Set([
-  MessageConst.TRANSACTION_PREPARED,
-  MessageConst.DELAY_TIME_LEVEL,
-  MessageConst.RECONSUME_TIME,
-  MessageConst.MAX_RECONSUME_TIMES,
-  MessageConst.TIMER_DELAY_MS,
-  MessageConst.TIMER_DELAY_SEC,
-  MessageConst.TIMER_DELIVER_MS,
-])
 
 /**
  * Sends messages that could not be handled back to a broker, which delivers them again later or moves them to the dead
@@ -199,10 +190,10 @@ export class SendBack<T> {
   }
 
   private propertiesOf(message: PulledMessage<T>, fields: RetryMessageFields): Map<string, string> {
-    const properties = new Map<string, string>()
-    for (const [name, value] of Object.entries(message.properties)) {
-      if (!DROPPED_PROPERTIES.has(name)) properties.set(name, value)
-    }
+    const properties = propertiesKeptBy('wait', Object.entries(message.properties))
+    // The request's header has these.
+    properties.delete(MessageConst.RECONSUME_TIME)
+    properties.delete(MessageConst.MAX_RECONSUME_TIMES)
     if (!properties.has(MessageConst.ORIGIN_MESSAGE_ID)) {
       properties.set(MessageConst.ORIGIN_MESSAGE_ID, message.offsetMessageId)
     }

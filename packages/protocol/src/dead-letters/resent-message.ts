@@ -2,45 +2,11 @@ import { consistentHash, javaHash } from '@apogee/base'
 import { topicOfLiteQueue } from '../message/lite-queue.ts'
 import { MessageConst } from '../message/message-const.ts'
 import { popNormalTopicOf } from '../message/pop-extra-info.ts'
-
-/** Properties that describe the way of a stored message to its consumers, and not the message. */
-const OF_THE_DELIVERY: ReadonlySet<string> = new Set([
-  // Retries and dead letters.
-  MessageConst.RETRY_TOPIC,
-  MessageConst.RECONSUME_TIME,
-  MessageConst.MAX_RECONSUME_TIMES,
-  MessageConst.ORIGIN_GROUP,
-  MessageConst.ORIGIN_QUEUE,
-  MessageConst.ORIGIN_MESSAGE_ID,
-  MessageConst.DLQ_ORIGIN_TOPIC,
-  MessageConst.DLQ_ORIGIN_MESSAGE_ID,
-  MessageConst.CONSUME_START_TIMESTAMP,
-  MessageConst.WAIT_STORE_MSG_OK,
-  // Reads.
-  MessageConst.MIN_OFFSET,
-  MessageConst.MAX_OFFSET,
-  MessageConst.POP_CK,
-  MessageConst.POP_CK_OFFSET,
-  MessageConst.FIRST_POP_TIME,
-  MessageConst.INNER_MULTI_DISPATCH,
-  MessageConst.INNER_MULTI_QUEUE_OFFSET,
-  // Delays, which are over.
-  MessageConst.DELAY_TIME_LEVEL,
-  MessageConst.REAL_TOPIC,
-  MessageConst.REAL_QUEUE_ID,
-  ...Object.values(MessageConst).filter((name) => name.startsWith('TIMER_')),
-  // Transactions, which are committed.
-  MessageConst.TRANSACTION_PREPARED,
-  MessageConst.TRANSACTION_PREPARED_QUEUE_OFFSET,
-  MessageConst.TRANSACTION_CHECK_TIMES,
-  MessageConst.CHECK_IMMUNITY_TIME_IN_SECONDS,
-  // This checksum covers the properties.
-  MessageConst.CRC32,
-])
+import { propertiesKeptBy } from '../message/system-properties.ts'
 
 /** Returns the properties with which a stored message is sent again: it is delivered at once, and starts anew. */
 export function resentProperties(stored: ReadonlyMap<string, string>): Map<string, string> {
-  return new Map([...stored].filter(([name]) => !OF_THE_DELIVERY.has(name)))
+  return propertiesKeptBy('resend', stored)
 }
 
 /**

@@ -75,6 +75,9 @@ export const MessageConst = {
   DLQ_ORIGIN_MESSAGE_ID: 'DLQ_ORIGIN_MESSAGE_ID',
 } as const
 
+/** The delivery time of `ons-client`. RocketMQ does not reserve the name, so it stays a user property. */
+export const ONS_DELIVER_MS = '__STARTDELIVERTIME'
+
 /** Separates the keys in a KEYS property. */
 export const KEY_SEPARATOR = ' '
 

@@ -1,6 +1,6 @@
 import { findByte, WordCache, WordCopier } from '@apogee/base'
 import { FieldKeys } from '../text/field-keys.ts'
-import { MessageConst } from './message-const.ts'
+import { MessageConst, ONS_DELIVER_MS } from './message-const.ts'
 import { NAME_VALUE_SEPARATOR, PROPERTY_SEPARATOR } from './properties.ts'
 
 // Functions for the send path and the pull path. They work directly on the bytes of the properties, without a string, a
@@ -87,6 +87,8 @@ export const PropertySlot = {
   TIMER_ROLL_TIMES: 22,
   LITE_TOPIC: 23,
   CLUSTER: 24,
+  ONS_DELIVER_MS: 25,
+  SOURCE_TOPICS: 26,
 } as const
 export type PropertySlot = (typeof PropertySlot)[keyof typeof PropertySlot]
 
@@ -116,7 +118,14 @@ const SLOT_NAMES: readonly string[] = [
   MessageConst.TIMER_ROLL_TIMES,
   MessageConst.LITE_TOPIC,
   MessageConst.CLUSTER,
+  ONS_DELIVER_MS,
+  MessageConst.SOURCE_TOPICS,
 ]
+
+/** Returns a set of slots for `PropertySpans.hasAny`. */
+export function slotMask(...slots: PropertySlot[]): number {
+  return slots.reduce<number>((mask, slot) => mask | (1 << slot), 0)
+}
 
 const SLOTS = new FieldKeys(Object.fromEntries(SLOT_NAMES.map((name, slot) => [name, slot])))
 const cache = new WordCache()
@@ -134,6 +143,10 @@ export class PropertySpans {
 
   has(slot: PropertySlot): boolean {
     return (this.found & (1 << slot)) !== 0
+  }
+
+  hasAny(mask: number): boolean {
+    return (this.found & mask) !== 0
   }
 
   start(slot: PropertySlot): number {

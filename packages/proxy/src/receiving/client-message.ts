@@ -180,7 +180,8 @@ function messageIdOf(
 }
 
 function messageTypeOf(properties: ReadonlyMap<string, string>): MessageType {
-  if (properties.get(MessageConst.TRANSACTION_PREPARED) === 'true') return MessageType.TRANSACTION
+  const transactionMark = properties.get(MessageConst.TRANSACTION_PREPARED)
+  if (transactionMark?.toLowerCase() === 'true') return MessageType.TRANSACTION
   const isDelayed =
     properties.has(MessageConst.DELAY_TIME_LEVEL) ||
     properties.has(MessageConst.TIMER_DELIVER_MS) ||

@@ -10,9 +10,9 @@ import { Action, type Answer, type Caller, succeedWith } from '@apogee/remoting'
 import type { PullSubscriptions } from '../../clients/pull-subscriptions.ts'
 import { PopQueue } from '../../pop/core/check-point.ts'
 import { draftRetry, RetryTopics } from '../../pop/retry-topics.ts'
+import { failedProperties } from '../../redelivery/failed-copy.ts'
 import { appendUntilKnown } from '../../redelivery/stored-appends.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
-import { noteOrigin } from '../../subscription/fences.ts'
 import { subscriptionGroup } from '../../subscription/subscription-group-config.ts'
 import { makeChange, whenDurable } from './fence-answer.ts'
 import { liteQueuesOf, type ResetDeps, skipPopRetries } from './reset-offsets.ts'
@@ -118,9 +118,9 @@ class RetryCopier {
     const config = deps.groups.select(group) ?? subscriptionGroup(group)
     const to = this.retryTopics.next(new PopQueue(topic, group, 0), message, config)
     if (to === null) return false
-    const properties = new Map(message.properties)
-    // A retry names its original already. While it waits for its delay, it is in no retry topic.
-    if (message.topic === topic) noteOrigin(properties, message)
+    const properties = failedProperties(message, to)
+    // A retry that is still waiting has an unused level, which would delay the message if it is forwarded.
+    properties.delete(MessageConst.DELAY_TIME_LEVEL)
     properties.delete(MessageConst.REAL_TOPIC)
     properties.delete(MessageConst.REAL_QUEUE_ID)
     if (to.isShared) properties.set(MessageConst.RETRY_TOPIC, topic)

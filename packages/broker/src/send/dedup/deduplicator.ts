@@ -80,7 +80,8 @@ export class Deduplicator {
 
   private hashDraft(): void {
     const { request, rules } = this.path
-    const { isHalf, properties } = rules
+    const { properties } = rules
+    const { isHalf } = rules.options
     const { body, bodyEnd, bodyStart } = this.deps.store.draft
     const { key, seed } = request.topic!.dedup!
     // `dedup.key` may have changed while the send was held.
@@ -135,7 +136,8 @@ export class Deduplicator {
 
   private describe(frame: Frame, isBatch: boolean): HeldSend {
     const { request, rules } = this.path
-    const { isHalf, properties } = rules
+    const { properties } = rules
+    const { isHalf } = rules.options
     const { spans } = properties
     const { draft } = this.deps.store
     const topic = request.topic!
@@ -143,8 +145,8 @@ export class Deduplicator {
     const send: HeldSend = { topic, isHalf, isExempt: false, messages: [] }
     for (let at = frame.bodyStart; at < frame.end; ) {
       at = isBatch ? rules.draftEntry(draft, frame, at) : frame.end
-      // A message that comes with CLUSTER was consumed, and is published again on purpose.
-      send.isExempt ||= spans.has(PropertySlot.CLUSTER) || spans.has(PropertySlot.TIMER_DEL_UNIQKEY)
+      // A message that was consumed is published again on purpose.
+      send.isExempt ||= properties.isReceived || spans.has(PropertySlot.TIMER_DEL_UNIQKEY)
       if (send.messages.length > 0) this.hashDraft()
       const body = draft.body.subarray(draft.bodyStart, draft.bodyEnd)
       const parsed = parseProperties(properties.bytes.toString('utf8', 0, properties.end))

@@ -1,0 +1,228 @@
+import {
+  type DelayLevels,
+  MessageConst,
+  MessageSysFlag,
+  ONS_DELIVER_MS,
+  PropertySlot,
+  ResponseCode,
+  SystemTopic,
+  slotMask,
+} from '@apogee/protocol'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import type { TimerMessageService } from '../timer/timer-message-service.ts'
+import {
+  dueOfOut,
+  illegalTimer,
+  TIMER_AT_ONCE,
+  TIMER_DISABLED,
+  TIMER_ILLEGAL,
+  timerOutOf,
+} from '../timer/timer-time.ts'
+import { isLite } from './lite-message.ts'
+import type { SendRequest } from './send-request.ts'
+import type { StoredProperties } from './stored-properties.ts'
+import { isUsed, isUsedTimer, USED_TRANSACTION_MARK } from './used-options.ts'
+
+const TIMERS = slotMask(
+  PropertySlot.TIMER_DELAY_SEC,
+  PropertySlot.TIMER_DELAY_MS,
+  PropertySlot.TIMER_DELIVER_MS,
+  PropertySlot.ONS_DELIVER_MS,
+  PropertySlot.TIMER_DEL_UNIQKEY,
+)
+const OPTIONS =
+  TIMERS |
+  slotMask(
+    PropertySlot.DELAY,
+    PropertySlot.TRAN_MSG,
+    PropertySlot.PRIORITY,
+    PropertySlot.LITE_TOPIC,
+    PropertySlot.INNER_NUM,
+    PropertySlot.INNER_MULTI_DISPATCH,
+  )
+/** The flag of a rollback contains the bit of a prepared message. A record with either would never reach a consumer. */
+const OPTION_FLAGS = MessageSysFlag.TRANSACTION_PREPARED | MessageSysFlag.INNER_BATCH
+
+export interface SendOptionsDeps {
+  config: BrokerConfig
+  delayLevels: DelayLevels
+  timers: Pick<TimerMessageService, 'nowMs' | 'refusal'>
+}
+
+/**
+ * What the application asks for in this send of the current message, as opposed to what an earlier delivery has left in
+ * its properties. The methods that return a boolean refuse the request when they return false.
+ */
+export class SendOptions {
+  isHalf = false
+  /** 0: no delay level. */
+  level = 0
+  /** The TIMER_OUT_MS of a timer message; otherwise 0. A half message gets its own at the commit. */
+  outMs = 0
+  /** The properties that ask for that time. */
+  readonly timers: Map<string, string> = new Map()
+  /** −1: no priority. */
+  priority = -1
+  isLite = false
+  private readonly deps: SendOptionsDeps
+  private readonly request: SendRequest
+
+  constructor(deps: SendOptionsDeps, request: SendRequest) {
+    this.deps = deps
+    this.request = request
+  }
+
+  /** Whether consumers must not see the message yet. */
+  get isWaiting(): boolean {
+    return this.isHalf || this.level > 0 || this.outMs > 0
+  }
+
+  /** Reads the options of the properties that were scanned last, and refuses those that cannot be honored. */
+  read(properties: StoredProperties): boolean {
+    const { spans } = properties
+    this.isHalf = this.isLite = false
+    this.level = this.outMs = 0
+    this.priority = -1
+    if (!spans.hasAny(OPTIONS) && (this.request.sysFlag & OPTION_FLAGS) === 0) return true
+    this.timers.clear()
+    return (
+      this.checkSupported(properties) &&
+      this.readLevel(properties) &&
+      this.readTransaction(properties) &&
+      this.readTimers(properties) &&
+      this.readPriority(properties) &&
+      this.readLiteTopic(properties)
+    )
+  }
+
+  /** Refuses the options that a batch cannot have, because its messages are stored together in one queue. */
+  checkBatchable(): boolean {
+    if (this.isHalf) return this.refuse('a batch cannot be part of a transaction')
+    if (this.isWaiting) return this.refuse('a batch cannot be delayed')
+    if (this.priority >= 0)
+      return this.refuse('a message with a priority cannot be sent in a batch')
+    if (this.isLite) return this.refuse('a message for a lite topic cannot be sent in a batch')
+    return true
+  }
+
+  private checkSupported(properties: StoredProperties): boolean {
+    const { spans } = properties
+    const isInnerBatch = (this.request.sysFlag & MessageSysFlag.INNER_BATCH) !== 0
+    if (isInnerBatch || spans.has(PropertySlot.INNER_NUM)) {
+      return this.refuse('the message is illegal: inner batches require a topic with batch queues')
+    }
+    if (spans.has(PropertySlot.INNER_MULTI_DISPATCH) && !properties.isReceived) {
+      return this.refuse('INNER_MULTI_DISPATCH is not supported; use a topic of type LITE')
+    }
+    return true
+  }
+
+  private readLevel(properties: StoredProperties): boolean {
+    if (this.request.dead) return true
+    if (properties.isReceived && isUsed(properties.textOf(PropertySlot.DELAY) ?? '')) return true
+    const level = properties.integerOf(PropertySlot.DELAY) ?? 0
+    if (Number.isNaN(level)) {
+      return this.refuse('the message is illegal: its delay level must be a number')
+    }
+    this.level = Math.max(0, Math.min(level, this.deps.delayLevels.maxLevel))
+    return true
+  }
+
+  private readTransaction(properties: StoredProperties): boolean {
+    const { request } = this
+    const hasFlag = (request.sysFlag & MessageSysFlag.TRANSACTION_PREPARED) !== 0
+    if (!hasFlag && !properties.isTrue(PropertySlot.TRAN_MSG)) return true
+    if (this.isOfEarlierTransaction(properties)) {
+      request.sysFlag &= ~MessageSysFlag.TRANSACTION_MASK
+      return true
+    }
+    this.isHalf = true
+    const { brokerIP1, rejectTransactionMessage } = this.deps.config.values
+    if (!rejectTransactionMessage) return true
+    const remark = `the broker[${brokerIP1}] sending transaction message is forbidden`
+    return request.refuse(ResponseCode.NO_PERMISSION, remark)
+  }
+
+  /** Clients derive the flag from TRAN_MSG, which a committed message keeps. A new transaction sets that and the group. */
+  private isOfEarlierTransaction(properties: StoredProperties): boolean {
+    const { request } = this
+    // Clients before 4.6.1 leave the marks on a message that they send back to their group.
+    if (request.fields.reconsumeTimes > 0 && (this.level > 0 || request.dead)) return true
+    if (!properties.isReceived) return false
+    if (properties.textOf(PropertySlot.TRAN_MSG) === USED_TRANSACTION_MARK) return true
+    return properties.textOf(PropertySlot.PGROUP) !== request.producerGroup
+  }
+
+  private readTimers(properties: StoredProperties): boolean {
+    const { request, timers } = this
+    const { spans } = properties
+    if (!spans.hasAny(TIMERS) || request.dead) return true
+    // A consumer's copy waits for its retry, and a record for the timer topic carries its own time.
+    if (request.isSendBack && this.level > 0) return true
+    if (request.topic!.topicName === SystemTopic.TIMER && properties.isReceived) return true
+    const { config, delayLevels, timers: service } = this.deps
+    const nowMs = service.nowMs()
+    this.collectTimers(properties, nowMs)
+    if (timers.size > 0 && !config.values.timerWheelEnable) {
+      return request.refuse(ResponseCode.SYSTEM_ERROR, TIMER_DISABLED)
+    }
+    let outMs = timerOutOf(timers, nowMs, config.values.timerMaxDelaySec)
+    if (outMs === TIMER_ILLEGAL) return this.refuse(illegalTimer(config))
+    // Each delay says how long to wait at least, so the longest honors all.
+    if (this.level > 0 && dueOfOut(outMs) <= nowMs + delayLevels.delayMs(this.level)) {
+      outMs = TIMER_AT_ONCE
+      timers.clear()
+    }
+    if (outMs === TIMER_AT_ONCE) {
+      // A message that recalls another one must never reach a consumer.
+      return !spans.has(PropertySlot.TIMER_DEL_UNIQKEY) || this.refuse(illegalTimer(config))
+    }
+    this.level = 0
+    if (!this.isHalf) this.outMs = outMs
+    const refusal = service.refusal()
+    return refusal === null || request.refuse(ResponseCode.SYSTEM_ERROR, refusal)
+  }
+
+  /** Fills `timers` with the delays and times for which the message has not waited yet. */
+  private collectTimers(properties: StoredProperties, nowMs: number): void {
+    const outMs = properties.textOf(PropertySlot.TIMER_OUT_MS)
+    for (const [name, slot] of DELAYS) {
+      const delay = properties.textOf(slot)
+      if (delay !== null && !isUsedTimer(delay, outMs)) this.timers.set(name, delay)
+    }
+    const time = properties.textOf(PropertySlot.TIMER_DELIVER_MS)
+    if (time !== null && !(properties.isReceived && Number(time) <= nowMs)) {
+      this.timers.set(MessageConst.TIMER_DELIVER_MS, time)
+    }
+    const onsTime = properties.textOf(PropertySlot.ONS_DELIVER_MS)
+    if (onsTime !== null && !(Number(onsTime) <= nowMs)) this.timers.set(ONS_DELIVER_MS, onsTime)
+  }
+
+  private readPriority(properties: StoredProperties): boolean {
+    const priority = properties.integerOf(PropertySlot.PRIORITY) ?? -1
+    if (priority < 0 || this.request.isSendBack) return true
+    if (Number.isNaN(priority)) {
+      return this.refuse('the message is illegal: its priority must be a number')
+    }
+    if (properties.spans.has(PropertySlot.SHARDING_KEY)) {
+      return this.refuse('a message cannot have both a priority and a sharding key')
+    }
+    this.priority = priority
+    return true
+  }
+
+  private readLiteTopic({ spans }: StoredProperties): boolean {
+    this.isLite = spans.has(PropertySlot.LITE_TOPIC) && isLite(this.request.topic!)
+    if (!this.isLite || !this.isWaiting) return true
+    return this.refuse('a message for a lite topic cannot be delayed or part of a transaction')
+  }
+
+  private refuse(remark: string): false {
+    return this.request.refuse(ResponseCode.MESSAGE_ILLEGAL, remark)
+  }
+}
+
+const DELAYS = [
+  [MessageConst.TIMER_DELAY_SEC, PropertySlot.TIMER_DELAY_SEC],
+  [MessageConst.TIMER_DELAY_MS, PropertySlot.TIMER_DELAY_MS],
+] as const
