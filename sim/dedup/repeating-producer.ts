@@ -97,12 +97,21 @@ export class RepeatingProducer {
           await this.ask(requests.recall(await this.ask(timer)), ResponseCode.ILLEGAL_OPERATION)
         return this.send(timer)
       }
-      default: {
-        const half = requests.send(id, HALF)
-        if (prng.chance(0.5)) await this.ask(requests.end(await this.ask(half), 'ROLLBACK'))
-        return this.ask(requests.end(await this.send(half), 'COMMIT'))
-      }
+      default:
+        expected.set(id, 1)
+        return this.sendTransaction(requests.send(id, HALF))
     }
+  }
+
+  /** A rollback is a one-way request, so it can arrive after the next attempt. */
+  private async sendTransaction(half: ClientRequest): Promise<void> {
+    const { prng, requests } = this
+    const rollback = prng.chance(0.5) ? requests.end(await this.ask(half), 'ROLLBACK') : null
+    const isLate = prng.chance(0.5)
+    if (rollback !== null && !isLate) await this.ask(rollback)
+    const attempts = await Promise.all([this.ask(half), this.ask(half)])
+    if (rollback !== null && isLate) await this.ask(rollback)
+    await Promise.all(attempts.map((one) => this.ask(requests.end(one, 'COMMIT'))))
   }
 
   /** Sends two attempts at once, so that the second finds its original unconfirmed. */

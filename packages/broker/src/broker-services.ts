@@ -144,7 +144,7 @@ async function servicesOf(
     ...replication,
     ...retention,
     ...changes,
-    recentSends: new RecentSends({ ...base, clock, log, transactions }),
+    recentSends: new RecentSends({ ...base, clock, log }),
     transactions,
     pop,
     lag,

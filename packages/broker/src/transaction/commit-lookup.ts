@@ -9,10 +9,12 @@ import {
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { readMessage } from '../redelivery/read-message.ts'
+import type { BrokerStats } from '../stats/broker-stats.ts'
 import { hasTimer } from '../timer/timer-time.ts'
+import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import type { Half } from './core/half.ts'
 import type { Decision } from './core/half-ledger.ts'
-import { readHalf } from './half-record.ts'
+import { firstAttemptOf, readHalf } from './half-record.ts'
 import { delayLevelOf } from './transaction-drafts.ts'
 
 /** How many messages with the same unique key are examined. */
@@ -25,11 +27,16 @@ const CLOCK_SLACK_MS = 24 * 3_600_000
  * message first and the decision later, so a kill in between loses only the decision. The key index finds the committed
  * message by its unique key, and its preparedTransactionOffset names the half message. Java: none; Apache stores such a
  * message again.
+ *
+ * On a topic with deduplication, each attempt of a send has its own half message, so that one attempt's rollback cannot
+ * end another. The same lookup then finds the commit of another attempt, and the message is delivered only once.
  */
 export class CommitLookup {
   private readonly config: BrokerConfig
   private readonly store: Pick<MessageStore, 'queryByKey' | 'readRecord'>
   private readonly clock: Clock
+  private readonly topics: TopicConfigManager
+  private readonly stats: BrokerStats
   /** End of the log at the start. Half messages above it can only have been decided since, so they need no lookup. */
   private readonly startOffset: number
 
@@ -38,17 +45,35 @@ export class CommitLookup {
     deps: {
       store: Pick<MessageStore, 'maxPhysicalOffset' | 'queryByKey' | 'readRecord'>
       clock: Clock
+      topics: TopicConfigManager
+      stats: BrokerStats
     },
   ) {
     this.config = config
     this.store = deps.store
     this.clock = deps.clock
+    this.topics = deps.topics
+    this.stats = deps.stats
     this.startOffset = deps.store.maxPhysicalOffset
   }
 
-  /** Whether a committed copy of the half message is stored. False also when the index cannot tell. */
-  async isCommitted(half: Half, message: MessageExt): Promise<boolean> {
-    return this.isFromBefore(half) && (await this.findCommit(half, message)) === true
+  /**
+   * Whether a committed copy of the half message is stored or, with `ofAnyAttempt`, of another attempt of its send. That
+   * counts as a dropped duplicate. False also when the index cannot tell.
+   */
+  async isCommitted(half: Half, message: MessageExt, ofAnyAttempt: boolean): Promise<boolean> {
+    const topic = this.topics.select(half.topic)
+    if (!ofAnyAttempt || !topic?.dedup) {
+      return this.isFromBefore(half) && Boolean(await this.findCommit(half, message, false))
+    }
+    // A record is indexed in the turn after its acknowledgment.
+    await new Promise<void>((resolve) => this.clock.soon(resolve))
+    const committed = await this.findCommit(half, message, true)
+    if (!committed) return false
+    if (committed.identity !== half.identity) {
+      this.stats.duplicateDropped(topic, committed.physicalOffset)
+    }
+    return true
   }
 
   /** Whether the half message was stored before this broker began to serve. */
@@ -61,20 +86,32 @@ export class CommitLookup {
    * the transaction was given up, which is no decision.
    */
   async decisionOf(half: Half, message: MessageExt): Promise<Decision | null> {
-    const isCommitted = await this.findCommit(half, message)
-    if (isCommitted === null) return null
-    if (isCommitted) return 'commit'
+    const committed = await this.findCommit(half, message, true)
+    if (committed === null) return null
+    if (committed !== false) return 'commit'
     const givenUp = await this.withKey(SystemTopic.TRANS_CHECK_MAX_TIME, half, message)
     return givenUp?.length === 0 ? 'rollback' : null
   }
 
-  /** Whether a committed copy of the half message is stored; null when the index cannot tell. */
-  private async findCommit(half: Half, message: MessageExt): Promise<boolean | null> {
+  /** Returns the half message that a stored commit names: false if there is none, null if the index cannot tell. */
+  private async findCommit(
+    half: Half,
+    message: MessageExt,
+    ofAnyAttempt: boolean,
+  ): Promise<Half | false | null> {
+    const firstAttempt = firstAttemptOf(half, message)
     let isComplete = true
     for (const topic of topicsOf(half, message)) {
       const records = await this.withKey(topic, half, message)
       if (records === null) return null
-      for (const record of records) if (await this.commits(record, half)) return true
+      for (const record of records) {
+        const named = await this.halfNamedBy(record)
+        const committed = named && readHalf(named)
+        if (named === null || committed === null) continue
+        // The committed message can name any copy of the half message, so compare identities, not offsets.
+        if (committed.identity === half.identity) return committed
+        if (ofAnyAttempt && firstAttemptOf(committed, named) === firstAttempt) return committed
+      }
       if (records.length === FOUND_MAX) isComplete = false
     }
     return isComplete ? false : null
@@ -94,14 +131,13 @@ export class CommitLookup {
     return (await this.store.queryByKey(topic, uniqKey, FOUND_MAX, fromMs, toMs)).records
   }
 
-  private async commits(record: Buffer, half: Half): Promise<boolean> {
+  /** Returns the half message of a record that a commit has written; null for other records. */
+  private async halfNamedBy(record: Buffer): Promise<MessageExt | null> {
     const committed = readMessage(record)
-    if (committed === null) return false
+    if (committed === null) return null
     const { preparedTransactionOffset, sysFlag } = committed
-    if (transactionValueOf(sysFlag) !== MessageSysFlag.TRANSACTION_COMMIT) return false
-    // The committed message can name any copy of the half message, so compare identities, not offsets.
-    const named = readMessage(await this.store.readRecord(preparedTransactionOffset))
-    return named !== null && readHalf(named)?.identity === half.identity
+    if (transactionValueOf(sysFlag) !== MessageSysFlag.TRANSACTION_COMMIT) return null
+    return readMessage(await this.store.readRecord(preparedTransactionOffset))
   }
 }
 

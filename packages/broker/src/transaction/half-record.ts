@@ -1,4 +1,4 @@
-import { MessageConst, type MessageExt, SystemTopic } from '@apogee/protocol'
+import { MessageConst, type MessageExt, SystemTopic, WaitingRecordProperty } from '@apogee/protocol'
 import type { Half } from './core/half.ts'
 
 /** Returns the half message in a record, read at `seenMs`; null when it is none, or names no real topic and queue. */
@@ -18,6 +18,11 @@ export function readHalf(message: MessageExt, seenMs = 0): Half | null {
     group: properties.get(MessageConst.PRODUCER_GROUP) ?? '',
     topic,
   }
+}
+
+/** Returns the identity of the first attempt to send the message. Only deduplication links attempts. */
+export function firstAttemptOf({ identity }: Half, { properties }: MessageExt): number {
+  return Math.min(identity, number(properties.get(WaitingRecordProperty.FIRST_ATTEMPT), identity))
 }
 
 /** Returns when the first copy was stored. Later copies carry that time as their bornTimestamp, see draftRenewed. */

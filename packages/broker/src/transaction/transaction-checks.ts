@@ -333,7 +333,7 @@ export class TransactionChecks implements QueueWaiter {
       this.ledger.forget(half)
       return true
     }
-    if (await this.deps.lookup.isCommitted(half, message)) {
+    if (await this.deps.lookup.isCommitted(half, message, true)) {
       this.deps.ops.add(this.ledger.decided(half.identity, half.offset))
       return true
     }

@@ -26,7 +26,7 @@ import { CheckSender } from './check-sender.ts'
 import { CommitLookup } from './commit-lookup.ts'
 import type { Half } from './core/half.ts'
 import type { Decision } from './core/half-ledger.ts'
-import { immunityOf, readHalf, realQueueIdOf } from './half-record.ts'
+import { firstAttemptOf, immunityOf, readHalf, realQueueIdOf } from './half-record.ts'
 import { IdentityTurns } from './identity-turns.ts'
 import { OpWriter } from './op-writer.ts'
 import { TransactionChecks } from './transaction-checks.ts'
@@ -87,10 +87,6 @@ export class TransactionalMessageService {
   private readonly deps: TransactionDeps
   private parts: TransactionParts
   private isOver = false
-  /** Whether `ending` is maintained. Only deduplication needs it. */
-  tracksDecisions = false
-  /** The END_TRANSACTION requests in progress. */
-  private readonly ending = new Set<Promise<Answer>>()
 
   /** Needs an open store and loaded consumer offsets. */
   constructor(config: BrokerConfig, deps: TransactionDeps) {
@@ -155,23 +151,11 @@ export class TransactionalMessageService {
   async isRolledBack(message: MessageExt): Promise<boolean> {
     const half = readHalf(message)
     if (half === null || this.config.values.brokerRole === 'SLAVE') return false
-    return (await this.stateOf(half, message)) === 'rollback'
-  }
-
-  /** Whether a half message is known to be undecided or committed, after all decisions that have arrived. */
-  async isOpenOrCommitted(message: MessageExt): Promise<boolean> {
-    await Promise.allSettled(this.ending)
-    const half = readHalf(message)
-    const state = half && (await this.stateOf(half, message))
-    return state === 'open' || state === 'commit'
-  }
-
-  private async stateOf(half: Half, message: MessageExt): Promise<Decision | 'open' | null> {
     const { ledger } = this.parts.checks
     if (!(await this.hasLeftLedger(half)) && !ledger.isEnded(half.identity, half.offset))
-      return 'open'
+      return false
     const known = ledger.decisionOf(half.identity)
-    return known ?? (await this.parts.lookup.decisionOf(half, message))
+    return (known ?? (await this.parts.lookup.decisionOf(half, message))) === 'rollback'
   }
 
   /** Counts the half messages that are undecided or could not be scanned yet. */
@@ -195,19 +179,7 @@ export class TransactionalMessageService {
    * Handles END_TRANSACTION (37). The reply to a commit waits until the message is as durable as an acknowledged send. When
    * a producer decides twice, the first decision stands, and a different one is refused.
    */
-  end(asked: EndTransactionRequestHeader, caller: Caller): Promise<Answer> {
-    const answer = this.endNow(asked, caller)
-    return this.tracksDecisions ? this.track(answer) : answer
-  }
-
-  private track(answer: Promise<Answer>): Promise<Answer> {
-    this.ending.add(answer)
-    const forget = (): boolean => this.ending.delete(answer)
-    answer.then(forget, forget)
-    return answer
-  }
-
-  private async endNow(asked: EndTransactionRequestHeader, caller: Caller): Promise<Answer> {
+  async end(asked: EndTransactionRequestHeader, caller: Caller): Promise<Answer> {
     const isCommit = asked.commitOrRollback === MessageSysFlag.TRANSACTION_COMMIT
     // The producer has not decided yet. A later check asks it.
     if (!isCommit && asked.commitOrRollback !== MessageSysFlag.TRANSACTION_ROLLBACK)
@@ -229,7 +201,12 @@ export class TransactionalMessageService {
     if (mismatch !== null) return refuse(ResponseCode.SYSTEM_ERROR, mismatch)
     const decision = isCommit ? 'commit' : 'rollback'
     const hasLeft = await this.hasLeftLedger(half)
-    return this.parts.turns.run(half.identity, () => this.decide(half, message, decision, hasLeft))
+    const { turns } = this.parts
+    const decide = (): Promise<Answer> =>
+      turns.run(half.identity, () => this.decide(half, message, decision, hasLeft))
+    // The attempts of one send take turns, so that a commit sees the commit of another attempt.
+    const firstAttempt = firstAttemptOf(half, message)
+    return firstAttempt === half.identity ? decide() : turns.run(firstAttempt, decide)
   }
 
   /**
@@ -335,17 +312,14 @@ export class TransactionalMessageService {
     const isEnded = ledger.isEnded(half.identity, half.offset)
     if (isEnded || hasLeft) {
       const first = ledger.decisionOf(half.identity) ?? (await lookup.decisionOf(half, message))
-      // Attempts that were deduplicated share a half message. The rollback of one must not cancel the commit of another.
-      const isShared = this.deps.stats.duplicates.has(half.physicalOffset)
-      const isOverruled = isShared && first === 'rollback' && decision === 'commit'
-      if (!isOverruled && (isEnded || first !== null)) return this.repeated(half, first, decision)
+      if (isEnded || first !== null) return this.repeated(half, first, decision)
     }
     const isCommit = decision === 'commit'
     if (!this.parts.ops.hasRoom) {
       const remark = 'commits and rollbacks are arriving faster than they can be written'
       return refuse(ResponseCode.SYSTEM_BUSY, remark)
     }
-    if (await lookup.isCommitted(half, message)) {
+    if (await lookup.isCommitted(half, message, isCommit)) {
       this.parts.ops.add(ledger.decided(half.identity, half.offset, 'commit'))
       return this.repeated(half, 'commit', decision)
     }

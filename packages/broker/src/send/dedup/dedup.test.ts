@@ -8,6 +8,7 @@ import { ReplicaPair } from '../../replication/testing/replica-pair.ts'
 import { BrokerWorld } from '../../testing/broker-world.ts'
 import { sendResultOf, TopicRequests } from '../../testing/dedup.ts'
 import { properties, textsOf } from '../../testing/requests.ts'
+import { TestTransactionProducer } from '../../testing/transactions.ts'
 
 const orders = new TopicRequests('orders')
 const HALF = { TRAN_MSG: 'true' }
@@ -47,11 +48,10 @@ async function start(attributes = '+dedup.window=60', values: Partial<BrokerConf
 }
 
 test("a duplicate of each kind gets the original's result, also after its delivery and a restart", async () => {
-  const { ask, metric, restart, result, texts, world } = await start()
+  const { metric, restart, result, texts, world } = await start()
   const requests = [
     orders.send('a'),
     orders.batch('b', 'c'),
-    orders.send('d', HALF),
     orders.send('e', { DELAY: '1' }),
     orders.send('f', TIMER),
     orders.send('g', { TIMER_DELIVER_MS: String(world.world.clock.wallMs() + 2500) }),
@@ -59,13 +59,12 @@ test("a duplicate of each kind gets the original's result, also after its delive
   const results = () => inTurn(requests, result)
   const first = await results()
   deepEqual(await results(), first)
-  equal(metric('duplicates_total'), 7)
-  await ask(orders.end(await ask(requests[2]!), 'COMMIT'))
+  equal(metric('duplicates_total'), 6)
   await world.pass(4000)
   deepEqual(await results(), first)
   await restart()
   deepEqual(await results(), first)
-  deepEqual(await texts(), 'abcdefg'.split(''))
+  deepEqual(await texts(), 'abcefg'.split(''))
 })
 
 test('a reused id is a duplicate only if the whole message is the same', async () => {
@@ -155,6 +154,53 @@ test('a late rollback of the first attempt does not cancel the commit of the sec
   await ask(orders.end(first!, 'ROLLBACK'))
   await askAll(orders.end(second!, 'COMMIT'), orders.end(second!, 'COMMIT'))
   deepEqual(await texts(), ['a'])
+})
+
+for (const isRestarted of [false, true]) {
+  test(`the attempts of a transaction are delivered once (restart: ${isRestarted})`, async () => {
+    const { ask, askAll, metric, restart, texts, world } = await start()
+    const [first, second, third] = await askAll(...[1, 2, 3].map(() => orders.send('a', HALF)))
+    const commits = [second!, first!].map((half) => orders.end(half, 'COMMIT'))
+    deepEqual(
+      (await askAll(...commits)).map(({ code }) => code),
+      [0, 0],
+    )
+    equal(metric('duplicates_total'), 1)
+    if (isRestarted) await restart()
+    await ask(orders.end(await ask(orders.send('a', HALF)), 'COMMIT'))
+    // A commit may come after the window, because only the sends must be within it.
+    await world.pass(61_000)
+    await ask(orders.end(third!, 'COMMIT'))
+    deepEqual(await texts(), ['a'])
+    await ask(orders.end(await ask(orders.send('a', HALF)), 'COMMIT'))
+    deepEqual(await texts(), ['a', 'a'])
+  })
+}
+
+for (const rolledBack of [0, 1]) {
+  test(`after the rollback of attempt ${rolledBack}, the other attempt is still checked`, async () => {
+    const { texts, world } = await start(undefined, { transactionCheckInterval: 1000 })
+    const producer = new TestTransactionProducer(world, '10.0.0.3')
+    await producer.beat()
+    const attempts = [
+      await producer.prepared('orders', 'a'),
+      await producer.prepared('orders', 'a'),
+    ]
+    equal((await producer.end(attempts[rolledBack]!, 'rollback')).code, 0)
+    await world.pass(8000)
+    await producer.end(producer.checks[0]!, 'commit', { fromTransactionCheck: true })
+    deepEqual(await texts(), ['a'])
+  })
+}
+
+test('an attempt whose response was lost is not checked after the commit of the next one', async () => {
+  const { texts, world } = await start(undefined, { transactionCheckInterval: 1000 })
+  const producer = new TestTransactionProducer(world, '10.0.0.3')
+  await producer.beat()
+  await producer.prepared('orders', 'a')
+  await producer.end(await producer.prepared('orders', 'a'), 'commit')
+  await world.pass(10_000)
+  deepEqual([producer.checks, await texts()], [[], ['a']])
 })
 
 test('the window ignores the wall clock, and ends with its time, topic or attribute', async () => {

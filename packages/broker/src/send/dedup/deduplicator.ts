@@ -72,8 +72,11 @@ export class Deduplicator {
     const { recentSends, store } = this.deps
     if (this.index > 0) this.hashDraft()
     this.index++
+    const firstAttempt = this.released?.firstAttempt ?? -1
+    if (firstAttempt >= 0) this.path.rules.linkAttempt(store.draft, firstAttempt)
     const status = store.commitLog.append(sink, token, undefined, this.crc)
-    if (status !== APPEND_OK) return status
+    // The window counts from the first attempt.
+    if (status !== APPEND_OK || firstAttempt >= 0) return status
     recentSends.add(this.hash, store.draft.physicalOffset, this.path.time.nowMs())
     return status
   }
@@ -108,7 +111,9 @@ export class Deduplicator {
       // Nobody would retry a oneway send, so it is stored unchecked.
       if (originals === null && !frame.isOneway)
         return this.refuse(frame, connection, 'the duplicate check is overloaded or has timed out')
-      if (originals === null || originals.length === 0)
+      // Each attempt of a transaction is decided separately, so it is stored, and its commit is deduplicated.
+      if (send.isHalf) send.firstAttempt = originals?.[0]?.queueOffset ?? -1
+      if (originals === null || originals.length === 0 || send.isHalf)
         return this.release(send, frame, connection, { remoteHost, remotePort })
       for (const { physicalOffset } of originals) stats.duplicateDropped(topic, physicalOffset)
       if (frame.isOneway) return
@@ -142,7 +147,7 @@ export class Deduplicator {
     const { draft } = this.deps.store
     const topic = request.topic!
     const key = isHalf ? null : topic.dedup!.key
-    const send: HeldSend = { topic, isHalf, isExempt: false, messages: [] }
+    const send: HeldSend = { topic, isHalf, isExempt: false, firstAttempt: -1, messages: [] }
     for (let at = frame.bodyStart; at < frame.end; ) {
       at = isBatch ? rules.draftEntry(draft, frame, at) : frame.end
       // A message that was consumed is published again on purpose.

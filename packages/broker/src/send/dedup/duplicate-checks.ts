@@ -23,6 +23,8 @@ export interface HeldSend {
   readonly isHalf: boolean
   /** Whether it is exempt from deduplication, and waits only for its turn. */
   isExempt: boolean
+  /** The identity of the half message that this one repeats; −1 for none. */
+  firstAttempt: number
   readonly messages: { readonly crc: number; readonly hash: number; readonly identity: Buffer }[]
 }
 
@@ -87,7 +89,7 @@ export class DuplicateChecks {
         if (stored === null || !identityOf(stored, key).equals(identity)) break
         const isNext =
           stored.queueId === last?.queueId && stored.queueOffset === last.queueOffset + 1
-        if ((last && !isNext) || isCopy(stored) || !(await this.isDeliverable(send, stored))) break
+        if ((last && !isNext) || isCopy(stored) || !this.isDeliverable(send, stored)) break
         run.push(stored)
       }
       if (run.length === candidates.length) return run
@@ -95,14 +97,13 @@ export class DuplicateChecks {
     return []
   }
 
-  private async isDeliverable({ isHalf, topic }: HeldSend, stored: MessageExt): Promise<boolean> {
-    const { deleted, recentSends, transactions } = this.deps
+  private isDeliverable({ isHalf, topic }: HeldSend, stored: MessageExt): boolean {
+    const { deleted, recentSends } = this.deps
     if (topicOfLiteQueue(realTopicOf(stored)) !== topic.topicName) return false
     if (stored.physicalOffset < deleted.voidsBelow(topic.topicName)) return false
     if (isHalf !== (stored.topic === SystemTopic.TRANS_HALF)) return false
     const recall = recallHashOf(stored.properties.get(MessageConst.UNIQ_KEY) ?? '')
-    if ((recentSends.table.find(recall, -Infinity)?.[0] ?? 0) > stored.physicalOffset) return false
-    return !isHalf || (await transactions.isOpenOrCommitted(stored))
+    return (recentSends.table.find(recall, -Infinity)?.[0] ?? 0) <= stored.physicalOffset
   }
 }
 

@@ -3,7 +3,6 @@ import {
   HOLDING_TOPICS,
   inspectRecord,
   MessageConst,
-  type MessageExt,
   PropertyBytesLookup,
   RecordView,
   SystemTopic,
@@ -21,7 +20,6 @@ const BYTES_PER_READ = 1024 * 1024
 export interface RecentSendsDeps extends Pick<SendServices, 'clock' | 'config' | 'topics'> {
   log: Logger
   store: MessageStore
-  transactions: { tracksDecisions: boolean; isOpenOrCommitted(half: MessageExt): Promise<boolean> }
 }
 
 /**
@@ -56,7 +54,6 @@ export class RecentSends {
     const added = topics.filter(({ counters, dedup }) => dedup && counters.duplicates === null)
     if (added.length === 0) return
     for (const { counters } of added) counters.duplicates = 0
-    this.deps.transactions.tracksDecisions = true
     store.onDispatched((bytes, view) => this.note(bytes, view, !store.options.replica))
     if (!needsLoad) return
     this.loads++
