@@ -10,7 +10,7 @@ import {
   TOOLS_GROUP,
 } from '@apogee/protocol'
 import type { ConsumeQueue, MessageStore } from '@apogee/store'
-import { draftNew } from '../send/message-drafts.ts'
+import { draftNew } from '../redelivery/message-drafts.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
 
 const READ = {

@@ -12,7 +12,7 @@ import {
   ROOM_RESERVE,
 } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { draftNew } from '../send/message-drafts.ts'
+import { draftNew } from '../redelivery/message-drafts.ts'
 import type { CheckPoint } from './core/check-point.ts'
 import type { InFlight } from './core/in-flight.ts'
 import {

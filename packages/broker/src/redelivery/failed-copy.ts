@@ -10,8 +10,8 @@ import {
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
 import { holdsCopies } from '../rights/source-topics.ts'
-import { toScheduleTopic } from '../send/waiting-message.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
+import { toScheduleTopic } from './message-drafts.ts'
 
 /** The queue of a retry or dead-letter topic that gets a copy. */
 export interface CopyPlace {

@@ -14,8 +14,8 @@ import {
   validateTopic,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
-import { fitDraft } from '../send/message-drafts.ts'
-import { USED_SIGN } from '../send/used-options.ts'
+import { fitDraft } from '../redelivery/message-drafts.ts'
+import { USED_SIGN } from '../redelivery/used-options.ts'
 import type { Fences } from '../subscription/fences.ts'
 import { isDeletedSince, type OwnTopicDeps, ownTopicOf } from '../topic/own-topic.ts'
 

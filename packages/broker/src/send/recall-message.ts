@@ -22,6 +22,7 @@ import {
 import { type MessageStore, ROOM_RESERVE } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { draftNew } from '../redelivery/message-drafts.ts'
 import { appendDraft } from '../redelivery/stored-appends.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { replicaShortage } from '../replication/replica-shortage.ts'
@@ -31,7 +32,6 @@ import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import { TIMER_DISABLED } from '../timer/timer-time.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { TIMER_BYTES } from '../topic/waiting-topics.ts'
-import { draftNew } from './message-drafts.ts'
 
 export interface RecallDeps {
   config: BrokerConfig

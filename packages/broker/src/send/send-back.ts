@@ -29,6 +29,7 @@ import { APPEND_OK, type MessageStore } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { failedProperties, placeCopy } from '../redelivery/failed-copy.ts'
+import { draftContent } from '../redelivery/message-drafts.ts'
 import { readMessage } from '../redelivery/read-message.ts'
 import { appendUntilKnown } from '../redelivery/stored-appends.ts'
 import type { HaServices } from '../replication/ha-services.ts'
@@ -42,7 +43,6 @@ import type { RetryOwners } from '../topic/retry-owners.ts'
 import { type TopicConfig, TopicSysFlag } from '../topic/topic-config.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { isVoidSendBack, type LateSendBackDeps } from './late-send-back.ts'
-import { draftContent } from './message-drafts.ts'
 
 export interface SendBackDeps extends LateSendBackDeps {
   config: BrokerConfig

@@ -9,6 +9,7 @@ import {
   slotMask,
 } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { isUsed, isUsedTimer, USED_TRANSACTION_MARK } from '../redelivery/used-options.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import {
   dueOfOut,
@@ -21,7 +22,6 @@ import {
 import { isLite } from './lite-message.ts'
 import type { SendRequest } from './send-request.ts'
 import type { StoredProperties } from './stored-properties.ts'
-import { isUsed, isUsedTimer, USED_TRANSACTION_MARK } from './used-options.ts'
 
 const TIMERS = slotMask(
   PropertySlot.TIMER_DELAY_SEC,
@@ -50,8 +50,8 @@ export interface SendOptionsDeps {
 }
 
 /**
- * What the application asks for in this send of the current message, as opposed to what an earlier delivery has left in
- * its properties. The methods that return a boolean refuse the request when they return false.
+ * The options that the application has set for this send of the current message, without those that an earlier delivery
+ * has left in it. The methods that return a boolean refuse the request when they return false.
  */
 export class SendOptions {
   isHalf = false

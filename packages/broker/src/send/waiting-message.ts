@@ -1,5 +1,6 @@
 // Messages that consumers must not see yet are stored in a topic of the broker until their time comes, or until their
 // producer has decided. Properties of the record name the topic and the queue to which the message will go.
+
 import {
   MessageConst,
   MessageSysFlag,
@@ -9,7 +10,8 @@ import {
   SystemTopic,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
-import { HALF_BYTES, SCHEDULE_BYTES, TIMER_BYTES } from '../topic/waiting-topics.ts'
+import { toScheduleTopic } from '../redelivery/message-drafts.ts'
+import { HALF_BYTES, TIMER_BYTES } from '../topic/waiting-topics.ts'
 import type { SendOptions } from './send-options.ts'
 import type { SendRequest } from './send-request.ts'
 import type { StoredProperties } from './stored-properties.ts'
@@ -37,13 +39,6 @@ export function toWaitingTopic(
   if (level > 0) toScheduleTopic(draft, level)
   else toTimerTopic(draft)
   return true
-}
-
-/** Each delay level has its own queue. */
-export function toScheduleTopic(draft: RecordDraft, level: number): void {
-  draft.topic = SystemTopic.SCHEDULE
-  draft.topicBytes = SCHEDULE_BYTES
-  draft.queueId = level - 1
 }
 
 function toTimerTopic(draft: RecordDraft): void {

@@ -21,9 +21,9 @@ import {
   WaitingRecordProperty,
 } from '@apogee/protocol'
 import { type RecordDraft, timerCodeOf } from '@apogee/store'
+import { fitDraft } from '../redelivery/message-drafts.ts'
+import { asUsed } from '../redelivery/used-options.ts'
 import { DueMessage, type DueMessageDeps } from '../schedule/due-message.ts'
-import { fitDraft } from '../send/message-drafts.ts'
-import { asUsed } from '../send/used-options.ts'
 import { TIMER_BYTES } from '../topic/waiting-topics.ts'
 import { ANY_TIME, type TimerOrigin } from './core/recalls.ts'
 import type { RolledRecord } from './core/replaced-records.ts'

@@ -7,8 +7,8 @@ import {
   SystemTopic,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
-import { draftCopy, draftNew } from '../send/message-drafts.ts'
-import { USED_TRANSACTION_MARK } from '../send/used-options.ts'
+import { draftCopy, draftNew } from '../redelivery/message-drafts.ts'
+import { USED_TRANSACTION_MARK } from '../redelivery/used-options.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
 import { HALF_BYTES, SCHEDULE_BYTES, TIMER_BYTES } from '../topic/waiting-topics.ts'
 import { OP_TAG } from './core/op-body.ts'

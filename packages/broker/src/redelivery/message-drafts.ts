@@ -6,10 +6,10 @@ import {
   type MessageExt,
   PROPERTIES_MAX_SIZE,
   parseProperties,
+  SystemTopic,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
-
-// These functions fill a draft, except for its topic and queue.
+import { SCHEDULE_BYTES } from '../topic/waiting-topics.ts'
 
 const NO_ADDRESS: Uint8Array = new Uint8Array(4)
 
@@ -66,4 +66,11 @@ export function draftContent(draft: RecordDraft, message: MessageExt): void {
   draft.setBody(message.body)
   // The original must not count as done before the copy is as durable as the flush mode promises.
   draft.waitStore = true
+}
+
+/** Moves the draft to the queue of a delay level. The other functions here leave the topic and queue to the caller. */
+export function toScheduleTopic(draft: RecordDraft, level: number): void {
+  draft.topic = SystemTopic.SCHEDULE
+  draft.topicBytes = SCHEDULE_BYTES
+  draft.queueId = level - 1
 }
