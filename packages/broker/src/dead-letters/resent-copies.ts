@@ -1,6 +1,7 @@
 import {
   Expendable,
   fitProperties,
+  isDlqTopic,
   isLiteTopicName,
   isWriteable,
   MessageConst,
@@ -47,7 +48,9 @@ export class ResentCopies {
   forGroup(letter: MessageExt, group: SubscriptionGroupConfig): Drafted {
     const { retryOwners, topics } = this.deps
     const { groupName, retryQueueNums } = group
-    const origin = originTopicOf(letter.properties, groupName)
+    // A group that has failed another group's dead letter subscribes to that dead-letter topic, not to the first topic.
+    const received = letter.properties.get(MessageConst.RETRY_TOPIC) ?? ''
+    const origin = isDlqTopic(received) ? received : originTopicOf(letter.properties, groupName)
     if (origin === null) return NO_ORIGIN
     const properties = resentProperties(letter.properties).set(MessageConst.ORIGIN_GROUP, groupName)
     const config = topics.select(origin)

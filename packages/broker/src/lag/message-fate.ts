@@ -103,8 +103,10 @@ async function lastFate(
 
 /** Messages of other topics can have the same unique key. */
 function isCopy({ physicalOffset, properties }: MessageExt, original: MessageExt): boolean {
-  const origin = original.properties.get(MessageConst.RETRY_TOPIC) ?? original.topic
-  const isOfTopic = (properties.get(MessageConst.RETRY_TOPIC) ?? origin) === origin
+  const first = original.properties.get(MessageConst.RETRY_TOPIC) ?? original.topic
+  const origin = properties.get(MessageConst.RETRY_TOPIC) ?? first
+  // The retry of a dead letter names the dead-letter topic.
+  const isOfTopic = origin === first || origin === original.topic
   return physicalOffset > original.physicalOffset && isOfTopic
 }
 

@@ -1,6 +1,15 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import { type MessageExt, MessageSysFlag, ResponseCode } from '@apogee/protocol'
+import {
+  ApogeeRequestCode,
+  ConsumerSendMsgBackRequestHeader,
+  encodeBody,
+  type MessageExt,
+  MessageSysFlag,
+  RequestCode,
+  ResolveDeadLetters,
+  ResponseCode,
+} from '@apogee/protocol'
 import { Application, type Properties } from '../testing/application.ts'
 import { PopConsumer } from '../testing/pop.ts'
 
@@ -106,10 +115,33 @@ test("the retries of a dead letter do not expire under its first topic's TTL", a
   t.after(() => app.world.stop())
   await app.fail(letter, 1, 'h')
   const retry = await app.receiveOne('%RETRY%h', 5000, 'h')
-  equal(retry.properties.get('RETRY_TOPIC'), 'quotes')
-  await app.failByItself(retry, 'quotes', 'h')
+  const origins = ['RETRY_TOPIC', 'DLQ_ORIGIN_TOPIC'].map((name) => retry.properties.get(name))
+  deepEqual(origins, ['%DLQ%g', 'quotes'])
+  await app.failByItself(retry, '%DLQ%g', 'h')
   await app.fail(await app.receiveOne('%RETRY%h', 5000, 'h'), 1, 'h')
   await app.receiveOne('%RETRY%h', 5000, 'h')
+})
+
+test('a tool that sends a dead letter back to its group returns it under its first topic', async (t) => {
+  const { app, letter } = await expiredDeadLetter()
+  t.after(() => app.world.stop())
+  const header = { offset: letter.physicalOffset, group: 'g', delayLevel: 1, originTopic: 'quotes' }
+  const code = RequestCode.CONSUMER_SEND_MSG_BACK
+  await app.world.call(app.client, code, ConsumerSendMsgBackRequestHeader, header)
+  equal((await app.receiveOne('%RETRY%g', 1100)).properties.get('RETRY_TOPIC'), 'quotes')
+})
+
+test('a failed dead letter that dies again is resent under the topic from which its group received it', async (t) => {
+  const { app, letter } = await expiredDeadLetter()
+  t.after(() => app.world.stop())
+  await app.fail(letter, -1, 'h')
+  const { physicalOffset } = await app.receiveOne('%DLQ%h')
+  const letters = [{ queueOffset: 0, physicalOffset, toQueueId: 0 }]
+  const resolve = { action: 'TO_GROUP' as const, includesResolved: false, version: -1, letters }
+  const fields = new Map(Object.entries({ group: 'h', queueId: '0' }))
+  const body = encodeBody(ResolveDeadLetters, resolve)
+  await app.world.ask(app.client, { code: ApogeeRequestCode.RESOLVE_DEAD_LETTERS, fields, body })
+  equal((await app.receiveOne('%RETRY%h', 5000, 'h')).properties.get('RETRY_TOPIC'), '%DLQ%g')
 })
 
 test('the retry of a dead letter expires under the TTL of the dead-letter topic', async (t) => {

@@ -7,6 +7,7 @@ import {
   MessageConst,
   type MessageExt,
   propertiesKeptBy,
+  sentTopicOf,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
 import { holdsCopies } from '../rights/source-topics.ts'
@@ -27,6 +28,12 @@ export function failedProperties(failed: MessageExt, to: CopyPlace): Map<string,
     isFirst ? 'first-failure' : 'later-failure',
     failed.properties,
   )
+  if (isDlqTopic(topic)) {
+    // Clients choose the handler of a retry by RETRY_TOPIC, so that must become the topic to which the group subscribes.
+    const first = sentTopicOf(topic, properties)
+    if (first !== topic) properties.set(MessageConst.DLQ_ORIGIN_TOPIC, first)
+    properties.delete(MessageConst.RETRY_TOPIC)
+  }
   // A retry expires with the message that its group received, and a reset of that queue finds it.
   const isOriginal = isFirst || isDlqTopic(topic)
   if (isOriginal && !isDlqTopic(to.topic.topicName)) {

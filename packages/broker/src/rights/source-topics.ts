@@ -50,21 +50,6 @@ export function noteSourceTopics(properties: Map<string, string>, message: Messa
   else properties.set(MessageConst.SOURCE_TOPICS, text)
 }
 
-/**
- * Records in a consumer's own copy for `topic` that it stems from a dead letter, if the sources that the consumer has
- * `received` say so. It cannot remove a source in this way.
- */
-export function keepDeadLetterSources(
-  properties: Map<string, string>,
-  topic: string,
-  received: string | null,
-): void {
-  const deadLetterTopics = received?.split(' ').filter(isDlqTopic) ?? []
-  if (deadLetterTopics.length === 0) return
-  const sources = new Set([...deadLetterTopics, ...originsIn(topic, properties)])
-  properties.set(MessageConst.SOURCE_TOPICS, [...sources].join(' '))
-}
-
 function originsIn(topic: string, properties: ReadonlyMap<string, string>): string[] {
   const group = topic.slice(topic.indexOf('%', 1) + 1)
   // Only a retry for a pull consumer has waited for its topic. Its ORIGIN_GROUP may be that of an earlier copy.

@@ -14,7 +14,6 @@ import {
 import { APPEND_PROPERTIES_TOO_LARGE, type AppendStatus, type RecordDraft } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { placeCopy } from '../redelivery/failed-copy.ts'
-import { keepDeadLetterSources } from '../rights/source-topics.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { LiteTopics } from '../topic/lite-topics.ts'
 import { appendRefusal } from './append-refusal.ts'
@@ -170,7 +169,6 @@ export class MessageRules {
     const topic = request.topic!
     const copy = parseProperties(properties.bytes.toString('utf8', 0, properties.end))
     if (request.dead) copy.set(MessageConst.DELAY_TIME_LEVEL, '-1')
-    keepDeadLetterSources(copy, topic.topicName, properties.textOf(PropertySlot.SOURCE_TOPICS))
     placeCopy(draft, copy, { topic, queueId: request.queueId }, options.level)
   }
 

@@ -125,7 +125,7 @@ class SendBack {
     if (header.delayLevel >= 0 && isVoidSendBack(this.deps, header.group, message)) return success()
     const to = this.destination(header, version, group, message)
     if ('code' in to) return to
-    return this.append(message, to, group.groupName)
+    return this.append(message, to, header)
   }
 
   private check(name: string, group: SubscriptionGroupConfig | undefined): Answer | null {
@@ -173,8 +173,19 @@ class SendBack {
     return { topic, queueId, delayLevel: isDead ? 0 : level, isDead }
   }
 
-  private async append(message: MessageExt, to: Destination, group: string): Promise<Answer> {
+  private async append(
+    message: MessageExt,
+    to: Destination,
+    header: ConsumerSendMsgBackRequestHeader,
+  ): Promise<Answer> {
+    const { group } = header
     const properties = failedProperties(message, to)
+    // Tools resend a dead letter to its group in this way. Unlike its consumers, they name its first topic.
+    const firstTopic = message.properties.get(MessageConst.RETRY_TOPIC)
+    if (message.topic === dlqTopicOf(group) && firstTopic === header.originTopic) {
+      properties.set(MessageConst.RETRY_TOPIC, firstTopic)
+      properties.delete(MessageConst.ORIGIN_QUEUE)
+    }
     // A message that POP has delivered again is stored in a retry topic, `%RETRY%group+topic`.
     const storedOrigin = properties.get(MessageConst.RETRY_TOPIC) ?? message.topic
     const originTopic = popNormalTopicOf(storedOrigin, group)

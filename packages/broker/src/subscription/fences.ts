@@ -1,6 +1,5 @@
 import {
   inspectRecord,
-  isDlqTopic,
   MessageConst,
   PropertyBytesLookup,
   popNormalTopicOf,
@@ -160,14 +159,8 @@ export class Fences {
 export function originOfRetry(group: string, retryTopic: string, properties: Properties): Origin {
   const topic =
     retryTopic === retryTopicOf(group)
-      ? receivedTopicOf(properties)
+      ? (properties.get(MessageConst.RETRY_TOPIC) ?? '')
       : popNormalTopicOf(retryTopic, group)
   const place = /^(\d+):(\d+)$/.exec(properties.get(MessageConst.ORIGIN_QUEUE) ?? '')
   return { topic, queueId: Number(place?.[1] ?? -1), queueOffset: Number(place?.[2] ?? -1) }
-}
-
-/** Applications find a dead letter's first topic in RETRY_TOPIC, so its retry keeps that, and has another source. */
-function receivedTopicOf(properties: Properties): string {
-  const sources = properties.get(MessageConst.SOURCE_TOPICS)?.split(' ')
-  return sources?.findLast(isDlqTopic) ?? properties.get(MessageConst.RETRY_TOPIC) ?? ''
 }

@@ -88,7 +88,6 @@ export const PropertySlot = {
   LITE_TOPIC: 23,
   CLUSTER: 24,
   ONS_DELIVER_MS: 25,
-  SOURCE_TOPICS: 26,
 } as const
 export type PropertySlot = (typeof PropertySlot)[keyof typeof PropertySlot]
 
@@ -119,7 +118,6 @@ const SLOT_NAMES: readonly string[] = [
   MessageConst.LITE_TOPIC,
   MessageConst.CLUSTER,
   ONS_DELIVER_MS,
-  MessageConst.SOURCE_TOPICS,
 ]
 
 /** Returns a set of slots for `PropertySpans.hasAny`. */

@@ -43,8 +43,9 @@ export const Expendable = {
   PLACE: 3,
   /** Without these, a retry is not delayed. */
   DELAY: 4,
-  GROUP: 5,
-  /** Without these, a copy does not name its topic. */
+  /** Without these, a copy names only the topic from which its group received it. */
+  SOURCES: 5,
+  /** Without this, a copy does not name its topic. */
   ORIGIN: 6,
   NEVER: 7,
 } as const
@@ -57,7 +58,7 @@ export interface PropertyRule {
   readonly expendable: Expendable
 }
 
-const { DELAY, GROUP, HISTORY, NEVER, NOTES, ORIGIN, PLACE } = Expendable
+const { DELAY, HISTORY, NEVER, NOTES, ORIGIN, PLACE, SOURCES } = Expendable
 
 function rule(
   setBy: PropertyRule['setBy'],
@@ -78,7 +79,6 @@ const OF_THE_BROKER = rule('broker', NOTES, 'send')
 const OF_A_READ = ofDelivery('client', NOTES, 'send-back')
 const OF_A_WAIT = ofDelivery('broker', HISTORY, 'wait')
 const OF_A_RENEWAL = ofDelivery('broker', HISTORY, 'wait', 'timer-due')
-const ORIGIN_TOPIC = ofDelivery('broker', ORIGIN, 'first-failure')
 const ORIGIN_ID = ofDelivery('broker', PLACE, 'first-failure')
 
 type Names = typeof MessageConst & typeof WaitingRecordProperty
@@ -156,10 +156,10 @@ const RULES: Record<Key, PropertyRule> = {
   POP_CK_OFFSET: OF_A_READ,
   FIRST_POP_TIME: ofDelivery('client', HISTORY, 'first-failure'),
   // Retries and dead letters.
-  RETRY_TOPIC: ORIGIN_TOPIC,
-  DLQ_ORIGIN_TOPIC: ORIGIN_TOPIC,
-  SOURCE_TOPICS: rule('broker', ORIGIN, 'send'),
-  ORIGIN_GROUP: ofDelivery('broker', GROUP, 'first-failure'),
+  RETRY_TOPIC: ofDelivery('broker', ORIGIN, 'first-failure'),
+  DLQ_ORIGIN_TOPIC: ofDelivery('broker', SOURCES, 'first-failure'),
+  SOURCE_TOPICS: rule('broker', SOURCES, 'send'),
+  ORIGIN_GROUP: ofDelivery('broker', SOURCES, 'first-failure'),
   ORIGIN_MESSAGE_ID: ORIGIN_ID,
   DLQ_ORIGIN_MESSAGE_ID: ORIGIN_ID,
   // A client may send its copy to another broker, where this place holds another message.

@@ -116,8 +116,11 @@ test('two runs at once, and a request whose answer is lost, make one copy of eac
   deepEqual([lost, await world.drain('billing')], [3, names(20)])
 })
 
-test('the rate is kept, and a dead letter that fails stays open and holds back its message group', async () => {
-  const world = await DeadLetterWorld.withBrokers(44)
+test('the rate is kept, and a dead letter that fails stays open and holds back its message group', async (t) => {
+  const world = new DeadLetterWorld(44)
+  await world.startNameServer()
+  const { store } = (await world.startBroker(1)).services!
+  await world.prepare()
   await world.bury(names(30))
   const { clock } = world.admin.transport
   const startMs = clock.monotonicMs()
@@ -128,14 +131,21 @@ test('the rate is kept, and a dead letter that fails stays open and holds back i
   const properties: Record<string, object> = {
     nameless: { RETRY_TOPIC: '' },
     gone: { RETRY_TOPIC: 'deleted' },
-    // The properties of this dead letter leave no room for the name of the group in its copy.
-    large: { __SHARDINGKEY: 'a', RETRY_TOPIC: 'o', filler: 'x'.repeat(32_767 - 125) },
+    large: { __SHARDINGKEY: 'a', RETRY_TOPIC: 'o' },
     behind: { __SHARDINGKEY: 'a', RETRY_TOPIC: 'o' },
     other: { __SHARDINGKEY: 'b', RETRY_TOPIC: 'o' },
   }
   await world.topic('o')
   await world.bury(Object.keys(properties), (text) => properties[text]!)
   await world.pull('o')
+  const append = store.append.bind(store)
+  t.mock.method(store, 'append', (...args: Parameters<typeof append>) => {
+    // The store refuses this copy because of its properties.
+    if (Buffer.from(store.draft.body).toString() === 'large') {
+      store.draft.setProperties(Buffer.alloc(40_000))
+    }
+    return append(...args)
+  })
   const run = await world.dlq('resend')
   deepEqual(resultsOf(run), ['its topic is not known', 'failed', 'failed', 'held back', 'SEND_OK'])
   deepEqual(
