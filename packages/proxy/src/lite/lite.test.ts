@@ -119,6 +119,25 @@ test('messages of lite topics survive a restart of the broker', async () => {
   deepEqual(textsOf((await world.receive('orders', 'g', {}, 'a')).messages), ['kept'])
 })
 
+test('a subscription with a timestamp starts at the first message since then', async () => {
+  const world = await start(10)
+  await world.send('orders', { liteTopic: 'x' }, 'before')
+  await world.pass(500)
+  const timestamp = Math.floor(world.world.clock.wallMs())
+  await world.pass(500)
+  await world.send('orders', { liteTopic: 'x' }, 'after')
+  equal(await subscribe(world, 'a', PARTIAL_ADD, ['x'], { timestamp }), Code.OK)
+  deepEqual(textsOf((await world.receive('orders', 'g', {}, 'a')).messages), ['after'])
+})
+
+test('the message that creates a lite topic is delivered without initPopOffsetByCheckMsgInMem', async () => {
+  const world = await start(11)
+  world.started[0]!.services!.config.update(new Map([['initPopOffsetByCheckMsgInMem', 'false']]))
+  await subscribe(world, 'a', PARTIAL_ADD, ['x'])
+  await world.send('orders', { liteTopic: 'x' }, 'first')
+  deepEqual(textsOf((await world.receive('orders', 'g', {}, 'a')).messages), ['first'])
+})
+
 test('a client that begins a lite topic anew does so after a kill of the broker, too', async () => {
   const world = await start(9)
   await subscribe(world, 'a', COMPLETE_ADD, ['x'])

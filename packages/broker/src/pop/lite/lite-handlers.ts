@@ -30,6 +30,7 @@ import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager
 import { TO_CONSUME, TO_SUBSCRIBE_LITE } from '../../rights/request-needs.ts'
 import { isLite } from '../../send/lite-message.ts'
 import type { SubscriptionGroupManager } from '../../subscription/subscription-group-manager.ts'
+import { illegalTopic } from '../../topic/illegal-topic.ts'
 import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
 import { headerOf, illegalLiteTopic, noTopic } from '../pop-checks.ts'
 import type { PopService } from '../pop-service.ts'
@@ -115,20 +116,44 @@ function receive(
   receiveWhenReady(deps.pop, popHeader, connection, request, sections)
 }
 
-function changeSubscriptions(deps: LiteHandlerDeps, bytes: Buffer, caller: Caller): Answer {
+async function changeSubscriptions(
+  deps: LiteHandlerDeps,
+  bytes: Buffer,
+  caller: Caller,
+): Promise<Answer> {
   const body = decodeBody(LiteSubscriptionCtlRequestBody, bytes)
   if (isMalformed(body)) return refuse(ResponseCode.ILLEGAL_OPERATION, body.detail)
   for (const change of body.subscriptionSet) {
-    const refusal = changeSubscription(deps, change, caller)
+    // The offsets are found first, so that no receive request sees the subscription without them.
+    const found =
+      change.offsetOption?.type === 'TIMESTAMP'
+        ? await search(deps, change, change.offsetOption.value)
+        : null
+    const refusal = changeSubscription(deps, change, caller, found)
     if (refusal !== null) return refusal
   }
   return success()
+}
+
+/** Returns the offset of each lite topic's first message at or after the timestamp. */
+async function search(
+  { store }: LiteHandlerDeps,
+  { liteTopicSet, topic }: LiteSubscription,
+  timestamp: number,
+): Promise<Map<string, number>> {
+  const found = new Map<string, number>()
+  for (const name of liteTopicSet) {
+    if (illegalTopic(topic) !== null || illegalLiteTopic(name) !== null) break
+    found.set(name, await store.searchOffset(liteQueueOf(topic, name), 0, timestamp, 'lower'))
+  }
+  return found
 }
 
 function changeSubscription(
   deps: LiteHandlerDeps,
   change: LiteSubscription,
   caller: Caller,
+  found: ReadonlyMap<string, number> | null,
 ): Answer | null {
   const { action, group, liteTopicSet: names, topic } = change
   const { subscriptions } = deps.pop.lite
@@ -144,14 +169,16 @@ function changeSubscription(
   if (action === 'COMPLETE_ADD') subscriptions.remove(change, names, true)
   const problem = subscriptions.add(change, names, caller)
   if (problem === null && change.offsetOption !== null) {
-    for (const name of names) beginAt(deps, group, liteQueueOf(topic, name), change.offsetOption)
+    for (const name of names) {
+      const value = found?.get(name)
+      const option = value === undefined ? change.offsetOption : { type: 'OFFSET' as const, value }
+      beginAt(deps, group, liteQueueOf(topic, name), option)
+    }
   }
   return problem
 }
 
-/**
- * Sends a group to another offset of a lite topic. An option that names a time changes nothing, as in Apache's broker.
- */
+/** Sends a group to another offset of a lite topic. */
 function beginAt(
   { offsets, store }: LiteHandlerDeps,
   group: string,

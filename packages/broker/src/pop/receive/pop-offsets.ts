@@ -156,7 +156,9 @@ export class PopOffsets {
     if (initMode === ConsumeInitMode.MIN || isRetryTopic(topic)) return min
     const readsYoung = this.config.values.initPopOffsetByCheckMsgInMem
     try {
-      return groupStarts.latest(group, topic, queueId, readsYoung)
+      const latest = groupStarts.latest(group, topic, queueId, readsYoung)
+      // Without a recorded start, as in a lite topic, the newest message may be the one that the request has waited for.
+      return groupStarts.covers(group, topic) ? latest : Math.max(min, latest - 1)
     } catch {
       // The queue cannot be read at the moment. Its first offset skips nothing.
       return min
