@@ -156,11 +156,15 @@ export class GroupStarts {
     void files.offsets.saveSoon()
   }
 
+  /** Whether the group's heartbeat asks for a timestamp. The rule for new queues then does not apply. */
+  isFromTimestamp(group: string): boolean {
+    return this.deps.consumers.get(group)?.mode.consumeFromWhere === 'CONSUME_FROM_TIMESTAMP'
+  }
+
   /** Called at a group's first POP request. Java's push consumer sends no timestamp in POP mode. */
   warnOfTimestamp(group: string, topic: string): void {
-    const { consumers, log } = this.deps
-    if (consumers.get(group)?.mode.consumeFromWhere !== 'CONSUME_FROM_TIMESTAMP') return
-    log.warn(
+    if (!this.isFromTimestamp(group)) return
+    this.deps.log.warn(
       { event: 'pop_timestamp_unknown', group, topic },
       'A POP consumer is set to start at a timestamp, but POP requests do not contain it; the group starts at the last offset',
     )

@@ -124,13 +124,12 @@ class Scene {
 }
 
 /** The messages from before the first start that a group must receive. */
-function historyOf(topic: Topic, kind: Kind, chosen: Rule): string[] {
+function historyOf(topic: Topic, kind: Kind, rule: Rule): string[] {
   if (topic === 'a topic created later') return []
-  // A POP request has no timestamp.
-  const rule = kind === 'POP' && chosen !== 'first' ? 'last' : chosen
   const isAll = rule === 'first' || (rule === 'last' && topic === 'a young topic')
   if (isAll) return ['old0', 'old1', 'recent0', 'recent1']
-  return rule === 'past' ? ['recent0', 'recent1'] : []
+  // A POP request has no timestamp.
+  return rule === 'past' && kind !== 'POP' ? ['recent0', 'recent1'] : []
 }
 
 for (const topic of TOPICS) {

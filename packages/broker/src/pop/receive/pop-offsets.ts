@@ -154,7 +154,8 @@ export class PopOffsets {
     const { groupStarts, store } = this.deps
     const min = store.minOffset(topic, queueId)
     if (initMode === ConsumeInitMode.MIN || isRetryTopic(topic)) return min
-    const readsYoung = this.config.values.initPopOffsetByCheckMsgInMem
+    const readsYoung =
+      this.config.values.initPopOffsetByCheckMsgInMem && !groupStarts.isFromTimestamp(group)
     try {
       const latest = groupStarts.latest(group, topic, queueId, readsYoung)
       // Without a recorded start, as in a lite topic, the newest message may be the one that the request has waited for.
