@@ -2,6 +2,7 @@ import {
   BatchEntryView,
   type Frame,
   inspectBatchEntry,
+  isRetryTopic,
   MessageConst,
   PROPERTIES_MAX_SIZE,
   type PropertyNameSet,
@@ -28,8 +29,10 @@ const WAITING_PROPERTIES_MAX = PROPERTIES_MAX_SIZE - 128
 
 const WAITING = removedBySend('wait')
 const FORWARDED = removedBySend('forward')
-const SENT_BACK = removedBySend('send-back')
-const SENT_BACK_WAITING = removedBySend('send-back', 'wait')
+const RETRY = removedBySend('send-back', 'client-retry')
+const WAITING_RETRY = removedBySend('send-back', 'client-retry', 'wait')
+const DEAD_LETTER = removedBySend('send-back')
+const WAITING_DEAD_LETTER = removedBySend('send-back', 'wait')
 
 export interface MessageRulesDeps extends Pick<SendServices, 'clock'>, SendOptionsDeps {
   stats: BrokerStats
@@ -156,7 +159,8 @@ export class MessageRules {
   private furtherRemoved(): PropertyNameSet | null {
     const { options, properties, request } = this
     if (request.isSendBack) {
-      return options.isWaiting || request.dead ? SENT_BACK_WAITING : SENT_BACK
+      if (isRetryTopic(request.topic!.topicName)) return options.isWaiting ? WAITING_RETRY : RETRY
+      return options.isWaiting ? WAITING_DEAD_LETTER : DEAD_LETTER
     }
     // A record for the timer topic needs its properties.
     if (properties.isReceived && request.topic!.topicName !== SystemTopic.TIMER) return FORWARDED

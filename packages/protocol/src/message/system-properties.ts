@@ -21,6 +21,8 @@ export type Hop =
   | 'forward'
   /** A send to a retry or dead-letter topic, which clients use when CONSUMER_SEND_MSG_BACK fails. */
   | 'send-back'
+  /** A send-back that becomes a retry, not a dead letter. */
+  | 'client-retry'
   /** A send that waits for a delay or a commit. */
   | 'wait'
   /** The delivery of a timer message. */
@@ -163,7 +165,7 @@ const RULES: Record<Key, PropertyRule> = {
   ORIGIN_MESSAGE_ID: ORIGIN_ID,
   DLQ_ORIGIN_MESSAGE_ID: ORIGIN_ID,
   // A client may send its copy to another broker, where this place holds another message.
-  ORIGIN_QUEUE: ofDelivery('broker', PLACE, 'first-failure', 'send-back'),
+  ORIGIN_QUEUE: ofDelivery('broker', PLACE, 'first-failure', 'client-retry'),
   RECONSUME_TIME: ofDelivery('client', NOTES),
   MAX_RECONSUME_TIMES: ofDelivery('client', NOTES),
 }
