@@ -55,6 +55,7 @@ test('"all" divides the time, and starts at a new seed', () => {
     'groups',
     'failover',
     'dedup',
+    'combinations',
     'raft',
     'replication',
   ])

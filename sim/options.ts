@@ -17,12 +17,13 @@ ${SIMULATOR_NAMES.map((name) => `  ${name}`).join('\n')}`
 
 /** The simulators of `all`, with their shares of the time. `cluster` itself draws the topologies that are missing here. */
 const SHARES: readonly (readonly [SimulatorName, number])[] = [
-  ['cluster', 0.25],
+  ['cluster', 0.225],
   ['cluster:witness', 0.15],
-  ['groups', 0.2],
+  ['groups', 0.175],
   ['failover', 0.15],
   ['failover:timed', 0.025],
-  ['dedup', 0.075],
+  ['dedup', 0.05],
+  ['combinations', 0.075],
   ['raft', 0.025],
   ['raft:witness', 0.025],
   ['replication', 0.05],

@@ -19,6 +19,8 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   failover: [14, 150, 175, 529, 1278, 2459, 2563, 4450],
   'failover:timed': [],
   dedup: [],
+  combinations: [],
+  'combinations:pairs': [],
   raft: [46298, 63628],
   'raft:witness': [807, 5638, 20909],
   replication: [186093, 186656, 194021, 204564, 237147],

@@ -73,6 +73,12 @@ function failover(name: 'drawPlan' | 'drawTimedPlan'): Simulator {
   return planned('steps', draw, () => import('./failover/run.ts'))
 }
 
+function combinations(strength: 2 | 3): Simulator {
+  const draw = async (seed: number) =>
+    (await import('./combinations/plan.ts')).drawPlan(seed, strength)
+  return planned('cases', draw, () => import('./combinations/run.ts'))
+}
+
 function raft(hasWitness: boolean): Simulator {
   return unplanned(async () => {
     const { runHistory, WITNESS_SEEDS } = await import('@apogee/raft/testing/simulator')
@@ -95,6 +101,8 @@ export const SIMULATOR_NAMES = [
   'failover',
   'failover:timed',
   'dedup',
+  'combinations',
+  'combinations:pairs',
   'raft',
   'raft:witness',
   'replication',
@@ -121,6 +129,8 @@ const SIMULATORS: Readonly<Record<SimulatorName, Simulator>> = {
     async (seed: number) => (await import('./dedup/plan.ts')).drawDedupPlan(seed),
     () => import('./dedup/run.ts'),
   ),
+  combinations: combinations(3),
+  'combinations:pairs': combinations(2),
   raft: raft(false),
   'raft:witness': raft(true),
   replication: replication('runInMemory'),

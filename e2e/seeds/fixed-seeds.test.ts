@@ -5,6 +5,7 @@ import { after, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { byForm, runCount } from '@apogee/base/testing'
+import { seedsPerArray } from '../../sim/combinations/plan.ts'
 import { TIMED_PLANS } from '../../sim/failover/plan.ts'
 import { STEP_KINDS } from '../../sim/groups/steps.ts'
 import { describeFailure } from '../../sim/hunt.ts'
@@ -53,6 +54,11 @@ const FIRST_SEEDS: Partial<Record<SimulatorName, FirstSeeds>> = {
   dedup: {
     count: runCount({ quick: 2, long: 40 }),
     check: (total) => ok(total['deliveries']! > 0),
+  },
+  // The triples include the pairs.
+  [IS_LONG ? 'combinations' : 'combinations:pairs']: {
+    count: seedsPerArray(IS_LONG ? 3 : 2),
+    check: eachDelivers,
   },
 }
 

@@ -20,7 +20,7 @@ export type Decision = 'commit' | 'rollback' | 'unknown'
 export interface SendOptions {
   readonly delay?: Delay
   /** One transactional send of the same message object for each entry, without a pause. */
-  readonly transaction?: readonly Decision[]
+  readonly transaction?: readonly Decision[] | undefined
 }
 
 export interface Kind extends SendOptions {

@@ -64,6 +64,12 @@ test('only a message at the size limit may be refused when it is forwarded', () 
   deepEqual(rulesOf(refused, { ...CASE, size: 'properties-limit' }), [])
 })
 
+test('only a retry with full properties may skip its backoff', () => {
+  const hurried = { backoffMs: 1000, deliveries: [first, forwarded, { ...retry, atMs: DELAY_MS }] }
+  deepEqual(rulesOf(hurried), ['early'])
+  deepEqual(rulesOf(hurried, { ...CASE, size: 'properties-limit' }), [])
+})
+
 test('a retry must not be delivered after the TTL has passed', () => {
   const names: Case = { ...CASE, handling: 'fail', topic: 'ttl-before-retry' }
   const deliveries = [first, { ...retry, stage: 0, topic: 'a' }]

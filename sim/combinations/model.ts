@@ -91,6 +91,8 @@ export interface History {
   readonly slackMs: number
   /** The longest time from a half message to its check-back. */
   readonly checkBackMs: number
+  /** The shortest time from a failure to its retry, if the test checks it. */
+  readonly backoffMs?: number
 }
 
 /** The deliveries of one message to one group. */
@@ -182,10 +184,12 @@ function deliveryCount({ client }: Case, { consumer, end, failures = 0 }: Group)
 
 /** A retry expires with its original, unless the client keeps it in memory or publishes it itself. */
 function countBeforeExpiry(names: Case, name: string, history: History): number {
-  const { consumer, handling, topic } = rowsOf(names)
+  const { consumer, handling, size, topic } = rowsOf(names)
   const isExempt = consumer.isOrdered === true || handling[0]!.usesFallback === true
   if (topic.shortTtlAfter !== 'first-delivery' || isExempt) return Number.POSITIVE_INFINITY
   const deliveries = history.deliveries.filter(isOf({ name, stage: 0 }))
+  // A retry with full properties may have no room for the place of its original, and then ages anew.
+  if (size.padded === 'properties' && deliveries.length > 1) return Number.POSITIVE_INFINITY
   const firstMs = deliveries[0]?.atMs ?? 0
   const expiryMs = Math.max(history.shortTtlMs ?? Number.POSITIVE_INFINITY, firstMs + SHORT_TTL_MS)
   // The broker checks the age when it reads, which is a moment before the handler runs.
@@ -219,6 +223,7 @@ export function violationsOf(names: Case, history: History): string[] {
       ...checkCounts(names, one, history),
       ...checkContent(one, history),
       ...checkTime(names, one, history),
+      ...checkBackoff(names, one, history),
     ]),
     ...checkOrder(names, history),
   ]
@@ -236,7 +241,7 @@ function checkSend(names: Case, send: Send): string[] {
 
 function checkCounts(names: Case, expected: Expected, history: History): string[] {
   const counts = history.deliveries.filter(isOf(expected)).map((one) => one.reconsumeTimes)
-  const seen = `${describe(expected)} had the reconsume counts [${counts.join()}]`
+  const seen = `${describe(expected)} had the reconsume counts [${counts.slice(0, 8).join()}]`
   if (isMissing(expected, history)) return [`lost: ${seen}, expected ${expected.count} deliveries`]
   if (history.allowsDuplicates || counts.length === 0) return []
   if (counts.length > expected.count)
@@ -286,6 +291,16 @@ function checkTime(names: Case, expected: Expected, history: History): string[] 
   const isBlocked = names.consumer === 'ordered' && (kind.count ?? 1) > 1
   if (lateMs <= history.slackMs || isBlocked) return []
   return [`late: ${describe(expected)} was delivered ${Math.round(lateMs)} ms late`]
+}
+
+function checkBackoff(names: Case, expected: Expected, history: History): string[] {
+  const { allowsDuplicates, backoffMs = 0, deliveries } = history
+  // A retry with full properties may have no room for its delay.
+  if (allowsDuplicates || rowsOf(names).size.padded === 'properties') return []
+  const times = deliveries.filter(isOf(expected)).map(({ atMs }) => atMs)
+  const pauseMs = Math.min(...times.slice(1).map((atMs, index) => atMs - times[index]!))
+  if (pauseMs >= backoffMs - ROUNDING_MS) return []
+  return [`early: ${describe(expected)} was retried after ${Math.round(pauseMs)} ms`]
 }
 
 function checkOrder(names: Case, { allowsDuplicates, deliveries }: History): string[] {
