@@ -1,4 +1,5 @@
 import { ACCESS_BUGS } from './access-bugs.ts'
+import { COMBINATION_BUGS } from './combination-bugs.ts'
 import { DEDUP_BUGS } from './dedup-bugs.ts'
 import { DELIVERY_BUGS } from './delivery-bugs.ts'
 import { FAILOVER_BUGS } from './failover-bugs.ts'
@@ -437,5 +438,6 @@ export const BUGS: readonly PlantedBug[] = [
   ...GROUP_BUGS,
   ...FAILOVER_BUGS,
   ...DEDUP_BUGS,
+  ...COMBINATION_BUGS,
   ...ACCESS_BUGS,
 ]
