@@ -32,6 +32,10 @@ var commands = map[string]func(options) (result, error){
 	"stop-consumer":      stopConsumer,
 	"default-pull":       pull,
 	"shutdown-producers": shutdownProducers,
+	"publish":            publish,
+	"subscribe":          subscribe,
+	"unsubscribe":        unsubscribe,
+	"settle":             settle,
 }
 
 // The client's own log goes to standard output by default, which belongs to the answers.

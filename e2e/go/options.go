@@ -28,6 +28,17 @@ func (given options) number(key string, otherwise int) int {
 	return number
 }
 
+// within returns the options that start with a prefix, without it.
+func (given options) within(prefix string) options {
+	found := options{}
+	for key, value := range given {
+		if name, has := strings.CutPrefix(key, prefix); has {
+			found[name] = value
+		}
+	}
+	return found
+}
+
 func (given options) namesrv() []string {
 	return strings.Split(given["namesrv"], ";")
 }

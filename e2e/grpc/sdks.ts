@@ -64,6 +64,21 @@ interface SdkEvent {
   checked?: string
 }
 
+export async function startSdkProcess(language: Language, dir: string): Promise<RunningProcess> {
+  const [command, ...args] = await grpcPrograms[language]()
+  const home = join(dir, `sdk-${language}`)
+  const running = new RunningProcess({
+    name: `${language} client`,
+    command,
+    args,
+    // The clients write their logs below the home folder; Java takes it from a property.
+    env: { HOME: home, JAVA_TOOL_OPTIONS: `-Duser.home=${home}` },
+    logFile: join(home, 'client.out'),
+  })
+  await running.waitForLine(/"ready":\s?true/, READY_TIMEOUT_MS)
+  return running
+}
+
 /** One client program, with what its push consumers have received so far. */
 export class Sdk {
   readonly language: Language
@@ -90,17 +105,7 @@ export class Sdk {
     dir: string,
     sendTimeoutMs: number = SEND_TIMEOUT_MS,
   ): Promise<Sdk> {
-    const [command, ...args] = await grpcPrograms[language]()
-    const home = join(dir, `sdk-${language}`)
-    const running = new RunningProcess({
-      name: `${language} client`,
-      command,
-      args,
-      // The clients write their logs below the home folder; Java takes it from a property.
-      env: { HOME: home, JAVA_TOOL_OPTIONS: `-Duser.home=${home}` },
-      logFile: join(home, 'client.out'),
-    })
-    await running.waitForLine(/"ready":\s?true/, READY_TIMEOUT_MS)
+    const running = await startSdkProcess(language, dir)
     return new Sdk(
       language,
       new ClientProgram(running, { endpoints, sendTimeoutMs, ...requestTimeout }),

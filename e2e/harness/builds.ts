@@ -235,7 +235,7 @@ export const grpcPrograms = {
     const pom = join(e2eFolder, 'grpc', 'java', 'pom.xml')
     const jars = join(cacheFolder, 'grpc', 'java-jars')
     await cached(jars, [pom], async (target) => await copyJars(pom, target))
-    const shared = ['Json', 'Options'].map((name) => {
+    const shared = ['Bodies', 'Deliveries', 'Json', 'Options'].map((name) => {
       return join(e2eFolder, 'java', 'src', 'client', `${name}.java`)
     })
     const sources = [...listFiles(join(e2eFolder, 'grpc', 'java', 'src')), ...shared]

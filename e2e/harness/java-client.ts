@@ -17,6 +17,8 @@ interface JavaClientOptions {
   serializeType?: 'JSON' | 'ROCKETMQ'
   /** Size of the heap (-Xmx) for a client that keeps many messages. The default is 256m. */
   heap?: string
+  /** A logback configuration that replaces the client's own. */
+  logConfiguration?: string
 }
 
 export async function startJavaClient(options: JavaClientOptions): Promise<ClientProgram> {
@@ -37,6 +39,9 @@ export async function startJavaClient(options: JavaClientOptions): Promise<Clien
         // By default, the client would write half a megabyte of logs into the home folder of the user.
         'rocketmq.client.logRoot': join(home, 'logs'),
         'rocketmq.client.localOffsetStoreDir': join(home, 'offsets'),
+        ...(options.logConfiguration === undefined
+          ? {}
+          : { 'rmq.logback.configurationFile': options.logConfiguration }),
       },
     }),
     logFile: join(home, 'client.out'),

@@ -75,6 +75,7 @@ export const SUITES: readonly Suite[] = [
     build: '../../e2e/grpc/build.ts',
     gateFile: 'e2e/grpc/sdks.test.ts',
   }),
+  e2e('combinations', { concurrency: 2, build: '../../e2e/combinations/build.ts' }),
   e2e('interop', { concurrency: 3, gateFile: 'e2e/interop/java.test.ts' }),
   e2e('containers', {
     concurrency: 1,

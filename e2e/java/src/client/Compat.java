@@ -4,6 +4,7 @@ import java.lang.reflect.Method;
 import java.util.Collections;
 import java.util.Map;
 import org.apache.rocketmq.client.MQAdmin;
+import org.apache.rocketmq.common.message.Message;
 
 /** The few places where the 4.x and 5.x client libraries differ in their signatures. */
 final class Compat {
@@ -28,6 +29,11 @@ final class Compat {
     /** Since 5.0 the broker can assign the queues of a consumer. */
     static void letBrokerAssign(Object consumer) throws Exception {
         consumer.getClass().getMethod("setClientRebalance", boolean.class).invoke(consumer, false);
+    }
+
+    /** Timer messages exist since 5.0. */
+    static void setTimer(Message message, String setter, long value) throws Exception {
+        Message.class.getMethod(setter, long.class).invoke(message, value);
     }
 
     /** createTopic got a fourth argument, the topic attributes, in 5.x. */

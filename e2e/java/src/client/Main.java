@@ -104,6 +104,14 @@ public final class Main {
                 return Pulls.lite(options);
             case "default-pull":
                 return Pulls.plain(options);
+            case "publish":
+                return Publisher.publish(options);
+            case "subscribe":
+                return Subscribers.subscribe(options);
+            case "unsubscribe":
+                return Subscribers.unsubscribe(options);
+            case "settle":
+                return Subscribers.DELIVERIES.settle(options);
             case "query":
                 return Lookups.query(options);
             case "view":

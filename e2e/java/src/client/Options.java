@@ -45,6 +45,13 @@ final class Options {
         return values.containsKey(key);
     }
 
+    /** The options of one item of a list: `0.tag=red` gives item 0 the option `tag`. */
+    Options item(int index) {
+        Options item = new Options(new String[0]);
+        item.values.putAll(startingWith(index + "."));
+        return item;
+    }
+
     /** The options that start with a prefix, without it: `property.colour=red` gives `colour -> red`. */
     Map<String, String> startingWith(String prefix) {
         Map<String, String> found = new LinkedHashMap<>();

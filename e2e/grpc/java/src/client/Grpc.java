@@ -20,14 +20,18 @@ public final class Grpc {
         Map<String, Object> run(Options options) throws Exception;
     }
 
-    private static final Map<String, Command> COMMANDS = Map.of(
-        "send", Producers::send,
-        "recall", Producers::recall,
-        "start-consumer", Consumers::start,
-        "stop-consumer", Consumers::stop,
-        "receive", Consumers::receive,
-        "acknowledge", Consumers::acknowledge,
-        "hide", Consumers::hide);
+    private static final Map<String, Command> COMMANDS = Map.ofEntries(
+        Map.entry("send", Producers::send),
+        Map.entry("recall", Producers::recall),
+        Map.entry("start-consumer", Consumers::start),
+        Map.entry("stop-consumer", Consumers::stop),
+        Map.entry("receive", Consumers::receive),
+        Map.entry("acknowledge", Consumers::acknowledge),
+        Map.entry("hide", Consumers::hide),
+        Map.entry("start-publisher", Application::startPublisher),
+        Map.entry("publish", Application::publish),
+        Map.entry("subscribe", Application::subscribe),
+        Map.entry("settle", Application.DELIVERIES::settle));
 
     private Grpc() {
     }

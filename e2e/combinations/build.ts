@@ -1,0 +1,10 @@
+// Builds the clients before the test files start, so that the builds do not compete with tests.
+import { classSharingFlags } from '../harness/apache.ts'
+import { goProgram, grpcPrograms, javaProgram, rocketmqVersions } from '../harness/builds.ts'
+
+await Promise.all([
+  javaProgram('client', rocketmqVersions.current),
+  classSharingFlags(),
+  goProgram(),
+  grpcPrograms.java(),
+])

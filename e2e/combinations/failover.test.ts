@@ -1,0 +1,3 @@
+import { describeCases } from './suite.ts'
+
+describeCases('failover')
