@@ -55,7 +55,7 @@ export const DEDUP_BUGS: readonly PlantedBug[] = [
   {
     name: 'dedup-deleted-topic',
     simulator: 'dedup',
-    seed: 3,
+    seed: 4,
     what: 'a message of a deleted topic counts as an original',
     rule: /^(?:lost|stuck):/,
     file: 'packages/broker/src/send/dedup/duplicate-checks.ts',
