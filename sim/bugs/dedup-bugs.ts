@@ -55,7 +55,7 @@ export const DEDUP_BUGS: readonly PlantedBug[] = [
   {
     name: 'dedup-deleted-topic',
     simulator: 'dedup',
-    seed: 4,
+    seed: 5,
     what: 'a message of a deleted topic counts as an original',
     rule: /^(?:lost|stuck):/,
     file: 'packages/broker/src/send/dedup/duplicate-checks.ts',
