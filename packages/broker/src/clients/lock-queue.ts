@@ -30,7 +30,7 @@ export function lockQueueHandlers({ locks }: { locks: RebalanceLockManager }): H
       masterOnly: AT_MASTER.lock,
       forwarded: true,
       header: LockBatchMqRequestHeader,
-      handle: ({ body, caller }) => {
+      handle: ({ body, caller, connection, opaque }) => {
         const data = decodeBody(LockBatchRequestBody, body)
         if (isMalformed(data)) {
           return refuse(ResponseCode.SYSTEM_ERROR, `${data.code}: ${data.detail}`)
@@ -38,7 +38,8 @@ export function lockQueueHandlers({ locks }: { locks: RebalanceLockManager }): H
         const { consumerGroup, mqSet, clientId } = data
         const refusal = locks.refusal()
         if (refusal !== null) return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, refusal)
-        const lockOKMQSet = locks.tryLockBatch(consumerGroup, mqSet, clientId, caller)
+        const request = { client: connection.remoteAddress, opaque }
+        const lockOKMQSet = locks.tryLockBatch(consumerGroup, mqSet, clientId, caller, request)
         const answer = success(encodeBody(LockBatchResponseBody, { lockOKMQSet: [...lockOKMQSet] }))
         const kept = locks.whenCommitted(consumerGroup, lockOKMQSet)
         return kept === null
@@ -53,7 +54,7 @@ export function lockQueueHandlers({ locks }: { locks: RebalanceLockManager }): H
       masterOnly: AT_MASTER.lock,
       forwarded: true,
       header: UnlockBatchMqRequestHeader,
-      handle: ({ body }) => {
+      handle: ({ body, connection, oneway, opaque }) => {
         const data = decodeBody(UnlockBatchRequestBody, body)
         if (isMalformed(data)) {
           return refuse(ResponseCode.SYSTEM_ERROR, `${data.code}: ${data.detail}`)
@@ -61,7 +62,8 @@ export function lockQueueHandlers({ locks }: { locks: RebalanceLockManager }): H
         // The log takes no record at the moment, so the next master would keep the queues locked.
         const refusal = locks.refusal()
         if (refusal !== null) return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, refusal)
-        locks.unlockBatch(data.consumerGroup, data.mqSet, data.clientId)
+        const request = oneway ? { client: connection.remoteAddress, opaque } : undefined
+        locks.unlockBatch(data.consumerGroup, data.mqSet, data.clientId, request)
         return success()
       },
     }),

@@ -23,6 +23,14 @@ interface LockEntry {
   recordEnd: number
   /** Unknown for a lock from the log, until its client renews it. */
   caller?: Caller | undefined
+  request?: LockRequest | undefined
+}
+
+/** Identifies a request. Clients number their requests in the order in which they make them. */
+export interface LockRequest {
+  /** ip:port */
+  readonly client: string
+  readonly opaque: number
 }
 
 /** The log of a Raft group, from which the next master learns who holds which queue. */
@@ -107,11 +115,16 @@ export class RebalanceLockManager {
     queues: readonly LockedQueue[],
     clientId: string,
     caller?: Caller,
+    request?: LockRequest,
   ): LockedQueue[] {
     const nowMs = this.clock.monotonicMs()
     const taken = new Set<string>()
     const held = queues.filter((queue) => this.tryLock(group, keyOf(queue), clientId, nowMs, taken))
-    for (const queue of held) this.groups.get(group)!.get(keyOf(queue))!.caller = caller
+    for (const queue of held) {
+      const lock = this.groups.get(group)!.get(keyOf(queue))!
+      lock.caller = caller
+      lock.request = request
+    }
     if (this.log === null || taken.size === 0) return held
     const recordEnd = this.log.write(group, [...taken], clientId)
     if (recordEnd === -1) {
@@ -137,13 +150,22 @@ export class RebalanceLockManager {
     return log.isCommitted(end) ? null : new Promise((resolve) => log.whenCommitted(end, resolve))
   }
 
-  /** Frees those of the queues that this client holds; locks of other clients stay. */
-  unlockBatch(group: string, queues: readonly LockedQueue[], clientId: string): void {
+  /**
+   * Frees those of the queues that this client holds; locks of other clients stay. A client's next lock request can overtake
+   * its `oneway` unlock, which then must not free that lock.
+   */
+  unlockBatch(
+    group: string,
+    queues: readonly LockedQueue[],
+    clientId: string,
+    oneway?: LockRequest,
+  ): void {
     const locks = this.groups.get(group)
     const freed = new Set<string>()
     for (const queue of queues) {
       const key = keyOf(queue)
-      if (locks?.get(key)?.clientId === clientId) freed.add(key)
+      const lock = locks?.get(key)
+      if (lock?.clientId === clientId && !isOvertaken(oneway, lock.request)) freed.add(key)
     }
     if (freed.size === 0) return
     this.drop(group, freed)
@@ -244,4 +266,10 @@ export class RebalanceLockManager {
 
 function keyOf(queue: LockedQueue): string {
   return `${queue.topic}@${queue.brokerName}@${queue.queueId}`
+}
+
+/** Request numbers are 32-bit integers that wrap around. */
+function isOvertaken(unlock: LockRequest | undefined, lock: LockRequest | undefined): boolean {
+  if (unlock === undefined || unlock.client !== lock?.client) return false
+  return ((unlock.opaque - lock.opaque) | 0) < 0
 }
