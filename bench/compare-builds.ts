@@ -1,21 +1,26 @@
-// Compares the send throughput of two builds at 1x64, for differences that the scenarios cannot resolve.
-//   node bench/compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS] [OTHER_TOPIC_ATTRIBUTES]
+// Compares the throughput of two builds with 64 requests in flight, for differences that the scenarios cannot resolve.
+//   node bench/compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS] [OTHER_TOPIC_ATTRIBUTES] [--load send|batch|pull]
 // Short alternating turns cancel changes in the machine's speed. Fresh pairs of processes average out the JIT compiler.
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { encodeBatch } from '@apogee/protocol'
 import { freePorts, RunningProcess } from '../e2e/harness/processes.ts'
 import { createTopic } from '../e2e/harness/raw-client.ts'
 import { writeConf } from '../e2e/harness/target.ts'
 import { brokerConf } from './candidates/start-candidate.ts'
+import { PullConnection } from './load/pull-connection.ts'
 import { isStored, SendConnection } from './load/send-connection.ts'
 import { sendBody, sendTemplates } from './load/send-templates.ts'
 import { median } from './measure/statistics.ts'
 
 const IN_FLIGHT = 64
-const WARMUP_MESSAGES = 200_000
 const TURNS = 200
-const TURN_MESSAGES = 1000
+/** Requests in each turn. The warmup has as many as all turns together. */
+const TURN_REQUESTS = { send: 1000, batch: 128, pull: 512 }
+const BATCH = { messages: 16, bodySize: 128 }
+const PULL_MESSAGES = 4
 const BOOT_TIMEOUT_MS = 30_000
 const LOAD = {
   topicPrefix: 'BenchTopic',
@@ -30,10 +35,12 @@ interface Build {
   attributes?: string
 }
 
-/** Sends `count` messages, and resolves to the milliseconds that it took. */
-type Send = (count: number) => Promise<number>
+type Load = keyof typeof TURN_REQUESTS
 
-async function startBuild({ bin, ...topic }: Build, cleanup: AsyncDisposableStack): Promise<Send> {
+/** Makes `count` requests, and resolves to the milliseconds that it took. */
+type Turn = (count: number) => Promise<number>
+
+async function startBuild({ bin, ...topic }: Build, cleanup: AsyncDisposableStack): Promise<Turn> {
   const folder = cleanup.use(mkdtempDisposableSync(join(tmpdir(), 'apogee-bench-'))).path
   const port = (await freePorts(4)) + 2
   const conf = writeConf(folder, 'broker.conf', brokerConf({ folder, flush: 'async' }, port))
@@ -43,12 +50,29 @@ async function startBuild({ bin, ...topic }: Build, cleanup: AsyncDisposableStac
   cleanup.defer(() => broker.kill())
   await broker.waitForLine(/boot success/, BOOT_TIMEOUT_MS)
   await createTopic(`127.0.0.1:${port}`, LOAD.topicPrefix, LOAD.queues, topic)
-  const frames = {
-    templates: sendTemplates(LOAD),
-    templateStart: 0,
-    templateStep: 1,
-    body: sendBody(LOAD.bodySize),
-  }
+  const send = await startSends(bin, port, cleanup)
+  if (load !== 'pull') return send
+  await send(TURN_REQUESTS.pull * PULL_MESSAGES * LOAD.queues)
+  return (count) => pull(port, count)
+}
+
+function batchBody(): Buffer {
+  const messages = Array.from({ length: BATCH.messages }, (_, index) => {
+    const properties = { WAIT: 'true', TAGS: 'TagA', UNIQ_KEY: String(index).padStart(32, '0') }
+    return {
+      flag: 0,
+      body: sendBody(BATCH.bodySize),
+      properties: new Map(Object.entries(properties)),
+    }
+  })
+  return encodeBatch(messages)
+}
+
+async function startSends(bin: string, port: number, cleanup: AsyncDisposableStack): Promise<Turn> {
+  const isBatch = load === 'batch'
+  const body = isBatch ? batchBody() : sendBody(LOAD.bodySize)
+  const templates = sendTemplates({ ...LOAD, bodySize: body.length, isBatch })
+  const frames = { templates, templateStart: 0, templateStep: 1, body }
   let turn = Promise.withResolvers<void>()
   const connection = new SendConnection(
     { host: '127.0.0.1', port, tls: false, form: LOAD.form, inFlightMax: IN_FLIGHT, ...frames },
@@ -77,21 +101,61 @@ async function startBuild({ bin, ...topic }: Build, cleanup: AsyncDisposableStac
   }
 }
 
+/** Pulls the same messages repeatedly, a few at a time, so that the cost of the request dominates. */
+async function pull(port: number, count: number): Promise<number> {
+  const done = Promise.withResolvers<void>()
+  const queues = Array.from({ length: IN_FLIGHT }, (_, i) => ({
+    queueId: i % LOAD.queues,
+    offset: 0,
+  }))
+  const end = Math.min(count / IN_FLIGHT, TURN_REQUESTS.pull) * PULL_MESSAGES
+  let reading = IN_FLIGHT
+  const wantsMore = (_queueId: number, nextOffset: number): boolean => {
+    if (nextOffset < end) return true
+    if (--reading === 0) done.resolve()
+    return false
+  }
+  const server = { host: '127.0.0.1', port, tls: false }
+  const topic = LOAD.topicPrefix
+  const connection = new PullConnection(
+    { ...server, group: 'bench', topic, queues, batchMax: PULL_MESSAGES, commits: true },
+    { record: () => {}, wantsMore },
+  )
+  await connection.start()
+  const startedMs = performance.now()
+  await done.promise
+  const tookMs = performance.now() - startedMs
+  connection.close()
+  return tookMs
+}
+
 /** Returns the throughput of `second` divided by that of `first`. */
 async function ratioOf(first: Build, second: Build): Promise<number> {
   await using cleanup = new AsyncDisposableStack()
   const [a, b] = [await startBuild(first, cleanup), await startBuild(second, cleanup)]
-  await Promise.all([a(WARMUP_MESSAGES), b(WARMUP_MESSAGES)])
+  const count = TURN_REQUESTS[load]
+  await Promise.all([a(count * TURNS), b(count * TURNS)])
   const ratios: number[] = []
-  while (ratios.length < TURNS) ratios.push((await a(TURN_MESSAGES)) / (await b(TURN_MESSAGES)))
+  while (ratios.length < TURNS) ratios.push((await a(count)) / (await b(count)))
   return median(ratios)
 }
 
-const [baselineBin, otherBin, pairs = '20', attributes = ''] = process.argv.slice(2)
-if (baselineBin === undefined || otherBin === undefined || !(Number(pairs) >= 2))
+const { positionals, values } = parseArgs({
+  allowPositionals: true,
+  options: { load: { type: 'string', default: 'send' } },
+})
+const [baselineBin, otherBin, pairs = '20', attributes = ''] = positionals
+const isLoad = (name: string): name is Load => Object.hasOwn(TURN_REQUESTS, name)
+if (
+  baselineBin === undefined ||
+  otherBin === undefined ||
+  !(Number(pairs) >= 2) ||
+  !isLoad(values.load)
+)
   throw new Error(
-    'usage: compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS, at least 2] [ATTRIBUTES]',
+    'usage: compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS, at least 2] [ATTRIBUTES] [--load send|batch|pull]',
   )
+const load: Load = values.load
 const baseline = { bin: baselineBin }
 const other = { bin: otherBin, attributes }
 const results: number[] = []

@@ -13,6 +13,8 @@ interface TemplateOptions {
   dueOverMs?: number
   user?: string
   keys?: number
+  /** Whether the body is a batch. */
+  isBatch?: boolean
 }
 
 export interface SendTemplate {
@@ -71,6 +73,7 @@ function templatesWith(
           ? KEY_MARK
           : String(ownKey * options.queues + queue).padStart(KEY_MARK.length, '0')
       const plain = sendFields(name, queue, options.queues, key, properties)
+      if (options.isBatch === true) plain['m'] = 'true'
       const fields = user === '' ? plain : signFields(plain, sendBody(bodySize), user)
       const { bytes, opaqueAt } = encodeFrame({
         code: RequestCode.SEND_MESSAGE_V2,
