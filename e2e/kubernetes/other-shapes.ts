@@ -124,6 +124,8 @@ async function sendFromOutside(
     const args = ['netns', 'exec', OUTSIDE_HOST, process.execPath, apogeeBin, ...words]
     return mustRun({ command: 'ip', args, env, timeoutMs: WAIT_MS })
   }
+  // kube-proxy opens a node port a moment after its pod is ready. This command fails unless it reaches every broker.
+  await until('the node ports', WAIT_MS, async () => (await outside('cluster', 'list')) !== '')
   await outside('topic', 'create', 'orders', '--readQueueNums=1', '--writeQueueNums=1')
   await outside('send', 'orders', '--lines', '--file', cluster.file('one\ntwo\n'))
   const read = await outside('tail', 'orders', '--from=first', '--no-follow', '--format={{broker}}')
