@@ -151,8 +151,8 @@ export class RebalanceLockManager {
   }
 
   /**
-   * Frees those of the queues that this client holds; locks of other clients stay. A client's next lock request can overtake
-   * its `oneway` unlock, which then must not free that lock.
+   * Frees those of the queues that this client holds; locks of other clients stay. A client's next lock request can
+   * overtake its `oneway` unlock, which then must not free that lock.
    */
   unlockBatch(
     group: string,
