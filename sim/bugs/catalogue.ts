@@ -129,7 +129,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'tail-not-cut',
     simulator: 'cluster:dledger',
-    seed: 25,
+    seed: 31,
     what: 'messages that a new leader does not have stay in the log (rocketmq#10666)',
     file: `${STORE}/raft-log.ts`,
     find: 'this.parts.log.truncate(to, done)',
@@ -223,7 +223,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'checkpoint-runs-ahead',
     simulator: 'cluster:multi-master',
-    seed: 21,
+    seed: 108,
     what: 'a checkpoint speaks of queues that are not on the disk (rocketmq#678)',
     file: `${STORE}/lifecycle/checkpointing.ts`,
     find: 'dispatchedThrough: this.dispatchedThrough()',
