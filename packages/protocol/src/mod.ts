@@ -216,12 +216,14 @@ export { formatProperties, parseProperties, propertyFits } from './message/prope
 export {
   copyProperties,
   findProperty,
+  hasOnlyOtherProperties,
   PropertyNameSet,
   PropertySlot,
   PropertySpan,
   PropertySpans,
   scanProperties,
   slotMask,
+  slotNames,
 } from './message/property-bytes.ts'
 export {
   bodySizeOffset,

@@ -1,13 +1,15 @@
 import {
   BatchEntryView,
   type Frame,
+  hasOnlyOtherProperties,
   inspectBatchEntry,
   isRetryTopic,
   MessageConst,
   PROPERTIES_MAX_SIZE,
-  type PropertyNameSet,
+  PropertyNameSet,
   PropertySlot,
   parseProperties,
+  propertiesRemovedBy,
   SystemTopic,
   type UniqKeySource,
   WaitingRecordProperty,
@@ -19,7 +21,7 @@ import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { LiteTopics } from '../topic/lite-topics.ts'
 import { appendRefusal } from './append-refusal.ts'
 import { toLiteTopic } from './lite-message.ts'
-import { SendOptions, type SendOptionsDeps } from './send-options.ts'
+import { OPTION_NAMES, SendOptions, type SendOptionsDeps } from './send-options.ts'
 import type { SendRequest, SendServices } from './send-request.ts'
 import { removedBySend, StoredProperties } from './stored-properties.ts'
 import { toWaitingTopic } from './waiting-message.ts'
@@ -33,6 +35,10 @@ const RETRY = removedBySend('send-back', 'client-retry')
 const WAITING_RETRY = removedBySend('send-back', 'client-retry', 'wait')
 const DEAD_LETTER = removedBySend('send-back')
 const WAITING_DEAD_LETTER = removedBySend('send-back', 'wait')
+/** A message without any of these has no options, was not received, and is stored with all its properties. */
+const NOT_PLAIN = new PropertyNameSet([
+  ...new Set([...propertiesRemovedBy('send', 'forward'), ...OPTION_NAMES]),
+])
 
 export interface MessageRulesDeps extends Pick<SendServices, 'clock'>, SendOptionsDeps {
   stats: BrokerStats
@@ -50,6 +56,8 @@ export class MessageRules {
   private readonly deps: MessageRulesDeps
   private readonly request: SendRequest
   private readonly entry = new BatchEntryView()
+  /** Whether no message of the current batch needs its properties rewritten. This saves a second pass over them. */
+  private isPlainBatch = false
 
   constructor(deps: MessageRulesDeps, request: SendRequest) {
     this.deps = deps
@@ -108,9 +116,13 @@ export class MessageRules {
   /** Checks the options of each message of a batch that `checkBatch` has accepted. */
   checkEntries(draft: RecordDraft, frame: Frame): boolean {
     const { entry, options, properties } = this
+    this.isPlainBatch = true
     for (let at = frame.bodyStart; at < frame.end; at += entry.totalSize) {
       inspectBatchEntry(frame.buffer, at, frame.end, entry)
-      properties.scan(frame.buffer, entry.propertiesStart, entry.propertiesEnd)
+      const { propertiesEnd, propertiesStart } = entry
+      if (hasOnlyOtherProperties(frame.buffer, propertiesStart, propertiesEnd, NOT_PLAIN)) continue
+      this.isPlainBatch = false
+      properties.scan(frame.buffer, propertiesStart, propertiesEnd)
       if (!options.read(properties) || !options.checkBatchable()) return false
       draft.waitStore ||= properties.isReceived
     }
@@ -121,9 +133,11 @@ export class MessageRules {
   draftEntry(draft: RecordDraft, frame: Frame, at: number): number {
     const { entry, properties } = this
     inspectBatchEntry(frame.buffer, at, frame.end, entry)
-    properties.write(frame.buffer, entry.propertiesStart, entry.propertiesEnd)
+    const { propertiesEnd, propertiesStart } = entry
+    if (this.isPlainBatch) properties.writeUnchanged(frame.buffer, propertiesStart, propertiesEnd)
+    else properties.write(frame.buffer, propertiesStart, propertiesEnd)
     if (properties.isReceived && !this.request.isSendBack) {
-      properties.write(frame.buffer, entry.propertiesStart, entry.propertiesEnd, FORWARDED)
+      properties.write(frame.buffer, propertiesStart, propertiesEnd, FORWARDED)
     }
     draft.flag = entry.flag
     draft.body = frame.buffer

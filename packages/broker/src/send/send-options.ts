@@ -7,6 +7,7 @@ import {
   ResponseCode,
   SystemTopic,
   slotMask,
+  slotNames,
 } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { isUsed, isUsedTimer, USED_TRANSACTION_MARK } from '../redelivery/used-options.ts'
@@ -40,6 +41,8 @@ const OPTIONS =
     PropertySlot.INNER_NUM,
     PropertySlot.INNER_MULTI_DISPATCH,
   )
+/** The properties that can ask for an option. */
+export const OPTION_NAMES: readonly string[] = slotNames(OPTIONS)
 /** The flag of a rollback contains the bit of a prepared message. A record with either would never reach a consumer. */
 const OPTION_FLAGS = MessageSysFlag.TRANSACTION_PREPARED | MessageSysFlag.INNER_BATCH
 

@@ -77,13 +77,26 @@ export class StoredProperties {
 
   /** Rewrites the properties in [start, end) of `source`; −1 as start means none. */
   write(source: Buffer, start: number, end: number, removed: PropertyNameSet = REMOVED): void {
-    const { bytes, spans, suffix } = this
+    const { bytes, spans } = this
     this.source = source
     if (start < 0) {
       spans.clear()
       this.end = 0
     } else this.end = copyProperties(source, start, end, bytes, 0, removed, spans)
     if (spans.has(PropertySlot.UNIQ_KEY)) this.noteUniqKey(source)
+    this.addSuffix()
+  }
+
+  /** Like `write`, for valid properties of which none is removed. It does not find the client's properties. */
+  writeUnchanged(source: Buffer, start: number, end: number): void {
+    this.spans.clear()
+    copyBytes(this.bytes, 0, source, start, end)
+    this.end = end - start
+    this.addSuffix()
+  }
+
+  private addSuffix(): void {
+    const { bytes, suffix } = this
     this.contentEnd = this.end
     if (this.end !== this.suffixAt) copyBytes(bytes, this.end, suffix, 0, suffix.length)
     this.suffixAt = this.end

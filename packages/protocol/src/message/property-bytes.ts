@@ -125,6 +125,11 @@ export function slotMask(...slots: PropertySlot[]): number {
   return slots.reduce<number>((mask, slot) => mask | (1 << slot), 0)
 }
 
+/** Returns the names of the properties in a `slotMask`. */
+export function slotNames(mask: number): string[] {
+  return SLOT_NAMES.filter((_, slot) => (mask & (1 << slot)) !== 0)
+}
+
 const SLOTS = new FieldKeys(Object.fromEntries(SLOT_NAMES.map((name, slot) => [name, slot])))
 const cache = new WordCache()
 const copier = new WordCopier()
@@ -222,4 +227,22 @@ export function scanProperties(
     if (nameEnd > entry && entryEnd > nameEnd + 1) spans.note(buffer, entry, nameEnd, entryEnd)
     entry = entryEnd + 1
   }
+}
+
+/** Whether [start, end) consists of valid entries that end with their separator, and none has one of `names`. */
+export function hasOnlyOtherProperties(
+  buffer: Uint8Array,
+  start: number,
+  end: number,
+  names: PropertyNameSet,
+): boolean {
+  const words = cache.of(buffer)
+  for (let entry = start; entry < end; ) {
+    const nameEnd = findByte(words, entry, end, NAME_VALUE_SEPARATOR)
+    const entryEnd = findByte(words, entry, end, PROPERTY_SEPARATOR)
+    const isValid = nameEnd > entry && entryEnd > nameEnd + 1 && entryEnd < end
+    if (!isValid || names.has(buffer, entry, nameEnd)) return false
+    entry = entryEnd + 1
+  }
+  return true
 }
