@@ -9,7 +9,7 @@
 {{- define "apogee.repairAdvice" -}}
 If pods were already failing, the rollout can stall. Once it has started, replace the pods that are not ready:
 
-  kubectl delete pod -n {{ .Release.Namespace }} $(kubectl get pod {{ include "apogee.serverPods" . }} --no-headers | awk -F '[ /]+' '$2 < $3 { print $1 }')
+  kubectl delete pod -n {{ .Release.Namespace }} --ignore-not-found $(kubectl get pod {{ include "apogee.serverPods" . }} --no-headers | awk -F '[ /]+' '$2 < $3 { print $1 }')
 
 If you changed TLS, access control or the cluster secret and new pods cannot join, restart all pods (this causes downtime):
 
