@@ -11,7 +11,9 @@ import { NodeScene } from './node-scene.ts'
 
 const RATE = 10
 const COUNT = 10 * RATE
-const TTL_S = 30
+/** A Java consumer that drops the heartbeat after its first rebalance receives nothing until the next one, 30 s later. */
+const TTL_S = 60
+const WAIT_MS = 90_000
 const JAVA_GROUPS = { push: {}, orderly: { orderly: true }, broadcast: { model: 'BROADCASTING' } }
 
 function assertPaced(
@@ -32,7 +34,7 @@ describe('rate limits and TTL', { skip: chosenTarget() !== 'apogee' }, () => {
   const scene = new NodeScene('limits')
 
   test('unmodified clients are throttled, and skip expired messages', {
-    timeout: 180_000,
+    timeout: 360_000,
   }, async (t) => {
     const { context, sdk, servers } = scene
     const { brokerAddr: b, namesrvAddr } = servers
@@ -67,7 +69,7 @@ describe('rate limits and TTL', { skip: chosenTarget() !== 'apogee' }, () => {
       await mqadmin.run('updateSubGroup', { b, g, d: true })
       match((await mqadmin.run('getConsumerConfig', { g })).output, /max\.receive\.tps=10/)
     }
-    await until('the old messages have expired', 60_000, async () => Date.now() > expiredMs)
+    await until('the old messages have expired', WAIT_MS, async () => Date.now() > expiredMs)
     await java.run('send', { topic, count: COUNT, prefix: 'live', defaults: true })
     await sdk.consume('push', topic, grpc)
     for (const [name, mode] of Object.entries(JAVA_GROUPS))
@@ -79,13 +81,15 @@ describe('rate limits and TTL', { skip: chosenTarget() !== 'apogee' }, () => {
         defaults: true,
         ...mode,
       })
-    await java.run('await-consumer', { name: 'push', expected: RATE })
+    await java.run('await-consumer', { name: 'push', expected: RATE, timeoutMs: WAIT_MS })
     match(
       await scene.command('group', 'why', 'push', '--interval', '1'),
       /max\.receive\.tps=10[\s\S]*50 messages/,
     )
-    for (const name of Object.keys(JAVA_GROUPS))
-      assertPaced(name, (await java.run('await-consumer', { name, expected: COUNT })).received)
+    for (const name of Object.keys(JAVA_GROUPS)) {
+      const wanted = { name, expected: COUNT, timeoutMs: WAIT_MS }
+      assertPaced(name, (await java.run('await-consumer', wanted)).received)
+    }
     assertPaced(grpc, await sdk.awaitDeliveries(grpc, COUNT))
   })
 })
