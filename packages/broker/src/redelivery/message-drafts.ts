@@ -9,7 +9,9 @@ import {
   SystemTopic,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
-import { SCHEDULE_BYTES } from '../topic/waiting-topics.ts'
+import { SCHEDULE_BYTES, TIMER_BYTES } from '../topic/waiting-topics.ts'
+
+// The `draft…` functions leave the topic and queue to the caller.
 
 const NO_ADDRESS: Uint8Array = new Uint8Array(4)
 
@@ -68,9 +70,15 @@ export function draftContent(draft: RecordDraft, message: MessageExt): void {
   draft.waitStore = true
 }
 
-/** Moves the draft to the queue of a delay level. The other functions here leave the topic and queue to the caller. */
+/** Moves the draft to the queue of a delay level. */
 export function toScheduleTopic(draft: RecordDraft, level: number): void {
   draft.topic = SystemTopic.SCHEDULE
   draft.topicBytes = SCHEDULE_BYTES
   draft.queueId = level - 1
+}
+
+export function toTimerTopic(draft: RecordDraft): void {
+  draft.topic = SystemTopic.TIMER
+  draft.topicBytes = TIMER_BYTES
+  draft.queueId = 0
 }

@@ -22,7 +22,7 @@ import {
 import { type MessageStore, ROOM_RESERVE } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { draftNew } from '../redelivery/message-drafts.ts'
+import { draftNew, toTimerTopic } from '../redelivery/message-drafts.ts'
 import { appendDraft } from '../redelivery/stored-appends.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { replicaShortage } from '../replication/replica-shortage.ts'
@@ -31,7 +31,6 @@ import { parseRecallHandle, RECALL_TAG, type RecallHandle } from '../timer/recal
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import { TIMER_DISABLED } from '../timer/timer-time.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
-import { TIMER_BYTES } from '../topic/waiting-topics.ts'
 
 export interface RecallDeps {
   config: BrokerConfig
@@ -80,9 +79,7 @@ async function recall(
   const properties = recallProperties(handle, header.producerGroup ?? '', deps)
   const host = { address: connection.remoteHost, port: connection.remotePort }
   draftNew(draft, BODY, properties, host, clock.wallMs())
-  draft.topic = SystemTopic.TIMER
-  draft.topicBytes = TIMER_BYTES
-  draft.queueId = 0
+  toTimerTopic(draft)
   deps.timers.detectClockJump()
   const { isStored, size } = await appendDraft(store, ROOM_RESERVE)
   if (!isStored) return refuse(SYSTEM_ERROR, 'recall failed, the recall was not stored')

@@ -10,8 +10,8 @@ import {
   SystemTopic,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
-import { toScheduleTopic } from '../redelivery/message-drafts.ts'
-import { HALF_BYTES, TIMER_BYTES } from '../topic/waiting-topics.ts'
+import { toScheduleTopic, toTimerTopic } from '../redelivery/message-drafts.ts'
+import { HALF_BYTES } from '../topic/waiting-topics.ts'
 import type { SendOptions } from './send-options.ts'
 import type { SendRequest } from './send-request.ts'
 import type { StoredProperties } from './stored-properties.ts'
@@ -39,12 +39,6 @@ export function toWaitingTopic(
   if (level > 0) toScheduleTopic(draft, level)
   else toTimerTopic(draft)
   return true
-}
-
-function toTimerTopic(draft: RecordDraft): void {
-  draft.topic = SystemTopic.TIMER
-  draft.topicBytes = TIMER_BYTES
-  draft.queueId = 0
 }
 
 function toHalfTopic(

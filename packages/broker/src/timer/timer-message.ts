@@ -21,10 +21,9 @@ import {
   WaitingRecordProperty,
 } from '@apogee/protocol'
 import { type RecordDraft, timerCodeOf } from '@apogee/store'
-import { fitDraft } from '../redelivery/message-drafts.ts'
+import { fitDraft, toTimerTopic } from '../redelivery/message-drafts.ts'
 import { asUsed } from '../redelivery/used-options.ts'
 import { DueMessage, type DueMessageDeps } from '../schedule/due-message.ts'
-import { TIMER_BYTES } from '../topic/waiting-topics.ts'
 import { ANY_TIME, type TimerOrigin } from './core/recalls.ts'
 import type { RolledRecord } from './core/replaced-records.ts'
 import { RECALL_TAG } from './recall-handle.ts'
@@ -121,9 +120,7 @@ export class TimerMessage {
     ])
     draft.setProperties(bytes, end + bytes.write(added, end))
     fitDraft(draft)
-    draft.topic = SystemTopic.TIMER
-    draft.topicBytes = TIMER_BYTES
-    draft.queueId = 0
+    toTimerTopic(draft)
     return true
   }
 
@@ -150,9 +147,7 @@ export class TimerMessage {
       [MessageConst.TIMER_OUT_MS, String(outOfDue(nowMs + waitMs))],
     ])
     draft.setProperties(bytes, end + bytes.write(added, end))
-    draft.topic = SystemTopic.TIMER
-    draft.topicBytes = TIMER_BYTES
-    draft.queueId = 0
+    toTimerTopic(draft)
     return true
   }
 

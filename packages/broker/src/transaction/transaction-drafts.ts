@@ -7,10 +7,10 @@ import {
   SystemTopic,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
-import { draftCopy, draftNew } from '../redelivery/message-drafts.ts'
+import { draftCopy, draftNew, toScheduleTopic, toTimerTopic } from '../redelivery/message-drafts.ts'
 import { USED_TRANSACTION_MARK } from '../redelivery/used-options.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
-import { HALF_BYTES, SCHEDULE_BYTES, TIMER_BYTES } from '../topic/waiting-topics.ts'
+import { HALF_BYTES } from '../topic/waiting-topics.ts'
 import { OP_TAG } from './core/op-body.ts'
 import { realQueueIdOf } from './half-record.ts'
 
@@ -44,15 +44,8 @@ export function draftCommitted(
   draft.topic = topic.topicName
   draft.topicBytes = topic.topicBytes
   draft.queueId = topic.queueFor(realQueueIdOf(half))
-  if (level > 0) {
-    draft.topic = SystemTopic.SCHEDULE
-    draft.topicBytes = SCHEDULE_BYTES
-    draft.queueId = level - 1
-  } else if (outMs > 0) {
-    draft.topic = SystemTopic.TIMER
-    draft.topicBytes = TIMER_BYTES
-    draft.queueId = 0
-  }
+  if (level > 0) toScheduleTopic(draft, level)
+  else if (outMs > 0) toTimerTopic(draft)
   draft.sysFlag |= MessageSysFlag.TRANSACTION_COMMIT
   draft.preparedTransactionOffset = half.physicalOffset
 }
