@@ -2,6 +2,7 @@
 export { BackupMachine, FOLDER as BACKUP_FOLDER } from '../backup/testing/backup-machine.ts'
 export { DedupTable } from '../send/dedup/dedup-table.ts'
 export { sendResultOf, TopicRequests } from './dedup.ts'
+export { largeGroup, largeTopic, type TableSizes, writeLargeTables } from './large-tables.ts'
 export { ackHeader, type Popped, popFields, poppedFrom } from './pop.ts'
 export { mapPort } from './port-mapping.ts'
 export { REMOVALS } from './removals.ts'

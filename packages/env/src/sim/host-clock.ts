@@ -6,13 +6,15 @@ import type { Clock, Timer } from '../ports.ts'
  */
 export class HostClock implements Clock {
   private readonly clock: Clock
+  private readonly onTask: (() => void) | undefined
   private wallSkewMs: number
   private paused = false
   private stopped = false
   private late: (() => void)[] = []
 
-  constructor(clock: Clock, options: { wallSkewMs?: number } = {}) {
+  constructor(clock: Clock, options: { wallSkewMs?: number; onTask?: () => void } = {}) {
     this.clock = clock
+    this.onTask = options.onTask
     this.wallSkewMs = options.wallSkewMs ?? 0
   }
 
@@ -78,7 +80,11 @@ export class HostClock implements Clock {
 
   private run(task: () => void): void {
     if (this.stopped) return
-    if (this.paused) this.late.push(task)
-    else task()
+    if (this.paused) {
+      this.late.push(task)
+      return
+    }
+    this.onTask?.()
+    task()
   }
 }

@@ -58,6 +58,8 @@ export class SimWorld {
 export class SimHost {
   /** Changed only by `SimWorld.moveHost`. */
   address: string
+  /** Called before each event of the host's process. */
+  onTask: (() => void) | null = null
   private readonly world: SimWorld
   private readonly prng: Prng
   private readonly diskOptions: Omit<SimDiskOptions, 'clock' | 'prng'>
@@ -88,7 +90,8 @@ export class SimHost {
   /** Starts a process and returns its ports. A process that still runs is killed first. */
   boot(): Env {
     if (this.clock !== null) this.kill()
-    const clock = new HostClock(this.world.clock, { wallSkewMs: this.wallSkewMs })
+    const onTask = (): void => this.onTask?.()
+    const clock = new HostClock(this.world.clock, { wallSkewMs: this.wallSkewMs, onTask })
     this.clock = clock
     // Completions of disk calls run on the process's clock, so that they pause and stop with the process.
     this.current = this.current.crash(processKill(this.prng.fork()), clock)

@@ -1,2 +1,3 @@
 // For tests in other packages.
 export { ManualClock } from './manual-clock.ts'
+export { assertShortTurns, longestTurn, TURN_STEPS_MAX, type Turn } from './turn-work.ts'
