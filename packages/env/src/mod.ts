@@ -26,5 +26,5 @@ export type {
   TlsIdentity,
 } from './ports.ts'
 export { isHostName, LOOKUP_TIMEOUT_MS } from './resolver.ts'
-export { TimeSlices } from './time-slices.ts'
+export { inSlices, runInSlices, TimeSlices } from './time-slices.ts'
 export { asPromise, sleep, within } from './waits.ts'

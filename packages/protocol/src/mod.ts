@@ -2,6 +2,7 @@ export * from './access/requests.ts'
 export * from './access/users.ts'
 export * from './access/users-file.ts'
 export * from './backup/requests.ts'
+export { type BodySource, decodeBodySteps, encodeBodySteps } from './body/body-steps.ts'
 export { type BodyCodec, type BodyEntry, decodeBody, encodeBody } from './body/codec.ts'
 export * from './body/connection.ts'
 export * from './body/group-sums.ts'
@@ -10,7 +11,16 @@ export * from './body/heartbeat.ts'
 export * from './body/history.ts'
 export { parseFastjson } from './body/json-reader.ts'
 export { JsonMap, type JsonValue } from './body/json-value.ts'
-export { type JsonOutput, JsonPairs, writeFastjson } from './body/json-writer.ts'
+export {
+  JSON_PIECE_LENGTH,
+  JsonItems,
+  JsonMembers,
+  type JsonOutput,
+  JsonPairs,
+  jsonText,
+  writeFastjson,
+  writeJsonSteps,
+} from './body/json-writer.ts'
 export * from './body/leases.ts'
 export * from './body/lists.ts'
 export * from './body/lite.ts'

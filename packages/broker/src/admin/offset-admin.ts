@@ -1,10 +1,13 @@
+import { inSlices } from '@apogee/env'
 import {
   ApogeeRequestCode,
   CloneGroupOffsetRequestHeader,
+  ConsumerOffsetSerializeWrapper,
   CountUnfinishedRequestHeader,
   DelayOffsetSerializeWrapper,
   type ExtFields,
   encodeBody,
+  encodeBodySteps,
   GetConsumerStatusRequestHeader,
   HeartbeatRequestHeader,
   QueryCorrectionOffsetBody,
@@ -23,9 +26,7 @@ import {
   success,
 } from '@apogee/remoting'
 import { AT_MASTER } from '../config/at-master.ts'
-import { inSlices } from '../persist/in-slices.ts'
-import { offsetParts } from '../persist/offset-text.ts'
-import { delayWrapper } from '../persist/tables.ts'
+import { delayWrapper, offsetSource } from '../persist/tables.ts'
 import { listedIn } from '../rights/request-needs.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import { answerTable, isKnown } from '../versions/table-version.ts'
@@ -139,11 +140,10 @@ async function allOffsets(
   const version = offsets.contentVersion
   const body = isKnown(fields, version)
     ? undefined
-    : await new Promise<Buffer>((resolve) => {
-        inSlices(offsetParts(offsets), clock, [], (text) => {
-          resolve(typeof text === 'string' ? Buffer.from(text) : Buffer.concat(text))
-        })
-      })
+    : await inSlices(
+        clock,
+        encodeBodySteps(ConsumerOffsetSerializeWrapper, offsetSource(offsets), 'pretty'),
+      )
   const logEnd = store.commitLog.confirmed
   return answerTable(fields, { version, logEnd, fullTable: () => success(body) })
 }

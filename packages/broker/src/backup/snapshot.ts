@@ -1,12 +1,12 @@
 // The broker's side of a backup: tables and a part of the log that fit each other.
 
 import type { UserService } from '@apogee/access'
-import { type Clock, type Disk, sleep } from '@apogee/env'
+import { type Clock, type Disk, inSlices, sleep } from '@apogee/env'
 import type { BackupOrigin } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { inSlices } from '../persist/in-slices.ts'
 import type { LastBackup } from '../persist/last-backup.ts'
+import { tableText } from '../persist/table-text.ts'
 import {
   delayTable,
   deletedTopicTable,
@@ -123,12 +123,8 @@ function persistedTables(deps: SnapshotDeps): PersistedTable[] {
 
 async function encoded(table: PersistedTable, clock: Clock): Promise<Table> {
   await nextTurn(clock)
-  const parts = table.parts?.() ?? [table.encode()]
-  const bytes = await new Promise<Buffer>((resolve) => {
-    inSlices(parts, clock, [], (text) =>
-      resolve(typeof text === 'string' ? Buffer.from(text) : Buffer.concat(text)),
-    )
-  })
+  const text = await inSlices(clock, tableText(table, []))
+  const bytes = typeof text === 'string' ? Buffer.from(text) : Buffer.concat(text)
   return { name: `config/${table.name}.json`, bytes }
 }
 

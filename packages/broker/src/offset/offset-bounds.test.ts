@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
 import { BrokerConfig } from '../config/broker-config.ts'
-import { offsetParts } from '../persist/offset-text.ts'
+import { offsetTable } from '../persist/tables.ts'
 import { boundOffsets } from './bound-offsets.ts'
 import { ConsumerOffsetManager } from './consumer-offset-manager.ts'
 
@@ -78,7 +78,7 @@ test('a later start misses nothing of a queue that has grown, though its group h
   const saved = Array.from({ length: 1000 }, () => 349)
   const { offsets, store } = setUp(saved, ...saved.map(() => 280))
   store.ends[7] = 500
-  const text = [...offsetParts(offsets)].join('')
+  const text = offsetTable(offsets).encode()
   ok(text.includes('\t6:349,'))
   ok(text.includes('\t7:280,'))
 })

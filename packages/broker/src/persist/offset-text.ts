@@ -1,10 +1,7 @@
-import { DataVersion } from '@apogee/protocol'
-import type { ConsumerOffsetManager, LoadedOffsets } from '../offset/consumer-offset-manager.ts'
-import { prettyFastjson } from './pretty-json.ts'
+import type { LoadedOffsets } from '../offset/consumer-offset-manager.ts'
 
-// consumerOffset.json grows with the number of groups, topics and queues. A table of 400,000 offsets would take a second
-// and hundreds of megabytes if it were built as a tree of values. So this table is written and read line by line, in
-// exactly the text that `prettyFastjson` would make:
+// A fast path for loading consumerOffset.json at startup. The general decoder builds a Map for each group on each topic,
+// which takes several times the time and memory. This one reads only the exact text that the broker writes:
 //
 //     {
 //     	"dataVersion":{ … },
@@ -19,23 +16,6 @@ import { prettyFastjson } from './pretty-json.ts'
 const TABLE = '\n\t"offsetTable":{'
 /** A JavaScript number may not hold more digits exactly. */
 const DIGITS_MAX = 15
-
-/** Yields the text of the file, one part for each group on each topic. */
-export function* offsetParts(offsets: ConsumerOffsetManager): Generator<string> {
-  const version = prettyFastjson(DataVersion.encode(offsets.dataVersion), '\t\t')
-  yield `{\n\t"dataVersion":${version},${TABLE}`
-  let comma = ''
-  for (const { group, offsets: queues, topic } of offsets.allToKeep()) {
-    let text = ''
-    for (const [queueId, offset] of queues.entries()) {
-      text += `${text === '' ? '' : ','}\n\t\t\t${queueId}:${offset}`
-    }
-    const end = text === '' ? '}' : '\n\t\t}'
-    yield `${comma}\n\t\t${JSON.stringify(`${topic}@${group}`)}:{${text}${end}`
-    comma = ','
-  }
-  yield comma === '' ? '}\n}' : '\n\t}\n}'
-}
 
 /**
  * Returns the offsets of a text in this form, and the rest of the text as JSON. Returns null when the text has any other

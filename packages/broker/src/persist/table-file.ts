@@ -1,7 +1,7 @@
 import { ApogeeError, type Logger } from '@apogee/base'
-import type { Clock, DiskError, Timer } from '@apogee/env'
+import { type Clock, type DiskError, runInSlices, type Timer } from '@apogee/env'
 import type { ConfigFile, ConfigText } from '@apogee/store'
-import { inSlices, recycleBuffers } from './in-slices.ts'
+import { recycleBuffers, tableText } from './table-text.ts'
 import type { PersistedTable } from './tables.ts'
 
 type Saved = (error: DiskError | null) => void
@@ -111,10 +111,8 @@ export class TableFile {
     }
     this.saving = true
     this.dirty = false
-    const parts = this.table.parts?.()
-    if (parts === undefined) this.write(this.table.encode())
-    // A change that is made while the slices are joined may be missing in this text. The next save has it in any case.
-    else inSlices(parts, this.clock, this.free, (text) => this.write(text))
+    // A change that is made between two slices may be missing in this text. The next save has it in any case.
+    runInSlices(this.clock, tableText(this.table, this.free), (text) => this.write(text))
   }
 
   /**

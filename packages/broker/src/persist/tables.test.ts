@@ -3,14 +3,13 @@ import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import type { DiskError, Done } from '@apogee/env'
 import { ManualClock } from '@apogee/env/testing'
-import { ConsumerOffsetSerializeWrapper, encodeBody } from '@apogee/protocol'
+import { ConsumerOffsetSerializeWrapper, encodeBody, jsonText } from '@apogee/protocol'
 import type { ConfigText } from '@apogee/store'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { subscriptionGroup } from '../subscription/subscription-group-config.ts'
 import { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import { TopicConfigManager } from '../topic/topic-config-manager.ts'
-import { prettyFastjson } from './pretty-json.ts'
 import { TableFile } from './table-file.ts'
 import { groupTable, offsetTable, type PersistedTable, topicTable } from './tables.ts'
 
@@ -33,7 +32,7 @@ test('files look as fastjson prints them: tabs, a line for each member, integer 
     ['c', ['x']],
     ['d', null],
   ])
-  const text = prettyFastjson(value as never)
+  const text = jsonText(value as never, 'pretty')
   equal(text, '{\n\t"a":{\n\t\t0:5,\n\t\t1:7\n\t},\n\t"b":{},\n\t"c":[\n\t\t"x"\n\t]\n}')
 })
 
@@ -271,7 +270,7 @@ test('consumerOffset.json in parts is the text that its tree of values makes, an
     const offsets = manyOffsets(count)
     const text = offsetTable(offsets).encode()
     const tree = ConsumerOffsetSerializeWrapper.encode(offsetWrapper(offsets))
-    equal(text, prettyFastjson(tree))
+    equal(text, jsonText(tree, 'pretty'))
     const loaded = new ConsumerOffsetManager(config, deps())
     offsetTable(loaded).decode(text)
     equal(loaded.size, offsets.size)

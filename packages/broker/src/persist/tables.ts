@@ -1,10 +1,14 @@
-import { ApogeeError, isMalformed } from '@apogee/base'
+import { ApogeeError, isMalformed, lazyMap } from '@apogee/base'
 import {
   type BodyCodec,
+  type BodySource,
   ConsumerOffsetSerializeWrapper,
   type DataVersion,
   DelayOffsetSerializeWrapper,
   decodeBody,
+  JsonMembers,
+  type JsonOutput,
+  jsonText,
   MessageRequestModeSerializeWrapper,
   SubscriptionGroupWrapper,
   TopicConfigSerializeWrapper,
@@ -17,27 +21,40 @@ import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import { TopicConfig } from '../topic/topic-config.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
-import { offsetLines, offsetParts } from './offset-text.ts'
-import { prettyFastjson } from './pretty-json.ts'
+import { offsetLines } from './offset-text.ts'
 
 /** A table that is saved in config/<name>.json. */
 export interface PersistedTable {
   readonly name: string
   /** Returns the text of the file. */
   encode(): string
-  /**
-   * Returns the same text in short parts, for a table that may be large. The broker can do other work between the parts.
-   */
-  parts?(): Iterable<string>
+  /** Returns the same content as JSON that reads the table while it is written. For a table that may be large. */
+  content?(): JsonOutput
   /** Loads the table from the text of the file. Throws the error of `decodeBody` when the file is damaged. */
   decode(text: string): void
+}
+
+/** Returns `encode` and `content` of a table that may be large. */
+export function largeTable<T>(
+  codec: Pick<BodyCodec<T>, 'encode'>,
+  source: () => NoInfer<T | BodySource<T>>,
+): Pick<PersistedTable, 'encode' | 'content'> {
+  return largeJson(() => codec.encode(source() as T))
+}
+
+/** The same for a table without a codec. */
+export function largeJson(content: () => JsonOutput): Pick<PersistedTable, 'encode' | 'content'> {
+  return { content, encode: () => jsonText(content(), 'pretty') }
 }
 
 /** config/topics.json. */
 export function topicTable(topics: TopicConfigManager): PersistedTable {
   return {
     name: 'topics',
-    encode: () => encodeTable(TopicConfigSerializeWrapper, topicWrapper(topics)),
+    ...largeTable(TopicConfigSerializeWrapper, () => ({
+      topicConfigTable: lazyMap(topics.all(), (topic) => [topic.topicName, topic] as const),
+      dataVersion: topics.dataVersion,
+    })),
     decode: (text) => {
       const { topicConfigTable, dataVersion } = decodeTable(TopicConfigSerializeWrapper, text)
       const loaded = [...topicConfigTable.values()].filter((topic) => topic.topicName !== '')
@@ -49,17 +66,15 @@ export function topicTable(topics: TopicConfigManager): PersistedTable {
   }
 }
 
-/** Returns all topics in the form for files and for other brokers. */
-function topicWrapper(topics: TopicConfigManager): TopicConfigSerializeWrapper {
-  const topicConfigTable = new Map([...topics.all()].map((topic) => [topic.topicName, topic]))
-  return { topicConfigTable, dataVersion: topics.dataVersion }
-}
-
 /** config/subscriptionGroup.json. */
 export function groupTable(groups: SubscriptionGroupManager): PersistedTable {
   return {
     name: 'subscriptionGroup',
-    encode: () => encodeTable(SubscriptionGroupWrapper, groupWrapper(groups)),
+    ...largeTable(SubscriptionGroupWrapper, () => ({
+      subscriptionGroupTable: lazyMap(groups.all(), (group) => [group.groupName, group] as const),
+      forbiddenTable: groups.allForbidden(),
+      dataVersion: groups.dataVersion,
+    })),
     decode: (text) => {
       const wrapper = decodeTable(SubscriptionGroupWrapper, text)
       const loaded = [...wrapper.subscriptionGroupTable.values()]
@@ -86,14 +101,12 @@ export function groupWrapper(groups: SubscriptionGroupManager): SubscriptionGrou
 
 /** config/consumerOffset.json. */
 export function offsetTable(offsets: ConsumerOffsetManager): PersistedTable {
-  const parts = (): Generator<string> => {
-    offsets.onSave?.()
-    return offsetParts(offsets)
-  }
   return {
     name: 'consumerOffset',
-    encode: () => [...parts()].join(''),
-    parts,
+    ...largeTable(ConsumerOffsetSerializeWrapper, () => {
+      offsets.onSave?.()
+      return offsetSource(offsets)
+    }),
     decode: (text) => {
       const lines = offsetLines(text)
       const wrapper = decodeTable(
@@ -104,6 +117,17 @@ export function offsetTable(offsets: ConsumerOffsetManager): PersistedTable {
       offsets.load(entries, given(wrapper.dataVersion))
     },
   }
+}
+
+/** Returns all offsets in the form for files and for other brokers. Each entry is read when it is encoded. */
+export function offsetSource(
+  offsets: ConsumerOffsetManager,
+): BodySource<ConsumerOffsetSerializeWrapper> {
+  const offsetTable = lazyMap(
+    offsets.allToKeep(),
+    (entry) => [`${entry.topic}@${entry.group}`, entry.offsets.entries()] as const,
+  )
+  return { offsetTable, dataVersion: offsets.dataVersion }
 }
 
 /** Sets an offset in a table with the keys `topic@group`. */
@@ -159,7 +183,7 @@ export function timerTable({ progress }: TimerMessageService): PersistedTable {
 export function modeTable(modes: MessageRequestModes): PersistedTable {
   return {
     name: 'messageRequestMode',
-    encode: () => encodeTable(MessageRequestModeSerializeWrapper, modes.wrapper),
+    ...largeTable(MessageRequestModeSerializeWrapper, () => modes.wrapper),
     decode: (text) => modes.load(decodeTable(MessageRequestModeSerializeWrapper, text)),
   }
 }
@@ -168,7 +192,7 @@ export function modeTable(modes: MessageRequestModes): PersistedTable {
 export function deletedTopicTable(deleted: DeletedTopics): PersistedTable {
   return {
     name: 'deletedTopics',
-    encode: () => prettyFastjson(new Map([['deletedTopicTable', new Map(deleted.entries())]])),
+    ...largeJson(() => new Map([['deletedTopicTable', new JsonMembers(deleted.entries())]])),
     decode: (text) => {
       const { deletedTopicTable: table } = JSON.parse(text) as { deletedTopicTable?: object }
       const entries = Object.entries(table ?? {}).filter(([, end]) => Number.isSafeInteger(end))
@@ -179,7 +203,7 @@ export function deletedTopicTable(deleted: DeletedTopics): PersistedTable {
 
 /** Returns the text of a table's file. */
 export function encodeTable<T>(codec: BodyCodec<T>, value: T): string {
-  return prettyFastjson(codec.encode(value))
+  return jsonText(codec.encode(value), 'pretty')
 }
 
 /** Reads the text of a table's file. Throws the error of `decodeBody` when the file is damaged. */

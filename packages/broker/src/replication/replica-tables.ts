@@ -1,11 +1,11 @@
 // The tables that only replication needs, in the form of their files. Apache has none of them.
 
 import { ApogeeError } from '@apogee/base'
-import { ConsumerOffsetSerializeWrapper, type JsonOutput } from '@apogee/protocol'
-import { prettyFastjson } from '../persist/pretty-json.ts'
+import { ConsumerOffsetSerializeWrapper, type JsonOutput, jsonText } from '@apogee/protocol'
 import {
   decodeTable,
   encodeTable,
+  largeJson,
   offsetEntries,
   type PersistedTable,
   putOffset,
@@ -49,7 +49,7 @@ export function slaveOffsetTable(committed: SlaveOffsets): PersistedTable {
 export function lockOwnerTable(owners: LockOwners): PersistedTable {
   return {
     name: 'queueLocks',
-    encode: () => prettyFastjson(new Map([['owners', owners.all()]])),
+    ...largeJson(() => new Map([['owners', owners.all()]])),
     decode: (text) => {
       const fields = (JSON.parse(text) as { owners?: Record<string, object> }).owners ?? {}
       for (const [group, queues] of Object.entries(fields)) {
@@ -90,7 +90,7 @@ export function replicaStateTable(state: ReplicaState): PersistedTable {
       ]
       if (tailRecovery !== null)
         fields.push(['takeBackFrom', tailRecovery.brokerId], ['isChosen', tailRecovery.isChosen])
-      return prettyFastjson(new Map(fields))
+      return jsonText(new Map(fields), 'pretty')
     },
     decode: (text) => {
       const { isChosen, origin, slaves, takeBackFrom, wasSlave } = JSON.parse(text) as Record<
@@ -113,9 +113,7 @@ export function identityTable(identity: StoreIdentity): PersistedTable {
     encode: () => {
       const { replicaSetId, storeId } = identity
       const fields = new Map<string, JsonOutput>([['storeId', storeId]])
-      return prettyFastjson(
-        replicaSetId === null ? fields : fields.set('replicaSetId', replicaSetId),
-      )
+      return jsonText(fields.set('replicaSetId', replicaSetId), 'pretty')
     },
     decode: (text) => {
       const { replicaSetId = null, storeId } = JSON.parse(text) as Record<string, unknown>

@@ -1,8 +1,15 @@
-import { type Decoded, Malformed } from '@apogee/base'
+import { type Decoded, Malformed, type Steps } from '@apogee/base'
 import { saturatedLong } from '../text/ascii.ts'
-import { type JsonLimits, parseFastjson } from './json-reader.ts'
+import { type JsonLimits, type JsonReader, parseFastjson } from './json-reader.ts'
 import { JsonMap, type JsonValue } from './json-value.ts'
-import { type JsonOutput, JsonPairs, type JsonSpelling, writeFastjson } from './json-writer.ts'
+import {
+  JsonItems,
+  JsonMembers,
+  type JsonOutput,
+  JsonPairs,
+  type JsonSpelling,
+  writeFastjson,
+} from './json-writer.ts'
 
 /**
  * Reads and writes one kind of JSON body. Each body is declared once, from the small codecs below. A missing member gets
@@ -11,7 +18,34 @@ import { type JsonOutput, JsonPairs, type JsonSpelling, writeFastjson } from './
 export interface BodyCodec<T> {
   /** Reads a value. `path` is its place in the body, for error messages. */
   decode(value: JsonValue | undefined, path: string): Decoded<T>
+  /** Maps and lists in the result still refer to `value`, and are encoded when they are written. */
   encode(value: T): JsonOutput
+  /** Reads a large list or object entry by entry, with the result of `decode`. Without it, the JSON tree is built first. */
+  readLarge?(reader: JsonReader, path: string): Steps<Decoded<T>>
+}
+
+/** Reads the next value of `reader` in steps. */
+export function* readValue<T>(
+  codec: BodyCodec<T>,
+  reader: JsonReader,
+  path: string,
+): Steps<Decoded<T>> {
+  const value = reader.small()
+  return value === undefined ? yield* readLarge(codec, reader, path) : codec.decode(value, path)
+}
+
+function readLarge<T>(codec: BodyCodec<T>, reader: JsonReader, path: string): Steps<Decoded<T>> {
+  return codec.readLarge?.(reader, path) ?? readTree(codec, reader, path)
+}
+
+function* readTree<T>(codec: BodyCodec<T>, reader: JsonReader, path: string): Steps<Decoded<T>> {
+  return codec.decode(yield* reader.tree(), path)
+}
+
+/** Consumes a value of the wrong type, because a syntax error after it takes precedence. */
+function* skipWrong(reader: JsonReader, path: string, wanted: string): Steps<Malformed> {
+  yield* reader.tree()
+  return wrong(path, wanted)
 }
 
 /** Reads a body. Errors: BODY_EMPTY, BODY_INVALID (a member of the wrong type), and those of `parseFastjson`. */
@@ -125,6 +159,7 @@ export function nullable<T>(codec: BodyCodec<T>): BodyCodec<T | null> {
   return {
     decode: (value, path) => (absent(value) ? null : codec.decode(value, path)),
     encode: (value) => (value === null ? null : codec.encode(value)),
+    readLarge: (reader, path) => readLarge(codec, reader, path),
   }
 }
 
@@ -133,6 +168,7 @@ export function optional<T>(codec: BodyCodec<T>): BodyCodec<T | undefined> {
   return {
     decode: (value, path) => (absent(value) ? undefined : codec.decode(value, path)),
     encode: (value) => (value === undefined ? null : codec.encode(value)),
+    readLarge: (reader, path) => readLarge(codec, reader, path),
   }
 }
 
@@ -150,7 +186,18 @@ export function list<T>(codec: BodyCodec<T>): BodyCodec<T[]> {
       }
       return items
     },
-    encode: (value) => value.map((item) => codec.encode(item)),
+    encode: (value) => new JsonItems(value, codec),
+    *readLarge(reader, path) {
+      if (!reader.isAtList) return yield* skipWrong(reader, path, 'a list')
+      const items: T[] = []
+      let problem: Malformed | undefined
+      yield* reader.items(function* () {
+        const read = yield* readValue(codec, reader, `${path}[]`)
+        if (read instanceof Malformed) problem ??= read
+        else items.push(read)
+      })
+      return problem ?? items
+    },
   }
 }
 
@@ -188,12 +235,43 @@ function keyedMap<K extends string | number, T>(
       }
       return map
     },
-    encode: (value) => {
-      const map = new Map<string | number, JsonOutput>()
-      for (const [key, member] of value) map.set(key, codec.encode(member))
+    encode: (value) => new JsonMembers(value, codec),
+    *readLarge(reader, path) {
+      if (reader.isAtList) return yield* skipWrong(reader, path, 'an object')
+      const map = new Map<K, T>()
+      for (const [text, read] of yield* readFields(codec, reader, path)) {
+        yield
+        if (read === NULL_MEMBER) continue
+        const key = keyOf(text, path)
+        if (key instanceof Malformed) return key
+        if (read instanceof Malformed) return read
+        map.set(key, read)
+      }
       return map
     },
   }
+}
+
+const NULL_MEMBER: unique symbol = Symbol('null')
+
+/** Decodes the fields of a large object. Errors are kept as values, because a repeated key replaces its first value. */
+function* readFields<T>(
+  codec: BodyCodec<T>,
+  reader: JsonReader,
+  path: string,
+): Steps<Map<string, Decoded<T> | typeof NULL_MEMBER>> {
+  const fields = new Map<string, Decoded<T> | typeof NULL_MEMBER>()
+  yield* reader.members(function* (key) {
+    if (typeof key !== 'string') {
+      yield* reader.tree()
+      return
+    }
+    const value = reader.small()
+    if (value === null) fields.set(key, NULL_MEMBER)
+    else if (value === undefined) fields.set(key, yield* readLarge(codec, reader, `${path}.${key}`))
+    else fields.set(key, codec.decode(value, `${path}.${key}`))
+  })
+  return fields
 }
 
 /** An entry of a map whose keys are objects. */
@@ -239,14 +317,52 @@ export function entriesOf<K, V>(
       }
       return entries
     },
-    encode: (value) =>
-      new JsonPairs(
-        value.map((entry) => ({
-          key: keyCodec.encode(entry.key),
-          value: codec.encode(entry.value),
-        })),
-      ),
+    encode: (value) => new JsonPairs(encodePairs(keyCodec, codec, value)),
+    readLarge: (reader, path) => readPairs(keyCodec, codec, reader, path),
   }
+}
+
+function* encodePairs<K, V>(
+  keyCodec: BodyCodec<K>,
+  codec: BodyCodec<V>,
+  entries: Iterable<BodyEntry<K, V>>,
+): Generator<BodyEntry<JsonOutput, JsonOutput>> {
+  for (const { key, value } of entries) {
+    yield { key: keyCodec.encode(key), value: codec.encode(value) }
+  }
+}
+
+function* readPairs<K, V>(
+  keyCodec: BodyCodec<K>,
+  codec: BodyCodec<V>,
+  reader: JsonReader,
+  path: string,
+): Steps<Decoded<BodyEntry<K, V>[]>> {
+  if (reader.isAtList) return yield* skipWrong(reader, path, 'an object')
+  // As in `decode`, the entries with quoted keys come first.
+  const quoted = new Map<string, Decoded<BodyEntry<K, V>>>()
+  const bare: Decoded<BodyEntry<K, V>>[] = []
+  yield* reader.members(function* (key) {
+    const json = typeof key === 'string' ? parseFastjson(Buffer.from(key)) : key
+    const readKey = json instanceof Malformed ? json : keyCodec.decode(json, `${path} key`)
+    const entry = entryOf(readKey, yield* readValue(codec, reader, `${path} value`))
+    if (typeof key === 'string') quoted.set(key, entry)
+    else bare.push(entry)
+  })
+  const entries: BodyEntry<K, V>[] = []
+  for (const part of [quoted.values(), bare]) {
+    for (const entry of part) {
+      if (entry instanceof Malformed) return entry
+      entries.push(entry)
+      yield
+    }
+  }
+  return entries
+}
+
+function entryOf<K, V>(key: Decoded<K>, value: Decoded<V>): Decoded<BodyEntry<K, V>> {
+  if (key instanceof Malformed) return key
+  return value instanceof Malformed ? value : { key, value }
 }
 
 /** An object with the given members. As in fastjson, they are written in the order of their names. */
@@ -276,7 +392,30 @@ export function record<T extends object>(
       for (const [member, codec] of sorted) map.set(member, codec.encode(source[member]))
       return map
     },
+    readLarge: (reader, path) => readRecord(new Map(codecs), reader, path) as Steps<Decoded<T>>,
   }
+}
+
+function* readRecord(
+  codecs: ReadonlyMap<string, BodyCodec<unknown>>,
+  reader: JsonReader,
+  path: string,
+): Steps<Decoded<object>> {
+  if (reader.isAtList) return yield* skipWrong(reader, path, 'an object')
+  const found = new Map<string, unknown>()
+  yield* reader.members(function* (key) {
+    if (typeof key !== 'string' || !codecs.has(key)) yield* reader.tree()
+    else found.set(key, yield* readValue(codecs.get(key)!, reader, `${path}.${key}`))
+  })
+  const result: Record<string, unknown> = {}
+  for (const [member, codec] of codecs) {
+    const read = found.has(member)
+      ? found.get(member)
+      : codec.decode(undefined, `${path}.${member}`)
+    if (read instanceof Malformed) return read
+    if (read !== undefined) result[member] = read
+  }
+  return result
 }
 
 /** Any JSON value, unchanged. For bodies that are only passed on. */

@@ -1,4 +1,4 @@
-import { type Decoded, Malformed } from '@apogee/base'
+import { type Decoded, Malformed, type Steps } from '@apogee/base'
 import { unescapeJson } from '../text/json-text.ts'
 import { JsonMap, type JsonValue } from './json-value.ts'
 
@@ -15,6 +15,8 @@ export interface JsonLimits {
 }
 
 const VALUES_MAX = 50_000
+/** `small` reads a list or object only if it has at most this many values and keys. */
+const SMALL_VALUES_MAX = 256
 const QUOTE = 0x22
 const APOSTROPHE = 0x27
 const BACKSLASH = 0x5c
@@ -31,13 +33,13 @@ const CLOSE_LIST = 0x5d
  * JSON_TOO_DEEP, JSON_TOO_LARGE.
  */
 export function parseFastjson(bytes: Uint8Array, limits: JsonLimits = {}): Decoded<JsonValue> {
-  const buffer = Buffer.isBuffer(bytes)
-    ? bytes
-    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  return new JsonReader(buffer, limits).read()
+  const reader = new JsonReader(bytes, limits)
+  const value = reader.value()
+  return reader.finish() ?? value
 }
 
-class JsonReader {
+/** After a problem, the methods return arbitrary values, and `finish` returns the problem. */
+export class JsonReader {
   private readonly bytes: Buffer
   private readonly depthMax: number
   private readonly refusesDuplicates: boolean
@@ -46,18 +48,99 @@ class JsonReader {
   private depth = 0
   private problem: Malformed | null = null
 
-  constructor(bytes: Buffer, limits: JsonLimits) {
-    this.bytes = bytes
+  constructor(bytes: Uint8Array, limits: JsonLimits) {
+    this.bytes = Buffer.isBuffer(bytes)
+      ? bytes
+      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     this.depthMax = limits.depthMax ?? 64
     this.valuesLeft = limits.valuesMax ?? VALUES_MAX
     this.refusesDuplicates = limits.refusesDuplicates === true
+    if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) this.at = 3
   }
 
-  read(): Decoded<JsonValue> {
-    if (this.bytes[0] === 0xef && this.bytes[1] === 0xbb && this.bytes[2] === 0xbf) this.at = 3
-    const value = this.value()
+  /** Whether the next value is a list. */
+  get isAtList(): boolean {
+    return this.space() === OPEN_LIST
+  }
+
+  /** Checks that nothing follows, and returns the first problem of the text. */
+  finish(): Malformed | null {
     if (this.problem === null && this.space() !== -1) this.fail('JSON_INVALID')
-    return this.problem ?? value
+    return this.problem
+  }
+
+  /** Reads the next value. If it is a large list or object, consumes nothing and returns undefined. */
+  small(): JsonValue | undefined {
+    if (this.problem !== null) return null
+    const { at, depth, valuesLeft } = this
+    if (valuesLeft <= SMALL_VALUES_MAX) return this.value()
+    this.valuesLeft = SMALL_VALUES_MAX
+    const value = this.value()
+    if (this.valuesLeft >= 0) {
+      this.valuesLeft += valuesLeft - SMALL_VALUES_MAX
+      return value
+    }
+    this.at = at
+    this.depth = depth
+    this.valuesLeft = valuesLeft
+    this.problem = null
+    return undefined
+  }
+
+  /** Reads the next value, whatever its size. */
+  *tree(): Steps<JsonValue> {
+    const value = this.small()
+    if (value !== undefined) return value
+    if (this.isAtList) {
+      const list: JsonValue[] = []
+      for (let more = this.begin(); more; more = this.hasMore(CLOSE_LIST)) {
+        list.push(yield* this.tree())
+        yield
+      }
+      return list
+    }
+    const map = new JsonMap()
+    yield* this.members(function* (key, reader) {
+      const member = yield* reader.tree()
+      if (key instanceof JsonMap) map.addPair(key, member)
+      else map.fields.set(key, member)
+    })
+    return map
+  }
+
+  /** Reads a list that `small` has refused. `readItem` must consume one value. */
+  *items(readItem: () => Steps): Steps {
+    for (let more = this.begin(); more; more = this.hasMore(CLOSE_LIST)) {
+      yield* readItem()
+      yield
+    }
+  }
+
+  /** Reads an object that `small` has refused. `readMember` must consume one value. */
+  *members(readMember: (key: string | JsonMap, reader: JsonReader) => Steps): Steps {
+    const keys = new Set<string>()
+    for (let more = this.begin(); more; more = this.hasMore(CLOSE)) {
+      const key = this.space() === OPEN ? ((yield* this.tree()) as JsonMap) : this.newKey(keys)
+      if (!this.colon()) return
+      if (this.refusesDuplicates && typeof key === 'string') keys.add(key)
+      yield* readMember(key, this)
+      yield
+    }
+  }
+
+  private begin(): boolean {
+    this.valuesLeft--
+    return this.enter()
+  }
+
+  /** Consumes the comma or the closing bracket after an entry. */
+  private hasMore(close: number): boolean {
+    if (this.problem !== null) return false
+    const byte = this.space()
+    if (byte === close) return this.leave(false)
+    if (byte === COMMA) this.at++
+    else this.fail('JSON_INVALID')
+    return byte === COMMA
   }
 
   /** Records the first problem. All callers then return early. */
@@ -78,7 +161,7 @@ class JsonReader {
     return -1
   }
 
-  private value(): JsonValue {
+  value(): JsonValue {
     if (--this.valuesLeft < 0) return this.fail('JSON_TOO_LARGE')
     const byte = this.space()
     if (byte === OPEN) return this.map()
@@ -99,7 +182,7 @@ class JsonReader {
         if (key === null || this.problem !== null) return null
         map.addPair(key, value)
       } else {
-        const key = this.newKey(map)
+        const key = this.newKey(map.fields)
         const value = this.member()
         if (this.problem !== null) return null
         map.fields.set(key, value)
@@ -139,15 +222,19 @@ class JsonReader {
   }
 
   private member(): JsonValue {
-    if (this.problem !== null) return null
-    if (this.space() !== COLON) return this.fail('JSON_INVALID')
-    this.at++
-    return this.value()
+    return this.colon() ? this.value() : null
   }
 
-  private newKey(map: JsonMap): string {
+  private colon(): boolean {
+    if (this.problem !== null) return false
+    if (this.space() === COLON) this.at++
+    else this.fail('JSON_INVALID')
+    return this.problem === null
+  }
+
+  private newKey(keys: { has(key: string): boolean }): string {
     const key = this.key()
-    if (this.refusesDuplicates && map.fields.has(key)) this.fail('JSON_DUPLICATE_KEY')
+    if (this.refusesDuplicates && keys.has(key)) this.fail('JSON_DUPLICATE_KEY')
     return key
   }
 
