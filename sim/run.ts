@@ -16,7 +16,7 @@ import { resolveDivergence } from './operations/resolve-divergence.ts'
 import { countKinds, describeError, type Outcome } from './outcome.ts'
 import type { Fault, Plan, ReceiveMode } from './plan.ts'
 import { Truth } from './truth.ts'
-import { failOver, isRedundant, overruleBlankWitness } from './witness.ts'
+import { failOver, isRedundant, overruleBlankWitness, replaceWitness } from './witness.ts'
 
 const POLL_MS = 20
 const STEP_MS = 50
@@ -87,6 +87,8 @@ class Run {
     if (plan.faults.some(({ kind }) => kind === 'restored-store')) cluster.backUp()
     const producers = this.startClients()
     if (plan.hasWitness && plan.seed % 2 === 0) await failOver(cluster, (ms) => this.pass(ms))
+    if (plan.hasWitness && plan.seed % 8 === 5)
+      await replaceWitness(cluster, this.client, (ms) => this.pass(ms))
     await this.live()
     this.isOver = true
     await cluster.settle(producers, HEAL_MS)

@@ -81,8 +81,13 @@ function combinations(strength: 2 | 3): Simulator {
 
 function raft(hasWitness: boolean): Simulator {
   return unplanned(async () => {
-    const { runHistory, WITNESS_SEEDS } = await import('@apogee/raft/testing/simulator')
-    return (seed, onLine) => runHistory(hasWitness ? WITNESS_SEEDS + seed : seed, {}, onLine)
+    const { runHistory, runRecovery, WITNESS_SEEDS } = await import(
+      '@apogee/raft/testing/simulator'
+    )
+    return (seed, onLine) => {
+      if (seed % 10 === 0) runRecovery(seed / 10, hasWitness, onLine)
+      return runHistory(hasWitness ? WITNESS_SEEDS + seed : seed, {}, onLine)
+    }
   })
 }
 

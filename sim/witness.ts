@@ -1,13 +1,21 @@
 // The checks and the operator of a Raft group with a witness.
 
 import { Breach } from '@apogee/base/testing/breach'
+import { sendRequest } from '@apogee/broker/testing'
 import type { RaftNode } from '@apogee/ha'
+import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerProcess } from './broker-process.ts'
 import type { Cluster } from './cluster.ts'
 
 const FAILOVER_MS = 3000
 /** Too short for an election, or for the witness to stand in. */
 const UNREACHABLE_MS = 300
+
+/** A reconnection, a refresh of the mark and a heartbeat. */
+const REPLACE_MS = 2000
+const LOAD_TOPIC = 'steady-load'
+
+type Pass = (ms: number) => Promise<void>
 
 const nodeOf = ({ broker }: BrokerProcess): RaftNode | undefined => broker?.services?.ha.raft?.node
 
@@ -19,22 +27,58 @@ export function isRedundant(cluster: Cluster): boolean {
   return cluster.brokers.every(isFirm) && cluster.witness!.witness?.node?.notReady === null
 }
 
-/**
- * Kills the leader of a healthy group while it has writes that the follower lacks. The survivor then loses power while it
- * has unsynced writes. `pass` lets time pass.
- */
-export async function failOver(
-  cluster: Cluster,
-  pass: (ms: number) => Promise<void>,
-): Promise<void> {
-  const { clock, network } = cluster.world
-  const expect = async (check: () => boolean, limitMs: number, breach: string): Promise<void> => {
+/** Returns a function that lets time pass until a condition holds, and throws a Breach after the limit. */
+function expectation({ world: { clock } }: Cluster, pass: Pass) {
+  return async (check: () => boolean, limitMs: number, breach: string): Promise<void> => {
     const endMs = clock.monotonicMs() + limitMs
     while (!check()) {
       if (clock.monotonicMs() > endMs) throw new Breach(breach)
       await pass(20)
     }
   }
+}
+
+/** Gives the witness of a healthy group an empty store, while the leader gets 1,000 sends a second. */
+export async function replaceWitness(
+  cluster: Cluster,
+  client: RemotingClient,
+  pass: Pass,
+): Promise<void> {
+  const expect = expectation(cluster, pass)
+  await expect(() => isRedundant(cluster), FAILOVER_MS, 'a new group is not redundant')
+  await cluster.settle(cluster.admin.topics.create(LOAD_TOPIC, { queues: 1 }))
+  const leader = cluster.masters[0]!
+  const errors: unknown[] = []
+  let isSending = true
+  const send = (): void => {
+    if (!isSending) return
+    const request = sendRequest({ topic: LOAD_TOPIC, queueId: 0 }, 'x')
+    client.oneway(leader.node.address, request).catch((error: unknown) => errors.push(error))
+    cluster.world.clock.after(1, send)
+  }
+  send()
+  const witness = cluster.witness!
+  witness.hold('kill')
+  witness.host.replaceDisk()
+  await pass(100)
+  // Exact timers keep the heartbeats in step with the refreshes of the mark. A stall separates them, as real timers do.
+  const resume = leader.pause()
+  await pass(150)
+  resume()
+  witness.release()
+  const breach = 'recovery: a replaced witness is not ready while writes continue'
+  await expect(() => isRedundant(cluster), REPLACE_MS, breach)
+  isSending = false
+  if (errors.length > 0) throw new Breach(`the load was interrupted: ${String(errors[0])}`)
+}
+
+/**
+ * Kills the leader of a healthy group while it has writes that the follower lacks. The survivor then loses power while it
+ * has unsynced writes. `pass` lets time pass.
+ */
+export async function failOver(cluster: Cluster, pass: Pass): Promise<void> {
+  const { network } = cluster.world
+  const expect = expectation(cluster, pass)
   await expect(() => isRedundant(cluster), FAILOVER_MS, 'a new group is not redundant')
   const leader = cluster.masters[0]!
   const follower = cluster.brokers.find((one) => one !== leader)!

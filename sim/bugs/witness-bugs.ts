@@ -22,4 +22,14 @@ export const WITNESS_BUGS: readonly PlantedBug[] = [
     find: `if (!this.isLagging && nowMs < this.refreshAtMs) return\n    ${CHOICE}`,
     replace: 'const next = stored',
   },
+  {
+    name: 'witness-chases-commit',
+    simulator: 'cluster:witness',
+    seed: 5,
+    what: 'a replaced witness waits for a mark at the current commit, which a steady writer outruns',
+    rule: /^recovery:/,
+    file: 'packages/raft/src/core/witness.ts',
+    find: 'offset >= state.commitGoal',
+    replace: 'offset >= commit',
+  },
 ]

@@ -26,8 +26,10 @@ export class Leadership {
   private goal: Addresses | null = null
   /** The change that the driver was asked to append. */
   private pendingChange: { readonly goal: Addresses; readonly atMs: number } | null = null
+  private tickedMs: number
 
   constructor(state: RaftState, nowMs: number) {
+    this.tickedMs = nowMs
     this.state = state
     this.from = state.end
     this.marks = new Marks(state, this.from)
@@ -67,7 +69,8 @@ export class Leadership {
   get nextDeadlineMs(): number {
     let dueMs = Math.min(this.checkQuorumAtMs, this.transfer?.untilMs ?? Number.POSITIVE_INFINITY)
     for (const peer of this.peers.values()) {
-      const beatMs = peer.lastSentMs + this.state.options.heartbeatMs
+      // Each write postpones the heartbeats, but must not postpone `tick`, which also starts transfers.
+      const beatMs = Math.min(peer.lastSentMs, this.tickedMs) + this.state.options.heartbeatMs
       dueMs = Math.min(dueMs, beatMs, peer.noticeAtMs)
     }
     return dueMs
@@ -106,6 +109,7 @@ export class Leadership {
     const { acknowledged, commit, options } = this.state
     const { noticeMs } = options
     for (const [id, peer] of this.peers) {
+      if (this.hasCommitted) peer.trackCommit(commit, nowMs)
       const mark = Math.min(peer.match, commit)
       if (mark > (acknowledged.get(id) ?? 0)) acknowledged.set(id, mark)
       if (isNews && !this.state.witnesses.has(id))
@@ -117,6 +121,7 @@ export class Leadership {
 
   /** Does what is due. Returns why the term must end; null: it goes on. */
   tick(nowMs: number): string | null {
+    this.tickedMs = nowMs
     if (nowMs >= this.checkQuorumAtMs) return 'a quorum did not respond within the election timeout'
     if (this.transfer !== null && nowMs >= this.transfer.untilMs) {
       // The node that was asked to take over may still win an election at any time: this
@@ -266,11 +271,16 @@ export class Leadership {
     return voters.find((id) => id in goal && this.couldLead(id, nowMs)) ?? null
   }
 
+  /**
+   * Whether a transfer to a node would finish in time. While writes continue, a node outside the fastest quorum never has
+   * the current commit, so a recent one is enough. That is safe: it is asked to take over only once it has the whole log.
+   */
   private couldLead(id: NodeId, nowMs: number): boolean {
     const { commit, options } = this.state
     const peer = this.peers.get(id)
-    if (peer === undefined || !peer.isFit || peer.match < commit) return false
-    return nowMs - peer.lastHeardMs <= 2 * options.heartbeatMs
+    if (peer === undefined || !peer.isFit) return false
+    const keepsUp = peer.match >= commit || nowMs - peer.caughtUpMs < options.electionMs
+    return keepsUp && nowMs - peer.lastHeardMs <= 2 * options.heartbeatMs
   }
 
   /** Returns where this log may agree with that of a node that has refused an append. See `refusal` in follow-log. */

@@ -26,6 +26,11 @@ export class Progress {
   lastSentMs: number = Number.NEGATIVE_INFINITY
   /** When the node must know of the latest commit, unless a message tells it before; Infinity: it knows. */
   noticeAtMs: number = Number.POSITIVE_INFINITY
+  /** The latest time at which the commit was an offset that the node has stored by now. */
+  caughtUpMs: number = Number.NEGATIVE_INFINITY
+  /** The commit that the node has to store next for `caughtUpMs` to advance, and when the leader had it. */
+  private awaitedCommit = 0
+  private awaitedMs = Number.NEGATIVE_INFINITY
   private isProbing = true
   /** Offset of the probe that waits for its answer; −1: there is none. */
   private probeAt = -1
@@ -43,6 +48,14 @@ export class Progress {
     }
     this.match = Math.max(this.match, stored)
     this.next = Math.max(this.next, this.match)
+  }
+
+  /** Must be called whenever `match` or the commit has risen. */
+  trackCommit(commit: number, nowMs: number): void {
+    if (this.match < this.awaitedCommit) return
+    this.caughtUpMs = this.match >= commit ? nowMs : this.awaitedMs
+    this.awaitedCommit = commit
+    this.awaitedMs = nowMs
   }
 
   /** The logs do not agree at `from`, but may at `hint`. Answers to messages from before the probe are ignored. */
@@ -63,6 +76,7 @@ export class Progress {
   handleDisconnect(): void {
     this.next = this.match
     this.match = 0
+    this.caughtUpMs = Number.NEGATIVE_INFINITY
     this.incomplete = 0
     this.isProbing = true
     this.probeAt = -1

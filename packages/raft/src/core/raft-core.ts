@@ -353,7 +353,7 @@ export class RaftCore {
   markStoreOlder(nowMs: number): void {
     const { state } = this
     state.isNew = true
-    state.firstHeardCommit = 0
+    state.commitGoal = 0
     state.hasTakenPart = false
     // The restored vote may not be the last one: it must neither make this node count for a leader, nor be given again.
     state.vote = state.options.id

@@ -113,10 +113,11 @@ export class RaftState {
   /** Highest commit that a leader has told. This node's log may not reach that far. */
   heardCommit = 0
   /**
-   * The first commit that a leader has told since this node started or became doubtful; 0: none has. It includes everything
-   * that the node may have forgotten. Later commits are no goal, because a slow disk under load would never reach one.
+   * The lowest commit that a leader has told since this node started or became doubtful; 0: none has. With a record of
+   * the leader's term, it includes everything that the node may have forgotten. The current commit is no goal, because a
+   * slow disk or a trailing mark would never reach it while writes continue.
    */
-  firstHeardCommit = 0
+  commitGoal = 0
   /** The log agrees with that of this term's leader up to here. */
   matched: number
   /** Whether this node may lead: see RaftCore.setFit. */
@@ -206,8 +207,13 @@ export class RaftState {
   /** A leader has said that the log is committed up to `offset`. */
   handleLeaderCommit(offset: number): void {
     this.heardCommit = Math.max(this.heardCommit, offset)
-    this.firstHeardCommit ||= offset
+    this.noteCommitGoal(offset)
     this.followCommit()
+  }
+
+  /** The goal can fall: after an accepted loss, the log ends before a commit that the previous leader has told. */
+  noteCommitGoal(commit: number): void {
+    if (commit > 0 && (this.commitGoal === 0 || commit < this.commitGoal)) this.commitGoal = commit
   }
 
   /**
@@ -216,7 +222,7 @@ export class RaftState {
    */
   followCommit(): void {
     this.commitTo(Math.min(this.heardCommit, this.matched, this.stored))
-    if (this.firstHeardCommit > 0 && this.commit >= this.firstHeardCommit) this.endDoubt()
+    if (this.commitGoal > 0 && this.commit >= this.commitGoal) this.endDoubt()
   }
 
   commitTo(offset: number): void {
@@ -226,7 +232,7 @@ export class RaftState {
   }
 
   /**
-   * Called when everything up to `firstHeardCommit` is committed here. If that includes a record of the leader's term,
+   * Called when everything up to `commitGoal` is committed here. If that includes a record of the leader's term,
    * this log lacks nothing on which other nodes rely:
    *
    * - The record that begins the term stands behind everything that was committed in earlier terms.

@@ -13,7 +13,12 @@ export function followMark(state: RaftState, mark: Mark): AppendAnswer {
     state.min = state.end = state.completeEnd = state.stored = offset
     state.actions.push({ kind: 'save', term, vote: state.vote })
   }
-  if (commit > from && offset >= commit && (state.isDoubtful || state.isNew)) {
+  state.noteCommitGoal(commit)
+  // Like a data member (see RaftState.endDoubt), the witness needs a position in a term that has committed a record, and at
+  // or beyond a commit that it heard after the loss. That commit includes all that relied on the forgotten mark. Later
+  // commits rely on this witness only as far as its new store has acknowledged marks.
+  const hasRecovered = commit > from && offset > 0 && offset >= state.commitGoal
+  if (hasRecovered && (state.isDoubtful || state.isNew)) {
     state.isNew = false
     state.setDoubtful(false)
   }

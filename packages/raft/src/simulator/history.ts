@@ -4,6 +4,8 @@ import { RaftWorld, type WorldOptions } from './raft-world.ts'
 import type { Sabotage, SimRaftNode } from './sim-node.ts'
 import { acceptAnyLoss, failOver } from './witness-checks.ts'
 
+export { runRecovery } from './recovery.ts'
+
 /** Numbers of voters at the beginning. Small groups are played more often, since they need less time. */
 const SIZES = [2, 3, 3, 3, 4, 5]
 /** From this seed on, n2 is a witness. In a group of two, it may join later. */

@@ -3,6 +3,7 @@ import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { seeds } from '@apogee/base/testing'
 import { runHistory, WITNESS_SEEDS } from './history.ts'
+import { runRecovery } from './recovery.ts'
 
 const SEEDS = seeds({ quick: 500, long: 50_000 })
 
@@ -57,6 +58,15 @@ test('the same holds with a witness, and a healthy group fails over', async (t) 
   const seen = { ...SEEN, 'degraded steps': 2, failovers: 2, 'accepted losses': 50 }
   for (const [what, every] of Object.entries(seen))
     ok((counts.get(what) ?? 0) * 2 * every >= SEEDS.count, `${what} are too rare`)
+})
+
+test('every recovery finishes in bounded time while writes continue', async () => {
+  const seen = new Set<string>()
+  const recoveries = seeds({ quick: 30, long: 1000 })
+  await recoveries.each((seed) => {
+    for (const hasWitness of [false, true]) seen.add(runRecovery(seed, hasWitness))
+  })
+  if (recoveries.count >= 30) equal(seen.size, 6)
 })
 
 test('a seed gives the same history each time', () => {

@@ -173,7 +173,7 @@ export class RaftWorld implements NodeHost {
         if (from.damages + node.damages !== damages || node.holds(deliver)) return
         node.receive(from.id, message, entries)
       }
-      this.after(1 + this.prng.below(this.delayMs), deliver)
+      this.after(1 + from.distanceMs + node.distanceMs + this.prng.below(this.delayMs), deliver)
     }
   }
 

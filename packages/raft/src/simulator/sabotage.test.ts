@@ -1,13 +1,15 @@
 // Well-known mistakes in implementations of Raft, planted one at a time: the simulated histories find each.
-import { match } from 'node:assert/strict'
+import { match, throws } from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { Candidacy } from '../core/candidacy.ts'
 import { Leadership } from '../core/leadership.ts'
 import { Marks } from '../core/marks.ts'
+import { Progress } from '../core/progress.ts'
 import { RaftCore } from '../core/raft-core.ts'
-import type { RaftState } from '../core/state.ts'
+import { RaftState } from '../core/state.ts'
 import { TermTable } from '../core/term-table.ts'
 import { runHistory, WITNESS_SEEDS } from './history.ts'
+import { runRecovery } from './recovery.ts'
 import type { Sabotage } from './sim-node.ts'
 
 /** Each mistake must be found within this many seeds. */
@@ -127,4 +129,23 @@ test('a mark at the appended offset, which no member reaches after a crash', (t)
 test("a mark that always follows the leader's disk", (t) => {
   plantMark(t, ({ stored }) => stored)
   t.diagnostic(`seed ${found(/does not fail over/, {}, WITNESS_SEEDS)}`)
+})
+
+function recoverAll(): void {
+  for (let seed = 1; seed <= 50; seed++)
+    for (const hasWitness of [false, true]) runRecovery(seed, hasWitness)
+}
+
+test('a witness that waits for a mark at the current commit', (t) => {
+  plant(t, RaftState.prototype, 'noteCommitGoal', {
+    value(this: RaftState, commit: number) {
+      if (this.commitGoal === 0 || this.options.isWitness) this.commitGoal = commit
+    },
+  })
+  throws(recoverAll, /does not finish while writes continue/)
+})
+
+test('a successor that must have the current commit', (t) => {
+  plant(t, Progress.prototype, 'trackCommit', { value() {} })
+  throws(recoverAll, /does not finish while writes continue/)
 })

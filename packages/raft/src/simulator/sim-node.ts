@@ -65,6 +65,8 @@ export class SimRaftNode {
   mark: typeof NO_MARK = NO_MARK
   /** Longest time that a sync takes, ms. */
   syncMs = 8
+  /** Added to the delay of each message from or to this node, ms. */
+  distanceMs = 0
   /** The log agrees with the committed entries up to here, as `Truth` has found. */
   agreedEnd = 0
   private readonly host: NodeHost
