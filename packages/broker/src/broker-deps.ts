@@ -25,6 +25,8 @@ export interface BrokerDeps {
   fastPort?: number | undefined
   /** Records events and samples. Simulations omit it, because timers and files change the course of a seed. */
   keepsHistory?: boolean
+  /** Lets a new store choose its file sizes by its volume and its replicas. Embedded clusters omit it. */
+  fitsVolume?: boolean
   /** The facts for GET_ACCESS_STATUS that only the process knows. */
   accessFacts?: () => Partial<AccessFacts>
 }

@@ -2,6 +2,7 @@ import { leaveRaftGroup } from '@apogee/ha'
 import { FenceLog } from './admin/fence/fence-log.ts'
 import { GroupChanges } from './admin/fence/group-changes.ts'
 import type { StartDeps } from './broker-deps.ts'
+import { settleFileSizes } from './broker-file-sizes.ts'
 import type { MemoryServices } from './broker-memory.ts'
 import {
   type ReplicationServices,
@@ -67,6 +68,7 @@ export async function storeServices(
   memory: MemoryServices,
   deps: StartDeps,
 ): Promise<BrokerServices> {
+  await settleFileSizes(memory, deps)
   const opened = openStore(memory, deps)
   let base: BaseServices | null = null
   let users: BrokerUsers | null = null

@@ -31,6 +31,7 @@ import { MasterAdmission } from './name-servers/master-admission.ts'
 import type { BrokerAddresses } from './name-servers/registration.ts'
 import { refuseMisdirected } from './peers/addressee.ts'
 import { replicationHost } from './peers/replication-host.ts'
+import { FileSizeFollower } from './replication/file-size-follower.ts'
 import { startReplication } from './replication/ha-services.ts'
 import { forRole, forUnadmitted, install } from './replication/master-only.ts'
 import {
@@ -75,6 +76,7 @@ export class Broker {
   private readonly peerMemory = new PeerMemory()
   private readonly unsupported: UnsupportedCodes
   private timer: Timer | null = null
+  private fileSizes: FileSizeFollower | null = null
   /** Null unless the broker belongs to a Raft group. */
   private raft: RaftPorts | null = null
   /** Null unless the broker is a master outside a Raft group. */
@@ -357,6 +359,16 @@ export class Broker {
     })
     services.stats.start()
     services.slave?.start()
+    const { advertised, client, ha, store } = services
+    this.fileSizes = new FileSizeFollower(this.config, {
+      advertised,
+      client,
+      clock: this.deps.env.clock,
+      ha,
+      replication: store.replication,
+      restart: this.diverged,
+    })
+    this.fileSizes.start()
     this.housekeep(services)
   }
 
@@ -433,6 +445,7 @@ export class Broker {
 
   private async shutDown(graceMs: number): Promise<void> {
     this.timer?.cancel()
+    this.fileSizes?.stop()
     this.admission?.stop()
     if (this.shutdown !== null) await this.shutdown.stop(graceMs)
     else await Promise.all(this.servers.map((server) => server.stop(0)))

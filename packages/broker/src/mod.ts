@@ -17,7 +17,6 @@ export {
 } from './config/config-table.ts'
 export { nameServers } from './config/name-server-addresses.ts'
 export { isWitness, ownRaftHost, witnessIds } from './config/raft-group.ts'
-export { checkVolume } from './config/volume-size.ts'
 export { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 export { type StoppedLog, stoppedLog } from './stopped-log.ts'
 export { resetPassword, storedAdministrator, userFileOfStore } from './users/store-files.ts'

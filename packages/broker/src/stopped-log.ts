@@ -5,6 +5,7 @@ import { closedLogRange } from '@apogee/store'
 import { storeOptions } from './broker-options.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import { raftFolder } from './config/raft-group.ts'
+import { loadFileSizes } from './persist/file-sizes.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 
 /** The log of a broker that does not run. */
@@ -24,6 +25,7 @@ export function stoppedLog(
   config: BrokerConfig,
   { clock, disk, log }: Pick<Env, 'clock' | 'disk'> & { log: Logger },
 ): StoppedLog {
+  loadFileSizes(config, { clock, disk, log })
   const levels = ScheduleMessageService.levelsOf(config)
   const options = storeOptions(config.values, levels, 0, {})
   const range = closedLogRange(options, { clock, disk, log })

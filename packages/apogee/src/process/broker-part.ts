@@ -2,10 +2,9 @@ import type { AccessControl } from '@apogee/access'
 import { ApogeeError, type Logger } from '@apogee/base'
 import {
   Broker,
-  BrokerConfig,
+  type BrokerConfig,
   type BrokerConfigValues,
   type BrokerPorts,
-  checkVolume,
   configKey,
   nameServers,
 } from '@apogee/broker'
@@ -66,7 +65,6 @@ export async function startBroker(
 ): Promise<BrokerPart> {
   const { shutdown } = deps
   const { values } = settings.config
-  checkVolume(values, deps.env.disk, deps.log)
   const isWritten = sources.path !== undefined || values.authenticationEnabled
   const file = isWritten ? new BrokerConfWriter(sources.path, settings, deps) : null
   const acl = await openAclFiles(values, sources, deps.log)
@@ -217,6 +215,7 @@ class RunningBroker {
       },
       fastPort,
       keepsHistory: true,
+      fitsVolume: true,
       accessFacts: () => ({ tls: this.deps.tlsStatus() }),
       ...(tls === undefined ? {} : { tls }),
       ...(clientTls === undefined ? {} : { clientTls }),
@@ -246,7 +245,7 @@ class RunningBroker {
     this.hostAddress = this.broker.advertised.storeHost.address
     // A start that ends with a truncation has not opened its VIP port, and reports 0.
     const keptPort = fastPort !== 0 || values.listenPort === 0 ? fastPort : undefined
-    this.broker = this.make(BrokerConfig.of({ ...values, listenPort: port }), keptPort)
+    this.broker = this.make(this.broker.config.forRestart(port), keptPort)
     try {
       await this.start()
       log.info({ event: 'broker_restarted', port }, 'The broker restarted in-process')

@@ -9,6 +9,7 @@ import {
   removeTree,
 } from '@apogee/store'
 import { BrokerConfig } from '../config/broker-config.ts'
+import { FILE_SIZES_PATH, fileSizesText } from '../persist/file-sizes.ts'
 import { deletedTopicTable } from '../persist/tables.ts'
 import { LogBreaks } from '../position/log-breaks.ts'
 import { identityTable } from '../replication/replica-tables.ts'
@@ -102,6 +103,8 @@ async function build(
   const identity = new StoreIdentity(random)
   identity.load(identity.newId(), manifest.origin.replicaSetId)
   tables.set('config/identity.json', Buffer.from(identityTable(identity).encode()))
+  const sizes = fileSizesText(manifest.origin)
+  if (sizes !== null) tables.set(FILE_SIZES_PATH, Buffer.from(sizes))
   const breaks = new LogBreaks()
   const breaksFile = `config/${breaks.name}.json`
   // A consumer may still have a position from before an earlier restore.

@@ -12,6 +12,7 @@ import { type BrokerConfigValues, brokerConfigTable } from './config-table.ts'
 import { contradictions, externalPort } from './contradictions.ts'
 import { followerId, ownRaftHost, raftConfigProblem } from './raft-group.ts'
 import { replicationKeys } from './replication-keys.ts'
+import { type FileSizes, SIZE_KEYS } from './volume-size.ts'
 
 /** Facts about the machine. The caller finds them out, since this package must not. */
 export interface MachineFacts {
@@ -23,7 +24,7 @@ export interface MachineFacts {
 
 /**
  * The broker's configuration: Apache's keys and Apogee's own. Services read `values` at each use, so that a change at
- * runtime (request code 25) takes effect at once. `values` is changed only by `update`, `setDerived` and `setRaftRole`.
+ * runtime (request code 25) takes effect at once. `values` is changed only by `update` and the `set` methods.
  * Java: BrokerConfig, MessageStoreConfig, NettyServerConfig, NettyClientConfig, Configuration.
  */
 export class BrokerConfig {
@@ -126,6 +127,25 @@ export class BrokerConfig {
     Object.assign(this.values, Object.fromEntries(entries))
     for (const [key, text] of entries) this.entries.set(key, text)
     this.changes++
+  }
+
+  /** Whether the operator has set `key`. */
+  isSet(key: keyof BrokerConfigValues): boolean {
+    return this.entries.has(key)
+  }
+
+  /** Takes the file sizes of the store, except for those that are configured. */
+  setFileSizes(sizes: Partial<FileSizes>): void {
+    for (const key of SIZE_KEYS) {
+      if (!this.isSet(key)) this.values[key] = sizes[key] ?? this.values[key]
+    }
+  }
+
+  /** Returns the current values for a restart in place. File sizes that are not configured come from the store again. */
+  forRestart(listenPort: number): BrokerConfig {
+    const values: Partial<BrokerConfigValues> = { ...this.values, listenPort }
+    for (const key of SIZE_KEYS) if (!this.isSet(key)) delete values[key]
+    return BrokerConfig.of(values)
   }
 
   /** Calls `listener` after each `update`, with the keys that were changed. */

@@ -1,11 +1,10 @@
-import { deepEqual, equal, match, throws } from 'node:assert/strict'
+import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Logger, silentLogger } from '@apogee/base'
 import { MemoryDisk } from '@apogee/env/memory'
 import { SimClock } from '@apogee/env/sim'
 import { BrokerConfig } from './broker-config.ts'
 import type { BrokerConfigValues } from './config-table.ts'
-import { checkVolume, smallVolume } from './volume-size.ts'
+import { fittingSizes, SIZE_KEYS, smallVolume } from './volume-size.ts'
 
 const SMALL = {
   mappedFileSizeCommitLog: 8 << 20,
@@ -42,11 +41,18 @@ test('separate volumes are checked separately, and an unknown size is accepted',
   equal(fits({}, 0), true)
 })
 
-test('a small volume stops a new store, and is a warning for an existing one', (t) => {
-  const warn = t.mock.fn()
-  const log: Logger = { ...silentLogger, warn }
-  throws(() => checkVolume(DEFAULTS, diskOf(100), log), { code: 'CONFIG_VOLUME_TOO_SMALL' })
-  for (const name of ['0'.repeat(20), 'topics.json'])
-    checkVolume(DEFAULTS, Object.assign(diskOf(100), { list: () => [name] }), log)
-  equal(warn.mock.callCount(), 2)
+test('the chosen sizes fit every volume from 32 MiB on, and defaults that fit are kept', () => {
+  for (let sizeMiB = 32; sizeMiB < 1969; sizeMiB += 7) {
+    equal(fits(fittingSizes(DEFAULTS, SIZE_KEYS, diskOf(sizeMiB)), sizeMiB), true, `${sizeMiB} MiB`)
+  }
+  deepEqual(fittingSizes(DEFAULTS, SIZE_KEYS, diskOf(1969)), {})
+  deepEqual(fittingSizes(DEFAULTS, SIZE_KEYS, diskOf(0)), {})
+})
+
+test('each size follows its own volume, and a commit log file holds the largest message', () => {
+  const key = 'mappedFileSizeCommitLog'
+  deepEqual(Object.keys(fittingSizes(DEFAULTS, SIZE_KEYS, diskOf(9000, 1024))), [key])
+  equal(key in fittingSizes(DEFAULTS, SIZE_KEYS, diskOf(100, 9000)), false)
+  const large = { ...DEFAULTS, maxMessageSize: 100 * 2 ** 20 }
+  deepEqual(fittingSizes(large, [key], diskOf(1024)), { [key]: 256 * 2 ** 20 })
 })

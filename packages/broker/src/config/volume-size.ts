@@ -1,20 +1,49 @@
 // Retention never deletes the active file of the commit log, the index or a queue, so the volume must hold more than those.
-import { ApogeeError, type Logger } from '@apogee/base'
+import type { Logger } from '@apogee/base'
 import type { Disk } from '@apogee/env'
 import type { BrokerConfigValues } from './config-table.ts'
+import { storeKeys } from './store-keys.ts'
 
 /** Small messages add up to a quarter of their size in queue and index entries. */
 const LOG_FILES = 1.25
 /** The number of busy queues is unknown at startup. */
 const QUEUE_FILES = 16
 const MIB = 2 ** 20
-const SIZES = 'mappedFileSizeCommitLog, mappedFileSizeConsumeQueue, maxHashSlotNum and maxIndexNum'
+/** Share of a small volume for the active files. Retention frees whole files, so smaller ones leave more for messages. */
+const ACTIVE_SHARE = 1 / 4
+/** The defaults are divided by at most this, which gives commit log files of 8 MiB. */
+const DIVISOR_MAX = 128
+const QUEUE_UNIT_BYTES = 20
+
+export const SIZE_KEYS = [
+  'mappedFileSizeCommitLog',
+  'mappedFileSizeConsumeQueue',
+  'maxHashSlotNum',
+  'maxIndexNum',
+] as const
+
+export type SizeKey = (typeof SIZE_KEYS)[number]
+export type FileSizes = Record<SizeKey, number>
+
+export const DEFAULT_SIZES: Readonly<FileSizes> = {
+  mappedFileSizeCommitLog: storeKeys.mappedFileSizeCommitLog.default,
+  mappedFileSizeConsumeQueue: storeKeys.mappedFileSizeConsumeQueue.default,
+  maxHashSlotNum: storeKeys.maxHashSlotNum.default,
+  maxIndexNum: storeKeys.maxIndexNum.default,
+}
+
+/** Returns the bytes of the active files: those of the commit log, and those derived from it. */
+function activeBytes(sizes: FileSizes, hasIndex: boolean): { log: number; derived: number } {
+  const index = hasIndex ? 4 * sizes.maxHashSlotNum + 20 * sizes.maxIndexNum : 0
+  return {
+    log: LOG_FILES * sizes.mappedFileSizeCommitLog,
+    derived: index + QUEUE_FILES * sizes.mappedFileSizeConsumeQueue,
+  }
+}
 
 /** Describes a volume that the active files alone can fill. Null if there is none, or its size is unknown. */
 export function smallVolume(values: BrokerConfigValues, disk: Disk): string | null {
-  const log = LOG_FILES * values.mappedFileSizeCommitLog
-  const index = values.messageIndexEnable ? 4 * values.maxHashSlotNum + 20 * values.maxIndexNum : 0
-  const derived = index + QUEUE_FILES * values.mappedFileSizeConsumeQueue
+  const { derived, log } = activeBytes(values, values.messageIndexEnable)
   const folders = [values.storePathRootDir, values.storePathCommitLog]
   const totals = folders.map((folder) => spaceOf(disk, folder).total)
   // Volumes of equal size count as one.
@@ -26,15 +55,48 @@ export function smallVolume(values: BrokerConfigValues, disk: Disk): string | nu
   return `the volume of ${folders[at]} has ${has} MiB, but retention needs ${needs} MiB to free space`
 }
 
-/** Throws CONFIG_VOLUME_TOO_SMALL for a new store. An existing store only gets a warning, so that it stays readable. */
-export function checkVolume(values: BrokerConfigValues, disk: Disk, log: Logger): void {
+/**
+ * Returns smaller sizes for those of `keys` that need one, if the volume is too small for `values`. The defaults are
+ * divided by a power of two, so that similar volumes get the same sizes.
+ */
+export function fittingSizes(
+  values: BrokerConfigValues,
+  keys: readonly SizeKey[],
+  disk: Disk,
+): Partial<FileSizes> {
+  if (smallVolume(values, disk) === null) return {}
+  const sizes: Partial<FileSizes> = {}
+  for (const key of keys) {
+    const size = fittingSize(values, key, disk)
+    if (size < DEFAULT_SIZES[key]) sizes[key] = size
+  }
+  return sizes
+}
+
+function fittingSize(values: BrokerConfigValues, key: SizeKey, disk: Disk): number {
+  if (key === 'mappedFileSizeCommitLog') {
+    const size = DEFAULT_SIZES[key] / divisorFor(spaceOf(disk, values.storePathCommitLog).total)
+    // A record must fit in one file, with its header and properties.
+    const sizeMin = 2 ** Math.ceil(Math.log2(2 * values.maxMessageSize))
+    return Math.max(size, sizeMin)
+  }
+  const size = DEFAULT_SIZES[key] / divisorFor(spaceOf(disk, values.storePathRootDir).total)
+  const unit = key === 'mappedFileSizeConsumeQueue' ? QUEUE_UNIT_BYTES : 1
+  return Math.ceil(size / unit) * unit
+}
+
+function divisorFor(volumeBytes: number): number {
+  if (volumeBytes === 0) return 1
+  const { derived, log } = activeBytes(DEFAULT_SIZES, true)
+  let divisor = 1
+  while (divisor < DIVISOR_MAX && (derived + log) / divisor > volumeBytes * ACTIVE_SHARE)
+    divisor *= 2
+  return divisor
+}
+
+export function warnOfSmallVolume(values: BrokerConfigValues, disk: Disk, log: Logger): void {
   const reason = smallVolume(values, disk)
   if (reason === null) return
-  const folders = [values.storePathCommitLog, `${values.storePathRootDir}/config`]
-  if (!folders.some((folder) => disk.list(folder).some((name) => /^\d{20}$|\.json$/.test(name)))) {
-    const remedy = `enlarge it, or lower ${SIZES}; see "Small volumes" in docs/operating/servers.md`
-    throw new ApogeeError('CONFIG_VOLUME_TOO_SMALL', `${reason}: ${remedy}`)
-  }
   log.warn({ event: 'volume_too_small', reason }, 'The volume is too small for retention')
 }
 

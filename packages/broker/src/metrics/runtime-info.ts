@@ -125,6 +125,7 @@ function space({ config, disk, store }: RuntimeInfoDeps): [string, string][] {
   const small = smallVolume(config.values, disk)
   return [
     ['commitLogDirCapacity', capacity],
+    ['followsFileSize', String(!config.isSet('mappedFileSizeCommitLog'))],
     ...Object.entries(small === null ? {} : { volumeTooSmall: small }),
     ['remainTransientStoreBufferNumbs', String(2_147_483_647)],
     ['remainHowManyDataToFlush', readableBytes(appended - flushed)],

@@ -22,12 +22,16 @@ export interface StoreFacts {
   readonly end: number
   /** Store time of the first message, ms; −1 without one. */
   readonly firstMs: number
+  /** mappedFileSizeCommitLog; 0 if the broker does not report it. */
+  readonly fileSize: number
+  /** Whether the broker takes the file size of its replicas while its log is empty. */
+  readonly followsFileSize: boolean
 }
 
-interface ListedSlave {
+export interface ListedReplica {
   readonly brokerId: number
   readonly address: string
-  /** Null when the slave does not answer. */
+  /** Null when the broker does not answer. */
   readonly facts: StoreFacts | null
 }
 
@@ -36,10 +40,10 @@ export interface Survey {
   readonly isAnswered: boolean
   /** Another broker runs as the master of this name, so that the slaves are not this broker's. */
   readonly hasOtherMaster: boolean
-  readonly slaves: readonly ListedSlave[]
+  readonly slaves: readonly ListedReplica[]
 }
 
-interface SurveyDeps {
+export interface SurveyDeps {
   advertised: { isOwn(address: string): boolean }
   client: Pick<RemotingClient, 'expand' | 'invoke'>
   clock: Clock
@@ -49,11 +53,11 @@ interface SurveyDeps {
  * Asks the NameServers which brokers have this broker's name, and these brokers how long their logs are. A NameServer that
  * has not answered within `timeoutMs` is left out.
  */
-export async function surveyReplicas(
+export async function listReplicas(
   config: BrokerConfig,
   { advertised, client, clock }: SurveyDeps,
   timeoutMs: number,
-): Promise<Survey> {
+): Promise<{ isAnswered: boolean; replicas: ListedReplica[] }> {
   const { namesrvAddr } = config.values
   // Names are resolved before the timeouts begin, which slow DNS would use up.
   const servers = await client.expand(nameServers(namesrvAddr))
@@ -67,17 +71,27 @@ export async function surveyReplicas(
   )
   for (const address of listed.keys()) if (advertised.isOwn(address)) listed.delete(address)
   await client.expand([...listed.keys()])
-  const brokers = await Promise.all(
+  const replicas = await Promise.all(
     [...listed].map(async ([address, brokerId]) => {
       const asking = storeFactsAt(address, config, client)
       const facts = await within(clock, BROKER_TIMEOUT_MS, asking, null)
       return { brokerId, address, facts }
     }),
   )
+  return { isAnswered: lists.some((list) => list !== null), replicas }
+}
+
+/** Lists the replicas for a starting master. */
+export async function surveyReplicas(
+  config: BrokerConfig,
+  deps: SurveyDeps,
+  timeoutMs: number,
+): Promise<Survey> {
+  const { isAnswered, replicas } = await listReplicas(config, deps, timeoutMs)
   return {
-    isAnswered: lists.some((list) => list !== null),
-    hasOtherMaster: brokers.some(({ brokerId, facts }) => brokerId === 0 && facts !== null),
-    slaves: brokers.filter(({ brokerId }) => brokerId !== 0),
+    isAnswered,
+    hasOtherMaster: replicas.some(({ brokerId, facts }) => brokerId === 0 && facts !== null),
+    slaves: replicas.filter(({ brokerId }) => brokerId !== 0),
   }
 }
 
@@ -103,6 +117,8 @@ async function storeFactsAt(
     minOffset: Number(info.get('commitLogMinOffset')),
     end: Number(info.get('commitLogMaxOffset')),
     firstMs: Number(info.get('earliestMessageTimeStamp')),
+    fileSize: peer.fileSize ?? 0,
+    followsFileSize: info.get('followsFileSize') === 'true',
   }
 }
 

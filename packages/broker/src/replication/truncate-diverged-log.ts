@@ -6,6 +6,7 @@ import {
   type MessageStore,
   truncateClosedLog,
 } from '@apogee/store'
+import { followFileSize } from '../persist/file-sizes.ts'
 
 /** The part of a slave's log that differs from its master's: it begins at `at`, and the log ends at `end`. */
 export interface LogTruncation {
@@ -18,6 +19,8 @@ export interface LogTruncation {
    * is for a reseed, and for `restartOf`.
    */
   readonly keeps?: 'nothing' | 'for-good'
+  /** For the reseed of an empty log: the size of its files from now on. */
+  readonly fileSize?: number
 }
 
 /** Returns the truncation that empties a log. `keeps`: `nothing` when the log is known to have no message of its own. */
@@ -51,7 +54,7 @@ export function logTruncation(log: Logger, truncation: LogTruncation, keep: stri
   const { at, end, keeps } = truncation
   const fields = { at, end, bytes: end - at }
   if (keeps === 'nothing') {
-    if (!truncation.isReseed) return
+    if (!truncation.isReseed || truncation.fileSize !== undefined) return
     log.warn(
       { event: 'log_reseed', ...fields },
       'The next part of the commit log has expired at the master; this broker discards its commit log and copies that of the master',
@@ -106,6 +109,9 @@ export async function truncateDivergedLog(
   keep: string,
 ): Promise<void> {
   if (truncation.keeps === 'nothing' && !truncation.isReseed) return
+  const { fileSize } = truncation
+  // A record that arrived while the broker stopped may have been acknowledged, so the log keeps its size.
+  if (fileSize !== undefined && store.maxPhysicalOffset > 0) return
   try {
     const deps = { disk: env.disk, clock: env.clock, log }
     // A master may have appended more while it stopped.
@@ -113,6 +119,7 @@ export async function truncateDivergedLog(
     if (!truncation.isReseed) await truncateClosedLog(store.options, deps, kept)
     else await discardClosedLog(store.options, deps, truncation.keeps === 'nothing' ? null : kept)
     if (truncation.keeps === undefined) pruneDivergedTails(store.options.root, deps, keep)
+    if (fileSize !== undefined) await followFileSize(store.options.root, fileSize, deps)
   } catch (cause) {
     const reason = (cause as Error).message
     const message = `the commit log could not be truncated to match the other broker: ${reason}`

@@ -143,6 +143,8 @@ export class BrokerNode {
    */
   isCut = false
   noticesCuts = false
+  /** See BrokerDeps. */
+  fitsVolume = false
   /** The broker's configuration from the next start on. */
   values: Partial<BrokerConfigValues>
   private readonly servers: ServerWorld
@@ -182,11 +184,17 @@ export class BrokerNode {
 
   /** Creates a new process on the machine, with a broker that the caller has to start. */
   boot(log: Logger = this.servers.log): Broker {
-    const { machine } = this
+    const { fitsVolume, machine } = this
     const { keepsHistory } = this.servers
     const env = this.simHost.boot()
     this.env = env
-    this.broker = new Broker(BrokerConfig.of(this.values), { env, log, machine, keepsHistory })
+    this.broker = new Broker(BrokerConfig.of(this.values), {
+      env,
+      log,
+      machine,
+      keepsHistory,
+      fitsVolume,
+    })
     return this.broker
   }
 

@@ -27,6 +27,8 @@ interface HaMasterDeps extends HaDeps {
  * slaves have stored, the store is told in the same turn of the event loop.
  */
 export class HaMaster {
+  /** Number of slaves that were refused for the size of their files. */
+  fileSizeRefusals = 0
   private readonly options: HaMasterOptions
   private readonly deps: HaMasterDeps
   private readonly core: MasterCore
@@ -171,6 +173,7 @@ export class HaMaster {
   }
 
   private refused(peer: Peer, { code, message }: HaRefusal): void {
+    if (code === 'HA_FILE_SIZE_DIFFERS') this.fileSizeRefusals++
     const fields = { code, address: peer.address, protocol: peer.protocol, reason: message }
     this.limited.warn(
       'ha_peer_refused',

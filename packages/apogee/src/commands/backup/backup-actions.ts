@@ -41,12 +41,7 @@ const MIB = 1 << 20
 const TERMINAL_PROGRESS_MS = 500
 const LOGGED_PROGRESS_MS = 10_000
 /** The keys that a restored broker must share with the original. */
-const STORE_KEYS = [
-  'brokerName',
-  'mappedFileSizeCommitLog',
-  'mappedFileSizeConsumeQueue',
-  'messageDelayLevel',
-] as const
+const STORE_KEYS = ['brokerName', 'messageDelayLevel'] as const
 
 export async function backup(io: CliIo, flags: BackupFlags, signal: AbortSignal): Promise<number> {
   const folder = folderOf('--to', flags.to)
