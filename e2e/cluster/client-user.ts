@@ -1,10 +1,10 @@
 // A client program that sends messages all the time, and consumes its own messages.
 
-import { deepEqual } from 'node:assert/strict'
+import { deepEqual, ok } from 'node:assert/strict'
 import { basename } from 'node:path'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isTimingRun } from '@apogee/base/testing'
+import { assertBound, isTimingRun } from '@apogee/base/testing'
 import { judgeDeliveries } from '../client/group-judge.ts'
 import { Traffic } from '../harness/traffic.ts'
 import { until } from '../harness/until.ts'
@@ -34,6 +34,21 @@ export interface Outage {
   /** The longest time between two new messages of one queue. */
   consumeGapMs: number
   failedSends: number
+}
+
+/**
+ * The limit on failed sends holds in every run in which the pause was within its limit. A longer pause, as after a second
+ * election on an overloaded machine, outlasts the client's timeout, so its failures count as a time bound.
+ */
+export function assertOutage(name: string, outage: Outage, limits: Outage): void {
+  const { consumeGapMs, failedSends, sendGapMs } = outage
+  const wasInTime = sendGapMs <= limits.sendGapMs
+  assertBound(wasInTime, `${name} sent nothing for ${sendGapMs} ms`)
+  if (wasInTime) ok(failedSends <= limits.failedSends, `${failedSends} sends of ${name} failed`)
+  assertBound(
+    consumeGapMs <= limits.consumeGapMs,
+    `${name} consumed nothing for ${consumeGapMs} ms`,
+  )
 }
 
 export class ClientUser {

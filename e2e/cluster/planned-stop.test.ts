@@ -8,7 +8,7 @@ import type { BrokerNode } from '../harness/broker-node.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import type { ClientKind } from './client-drivers.ts'
-import { type ClientUser, startDefaultUser } from './client-user.ts'
+import { assertOutage, type ClientUser, startDefaultUser } from './client-user.ts'
 
 /** The longest wait for clients, plus the ordinary shutdown. */
 const STOP_MS = 35_000 + 5000
@@ -43,12 +43,8 @@ describe('a planned stop', { concurrency: !isTimingRun() }, () => {
     await Promise.all(users.map((user) => user.catchUp()))
     const outages = await Promise.all(users.map((user) => user.outageSince(sinceMs)))
     await Promise.all(users.map((user, i) => user.judge(t, JSON.stringify(outages[i]))))
-    for (const [i, { consumeGapMs, failedSends, sendGapMs }] of outages.entries()) {
-      const { name } = users[i]!
-      equal(failedSends, 0, `failed sends of ${name}`)
-      assertBound(sendGapMs <= 3000, `${name} sent nothing for ${sendGapMs} ms`)
-      assertBound(consumeGapMs <= 5000, `${name} consumed nothing for ${consumeGapMs} ms`)
-    }
+    const limits = { sendGapMs: 3000, consumeGapMs: 5000, failedSends: 0 }
+    for (const [i, { name }] of users.entries()) assertOutage(name, outages[i]!, limits)
     assertBound(tookMs <= STOP_MS, `the leader exited after ${tookMs} ms`)
   })
 

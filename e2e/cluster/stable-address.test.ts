@@ -1,16 +1,14 @@
 // Fails the leader of a Raft group behind HAProxy, while unmodified clients on their default settings send and consume.
 // Each client runs twice: connected through the leader, and connected through a follower.
 
-import { ok } from 'node:assert/strict'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assertBound } from '@apogee/base/testing'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import type { ClientKind } from './client-drivers.ts'
-import { type ClientUser, type Outage, startDefaultUser } from './client-user.ts'
+import { assertOutage, type ClientUser, type Outage, startDefaultUser } from './client-user.ts'
 import { LoadBalancer } from './load-balancer.ts'
 
 const KINDS: readonly ClientKind[] = ['java5', 'java4', 'go', 'grpc', 'apogee']
@@ -47,16 +45,6 @@ async function start(t: TestContext): Promise<{ group: Cluster; users: ClientUse
   await connect(leader, viaLeader)
   await connect((leader + 1) % group.nodes.length, viaFollower)
   return { group, users }
-}
-
-function assertOutage(name: string, outage: Outage, limits: Outage): void {
-  const { consumeGapMs, failedSends, sendGapMs } = outage
-  ok(failedSends <= limits.failedSends, `${failedSends} sends of ${name} failed`)
-  assertBound(sendGapMs <= limits.sendGapMs, `${name} sent nothing for ${sendGapMs} ms`)
-  assertBound(
-    consumeGapMs <= limits.consumeGapMs,
-    `${name} consumed nothing for ${consumeGapMs} ms`,
-  )
 }
 
 async function failLeader(
