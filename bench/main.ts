@@ -18,7 +18,7 @@ import { grpc, grpcIdle } from './scenarios/grpc.ts'
 import { grpcTransport } from './scenarios/grpc-transport.ts'
 import { latency } from './scenarios/latency.ts'
 import { memory } from './scenarios/memory.ts'
-import { offsets } from './scenarios/offsets.ts'
+import { scale } from './scenarios/scale.ts'
 import { pop } from './scenarios/pop.ts'
 import { production } from './scenarios/production.ts'
 import { queues } from './scenarios/queues.ts'
@@ -51,7 +51,7 @@ const scenarios: readonly Scenario[] = [
   catchUp,
   pop,
   queues,
-  offsets,
+  scale,
   timers,
   start,
   restart,
@@ -81,7 +81,7 @@ Options:
   --turn S            length of a turn, where candidates alternate within a round (1)
   --warmup S          unmeasured load before a run (2), or before the first turn (15)
   --jvm-warmup S      load that a JVM gets before the first round; with turns, the limit (40)
-  --shapes LIST       which loads of the send scenarios to measure, such as 1x64,16x4 (all)
+  --shapes LIST       which loads of the send and scale scenarios to measure, such as 1x64,16x4 (all)
   --ceilings          also measure Apogee without some required work (see bench/README.md)
   --pin               server on core 0, load on core 1 (needs taskset)
   --minutes M         length of the memory scenario (10)

@@ -17,6 +17,12 @@ export function processUsage(pid: number): ProcessUsage {
   return { cpuSeconds, rssMiB: Math.round(rssKiB / 102.4) / 10 }
 }
 
+/** Returns the highest resident memory since the start of the process. */
+export function peakMemoryMiB(pid: number): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8')
+  return Math.round(Number(/^VmHWM:\s+(\d+) kB/m.exec(status)?.[1]) / 1024)
+}
+
 /** Returns the CPU time of a JVM's compiler threads; 0 for other programs. */
 export function jvmCompilerSeconds(pid: number): number {
   let seconds = 0

@@ -55,10 +55,10 @@ export class RawClient {
     })
   }
 
-  static async connect(address: string): Promise<RawClient> {
+  static async connect(address: string, localAddress?: string): Promise<RawClient> {
     const [host = '', port] = address.split(':')
     return await new Promise((resolve, reject) => {
-      const socket = connect({ host, port: Number(port), noDelay: true })
+      const socket = connect({ host, port: Number(port), localAddress, noDelay: true })
       socket.once('error', reject)
       socket.once('connect', () => {
         socket.off('error', reject)
