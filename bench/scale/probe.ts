@@ -24,7 +24,7 @@ export class Probe {
   }
 
   get failed(): number {
-    return this.failures.values().reduce((sum, count) => sum + count, 0)
+    return [...this.failures.values()].reduce((sum, count) => sum + count, 0)
   }
 
   start(): void {

@@ -77,7 +77,7 @@ export class Site {
   /** The highest Raft term in the brokers' logs. */
   term(): number {
     const logs = this.brokers.map(({ outputFile }) => readFileSync(outputFile, 'utf8')).join('')
-    const terms = logs.matchAll(/raft_role.*?term\W+(\d+)/g)
+    const terms = [...logs.matchAll(/raft_role.*?term\W+(\d+)/g)]
     return Math.max(0, ...terms.map(([, term]) => Number(term)))
   }
 

@@ -39,6 +39,7 @@ export interface TrialResult {
 }
 
 const CONSUMERS = join(import.meta.dirname, 'consumers.ts')
+const OVERVIEW_CALLS = ['history.cluster', 'topics.list', 'groups.overview', 'doctor.examine']
 const TIMEOUT_MS = 120_000
 /** A phase includes the saves and registrations that follow it. */
 const AFTERMATH_MS = 1000
@@ -184,8 +185,6 @@ export class Trial {
     console.error(`  ${JSON.stringify(phase)}`)
   }
 }
-
-const OVERVIEW_CALLS = ['cluster.status', 'topics.list', 'groups.overview']
 
 async function untilConsuming(consumers: ChildProcess): Promise<void> {
   await once(consumers, 'message', { signal: AbortSignal.timeout(TIMEOUT_MS) })

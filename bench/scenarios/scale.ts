@@ -64,7 +64,12 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   if (chosen.length === 0) outcome.notes.push(`--shapes: ${SHAPES.map((one) => one.shape).join()}`)
   for (const site of chosen) {
     const folder = join(options.folder, site.shape)
-    const result = await new Trial({ ...site, folder, profileFolder, idleSeconds: 3 * seconds }).run()
+    const result = await new Trial({
+      ...site,
+      folder,
+      profileFolder,
+      idleSeconds: 3 * seconds,
+    }).run()
     rmSync(folder, { recursive: true })
     for (const { name, kind: _, ...values } of result.phases) {
       samples.add('apogee', `${site.shape}: ${name}`, 0, values)
@@ -78,6 +83,7 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
 
 export const scale: Scenario = {
   name: 'scale',
-  summary: 'up to 100,000 topics and groups and 16,000 connections; --shapes master-large,raft-limit',
+  summary:
+    'up to 100,000 topics and groups and 16,000 connections; --shapes master-large,raft-limit',
   run,
 }

@@ -1,6 +1,6 @@
 import { type AccessControl, EventLog, RequestGuard } from '@apogee/access'
-import { ApogeeError, type MetricSample } from '@apogee/base'
-import type { Timer } from '@apogee/env'
+import { ApogeeError, type MetricSample, type Steps } from '@apogee/base'
+import { runInSlices, type Timer } from '@apogee/env'
 import {
   type Handler,
   HandlerRegistry,
@@ -433,11 +433,7 @@ export class Broker {
 
   private housekeep(services: BrokerServices): void {
     this.timer = this.deps.env.clock.after(HOUSEKEEPING_MS, () => {
-      services.consumers.removeExpired()
-      services.consumers.reportDuplicates()
-      services.producers.removeExpired()
-      services.subscriptions.removeExpired()
-      services.locks.removeExpired()
+      runInSlices(this.deps.env.clock, scanClients(services), () => {})
       services.expiry.ages.detectStep()
       this.housekeep(services)
     })
@@ -450,4 +446,12 @@ export class Broker {
     if (this.shutdown !== null) await this.shutdown.stop(graceMs)
     else await Promise.all(this.servers.map((server) => server.stop(0)))
   }
+}
+
+function* scanClients(services: BrokerServices): Steps {
+  yield* services.consumers.removeExpired()
+  yield* services.consumers.reportDuplicates()
+  yield* services.producers.removeExpired()
+  yield* services.subscriptions.removeExpired()
+  yield* services.locks.removeExpired()
 }

@@ -1,4 +1,4 @@
-import { deepEqual, equal, rejects } from 'node:assert/strict'
+import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import { RequestCode, UpdateConsumerOffsetRequestHeader } from '@apogee/protocol'
@@ -16,7 +16,9 @@ test('the limit of connections of one address is a key, and a change of it works
   const ask = (client: RemotingClient): Promise<Response> =>
     world.settle(client.invoke(world.address, { code: RequestCode.GET_BROKER_RUNTIME_INFO }, 1000))
   for (const client of clients.slice(0, 16)) equal((await ask(client)).code, 0)
-  await rejects(ask(clients[16]!))
+  const refusal = await ask(clients[16]!)
+  equal(refusal.remark, 'too many connections: connectionsPerAddressMax=16 is reached')
+  await world.pass(10)
   world.broker!.config.update(new Map([['connectionsPerAddressMax', '17']]))
   equal((await ask(clients[16]!)).code, 0)
   await world.stop()

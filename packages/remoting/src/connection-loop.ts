@@ -5,6 +5,7 @@ import { afterReads } from './after-reads.ts'
 import { Connection, type ConnectionHost, Pause } from './connection/connection.ts'
 import { OutputPool } from './connection/output-pool.ts'
 import { PeerMemory } from './connection/peer-memory.ts'
+import { ConnectionChecks } from './connection-checks.ts'
 import type { Liveness } from './liveness.ts'
 import type { ConnectionLimits } from './options.ts'
 import { Dispatcher, type RequestObserver } from './requests/dispatcher.ts'
@@ -67,6 +68,7 @@ export class ConnectionLoop implements ConnectionHost {
   private readonly dispatcher: Dispatcher
   private readonly memory: PeerMemory
   private readonly liveness: Liveness | undefined
+  private readonly checks = new ConnectionChecks(this.connections)
   private readonly flushList: Connection[] = []
   /** Whether `flushAll` is sure to run by the end of the current event, so that nobody has to schedule it. */
   private flushComes = false
@@ -107,6 +109,7 @@ export class ConnectionLoop implements ConnectionHost {
     const { serializeType } = this.options
     const connection = new Connection(this.nextId++, socket, established, serializeType, this)
     this.connections.add(connection)
+    this.watch(connection)
     if (this.timer === null) this.armTimer()
     return connection
   }
@@ -129,6 +132,7 @@ export class ConnectionLoop implements ConnectionHost {
   }
 
   received(connection: Connection, bytes: Buffer, lent: boolean): void {
+    this.watch(connection)
     this.flushComes = true
     try {
       this.inbound.receive(connection, bytes, lent)
@@ -142,6 +146,7 @@ export class ConnectionLoop implements ConnectionHost {
   }
 
   outputWaits(connection: Connection): void {
+    this.watch(connection)
     this.flushList.push(connection)
     if (this.flushComes) return
     this.flushComes = true
@@ -162,6 +167,7 @@ export class ConnectionLoop implements ConnectionHost {
 
   gone(connection: Connection): void {
     this.connections.delete(connection)
+    this.checks.forget(connection)
     this.memory.forget(connection)
     this.account(connection)
     this.onGone(connection)
@@ -185,6 +191,10 @@ export class ConnectionLoop implements ConnectionHost {
     this.flushing = false
   }
 
+  private watch(connection: Connection): void {
+    if (!connection.isWatched) this.checks.watch(connection, this.clock.monotonicMs())
+  }
+
   private armTimer(): void {
     this.timer = afterReads(this.clock, this.limits.tickMs, this.timerTurn)
   }
@@ -202,23 +212,25 @@ export class ConnectionLoop implements ConnectionHost {
   private tick(): void {
     const nowMs = this.clock.monotonicMs()
     this.flushComes = true
-    for (const connection of this.connections) {
-      connection.observeOutput(nowMs)
-      connection.requests.expire(nowMs, connection.remoteAddress)
-      this.inbound.sweep(connection, nowMs)
-      this.liveness?.check(connection, nowMs)
-      const reason = connection.open ? this.overdue(connection, nowMs) : null
-      if (reason !== null) {
-        this.log.warn(
-          'connection_closed',
-          { reason, peer: connection.remoteAddress },
-          'A connection timed out and was closed',
-        )
-        connection.abort(reason)
-      }
-      this.account(connection)
-    }
+    this.checks.tick((connection) => this.check(connection, nowMs))
     this.flushAll()
+  }
+
+  private check(connection: Connection, nowMs: number): void {
+    connection.observeOutput(nowMs)
+    connection.requests.expire(nowMs, connection.remoteAddress)
+    this.inbound.sweep(connection, nowMs)
+    this.liveness?.check(connection, nowMs)
+    const reason = connection.open ? this.overdue(connection, nowMs) : null
+    if (reason !== null) {
+      this.log.warn(
+        'connection_closed',
+        { reason, peer: connection.remoteAddress },
+        'A connection timed out and was closed',
+      )
+      connection.abort(reason)
+    }
+    this.account(connection)
   }
 
   /** Returns why a connection has to be closed, or null when it may stay. */

@@ -2,7 +2,8 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
-import { RequestCode } from '@apogee/protocol'
+import { RequestCode, ResponseCode } from '@apogee/protocol'
+import { Connection } from './connection/connection.ts'
 import { RemotingClient, success } from './mod.ts'
 import { FakeNet, frameOf, frames, framesIn, hotHandler, serve } from './testing/test-support.ts'
 
@@ -148,6 +149,7 @@ test('connections beyond the total and beyond those of one address are closed as
   const { net, server, log } = serve([hotHandler(SEND, 'send', 0)], {
     connectionsMax: 10,
     connectionsPerAddressMax: 4,
+    refusalsMax: 0,
   })
   const same = Array.from({ length: 6 }, () => net.open('10.0.0.1'))
   equal(same.filter(({ gone }) => gone).length, 2)
@@ -166,8 +168,50 @@ test('connections beyond the total and beyond those of one address are closed as
   equal(framesIn(again.output()).length, 1)
 })
 
+test('a refused connection is told the limit in the response to its first request', () => {
+  const limits = { connectionsMax: 1, refusalsMax: 2 }
+  const { net, clock, server } = serve([hotHandler(SEND, 'send', 0)], limits)
+  net.open()
+  const [asking, silent, surplus] = [net.open(), net.open(), net.open()]
+  equal(surplus.gone, true)
+  asking.deliver(frames(2))
+  deepEqual(
+    framesIn(asking.output()).map(({ code, remark }) => [code, remark]),
+    [[ResponseCode.SERVICE_NOT_AVAILABLE, 'too many connections: connectionsMax=1 is reached']],
+  )
+  equal(asking.ended, true)
+  clock.advance(1_100)
+  deepEqual([silent.gone, server.connections.size, server.refused], [true, 1, 3])
+})
+
+test('a tick checks few of the quiet connections, and all timeouts still apply', (t) => {
+  const limits = { idleMs: 5_000, outputStalledMs: 200 }
+  const { net, clock, server } = serve([hotHandler(SEND, 'send', 0)], limits)
+  const sockets = Array.from({ length: 3_000 }, () => net.open())
+  for (const socket of sockets) socket.deliver(frames(1))
+  clock.advance(1_000)
+  const checks = t.mock.method(Connection.prototype, 'observeOutput')
+  clock.advance(50)
+  ok(checks.mock.callCount() <= 256, `${checks.mock.callCount()} checks`)
+  checks.mock.restore()
+  const stalled = sockets.slice(0, 1_000)
+  for (const socket of stalled) {
+    socket.stuck = true
+    socket.deliver(frames(1))
+  }
+  const errors: unknown[] = []
+  const last = [...server.connections].at(-1)!
+  last.request(SEND, null, null, 50, (error) => errors.push(error?.code))
+  clock.advance(150)
+  deepEqual([errors, server.closings.size], [['REMOTING_TIMEOUT'], 0])
+  clock.advance(150)
+  equal(server.closings.get('output_stalled'), 1_000)
+  clock.advance(6_000)
+  equal(server.closings.get('idle'), 2_000)
+})
+
 test('honest clients are served beside 4,000 idle connections of their address, and the limits can change', () => {
-  const { net, server } = serve([hotHandler(SEND, 'send', 0)])
+  const { net, server } = serve([hotHandler(SEND, 'send', 0)], { refusalsMax: 0 })
   const idle = Array.from({ length: 4_000 }, () => net.open('10.0.0.1'))
   const honest = net.open('10.0.0.1')
   honest.deliver(frames(1))

@@ -54,10 +54,12 @@ export interface RemotingServerOptions extends ConnectionLimits {
   host: string
   /** 0 = any free port. */
   port: number
-  /** Largest number of connections; further ones are closed as soon as they are accepted. */
+  /** Largest number of connections; further ones are refused. */
   connectionsMax: number
   /** Largest number from one address. Lower than connectionsMax, so that one machine cannot lock out the others. */
   connectionsPerAddressMax: number
+  /** Refused connections that may wait for their first request, to be told the reason. Further ones are closed at once. */
+  refusalsMax: number
   /** A new connection is closed when it has not sent a whole frame within this time. */
   firstFrameMs: number
   /** Turns on TCP keep-alive after this long without traffic, which finds peers whose machine has vanished. */
@@ -107,6 +109,7 @@ export const remotingServerDefaults: Omit<RemotingServerOptions, 'host' | 'port'
   ...connectionLimits,
   connectionsMax: 16_000,
   connectionsPerAddressMax: 8_000,
+  refusalsMax: 64,
   firstFrameMs: 10_000,
 }
 

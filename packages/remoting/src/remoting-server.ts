@@ -14,6 +14,7 @@ import { ConnectionCounts } from './connection-counts.ts'
 import { ConnectionLoop } from './connection-loop.ts'
 import { hostAndPort } from './host-address.ts'
 import { type RemotingServerOptions, remotingServerDefaults } from './options.ts'
+import { RefusedConnections } from './refused-connections.ts'
 import type { RequestObserver } from './requests/dispatcher.ts'
 import type { HandlerRegistry } from './requests/handler.ts'
 import type { UnsupportedCodes } from './requests/unsupported-codes.ts'
@@ -42,6 +43,7 @@ export class RemotingServer {
   private readonly counts = new ConnectionCounts()
   /** The address under which a relayed connection is counted. */
   private readonly attributed = new WeakMap<Connection, string>()
+  private refusals: RefusedConnections | null = null
   private listener: Listener | null = null
   private stopping: Promise<void> | null = null
   private allGone: (() => void) | null = null
@@ -135,6 +137,7 @@ export class RemotingServer {
 
   private async drain(graceMs: number): Promise<void> {
     this.closeListener()
+    this.refusals?.closeAll()
     const untilMs = this.loop.clock.monotonicMs() + graceMs
     for (const connection of this.loop.connections) connection.pause(Pause.STOPPING)
     if (this.loop.connections.size === 0) return
@@ -156,19 +159,23 @@ export class RemotingServer {
 
   private accept(socket: Socket): void {
     const address = socket.remoteAddress
-    const refusal =
-      this.stopping === null ? this.counts.add(address, this.options) : { reason: 'stopping' }
-    if (refusal !== null) {
-      this.refusedCount++
-      this.loop.log.warn(
-        'connection_refused',
-        { ...refusal, address },
-        'A connection was refused, because a connection limit is reached or the server is stopping',
-      )
+    const refusal = this.stopping === null ? this.counts.add(address, this.options) : null
+    if (this.stopping === null && refusal === null) {
+      this.onAccepted(this.loop.add(socket, true))
+      return
+    }
+    this.refusedCount++
+    this.loop.log.warn(
+      'connection_refused',
+      { ...(refusal ?? { reason: 'stopping' }), address },
+      'A connection was refused, because a connection limit is reached or the server is stopping',
+    )
+    if (refusal === null) {
       discardSocket(socket)
       return
     }
-    this.onAccepted(this.loop.add(socket, true))
+    this.refusals ??= new RefusedConnections(this.options.refusalsMax, this.deps.env)
+    this.refusals.add(socket, `too many connections: ${refusal.key}=${refusal.limit} is reached`)
   }
 
   private gone(connection: Connection): void {

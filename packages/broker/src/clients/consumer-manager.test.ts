@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { mock, test } from 'node:test'
-import { silentLogger } from '@apogee/base'
+import { runSteps, silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
 import { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerConfigValues } from '../config/config-table.ts'
@@ -157,7 +157,7 @@ test('a client without heartbeat for two minutes is dropped and its connection c
   clock.advance(100_000)
   consumers.register(registration(two, 'c2', ['t']))
   clock.advance(20_001)
-  consumers.removeExpired()
+  runSteps(consumers.removeExpired())
   equal(one.open, false)
   equal(two.open, true)
   deepEqual(consumers.get('g')?.clientIds(), ['c2'])
@@ -171,11 +171,11 @@ test('a jump of the wall clock ends no client, and keeps none alive', () => {
     consumers.register(registration(one, 'c1', ['t']))
     producers.register('p', { connection: one, clientId: 'c1', language: 0, version: 400 })
     clock.jump(jumpMs)
-    consumers.removeExpired()
-    producers.removeExpired()
+    runSteps(consumers.removeExpired())
+    runSteps(producers.removeExpired())
     equal(one.open, true)
     clock.advance(120_001)
-    consumers.removeExpired()
+    runSteps(consumers.removeExpired())
     equal(one.open, false)
   }
 })
@@ -337,12 +337,31 @@ for (const [title, lastRound, subVersion, port, foundIn] of [
       if (round <= lastRound) consumers.register(registration(old!, 'shop', ['T']))
       consumers.register(registration(next!, 'shop', [], { subscriptions }))
       clock.advance(30_000)
-      consumers.reportDuplicates()
+      runSteps(consumers.reportDuplicates())
       return consumers.get('g')!.duplicates.size
     })
     equal(counts.indexOf(1), foundIn)
     consumers.unregister('g', old!, false)
-    consumers.reportDuplicates()
+    runSteps(consumers.reportDuplicates())
     equal(consumers.get('g')!.duplicates.size, 0)
   })
 }
+
+test('a large group is notified once for all changes during its pause', () => {
+  const { clock, consumers } = setUp()
+  const join = (index: number): FakeConnection => {
+    const connection = new FakeConnection()
+    consumers.register(registration(connection, `c${index}`, ['orders']))
+    return connection
+  }
+  const [first] = Array.from({ length: 500 }, (_, index) => join(index))
+  for (let index = 500; index < 600; index++) {
+    clock.advance(5)
+    join(index)
+  }
+  equal(first!.sent.length, 1)
+  clock.advance(600)
+  equal(first!.sent.length, 2)
+  clock.advance(20_000)
+  equal(first!.sent.length, 2)
+})

@@ -1,7 +1,6 @@
 import type { IsRevoked } from '@apogee/access'
-import type { Logger } from '@apogee/base'
+import type { Logger, Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import { RequestCode } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import {
@@ -14,6 +13,7 @@ import {
 import { type ConsumeMode, ConsumerGroupInfo, isProxied } from './consumer-group-info.ts'
 import { findDuplicates } from './duplicate-clients.ts'
 import type { FilterCompiler, SubscriptionFields } from './filter-compiler.ts'
+import { MemberNotifier } from './member-notifier.ts'
 import { Subscription } from './subscription.ts'
 
 /** A consumer's heartbeat for one group. */
@@ -32,9 +32,8 @@ export interface ConsumerRegistration {
 
 /**
  * The consumers of each group, as known from their heartbeats, and the group's subscriptions. When a member joins or
- * leaves, all members are told (NOTIFY_CONSUMER_IDS_CHANGED), but only once per group and turn, however many changes the
- * turn has brought. They are not told of members behind a proxy, which get no share of the queues. Limit:
- * registrationsPerConnectionMax. Java: ConsumerManager, DefaultConsumerIdsChangeListener.
+ * leaves, all members are told (see MemberNotifier). They are not told of members behind a proxy, which get no share of
+ * the queues. Limit: registrationsPerConnectionMax. Java: ConsumerManager, DefaultConsumerIdsChangeListener.
  */
 export class ConsumerManager {
   /** Called with each subscription that a new one of the same group and topic has replaced. */
@@ -47,7 +46,7 @@ export class ConsumerManager {
   private readonly groups = new Map<string, ConsumerGroupInfo>()
   private readonly groupsOfTopic = new Map<string, Set<string>>()
   private readonly connections: ConnectionGroups
-  private readonly toNotify = new Set<string>()
+  private readonly notifier: MemberNotifier
 
   constructor(
     config: BrokerConfig,
@@ -58,6 +57,7 @@ export class ConsumerManager {
     this.log = deps.log
     this.compiler = deps.compiler
     this.stats = deps.stats
+    this.notifier = new MemberNotifier(deps.clock, this.groups)
     this.connections = new ConnectionGroups((connection, left) => {
       for (const group of left) this.remove(group, connection, true)
     })
@@ -160,11 +160,12 @@ export class ConsumerManager {
   }
 
   /** Removes clients without a heartbeat for channelExpiredTimeout, and closes their connections. */
-  removeExpired(): void {
+  *removeExpired(): Steps {
     const deadline = this.clock.monotonicMs() - this.config.values.channelExpiredTimeout
     for (const [group, info] of this.groups) {
       for (const [connection, channel] of info.channels) {
-        if (channel.heardMs >= deadline) continue
+        yield
+        if (channel.heardMs >= deadline || info.channels.get(connection) !== channel) continue
         this.log.info(
           { event: 'consumer_expired', group, ...logFields(channel) },
           'A consumer sent no heartbeat within channelExpiredTimeout and is removed from its group',
@@ -176,9 +177,11 @@ export class ConsumerManager {
   }
 
   /** Finds client ids that several live processes use, and logs each when it is new or gains a process. */
-  reportDuplicates(): void {
+  *reportDuplicates(): Steps {
     for (const [group, info] of this.groups) {
+      yield
       const known = info.duplicates
+      if (info.channels.size < 2 && known.size === 0) continue
       info.duplicates = findDuplicates(info.directChannels(), known)
       for (const [clientId, channels] of info.duplicates) {
         if (channels.every((channel) => known.get(clientId)?.includes(channel))) continue
@@ -216,21 +219,7 @@ export class ConsumerManager {
   }
 
   private notifyLater(group: string): void {
-    if (!this.config.values.notifyConsumerIdsChangedEnable) return
-    if (this.toNotify.size === 0) this.clock.soon(() => this.notifyNow())
-    this.toNotify.add(group)
-  }
-
-  private notifyNow(): void {
-    for (const group of this.toNotify) {
-      const info = this.groups.get(group)
-      if (info === undefined || info.isBroadcasting) continue
-      const fields = new Map([['consumerGroup', group]])
-      for (const connection of info.channels.keys()) {
-        connection.oneway(RequestCode.NOTIFY_CONSUMER_IDS_CHANGED, fields, null)
-      }
-    }
-    this.toNotify.clear()
+    if (this.config.values.notifyConsumerIdsChangedEnable) this.notifier.changed(group)
   }
 
   private indexTopic(topic: string, group: string): void {

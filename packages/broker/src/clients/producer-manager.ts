@@ -1,5 +1,5 @@
 import type { IsRevoked } from '@apogee/access'
-import { insert, type Logger } from '@apogee/base'
+import { insert, type Logger, type Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { Action, type Caller, UNCHECKED_CALLER } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -133,11 +133,12 @@ export class ProducerManager {
   }
 
   /** Removes clients without a heartbeat for channelExpiredTimeout, and closes their connections. */
-  removeExpired(): void {
+  *removeExpired(): Steps {
     const deadline = this.clock.monotonicMs() - this.config.values.channelExpiredTimeout
     for (const [group, channels] of this.groups) {
       for (const [connection, channel] of channels) {
-        if (channel.heardMs >= deadline) continue
+        yield
+        if (channel.heardMs >= deadline || channels.get(connection) !== channel) continue
         const { clientId } = channel
         this.log.warn(
           { event: 'producer_expired', group, clientId },

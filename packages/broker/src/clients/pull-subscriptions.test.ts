@@ -1,6 +1,6 @@
 import { equal, notEqual } from 'node:assert/strict'
 import { test } from 'node:test'
-import { javaHash, silentLogger } from '@apogee/base'
+import { javaHash, runSteps, silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
 import { encodeRecord, ResponseCode } from '@apogee/protocol'
 import { BrokerConfig } from '../config/broker-config.ts'
@@ -139,6 +139,6 @@ test('a subscription from pulls is shown to operators until no pull brings it an
   subscriptions.fromRequest('g', 't', 'a', null, 0)
   equal(subscriptions.find('g', 't')?.data.subString, 'a')
   clock.advance(600_001)
-  subscriptions.removeExpired()
+  runSteps(subscriptions.removeExpired())
   equal(subscriptions.find('g', 't'), undefined)
 })

@@ -1,4 +1,4 @@
-import { insert, isMalformed } from '@apogee/base'
+import { insert, isMalformed, type Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { buildSubscription, ResponseCode } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -129,7 +129,7 @@ export class PullSubscriptions {
   }
 
   /** Drops subscriptions that no pull has contained for subscriptionExpiredTimeout. */
-  removeExpired(): void {
+  *removeExpired(): Steps {
     const deadline = this.clock.monotonicMs() - this.config.values.subscriptionExpiredTimeout
     for (const [group, topics] of this.brought) {
       for (const [topic, subscription] of topics) {
@@ -138,6 +138,7 @@ export class PullSubscriptions {
         this.broughtCount--
       }
       if (topics.size === 0) this.brought.delete(group)
+      yield
     }
   }
 

@@ -1,5 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { runSteps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { RebalanceLockManager } from './rebalance-lock-manager.ts'
 
@@ -38,7 +39,7 @@ test('a renewed lock stays, one that is not renewed for 60 s can be taken', () =
   equal(locks.isLockAllExpired('g'), false)
   pass(60_001)
   equal(locks.isLockAllExpired('g'), true)
-  locks.removeExpired()
+  runSteps(locks.removeExpired())
   equal(locks.size, 0)
 })
 

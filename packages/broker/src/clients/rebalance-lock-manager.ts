@@ -1,4 +1,5 @@
 import type { IsRevoked } from '@apogee/access'
+import type { Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { Caller } from '@apogee/remoting'
 
@@ -206,11 +207,13 @@ export class RebalanceLockManager {
   }
 
   /** Drops expired locks, so that groups that are gone take no memory. */
-  removeExpired(): void {
+  *removeExpired(): Steps {
     const nowMs = this.clock.monotonicMs()
-    for (const [group, locks] of this.groups) {
+    for (const group of this.groups.keys()) {
+      yield
       const expired: string[] = []
-      for (const [key, entry] of locks) if (this.isExpired(entry, nowMs)) expired.push(key)
+      for (const [key, entry] of this.groups.get(group) ?? [])
+        if (this.isExpired(entry, nowMs)) expired.push(key)
       if (expired.length === 0) continue
       // Without the record, the next master would take these locks for valid ones: try again later.
       if (this.log?.write(group, expired, null) !== -1) this.drop(group, expired)

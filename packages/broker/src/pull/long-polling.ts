@@ -12,6 +12,8 @@ const WHEEL_SECONDS = 64
 /** After so many ticks, consumers may move past messages that their filter does not want. */
 const SWEEP_TICKS = 5
 const FREE_PULLS_MAX = 4096
+/** After a mass reconnect, the pulls of all consumers expire in the same second. */
+const RESUMED_PER_TURN = 256
 
 /** Is told of new messages in a queue, for consumers that do not wait for a single queue. See `LongPolling.watch`. */
 export interface QueueWatcher {
@@ -32,6 +34,8 @@ export class LongPolling {
   private readonly config: BrokerConfig
   private readonly clock: Clock
   private readonly waiters = new Map<ConsumeQueue, ParkedQueue>()
+  /** By topic: the queues in `waiters` in which a pull with a filter was parked. */
+  private readonly filtered = new Map<string, Set<ConsumeQueue>>()
   private readonly connections = new Map<ClientConnection, ParkedList>()
   private readonly wheel: ParkedList[] = []
   private readonly waking: ParkedPull[] = []
@@ -77,6 +81,7 @@ export class LongPolling {
     pull.waking = false
     ofConnection.add(pull.ofConnection)
     this.waiterOf(queue).list.add(pull.ofQueue)
+    if (filter !== null) this.filteredOf(queue.topic).add(queue)
     if (this.size++ === 0) this.startTimer()
     this.wheelAt(deadlineMs).add(pull.ofSecond)
     // A message that came between the read that found nothing and this call has woken nobody: do it now.
@@ -123,8 +128,8 @@ export class LongPolling {
   filterReplaced(topic: string, filter: MessageFilter | null): void {
     // Pulls without a filter are woken by every message anyway.
     if (filter === null) return
-    for (const [queue, { list }] of this.waiters) {
-      if (queue.topic !== topic) continue
+    for (const queue of this.filtered.get(topic) ?? []) {
+      const { list } = this.waiters.get(queue)!
       for (let link = list.first; link !== null; link = link.next) {
         if (link.pull.filter === filter) this.wake(link.pull)
       }
@@ -177,7 +182,7 @@ export class LongPolling {
   private readonly resumeAll = (): void => {
     this.wakeScheduled = false
     // Resumed pulls may park and be woken again. They are then behind `count`, and wait for the next round.
-    const count = this.waking.length
+    const count = Math.min(this.waking.length, this.stopped ? Infinity : RESUMED_PER_TURN)
     for (let i = 0; i < count; i++) {
       const pull = this.waking[i]!
       // The connection was closed after the pull was woken.
@@ -230,6 +235,12 @@ export class LongPolling {
     if (waiter.list.size > 0 || waiter.watchers.length > 0) return
     waiter.detach()
     this.waiters.delete(queue)
+    const filtered = this.filtered.get(queue.topic)
+    if (filtered?.delete(queue) && filtered.size === 0) this.filtered.delete(queue.topic)
+  }
+
+  private filteredOf(topic: string): Set<ConsumeQueue> {
+    return this.filtered.get(topic) ?? insert(this.filtered, topic, new Set())
   }
 
   private recycle(pull: ParkedPull): void {

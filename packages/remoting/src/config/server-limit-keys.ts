@@ -9,7 +9,7 @@ export const serverLimitKeys = {
     min: 16,
     reloadable: true,
     own: true,
-    help: 'Maximum number of connections per port. Additional connections are closed, and the log mentions this setting. Each connection uses a file descriptor, so ulimit -n must be higher.',
+    help: 'Maximum number of connections per port. Additional connections are closed; the log and the response to a first remoting request mention this setting. Each connection uses a file descriptor, so ulimit -n must be higher.',
   },
   connectionsPerAddressMax: {
     type: 'int',
@@ -18,7 +18,7 @@ export const serverLimitKeys = {
     reloadable: true,
     own: true,
     why: 'This keeps one machine from using up all connections. Behind a NAT gateway or on a Kubernetes node, many clients share one address.',
-    help: 'Maximum number of connections per port from one address. Additional connections are closed, and the log mentions this setting.',
+    help: 'Maximum number of connections per port from one address. Additional connections are refused as with connectionsMax.',
   },
   connectionMemoryMax: {
     type: 'long',

@@ -128,6 +128,8 @@ export class Connection extends ConnectionMemory {
   pingedMs: number = Number.NEGATIVE_INFINITY
   /** Time that the DNS lookup may take, in addition to the time to connect. */
   lookupTimeoutMs = 0
+  /** See ConnectionChecks. */
+  isWatched = false
   closeReason = ''
   private takenBytes = 0
   private readonly host: ConnectionHost
@@ -171,6 +173,12 @@ export class Connection extends ConnectionMemory {
 
   get established(): boolean {
     return this.isEstablished
+  }
+
+  /** Whether the connection has no input, output, pause or request of ours that a tick must look after. */
+  get isQuiet(): boolean {
+    if (!this.isEstablished || this.pauses !== 0 || this.requests.size > 0) return false
+    return this.countedBytes === 0 && this.input.bytes === 0 && this.pendingOutput === 0
   }
 
   /** Whether received frames may be handled. `Pause.TOTAL` allows that, to free memory, if the peer takes the answers. */

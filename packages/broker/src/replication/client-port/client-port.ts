@@ -1,5 +1,5 @@
-import { LimitedLog, type Logger } from '@apogee/base'
-import { type Env, sleep, type Timer, type TlsIdentity } from '@apogee/env'
+import { LimitedLog, type Logger, type Steps } from '@apogee/base'
+import { type Env, runInSlices, sleep, type Timer, type TlsIdentity } from '@apogee/env'
 import {
   type Connection,
   type HandlerRegistry,
@@ -163,7 +163,7 @@ export class ClientPort implements SessionHost {
   private advance(): void {
     const due = [...this.scheduled]
     this.scheduled.clear()
-    for (const session of due) session.advance()
+    runInSlices(this.deps.env.clock, advanceAll(due), () => {})
   }
 
   private awaitLeader(): void {
@@ -190,5 +190,12 @@ export class ClientPort implements SessionHost {
       )
       this.timer = this.deps.env.clock.after(LISTEN_RETRY_MS, () => this.listenAgain())
     })
+  }
+}
+
+function* advanceAll(sessions: readonly ClientSession[]): Steps {
+  for (const session of sessions) {
+    session.advance()
+    yield
   }
 }

@@ -1,4 +1,5 @@
-import type { Clock, Timer } from '@apogee/env'
+import type { Steps } from '@apogee/base'
+import { type Clock, runInSlices, type Timer } from '@apogee/env'
 import type { RaftNode } from '@apogee/ha'
 import {
   encodeBody,
@@ -61,10 +62,7 @@ export class PollRestarts {
     this.detectLoss()
     if (this.notifyAtMs.length === 0 || clock.monotonicMs() < this.notifyAtMs[0]!) return
     this.notifyAtMs.shift()
-    for (const [group, info] of this.deps.consumers.all()) {
-      for (const { connection } of info.directChannels().filter(missesClose))
-        notify(connection, group)
-    }
+    runInSlices(clock, this.notifyAll(), () => {})
   }
 
   stop(): void {
@@ -75,6 +73,15 @@ export class PollRestarts {
   extend(one: Handler): Handler {
     if (one.code !== RequestCode.GET_CONSUMER_LIST_BY_GROUP || !('handle' in one)) return one
     return { ...one, handle: (request) => (this.revoke(request) ? NO_SHARE : one.handle(request)) }
+  }
+
+  private *notifyAll(): Steps {
+    for (const [group, info] of this.deps.consumers.all()) {
+      for (const channel of info.directChannels()) {
+        if (missesClose(channel)) notify(channel.connection, group)
+        yield
+      }
+    }
   }
 
   private detectLoss(): void {
