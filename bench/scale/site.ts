@@ -15,7 +15,7 @@ import { BROKER_NAME } from '../candidates/candidate.ts'
 import { withNodeOptions } from '../candidates/node-options.ts'
 import { withProfile } from '../candidates/start-candidate.ts'
 
-const MONITOR = join(import.meta.dirname, 'stall-monitor.ts')
+const MONITOR = new URL('./stall-monitor.ts', import.meta.url).href
 const START_MS = 120_000
 const IDS = ['n0', 'n1', 'n2']
 
@@ -78,6 +78,7 @@ export class Site {
   term(): number {
     const logs = this.brokers.map(({ outputFile }) => readFileSync(outputFile, 'utf8')).join('')
     const terms = [...logs.matchAll(/raft_role.*?term\W+(\d+)/g)]
+    if (this.options.isRaft && terms.length === 0) throw new Error('no raft_role line has a term')
     return Math.max(0, ...terms.map(([, term]) => Number(term)))
   }
 

@@ -38,7 +38,7 @@ export interface TrialResult {
   readonly problems: string[]
 }
 
-const CONSUMERS = join(import.meta.dirname, 'consumers.ts')
+const CONSUMERS = new URL('./consumers.ts', import.meta.url)
 const OVERVIEW_CALLS = ['history.cluster', 'topics.list', 'groups.overview', 'doctor.examine']
 const TIMEOUT_MS = 120_000
 /** A phase includes the saves and registrations that follow it. */
