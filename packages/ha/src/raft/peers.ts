@@ -149,10 +149,15 @@ export class Peers {
     if (this.isStarted) link.connect()
   }
 
-  /** A member may have moved while this node was away. Until the log tells, this node looks where others name it, too. */
+  /**
+   * A member may have moved while this node was away. Until the log tells, this node looks where others name it, too. An old
+   * part of the log can name an old address of the leader itself, so dLegerPeers is the last resort.
+   */
   private endpointsOf(id: NodeId, address: string): Endpoint[] {
     const named = [...this.named.values()].flatMap((members) => members[id] ?? [])
-    return [...new Set([address, ...named])].map(endpointOf)
+    const mayLead = (this.host.leader ?? id) === id
+    const configured = mayLead ? (this.options.peers[id] ?? []) : []
+    return [...new Set([address, named, configured].flat())].map(endpointOf)
   }
 
   /** Whether any node says that this one has left the group, or never was in it. */

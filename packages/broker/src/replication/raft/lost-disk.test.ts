@@ -62,3 +62,30 @@ test('a connected member that has copied nothing is not reported as in sync', as
   const { connected, inSyncReplicas } = leader.services.ha.master!
   deepEqual({ connected, inSyncReplicas }, { connected: 2, inSyncReplicas: 2 })
 })
+
+test('empty members copy a log that names an old address of the only survivor [full]', async () => {
+  const group = await new RaftBrokers(58).start()
+  const { cluster, nodes } = group
+  await cluster.createTopic(await group.leader(), 'orders')
+  let dLegerPeers = nodes[0]!.values.dLegerPeers!
+  // The first change records the old address of the member that moves second.
+  const survivor = nodes[1]!
+  for (const moved of [nodes[0]!, survivor]) {
+    await moved.stop()
+    const leader = await group.leader(nodes.filter((node) => node !== moved))
+    dLegerPeers = dLegerPeers.replace(`${moved.host}:40911`, `${moved.host}:40912`)
+    equal((await group.setPeers(leader, dLegerPeers)).code, ResponseCode.SUCCESS)
+    await moved.start({ dLegerPeers })
+    await cluster.send(leader, 'orders', moved.host)
+    await group.untilSame()
+  }
+  for (const node of nodes.filter((one) => one !== survivor)) {
+    node.kill()
+    node.simHost.replaceDisk()
+  }
+  for (const node of nodes) if (node !== survivor) await node.start({ dLegerPeers })
+  await cluster.pass(3000)
+  await group.leader([survivor])
+  await group.untilSame()
+  equal((await cluster.allTexts(nodes[2]!, 'orders')).length, 2)
+})
