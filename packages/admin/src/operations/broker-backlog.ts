@@ -1,22 +1,27 @@
 import { DLQ_GROUP_TOPIC_PREFIX, isRetryTopic, KVTable, RequestCode } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
 import { tryEach } from './answers.ts'
+import type { ClientOperations } from './client-operations.ts'
 import type { DeadLetterOperations } from './dead-letters/dead-letter-operations.ts'
-import { type GroupLag, lagOf } from './group-lag.ts'
+import { type GroupLag, lagOf, type QueueLag, totalsOf } from './group-lag.ts'
 import { isBuiltInGroup } from './group-operations.ts'
 import type { GroupSumsDeps } from './group-sums.ts'
 
-export type BacklogDeps = GroupSumsDeps & { readonly deadLetters: DeadLetterOperations }
+export type BacklogDeps = GroupSumsDeps & {
+  readonly clients: ClientOperations
+  readonly deadLetters: DeadLetterOperations
+}
 type BacklogKind = 'unread' | 'inflight' | 'retries' | 'scheduled' | 'transactions'
 /** The messages that a master has yet to deliver. A pull consumer's delayed retry also counts as scheduled. */
 export type BrokerBacklog = Record<BacklogKind, number>
 
 /** Rejects with a retriable error while a figure is unknown. */
 export async function backlogOf(
-  { brokers, cluster, transport }: BacklogDeps,
+  { brokers, clients, cluster, transport }: BacklogDeps,
   brokerName: string,
 ): Promise<{ stage: number; backlog: BrokerBacklog; lags: GroupLag[] }> {
-  const { address } = (await cluster.targets({ brokerName }))[0]!
+  const master = (await cluster.targets({ brokerName }))[0]!
+  const { address } = master
   const header = { withUnread: 'boolean' } as const
   const query = { code: RequestCode.GET_BROKER_RUNTIME_INFO, header, values: { withUnread: true } }
   const { table } = await transport.callBody(address, query, KVTable)
@@ -32,7 +37,15 @@ export async function backlogOf(
     if (key === 'openTransactions') backlog.transactions = value
   }
   const groups = (await brokers.consumeStats(address)).consumeStatsList.flatMap((one) => [...one])
-  const lags = groups.flatMap(([group, all]) => (isBuiltInGroup(group) ? [] : lagOf(group, all)))
+  const lags: GroupLag[] = []
+  for (const [group, all] of groups) {
+    if (isBuiltInGroup(group)) continue
+    const lag = lagOf(group, all)
+    const online = lag.totalInflight > 0 ? await clients.consumersAt(group, [master]) : null
+    const isBroadcasting = online?.messageModel === 'BROADCASTING'
+    const awaited = lag.queues.map((queue) => deliverable(queue, isBroadcasting))
+    lags.push({ ...lag, queues: awaited, ...totalsOf(awaited, []) })
+  }
   const queues = lags.flatMap((lag) => lag.queues).filter(({ unknown }) => unknown !== 'no-offset')
   if (table.get('brokerActive') !== 'true' || queues.some(({ unknown }) => unknown))
     throw new AdminError(AdminErrorCode.BUSY, 'the backlog is not known yet', { retriable: true })
@@ -42,6 +55,16 @@ export async function backlogOf(
     backlog.retries += waiting
   }
   return { stage: Number(table.get('retirementStage')), backlog, lags }
+}
+
+/**
+ * Leaves out the lag that never ends on a read-only broker, although nobody waits for it. LitePull commits only up to its
+ * last matching message, and a broadcasting group never moves the offsets that it stored before it began to broadcast.
+ */
+function deliverable(queue: QueueLag, isBroadcasting: boolean): QueueLag {
+  const { blockingOffset, brokerOffset, inflight, lag, waiting = 0 } = queue
+  if (blockingOffset === brokerOffset) return { ...queue, ready: 0, inflight: 0, lag: waiting }
+  return isBroadcasting ? { ...queue, inflight: 0, lag: lag - inflight } : queue
 }
 
 export async function lossWarnings(

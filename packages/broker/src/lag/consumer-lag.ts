@@ -1,7 +1,6 @@
-import { isMalformed, type Logger } from '@apogee/base'
+import type { Logger } from '@apogee/base'
 import { type Clock, TimeSlices, within } from '@apogee/env'
 import {
-  decodeRecords,
   dlqTopicOf,
   isLiteQueue,
   isRetryTopic,
@@ -25,13 +24,13 @@ import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import type { RetryOwners } from '../topic/retry-owners.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
+import { FirstDeliverable } from './first-deliverable.ts'
 import { HeldMessages, heldState, type MessageState } from './held-messages.ts'
 
 /** A question waits this long for state that is being read. Then the figures are marked as unknown. */
 const LOADING_WAIT_MS = 1500
 /** Longer than a long poll, a rebalance and the commit interval of a Java consumer together. */
 const STUCK_MS = 60_000
-const READ_ONE = { maxCount: 1, maxBytes: 1 << 20, diskMaxCount: 1, diskMaxBytes: 1 << 20 }
 
 export interface ConsumerLagDeps extends DeliveryLimits {
   clock: Clock
@@ -95,9 +94,11 @@ export class ConsumerLag {
   private startedMs = 0
   private expiring: Promise<void> | null = null
   private readonly deps: ConsumerLagDeps
+  private readonly deliverable: FirstDeliverable
 
   constructor(deps: ConsumerLagDeps) {
     this.deps = deps
+    this.deliverable = new FirstDeliverable(deps)
   }
 
   start(): void {
@@ -197,7 +198,7 @@ export class ConsumerLag {
    * matches. Undefined if it is unknown, or if no message can block: with broadcasting and unordered POP.
    */
   async blockingOffset(group: string, queue: QueueLag): Promise<number | undefined> {
-    const { consumers, offsets, store, subscriptions } = this.deps
+    const { consumers, expiry, offsets, subscriptions } = this.deps
     const { committed, firstUnfinished, maxOffset, minOffset, queueId, topic, unknown } = queue
     // A message that has expired in a consumer's hands still blocks it.
     const pulled = this.isPulled(group, topic) ? offsets.queryPullOffset(group, topic, queueId) : -1
@@ -208,15 +209,10 @@ export class ConsumerLag {
     if (queue.firstPoint !== null || consumers.get(group)?.isBroadcasting) return undefined
     // Online consumers that have not picked up a reset or skip have not received this message yet.
     if (consumers.get(group) && offsets.hasOffsetReset(topic, group, queueId)) return undefined
-    const filter = subscription?.filter
-    if (!filter) return offset
-    return await new Promise((resolve) => {
-      store.getMessage({ ...READ_ONE, topic, queueId, offset, filter }, (result) => {
-        const records = decodeRecords(Buffer.from(result.body ?? []))
-        const end = result.nextBeginOffset >= maxOffset ? maxOffset : undefined
-        resolve(isMalformed(records) ? undefined : (records[0]?.queueOffset ?? end))
-      })
-    })
+    const range = { topic, queueId, offset, maxOffset }
+    if (subscription?.filter) return await this.deliverable.matching(range, subscription.filter)
+    const mayHaveExpired = expiry.isUsed && isRetryTopic(topic) && offset >= pulled
+    return mayHaveExpired ? await this.deliverable.unexpired(range, group) : offset
   }
 
   /** Whether the group is online, but its offset has not moved for STUCK_MS while a message was waiting. */
