@@ -27,6 +27,8 @@ export interface BrokerDeps {
   keepsHistory?: boolean
   /** Lets a new store choose its file sizes by its volume and its replicas. Embedded clusters omit it. */
   fitsVolume?: boolean
+  /** Runs a DiskWatch on a slave or Raft member. Simulations omit it, like `keepsHistory`. */
+  watchesDisk?: boolean
   /** The facts for GET_ACCESS_STATUS that only the process knows. */
   accessFacts?: () => Partial<AccessFacts>
 }

@@ -42,6 +42,8 @@ export function raftPorts(deps: RaftPortsDeps, brokerDeps: BrokerDeps): RaftPort
   roles.onServingChanged = () => clientPort?.followLeader()
   member.changed = () => {
     roles.reconcileRole()
+    // No message would wake the pulls that wait here. They are refused now.
+    if (member.node.isStranded) services.longPolling.resumeWhere(() => true)
     clientPort?.followLeader()
   }
   return { roles, clientPort }

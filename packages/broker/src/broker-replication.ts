@@ -2,7 +2,7 @@
 
 import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import { isInRaftGroup, type StoreRole } from '@apogee/ha'
+import { DiskWatch, isInRaftGroup, type StoreRole } from '@apogee/ha'
 import type { RemotingClient } from '@apogee/remoting'
 import type { RecoveryReport } from '@apogee/store'
 import type { StartDeps } from './broker-deps.ts'
@@ -27,6 +27,7 @@ import { recoverTopics } from './topic/topic-recovery.ts'
 export interface ReplicationServices {
   ha: HaServices
   masterWatch: MasterWatch
+  diskWatch: DiskWatch
   copies: RecordCopies
 }
 
@@ -92,6 +93,8 @@ export function replicationServices(
   const { client, config, outer, store } = base
   const { diverged: truncateAndRestart, env, log } = deps
   const agreesAfterRepair = (at: number): Promise<boolean> => copies.agreesAfterRepair(store, at)
+  const probePath = `${config.values.storePathRootDir}/apogee.probe`
+  const diskWatch = new DiskWatch(probePath, deps, store.replication)
   const ha =
     opened.raftTables === null
       ? haServices(config, {
@@ -103,12 +106,12 @@ export function replicationServices(
           agreesAfterRepair,
           truncateAndRestart,
         })
-      : joinRaftGroup(base, opened.raftTables, opened.committed, deps)
+      : joinRaftGroup(base, opened.raftTables, opened.committed, { ...deps, diskWatch })
   const { raft } = ha
   const masterWatch = new MasterWatch(ha)
   const copies = new RecordCopies(config, { client, replicas: replicasOf(base), outer, raft })
   store.repairFrom(copies.fetch, () => raft?.node.commit ?? Number.POSITIVE_INFINITY)
-  return { ha, masterWatch, copies }
+  return { ha, masterWatch, diskWatch, copies }
 }
 
 /** Returns a client whose requests reach only the replicas of this broker. */
@@ -121,7 +124,7 @@ function joinRaftGroup(
   base: BaseServices,
   tables: RaftTables,
   committed: OpenedStore['committed'],
-  deps: StartDeps,
+  deps: StartDeps & { diskWatch: DiskWatch },
 ): RaftMember {
   const { advertised, config, files, identity, offsets, schedule, slaveOffsets, store, timers } =
     base

@@ -369,6 +369,8 @@ export class Broker {
       restart: this.diverged,
     })
     this.fileSizes.start()
+    // A Raft member that has just started is a slave, too.
+    if (this.deps.watchesDisk && ha.slave !== null) services.diskWatch.start()
     this.housekeep(services)
   }
 
@@ -440,6 +442,7 @@ export class Broker {
   }
 
   private async shutDown(graceMs: number): Promise<void> {
+    this.open?.diskWatch.stop()
     this.timer?.cancel()
     this.fileSizes?.stop()
     this.admission?.stop()

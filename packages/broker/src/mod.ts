@@ -17,6 +17,7 @@ export {
 } from './config/config-table.ts'
 export { nameServers } from './config/name-server-addresses.ts'
 export { isWitness, ownRaftHost, witnessIds } from './config/raft-group.ts'
+export { replicaDiskProblem } from './replication/replica-disk.ts'
 export { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 export { type StoppedLog, stoppedLog } from './stopped-log.ts'
 export { resetPassword, storedAdministrator, userFileOfStore } from './users/store-files.ts'

@@ -1,16 +1,16 @@
 import type { AccessControl } from '@apogee/access'
 import { ApogeeError } from '@apogee/base'
 import type { DiskLock } from '@apogee/env'
-import { WitnessNode } from '@apogee/ha'
+import { DiskWatch, WitnessNode } from '@apogee/ha'
 import { lockStore, prepareFolders } from '@apogee/store'
 import { accessControl } from './broker-access.ts'
 import type { BrokerDeps } from './broker-deps.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
-import { peerAddresses } from './config/raft-group.ts'
+import { peerAddresses, raftFolder } from './config/raft-group.ts'
 import { peerTrust } from './replication/peer-trust.ts'
 import { nodeOptions } from './replication/raft/node-options.ts'
 
-interface WitnessDeps extends Pick<BrokerDeps, 'env' | 'log'> {
+interface WitnessDeps extends Pick<BrokerDeps, 'env' | 'log' | 'watchesDisk'> {
   /** The witness could not save its state and has stopped. The process should exit with an error. */
   failed: (error: ApogeeError) => void
 }
@@ -23,12 +23,21 @@ export class Witness {
   /** Knows only the users in the configuration. Null while access control is off. */
   readonly access: AccessControl | null
   private readonly deps: WitnessDeps
+  private readonly diskWatch: DiskWatch
   private lock: DiskLock | null = null
 
   constructor(config: BrokerConfig, deps: WitnessDeps) {
     this.config = config
     this.deps = deps
     this.access = accessControl(config, { ownersOf: () => [] }, deps)
+    this.diskWatch = new DiskWatch(`${raftFolder(config.values.storePathRootDir)}/probe`, deps)
+  }
+
+  /** Why the group could not rely on this witness in a failover; null when it can. */
+  get notReady(): string | null {
+    if (this.node === null) return 'starting'
+    const { problem } = this.diskWatch
+    return problem === null ? this.node.notReady : `cannot vote: ${problem.message}`
   }
 
   /** Its entry in dLegerPeers, as `host:port`. */
@@ -54,6 +63,7 @@ export class Witness {
       const options = { ...nodeOptions(config.values, { trust }), bootstraps: false }
       this.node = new WitnessNode(options, deps)
       await this.node.start()
+      if (deps.watchesDisk) this.diskWatch.start()
     } catch (error) {
       await this.stop()
       throw error
@@ -61,6 +71,7 @@ export class Witness {
   }
 
   async stop(): Promise<void> {
+    this.diskWatch.stop()
     await this.node?.stop()
     this.lock?.release()
     this.lock = null

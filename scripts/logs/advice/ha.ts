@@ -12,6 +12,8 @@ export const HA_ADVICE: Readonly<Record<string, string>> = {
   ha_peer_refused: `Look up \`code\` in ${CODES}. Master and slave need the same \`brokerClusterName\`, \`brokerName\`, \`mappedFileSizeCommitLog\` and \`haSharedSecret\`.`,
   ha_too_many_connections:
     'Find out what is connecting to `haListenPort` from `address`, and restrict `haAllowedPeers` to the slaves.',
+  replica_disk_unusable:
+    'Check the volume that contains `path`. Do not stop the leader or master until this member is ready again. See [A disk is full](../operating/recovery.md#a-disk-is-full).',
   raft_append_failed:
     "Check this member's log for `disk_full` or disk errors, and free space or replace the disk. The member then catches up automatically.",
   raft_elected_in_doubt:

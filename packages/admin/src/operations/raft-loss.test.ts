@@ -28,3 +28,12 @@ test('no loss is accepted while another member may have the messages', () => {
   const problems = [{ target: 'mq2:1', code: 'ADMIN_TIMEOUT', message: '', retriable: true }]
   throws(() => leastStale('a', { results: [stale], problems }), /mq2:1 does not respond/)
 })
+
+test('a restored backup that is newer than another store needs that store emptied', () => {
+  const [older, restored] = [member(1, 10, '90'), member(2, 70, 'unknown')]
+  older.value.set('raftLastTerm', '5')
+  restored.value.set('raftLastTerm', '0')
+  throws(() => choose(older, restored), /stop a\/n0, move its store aside/)
+  older.value.set('raftLastTerm', '0')
+  equal(choose(older, restored).name, 'a/n1')
+})

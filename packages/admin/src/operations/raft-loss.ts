@@ -28,5 +28,13 @@ export function leastStale(
   const missing = value.get('raftMissingBytes')
   if (!missing) throw refusal(`no witness reports ${name}, which has the most data, as stale`)
   if (!value.get('raftWitnessesConnected')) throw refusal('its witness is down; start it first')
+  // A backup has no terms, so a member with terms would not vote for it, although its own log is shorter.
+  const older = results.find((other) => Number(other.value.get('raftLastTerm')) > 0)
+  if (value.get('raftLastTerm') === '0' && older !== undefined) {
+    const other = brokerIdentity({ ...older.broker, runtime: older.value }, []).name
+    throw refusal(
+      `${name} has a restored backup that is newer than the store of ${other}; stop ${other}, move its store aside, start it with an empty one, and repeat the command`,
+    )
+  }
   return { name, address: broker.address, missingBytes: Number(missing) || null }
 }

@@ -13,6 +13,7 @@ import {
   unfinishedChange,
   wantedMembers,
 } from './raft-resize.ts'
+import { isDiskProblem } from './replica-status.ts'
 import { wait } from './wait.ts'
 import type { BrokerTarget } from './where.ts'
 
@@ -178,6 +179,7 @@ export class RaftOperations {
     if (!members.has(id)) throw noMember(brokerName, id, members)
     if (witnessStates(said).has(id)) throw usageError(`${id} is a witness, which cannot lead`)
     if (said.get('raftLeader') === id) return
+    await this.checkDisk(brokerName, id, said)
     const { results: configs } = await this.brokers.config({ brokerName })
     const configOf = (self: string | undefined): ReadonlyMap<string, string> | undefined =>
       configs.find(({ value }) => value.get('dLegerSelfId') === self)?.value
@@ -218,6 +220,21 @@ export class RaftOperations {
     }
     const message = `${member.name} has not become the leader within ${LEAD_MS / 1000} s`
     throw new AdminError(AdminErrorCode.BUSY, message, { hint: 'run `apogee doctor`' })
+  }
+
+  /** Rejects with ADMIN_REFUSED if the disk of a member keeps it from leading. `said` is the status of the leader. */
+  private async checkDisk(
+    brokerName: string,
+    id: string,
+    said: ReadonlyMap<string, string>,
+  ): Promise<void> {
+    const address = raftMembers(said.get('raftClients')).get(id)
+    const { results } = await this.brokers.status({ brokerName })
+    const member = results.find(({ broker }) => broker.address === address)
+    const problem = member?.value.get('replicationProblem')
+    if (!isDiskProblem(problem)) return
+    const message = `${brokerLabel(brokerName, 0, id)} cannot take over: ${problem}`
+    throw new AdminError(AdminErrorCode.REFUSED, message, { hint: 'repair or enlarge its disk' })
   }
 
   private async untilLed({ address, brokerName }: BrokerTarget, id: string): Promise<void> {

@@ -4,6 +4,11 @@ import type { BrokerStatus } from './where.ts'
 /** The kinds of requests that a broker serves to clients. */
 export const SINGLE_COPY = 'stores new messages on one disk, because no follower keeps up'
 
+/** Whether the `problem` of a replica is that its disk hangs, fails or is full. */
+export function isDiskProblem(problem: string | null | undefined): problem is string {
+  return problem?.startsWith('REPLICA_DISK_') === true
+}
+
 type Served = 'write' | 'read'
 
 /** The replication state of one broker. Members that nobody reports are null: Apache's brokers report less than ours. */
@@ -26,7 +31,7 @@ export interface ReplicaStatus extends BrokerIdentity {
   readonly inSync: boolean | null
   /** For a slave: the state of its replication (`following`, `connecting`, `refused`, …). */
   readonly state: string | null
-  /** For a slave: why it does not follow its master. For a master: the divergences with its slaves, or a single copy. */
+  /** For a slave: why it does not follow, or its disk problem. For a master: its divergences, or a single copy. */
   readonly problem: string | null
   /** For a slave: the address that it copies from. */
   readonly masterHaAddress: string | null
@@ -89,7 +94,7 @@ function asMaster(broker: BrokerStatus): Pick<ReplicaStatus, Part> {
 function asSlave(broker: BrokerStatus, master: BrokerStatus | null): Pick<ReplicaStatus, Part> {
   const seen = peerOf(master, broker.brokerId)
   return {
-    lagBytes: lagOf(broker, master),
+    lagBytes: lagOf(broker, master, seen),
     inSync: seen === null ? null : seen.get('inSync') === 'true',
     state: textOf(broker, 'replicationState'),
     problem: textOf(broker, 'replicationProblem'),
@@ -100,8 +105,13 @@ function asSlave(broker: BrokerStatus, master: BrokerStatus | null): Pick<Replic
 }
 
 /** Compares the ends of both logs. If the master does not answer, returns the lag that the slave itself knew last. */
-function lagOf(broker: BrokerStatus, master: BrokerStatus | null): number | null {
-  const own = numberOf(broker, 'commitLogMaxOffset')
+function lagOf(
+  broker: BrokerStatus,
+  master: BrokerStatus | null,
+  seen: ReadonlyMap<string, string> | null,
+): number | null {
+  // The slave's own figure includes what waits in its memory for the disk. An ackOffset of 0 means that none is known.
+  const own = Number(seen?.get('ackOffset')) || numberOf(broker, 'commitLogMaxOffset')
   const end = master === null ? null : numberOf(master, 'commitLogMaxOffset')
   if (own !== null && end !== null) return Math.max(0, end - own)
   return numberOf(broker, 'slaveLagBytes')

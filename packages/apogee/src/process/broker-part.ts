@@ -216,6 +216,7 @@ class RunningBroker {
       fastPort,
       keepsHistory: true,
       fitsVolume: true,
+      watchesDisk: true,
       accessFacts: () => ({ tls: this.deps.tlsStatus() }),
       ...(tls === undefined ? {} : { tls }),
       ...(clientTls === undefined ? {} : { clientTls }),

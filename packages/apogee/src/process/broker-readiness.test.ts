@@ -10,14 +10,16 @@ const MIB = 1 << 20
 function reasonOf(masterOffset: number, node?: object): string | null {
   const follower = {
     admission: { witnesses: {} },
-    replication: { appended: APPENDED },
+    replication: { stored: APPENDED },
+    unfitness: null,
     isSettled: true,
     heardCommit: APPENDED,
     membership: { voters: ['n0', 'n1'] },
   }
   const services = {
     config: { values: { brokerId: 2, dLegerSelfId: 'n1', namesrvAddr: 'namesrv:9876' } },
-    store: { failure: null, replication: { appended: APPENDED } },
+    store: { failure: null, commitLog: { full: false } },
+    diskWatch: { problem: null },
     outer: { refusedFor: null, registeredCount: 1 },
     ha: {
       slave: { status: { state: 'following', masterOffset, maxOffset: APPENDED } },

@@ -1,4 +1,4 @@
-import type { Broker } from '@apogee/broker'
+import { type Broker, replicaDiskProblem } from '@apogee/broker'
 import type { RaftNode } from '@apogee/ha'
 
 /**
@@ -12,6 +12,8 @@ export function brokerNotReady({ services }: Broker): string | null {
   if (services === null) return 'starting'
   const { config, ha, outer, store } = services
   if (store.failure !== null) return 'the store has failed'
+  const diskProblem = replicaDiskProblem(services)
+  if (diskProblem !== null) return `cannot take over: ${diskProblem.message}`
   const slave = ha.slave?.status
   const isFollowing = slave === undefined || slave.state === 'following'
   const notFollowing = isFollowing
@@ -19,13 +21,14 @@ export function brokerNotReady({ services }: Broker): string | null {
     : `is not replicating from its master: ${slave.problem?.code ?? (slave.state === 'idle' ? 'none is known' : slave.state)}`
   // A member of a Raft group registers only when it has found its group, so that the group is the first reason.
   if (ha.raft !== null) {
-    const { hasLeft, isDoubtful, isLeading, isSettled, membership } = ha.raft.node
+    const { hasLeft, isDoubtful, isLeading, isSettled, membership, unfitness } = ha.raft.node
     if (notFollowing !== null) return notFollowing
     if (hasLeft) return 'is not a member of its Raft group: RAFT_NOT_MEMBER'
     if (!isLeading && !isSettled) return 'is still joining its Raft group'
     const isVoter = !isDoubtful && membership.voters.includes(config.values.dLegerSelfId)
     if (!isLeading && (!isVoter || isBehindLeader(ha.raft.node)))
       return 'is still catching up with its leader'
+    if (!isLeading && unfitness !== null) return `cannot take over: ${unfitness}`
     if (!ha.raft.node.tables.isComplete) return 'is still waiting for a metadata snapshot'
     if (isLeading && config.values.brokerId !== 0) return 'is still taking over as the master'
   }
@@ -42,8 +45,8 @@ export function brokerNotReady({ services }: Broker): string | null {
 }
 
 function isBehindLeader({ admission, heardCommit, replication }: RaftNode): boolean {
-  const missing = heardCommit - replication.appended
-  // Only a witness lets the commit pass this member, and that witness would not vote for it.
+  const missing = heardCommit - replication.stored
+  // Only a witness lets the commit pass what this member has synced, so ordinary load does not affect the result.
   if (admission.witnesses.needsAllCopies) return heardCommit === 0 || missing > 0
   return missing > BEHIND_BYTES_MAX
 }

@@ -22,7 +22,7 @@ export async function startWitness(
     log.error({ event: 'witness_failed', err }, 'The witness cannot save its state, so it exits')
     deps.failed()
   }
-  const witness = new Witness(config, { env, log, failed })
+  const witness = new Witness(config, { env, log, failed, watchesDisk: true })
   await witness.start().catch((error: unknown) => {
     throw withCode(error)
   })
@@ -42,7 +42,7 @@ export async function startWitness(
     host: values.bindAddress,
     ports: { ha: parseAddress(address)!.port },
     store: values.storePathRootDir,
-    notReady: () => node!.notReady,
+    notReady: () => witness.notReady,
     metrics: () => [
       { name: 'apogee_raft_witness_mark_bytes', type: 'gauge', labels, value: node!.mark.end },
     ],

@@ -170,6 +170,11 @@ class Puller implements PullResumer {
   private read(pull: PendingPull): void {
     const { query } = pull
     const hasMessages = query.offset < this.deps.store.maxOffset(query.topic, query.queueId)
+    // An error makes the consumer look for another member. It would otherwise wait here until its route expires.
+    if (!hasMessages && pull.suspendMs > 0 && this.deps.ha.raft?.node.isStranded) {
+      this.drop(pull, 'the disk of this member hangs or is full, so it has no new messages')
+      return
+    }
     const verdict = hasMessages ? this.rules.admit(pull, query) : PROCEED
     if (verdict.kind === 'refuse') this.refuse(pull, verdict.answer)
     else if (verdict.kind === 'wait') this.awaitTurn(pull)

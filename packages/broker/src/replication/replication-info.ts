@@ -1,17 +1,14 @@
 import type { HaPeerStatus, HaSlaveStatus } from '@apogee/ha'
 import { DIVERGENCE_KEY_PREFIX, HA_VERSION } from '@apogee/protocol'
-import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { peersText } from '../config/raft-group.ts'
 import type { StoreIdentity } from '../versions/store-identity.ts'
-import type { HaServices } from './ha-services.ts'
 import type { MasterWatch } from './master-watch.ts'
 import type { RaftMember } from './raft/raft-member.ts'
+import { type ReplicaDiskDeps, replicaDiskProblem } from './replica-disk.ts'
 
-export interface ReplicationInfoDeps {
+export interface ReplicationInfoDeps extends ReplicaDiskDeps {
   config: BrokerConfig
-  store: MessageStore
-  ha: HaServices
   identity: StoreIdentity
   claim: { readonly hasMessages: boolean }
   masterWatch: MasterWatch
@@ -32,6 +29,7 @@ export const APOGEE_HA_VERSION = 'apogeeHaVersion'
 export function replicationInfo({
   claim,
   config,
+  diskWatch,
   ha,
   identity,
   masterWatch,
@@ -57,9 +55,10 @@ export function replicationInfo({
   const diverged = conflicts?.problem ?? null
   if (slave !== null) {
     const { status } = slave
+    const diskProblem = replicaDiskProblem({ diskWatch, ha, store })
     both.push(
       ...slaveInfo(
-        { ...status, problem: diverged ?? status.problem },
+        { ...status, problem: diverged ?? diskProblem ?? status.problem },
         service?.problem ?? null,
         masterWatch,
       ),
@@ -99,6 +98,7 @@ function raftInfo({ clientAddresses, node, problems }: RaftMember): [string, str
     ['raftDiverged', peersText(node.admission.problems.diverged)],
     ['raftRole', node.role],
     ['raftTerm', String(node.term)],
+    ['raftLastTerm', String(node.terms.at(-1)?.term ?? 0)],
     ['raftLeader', node.leader ?? ''],
     ['raftCommitOffset', String(node.commit)],
     ...witnessInfo(node),

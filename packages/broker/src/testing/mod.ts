@@ -1,5 +1,10 @@
 // For tests in other packages: real NameServers and brokers on simulated machines, and hand-made requests to them.
 export { BackupMachine, FOLDER as BACKUP_FOLDER } from '../backup/testing/backup-machine.ts'
+export { isLeader } from '../replication/raft/testing/raft-brokers.ts'
+export { writeSteadily } from '../replication/raft/testing/steady-writer.ts'
+export { Stores } from '../replication/raft/testing/stores.ts'
+export { WitnessGroup } from '../replication/raft/testing/witness-group.ts'
+export { ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 export { DedupTable } from '../send/dedup/dedup-table.ts'
 export { sendResultOf, TopicRequests } from './dedup.ts'
 export { largeGroup, largeTopic, type TableSizes, writeLargeTables } from './large-tables.ts'

@@ -41,6 +41,8 @@ export class ServerWorld {
   log: Logger = silentLogger
   /** Whether servers that start from now on record events and samples. */
   keepsHistory = false
+  /** Whether replicas and witnesses that start from now on probe their disks. */
+  watchesDisk = false
   private readonly namesrv: Partial<NamesrvConfig>
   private readonly values: Partial<BrokerConfigValues>
 
@@ -185,7 +187,7 @@ export class BrokerNode {
   /** Creates a new process on the machine, with a broker that the caller has to start. */
   boot(log: Logger = this.servers.log): Broker {
     const { fitsVolume, machine } = this
-    const { keepsHistory } = this.servers
+    const { keepsHistory, watchesDisk } = this.servers
     const env = this.simHost.boot()
     this.env = env
     this.broker = new Broker(BrokerConfig.of(this.values), {
@@ -194,6 +196,7 @@ export class BrokerNode {
       machine,
       keepsHistory,
       fitsVolume,
+      watchesDisk,
     })
     return this.broker
   }
@@ -201,7 +204,8 @@ export class BrokerNode {
   /** Like `boot`, for a member in dLegerWitnesses. */
   bootWitness(failed: (error: Error) => void, log: Logger = this.servers.log): Witness {
     this.env = this.simHost.boot()
-    return new Witness(BrokerConfig.of(this.values), { env: this.env, log, failed })
+    const { watchesDisk } = this.servers
+    return new Witness(BrokerConfig.of(this.values), { env: this.env, log, failed, watchesDisk })
   }
 
   stop(graceMs = 5000): Promise<void> {

@@ -26,6 +26,8 @@ export class Eligibility {
   isRetiring = false
   /** Whether this node leaves the election to one with a more recent log. */
   isDeferring = false
+  /** The last result of LeaderFitness.problem. */
+  unfitness: string | null = null
   private readonly deps: EligibilityDeps
   private loggedObstacle: string | null = null
 
@@ -46,10 +48,11 @@ export class Eligibility {
     this.isDeferring = deferral !== null
     const hindrance = obstacle ?? deferral ?? witnesses.obstacle
     const isIrreplaceable = isFounder || witnesses.reducedCopies === 1
+    this.unfitness = fitness.problem(nowMs, core, isIrreplaceable)
     const problem =
       this.isRetiring && core.role === 'follower'
         ? 'this member is shutting down'
-        : (fitness.problem(nowMs, core, isIrreplaceable) ?? hindrance)
+        : (this.unfitness ?? hindrance)
     core.setFit(problem === null, nowMs, problem ?? '')
     if (obstacle === this.loggedObstacle) return
     this.loggedObstacle = obstacle

@@ -1,4 +1,5 @@
 import type { RaftLog } from '@apogee/store'
+import { DISK_FULL, type DiskWatch } from '../disk-watch.ts'
 import { type RaftGroupView, SlowDiskDetector } from './slow-disk-detector.ts'
 
 /**
@@ -23,7 +24,10 @@ type JudgedLog = Pick<RaftLog, 'isShortOfRoom' | 'isStuck' | 'lacksRecords' | 'r
 
 /** Whether a node may lead its group, as far as its log and its disk are concerned. */
 export class LeaderFitness {
+  /** Whether the disk hung at the last call of `problem`. */
+  isHung = false
   private readonly log: JudgedLog
+  private readonly diskWatch: Pick<DiskWatch, 'problem'>
   private readonly startedMs: number
   /** When this node began to ask the others for the missing records. */
   private askedMs: number | null = null
@@ -38,8 +42,9 @@ export class LeaderFitness {
   /** Until then, this node leaves the leadership to others, because its disk does not give back a part of the log. */
   private defersUntilMs = Number.NEGATIVE_INFINITY
 
-  constructor(log: JudgedLog, nowMs: number) {
+  constructor(log: JudgedLog, diskWatch: Pick<DiskWatch, 'problem'>, nowMs: number) {
     this.log = log
+    this.diskWatch = diskWatch
     this.startedMs = nowMs
     this.movedMs = nowMs
     this.followedMs = nowMs
@@ -74,18 +79,22 @@ export class LeaderFitness {
       this.movedMs = nowMs
     }
     if (group.role === 'follower' && group.leader !== null) this.followedMs = nowMs
+    const { problem: probed } = this.diskWatch
+    const isLogHung = !this.log.isStuck && nowMs > this.movedMs + HANG_MS
+    this.isHung = isLogHung || probed?.code === 'REPLICA_DISK_HUNG'
     if (this.log.isStuck) return 'the commit log of this member is not writable'
-    if (nowMs > this.movedMs + HANG_MS)
-      return 'the disk of this member has stopped completing writes'
+    if (isLogHung) return 'the disk of this member has stopped completing writes'
     if (nowMs < this.defersUntilMs && !this.slowDisk.isLeaderless(nowMs)) {
       return 'this member cannot read a part of the commit log that another member needs'
     }
     // No other member can replace a founder before its snapshot is committed, or a leader with the only copy.
     if (this.slowDisk.isTooSlow && !isIrreplaceable)
       return 'the disk of this member is much slower than those of the others'
+    if (probed !== null && probed !== DISK_FULL && !isIrreplaceable) return probed.message
     // A nearly full leader stays fit, because it still serves consumers. It hands over when a follower has room.
     const defers = group.role === 'follower' && nowMs < this.followedMs + SHORT_OF_ROOM_MS
-    if (defers && this.log.isShortOfRoom) return 'the disk of this member is nearly full'
+    const isShort = this.log.isShortOfRoom || probed === DISK_FULL
+    if (defers && isShort) return 'the disk of this member is nearly full'
     const leavesToOthers = this.log.lacksRecords && nowMs <= this.startedMs + REPAIR_MS
     return leavesToOthers
       ? 'the commit log of this member has damaged records that await repair'

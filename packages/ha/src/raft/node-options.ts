@@ -2,6 +2,7 @@ import type { ApogeeError, Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import type { NodeId } from '@apogee/raft'
 import type { RaftLog } from '@apogee/store'
+import type { DiskWatch } from '../disk-watch.ts'
 import type { TrustOptions } from '../peer-trust.ts'
 import type { AdmissionOptions } from './admission.ts'
 import type { ReplicaSetIdentity } from './replica-set.ts'
@@ -32,6 +33,7 @@ export interface RaftNodeDeps {
   readonly env: Env
   readonly log: Logger
   readonly raftLog: RaftLog
+  readonly diskWatch: Pick<DiskWatch, 'problem'>
   readonly identity: ReplicaSetIdentity
   /**
    * The node's public state has changed: its role, its leader, whether it hands over, the commit, the members, or the

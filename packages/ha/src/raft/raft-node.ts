@@ -95,7 +95,7 @@ export class RaftNode implements NodeHost {
     this.replication = raftLog.replication
     this.trust = trustOf(options)
     this.openedEnd = raftLog.confirmed
-    this.fitness = new LeaderFitness(raftLog, env.clock.monotonicMs())
+    this.fitness = new LeaderFitness(raftLog, deps.diskWatch, env.clock.monotonicMs())
     const { core, persistent } = restoreCore(options, env, raftLog)
     this.core = core
     this.roleLog = new RoleLog(log)
@@ -203,6 +203,19 @@ export class RaftNode implements NodeHost {
   /** Whether this node's store may lack what the group has committed, as an empty or a restored one does. */
   get isDoubtful(): boolean {
     return this.core.isDoubtful
+  }
+
+  /** Why the disk or the log of this node keeps it from leading; null if neither does. */
+  get unfitness(): string | null {
+    return this.eligibility.unfitness
+  }
+
+  /** Whether another node may be taking messages that this one cannot store, because its disk hangs or is full. */
+  get isStranded(): boolean {
+    const { leader, members, role } = this.core
+    if (role === 'leader' || members.voters.length === 1) return false
+    // A node with a hung disk cannot save the next term, and so never learns who leads.
+    return this.fitness.isHung || (leader !== null && this.deps.raftLog.isStuck)
   }
 
   /** Whether this node has left the group, according to the others. What it shows then is out of date. */
@@ -574,6 +587,6 @@ export class RaftNode implements NodeHost {
     this.retainLogForPeers()
     this.armTimer()
     if (this.core.role === 'leader' && !this.isLeading) this.lead()
-    if (this.admission.witnesses.isStale) this.deps.changed()
+    if (this.admission.witnesses.isStale || this.isStranded) this.deps.changed()
   }
 }

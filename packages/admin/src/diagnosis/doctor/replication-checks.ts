@@ -4,7 +4,7 @@ import { divergenceHint } from '@apogee/protocol'
 import { parseAddress } from '@apogee/remoting'
 import { raftProblems, runningMembers } from '../../operations/raft-operations.ts'
 import { raftMembers, witnessStates } from '../../operations/raft-peers.ts'
-import { type ReplicaStatus, SINGLE_COPY } from '../../operations/replica-status.ts'
+import { isDiskProblem, type ReplicaStatus, SINGLE_COPY } from '../../operations/replica-status.ts'
 import { addressKind } from './advertised-address.ts'
 import { brokerTarget, type Check, ok, problem, skipped, warning } from './check.ts'
 
@@ -103,6 +103,10 @@ function checkSlave(replica: ReplicaStatus): Check {
   const source = sourceOf(replica)
   const follows = raftRole === null ? 'follows its master' : `is a ${raftRole}`
   const target = brokerTarget(replica)
+  if (isDiskProblem(replica.problem)) {
+    const hint = `repair or enlarge its disk, and keep its ${source} running until then`
+    return problem('replication', target, `cannot take over: ${replica.problem}`, hint)
+  }
   // The check of masters reports that the master is down.
   if (replica.serves.includes('read')) {
     return skipped('replication', target, `serves reads while it has no ${source}`)

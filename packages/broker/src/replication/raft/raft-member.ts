@@ -1,6 +1,7 @@
 import type { ApogeeError, Logger } from '@apogee/base'
 import { type Env, sleep } from '@apogee/env'
 import {
+  type DiskWatch,
   type HaPeerStatus,
   type HaSlaveStatus,
   type Members,
@@ -31,6 +32,7 @@ export interface RaftMemberDeps {
   env: Env
   log: Logger
   store: MessageStore
+  diskWatch: DiskWatch
   tables: RaftTables
   identity: StoreIdentity
   trust: PeerTrust
@@ -83,6 +85,7 @@ export class RaftMember {
       env,
       log,
       raftLog: store.joinRaftGroup(values.slaveTimeout),
+      diskWatch: deps.diskWatch,
       identity,
       changed: () => {
         this.followConfig()
@@ -223,10 +226,19 @@ export class RaftMember {
       await sleep(clock, TRANSFER_POLL_MS)
   }
 
-  /** Called when the broker is about to stop. */
+  /** Called when the broker is about to stop. Without a successor it stops anyway, because a supervisor would kill it. */
   async retire(): Promise<void> {
-    this.node.retire()
+    const { node } = this
+    node.retire()
     await this.transferLeadership()
+    if (node.role !== 'leader' || node.peers.length === 0) return
+    const members = node.peers.map(({ id, isConnected }) =>
+      isConnected ? `${id} is not ready` : `${id} is unreachable`,
+    )
+    this.deps.log.warn(
+      { event: 'raft_stop_without_successor', reason: members.join(', ') },
+      'No other member can take over from this leader, which stops anyway; sends fail until it restarts or another member can lead',
+    )
   }
 
   /**

@@ -2,6 +2,7 @@
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
+import { BackupMachine } from '../../backup/testing/backup-machine.ts'
 import { pullRequest } from '../../testing/requests.ts'
 import { problemsOf } from './testing/stores.ts'
 import { WitnessGroup } from './testing/witness-group.ts'
@@ -81,6 +82,24 @@ for (const [name, lose] of Object.entries(LOSSES)) {
     ])
   })
 }
+
+test('a backup that is newer than the stale store leads once that store is emptied [full]', async () => {
+  const { follower: stale, group, leader } = await WitnessGroup.running(12)
+  stale.kill()
+  await group.send(leader, 'b')
+  const machine = new BackupMachine(group.cluster, () => leader.address)
+  await machine.backUp()
+  await group.send(leader, 'lost')
+  leader.kill()
+  await machine.restoreTo(leader)
+  stale.simHost.replaceDisk()
+  for (const node of group.nodes) await node.start()
+  await group.untilStale(leader)
+  equal((await group.acceptLoss(leader)).code, ResponseCode.SUCCESS)
+  await group.send(await group.leader([leader]), 'c')
+  await group.untilWhole()
+  deepEqual(await group.cluster.allTexts(stale, 'orders'), ['a', 'b', 'c'])
+})
 
 test('an offset from the lost part skips no later message [full]', async () => {
   const { group, stale } = await bothDown(3)
