@@ -35,8 +35,8 @@ type Watermarks = Pick<LogReplication, 'appended' | 'flushed' | 'stored'>
 const NO_LOG: Watermarks = { appended: 0, flushed: 0, stored: 0 }
 
 /**
- * Detects that the disk of a replica or witness hangs, fails or is full, with or without traffic. A commit log that is being
- * synced shows that the disk works. Otherwise, each check rewrites and syncs a small probe file.
+ * Detects that the disk of a replica or witness hangs, fails or is full, with or without traffic. A commit log that is
+ * being synced shows that the disk works. Otherwise, each check rewrites and syncs a small probe file.
  */
 export class DiskWatch {
   problem: DiskProblem | null = null

@@ -150,8 +150,8 @@ export class Peers {
   }
 
   /**
-   * A member may have moved while this node was away. Until the log tells, this node looks where others name it, too. An old
-   * part of the log can name an old address of the leader itself, so dLegerPeers is the last resort.
+   * A member may have moved while this node was away. Until the log tells, this node looks where others name it, too.
+   * An old part of the log can name an old address of the leader itself, so dLegerPeers is the last resort.
    */
   private endpointsOf(id: NodeId, address: string): Endpoint[] {
     const named = [...this.named.values()].flatMap((members) => members[id] ?? [])
