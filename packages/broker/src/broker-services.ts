@@ -19,6 +19,7 @@ import { ConsumerLag } from './lag/consumer-lag.ts'
 import { Resolutions } from './lag/resolutions.ts'
 import { UnreadMessages } from './lag/unread-messages.ts'
 import { BrokerMetrics } from './metrics/broker-metrics.ts'
+import { forgetCountersOnDeletion } from './metrics/deleted-counters.ts'
 import { PopService } from './pop/pop-service.ts'
 import { FirstPulls } from './position/first-pulls.ts'
 import { GroupStarts } from './position/group-starts.ts'
@@ -115,6 +116,7 @@ async function servicesOf(
   const pop = popService(base, groupStarts, deps)
   const lag = new ConsumerLag({ ...base, clock, log, pop })
   const unread = new UnreadMessages({ ...base, clock, log, lag })
+  forgetCountersOnDeletion(base, transactions.counters)
   const changes = await groupChangeServices(base, pop, deps)
   const replication = replicationServices(base, opened, tailRecovery, deps)
   base.users.raft = replication.ha.raft

@@ -43,7 +43,8 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
     "Check that the brokers can reach each other at their advertised addresses and accept each other's credentials.",
   pop_timestamp_unknown:
     'Use `apogee group reset-offset` to move the group to the timestamp. See [Starting position](../guide/starting-position.md#pop-and-grpc).',
-  offsets_full: 'Delete unused groups with `apogee group delete`, or raise `offsetsMax`.',
+  offsets_full:
+    'Delete unused groups and their offsets with `apogee group delete GROUP -r true`, or raise `offsetsMax`.',
   offsets_truncated:
     'Expected if the end of the commit log was lost, for example in a power failure with `ASYNC_FLUSH`. Otherwise check that the broker is using the correct store. See [Recovery](../operating/recovery.md#consumers-that-were-ahead-of-the-log).',
   pop_checkpoint_refused: STORE,

@@ -205,7 +205,13 @@ export class GroupOperations {
     where: Where = {},
     options: { removeOffset?: boolean; ignoreMissing?: boolean } = {},
   ): Promise<Answers<OfBroker<null>>> {
-    if (options.ignoreMissing !== true) await this.describe(group, where)
+    if (options.ignoreMissing !== true) {
+      await this.describe(group, where).catch(async (error: unknown) => {
+        // An earlier deletion may have kept the offsets.
+        const lag = options.removeOffset === true ? await this.lag(group, where) : null
+        if (lag === null || lag.queues.length === 0) throw error
+      })
+    }
     const deleted = await askServers(await this.cluster.targets(where), async (broker) => {
       await this.transport.call(broker.address, {
         code: RequestCode.DELETE_SUBSCRIPTIONGROUP,

@@ -148,7 +148,8 @@ export function subscriptionBody(
 
 function groupsOf(deps: ConsumeStatsDeps, topic: string): Answer {
   const online = deps.consumers.queryTopicConsumeByWho(topic)
-  const groups = new Set([...online, ...deps.offsets.whichGroupByTopic(topic)])
+  const withOffsets = deps.offsets.whichGroupByTopic(topic).filter((one) => deps.lag.exists(one))
+  const groups = new Set([...online, ...withOffsets])
   return success(encodeBody(GroupList, { groupList: [...groups] }))
 }
 

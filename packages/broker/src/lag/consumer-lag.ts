@@ -4,6 +4,7 @@ import {
   dlqTopicOf,
   isLiteQueue,
   isRetryTopic,
+  isSystemGroup,
   type LagUnknown,
   retryTopicOf,
   SystemTopic,
@@ -19,6 +20,7 @@ import { recordInFlight } from '../pop/record-in-flight.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { Fences } from '../subscription/fences.ts'
+import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import { storeTimeOf } from '../timer/timer-message.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
@@ -38,6 +40,7 @@ export interface ConsumerLagDeps extends DeliveryLimits {
   store: MessageStore
   topics: TopicConfigManager
   deleted: DeletedTopics
+  groups: SubscriptionGroupManager
   fences: Fences
   retryOwners: RetryOwners
   consumers: ConsumerManager
@@ -141,7 +144,12 @@ export class ConsumerLag {
     return this.counted(group, this.deps.offsets.whichTopicByConsumer(group))
   }
 
-  /** Returns `topicsOf` for all groups that have offsets. */
+  /** False for a deleted group. Its offsets may be kept for a new group of the same name, but it has no lag. */
+  exists(group: string): boolean {
+    return this.deps.groups.select(group) !== undefined || isSystemGroup(group)
+  }
+
+  /** Returns `topicsOf` for all existing groups that have offsets. */
   topicsOfAll(): Map<string, string[]> {
     return new Map(this.topicsOfEach())
   }
@@ -152,7 +160,9 @@ export class ConsumerLag {
     for (const { group, topic } of this.deps.offsets.all()) {
       if (byGroup.get(group)?.push(topic) === undefined) byGroup.set(group, [topic])
     }
-    for (const [group, topics] of byGroup) yield [group, this.counted(group, topics)]
+    for (const [group, topics] of byGroup) {
+      if (this.exists(group)) yield [group, this.counted(group, topics)]
+    }
   }
 
   /**
@@ -249,7 +259,7 @@ export class ConsumerLag {
     const { clock, expiry, offsets, stats } = this.deps
     const slices = new TimeSlices(clock)
     for (const { group, topic } of offsets.all()) {
-      if (expiry.ttlMsOf(topic) === 0 || !this.isRead(group, topic)) continue
+      if (expiry.ttlMsOf(topic) === 0 || !this.exists(group) || !this.isRead(group, topic)) continue
       for (const { committed, lag, queueId } of this.queuesOf(group, topic)) {
         if (lag > 0) await expiry.firstLive(topic, queueId, Math.max(0, committed))
         const { maxOffset, ready, unknown } = this.queueOf(group, topic, queueId, -1)

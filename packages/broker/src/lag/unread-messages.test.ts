@@ -9,6 +9,7 @@ import {
   UpdateConsumerOffsetRequestHeader,
 } from '@apogee/protocol'
 import type { BrokerNode } from '../replication/slave/testing/cluster-world.ts'
+import { subscriptionGroup } from '../subscription/subscription-group-config.ts'
 import { RetentionScene, type Shape } from '../testing/retention-scene.ts'
 
 const DELETED = 'apogee_retention_unread_deleted_messages_total'
@@ -154,7 +155,13 @@ test('a disk that nears the forced cleaning is reported before anything is delet
 test('many groups are counted over several turns, by their offsets at the deletion, within the limits', async () => {
   const scene = await slowScene()
   const { offsets, unread } = scene.master.services
-  for (let i = 0; i < 10_100; i++) offsets.commitOffset(`g${i}`, 'orders', 0, 1)
+  const names = Array.from({ length: 10_100 }, (_, i) => `g${i}`)
+  scene.master.services.groups.load(
+    names.map((name) => subscriptionGroup(name)),
+    new Map(),
+    null,
+  )
+  for (const name of names) offsets.commitOffset(name, 'orders', 0, 1)
   scene.retain(scene.master, { reservedMs: 0 })
   deepEqual(unread.losses(), [])
   offsets.commitOffset('g10099', 'orders', 0, 10)

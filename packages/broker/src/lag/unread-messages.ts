@@ -95,8 +95,7 @@ export class UnreadMessages {
   losses(): UnreadLoss[] {
     const { groups, topics } = this.deps
     const isGone = ({ group, topic }: Pair): boolean =>
-      topics.select(topic) === undefined ||
-      (groups.select(group) === undefined && !this.deps.offsets.queryOffsets(group, topic))
+      topics.select(topic) === undefined || groups.select(group) === undefined
     for (const [key, loss] of this.lost) if (isGone(loss)) this.lost.delete(key)
     return [...this.lost.values()]
   }
@@ -192,6 +191,7 @@ export class UnreadMessages {
     const withOffsets = new Set<string>()
     for (const { group, offsets: ofQueues, topic } of offsets.all()) {
       if (isSystemGroup(group) || topic === dlqTopicOf(group) || !lag.isRead(group, topic)) continue
+      if (!lag.exists(group)) continue
       withOffsets.add(`${topic}@${group}`)
       // A lite topic has one queue, and no configuration.
       const count = topics.select(topic)?.readQueueNums ?? 1

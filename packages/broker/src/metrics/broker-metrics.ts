@@ -242,8 +242,9 @@ export class BrokerMetrics {
   }
 
   private *transactions(): Generator<MetricSample> {
-    const { transactions } = this.deps
+    const { topics, transactions } = this.deps
     for (const [topic, counts] of transactions.counters.topics) {
+      if (topics.select(topic) === undefined) continue
       const { committed, finish, rolledBack } = counts
       const labels = { topic }
       yield this.one('rocketmq_commit_messages_total', 'counter', labels, committed)
@@ -254,6 +255,7 @@ export class BrokerMetrics {
       yield* this.histogram(name, labels, bounds, finish.counts, sum)
     }
     for (const [topic, count] of actsAsMaster(this.deps) ? transactions.halfMessages() : []) {
+      if (topics.select(topic) === undefined) continue
       yield this.one('rocketmq_half_messages', 'gauge', { topic }, count)
     }
     const { checksSent, discarded } = transactions.counters
@@ -264,6 +266,8 @@ export class BrokerMetrics {
   private *timers(): Generator<MetricSample> {
     const timers = actsAsMaster(this.deps) ? this.deps.timers : noTimers(this.deps.timers)
     for (const [topic, { count }] of timers.topics) {
+      // The timers of a deleted topic are dropped only when they are due.
+      if (this.deps.topics.select(topic) === undefined) continue
       const labels = { ...STORAGE, topic }
       yield this.one('rocketmq_timing_messages', 'gauge', labels, Math.max(0, count))
     }

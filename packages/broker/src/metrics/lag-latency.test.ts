@@ -60,6 +60,7 @@ test('there are metrics although a queue cannot be loaded from disk', async () =
   const { services } = await world.start()
   const client = world.client('127.0.0.1')
   await sendWith(world, client, {})
+  services!.groups.find('g')
   // The start loads the queues of the first offsets in the table.
   for (let queueId = 0; queueId < 250; queueId++) {
     services!.offsets.commitOffset('g', 'other', queueId, 0)

@@ -8,9 +8,12 @@ const GROUPS = 2300
 test('the lag of many groups is computed in slices, and only as far as it is read', async (t) => {
   const world = new BrokerWorld(44_300)
   const broker = await world.start()
-  const { lag, offsets } = broker.services!
+  const { groups, lag, offsets } = broker.services!
   await sendWith(world, world.client('127.0.0.1'), {})
-  for (let group = 0; group < GROUPS; group++) offsets.commitOffset(`g${group}`, 'orders', 0, 0)
+  for (let group = 0; group < GROUPS; group++) {
+    groups.find(`g${group}`)
+    offsets.commitOffset(`g${group}`, 'orders', 0, 0)
+  }
   const computed = t.mock.method(lag, 'queuesOf').mock
 
   const counts: number[] = []

@@ -110,14 +110,13 @@ export class GroupChanges implements MasterService {
   }
 
   private delete({ deletion, group, withOffsets }: DeleteFence): void {
-    const { deletedGroups, groups, locks, offsets, pop, stats } = this.deps
+    const { deletedGroups, groups, locks, offsets, pop } = this.deps
     // When the table of groups has the deletion already, a group of this name is a new one.
     if (deletedGroups.merge(group, deletion).group) groups.delete(group)
     if (withOffsets) offsets.removeOffset(group)
     offsets.history.forget(null, group)
     locks.releaseGroup(group)
     pop.lite.subscriptions.removeWhere((subscriber) => subscriber.group === group)
-    stats.groupDeleted(group)
   }
 
   /** A consumer that has run through a restart of the broker would otherwise commit its own offset, and undo the reset. */

@@ -126,6 +126,7 @@ export class TableCopy {
       this.offsetsRemoved()
     }
     groupRecords.clear()
+    for (const group of gone) groups.delete(group)
     const slaveOnly = [...groups.all()].filter(
       ({ groupName: one }) => !rows.has(one) && !gone.has(one),
     )
