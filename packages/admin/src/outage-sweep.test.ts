@@ -1,6 +1,6 @@
-import { deepEqual, equal, ok } from 'node:assert/strict'
+import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { credentialsFor, SECURED } from '@apogee/broker/testing'
 import { Admin } from './admin.ts'
 import { AdminError, type Problem } from './admin-error.ts'
@@ -12,6 +12,7 @@ import { commandOf } from './testing/admin-world.ts'
 import { DeadLetterWorld } from './testing/dead-letter-world.ts'
 import { addMaster, LOST, OUTAGES, type Outage, takeDown } from './testing/outage.ts'
 import { COMMANDS, MESSAGE, OPERATIONS, ROUTES_ONLY } from './testing/outage-entries.ts'
+import { AdminTransport } from './transport/admin-transport.ts'
 
 type Resources = Record<string, Record<string, (...args: unknown[]) => unknown>>
 
@@ -134,5 +135,67 @@ for (const outage of OUTAGES) {
       if (!LOST.test(report)) silent.push(`${name}: ${report}`)
     }
     deepEqual(silent, [])
+  })
+}
+
+const REPLICA_SETS = {
+  'Raft leader': [0, 1, 2].map((id) => ({
+    enableDLegerCommitLog: true,
+    dLegerPeers: 'n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911',
+    dLegerSelfId: `n${id}`,
+    preferredLeaderId: 'n2',
+  })),
+  slave: [{}, { brokerRole: 'SLAVE', brokerId: 1 }, { brokerRole: 'SLAVE', brokerId: 2 }],
+} as const
+/** Matches the third member by id or by address. */
+const LOST_MEMBER = /[/ ]n2\b|10\.0\.0\.3:10911/
+
+/** Returns a function that tells whether both surviving members were asked since its last call. */
+function watchRequests(t: TestContext): () => boolean {
+  const { mock } = t.mock.method(AdminTransport.prototype, 'invoke')
+  return () => {
+    const asked = new Set(mock.calls.map((call) => call.arguments[0]))
+    mock.resetCalls()
+    return asked.has('10.0.0.1:10911') && asked.has('10.0.0.2:10911')
+  }
+}
+
+for (const [lost, members] of Object.entries(REPLICA_SETS)) {
+  test(`every command that asks several members names a dead ${lost}`, async (t) => {
+    const secured = { keys: credentialsFor('admin'), namesrv: SECURED }
+    const values = { ...SECURED, brokerName: 'broker-1', haAllowedPeers: '10.0.0.0/24' }
+    const world = new DeadLetterWorld(1, values, undefined, secured)
+    await world.startNameServer()
+    for (const [at, member] of members.entries())
+      await world.startBroker(at + 1, { ...values, ...member })
+    await world.pass(15_000)
+    await world.prepare()
+    world.machine('10.0.0.3').kill()
+    await world.pass(15_000)
+    const context = contextOf(world, world.admin)
+    const askedSeveral = watchRequests(t)
+    const named: string[] = []
+    const silent: string[] = []
+    for (const [name, line] of Object.entries(COMMANDS)) {
+      // These read from the broker in a message id, which needs no other member.
+      if (line === null || /^message (?:show|resend)$/.test(name)) continue
+      const command = commandOf(name)
+      const run = async (): Promise<unknown> => {
+        const options = readOptions(command, parse(command, line), context.clock.wallMs())
+        const result = command.run(context, options)
+        const output = isStream(result)
+          ? (await result[Symbol.asyncIterator]().next()).value
+          : await result
+        return { problems: [output?.problems, output?.downMembers] }
+      }
+      const report = await world.settle(reportOf(run))
+      if (!askedSeveral()) continue
+      if (LOST_MEMBER.test(report)) named.push(name)
+      else silent.push(`${name}: ${report}`)
+    }
+    deepEqual(silent, [])
+    for (const name of ['access audit', 'cluster events', 'cluster list'])
+      ok(named.includes(name), name)
+    match(await world.settle(reportOf(() => world.admin.history.samples())), LOST_MEMBER)
   })
 }

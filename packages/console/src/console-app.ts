@@ -169,7 +169,9 @@ export class ConsoleApp {
       const work = run({ ...caller, admin: new Admin(transport) })
       const result = (await reported(transport.scope, work)) as object
       // Not every result has a field for problems, so a header names them too.
-      const missed = transport.scope.problems.slice(0, PARTIAL_MAX).map(({ message }) => message)
+      const { downMembers, problems } = transport.scope
+      const named = [...problems, ...downMembers].slice(0, PARTIAL_MAX)
+      const missed = named.map(({ message }) => message)
       const headers = missed.length > 0 ? { 'apogee-partial': encodeURI(missed.join('\n')) } : {}
       if (!(Symbol.asyncIterator in result)) return jsonResponse(request, result, headers)
       return linesResponse(result as AsyncIterable<unknown>, (error) => this.describe(error))

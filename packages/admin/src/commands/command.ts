@@ -136,6 +136,8 @@ export interface OutputExtras {
   readonly warnings?: readonly string[]
   /** The brokers and clients that failed. If there are any, the output is incomplete. */
   readonly problems?: readonly Problem[]
+  /** The members of replica sets that are down, but were not needed. `warnings` names them too. */
+  readonly downMembers?: readonly Problem[]
   /** The command has answered its question with no, and the program exits with 1. */
   readonly isNegative?: boolean
 }

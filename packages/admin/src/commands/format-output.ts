@@ -16,6 +16,7 @@ type PlainValue =
 export function outputToJson(output: CommandOutput): PlainValue {
   const problems = (output.problems ?? []).map((problem) => plain(problem))
   const extra: Record<string, PlainValue> = problems.length > 0 ? { problems } : {}
+  if (output.downMembers !== undefined) extra['downMembers'] = plain(output.downMembers)
   switch (output.kind) {
     case 'table':
       return { items: output.rows.map((row) => plain(row)), ...extra }

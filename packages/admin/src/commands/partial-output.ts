@@ -9,6 +9,7 @@ import type { OperationScope } from '../transport/operation-scope.ts'
 import { type AdminCommand, type CommandContext, type CommandOutput, isStream } from './command.ts'
 
 const PREVIEW_TIMEOUT_MS = 2_000
+const NEEDS_NO_MASTER = /^(?:kv|namesrv),|^broker,(?:retire|accept-loss|resolve-divergence)$/
 
 /** Returns the command with the missed brokers in the `problems` of every output. */
 export function reportingCommand(command: AdminCommand): AdminCommand {
@@ -16,9 +17,19 @@ export function reportingCommand(command: AdminCommand): AdminCommand {
     const transport = context.transport.scoped()
     const result = command.run({ ...context, transport, admin: new Admin(transport) }, options)
     if (isStream(result)) return reportedStream(transport.scope, result)
-    return reported(transport.scope, result)
+    const { scope } = transport
+    return reported(
+      scope,
+      result.then((output) => withDownMembers(scope, output)),
+    )
   }
   return { ...command, run }
+}
+
+function withDownMembers({ downMembers }: OperationScope, output: CommandOutput): CommandOutput {
+  if (downMembers.length === 0) return output
+  const warnings = [...(output.warnings ?? []), ...downMembers.map(({ message }) => message)]
+  return { ...output, downMembers, warnings }
 }
 
 async function* reportedStream(
@@ -26,7 +37,13 @@ async function* reportedStream(
   outputs: AsyncIterable<CommandOutput>,
 ): AsyncGenerator<CommandOutput> {
   try {
-    for await (const one of outputs) yield { ...one, problems: merged(one.problems, scope.take()) }
+    let named = 0
+    for await (const one of outputs) {
+      // A stream names a member only once.
+      const output = scope.downMembers.length > named ? withDownMembers(scope, one) : one
+      named = scope.downMembers.length
+      yield { ...output, problems: merged(one.problems, scope.take()) }
+    }
   } catch (error) {
     throw qualified(error, scope.problems)
   }
@@ -43,7 +60,7 @@ export async function confirmationOf(
   const transport = context.transport.scoped()
   const scoped = { ...context, transport, admin: new Admin(transport) }
   const loss = await (command.loss?.(scoped, options) ?? command.damage?.(options) ?? null)
-  if (loss === null || /^(?:kv|namesrv),|^broker,retire$/.test(String(command.path))) return loss
+  if (loss === null || NEEDS_NO_MASTER.test(String(command.path))) return loss
   const brief = transport.sparing(PREVIEW_TIMEOUT_MS)
   // The scope records the missed brokers. Any other failure is reported when the command runs.
   const isDlq = command.path?.[0] === 'dlq'

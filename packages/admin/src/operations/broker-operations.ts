@@ -17,6 +17,7 @@ import {
 import { type AdminTransport, bodyOf } from '../transport/admin-transport.ts'
 import { type Answers, askServers, orNull } from './answers.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
+import { expectMembers } from './missing-members.ts'
 import { configAt, requireApplied } from './server-config.ts'
 import { TABLE_LIMITS } from './table-pages.ts'
 import type { BrokerTarget, Where } from './where.ts'
@@ -180,6 +181,11 @@ export class BrokerOperations {
     ask: (address: string) => Promise<T>,
   ): Promise<Answers<OfBroker<T>>> {
     const targets = await this.cluster.targets(where, withSlaves)
-    return askServers(targets, async (broker) => ({ broker, value: await ask(broker.address) }))
+    const answers = askServers(targets, async (broker) => ({
+      broker,
+      value: await ask(broker.address),
+    }))
+    if (!withSlaves || where.brokerAddr !== undefined) return answers
+    return expectMembers(this.transport, targets, answers)
   }
 }

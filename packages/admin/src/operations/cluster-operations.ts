@@ -12,7 +12,14 @@ import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import { brokerAt, shownAddress } from '../transport/broker-addresses.ts'
 import { type Answers, type Problem, tryEach } from './answers.ts'
-import { absentBrokers, expecting, expectMasters, ROSTER_REQUEST } from './missing-brokers.ts'
+import {
+  absentBrokers,
+  expecting,
+  expectMasters,
+  ROSTER_REQUEST,
+  reportStandIns,
+} from './missing-brokers.ts'
+import { missingMembers } from './missing-members.ts'
 import { type ReplicaStatus, replicaStatuses } from './replica-status.ts'
 import type { BrokerStatus, BrokerTarget, Where } from './where.ts'
 
@@ -81,7 +88,9 @@ export class ClusterOperations {
       all.find(({ brokerName, clusterName }) => {
         return brokerName === one.brokerName && clusterName === one.clusterName
       }) === one
-    return all.filter(isFirst)
+    const readers = all.filter(isFirst)
+    if (where.brokerAddr === undefined) reportStandIns(this.transport, readers)
+    return readers
   }
 
   /** Returns the master of a broker name. Rejects with ADMIN_BROKER_NOT_FOUND. */
@@ -102,7 +111,12 @@ export class ClusterOperations {
   /** Returns the brokers, with runtime statistics for those that respond (GET_BROKER_RUNTIME_INFO). */
   async status(clusterName?: string): Promise<Answers<BrokerStatus>> {
     const brokers = await expectBrokers(this.transport, { clusterName })
-    return await this.withRuntimes(brokers)
+    const [statuses, down] = await Promise.all([
+      this.withRuntimes(brokers),
+      missingMembers(this.transport, brokers),
+    ])
+    this.transport.scope?.addDown(...down)
+    return statuses
   }
 
   /** Adds runtime statistics to the given brokers. Brokers that do not respond are reported as problems. */

@@ -2,6 +2,7 @@ import { ApogeeRequestCode, BrokerSamples, SamplesHeader, ServerEvents } from '@
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import { type Answers, askEach, type Problem } from './answers.ts'
 import { type ClusterOperations, expectBrokers } from './cluster-operations.ts'
+import { expectMembers } from './missing-members.ts'
 import type { Where } from './where.ts'
 
 /** Reads the history that Apogee servers record. Apache servers fail with ADMIN_NOT_SUPPORTED. */
@@ -20,10 +21,11 @@ export class HistoryOperations {
     const brokers = await expectBrokers(this.transport, {})
     const names = new Map(brokers.map((it) => [it.address, it.brokerName]))
     for (const address of await this.transport.allNamesrvs()) names.set(address, 'NameServer')
-    const { problems, results } = await askEach([...names.keys()], String, async (address) => {
+    const answers = askEach([...names.keys()], String, async (address) => {
       const events = await this.transport.callBody(address, request, ServerEvents)
       return events.map((event) => ({ ...event, server: `${names.get(address)} ${address}` }))
     })
+    const { problems, results } = await expectMembers(this.transport, brokers, answers)
     return { results: results.flat().sort((a, b) => a.timeMs - b.timeMs), problems }
   }
 
@@ -40,10 +42,12 @@ export class HistoryOperations {
     const request = { code: ApogeeRequestCode.GET_SAMPLES, header: SamplesHeader, values }
     // A leader that has just stepped down is registered under two ids.
     const brokers = new Map((await this.cluster.targets(query, true)).map((it) => [it.address, it]))
-    const { problems, results } = await askEach([...brokers.keys()], String, async (address) => ({
+    const answers = askEach([...brokers.keys()], String, async (address) => ({
       ...brokers.get(address),
       ...(await this.transport.callBody(address, request, BrokerSamples)),
     }))
+    const expected = query.brokerAddr === undefined ? [...brokers.values()] : []
+    const { problems, results } = await expectMembers(this.transport, expected, answers)
     const sets = [...Map.groupBy(results, ({ brokerName }) => brokerName).values()]
     const timesMs = results[0]!.lag.map((_, at) => (lastMinute - at) * 60_000).reverse()
     const total = (figure: Figure): (number | null)[] =>

@@ -61,6 +61,18 @@ export function expectMasters(
   }
 }
 
+/** Reports the brokers among `readers` that answer in place of their master. */
+export function reportStandIns(
+  { scope }: AdminTransport,
+  readers: readonly Pick<BrokerTarget, 'address' | 'brokerName' | 'brokerId'>[],
+): void {
+  for (const { address, brokerId, brokerName } of readers) {
+    if (brokerId === 0) continue
+    const reason = `has no master: its replica ${address} answered, and may lack the latest changes`
+    scope?.addDown(missing(brokerName, reason))
+  }
+}
+
 /** The problem of a broker that an operation does not ask. */
 export function missing(target: string, reason: string): Problem {
   const message = `${target} ${reason}`

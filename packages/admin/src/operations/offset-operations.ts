@@ -24,7 +24,7 @@ import {
 import { AdminError, AdminErrorCode, usageError } from '../admin-error.ts'
 import { type AdminTransport, bodyOf, headerOf } from '../transport/admin-transport.ts'
 import { type Answers, askEach, askServers, inParallel, orNull, type Problem } from './answers.ts'
-import { expectMasters, missing } from './missing-brokers.ts'
+import { expectMasters, missing, reportStandIns } from './missing-brokers.ts'
 import type { TopicOperations } from './topic/topic-operations.ts'
 import { sumOfUnfinished, type UnfinishedCounts, unfinishedIn } from './unfinished-counts.ts'
 import type { BrokerTarget } from './where.ts'
@@ -113,6 +113,7 @@ export class OffsetOperations {
         queues.push({ topic, brokerName: data.brokerName, queueId, address, brokerId })
       }
     }
+    reportStandIns(this.transport, queues)
     return queues.sort((a, b) => compareText(a.brokerName, b.brokerName) || a.queueId - b.queueId)
   }
 

@@ -5,6 +5,7 @@ export class OperationScope {
   /** The brokers that any NameServer knows. Nested operations share it, so that they do not each wait for a hung one. */
   readonly cache: { known?: { clusters: Promise<Map<string, string>>; untilMs: number } }
   private parent: OperationScope | null
+  private readonly down = new Map<string, Problem>()
   private readonly missed = new Map<string, Problem>()
 
   constructor(parent: OperationScope | null) {
@@ -14,6 +15,16 @@ export class OperationScope {
 
   get problems(): Problem[] {
     return [...this.missed.values()]
+  }
+
+  /** The members that are down, but without which the operation could succeed. */
+  get downMembers(): Problem[] {
+    return [...this.down.values()].filter(({ target }) => !this.missed.has(target))
+  }
+
+  addDown(...members: readonly Problem[]): void {
+    for (const member of members) this.down.set(member.target, member)
+    this.parent?.addDown(...members)
   }
 
   /** Keeps one problem for each target, here and in the enclosing scopes. */

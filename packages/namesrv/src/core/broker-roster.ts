@@ -20,10 +20,12 @@ export class BrokerRoster {
   add({ brokerName, claim, clusterName }: BrokerMember, isWritable: boolean): void {
     const before = this.known.get(brokerName)
     const { lastMaster, members } = this.brokers.replicaSet(brokerName)!
+    const replicas = Math.max(before?.replicas ?? 0, members.size)
     const entry = {
       clusterName,
       storeId: (lastMaster?.claim ?? before ?? claim).storeId,
-      replicas: Math.max(before?.replicas ?? 0, members.size),
+      replicas,
+      addresses: this.addressesOf(brokerName, replicas),
       isRetired: before?.isRetired === true && !isWritable,
     }
     if (JSON.stringify(entry) === JSON.stringify(before)) return
@@ -41,6 +43,7 @@ export class BrokerRoster {
     const entry = this.known.get(brokerName)
     if (entry === undefined) return
     entry.replicas = onlySlaves ? (this.brokers.replicaSet(brokerName)?.members.size ?? 0) : 0
+    entry.addresses = this.addressesOf(brokerName, entry.replicas)
     entry.isRetired ||= !onlySlaves
   }
 
@@ -51,6 +54,14 @@ export class BrokerRoster {
       return !isRetired && (topic === null || !topics?.size || topics.has(topic))
     })
     return new Map(missing.map(([name, { clusterName }]) => [name, clusterName]))
+  }
+
+  /** Returns the registered addresses of a name, filled up to `count` with earlier ones. */
+  private addressesOf(brokerName: string, count: number): string[] {
+    const members = this.brokers.replicaSet(brokerName)?.members.values() ?? []
+    const registered = Array.from(members, ({ brokerAddr }) => brokerAddr)
+    const earlier = this.known.get(brokerName)?.addresses ?? []
+    return [...new Set([...registered, ...earlier])].slice(0, count).sort()
   }
 
   private unregistered(): [string, KnownBroker][] {

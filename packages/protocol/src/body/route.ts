@@ -111,10 +111,18 @@ export interface KnownBroker {
   storeId: string | null
   /** The most brokers that were registered under the name at once. */
   replicas: number
+  /** The last addresses of these brokers. Earlier versions do not record them. */
+  addresses?: string[] | undefined
   isRetired: boolean
 }
 export const KnownBrokers: BodyCodec<Map<string, KnownBroker>> = mapOf(
-  record({ clusterName: text(), storeId: nullable(text()), replicas: int(), isRetired: bool() }),
+  record<KnownBroker>({
+    clusterName: text(),
+    storeId: nullable(text()),
+    replicas: int(),
+    addresses: optional(list(text())),
+    isRetired: bool(),
+  }),
 )
 
 /** GET_BROKER_CLUSTER_INFO (106). */

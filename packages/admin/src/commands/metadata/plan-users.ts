@@ -6,6 +6,7 @@ import { withMissed } from '../../operations/access/missed-servers.ts'
 import { UserRequests } from '../../operations/access/user-requests.ts'
 import { type AccessRule, checkedRule, userInfoOf } from '../../operations/access/wire-forms.ts'
 import { inParallel } from '../../operations/answers.ts'
+import { missingMembers } from '../../operations/missing-members.ts'
 import type { BrokerTarget, Where } from '../../operations/where.ts'
 import { secretsOf } from '../access/access-options.ts'
 import type { CommandContext } from '../command.ts'
@@ -66,7 +67,10 @@ async function readAll(
   isNeeded: boolean,
   where: Where,
 ): Promise<BrokerUsers[]> {
-  const tables = await inParallel(await admin.cluster.targets(where, true), async (broker) => {
+  const brokers = await admin.cluster.targets(where, true)
+  const { transport } = admin
+  transport.scope?.addDown(...(await missingMembers(transport, brokers)))
+  const tables = await inParallel(brokers, async (broker) => {
     const table = await readUsers(admin, broker)
     if (table !== null || !isNeeded) return table ?? []
     const message = `the file contains users, but access control is off on ${nameOf(broker)}`

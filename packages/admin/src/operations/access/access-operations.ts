@@ -21,6 +21,7 @@ import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { type Answers, askServers, type Problem, problemOf } from '../answers.ts'
 import type { BrokerOperations, OfBroker } from '../broker-operations.ts'
 import { type ClusterOperations, expectBrokers } from '../cluster-operations.ts'
+import { expectMembers, missingMembers } from '../missing-members.ts'
 import type { NamesrvOperations } from '../namesrv-operations.ts'
 import type { BrokerTarget, Where } from '../where.ts'
 import { hasRight, type KeysVerdict, keysVerdict, type RightQuestion } from './own-rights.ts'
@@ -171,8 +172,9 @@ export class AccessOperations {
   }
 
   /** Returns the access control status of every broker and NameServer: mode, users, rotations, denials and TLS. */
-  status(): Promise<Answers<ServerAccess>> {
-    return this.eachServer(async (requests, server) => ({
+  async status(): Promise<Answers<ServerAccess>> {
+    const brokers = await expectBrokers(this.transport, {})
+    return await this.eachServer(brokers, async (requests, server) => ({
       ...server,
       status: await requests.status(),
     }))
@@ -194,12 +196,14 @@ export class AccessOperations {
       header: AuditLogHeader,
       values: { limit, user, outcome },
     }
-    const { problems, results } = await this.eachServer(async (requests, { address }) => {
+    const brokers = await expectBrokers(this.transport, {})
+    const logs = this.eachServer(brokers, async (requests, { address }) => {
       const { entries } = await requests.onlyApogee('an audit log', () =>
         this.transport.callBody(address, request, AuditLogEntries),
       )
       return entries.map((entry) => ({ ...entry, server: address }))
     })
+    const { problems, results } = await expectMembers(this.transport, brokers, logs)
     const entries = results.flat().sort((a, b) => a.timeMs - b.timeMs)
     return { results: entries.slice(-limit), problems }
   }
@@ -242,7 +246,9 @@ export class AccessOperations {
         return { address, broker, isChanged }
       },
     )
-    return { results, problems: [...before.problems, ...problems] }
+    const brokers = before.results.flatMap(({ broker }) => broker ?? [])
+    const down = await missingMembers(this.transport, brokers)
+    return { results, problems: [...before.problems, ...problems, ...down] }
   }
 
   /** A server that does not know rotations would replace the password, so none may get the request. */
@@ -278,9 +284,9 @@ export class AccessOperations {
   }
 
   private async eachServer<T>(
+    brokers: readonly BrokerTarget[],
     ask: (requests: UserRequests, server: AccessServer) => Promise<T>,
   ): Promise<Answers<T>> {
-    const brokers = await expectBrokers(this.transport, {})
     const servers: AccessServer[] = [
       ...(await this.transport.allNamesrvs()).map((address) => ({ address, broker: null })),
       ...brokers.map((broker) => ({ address: broker.address, broker })),

@@ -23,7 +23,7 @@ import { permittedAt } from '../access/own-rights.ts'
 import { type Answers, askEach, askServers, problemsOf } from '../answers.ts'
 import type { OfBroker } from '../broker-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
-import { expecting } from '../missing-brokers.ts'
+import { expecting, reportStandIns } from '../missing-brokers.ts'
 import { TopicPages } from '../table-pages.ts'
 import type { BrokerTarget, Where } from '../where.ts'
 import { specOf, type TopicSpec } from './topic-change.ts'
@@ -224,6 +224,7 @@ export class TopicOperations {
       const [brokerId, address] = lowest
       targets.push({ clusterName: cluster, brokerName, brokerId, address })
     }
+    reportStandIns(this.transport, targets)
     return targets.sort((a, b) => compareText(a.brokerName, b.brokerName))
   }
 

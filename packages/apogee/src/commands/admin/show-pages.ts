@@ -31,8 +31,10 @@ export async function showPages(
 }
 
 function joined(tables: readonly TableOutput[]): TableOutput {
+  const downMembers = tables.findLast((one) => one.downMembers !== undefined)?.downMembers
   return {
     ...tables[0]!,
+    ...(downMembers && { downMembers }),
     rows: tables.flatMap(({ rows }) => rows),
     problems: tables.flatMap(({ problems = [] }) => problems),
     warnings: tables.flatMap(({ warnings = [] }) => warnings),
