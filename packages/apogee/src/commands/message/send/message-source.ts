@@ -148,7 +148,7 @@ export class MessageSource {
   private async *csvParts(texts: AsyncGenerator<string>): AsyncGenerator<InputPart<Read>> {
     const { blank, flags, shared } = this
     const isHeader = (columns: readonly string[]): boolean => CsvMessages.isHeader(columns, flags)
-    const table = await readCsv(texts, flags.csvSeparator, isHeader, blank)
+    const table = await readCsv(texts, flags.csvSeparator, isHeader, blank, this.warn)
     if (table === null) return
     const messages = new CsvMessages(table.columns, flags)
     for (const warning of messages.warnings()) this.warn(warning)

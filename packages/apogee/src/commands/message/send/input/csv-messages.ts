@@ -1,5 +1,6 @@
 import { usageError } from '../../../../cli/cli-error.ts'
 import { didYouMean } from '../../../../cli/did-you-mean.ts'
+import { looksLikeValue } from './csv-header.ts'
 import {
   inputError,
   meantMember,
@@ -71,10 +72,12 @@ export class CsvMessages {
     return wanted.every((name) => name === undefined || placeOf(columns, name) >= 0)
   }
 
-  /** Returns a warning for each column that is sent as data, although its name resembles a part of a message. */
+  /** Returns a warning for each column that is sent as data, although its name resembles a message field or a value. */
   warnings(): string[] {
     return this.others.flatMap((place) => {
       const name = this.columns[place]!
+      if (this.hasJsonBody && looksLikeValue(name))
+        return [`the column name ${name} looks like a value: is the header line missing?`]
       const meant = meantMember(name)?.toLowerCase() ?? ''
       const member = Object.hasOwn(MEMBER_OF, meant) ? MEMBER_OF[meant] : undefined
       if (member === undefined || member === 'body' || this.places.has(member)) return []

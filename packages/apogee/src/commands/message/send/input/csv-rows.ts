@@ -2,6 +2,7 @@ import { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { type CsvError, type Info, type Parser, parse } from 'csv-parse'
 import { CliError, CliErrorCode, usageError } from '../../../../cli/cli-error.ts'
+import { checkHeaderLine, needsMoreLines } from './csv-header.ts'
 import { inputError } from './message-members.ts'
 import { type BlankLines, type InputPart, startingWith } from './text-lines.ts'
 
@@ -17,6 +18,7 @@ const SEPARATOR_NAMES: Readonly<Record<string, string>> = { '\t': 'tab', tab: '\
 /** First line of some files from Excel, which names the separator: `sep=;`. */
 const SEPARATOR_LINE = /^"?sep=(.)"?[^\S\n]*\n/i
 const ROW_BYTES_MAX = 64 * 1024 * 1024
+const LOOKAHEAD_MAX = 64 * 1024
 
 /**
  * Reads the header of a table, then its rows. The separator is the one in `asked`, else the one that a line `sep=`
@@ -27,12 +29,25 @@ export async function readCsv(
   asked: string | undefined,
   isHeader: (columns: readonly string[]) => boolean,
   blank: BlankLines,
+  warn: (text: string) => void,
 ): Promise<CsvTable | null> {
   const start = await startOf(withLineFeeds(texts), 0)
   if (start === null) return null
-  const { before, first, named, rest } = start
+  const { before, named, rest } = start
+  let { first } = start
   const header = first.split('\n', 1)[0]!
-  const delimiter = separator(asked) ?? named ?? foundSeparator(header, isHeader, before + 1)
+  const given = separator(asked) ?? named
+  const delimiter = given ?? foundSeparator(header, isHeader, before + 1)
+  // If no column is required, its name cannot prove that this line is the header.
+  if (isHeader([])) {
+    while (first.length < LOOKAHEAD_MAX && needsMoreLines(first, delimiter)) {
+      const next = await rest.next()
+      if (next.done === true) break
+      first += next.value
+    }
+    const isSeparatorGiven = given !== null
+    checkHeaderLine({ text: first, line: before + 1, separator: delimiter, isSeparatorGiven })
+  }
   const progress = { lines: 0 }
   const parser = parse({
     delimiter,
@@ -51,7 +66,7 @@ export async function readCsv(
   })
   const reader = new RowReader(parser, startingWith(first, rest), before, progress, blank)
   const columns = await reader.header()
-  return columns === null ? null : { columns, rows: reader.rows(columns) }
+  return columns === null ? null : { columns, rows: reader.rows(columns, warn) }
 }
 
 /** Reads `--csv-separator`: a character, or `tab`. Throws CLI_USAGE. */
@@ -76,7 +91,7 @@ async function* withLineFeeds(texts: AsyncIterable<string>): AsyncGenerator<stri
 interface Start {
   /** Text that begins with the header. */
   readonly first: string
-  readonly rest: AsyncIterable<string>
+  readonly rest: AsyncGenerator<string>
   /** Lines before the header. */
   readonly before: number
   /** The separator that a line `sep=` names. */
@@ -179,11 +194,18 @@ class RowReader {
     return first.value.record.map((name) => name.trim())
   }
 
-  async *rows(columns: readonly string[]): AsyncGenerator<InputPart<() => readonly string[]>> {
+  async *rows(
+    columns: readonly string[],
+    warn: (text: string) => void,
+  ): AsyncGenerator<InputPart<() => readonly string[]>> {
+    let hasWarned = false
     for (let row = await this.next(); row !== null; row = await this.next()) {
       const { label, number, value } = row
       if (value.record.every((cell) => cell.trim() === '')) this.blank.passed(number)
-      else {
+      else if (isRepeatedHeader(value.record, columns)) {
+        if (!hasWarned) warn(`${label} repeats the header; such lines are not sent`)
+        hasWarned = true
+      } else {
         this.blank.followed()
         yield { label, number, value: () => checkedCells(label, value, columns) }
       }
@@ -201,6 +223,12 @@ class RowReader {
       throw rowError(`line ${this.before + this.progress.lines + 1}`, error)
     }
   }
+}
+
+/** Concatenated files repeat their header. In a single column, its name could be a value. */
+function isRepeatedHeader(cells: readonly string[], columns: readonly string[]): boolean {
+  const isSame = columns.every((name, place) => plainName(cells[place] ?? '') === name)
+  return isSame && columns.filter((name) => name !== '').length > 1
 }
 
 function rowError(label: string, error: unknown): unknown {

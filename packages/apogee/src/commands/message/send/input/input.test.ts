@@ -95,9 +95,10 @@ type Row = [label: string, body: string, keys: readonly string[], properties: ob
 async function rows(
   text: string,
   flags: ConstructorParameters<typeof CsvMessages>[1] = {},
+  warn: (text: string) => void = fail,
 ): Promise<Row[]> {
   const isHeader = (columns: readonly string[]): boolean => CsvMessages.isHeader(columns, flags)
-  const table = await readCsv(texts(text, 3), flags.csvSeparator, isHeader, new BlankLines())
+  const table = await readCsv(texts(text, 3), flags.csvSeparator, isHeader, new BlankLines(), warn)
   if (table === null) return []
   const messages = new CsvMessages(table.columns, flags)
   const found: Row[] = []
@@ -169,6 +170,54 @@ test('a table that means nothing certain is refused, with line and cause', async
     hint: 'did you mean region?',
   })
   await rejects(rows(TABLE, { csvSeparator: 'ab' }), { code: 'CLI_USAGE' })
+})
+
+test('with --json-body, a first line that is not the header is refused', async () => {
+  const title = /^line 1: this looks like a title: it has one column, but line \d begins a table$/
+  const wrong: [text: string, message: RegExp, csvSeparator?: string][] = [
+    ['Orders March\nid;region\n1;east\n2;west\n', title],
+    ['Orders March\n\n\n\nid\tregion\n1\teast\n', title],
+    ['Orders\nMarch\nid,region\n1,east\n', title],
+    ['Orders;\nMarch;\nid;region\n1;east\n', /^line 1: this looks like a title.* line 3 /],
+    ['# exported today\nid|region\n1|east\n', title],
+    ['sep=;\nOrders\nid;region\n1;east\n', /^line 2: this looks like a title.* line 3 /],
+    ['id|region\n1|east\n', /^line 1: the columns seem to be separated by "\|"$/],
+    ['id;region\n1;east\n', /separated by ";"$/, ','],
+    ['sep=,\nid;region\n1;east\n', /^line 2: .* separated by ";"$/],
+    ['1;east\n2;west\n', /^line 1: the first line looks like data/],
+    ['2026-03-01,east\n2026-03-02,west\n', /looks like data/],
+    ['{"id":1}\n{"id":2}\n', /looks like data/],
+  ]
+  for (const [text, message, csvSeparator] of wrong) {
+    const flags = { jsonBody: true, ...(csvSeparator && { csvSeparator }) }
+    await rejects(rows(text, flags), { code: 'CLI_INPUT_INVALID', message }, text)
+  }
+  const columns = ['east', '12.50']
+  deepEqual(new CsvMessages(columns, { jsonBody: true }).warnings(), [
+    'the column name 12.50 looks like a value: is the header line missing?',
+  ])
+})
+
+test('a table with one column is sent, also when its values contain separators', async () => {
+  const count = async (text: string, flags = {}): Promise<number> =>
+    (await rows(text, { jsonBody: true, ...flags })).length
+  equal(await count('note\nfirst\n'), 1)
+  equal(await count('note\nfirst; really\nsecond\nnote\n'), 3)
+  equal(await count('note\n"a;b"\n"c;d"\n"e,f"\n'), 3)
+  equal(await count('note\na;b\nc;d\n', { csvSeparator: ',' }), 2)
+  equal(await count('body\na;b\nc;d\n', { jsonBody: false }), 2)
+  equal(await count('"2026",region\n1,east\n'), 1)
+})
+
+test('a repeated header is skipped with one warning', async () => {
+  const warnings: string[] = []
+  const text = 'key,body\nk,a\n\ufeffkey,body\nk,b\n"key","body"\nk,c\n'
+  const found = await rows(text, {}, (warning) => warnings.push(warning))
+  deepEqual(
+    found.map(([, body]) => body),
+    ['a', 'b', 'c'],
+  )
+  deepEqual(warnings, ['line 3 repeats the header; such lines are not sent'])
 })
 
 test('ranges of lines are joined, and written as they are read', () => {
