@@ -172,12 +172,15 @@ test('the local mode listens at --port, with the file of the proxy and that of i
 test("mqproxy takes Apache's flags, and needs NameServers", async (t) => {
   const file = join(testFolder(t), 'rmq-proxy.json')
   writeFileSync(file, '{\n  "proxyMode": "cluster",\n  "grpcServerPrt": 1\n}')
-  const flags = ['-n', 'a:9876', '-pm', 'local', '-bc', 'broker.conf', '-pc', file]
+  const conf = join(testFolder(t), 'broker.conf')
+  writeFileSync(conf, '')
+  const flags = ['-n', 'a:9876', '-pm', 'local', '-bc', conf, '-pc', file]
   const { code, text } = await runToEnd([...flags, '--print-config=json'], 'mqproxy.js')
   equal(code, 0)
-  const values = JSON.parse(text) as Record<string, { value: string; from: string }>
+  const printed = text.replace(/^.*: warning: grpcServerPrt=.*$/m, '')
+  const values = JSON.parse(printed) as Record<string, { value: string; from: string }>
   deepEqual(values['proxyMode'], { value: 'local', from: '--proxy-mode' })
-  deepEqual(values['brokerConfigPath'], { value: 'broker.conf', from: '--broker-config-path' })
+  deepEqual(values['brokerConfigPath'], { value: conf, from: '--broker-config-path' })
   const wrong = await runToEnd(['--proxyConfigPath', file, '--log-format', 'json'], 'mqproxy.js')
   equal(wrong.code, 3)
   const said = wrong.log.map(({ msg }) => String(msg)).join('\n')

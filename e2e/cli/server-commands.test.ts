@@ -63,6 +63,26 @@ test('-p, -m and --print-config=json print the configuration with where it came 
   equal(values['maxTopicLength']?.from, 'default')
 })
 
+test('every view of a configuration reports the errors of a start', async (t) => {
+  const path = join(testFolder(t), 'broker.conf')
+  writeFileSync(path, 'brokerClusterName="prod"\n')
+  const json = await runToEnd(['broker', '-c', path, '--print-config=json'])
+  equal(json.code, 3)
+  match(json.text, /:1: error: brokerClusterName="prod": .* remove them/)
+  match(json.text, /"value": "DefaultCluster",\s+"from": "default"/)
+  for (const args of [
+    ['namesrv', '--set', 'listenPort=many', '-m'],
+    ['proxy', '-n', 'a:9876', '--set', 'grpcServerPort=many', '-p'],
+    ['proxy', '--proxy-mode', 'local', '--broker-config-path', path, '-p'],
+    ['broker', '--tls-cert', 'without-key.pem', '-p'],
+  ]) {
+    const { code, text } = await runToEnd(args)
+    equal(code, 3, args.join(' '))
+    match(text, /error: .*\[CONFIG_BAD_VALUE\]/)
+  }
+  equal((await runToEnd(['broker', '--print-config', path])).code, 2)
+})
+
 test('--print-log-end shows the log of a broker that is stopped', async (t) => {
   const args = ['broker', '--port', '0', '--store', join(testFolder(t), 'store')]
   const ask = [...args, '--print-log-end']
@@ -107,14 +127,16 @@ test("mqbroker and mqnamesrv take the long options of Apache's servers", async (
   match(namesrv.text, /^listenPort=1234$/m)
 })
 
-test('mqbroker --enable-proxy is a proxy in local mode with the file of the broker', async () => {
-  const args = ['-n', 'a:9876', '--enable-proxy', '-c', 'broker.conf', '--print-config=json']
+test('mqbroker --enable-proxy is a proxy in local mode with the file of the broker', async (t) => {
+  const path = join(testFolder(t), 'broker.conf')
+  writeFileSync(path, 'brokerName=a\n')
+  const args = ['-n', 'a:9876', '--enable-proxy', '-c', path, '--print-config=json']
   const { code, text } = await runToEnd(args, 'mqbroker.js')
   equal(code, 0)
   const values = JSON.parse(text) as Record<string, { value: string }>
   equal(values['proxyMode']?.value, 'local')
   equal(values['namesrvAddr']?.value, 'a:9876')
-  equal(values['brokerConfigPath']?.value, 'broker.conf')
+  equal(values['brokerConfigPath']?.value, path)
 })
 
 test('a role that is not there yet ends the start with 3 and a code, in the log too', async () => {

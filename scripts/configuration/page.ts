@@ -22,6 +22,9 @@ Servers read RocketMQ's \`key=value\` configuration files: \`apogee broker -c br
 - Invalid values prevent startup. Unknown settings, duplicates and unexpanded placeholders (\`\${NAME}\`, \`{{ name }}\`, \`$NAME\`, …)
   are warnings, or errors with \`--strict\`.
 - Unknown TLS or access control settings and variables, and passwords that are unexpanded variables, always prevent startup.
+- Quotes are part of a value, and so are comments that do not start with \`#\` or are not in a file. They cause a warning. In a store path,
+  they prevent startup, as do \`~\` and variables, unless the store already exists at that path.
+- \`-p\`, \`-m\` and \`--print-config\` print the settings, report their problems on standard error, and exit with 3 if they prevent startup.
 - Files can be UTF-8 or UTF-16, with any line endings. \`#\` starts a comment at the beginning of a line or after a space; write
   \`\\#\` for a literal \`#\`.
 - Settings marked \\* are specific to Apogee. Apache servers ignore them.

@@ -9,6 +9,7 @@ import { type ConfEntry, readConfFile } from './conf-file.ts'
 import { repeatedKeyProblems, templateProblems } from './editing-mistakes.ts'
 import { exporterProblems } from './exporter-settings.ts'
 import { foreignDataProblems } from './foreign-data.ts'
+import { misreadProblems } from './misread-values.ts'
 import { placeDefaults } from './place-defaults.ts'
 import type { Origin, PlacedProblem } from './placed-problem.ts'
 import { resolveSecrets, secretVariables } from './secrets.ts'
@@ -65,6 +66,7 @@ export function brokerSettings(sources: BrokerSources): BrokerSettings {
   if (file !== null)
     placed.push(...commentProblems(file.path, file.entries, ownHashIn(brokerConfigTable)))
   placed.push(
+    ...misreadProblems(sourced, brokerConfigTable, placed),
     ...repeatedKeyProblems(file, brokerConfigTable),
     ...templateProblems(sourced, brokerConfigTable, secrets.referring),
     ...secrets.problems,

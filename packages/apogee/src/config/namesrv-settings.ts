@@ -5,6 +5,7 @@ import type { ConfigValue } from '@apogee/remoting'
 import { withServerAccess } from './access-settings.ts'
 import { readConfFile } from './conf-file.ts'
 import { repeatedKeyProblems, templateProblems } from './editing-mistakes.ts'
+import { misreadProblems } from './misread-values.ts'
 import { placeDefaults } from './place-defaults.ts'
 import type { Origin, PlacedProblem } from './placed-problem.ts'
 import { resolveSecrets, secretVariables } from './secrets.ts'
@@ -54,6 +55,7 @@ export function namesrvSettings({ environment, flags, path }: NamesrvSources): N
   if (file !== null)
     problems.push(...commentProblems(file.path, file.entries, ownHashIn(namesrvConfigTable)))
   problems.push(
+    ...misreadProblems(sourced, namesrvConfigTable, problems),
     ...repeatedKeyProblems(file, namesrvConfigTable),
     ...templateProblems(sourced, namesrvConfigTable, secrets.referring),
     ...secrets.problems,

@@ -47,14 +47,13 @@ export function formatProblem(problem: PlacedProblem): string {
   return `${place}${severity}: ${key}=${value}: ${message}${hint} [${code}]`
 }
 
-/**
- * Whether the program must not start: a bad value always stops it, a warning only with `--strict`. The mode of a file
- * never does, because it is no part of the configuration.
- */
+/** The mode of a file is no part of the configuration, and a server that runs on a misread value must still restart. */
+const NEVER_FATAL = ['CONFIG_SECRET_EXPOSED', 'CONFIG_VALUE_MISREAD']
+
+/** Whether the program must not start: an error always stops it, and most warnings do with `--strict`. */
 export function isFatal(problems: readonly PlacedProblem[], strict: boolean): boolean {
   return problems.some(
     ({ code, severity }) =>
-      severity === 'error' ||
-      (strict && severity === 'warning' && code !== 'CONFIG_SECRET_EXPOSED'),
+      severity === 'error' || (strict && severity === 'warning' && !NEVER_FATAL.includes(code)),
   )
 }

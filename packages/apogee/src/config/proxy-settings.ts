@@ -9,6 +9,7 @@ import { type ConfEntry, lastOfEachKey } from './conf-file.ts'
 import { repeatedKeyProblems, templateProblems } from './editing-mistakes.ts'
 import { exporterProblems } from './exporter-settings.ts'
 import { type JsonNode, lineAt, membersOf, parseJsonTree, writtenText } from './json-text.ts'
+import { misreadProblems } from './misread-values.ts'
 import { placeDefaults } from './place-defaults.ts'
 import { badValue, type Origin, type PlacedProblem } from './placed-problem.ts'
 import { resolveSecrets, secretVariables } from './secrets.ts'
@@ -59,6 +60,7 @@ export function proxySettings({ environment, flags, path }: ProxySources): Proxy
   }
   problems.push(
     ...balancerProblems(String(config[BALANCERS]), origins.get(BALANCERS) ?? null),
+    ...misreadProblems(sourced, proxyConfigTable, problems),
     ...repeatedKeyProblems(file, proxyConfigTable),
     ...templateProblems(sourced, proxyConfigTable, secrets.referring),
     ...secrets.problems,

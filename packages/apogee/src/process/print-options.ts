@@ -1,5 +1,5 @@
-import type { Command } from 'commander'
-import type { PrintOptions } from '../config/print-config.ts'
+import { type Command, Option } from 'commander'
+import type { PrintOptions } from './print-config.ts'
 
 export interface PrintFlags {
   printConfigItem?: boolean
@@ -15,7 +15,12 @@ export function addPrintOptions(command: Command): Command {
       '-m, --print-important-config',
       'print the important settings with their values, then exit',
     )
-    .option('--print-config [format]', 'like -p; =json also shows the source of each value')
+    .addOption(
+      new Option(
+        '--print-config [format]',
+        'like -p; =json also shows the source of each value',
+      ).choices(['text', 'json']),
+    )
 }
 
 /** Returns what to print; null when no print option was given. */

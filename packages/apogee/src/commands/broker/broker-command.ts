@@ -5,6 +5,7 @@ import type { BrokerSources } from '../../config/broker-settings.ts'
 import type { PlacedProblem } from '../../config/placed-problem.ts'
 import type { GrpcSettings } from '../../process/grpc-part.ts'
 import type { ProcessLog } from '../../process/logging.ts'
+import type { ShownConfig } from '../../process/print-config.ts'
 import { addPrintOptions, type PrintFlags, printFormat } from '../../process/print-options.ts'
 import {
   addServerOptions,
@@ -55,6 +56,8 @@ export function addBrokerCommand(program: Command): void {
 /** The settings of `apogee proxy` when it runs a broker in its process. */
 export interface LocalProxy {
   problems: readonly PlacedProblem[]
+  /** The settings that the print options show in place of the broker's. */
+  shown: ShownConfig
   grpc: GrpcSettings
   /** The keys of access control, probes and metrics in rmq-proxy.json. */
   access: Required<Pick<BrokerSources, 'flags' | 'defaults'>>
@@ -71,11 +74,12 @@ export async function runBroker(
   const { brokerSettings, labelOf } = await import('../../config/broker-settings.ts')
   const sources = await sourcesOf(options, proxy?.access)
   const settings = brokerSettings(sources)
+  const problems = [...(proxy?.problems ?? []), ...settings.problems]
   const format = printFormat(options)
   if (format !== null) {
-    const { printConfig } = await import('../../config/print-config.ts')
-    printConfig(settings.config.dump(), settings.origins, format)
-    return
+    const { printConfig } = await import('../../process/print-config.ts')
+    const shown = proxy?.shown ?? { values: settings.config.dump(), origins: settings.origins }
+    return await printConfig('broker', { ...shown, problems }, options, format)
   }
   if (options.printLogEnd === true) {
     const { printLogEnd } = await import('./print-log-end.ts')
@@ -88,7 +92,7 @@ export async function runBroker(
   const { ServerProcess } = await import('../../process/server-process.ts')
   output.node = labelOf(settings)
   const server = new ServerProcess(options, output.of())
-  server.report([...(proxy?.problems ?? []), ...settings.problems])
+  server.report(problems)
   const { values } = settings.config
   const roles = proxy === undefined ? (['broker'] as const) : (['broker', 'proxy'] as const)
   const name = `${isWitness(values) ? 'witness' : 'broker'} ${labelOf(settings)}`

@@ -44,9 +44,9 @@ async function run(options: NamesrvOptions, output: ProcessLog): Promise<void> {
   const settings = namesrvSettings(sources)
   const format = printFormat(options)
   if (format !== null) {
-    const { printConfig } = await import('../../config/print-config.ts')
-    printConfig(namesrvDump(settings.config), settings.origins, format)
-    return
+    const { printConfig } = await import('../../process/print-config.ts')
+    const shown = { ...settings, values: namesrvDump(settings.config) }
+    return await printConfig('namesrv', shown, options, format)
   }
   const { startNamesrv } = await import('../../process/namesrv-part.ts')
   const { ServerProcess } = await import('../../process/server-process.ts')

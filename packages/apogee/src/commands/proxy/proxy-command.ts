@@ -5,6 +5,7 @@ import type { ProxySettings } from '../../config/proxy-settings.ts'
 import type { Flag } from '../../config/sources.ts'
 import type { GrpcSettings } from '../../process/grpc-part.ts'
 import type { ProcessLog } from '../../process/logging.ts'
+import type { ShownConfig } from '../../process/print-config.ts'
 import { addPrintOptions, type PrintFlags, printFormat } from '../../process/print-options.ts'
 import {
   addServerOptions,
@@ -64,15 +65,11 @@ async function run(options: ProxyCommandOptions, output: ProcessLog): Promise<vo
     flags: proxyFlags(options),
     environment: process.env,
   })
-  const format = printFormat(options)
-  if (format !== null) {
-    const { printConfig } = await import('../../config/print-config.ts')
-    printConfig(shownSettings(settings), settings.origins, format)
-    return
-  }
+  const shown = { values: shownSettings(settings), origins: settings.origins }
   const withTls = { ...proxyTlsFlags(settings), ...options }
-  if (settings.config.proxyMode.toUpperCase() === 'LOCAL') await runLocal(withTls, settings, output)
-  else await runCluster(withTls, settings, output)
+  if (settings.config.proxyMode.toUpperCase() === 'LOCAL')
+    await runLocal(withTls, settings, shown, output)
+  else await runCluster(withTls, settings, shown, output)
 }
 
 function proxyFlags(options: ProxyCommandOptions): Flag[] {
@@ -89,12 +86,19 @@ function proxyFlags(options: ProxyCommandOptions): Flag[] {
 async function runCluster(
   options: ProxyCommandOptions,
   settings: ProxySettings,
+  shown: ShownConfig,
   output: ProcessLog,
 ): Promise<void> {
+  const problems = [...settings.problems, ...missingNameServers(settings)]
+  const format = printFormat(options)
+  if (format !== null) {
+    const { printConfig } = await import('../../process/print-config.ts')
+    return await printConfig('proxy', { ...shown, problems }, options, format)
+  }
   const { startProxy } = await import('../../process/proxy-part.ts')
   const { ServerProcess } = await import('../../process/server-process.ts')
   const server = new ServerProcess(options, output.of())
-  server.report([...settings.problems, ...missingNameServers(settings)])
+  server.report(problems)
   const { config: values, entries } = settings
   await server.run({ name: 'proxy', roles: ['proxy'], values, entries }, async () => {
     server.add(await startProxy(settings, await server.partDeps(false)))
@@ -121,6 +125,7 @@ const PORT_KEYS: ReadonlySet<string> = new Set([
 async function runLocal(
   { port: _grpcServerPort, ...options }: ProxyCommandOptions,
   settings: ProxySettings,
+  shown: ShownConfig,
   output: ProcessLog,
 ): Promise<void> {
   const { configKey } = await import('@apogee/broker')
@@ -145,7 +150,7 @@ async function runLocal(
   const { accessForBroker, httpForBroker } = await import('../../config/proxy-settings.ts')
   const access = accessForBroker(settings)
   access.defaults.push(...httpForBroker(settings))
-  await runBroker(broker, output, { problems, access, grpc: await grpcSettings(settings) })
+  await runBroker(broker, output, { problems, shown, access, grpc: await grpcSettings(settings) })
 }
 
 /** Leaves out what has its default, if the broker has a setting of its own for it. */
