@@ -1,5 +1,5 @@
 import { ApogeeError, isMalformed, LimitedLog, type Logger } from '@apogee/base'
-import type { Env, ProxyHeaderOptions } from '@apogee/env'
+import type { Env, ProxyHeaderOptions, Socket } from '@apogee/env'
 import { type AllowedPeers, parseAllowedPeers } from './core/allowed-peers.ts'
 
 /** An unknown address makes the filter resolve its names again, at most this often. */
@@ -50,6 +50,15 @@ export class PeerFilter {
       if (!resolved.isInFlight && resolved.askedMs <= dueMs) this.resolve(name, resolved)
     }
     return isAllowed
+  }
+
+  /**
+   * Like `allows`, but loopback stands for this whole machine: a local program that connects to another address of the
+   * machine has that address as its source.
+   */
+  admits({ localAddress, remoteAddress }: Pick<Socket, 'localAddress' | 'remoteAddress'>): boolean {
+    if (remoteAddress === localAddress && this.fixed.allows('127.0.0.1')) return true
+    return this.allows(remoteAddress)
   }
 
   private resolve(name: string, resolved: ResolvedName): void {

@@ -59,7 +59,7 @@ export const replicationKeys = {
     emptyIsValue: true,
     own: true,
     why: 'A slave receives every message, so slaves on other machines must be allowed explicitly.',
-    help: 'Comma-separated addresses, networks and host names that slaves may connect from. An empty value allows none. With access control, an Apache slave must be listed by its exact address or host name.',
+    help: 'Comma-separated addresses, networks and host names that slaves may connect from. Loopback also admits slaves on this machine that connect to its other addresses. An empty value allows none. With access control, an Apache slave must be listed by its exact address or host name.',
   },
   haSharedSecret: {
     type: 'string',

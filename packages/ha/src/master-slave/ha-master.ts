@@ -130,7 +130,7 @@ export class HaMaster {
 
   private accept(socket: Socket): void {
     const address = formatAddress(socket)
-    if (!this.allowed.allows(socket.remoteAddress)) {
+    if (!this.allowed.admits(socket)) {
       this.limited.warn(
         'ha_peer_not_allowed',
         { code: 'HA_PEER_NOT_ALLOWED', address },

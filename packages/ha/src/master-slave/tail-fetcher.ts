@@ -174,7 +174,7 @@ export class TailFetcher {
 
   private accept(socket: Socket): void {
     const { remoteAddress: address } = socket
-    const isAllowed = this.allowed.allows(address)
+    const isAllowed = this.allowed.admits(socket)
     if (!isAllowed)
       this.limited.warn(
         'ha_peer_not_allowed',
