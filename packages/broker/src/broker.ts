@@ -26,6 +26,7 @@ import { enforceRevocations } from './broker-revocations.ts'
 import { checkRole } from './broker-role.ts'
 import { type BrokerServices, storeServices } from './broker-services.ts'
 import { BrokerShutdown } from './broker-shutdown.ts'
+import { bindFailure } from './config/bind-failure.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import { MasterAdmission } from './name-servers/master-admission.ts'
 import type { BrokerAddresses } from './name-servers/registration.ts'
@@ -170,7 +171,7 @@ export class Broker {
       this.openFastPort = await this.listen(
         this.deps.fastPort ?? fastPort(port, asked),
         fastRegistry,
-      )
+      ).catch(bindFailure('the VIP channel'))
       const addresses = this.advertised.registered(haPort || this.config.values.haListenPort)
       this.run(services)
       if (isMaster) await this.admit(services, addresses, handlers, registries)

@@ -153,7 +153,7 @@ test('a change counts once it has settled, and a broken one changes nothing', (t
   deepEqual([usersAfterPoll(), usersAfterPoll()], [['first-user'], ['second-user']])
   write('conf/acl/new.yml', account('third-user', '"swordfish'))
   deepEqual([usersAfterPoll(), usersAfterPoll()], [['second-user'], ['second-user']])
-  match(notes()[0]!, /^conf\/acl\/new\.yml:\d: this is not valid YAML/)
+  match(notes()[0]!, /^conf\/acl\/new\.yml:\d: this is not valid YAML: a quote, .* is missing/)
   write('conf/acl/new.yml', account('third-user'))
   poll()
   deepEqual(usersAfterPoll(), ['third-user', 'second-user'])

@@ -1,4 +1,5 @@
 // Finds and parses the files of ACL 1.0. This module loads the YAML parser, so it is imported only when it is needed.
+
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import {
@@ -11,6 +12,7 @@ import {
 import { decodeText } from '@apogee/base'
 import type { BrokerConfigValues } from '@apogee/broker'
 import { type Document, isMap, isNode, isScalar, LineCounter, parseDocument, visit } from 'yaml'
+import { yamlReason } from '../cli/yaml-reasons.ts'
 import { javaProperties } from '../config/java-properties.ts'
 
 /** The main file, and the folder below which every YAML file counts. */
@@ -103,11 +105,10 @@ function parseFile(path: string): PlainAclFile | PlainAclFinding {
   const how = { schema: 'failsafe', merge: true, uniqueKeys: false, logLevel: 'error' } as const
   const document = parseDocument(text, { ...how, lineCounter, prettyErrors: false })
   const lineAt = (offset: number): number => Math.max(1, lineCounter.linePos(offset).line)
-  // The messages of the parser can quote the file, so only their codes are shown.
   const [error] = document.errors
   if (error !== undefined) {
     const place = `${path}:${lineAt(error.pos[0])}`
-    return { kind: 'error', place, text: `this is not valid YAML (${error.code})` }
+    return { kind: 'error', place, text: `this is not valid YAML: ${yamlReason(error.code)}` }
   }
   try {
     return { path, content: contentOf(document), lineOf: (at) => lineAt(offsetOf(document, at)) }

@@ -43,6 +43,8 @@ test('a port or store in use comes with the command that starts beside it', () =
   const problem = startProblem(taken, { words })!
   equal(problem.message, 'port 9876 on 127.0.0.1 is in use by another program')
   match(problem.hint, /`apogee start --set 'x=y z' --namesrv-port 0 --port 0 --store store-2`/)
+  const vip = Object.assign(new Error('cannot listen (the VIP channel)'), { cause })
+  match(startProblem(vip, { words })!.message, /VIP channel port of this broker, listenPort - 2$/)
   const locked = Object.assign(new Error('a b is in use'), { code: 'STORE_LOCKED' })
   match(
     startProblem(locked, { words })!.hint,

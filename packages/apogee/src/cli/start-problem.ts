@@ -15,6 +15,25 @@ const BESIDE: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   proxy: { '--port': '0' },
 }
 
+/** The ports that a broker opens although its configuration does not name them, by a part of the error message. */
+const DERIVED_PORTS = [
+  [
+    'VIP channel',
+    'it is the VIP channel port of this broker, listenPort - 2',
+    'choose a listenPort that is at least 10 away from those of other brokers on this machine',
+  ],
+  [
+    'haListenPort',
+    'it is the replication port of this broker, haListenPort (by default listenPort + 1)',
+    'give each broker on this machine its own haListenPort',
+  ],
+  [
+    'dLegerClientPort',
+    'it is the stable-address port of this broker, dLegerClientPort (by default listenPort + 4)',
+    'give each member on this machine its own dLegerClientPort',
+  ],
+] as const
+
 /** Explains an error of a start. Returns null when a port or store in use is not the cause, and for other commands. */
 export function startProblem(error: unknown, io: Pick<CliIo, 'words'>): StartProblem | null {
   const [command = '', ...rest] = io.words ?? []
@@ -40,6 +59,8 @@ export function startProblem(error: unknown, io: Pick<CliIo, 'words'>): StartPro
     }
   }
   const message = `port ${cause.port} on ${cause.address} is in use by another program`
+  const derived = DERIVED_PORTS.find(([mark]) => (error as Error).message.includes(mark))
+  if (derived !== undefined) return { message: `${message}; ${derived[1]}`, hint: derived[2] }
   if (code === 'GRPC_BIND_FAILED' && command !== 'proxy') {
     return {
       message,

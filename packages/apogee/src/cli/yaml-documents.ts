@@ -11,17 +11,7 @@ import {
   parseDocument,
   visit,
 } from 'yaml'
-
-/** The messages of the parser can quote a password, so its codes are explained here. */
-const REASONS: Readonly<Record<string, string>> = {
-  BAD_INDENT: 'the indentation is wrong, or a bracket is not closed',
-  BLOCK_AS_IMPLICIT_KEY: 'the indentation is wrong, or a value with `: ` is not quoted',
-  MISSING_CHAR: 'a quote, a bracket, a colon or a space is missing',
-  MULTILINE_IMPLICIT_KEY: 'a field name must be followed by a colon and a regular space',
-  MULTIPLE_DOCS: 'only one document is allowed',
-  TAB_AS_INDENT: 'a line is indented with a tab instead of spaces',
-  TAG_RESOLVE_FAILED: 'a value that begins with ! needs quotes',
-}
+import { yamlReason } from './yaml-reasons.ts'
 
 /** Parses YAML, and so JSON too. Throws ADMIN_FILE with the line. */
 export function parseYaml(text: string, file: string): DocumentNode {
@@ -32,7 +22,7 @@ export function parseYaml(text: string, file: string): DocumentNode {
   const tree = new Tree(file, lineCounter)
   const [error] = [...document.errors, ...document.warnings]
   if (error === undefined) return tree.nodeOf(document.contents, 0)
-  return tree.fail(error.pos[0], `not valid YAML: ${REASONS[error.code] ?? error.code}`)
+  return tree.fail(error.pos[0], `not valid YAML: ${yamlReason(error.code)}`)
 }
 
 class Tree {

@@ -45,6 +45,7 @@ export async function runtimeInfo(deps: RuntimeInfoDeps): Promise<Map<string, st
     ['earliestMessageTimeStamp', String(await store.earliestStoreTime())],
     ['startAcceptSendRequestTimeStamp', String(config.values.startAcceptSendRequestTimeStamp)],
     ...space(deps),
+    ['unrepairedRecords', String(store.damage.found - store.damage.repaired)],
     ...timerInfo(deps),
     ...pools(),
     ...replicationInfo(deps),

@@ -85,7 +85,9 @@ export class NodeNet implements Net {
     const open = this.opener(options, accept)
     server.on('connection', (transport) => {
       const address = plainAddress(transport.remoteAddress)
-      if (options.proxyHeader?.isBalancer(address) !== true) open(transport, null)
+      // A port probe can reset its connection before it is accepted. It then has no address to check or log.
+      if (address === '') transport.destroy()
+      else if (options.proxyHeader?.isBalancer(address) !== true) open(transport, null)
       else balancers?.add(transport, address, (header) => open(transport, header))
     })
     const failed = (error: Error): void => ready(error, 0)

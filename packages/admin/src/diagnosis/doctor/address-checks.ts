@@ -27,7 +27,9 @@ export interface AddressedBroker extends BrokerTarget {
 /** The outcome at one address. `unverified`: a server answers, and its access control hides which one it is. */
 type Probe =
   | { readonly kind: 'right' | 'unverified'; readonly tookMs: number }
-  | { readonly kind: 'unreachable' | 'other'; readonly text: string }
+  | { readonly kind: 'unreachable' | 'other' | 'tls'; readonly text: string }
+
+const TLS_FAILURE = /\b(?:TLS|SSL|certificate)\b/
 
 /** Adds to each broker the other addresses that the NameServer knows. */
 export async function withAddresses(
@@ -66,6 +68,8 @@ async function probe(
       return { kind: 'other', text: 'which belongs to a server that is not a broker' }
     }
     if (error.responseCode !== null) return { kind: 'unverified', tookMs: now() - beganMs }
+    if (TLS_FAILURE.test(error.message))
+      return { kind: 'tls', text: `where the TLS handshake fails: ${error.message}` }
     return { kind: 'unreachable', text: `which this machine cannot reach: ${error.message}` }
   }
 }
@@ -123,6 +127,11 @@ function failedCheck(
   const target = brokerTarget(broker)
   const isExternal = all?.isExternal === true && own?.externalAddr === address
   const text = `advertises ${address}${isExternal ? ' as its externalAddress' : ''}, ${failure.text}`
+  if (failure.kind === 'tls') {
+    const hint =
+      'the address is reachable: check that the broker has TLS enabled, and that its certificate includes this host and comes from the CA in --tls-ca'
+    return problem('broker-address', target, text, hint)
+  }
   const listening = parseAddress(ways.listenAddr ?? '')
   const isInside =
     listening !== null && (isLoopbackHost(listening.host) || deps.ownHosts.includes(listening.host))

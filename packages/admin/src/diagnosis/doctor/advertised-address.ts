@@ -48,6 +48,10 @@ export function unreachableHint(
     case 'unspecified':
       return `${parsed.host} is not an address that clients can connect to: set brokerIP1 ${where}`
     case 'container':
+      // Clouds and offices use this range too. A NameServer in it shows that this machine can reach it.
+      if (nameservers.some((one) => addressKind(parseAddress(one)?.host ?? '') === 'container')) {
+        return `check that the broker is running and port ${parsed.port} is open; if it runs in a container on another machine, set brokerIP1 ${where} to that machine's address`
+      }
       return `${parsed.host} looks like an address inside a container: set brokerIP1 ${where} to the host's address, and advertisedPort to the published port for ${parsed.port}; or keep it for internal clients and set externalAddress for external ones`
     case 'name':
       return `check that ${parsed.host} resolves here and port ${parsed.port} is open; otherwise set brokerIP1 ${where}, and advertisedPort if the port is mapped`

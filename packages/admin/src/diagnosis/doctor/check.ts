@@ -28,6 +28,7 @@ type CheckId =
   | 'fast-port'
   | 'clock'
   | 'disk'
+  | 'damage'
   | 'retention'
   | 'client-ids'
   | 'write-permission'

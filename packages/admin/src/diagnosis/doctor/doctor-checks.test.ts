@@ -210,3 +210,17 @@ test('a volume that is too small is a warning while it is still empty', () => {
   ])
   equal(checkDisk('b', runtime).status, 'warning')
 })
+
+test('a shorter retention is not advised when it would free no space', () => {
+  const hintOf = (more: Record<string, string>): string => {
+    const full = { commitLogDiskRatio: '0.95', commitLogMinOffset: '0', commitLogMaxOffset: '9000' }
+    return checkDisk('b', new Map(Object.entries({ ...full, ...more }))).hint!
+  }
+  match(hintOf({ commitLogDirCapacity: 'Total : 10.0 KiB, Free : 0 B.' }), /or lower/)
+  match(hintOf({ commitLogDirCapacity: 'Total : 1.0 MiB, Free : 0 B.' }), /by other files/)
+  match(hintOf({ commitLogReferencedBy: 'timers' }), /while it is referenced/)
+})
+
+test('an address in the range of the NameServer is not called that of a container', () => {
+  match(unreachableHint('172.31.0.9:10911', 'b', ['172.31.0.2:9876']), /^check that the broker is/)
+})

@@ -1,4 +1,5 @@
 // The checks of `apogee doctor`. A server that fails becomes a result of its check, and rejects none.
+
 import { shellWord } from '@apogee/base'
 import {
   ClusterInfo,
@@ -13,6 +14,7 @@ import {
 } from '@apogee/protocol'
 import type { Admin } from '../../admin.ts'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
+import { tryEach } from '../../operations/answers.ts'
 import { softwareOf } from '../../operations/broker-identity.ts'
 import { ROSTER_REQUEST } from '../../operations/missing-brokers.ts'
 import { type ReplicaStatus, replicaStatuses } from '../../operations/replica-status.ts'
@@ -33,7 +35,13 @@ import { checkReplicaSets, conflictCheck, conflictsOf } from './identity-checks.
 import { checkAbsent, checkSlaveCounts } from './missing-checks.ts'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 import { checkRetention } from './retention-checks.ts'
-import { checkClock, checkDisk, checkVersions, type RuntimeInfo } from './runtime-checks.ts'
+import {
+  checkClock,
+  checkDamage,
+  checkDisk,
+  checkVersions,
+  type RuntimeInfo,
+} from './runtime-checks.ts'
 import { examineStableAddresses } from './stable-address-checks.ts'
 
 /** Most names that one check lists. */
@@ -56,7 +64,8 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
   const absent = checkAbsent(views)
   const brokers = await deps.admin.cluster.brokers()
   if (brokers.length === 0) {
-    const hint = 'a broker registers within seconds with the NameServers listed in its namesrvAddr'
+    const hint =
+      'a broker registers within seconds with the NameServers listed in its namesrvAddr; if one is running, its log shows why it has not'
     return [...checks, problem('cluster', 'cluster', 'no broker is registered', hint), ...absent]
   }
   const rivals = await checkRivals(deps, brokers)
@@ -85,7 +94,13 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
   })
   const alike = checkVersions(new Map(versions))
   if (alike !== null) checks.push(alike)
-  checks.push(...checkReplication(replicas), ...checkGroups(statuses))
+  checks.push(
+    ...checkReplication(
+      replicas,
+      members.map(({ config }) => config),
+    ),
+    ...checkGroups(statuses),
+  )
   checks.push(...checkReplicaSets(statuses), ...(await examineTopics(deps, brokers)))
   return withNames([...checks, ...access], replicas)
 }
@@ -140,7 +155,8 @@ export function checkAgreement(
   )
   if (missing.length === 0)
     return ok('nameservers-agree', 'NameServers', 'all list the same brokers')
-  const hint = "each broker's namesrvAddr must list all NameServers"
+  const hint =
+    "each broker's namesrvAddr must list all NameServers; if it does, the broker's log shows why it cannot register, such as a firewall, TLS or credentials"
   return problem('nameservers-agree', 'NameServers', firstNames(missing, '; '), hint)
 }
 
@@ -170,8 +186,14 @@ export function checkMasters(
     if (brokers.some(({ brokerId, brokerName }) => brokerName === name && brokerId === 0)) continue
     const isRaft = brokers.some(({ brokerName, raftRole }) => brokerName === name && raftRole)
     const [text, remedy] = isRaft
-      ? ['has no leader', 'start a quorum of its members']
-      : ['has no master', 'start its master, or a quorum of its Raft group']
+      ? [
+          'has no leader',
+          'start a quorum of its members; if they are running, check their logs and the network between them',
+        ]
+      : [
+          'has no master',
+          'start its master, or a quorum of its Raft group; if it is running, its log shows why it is not registered',
+        ]
     checks.push(problem('master', name, text, `it serves reads, but rejects sends: ${remedy}`))
   }
   for (const [address, owners] of Map.groupBy(brokers, (broker) => broker.address)) {
@@ -258,7 +280,7 @@ async function examineBroker(deps: ExamineDeps, broker: AddressedBroker): Promis
   const config = await configOf(deps, address)
   checks.push(checkClock(target, runtime, (beganMs + endedMs) / 2))
   checks.push(checkDisk(target, runtime, config), ...(await examineRetention(deps, broker)))
-  checks.push(...checkClientIds(target, runtime))
+  checks.push(...checkDamage(target, runtime), ...checkClientIds(target, runtime))
   const software = softwareOf(runtime)
   if (software !== null) checks.push(ok('versions', target, `runs ${software}`))
   return { checks, runtime, config }
@@ -320,9 +342,10 @@ async function examineTopics(
     const sample = results.find(({ perm }) => isWriteable(perm))
     if (sample === undefined) return checks
     for (const broker of masters) {
-      const own = results.find(
+      const hosted = results.filter(
         (one) => isWriteable(one.perm) && one.brokers.includes(broker.brokerName),
       )
+      const own = await firstWritable(admin, broker, hosted.slice(0, NAMED_MAX))
       if (own === undefined) continue
       const [route, config] = await Promise.all([
         routeOf(admin, own.topic),
@@ -351,6 +374,21 @@ function queuesCheck(count: number, bad: readonly string[]): Check {
     `without queues or permission: ${firstNames(bad, ', ')}`,
     hint,
   )
+}
+
+/** A topic that is read-only on this one broker says nothing about the broker's permission. */
+async function firstWritable(
+  admin: Admin,
+  { address }: BrokerTarget,
+  topics: readonly { readonly topic: string }[],
+): Promise<{ readonly topic: string } | undefined> {
+  for (const one of topics) {
+    const ask = (): Promise<{ perm: number }> => admin.topics.config(address, one.topic)
+    // Older Apache brokers cannot return a single topic.
+    const [config] = (await tryEach([address], String, ask)).results
+    if (config === undefined || isWriteable(config.perm)) return one
+  }
+  return undefined
 }
 
 async function routeOf(admin: Admin, topic: string): Promise<TopicRouteData | null> {

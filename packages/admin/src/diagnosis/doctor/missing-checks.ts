@@ -8,7 +8,7 @@ export function checkAbsent(views: readonly ClusterInfo[]): Check[] {
   const names = new Set(views.flatMap(({ absentBrokers }) => [...(absentBrokers?.keys() ?? [])]))
   return [...names].flatMap((name) => {
     if (views.some(({ brokerAddrTable }) => brokerAddrTable.has(name))) return []
-    const hint = `start it, or run \`apogee broker retire ${shellWord(name)}\` if it will not return`
+    const hint = `start it, or run \`apogee broker retire ${shellWord(name)}\` if it will not return; if it is running, its log shows why it is not registered`
     return problem('master', name, 'is missing, and its messages are unavailable', hint)
   })
 }

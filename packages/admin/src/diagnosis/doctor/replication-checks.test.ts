@@ -1,4 +1,4 @@
-import { deepEqual, equal, match } from 'node:assert/strict'
+import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
 import { divergenceHint } from '@apogee/protocol'
 import type { ReplicaStatus } from '../../operations/replica-status.ts'
@@ -52,6 +52,37 @@ test('a slave that does not follow is told why, and what to set', () => {
   match(hintOf({ state: 'refused', problem: 'HA_SECRET_WRONG: x' }), /haSharedSecret/)
   const alone = { state: 'connecting', masterHaAddress: null, problem: 'RAFT_NO_LEADER: x' }
   match(hintOf(alone), /`apogee broker members -b a` shows .* dLegerPeers/)
+})
+
+test('haAllowedPeers and an empty store are advised only where they can be the cause', () => {
+  for (const [problem, hint] of [
+    ['HA_STORE_UNAVAILABLE: its disk is full', /free disk space/],
+    ['HA_READ_FAILED: EIO', /master cannot read/],
+    ['HA_DIVERGED: 3 bytes', /keep its store/],
+    ['HA_LOG_GONE: x: the slave starts a full resync', /keep its store/],
+    ['HA_SECRET_NEEDS_APOGEE: x', /remove haSharedSecret/],
+    ['HA_PEER_REPLACED: x', /same brokerId/],
+    ['HA_PROTOCOL_UNKNOWN: x', /namesrvAddr/],
+    ['HA_PROTOCOL_MISMATCH: x', /not its listenPort/],
+    ['HA_CONNECTION_LOST: connect ECONNREFUSED', /nothing listens at 10\.0\.0\.1:10912/],
+    ['HA_CONNECTION_LOST: getaddrinfo ENOTFOUND mq', /cannot resolve/],
+    ['HA_CONNECTION_LOST: unable to verify the first certificate', /TLS handshake/],
+  ] as const) {
+    match(hintOf({ state: 'connecting', problem }), hint)
+    doesNotMatch(hintOf({ state: 'connecting', problem }), /haAllowedPeers|empty one/)
+  }
+  match(hintOf({ state: 'connecting', raftRole: 'follower' }), /dLegerPeers/)
+})
+
+test('a synchronous master is judged by its own inSyncReplicas', () => {
+  const checkOf = (inSyncReplicas: number, slaves: number, required: number): string => {
+    const master = replica({ brokerId: 0, role: 'SYNC_MASTER', inSyncReplicas, slaves })
+    const [check] = checkReplication([master], [new Map([['inSyncReplicas', `${required}`]])])
+    return `${check!.status}: ${check!.hint}`
+  }
+  match(checkOf(2, 1, 3), /^problem: producers get SLAVE_NOT_AVAILABLE: start its slave/)
+  match(checkOf(1, 1, 2), /^problem: .* a connected slave is behind/)
+  doesNotMatch(checkOf(1, 0, 1), /SLAVE_NOT_AVAILABLE/)
 })
 
 test('a divergence is a problem of the master and of the slave, with the command that resolves it', () => {

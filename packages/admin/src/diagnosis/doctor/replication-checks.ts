@@ -5,8 +5,8 @@ import { parseAddress } from '@apogee/remoting'
 import { raftProblems, runningMembers } from '../../operations/raft-operations.ts'
 import { raftMembers, witnessStates } from '../../operations/raft-peers.ts'
 import { isDiskProblem, type ReplicaStatus, SINGLE_COPY } from '../../operations/replica-status.ts'
-import { addressKind } from './advertised-address.ts'
 import { brokerTarget, type Check, ok, problem, skipped, warning } from './check.ts'
+import { isLoopback, notFollowingHint } from './replication-hints.ts'
 
 /**
  * A slave that lacks more than this gets a warning, because it serves old messages when its master dies (Java:
@@ -14,14 +14,18 @@ import { brokerTarget, type Check, ok, problem, skipped, warning } from './check
  */
 const LAG_WARNING_BYTES = 64 * 1024 * 1024
 
-/** Makes a check for each slave, and one for each synchronous master, which needs slaves to keep its promise. */
-export function checkReplication(replicas: readonly ReplicaStatus[]): Check[] {
-  return replicas.flatMap((replica) => {
+/** Makes a check for each slave and each synchronous master. `configs` has the settings of `replicas`, where known. */
+export function checkReplication(
+  replicas: readonly ReplicaStatus[],
+  configs: readonly ReadonlyMap<string, string>[] = [],
+): Check[] {
+  return replicas.flatMap((replica, at) => {
     if (!replica.isUp) return []
     if (replica.problem?.includes(divergenceHint(replica.brokerName))) return [diverged(replica)]
     if (replica.brokerId !== 0) return [checkSlave(replica)]
     if (replica.raftRole !== null) return [checkLeader(replica)]
-    return replica.role === 'SYNC_MASTER' ? [checkSyncMaster(replica)] : []
+    if (replica.role !== 'SYNC_MASTER') return []
+    return [checkSyncMaster(replica, Number(configs[at]?.get('inSyncReplicas') ?? 2))]
   })
 }
 
@@ -76,7 +80,7 @@ function checkMembers(masters: readonly GroupMaster[]): Check[] {
       .join(', ')
     const text = `its leader cannot reach ${names}: ${running} of ${members.length} members are running`
     const quorum = Math.floor(members.length / 2) + 1
-    const hint = `start the missing members, or update a member's address with \`apogee broker add-member\`: the Raft group loses its quorum if fewer than ${quorum} are running`
+    const hint = `start the missing members, check their Raft ports if they are running, or update a member's address with \`apogee broker add-member\`: the Raft group loses its quorum if fewer than ${quorum} are running`
     return [warning('replication', target, text, hint)]
   })
 }
@@ -141,7 +145,8 @@ function checkLeader(replica: ReplicaStatus): Check {
   if (inSyncReplicas === null) return ok('replication', target, 'is the leader')
   if (inSyncReplicas > 1)
     return ok('replication', target, `is the leader, with ${inSyncReplicas} members in sync`)
-  const hint = 'new messages are not replicated: start the other members, or add some'
+  const hint =
+    'new messages are not replicated: start the other members, see their checks if they are running, or add some'
   return problem('replication', target, 'is the leader, with no in-sync follower', hint)
 }
 
@@ -149,55 +154,27 @@ function notFollowing(replica: ReplicaStatus, target: string, state: string): Ch
   const { masterHaAddress, problem: reason } = replica
   const from = masterHaAddress === null ? '' : ` ${masterHaAddress}`
   const text = `is not replicating from its ${sourceOf(replica)}${from} (${state})${reason === null ? '' : `: ${reason}`}`
-  return problem('replication', target, text, hintOf(replica))
+  return problem('replication', target, text, notFollowingHint(replica))
 }
 
-function hintOf({ address, brokerName, masterHaAddress, problem: reason }: ReplicaStatus): string {
-  if (reason?.startsWith('RAFT_')) {
-    return `\`apogee broker members -b ${brokerName}\` shows the address that the other members use for it, which must match its own entry in dLegerPeers`
-  }
-  const master = `in the configuration of ${brokerName}'s master`
-  if (masterHaAddress === null) {
-    return `check that its master is running and registered as ${brokerName}; otherwise set haMasterAddress`
-  }
-  if (isLoopback(masterHaAddress) && !isLoopback(address)) {
-    return `the master advertises a loopback address to its slaves: set brokerIP2 (or brokerIP1) ${master}`
-  }
-  if (reason?.startsWith('HA_MASTER_')) {
-    return 'tail recovery: the master is copying messages that only this slave has, after which replication resumes; check again in a moment'
-  }
-  if (reason !== null && /DIVERGED|LOG_GONE/.test(reason)) {
-    return "its commit log has diverged from the master's and cannot be repaired: move its store aside and start it with an empty one"
-  }
-  if (reason !== null && /FILE_SIZE/.test(reason)) {
-    return 'both need the same mappedFileSizeCommitLog'
-  }
-  if (reason !== null && /SECRET|IDENTITY/.test(reason)) {
-    return 'both need the same haSharedSecret, brokerClusterName and brokerName, and different broker IDs'
-  }
-  return `the master's replication port must be open to the slave, and haAllowedPeers ${master} must include the slave's address (default: this machine only)`
-}
-
-/** Checks that a synchronous master has a slave in sync. Without one it acknowledges with SLAVE_NOT_AVAILABLE. */
-function checkSyncMaster(replica: ReplicaStatus): Check {
+/** Checks that a synchronous master has enough replicas in sync. Otherwise it acknowledges with SLAVE_NOT_AVAILABLE. */
+function checkSyncMaster(replica: ReplicaStatus, required: number): Check {
   const { inSyncReplicas, slaves } = replica
   const target = brokerTarget(replica)
   if (inSyncReplicas === null) return ok('replication', target, 'is a synchronous master')
+  const text = `is a synchronous master with ${inSyncReplicas} replicas in sync`
+  if (inSyncReplicas >= Math.max(2, required)) return ok('replication', target, text)
+  const remedy =
+    (slaves ?? 0) >= inSyncReplicas
+      ? 'a connected slave is behind, so check its disk and the network'
+      : 'start its slave, or see the check of a slave that is running'
   if (inSyncReplicas > 1) {
-    return ok(
-      'replication',
-      target,
-      `is a synchronous master with ${inSyncReplicas} replicas in sync`,
-    )
+    const hint = `producers get SLAVE_NOT_AVAILABLE: ${remedy}`
+    return problem('replication', target, `${text}, but inSyncReplicas is ${required}`, hint)
   }
-  const text = `is a synchronous master with no in-sync slave (${slaves ?? 0} connected)`
-  const hint = 'messages are not replicated, and producers get SLAVE_NOT_AVAILABLE: start its slave'
-  return problem('replication', target, text, hint)
-}
-
-function isLoopback(address: string): boolean {
-  const parsed = parseAddress(address)
-  return parsed !== null && addressKind(parsed.host) === 'loopback'
+  const effect = required > 1 ? ', and producers get SLAVE_NOT_AVAILABLE' : ''
+  const alone = `is a synchronous master with no in-sync slave (${slaves ?? 0} connected)`
+  return problem('replication', target, alone, `messages are not replicated${effect}: ${remedy}`)
 }
 
 function bytesText(bytes: number): string {

@@ -16,6 +16,8 @@ const CLOCK_PROBLEM_MS = 60_000
 const DISK_WARNING = 75
 /** Above this percentage they accept no messages (diskSpaceWarningLevelRatio). */
 const DISK_PROBLEM = 90
+/** Below this share of the used space, deleting commit log files frees too little. */
+const LOG_SHARE_MIN = 0.1
 
 /**
  * Computes how far the broker's clock is ahead of `nowMs`, the time at the middle of the request. A broker does not
@@ -70,12 +72,7 @@ export function checkDisk(
   const deleting = Number(config.get('diskMaxUsedSpaceRatio')) || DISK_WARNING
   const small = runtime.get('volumeTooSmall')
   if (used * 100 >= refusing) {
-    const logBytes =
-      Number(runtime.get('commitLogMaxOffset')) - Number(runtime.get('commitLogMinOffset'))
-    const isOneFile = logBytes <= Number(config.get('mappedFileSizeCommitLog'))
-    const remedy = isOneFile
-      ? 'enlarge the volume; retention cannot delete the only commit log file'
-      : 'lower fileReservedTime'
+    const remedy = diskRemedy(runtime, config, used)
     const hint = `it rejects sends at about ${refusing} %: free disk space, or ${remedy}`
     return problem('disk', target, text, small === undefined ? hint : `${hint}; ${small}`)
   }
@@ -89,6 +86,37 @@ export function checkDisk(
     )
   }
   return ok('disk', target, text)
+}
+
+/** A shorter retention helps only if it can delete files, and if these are what fills the disk. */
+function diskRemedy(
+  runtime: RuntimeInfo,
+  config: ReadonlyMap<string, string>,
+  used: number,
+): string {
+  const logBytes =
+    Number(runtime.get('commitLogMaxOffset')) - Number(runtime.get('commitLogMinOffset'))
+  if (logBytes <= Number(config.get('mappedFileSizeCommitLog')))
+    return 'enlarge the volume; retention cannot delete the only commit log file'
+  const total = /^Total : ([\d.]+) ([KMGTP])iB/.exec(runtime.get('commitLogDirCapacity') ?? '')
+  if (total !== null) {
+    const usedBytes = used * Number(total[1]) * 1024 ** ('KMGTP'.indexOf(total[2]!) + 1)
+    if (logBytes < usedBytes * LOG_SHARE_MIN)
+      return 'enlarge the volume; it is filled by other files than the commit log'
+  }
+  if (runtime.get('commitLogReferencedBy'))
+    return 'enlarge the volume; retention keeps the oldest file while it is referenced'
+  return 'lower fileReservedTime'
+}
+
+/** Reports damaged records that no replica has repaired. The broker counts them from its start. */
+export function checkDamage(target: string, runtime: RuntimeInfo): Check[] {
+  const count = Number(runtime.get('unrepairedRecords') ?? 0)
+  if (count === 0) return []
+  const text = `has found ${count} damaged record${count === 1 ? '' : 's'} that no replica has repaired`
+  const hint =
+    'consumers skip these messages: start any replica that is down, check the disk, and search the log for record_damaged'
+  return [warning('damage', target, text, hint)]
 }
 
 /** Checks that all brokers run the same build. `versions` has the software of each broker by its name. */

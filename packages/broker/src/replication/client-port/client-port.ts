@@ -8,6 +8,7 @@ import {
   type RemotingServer,
   type ServerSigner,
 } from '@apogee/remoting'
+import { bindFailure } from '../../config/bind-failure.ts'
 import { address, anyReplica, type OwnIdentity } from '../../peers/addressee.ts'
 import { forwardFields } from '../raft/forwarded-request.ts'
 import { ClientSession, type SessionHost } from './client-session.ts'
@@ -76,7 +77,7 @@ export class ClientPort implements SessionHost {
 
   /** Rejects with REMOTING_BIND_FAILED. */
   async start(): Promise<void> {
-    await this.deps.server.start()
+    await this.deps.server.start().catch(bindFailure('dLegerClientPort'))
     this.isListening = true
     this.deps.restarts.start()
     this.awaitLeader()
