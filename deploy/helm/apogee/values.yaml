@@ -60,7 +60,7 @@ backup:
   rate: ""
   # A run is stopped after this long, and the next one resumes it.
   timeoutSeconds: 3600
-  # Alert when the last backup is older than this. Must exceed the schedule's interval.
+  # monitoring.prometheusRule alerts when the last backup is older than this. Must exceed the schedule's interval.
   maxAgeSeconds: 3600
 
 clusterDomain: cluster.local
@@ -94,7 +94,7 @@ tls:
   # If that Secret has no ca.crt: either a Secret or a ConfigMap that does.
   caSecret: ""
   caConfigMap: ""
-  # enforcing rejects plaintext; permissive accepts both TLS and plaintext.
+  # With existingSecret: enforcing rejects plaintext; permissive accepts both TLS and plaintext.
   mode: enforcing
   # Require client certificates signed by the CA in ca.crt.
   mutual: false
@@ -102,10 +102,8 @@ tls:
 broker:
   # Additional broker.conf settings, such as fileReservedTime: 168.
   config: {}
-  # Skip the check of storage.size at installation. The broker still checks the file system before it creates a store.
-  allowSmallVolume: false
   storage:
-    # At least 3Gi with the default file sizes.
+    # A new store chooses file sizes that fit its volume, unless config sets them.
     size: 20Gi
     # Leave empty for the default StorageClass.
     className: ""
@@ -196,6 +194,7 @@ grpc:
     type: ClusterIP
     # With NodePort; 0 lets Kubernetes choose.
     nodePort: 0
+    # Requires LoadBalancer, because Kubernetes cannot restrict node ports.
     loadBalancerSourceRanges: []
     annotations: {}
 
@@ -216,8 +215,11 @@ external:
   # LoadBalancer requires a name such as "{pod}.mq.example.com".
   host: ""
   # With NodePort, each broker uses this port plus its pod ordinal. Each additional Raft group starts 10 ports higher.
+  # Kubernetes may already have assigned these defaults to another Service. For a new release, prefer ports from 30000 to
+  # 30085, which it assigns last.
   firstNodePort: 30911
   nameserverNodePort: 30876
+  # Requires LoadBalancer, because Kubernetes cannot restrict node ports.
   loadBalancerSourceRanges: []
   # Annotations for these Services. In values, {pod} expands to the pod name or the NameServer Service name.
   annotations: {}

@@ -9,11 +9,11 @@
 {{- define "apogee.repairAdvice" -}}
 If pods were already failing, the rollout can stall. Once it has started, replace the pods that are not ready:
 
-  kubectl delete pod -n {{ .Release.Namespace }} --ignore-not-found $(kubectl get pod {{ include "apogee.serverPods" . }} --no-headers | awk -F '[ /]+' '$2 < $3 { print $1 }')
+  kubectl delete pod -n {{ .Release.Namespace }} --ignore-not-found --grace-period=5 --wait=false $(kubectl get pod {{ include "apogee.serverPods" . }} --no-headers | awk -F '[ /]+' '$2 < $3 { print $1 }')
 
 If you changed TLS, access control or the cluster secret and new pods cannot join, restart all pods (this causes downtime):
 
-  kubectl delete pod {{ include "apogee.serverPods" . }}
+  kubectl delete pod --wait=false {{ include "apogee.serverPods" . }}
 {{- end -}}
 
 {{/* A quantity in whole megabytes. The API server normalizes quantities, such as 1.5Gi to 1536Mi. */}}
@@ -47,20 +47,5 @@ If you changed TLS, access control or the cluster secret and new pods cannot joi
 {{- end -}}
 {{- if $steps -}}
 {{- fail (printf "Kubernetes cannot update the storage of a StatefulSet.\n%s\nThen repeat this upgrade." (join "\n" $steps)) -}}
-{{- end -}}
-{{- end -}}
-
-{{/* The broker's own rule for a new store, with 12% for the file system. Existing stores start on any volume. */}}
-{{- define "apogee.checkVolumeSize" -}}
-{{- $broker := .Values.broker -}}
-{{- $config := $broker.config | default dict -}}
-{{- $log := mulf 1.25 ($config.mappedFileSizeCommitLog | default 1073741824) -}}
-{{- $queues := mulf 16 ($config.mappedFileSizeConsumeQueue | default 6000000) -}}
-{{- $index := addf (mulf 4 ($config.maxHashSlotNum | default 5000000)) (mulf 20 ($config.maxIndexNum | default 20000000)) -}}
-{{- if eq (toString $config.messageIndexEnable) "false" }}{{ $index = 0 }}{{ end -}}
-{{- $needed := divf (addf $log $queues $index) ($config.diskSpaceWarningLevelRatio | default 90) 0.01 0.88 1e6 | ceil | int -}}
-{{- $isNew := and .Release.IsInstall (not (lookup "v1" "ConfigMap" .Release.Namespace (print (include "apogee.name" .) "-shape"))) -}}
-{{- if and $isNew (not $broker.allowSmallVolume) (lt (include "apogee.megabytes" $broker.storage.size | int) $needed) -}}
-{{- fail (printf "broker.storage.size=%s is too small for retention to free space. Use at least %dM, or smaller files (docs/operating/servers.md#small-volumes). For existing volumes, set broker.allowSmallVolume=true." $broker.storage.size $needed) -}}
 {{- end -}}
 {{- end -}}

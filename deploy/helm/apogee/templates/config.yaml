@@ -1,6 +1,6 @@
 {{- include "apogee.checkShape" . }}
 {{- include "apogee.checkStorage" . }}
-{{- include "apogee.checkVolumeSize" . }}
+{{- include "apogee.checkRestrictions" . }}
 {{- $name := include "apogee.name" . -}}
 apiVersion: v1
 kind: ConfigMap
