@@ -8,6 +8,10 @@ import { asFlags, chartFolder } from './release.ts'
 
 type Labels = Readonly<Record<string, string>>
 
+interface Probe {
+  readonly terminationGracePeriodSeconds?: number
+}
+
 export interface Manifest {
   readonly kind: string
   readonly metadata: { name: string; labels: Labels; annotations?: Labels }
@@ -19,6 +23,8 @@ export interface Manifest {
       command: string[]
       image: string
       volumeMounts: object[]
+      startupProbe: Probe
+      livenessProbe: Probe
       lifecycle: { preStop: { exec: { command: string[] } } }
     }[]
   }
@@ -50,6 +56,14 @@ export async function render(
   const args = ['template', 'mq', chart, '--namespace=shop', ...asFlags(settings)]
   const text = await mustRun({ command: await condaProgram('helm'), args, timeoutMs: 60_000 })
   return parseAllDocuments(text).flatMap((one) => (one.toJS() as Manifest | null) ?? [])
+}
+
+/** Returns the warnings in the notes of an installation. */
+export async function warnings(settings: readonly string[]): Promise<string[]> {
+  const args = ['install', 'mq', chartFolder, '--dry-run=client', ...asFlags(settings)]
+  const env = { KUBECONFIG: '/dev/null' }
+  const text = await mustRun({ command: await condaProgram('helm'), args, env, timeoutMs: 60_000 })
+  return text.match(/(?<=^WARNING: ).*/gm) ?? []
 }
 
 /** Writes a chart that depends on a copy of `chart` once for each alias, and returns its folder. */

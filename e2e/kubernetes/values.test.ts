@@ -1,11 +1,11 @@
 // Tests of the chart's values that need helm, but no control plane.
-import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
+import { deepEqual, doesNotMatch, equal, match, ok, rejects } from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { mustRun } from '../harness/processes.ts'
-import { type Manifest, MONITORING, PLATFORM, parentChart, render } from './templates.ts'
+import { type Manifest, MONITORING, PLATFORM, parentChart, render, warnings } from './templates.ts'
 
 function find(objects: readonly Manifest[], kind: string, suffix: string): Manifest {
   return objects.find((one) => one.kind === kind && one.metadata.name === `mq-apogee${suffix}`)!
@@ -68,7 +68,7 @@ test('servers and probes listen on the address family of their pod', async () =>
   for (const { spec } of (await render([])).filter(({ kind }) => kind === 'StatefulSet')) {
     const { command } = spec.template.spec.containers[0]!
     ok(!command.some((word) => word.startsWith('--http-host')))
-    const args = [...command.slice(1, 4), 'sh', '-c', 'echo "$ROCKETMQ_BIND_ADDRESS $0"']
+    const args = [...command.slice(2, 5), 'sh', '-c', 'echo "$ROCKETMQ_BIND_ADDRESS $0"']
     const run = (env: Record<string, string>): Promise<string> =>
       mustRun({ command: 'sh', args, env, timeoutMs: 60_000 })
     match(await run({ POD_IP: 'fd00::7' }), /^:: --http-host=::$/m)
@@ -77,12 +77,67 @@ test('servers and probes listen on the address family of their pod', async () =>
   }
 })
 
-test('a new volume must be large enough for the file sizes', async () => {
-  await rejects(render(['broker.storage.size=2Gi']), /too small.*at least 2347M/)
-  await render(['broker.storage.size=3Gi'])
-  await render(['broker.storage.size=1Gi', 'broker.allowSmallVolume=true'])
-  const sizes = ['mappedFileSizeCommitLog=33554432', 'messageIndexEnable=false']
-  await render(['broker.storage.size=256Mi', ...sizes.map((one) => `broker.config.${one}`)])
+test('a small volume is accepted, and leaves the file sizes to the broker', async () => {
+  for (const settings of [
+    ['broker.storage.size=2Gi'],
+    ['broker.storage.size=1Gi', 'broker.allowSmallVolume=false'],
+  ]) {
+    doesNotMatch(JSON.stringify(await render(settings)), /mappedFileSize|maxIndexNum/)
+  }
+})
+
+test('a restriction that other values would defeat is refused, and the error names the fix', async () => {
+  const ranges = 'loadBalancerSourceRanges={192.0.2.0/24}'
+  const variable = 'broker.env[0].name=ROCKETMQ_CONSOLE_MODE,broker.env[0].value=ON'
+  for (const [error, ...settings] of [
+    [/Set external.type=LoadBalancer/, 'external.enabled=true', `external.${ranges}`],
+    [/Set grpc.service.type=LoadBalancer/, 'grpc.service.type=NodePort', `grpc.service.${ranges}`],
+    [/overrides console.enabled=false/, 'console.enabled=false', variable],
+    [/overrides console.readOnly/, 'console.readOnly=true', 'nameserver.config.consoleMode=ON'],
+    [/broker.config.httpHost.*network policy/, 'broker.config.httpHost=127.0.0.1'],
+    [/nameserver.config.httpPort.*network policy/, 'nameserver.config.httpPort=-1'],
+  ] as const) {
+    await rejects(render(settings), error)
+  }
+  await render([
+    'console.readOnly=true',
+    'broker.config.consoleMode=OFF',
+    'broker.config.httpHost=::',
+  ])
+})
+
+test('source ranges restrict every external load balancer', async () => {
+  const objects = await render([
+    'external.enabled=true,external.type=LoadBalancer,external.host=x-{pod}',
+    'external.loadBalancerSourceRanges={192.0.2.0/24}',
+    'stableAddress.external=true',
+  ])
+  const balancers = objects.filter(({ spec }) => spec?.['type'] === 'LoadBalancer')
+  deepEqual(
+    balancers.map(({ spec }) => spec['loadBalancerSourceRanges']),
+    Array.from({ length: 5 }, () => ['192.0.2.0/24']),
+  )
+})
+
+test('the notes name each value that has no effect', async () => {
+  deepEqual(await warnings([...PLATFORM, 'broker.config.httpPort=8082']), [])
+  const unused = {
+    enabled: 'enabled=false',
+    'grpc.service': 'grpc.service.loadBalancerSourceRanges={192.0.2.0/24}',
+    'tls.mutual': 'tls.existingSecret=tls,tls.mode=permissive,tls.mutual=true',
+    stableAddress: 'mode=single,stableAddress.enabled=true',
+    'The values under external': 'external.loadBalancerSourceRanges={192.0.2.0/24}',
+    backup: 'backup.existingClaim=backups',
+    serviceAccount: 'serviceAccount.annotations.role=mq',
+    'console.hosts': 'console.hosts={a},nameserver.config.consoleHosts=b',
+    'broker.config.httpPort': 'broker.config.httpPort=9090',
+  }
+  match(
+    (await warnings(Object.values(unused))).join('\n'),
+    new RegExp(`^${Object.keys(unused).join('.*\n')}.*$`),
+  )
+  const others = ['tls.mode=permissive', 'stableAddress.enabled=false,stableAddress.external=true']
+  match((await warnings(others)).join('\n'), /^tls.mode .*\nstableAddress.address .*$/)
 })
 
 test('a witness serves no clients, avoids the data members and shares their disruption budget', async () => {
@@ -128,7 +183,7 @@ test('a stopping witness waits while one data member is not ready, up to its lim
     const members = states.map(
       (state) => `127.0.0.1:${(server.address() as AddressInfo).port}/${state}`,
     )
-    const args = [...command.slice(1, -4), '2', maxSeconds, ...members]
+    const args = [...command.slice(command.indexOf('node') + 1, -4), '2', maxSeconds, ...members]
     return mustRun({ command: process.execPath, args, timeoutMs: 60_000 })
   }
   await Promise.all([

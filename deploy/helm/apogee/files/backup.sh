@@ -2,8 +2,12 @@
 # Backs up every broker name to its own directory. A failure does not skip the remaining names.
 set -u
 
+# A shell defers a trap until its foreground command ends, so the backup runs in the background.
+trap 'kill -TERM "${!:-}" 2>/dev/null; wait; exit 143' TERM
+
 status=0
 for name in $BROKER_NAMES; do
-  sh /etc/apogee/admin backup -b "$name" --to "/backups/$name" ${KEEP:+--keep "$KEEP"} ${RATE:+--rate "$RATE"} || status=1
+  sh /etc/apogee/admin backup -b "$name" --to "/backups/$name" ${KEEP:+--keep "$KEEP"} ${RATE:+--rate "$RATE"} &
+  wait $! || status=1
 done
 exit $status

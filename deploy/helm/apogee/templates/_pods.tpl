@@ -22,6 +22,14 @@ imagePullSecrets:
 {{- toYaml $kept -}}
 {{- end -}}
 
+{{/*
+Process 1 of every container. The kernel drops signals that process 1 does not handle, so a script or a starting server in
+its place would miss SIGTERM, and use its whole grace period.
+*/}}
+{{- define "apogee.entrypoint" -}}
+/home/rocketmq/rocketmq-5.5.0/bin/docker-entrypoint.sh
+{{- end -}}
+
 {{/* The fields that all containers share. It ends with the list of mounts, so that a caller can add to it. */}}
 {{- define "apogee.containerBasics" -}}
 image: {{ printf "%s:%s" .Values.image.repository (include "apogee.imageTag" .) | quote }}
@@ -99,6 +107,7 @@ restartPolicy: Never
 containers:
   - name: {{ .script }}
     command:
+      - {{ include "apogee.entrypoint" $root }}
       - sh
       - -c
       - | {{- $root.Files.Get (printf "files/%s.sh" .script) | trim | nindent 8 }}

@@ -1,7 +1,8 @@
 {{/*
 A StatefulSet of servers, with its disruption budget. Takes a dict with root, component, name, service, pods, hasPeers,
-lingerSeconds, values (those of the broker or of the NameServer), command (a list), env (a list), ports (a dict), and
-config (the text whose change restarts the pods). Optional: group (an item of apogee.brokerSets), and preStop (a command).
+preStop (a command), lingerSeconds (its longest duration; 0 omits it), values (those of the broker or of the NameServer),
+command (a list), env (a list), ports (a dict), and config (the text whose change restarts the pods). Optional: group (an
+item of apogee.brokerSets).
 */}}
 {{- define "apogee.servers" -}}
 {{- $root := .root -}}
@@ -89,6 +90,7 @@ topologySpreadConstraints:
 {{- $ca := or $v.tls.caSecret $v.tls.caConfigMap | empty | ternary "/etc/apogee-tls/ca.crt" "/etc/apogee-ca/ca.crt" -}}
 name: {{ .component }}
 command:
+  - {{ include "apogee.entrypoint" .root }}
   - sh
   - -c
   # Probes and peers use the pod's primary address. Binding :: would fail on a node without IPv6.
@@ -132,11 +134,14 @@ startupProbe:
   periodSeconds: 1
   timeoutSeconds: 5
   failureThreshold: 300
+  terminationGracePeriodSeconds: 5
 livenessProbe:
   httpGet: { path: /livez, port: http }
   periodSeconds: 10
   timeoutSeconds: 5
   failureThreshold: 6
+  # A hung server cannot hand anything over, so it does not get the pod's grace period.
+  terminationGracePeriodSeconds: 5
 readinessProbe:
   httpGet: { path: /readyz, port: http }
   {{- if and .hasPeers $v.dnsCacheSeconds }}
@@ -145,17 +150,11 @@ readinessProbe:
   periodSeconds: {{ $v.readinessPeriodSeconds }}
   timeoutSeconds: 2
   failureThreshold: 3
-{{- if .preStop }}
+{{- if .lingerSeconds }}
 lifecycle:
   preStop:
     exec:
-      command: {{ toJson .preStop }}
-{{- else if .lingerSeconds }}
-# On SIGUSR2 a broker transfers the leadership and leaves the routes, but it still serves and replicates.
-lifecycle:
-  preStop:
-    exec:
-      command: [sh, -c, "kill -USR2 1 && sleep {{ .lingerSeconds }}"]
+      command: {{ concat (list "sh" "-c" (.root.Files.Get "files/pre-stop.sh") "pre-stop") .preStop | toJson }}
 {{- end }}
 resources: {{- toYaml .values.resources | nindent 2 }}
 {{ include "apogee.containerBasics" .root }}

@@ -2,6 +2,8 @@
 {{- $external := .Values.external }}
 {{- $hasSuccessor := gt (eq $shape.mode "raft" | ternary $shape.size $shape.sets | int) 1 }}
 {{- $linger := and $hasSuccessor (gt (int .Values.clientRouteSeconds) 0) | ternary (add .Values.clientRouteSeconds 2) 0 }}
+{{- /* On SIGUSR2 a broker transfers the leadership and leaves the routes, but it still serves and replicates. */}}
+{{- $preStop := list "sh" "-c" (print "kill -USR2 1 && sleep " $linger) }}
 {{- range include "apogee.brokerSets" . | fromJsonArray }}
 {{- $ports := dict "remoting" 10911 "grpc" 8081 }}
 {{- $env := list (dict "name" "POD_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "metadata.name"))) }}
@@ -34,6 +36,6 @@
 ---
 {{ include "apogee.servers" (dict
   "root" $ "component" "broker" "name" .name "service" "brokers" "pods" .pods "group" .
-  "hasPeers" (or (eq $shape.mode "raft") (gt (int .pods) 1)) "lingerSeconds" $linger "values" $.Values.broker
+  "hasPeers" (or (eq $shape.mode "raft") (gt (int .pods) 1)) "preStop" $preStop "lingerSeconds" $linger "values" $.Values.broker
   "command" (list "sh" "/etc/apogee/start-broker") "env" $env "ports" $ports "config" $config) }}
 {{- end }}
