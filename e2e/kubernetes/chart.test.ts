@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { Cluster } from './cluster/cluster.ts'
 import { KUBELET_SYSCTLS } from './cluster/node.ts'
+import { testHungServers, testStartingServers } from './hung-servers.ts'
 import { testNodeFailures } from './node-failures.ts'
 import { testOtherShapes } from './other-shapes.ts'
 import { testProcedures, testUpgrades } from './procedures.ts'
@@ -15,16 +16,18 @@ const cluster = await Cluster.start()
 await defineMonitoringKinds(cluster)
 
 // A release spends most of its time waiting for its pods, so several run side by side.
-describe('without traffic', { concurrency: 2 }, () => {
-  describe('procedures', { concurrency: 2 }, () => testProcedures(cluster))
+describe('tests that allow failed sends', { concurrency: 3 }, () => {
+  describe('procedures', { concurrency: 3 }, () => testProcedures(cluster))
+  describe('hung servers', { concurrency: 1 }, () => testHungServers(cluster))
   // Even a dry run fails if its node ports are allocated, so rendering comes before the release that uses them.
   describe('topologies', { concurrency: 1 }, () => {
     describe('rendering', () => testRendering(cluster))
     describe('the other shapes', () => testOtherShapes(cluster))
+    describe('starting servers', () => testStartingServers(cluster))
   })
 })
 // With more than two releases, starting pods can starve a Raft leader of CPU time, and the election fails sends.
-describe('under traffic', { concurrency: 2 }, () => {
+describe('tests that allow no failed send', { concurrency: 2 }, () => {
   describe('a Raft group', { concurrency: 1 }, () => testRaftRelease(cluster))
   describe('upgrades', { concurrency: 1 }, () => testUpgrades(cluster))
 })

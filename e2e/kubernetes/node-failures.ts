@@ -35,7 +35,7 @@ export function testNodeFailures(cluster: Cluster): void {
 }
 
 async function drain(scene: Scene, t: TestContext): Promise<void> {
-  const { release, traffic } = scene
+  const { release, traffic, java } = scene
   const leader = await placeLeader(scene)
   const volume = await volumeOf(release, leader.pod)
   const report = await traffic.during(async () => {
@@ -44,6 +44,7 @@ async function drain(scene: Scene, t: TestContext): Promise<void> {
   })
   assertNoFailure(t, report)
   equal(report.consumed, report.acknowledged)
+  await java.assertConsumed(t)
   equal(leader.pod.exitCode, 0)
   equal(await volumeOf(release, leader.pod), volume)
   release.assertNoRestarts()
@@ -51,7 +52,7 @@ async function drain(scene: Scene, t: TestContext): Promise<void> {
 }
 
 async function loseNode(scene: Scene, t: TestContext): Promise<void> {
-  const { cluster, release, admin, administrator, traffic } = scene
+  const { cluster, release, admin, administrator, traffic, java } = scene
   const leader = await placeLeader(scene)
   const volume = await volumeOf(release, leader.pod)
   // This returns only after the two remaining members have acknowledged and delivered further messages.
@@ -74,6 +75,7 @@ async function loseNode(scene: Scene, t: TestContext): Promise<void> {
   })
   assertNoFailure(t, recovery)
   equal(recovery.consumed, recovery.acknowledged)
+  await java.assertConsumed(t)
   notEqual(await volumeOf(release, leader.pod), volume)
 
   // As the leader, the recovered member serves every message from its new volume.

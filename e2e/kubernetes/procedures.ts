@@ -2,10 +2,11 @@
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { until } from '../harness/until.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import { STORAGE_CLASS } from './cluster/storage.ts'
+import { JavaTraffic } from './java-traffic.ts'
 import { asFlags, chartFolder, documentedCommands, Release, SMALL_REQUEST } from './release.ts'
 import { parentChart } from './templates.ts'
 import { ReleaseTraffic, TOPIC } from './traffic.ts'
@@ -18,7 +19,7 @@ const CHARTS = join(import.meta.dirname, 'charts')
 /** The pods wait for this volume, as they would for a wrong image. */
 const BROKEN = 'tls.existingSecret=missing'
 
-type Scenario = (cluster: Cluster, release: Release) => Promise<void>
+type Scenario = (cluster: Cluster, release: Release, t: TestContext) => Promise<void>
 
 export function testUpgrades(cluster: Cluster): void {
   for (const [index, file] of readdirSync(CHARTS).entries()) {
@@ -36,25 +37,27 @@ export function testProcedures(cluster: Cluster): void {
     'volumes grow, and a backup is restored with saved and with new passwords',
     followPage,
   )
-  scenario(
-    cluster,
-    'alias',
-    'an alias of an earlier chart keeps its names and its pods',
-    upgradeAlias,
-  )
+  scenario(cluster, 'masters', 'a master is added, retired and removed', scaleMasters)
   scenario(
     cluster,
     'broken',
     'the command that a waiting upgrade prints repairs a Raft group',
     repair,
   )
+  scenario(cluster, 'again', 'a reinstalled release keeps its messages and users', reinstall)
+  scenario(
+    cluster,
+    'alias',
+    'an alias of an earlier chart keeps its names and its pods',
+    upgradeAlias,
+  )
   scenario(cluster, 'applied', 'a second rendering cannot replace the passwords', applyTwice)
 }
 
 function scenario(cluster: Cluster, name: string, title: string, run: Scenario): void {
-  test(title, () =>
+  test(title, (t) =>
     cluster.reporting(name, async () => {
-      await run(cluster, await Release.prepare(cluster, name))
+      await run(cluster, await Release.prepare(cluster, name), t)
       await cluster.shell(name, 'kubectl delete statefulset --all')
     }),
   )
@@ -62,12 +65,12 @@ function scenario(cluster: Cluster, name: string, title: string, run: Scenario):
 
 async function upgrade(release: Release, chart: string): Promise<void> {
   await release.installChart(chart, '--wait')
+  await release.admin('raft-a-0', 'topic', 'create', TOPIC)
   await upgradeUnderTraffic(release)
   equal(release.pods('raft-a').length, 6)
 }
 
 async function upgradeUnderTraffic(release: Release): Promise<void> {
-  await release.admin('raft-a-0', 'topic', 'create', TOPIC)
   const traffic = new ReleaseTraffic(release.nameservers, await release.credentials('admin'))
   await traffic.start()
   const change = (): Promise<void> =>
@@ -80,7 +83,7 @@ async function upgradeUnderTraffic(release: Release): Promise<void> {
   release.assertNoRestarts()
 }
 
-async function upgradeWitness(_cluster: Cluster, release: Release): Promise<void> {
+async function upgradeWitness(_cluster: Cluster, release: Release, t: TestContext): Promise<void> {
   await release.install('witness.enabled=true', 'nameserver.replicas=1')
   await release.kubectl(
     'wait',
@@ -89,7 +92,10 @@ async function upgradeWitness(_cluster: Cluster, release: Release): Promise<void
     'pdb/witness-apogee-raft-a',
   )
   await rejects(release.upgrade('witness.enabled=false'), /cannot change/)
+  await release.admin('raft-a-0', 'topic', 'create', TOPIC)
+  await using java = await JavaTraffic.start(release, 'raft-a-0')
   await upgradeUnderTraffic(release)
+  await java.assertConsumed(t)
   const ended = [...release.pods('raft-a'), ...release.pods('witness-a')]
     .filter(({ finishedAt }) => finishedAt !== undefined)
     .toSorted((a, b) => a.finishedAt!.localeCompare(b.finishedAt!))
@@ -145,12 +151,10 @@ async function upgradeAlias(cluster: Cluster, release: Release): Promise<void> {
   equal(await names(), before)
 }
 
-async function repair(cluster: Cluster, release: Release): Promise<void> {
+async function repair(cluster: Cluster, release: Release, t: TestContext): Promise<void> {
   await release.installChart(
     chartFolder,
-    ...asFlags([BROKEN, 'nameserver.replicas=1', 'broker.storage.size=3.5Gi']),
-    // A pod that is deleted while it starts can miss SIGTERM, and then uses its whole grace period.
-    '--set=shutdownTimeoutSeconds=5',
+    ...asFlags([BROKEN, 'nameserver.replicas=1', 'broker.storage.size=1.5Gi']),
   )
   await rejects(
     release.upgrade('broker.storage.className=other'),
@@ -160,16 +164,67 @@ async function repair(cluster: Cluster, release: Release): Promise<void> {
     release.upgrade('members=1', 'hookTimeoutSeconds=30'),
     /Repair broker-a with members=3 first/,
   )
+  await upgradeAndRepair(cluster, release)
+  await release.test()
+
+  // The same failure, in a release that has messages and clients.
+  await release.admin('raft-a-0', 'topic', 'create', TOPIC)
+  await using java = await JavaTraffic.start(release, 'raft-a-0')
+  await release.untilReplaced(['raft-a-2'], () =>
+    release.helm('upgrade', 'broken', chartFolder, '--reuse-values', `--set=${BROKEN}`),
+  )
+  const others = ['raft-a-0', 'raft-a-1']
+  await release.untilReplaced(others, () =>
+    release.kubectl('delete', 'pod', NO_WAIT, ...others.map((part) => `${release.prefix}-${part}`)),
+  )
+  await upgradeAndRepair(cluster, release)
+  await java.assertConsumed(t)
+}
+
+/** Upgrades with the correct values, and meanwhile runs the command that the upgrade prints. */
+async function upgradeAndRepair(cluster: Cluster, release: Release): Promise<void> {
   const upgrading = `helm upgrade broken ${chartFolder} --reuse-values --set tls.existingSecret= --wait >repair.log 2>&1`
+  const podsBefore = release.pods('raft-a-2').length
   const follow = async (): Promise<void> => {
-    await until('the rollout', WAIT_MS, () => release.pods('raft-a-2').length === 2)
+    await until('the rollout', WAIT_MS, () => release.pods('raft-a-2').length > podsBefore)
     const [step] = /kubectl delete pod [^\\\n]+/.exec(
       readFileSync(join(cluster.dir, 'repair.log'), 'utf8'),
     )!
-    await cluster.shell('default', `${step} ${NO_WAIT}`)
+    await cluster.shell('default', step)
   }
   await Promise.all([cluster.shell('broken', upgrading), follow()])
-  await release.test()
+}
+
+async function scaleMasters(_cluster: Cluster, release: Release, t: TestContext): Promise<void> {
+  await release.install('mode=multi-master', 'nameserver.replicas=1')
+  await release.admin('broker-0', 'topic', 'create', TOPIC)
+  await using java = await JavaTraffic.start(release, 'broker-0')
+
+  await release.upgrade('masters=3')
+  await release.admin('broker-0', 'topic', 'create', TOPIC)
+  await until('a send to the new master', WAIT_MS, () => java.brokerNames.has('broker-c'))
+  await java.assertConsumed(t, 'a new master')
+
+  await rejects(release.upgrade('masters=2'), /broker retire.*confirmShape=multi-master-2/)
+  await release.admin('broker-0', 'broker', 'retire', 'broker-c', '--yes', '--wait=240')
+  await release.upgrade('masters=2', 'confirmShape=multi-master-2')
+  const [removed] = release.pods('broker-2')
+  await until('the end of the retired master', WAIT_MS, () => removed!.exitCode !== undefined)
+  equal(removed!.exitCode, 0)
+  await java.assertConsumed(t, 'a retired master')
+  release.assertNoRestarts()
+}
+
+async function reinstall(_cluster: Cluster, release: Release, t: TestContext): Promise<void> {
+  const settings = ['mode=single', 'nameserver.replicas=1', 'broker.storage.size=1Gi']
+  await release.install(...settings)
+  await release.admin('broker-0', 'topic', 'create', TOPIC)
+  await using java = await JavaTraffic.start(release, 'broker-0')
+  await release.untilReplaced(['broker-0', 'namesrv-0'], async () => {
+    await release.helm('uninstall', release.name)
+    await release.install(...settings)
+  })
+  await java.assertConsumed(t)
 }
 
 async function applyTwice(cluster: Cluster, release: Release): Promise<void> {
@@ -191,7 +246,7 @@ async function runSection(cluster: Cluster, heading: string): Promise<void> {
   )
 }
 
-async function followPage(cluster: Cluster, release: Release): Promise<void> {
+async function followPage(cluster: Cluster, release: Release, t: TestContext): Promise<void> {
   const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } }
   const claim = {
     apiVersion: 'v1',
@@ -211,28 +266,44 @@ async function followPage(cluster: Cluster, release: Release): Promise<void> {
   )
   await release.admin('raft-a-0', 'topic', 'create', TOPIC)
   await release.admin('raft-a-0', 'send', TOPIC, 'saved')
+  await using java = await JavaTraffic.start(release, 'raft-a-0')
 
   await rejects(release.upgrade('broker.storage.size=50Gi'), /patch .*50Gi.*--cascade=orphan/s)
   await runSection(cluster, 'Grow a volume')
+  await java.assertConsumed(t, 'volume growth')
   await runSection(cluster, 'Back up')
+  await java.assertConsumed(t, 'backup')
   equal(release.pods('raft-a').length, 3)
 
-  for (const suffix of ['', 'new']) {
-    await release.helm('uninstall', 'mq')
-    await runSection(cluster, 'Uninstall')
-    await cluster.shell('mq', `kubectl delete secret --all; sed -i 's/$/${suffix}/' mq-access.env`)
-    await runSection(cluster, 'Restore')
-    match(await release.admin('raft-a-1', 'tail', TOPIC, '--from=first', '--no-follow'), /saved/)
-    const [, password] = /metrics-password=(.+)/.exec(
-      readFileSync(join(cluster.dir, 'mq-access.env'), 'utf8'),
-    )!
-    const headers = { authorization: `Basic ${btoa(`metrics:${password}`)}` }
-    await until('a scrape that reports the stable address', WAIT_MS, async () => {
-      const page = await fetch('http://mq-apogee-raft-a-1.mq-apogee-brokers.mq:8082/metrics', {
-        headers,
-      })
-      equal(page.status, 200)
-      return /^apogee_raft_client_address_up.* 1$/m.test(await page.text())
+  await deleteRelease(cluster, release)
+  java.skipDiscarded(t)
+  await restore(cluster, release)
+  await java.assertConsumed(t, 'restore')
+  await java.stop()
+
+  await deleteRelease(cluster, release)
+  await cluster.shell('mq', "sed -i 's/$/new/' mq-access.env")
+  await restore(cluster, release)
+}
+
+async function deleteRelease(cluster: Cluster, release: Release): Promise<void> {
+  await release.helm('uninstall', 'mq')
+  await runSection(cluster, 'Uninstall')
+  await release.kubectl('delete', 'secret', '--all')
+}
+
+async function restore(cluster: Cluster, release: Release): Promise<void> {
+  await runSection(cluster, 'Restore')
+  match(await release.admin('raft-a-1', 'tail', TOPIC, '--from=first', '--no-follow'), /saved/)
+  const [, password] = /metrics-password=(.+)/.exec(
+    readFileSync(join(cluster.dir, 'mq-access.env'), 'utf8'),
+  )!
+  const headers = { authorization: `Basic ${btoa(`metrics:${password}`)}` }
+  await until('a scrape that reports the stable address', WAIT_MS, async () => {
+    const page = await fetch('http://mq-apogee-raft-a-1.mq-apogee-brokers.mq:8082/metrics', {
+      headers,
     })
-  }
+    equal(page.status, 200)
+    return /^apogee_raft_client_address_up.* 1$/m.test(await page.text())
+  })
 }

@@ -5,6 +5,7 @@ import { after, before, type TestContext, test } from 'node:test'
 import { type Admin, connectAdmin, RocketMQ } from 'apogee'
 import { until } from '../harness/until.ts'
 import type { Cluster } from './cluster/cluster.ts'
+import { JavaTraffic } from './java-traffic.ts'
 import { type Credentials, Release } from './release.ts'
 import { assertStored, GROUP, ReleaseTraffic, type SendReport, TOPIC } from './traffic.ts'
 
@@ -19,6 +20,7 @@ export interface Scene {
   readonly admin: Admin
   readonly administrator: Credentials
   readonly traffic: ReleaseTraffic
+  readonly java: JavaTraffic
 }
 
 type Step = (title: string, run: (scene: Scene, t: TestContext) => Promise<void>) => void
@@ -33,6 +35,7 @@ export function useRaftRelease(cluster: Cluster, name: string, ...settings: stri
   )
   after(async () => {
     if (scene === undefined) return
+    await scene.java.stop()
     await scene.traffic.stop()
     await scene.admin.close()
     await scene.release.helm('uninstall', scene.release.name)
@@ -61,13 +64,12 @@ async function install(cluster: Cluster, name: string, settings: string[]): Prom
   const { nameservers } = release
   const administrator = await release.credentials('admin')
   await release.admin('raft-a-0', 'topic', 'create', TOPIC)
-  const roles = ['--sends-to', TOPIC, '--reads', TOPIC, '--as', GROUP, '--output', 'json']
-  const granted = await release.admin('raft-a-0', 'access', 'grant', 'shop', ...roles)
-  const { password } = JSON.parse(granted) as { password: string }
-  const traffic = new ReleaseTraffic(nameservers, { accessKey: 'shop', secretKey: password })
+  const shop = await release.grant('raft-a-0', 'shop', TOPIC, GROUP)
+  const java = await JavaTraffic.start(release, 'raft-a-0')
+  const traffic = new ReleaseTraffic(nameservers, shop)
   await traffic.start()
   const admin = await connectAdmin({ nameservers, credentials: administrator })
-  return { cluster, release, admin, administrator, traffic }
+  return { cluster, release, admin, administrator, traffic, java }
 }
 
 async function checkInstalled({ release, admin }: Scene): Promise<void> {
@@ -80,7 +82,7 @@ async function checkInstalled({ release, admin }: Scene): Promise<void> {
   await release.kubectl('wait', allowsOne, '--timeout=300s', ...budgets)
 }
 
-async function upgrade({ release, admin, traffic }: Scene, t: TestContext): Promise<void> {
+async function upgrade({ release, admin, traffic, java }: Scene, t: TestContext): Promise<void> {
   const logs = (...flags: string[]): Promise<string> =>
     release.kubectl(
       'logs',
@@ -103,6 +105,7 @@ async function upgrade({ release, admin, traffic }: Scene, t: TestContext): Prom
     await untilMembers(admin, 3)
   })
   assertNoFailure(t, report)
+  await java.assertConsumed(t)
   deepEqual(
     old.map(({ exitCode }) => exitCode),
     [0, 0, 0, 0, 0],
@@ -116,7 +119,8 @@ async function upgrade({ release, admin, traffic }: Scene, t: TestContext): Prom
   release.assertNoRestarts()
 }
 
-async function loseVolumes({ release, admin, traffic }: Scene, t: TestContext): Promise<void> {
+async function loseVolumes(scene: Scene, t: TestContext): Promise<void> {
+  const { release, admin, traffic, java } = scene
   await lead(admin, 'n1')
   const parts = ['raft-a-1', 'namesrv-0']
   const pods = parts.map((part) => `${release.prefix}-${part}`)
@@ -136,11 +140,12 @@ async function loseVolumes({ release, admin, traffic }: Scene, t: TestContext): 
     await untilMembers(admin, 3)
   })
   t.diagnostic(describeSends(report))
+  await java.assertConsumed(t)
   for (const [index, id] of (await claimIds()).entries()) notEqual(id, oldClaims[index])
   release.assertNoRestarts()
 }
 
-async function scale({ release, admin, traffic }: Scene, t: TestContext): Promise<void> {
+async function scale({ release, admin, traffic, java }: Scene, t: TestContext): Promise<void> {
   const before = release.pods('raft-a').length
   const report = await traffic.during(async () => {
     await release.upgrade('members=5')
@@ -156,6 +161,7 @@ async function scale({ release, admin, traffic }: Scene, t: TestContext): Promis
     })
   })
   assertNoFailure(t, report)
+  await java.assertConsumed(t)
   const added = release.pods('raft-a').slice(before)
   deepEqual(
     added.map(({ exitCode }) => exitCode),
@@ -166,7 +172,7 @@ async function scale({ release, admin, traffic }: Scene, t: TestContext): Promis
 }
 
 async function toggleStableAddress(
-  { release, admin, traffic }: Scene,
+  { release, admin, traffic, java }: Scene,
   t: TestContext,
 ): Promise<void> {
   const master = async (): Promise<string> => {
@@ -177,6 +183,9 @@ async function toggleStableAddress(
   const report = await traffic.during(async () => {
     await release.upgrade('stableAddress.enabled=false')
     match(await master(), /:10911$/)
+    await java.assertConsumed(t)
+    // Without a stable address, each stopping leader would forward the requests of Java clients for 32 s.
+    await java.stop()
     await release.upgrade('stableAddress.enabled=true')
     equal(await master(), stable)
   })

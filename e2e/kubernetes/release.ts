@@ -3,6 +3,7 @@ import { deepEqual } from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rootFolder } from '../harness/builds.ts'
+import { until } from '../harness/until.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import type { Pod } from './cluster/pod-history.ts'
 
@@ -10,6 +11,7 @@ export const chartFolder: string = join(rootFolder, 'deploy', 'helm', 'apogee')
 
 const PAGE = join(rootFolder, 'docs/operating/kubernetes.md')
 const HELM_WAIT = '--timeout=600s'
+const WAIT_MS = 300_000
 /** The test cluster has no cache for DNS, and Apogee's client asks for a new route at once. */
 const SHORT_WAITS = ['dnsCacheSeconds=0', 'clientRouteSeconds=1', 'readinessPeriodSeconds=1']
 /** Releases that run side by side must fit on the nodes of a small machine. */
@@ -97,10 +99,26 @@ export class Release {
     return this.cluster.pods.named(`${this.prefix}-${part}`)
   }
 
+  /** Runs `change`, and waits until each of these pods has a successor, which may not be ready yet. */
+  async untilReplaced(parts: readonly string[], change: () => Promise<unknown>): Promise<void> {
+    const old = parts.map((part) => this.pods(part).at(-1))
+    await change()
+    await until(`new pods for ${parts.join(', ')}`, WAIT_MS, () =>
+      parts.every((part) => !old.includes(this.pods(part).at(-1))),
+    )
+  }
+
   /** Runs the command line as the administrator in a broker's pod, in the way that the chart's notes describe. */
   admin(pod: string, ...words: string[]): Promise<string> {
     const command = ['/etc/apogee/admin', ...words, '--timeout=60s']
     return this.kubectl('exec', `${this.prefix}-${pod}`, '--', ...command)
+  }
+
+  /** Creates a user who sends to a topic and reads it as a group. `pod` runs the command. */
+  async grant(pod: string, user: string, topic: string, group: string): Promise<Credentials> {
+    const roles = ['--sends-to', topic, '--reads', topic, '--as', group, '--output', 'json']
+    const granted = await this.admin(pod, 'access', 'grant', user, ...roles)
+    return { accessKey: user, secretKey: (JSON.parse(granted) as { password: string }).password }
   }
 
   /** Checks that no container has ended by itself or by a failed probe. */

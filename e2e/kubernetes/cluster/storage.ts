@@ -3,8 +3,8 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 
 export const STORAGE_CLASS = 'folders'
-/** The whole suite claims about 65. A released volume is not reused. */
-const VOLUMES = 90
+/** The whole suite claims about 80. A released volume is not reused. */
+const VOLUMES = 100
 
 /** Creates the folders, and returns the objects for the API server. */
 export function createStorage(dir: string): object[] {
