@@ -388,3 +388,20 @@ test('a record with the id of an impossible queue belongs to no queue, and stops
   const queues = openQueues(makeWorld(1))
   equal(queues.queueOfRecord('T', -2_147_483_648, 0), null)
 })
+
+test('a queue without files is looked up on disk only once, and is found after it is created', (t) => {
+  const world = makeWorld(59)
+  const before = openQueues(world)
+  for (const queueId of [1, 40]) before.queue('old', queueId).put(0, queueId * 100, 100, 0)
+  equal(closeQueues(world, before), null)
+  const queues = openQueues(world)
+  const found = (topic: string): number[] =>
+    [0, 35, 1, 2, 40].filter((queueId) => queues.find(topic, queueId) !== null)
+  deepEqual([found('old'), found('new')], [[1, 40], []])
+  found('old')
+  const lookups = t.mock.method(world.disk, 'exists').mock
+  deepEqual([queues.find('old', 0), queues.find('old', 2), found('new')], [null, null, []])
+  equal(lookups.callCount(), 0)
+  queues.queue('new', 2).put(0, 5000, 100, 0)
+  deepEqual(found('new'), [2])
+})

@@ -1,6 +1,7 @@
 import { assert } from '@apogee/base'
 import { DiskFailure, type Done } from '@apogee/env'
 import { RECORD_MIN_SIZE } from '@apogee/protocol'
+import { AbsentQueues } from './absent-queues.ts'
 import { advanceQueue } from './advance-queue.ts'
 import { ConsumeQueue } from './consume-queue.ts'
 import { FlushRun, updateDirtyLists } from './flush-run.ts'
@@ -22,6 +23,7 @@ const RECENT_MS = 10_000
 export class ConsumeQueues {
   private readonly context: QueueContext<ConsumeQueue>
   private readonly table = new QueueTable()
+  private readonly absent = new AbsentQueues()
   private readonly expiry: QueueExpiry
   private staging: Buffer | null = null
   private serial = 0
@@ -142,10 +144,13 @@ export class ConsumeQueues {
   find(topic: string, queueId: number): ConsumeQueue | null {
     const queue = this.table.get(topic, queueId)
     if (queue !== null) return queue
+    if (this.absent.has(topic, queueId)) return null
     checkTopic(topic)
     if (this.context.isStale(topic)) return null
-    if (!this.context.disk.exists(this.context.folderOf(topic, queueId))) return null
-    return this.load(topic, queueId)
+    const { disk, options } = this.context
+    if (disk.exists(this.context.folderOf(topic, queueId))) return this.load(topic, queueId)
+    this.absent.add(topic, queueId, () => disk.exists(`${options.folder}/${topic}`))
+    return null
   }
 
   /**
@@ -403,6 +408,7 @@ export class ConsumeQueues {
       if (range.junk) clearTail(this.context, topic, queueId, range)
       queue.adopt(range)
     }
+    this.absent.forget(topic)
     this.table.add(queue)
     return queue
   }
