@@ -105,3 +105,16 @@ test('offsets of pulls have the same limit, and are removed with their topic and
   offsets.commitPullOffset('h', 'other', 1, 9)
   equal(offsets.queryPullOffset('h', 'other', 1), 9)
 })
+
+test('the topics of each group follow commits, removals and replacements', () => {
+  const offsets = manager()
+  const index = (): string[] =>
+    Array.from(offsets.groups(), (group) => `${group}: ${offsets.whichTopicByConsumer(group)}`)
+  for (const [group, topic] of ['at', 'au', 'bt', 'cu']) offsets.commitOffset(group!, topic!, 0, 1)
+  deepEqual(index(), ['a: t,u', 'b: t', 'c: u'])
+  offsets.cleanOffsetByTopic('t')
+  offsets.removeOffset('c')
+  deepEqual(index(), ['a: u'])
+  offsets.replaceAll([{ topic: 'v', group: 'd', offsets: [[0, 1]] }], null)
+  deepEqual(index(), ['d: v'])
+})

@@ -63,6 +63,8 @@ export class ConsumerOffsetManager {
   onCommit: CommitListener | null = null
   /** Called when the offsets of a group on a topic have been removed. Set in a Raft group. */
   onRemove: ((group: string, topic: string, removed: QueueOffsets) => void) | null = null
+  /** Called before the offsets of a group on a topic change. Set while unread messages are counted. */
+  beforeCommit: ((offsets: QueueOffsets) => void) | null = null
   /** Whether a commit below the known offset has no effect. Set on the followers of a Raft group. */
   isForwardOnly = false
   /**
@@ -89,6 +91,8 @@ export class ConsumerOffsetManager {
   private readonly log: Logger
   private readonly clock: Clock
   private readonly committed: OffsetTable = new Map()
+  /** The keys of `committed`, by group. */
+  private readonly topicsByGroup = new Map<string, Set<string>>()
   /**
    * On a master: bounds offsets by the ends of its queues. Null on a slave, which may hear of offsets before it has copied
    * their messages, and in a Raft group.
@@ -140,7 +144,7 @@ export class ConsumerOffsetManager {
       )
       return false
     }
-    const offsets = known ?? findOrCreate(this.committed, topic, group)
+    const offsets = known ?? this.committedOf(topic, group)
     const before = offsets.get(queueId)
     if (this.isForwardOnly && asked <= before) return true
     const offset = this.bounded(topic, queueId, asked, before)
@@ -150,6 +154,7 @@ export class ConsumerOffsetManager {
         'A consumer group committed a lower offset than before, and may receive messages again',
       )
     }
+    this.beforeCommit?.(offsets)
     if (offsets.set(queueId, offset)) this.count++
     offsets.movedMs ??= new QueueOffsets()
     if (offset !== before) offsets.movedMs.set(queueId, this.clock.monotonicMs())
@@ -242,13 +247,24 @@ export class ConsumerOffsetManager {
   }
 
   whichGroupByTopic(topic: string): string[] {
-    return [...(this.committed.get(topic)?.keys() ?? [])]
+    return [...this.groupsOf(topic)]
   }
 
   whichTopicByConsumer(group: string): string[] {
-    const topics: string[] = []
-    for (const [topic, groups] of this.committed) if (groups.has(group)) topics.push(topic)
-    return topics
+    return [...this.topicsOf(group)]
+  }
+
+  /** The groups that have offsets. Like the next two, this is a live view, which can be read in slices. */
+  groups(): Iterable<string> {
+    return this.topicsByGroup.keys()
+  }
+
+  groupsOf(topic: string): Iterable<string> {
+    return this.committed.get(topic)?.keys() ?? []
+  }
+
+  topicsOf(group: string): Iterable<string> {
+    return this.topicsByGroup.get(group) ?? []
   }
 
   /** The highest committed offset of a queue over all groups; 0 when there is none. */
@@ -285,7 +301,7 @@ export class ConsumerOffsetManager {
   }
 
   removeOffset(group: string): void {
-    for (const topic of this.committed.keys()) this.removeTable(topic, group)
+    for (const topic of this.topicsOf(group)) this.removeTable(topic, group)
     for (const topic of this.pulled.keys()) this.removePulled(topic, group)
     for (const topic of this.reset.keys()) remove(this.reset, topic, group)
     for (const listener of this.deletionListeners) listener(null, group)
@@ -312,6 +328,7 @@ export class ConsumerOffsetManager {
   /** Takes over a master's whole table as it is, with its version. Offsets that the master does not have are removed. */
   replaceAll(entries: Iterable<LoadedOffsets>, version: DataVersionFields | null): void {
     this.committed.clear()
+    this.topicsByGroup.clear()
     this.count = 0
     this.load(entries, version)
     this.changes++
@@ -321,7 +338,7 @@ export class ConsumerOffsetManager {
   /** Adds the entries of a file, and takes over its version. */
   load(entries: Iterable<LoadedOffsets>, version: DataVersionFields | null): void {
     for (const { topic, group, offsets } of entries) {
-      const table = findOrCreate(this.committed, topic, group)
+      const table = this.committedOf(topic, group)
       for (const [queueId, offset] of offsets) if (table.set(queueId, offset)) this.count++
     }
     if (version !== null) this.dataVersion.assign(version)
@@ -341,6 +358,12 @@ export class ConsumerOffsetManager {
       }
       yield entry
     }
+  }
+
+  private committedOf(topic: string, group: string): QueueOffsets {
+    const topics = this.topicsByGroup.get(group) ?? insert(this.topicsByGroup, group, new Set())
+    topics.add(topic)
+    return findOrCreate(this.committed, topic, group)
   }
 
   private fitLoaded(
@@ -386,6 +409,9 @@ export class ConsumerOffsetManager {
     this.count -= offsets.size
     this.unfitted.delete(offsets)
     remove(this.committed, topic, group)
+    const topics = this.topicsByGroup.get(group)!
+    topics.delete(topic)
+    if (topics.size === 0) this.topicsByGroup.delete(group)
     remove(this.reset, topic, group)
     this.changed()
     this.onRemove?.(group, topic, offsets)
