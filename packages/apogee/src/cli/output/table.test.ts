@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import Table from 'cli-table3'
 import { type TableLayout, tableText } from './table.ts'
 
 const COLUMNS = [
@@ -53,4 +54,22 @@ test('a terminal too narrow for anything still shows something of every column',
   const rows = [['n'.repeat(30), '1', 'w'.repeat(30)]]
   const [, line] = tableText(COLUMNS, rows, { ...LAYOUT, columns: 5 }).split('\n')
   ok(line!.includes('n…') && line!.includes('w…'), line!)
+})
+
+test('wrapped text continues in its column, and wide characters are truncated to fit', () => {
+  const columns = [COLUMNS[0], { ...COLUMNS[2], wraps: true }]
+  const rows = [
+    ['世界世界世界世界', 'short'],
+    ['a', 'one two three four'],
+  ]
+  const text = tableText(columns, rows, { ...LAYOUT, columns: 22 })
+  equal(text, 'NAME        WHAT\n世界世界…   short\na           one two\n            three four\n')
+})
+
+test('the library, whose time is quadratic, never gets more than one row of a long table', (t) => {
+  const laidOut = t.mock.method(Table.prototype, 'toString').mock
+  const rows = Array.from({ length: 20_000 }, (_, n) => [n < 9 ? '世界' : `t${n}`, `${n}`, 'x'])
+  const lines = tableText(COLUMNS, rows, LAYOUT).split('\n')
+  deepEqual([lines[1], lines[20_000]], ['世界        0  x', 't19999  19999  x'])
+  deepEqual(new Set(laidOut.calls.map((call) => (call.this as unknown[]).length)), new Set([1]))
 })

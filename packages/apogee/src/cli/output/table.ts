@@ -18,6 +18,8 @@ export interface TableLayout {
 const GAP = 2
 /** Smallest width to which a column is shortened. */
 const WIDTH_MIN = 8
+/** Text in which each character takes one terminal column. */
+const NARROW = /^[ -~]*$/
 const NO_BORDERS = {
   top: '',
   'top-mid': '',
@@ -47,33 +49,50 @@ export function tableText(
 ): string {
   const lines = layout.hasHeaders ? [columns.map(({ title }) => title), ...rows] : [...rows]
   if (lines.length === 0) return ''
-  const natural = lay(columns, lines, [])
-  const total = natural.widths.reduce((sum, width) => sum + width, 0) - GAP
-  const isTooWide = layout.columns !== null && total > layout.columns
-  const { text } = isTooWide
-    ? lay(columns, lines, narrowed(natural.widths, layout.columns!))
-    : natural
-  const trimmed = text.split('\n').map((line) => line.trimEnd())
+  const natural = columns.map((_, place) =>
+    lines.reduce((widest, line) => Math.max(widest, widthOf(line[place] ?? '') + GAP), GAP),
+  )
+  const widths = layout.columns === null ? natural : narrowed(natural, layout.columns)
+  const texts = lines.flatMap((line) => rowText(columns, line, widths).split('\n'))
+  const trimmed = texts.map((text) => text.trimEnd())
   if (layout.hasHeaders) trimmed[0] = layout.styleHeader(trimmed[0]!)
   return `${trimmed.join('\n')}\n`
 }
 
+function widthOf(text: string): number {
+  return NARROW.test(text) ? text.length : lay([], [text], []).widths[0]! - GAP
+}
+
+function rowText(
+  columns: readonly TableColumn[],
+  row: readonly string[],
+  widths: readonly number[],
+): string {
+  let text = ''
+  for (const [place, { align, wraps }] of columns.entries()) {
+    const cell = row[place] ?? ''
+    const width = widths[place]! - GAP
+    const isTooLong = cell.length > width
+    if (!NARROW.test(cell) || (isTooLong && wraps === true)) return lay(columns, row, widths).text
+    const shown = isTooLong ? `${cell.slice(0, width - 1)}…` : cell
+    text += (align === 'right' ? shown.padStart(width) : shown).padEnd(width + GAP)
+  }
+  return text
+}
+
+/** Lays out wide characters and wrapped text. The library gets only one row, because its time is quadratic in the rows. */
 function lay(
   columns: readonly TableColumn[],
-  lines: readonly (readonly string[])[],
-  widths: number[],
+  row: readonly string[],
+  widths: readonly number[],
 ): { text: string; widths: number[] } {
   const table = new Table({
     chars: NO_BORDERS,
     style: { 'padding-left': 0, 'padding-right': GAP, head: [], border: [], compact: true },
     colAligns: columns.map(({ align }) => align),
-    colWidths: widths,
+    colWidths: [...widths],
   })
-  table.push(
-    ...lines.map((line) =>
-      line.map((content, place) => ({ content, wordWrap: columns[place]?.wraps === true })),
-    ),
-  )
+  table.push(row.map((content, place) => ({ content, wordWrap: columns[place]?.wraps === true })))
   const text = table.toString()
   return { text, widths: table.options.colWidths as number[] }
 }
