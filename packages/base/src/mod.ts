@@ -23,7 +23,7 @@ export type { MetricSample } from './metric-sample.ts'
 export { Prng } from './prng.ts'
 export { RingQueue } from './ring-queue.ts'
 export { asksForProtection, isPlaceholder } from './security-settings.ts'
-export { lazyMap, runSteps, type Steps } from './steps.ts'
+export { forEachSteps, lazyMap, mapSteps, runSteps, type Steps, sortSteps } from './steps.ts'
 export {
   copyWords,
   findByte,

@@ -16,3 +16,49 @@ export function runSteps<T>(steps: Steps<T>): T {
 export function* lazyMap<T, U>(items: Iterable<T>, convert: (item: T) => U): Generator<U> {
   for (const item of items) yield convert(item)
 }
+
+/** Items that are sorted or merged in one step. */
+const SORT_RUN = 16
+
+/** Returns the items in the order of `toSorted`, by a merge sort. */
+export function* sortSteps<T>(items: readonly T[], compare: (a: T, b: T) => number): Steps<T[]> {
+  let runs: T[][] = []
+  for (let at = 0; at < items.length; at += SORT_RUN) {
+    runs.push(items.slice(at, at + SORT_RUN).sort(compare))
+    yield
+  }
+  while (runs.length > 1) {
+    const longer: T[][] = []
+    for (let at = 0; at < runs.length; at += 2) {
+      longer.push(yield* mergeSteps(runs[at]!, runs[at + 1] ?? [], compare))
+    }
+    runs = longer
+  }
+  return runs[0] ?? []
+}
+
+function* mergeSteps<T>(left: T[], right: T[], compare: (a: T, b: T) => number): Steps<T[]> {
+  const merged: T[] = []
+  let l = 0
+  let r = 0
+  while (l < left.length || r < right.length) {
+    const isLeft = r === right.length || (l < left.length && compare(left[l]!, right[r]!) <= 0)
+    if (merged.push(isLeft ? left[l++]! : right[r++]!) % SORT_RUN === 0) yield
+  }
+  return merged
+}
+
+/** Calls `visit` for each item, one in each step. */
+export function* forEachSteps<T>(items: Iterable<T>, visit: (item: T) => void): Steps {
+  for (const item of items) {
+    visit(item)
+    yield
+  }
+}
+
+/** Converts each item, one in each step. */
+export function* mapSteps<T, U>(items: Iterable<T>, convert: (item: T) => U): Steps<U[]> {
+  const converted: U[] = []
+  yield* forEachSteps(items, (item) => converted.push(convert(item)))
+  return converted
+}

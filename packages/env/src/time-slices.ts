@@ -17,9 +17,10 @@ export class TimeSlices {
     this.startMs = clock.monotonicMs()
   }
 
-  /** Counts a step, and returns whether the caller must await `next` before another one. */
-  isOver(): boolean {
-    return ++this.steps >= SLICE_STEPS || this.clock.monotonicMs() - this.startMs >= SLICE_MS
+  /** Counts steps, and returns whether the caller must await `next` before another one. */
+  isOver(steps = 1): boolean {
+    this.steps += steps
+    return this.steps >= SLICE_STEPS || this.clock.monotonicMs() - this.startMs >= SLICE_MS
   }
 
   /** Resolves in a later turn of the event loop. */
