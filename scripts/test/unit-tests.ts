@@ -27,10 +27,10 @@ const SLOW = [
   'packages/proxy/src/{access,clients,lite}/*.test.ts',
   // Single files that need more than about a second of CPU time.
   'packages/access/src/user-conflicts.test.ts',
-  'packages/admin/src/operations/history-operations.test.ts',
+  'packages/admin/src/operations/{history-operations,table-pages}.test.ts',
   'packages/broker/src/{broker-file-sizes,referenced-files,reserved-room,stalled-disk}.test.ts',
   'packages/broker/src/clients/many-clients.test.ts',
-  'packages/broker/src/{limits/limits,name-servers/master-admission}.test.ts',
+  'packages/broker/src/{limits/limits,metrics/series-limits,name-servers/master-admission}.test.ts',
   'packages/broker/src/{pop/leases,pop/promotion,position/position-guard,position/start-matrix}.test.ts',
   'packages/broker/src/{pull/pull-results,transaction/transaction-limits}.test.ts',
   'packages/client/src/{producer/masters,consumer/replication,consumer/slaves}.test.ts',

@@ -9,6 +9,7 @@ import { clientAdminHandlers } from './admin/client-admin.ts'
 import { consumeStatsHandlers } from './admin/consume-stats.ts'
 import { groupAdminHandlers } from './admin/group-admin.ts'
 import { haStatusHandlers } from './admin/ha-status.ts'
+import { listHandlers } from './admin/list-handlers.ts'
 import { offsetAdminHandlers } from './admin/offset-admin.ts'
 import { permittedListHandler } from './admin/permitted-lists.ts'
 import { queryMessageHandlers } from './admin/query-message.ts'
@@ -88,13 +89,14 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...queueOffsetHandlers(services),
     ...queryMessageHandlers({ ...services, clock }),
     ...lockQueueHandlers(services),
-    ...topicAdminHandlers(services),
-    ...groupAdminHandlers(services),
-    permittedListHandler(services),
-    ...requestModeAdminHandlers(services),
+    ...topicAdminHandlers({ ...services, clock }),
+    ...groupAdminHandlers({ ...services, clock }),
+    permittedListHandler({ ...services, clock }),
+    ...requestModeAdminHandlers({ ...services, clock }),
     ...brokerConfigHandlers({ ...services, log, keep: deps.keepConfig }),
     ...brokerStatsHandlers({
       ...services,
+      clock,
       runtimeInfo: async (header) => {
         const info = await runtimeInfo({ ...services, clock, disk, build: deps.machine.build })
         for (const [key, value] of services.logUsers.answer(header)) info.set(key, value)
@@ -107,9 +109,10 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
       },
     }),
     ...consumeStatsHandlers({ ...services, clock, brokerAddr }),
+    ...listHandlers({ ...services, clock }),
     ...offsetAdminHandlers({ ...services, clock }),
-    ...timerAdminHandlers(services),
-    ...clientAdminHandlers(services),
+    ...timerAdminHandlers({ ...services, clock }),
+    ...clientAdminHandlers({ ...services, clock }),
     ...storeAdminHandlers(services),
     ...haStatusHandlers(services),
     ...divergenceHandlers(services),

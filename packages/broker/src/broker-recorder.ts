@@ -1,5 +1,6 @@
 import type { EventLog } from '@apogee/access'
-import { type Clock, type Timer, TimeSlices } from '@apogee/env'
+import type { Steps } from '@apogee/base'
+import { type Clock, inSlices, type Timer, TimeSlices } from '@apogee/env'
 import { ApogeeRequestCode, isSystemGroup, SamplesHeader, TOOLS_GROUP } from '@apogee/protocol'
 import { CLUSTER_GET, type Handler, handler, success } from '@apogee/remoting'
 import type { BrokerServices } from './broker-services.ts'
@@ -53,8 +54,9 @@ export class Recorder {
     const minute = Math.ceil((clock.wallMs() + 1000) / 60_000)
     this.timer = clock.after(minute * 60_000 - clock.wallMs(), () => {
       this.recordRefusals()
-      this.sampleRates(minute)
-      void this.sampleLag(minute).then(() => this.timer && this.schedule())
+      void inSlices(clock, this.sampleRates(minute))
+        .then(() => this.sampleLag(minute))
+        .then(() => this.timer && this.schedule())
     })
   }
 
@@ -69,24 +71,27 @@ export class Recorder {
     this.deps.events.add(fields, 'Sends were refused in the preceding minute')
   }
 
-  private sampleRates(minute: number): void {
+  private *sampleRates(minute: number): Steps {
     const { stats, topics } = this.deps
     const byTopic = new Map<string, number>()
     for (const { counters, topicName } of topics.all()) {
       addTo(byTopic, topicName, counters.putNums.total - counters.sampled)
       counters.sampled = counters.putNums.total
+      yield
     }
     const byGroup = new Map<string, number>()
     for (const groups of stats.allGroups().values()) {
       for (const [group, counters] of groups) {
         addTo(byGroup, group, counters.getNums.total - counters.sampled)
         counters.sampled = counters.getNums.total
+        yield
       }
     }
     const sent = stats.put.total - this.last.sent
-    if (sent > 0 || actsAsMaster(this.deps)) this.tables.sent.add(minute, sent, byTopic)
-    this.tables.delivered.add(minute, stats.transferred.total - this.last.delivered, byGroup)
+    const delivered = stats.transferred.total - this.last.delivered
     this.last = { sent: stats.put.total, delivered: stats.transferred.total }
+    if (sent > 0 || actsAsMaster(this.deps)) yield* this.tables.sent.add(minute, sent, byTopic)
+    yield* this.tables.delivered.add(minute, delivered, byGroup)
   }
 
   private async sampleLag(minute: number): Promise<void> {
@@ -97,16 +102,22 @@ export class Recorder {
     if (!actsAsMaster(this.deps)) return
     const slices = new TimeSlices(clock)
     const byGroup = new Map<string, number>()
-    for (const [group, topics] of lag.topicsOfEach()) {
-      if (group === TOOLS_GROUP || isSystemGroup(group) || !groups.select(group)) continue
-      for (const queue of topics.flatMap((topic) => lag.queuesOf(group, topic))) {
-        if (queue.unknown === null) addTo(byGroup, group, queue.lag)
-        else if (queue.unknown !== 'no-offset') return
-      }
+    let total = 0
+    for (const reading of lag.readings()) {
       if (slices.isOver()) await slices.next()
+      if (reading === null) continue
+      const { group, topic } = reading
+      if (group === TOOLS_GROUP || isSystemGroup(group)) continue
+      const queues = lag.queuesOf(group, topic)
+      for (const queue of queues) {
+        if (queue.unknown === 'no-offset') continue
+        if (queue.unknown !== null) return
+        addTo(byGroup, group, queue.lag)
+        total += queue.lag
+      }
+      if (slices.isOver(queues.length)) await slices.next()
     }
-    const total = [...byGroup.values()].reduce((sum, value) => sum + value, 0)
-    this.tables.lag.add(minute, total, byGroup)
+    await inSlices(clock, this.tables.lag.add(minute, total, byGroup))
   }
 }
 

@@ -108,6 +108,10 @@ const LAG: MetricSection = {
       apogee_consumer_queue_lag_messages:
         'Lag of a group in one queue. Only queues with lag have a series, 10,000 at most.',
     }),
+    ...families('gauge', ['kind'], {
+      apogee_metrics_left_out:
+        'Topics or groups that have no series because of the series limits; kind is topics, lag, deliveries, connections, throttled or retention.',
+    }),
     ...families('gauge', [], {
       apogee_consumer_queue_lag_left_out:
         'Queues with lag that are omitted because of the 10,000-series limit.',

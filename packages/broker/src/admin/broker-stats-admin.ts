@@ -1,3 +1,5 @@
+import type { Steps } from '@apogee/base'
+import { type Clock, inSlices } from '@apogee/env'
 import {
   BrokerStatsData,
   type BrokerStatsItem,
@@ -23,6 +25,7 @@ import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 const DUPLICATES_MAX = 20
 
 export interface BrokerStatsAdminDeps {
+  clock: Clock
   consumers: ConsumerManager
   unread: UnreadMessages
   config: BrokerConfig
@@ -115,16 +118,23 @@ async function runtimeTable(
   header: GetBrokerRuntimeInfoRequestHeader,
 ): Promise<Map<string, string>> {
   const table = await deps.runtimeInfo(header)
-  const duplicates = [...deps.consumers.all()].flatMap(([group, info]) =>
-    [...info.duplicates.keys()].map(
-      (id) => `${id} of group ${group} at ${info.duplicateAddrs(id)?.join(' and ')}`,
-    ),
-  )
-  if (duplicates.length > 0)
-    table.set(DUPLICATE_CLIENTS_KEY, duplicates.slice(0, DUPLICATES_MAX).join('; '))
+  const duplicates = await inSlices(deps.clock, duplicateClients(deps.consumers))
+  if (duplicates.length > 0) table.set(DUPLICATE_CLIENTS_KEY, duplicates.join('; '))
   if (header.withUnread !== true) return table
   return table.set(
     UNREAD_REPORT_KEY,
     encodeBody(UnreadReport, await deps.unread.report()).toString(),
   )
+}
+
+function* duplicateClients(consumers: ConsumerManager): Steps<string[]> {
+  const found: string[] = []
+  for (const [group, info] of consumers.all()) {
+    for (const id of info.duplicates.keys()) {
+      const text = `${id} of group ${group} at ${info.duplicateAddrs(id)?.join(' and ')}`
+      if (found.push(text) === DUPLICATES_MAX) return found
+    }
+    yield
+  }
+  return found
 }

@@ -1,10 +1,12 @@
-import { isMalformed } from '@apogee/base'
+import { forEachSteps, insert, isMalformed, lazyMap, type Steps } from '@apogee/base'
+import type { Clock } from '@apogee/env'
 import {
+  type BodySource,
   type Connection as ConnectionBody,
   ConsumeMessageDirectlyResultRequestHeader,
   ConsumerConnection,
   type ExtFields,
-  encodeBody,
+  encodeBodySteps,
   GetAllProducerInfoRequestHeader,
   GetConsumerConnectionListRequestHeader,
   GetConsumerRunningInfoRequestHeader,
@@ -26,11 +28,11 @@ import {
   needs,
   type Request,
   refuse,
-  success,
   withoutSignature,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { ClientChannel } from '../clients/client-channel.ts'
+import type { ConsumerGroupInfo } from '../clients/consumer-group-info.ts'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { ProducerManager } from '../clients/producer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -39,14 +41,21 @@ import { refusalOfRecipient, refusalOfStored } from '../rights/stored-rights.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { subscriptionBody } from './consume-stats.ts'
+import { encodedAnswer, Listings } from './listings.ts'
 
 export interface ClientAdminDeps {
+  clock: Clock
   config: BrokerConfig
   topics: TopicConfigManager
   groups: SubscriptionGroupManager
   consumers: ConsumerManager
   producers: ProducerManager
   store: MessageStore
+}
+
+interface ProducerRow {
+  readonly group: string
+  readonly info: ProducerInfo
 }
 
 /** Time that a client has to answer a request that is passed on to it. */
@@ -58,6 +67,7 @@ const CALL_TIMEOUT_MS = 10_000
  * AdminBrokerProcessor.
  */
 export function clientAdminHandlers(deps: ClientAdminDeps): Handler[] {
+  const listings = new Listings<ProducerRow>(deps.clock)
   return [
     handler({
       code: RequestCode.GET_CONSUMER_CONNECTION_LIST,
@@ -74,8 +84,8 @@ export function clientAdminHandlers(deps: ClientAdminDeps): Handler[] {
       handle: ({ header: { producerGroup } }) => {
         const channels = deps.producers.channels(producerGroup)
         if (channels !== undefined) {
-          const connectionSet = [...channels.values()].map(connectionBody)
-          return success(encodeBody(ProducerConnection, { connectionSet }))
+          const connectionSet = lazyMap(channels.values(), connectionBody)
+          return encodedAnswer(deps.clock, encodeBodySteps(ProducerConnection, { connectionSet }))
         }
         const remark = `the producer group[${producerGroup}] not exist`
         return refuse(ResponseCode.SYSTEM_ERROR, remark)
@@ -86,13 +96,12 @@ export function clientAdminHandlers(deps: ClientAdminDeps): Handler[] {
       lane: 'admin',
       access: CLUSTER_GET,
       header: GetAllProducerInfoRequestHeader,
-      handle: () => {
-        const data = new Map<string, ProducerInfo[]>()
-        for (const [group, channels] of deps.producers.all()) {
-          data.set(group, [...channels.values()].map(producerBody))
-        }
-        return success(encodeBody(ProducerTableInfo, { data }))
-      },
+      handle: (request) =>
+        listings.answer(request, {
+          rows: () => producerRows(deps.producers),
+          bytesOf: ({ info }) => 90 + info.clientId.length,
+          encode: encodeProducers,
+        }),
     }),
     handler({
       code: RequestCode.GET_CONSUMER_RUNNING_INFO,
@@ -133,25 +142,43 @@ function producerBody(channel: ClientChannel): ProducerInfo {
   return { clientId, remoteIP, language: languageName(language), version, lastUpdateTimestamp }
 }
 
-function consumerConnections(deps: ClientAdminDeps, group: string): Answer {
+function* producerRows(producers: ProducerManager): Generator<ProducerRow> {
+  for (const [group, channels] of producers.all()) {
+    for (const channel of channels.values()) yield { group, info: producerBody(channel) }
+  }
+}
+
+function* encodeProducers(rows: readonly ProducerRow[]): Steps<Buffer> {
+  const data = new Map<string, ProducerInfo[]>()
+  yield* forEachSteps(rows, ({ group, info }) => {
+    const infos = data.get(group) ?? insert(data, group, [])
+    infos.push(info)
+  })
+  return yield* encodeBodySteps(ProducerTableInfo, { data })
+}
+
+function consumerConnections(deps: ClientAdminDeps, group: string): Answer | Promise<Answer> {
   const info = deps.consumers.get(group)
   if (info === undefined) {
     const remark = `the consumer group[${group}] not online`
     return refuse(ResponseCode.CONSUMER_NOT_ONLINE, remark)
   }
-  const subscriptions = [...info.subscriptions].map(
-    ([topic, subscription]) => [topic, subscriptionBody(subscription.data)!] as const,
-  )
-  return success(
-    encodeBody(ConsumerConnection, {
-      connectionSet: [...info.channels.values()].map((channel) => ({
-        ...connectionBody(channel),
-        duplicateAddrs: info.duplicateAddrs(channel.clientId),
-      })),
-      subscriptionTable: new Map(subscriptions),
-      ...info.mode,
-    }),
-  )
+  return encodedAnswer(deps.clock, encodeBodySteps(ConsumerConnection, connectionsOf(info)))
+}
+
+/** The members and subscriptions are read when they are encoded. */
+export function connectionsOf(info: ConsumerGroupInfo): BodySource<ConsumerConnection> {
+  return {
+    connectionSet: lazyMap(info.channels.values(), (channel) => ({
+      ...connectionBody(channel),
+      duplicateAddrs: info.duplicateAddrs(channel.clientId),
+    })),
+    subscriptionTable: lazyMap(
+      info.subscriptions,
+      ([topic, subscription]) => [topic, subscriptionBody(subscription.data)!] as const,
+    ),
+    ...info.mode,
+  }
 }
 
 /** Passes a request on to a consumer, and the consumer's answer back to the caller. */

@@ -1,13 +1,16 @@
+import { forEachSteps, insert, lazyMap, type Steps } from '@apogee/base'
+import { TimeSlices } from '@apogee/env'
 import {
-  ApogeeRequestCode,
   type BodyEntry,
   ConsumeStats,
   ConsumeStatsList,
   encodeBody,
+  encodeBodySteps,
   GetConsumeStatsInBrokerHeader,
   GetConsumeStatsRequestHeader,
   GetTopicStatsInfoRequestHeader,
   GroupList,
+  isLiteQueue,
   isRetryTopic,
   KVTable,
   type MessageQueue,
@@ -34,13 +37,14 @@ import {
   type Handler,
   handler,
   needs,
+  type Request,
   refuse,
   success,
 } from '@apogee/remoting'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { QueueLag } from '../lag/consumer-lag.ts'
-import { type GroupReading, type GroupSumsDeps, groupSumsBody } from '../lag/group-sums.ts'
+import { type GroupSumsDeps, sumsOf } from '../lag/group-sums.ts'
 import { consumeStatsOf, lagOfTopics, type TopicLag } from '../lag/lag-answers.ts'
 import { fateOf, type MessageFateDeps } from '../lag/message-fate.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
@@ -51,7 +55,7 @@ import { listedIn } from '../rights/request-needs.ts'
 import { refusalOfStored } from '../rights/stored-rights.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import { messageQueue } from './admin-common.ts'
-import { listedGroups } from './permitted-lists.ts'
+import { encodedAnswer, Listings } from './listings.ts'
 
 export interface ConsumeStatsDeps extends GroupSumsDeps, MessageFateDeps {
   groups: SubscriptionGroupManager
@@ -63,12 +67,28 @@ export interface ConsumeStatsDeps extends GroupSumsDeps, MessageFateDeps {
   brokerAddr: () => string
 }
 
+/** A group in one topic. `stats` is null in the entry that each group begins with. */
+interface GroupStats {
+  readonly group: string
+  readonly stats: ConsumeStats | null
+  readonly lag: number
+  readonly inflight: number
+}
+
+/** The least size of the figures of one queue, without the name of its topic. */
+const QUEUE_BYTES = 110
+const FIGURES_BYTES = 60
+
 /**
  * GET_TOPIC_STATS_INFO (202), GET_CONSUME_STATS (208), QUERY_TOPIC_CONSUME_BY_WHO (300), QUERY_CONSUME_TIME_SPAN (303),
- * GET_BROKER_CONSUME_STATS (317), QUERY_TOPICS_BY_CONSUMER (343), QUERY_SUBSCRIPTION_BY_CONSUMER (345), GET_GROUP_SUMS:
+ * GET_BROKER_CONSUME_STATS (317), QUERY_TOPICS_BY_CONSUMER (343), QUERY_SUBSCRIPTION_BY_CONSUMER (345):
  * which groups read which topics, and how far they are. Java: AdminBrokerProcessor.
  */
 export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
+  const ofGroup = new Listings<ConsumeStats>(deps.clock)
+  const ofAll = new Listings<GroupStats>(deps.clock)
+  const groupNames = new Listings<string>(deps.clock)
+  const topicNames = new Listings<string>(deps.clock)
   return [
     handler({
       code: RequestCode.GET_TOPIC_STATS_INFO,
@@ -86,15 +106,19 @@ export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
         listedIn('Topic', Action.Get, 'topicList', ';'),
       ],
       header: GetConsumeStatsRequestHeader,
-      handle: ({ caller, header }) => groupStats(deps, header, caller),
+      handle: (request) =>
+        ofGroup.answer(request, {
+          rows: () => groupStats(deps, request.header, request.caller),
+          bytesOf,
+          encode: encodeStats,
+        }),
     }),
     handler({
       code: RequestCode.QUERY_TOPIC_CONSUME_BY_WHO,
       lane: 'admin',
       access: [needs.topic(Action.Get, 'topic')],
       header: QueryTopicConsumeByWhoRequestHeader,
-      handle: ({ fields, header }) =>
-        (fields.has(START_AGES_FIELD) ? startAges : groupsOf)(deps, header.topic),
+      handle: (request) => consumersOf(deps, groupNames, request),
     }),
     handler({
       code: RequestCode.QUERY_CONSUME_TIME_SPAN,
@@ -108,24 +132,19 @@ export function consumeStatsHandlers(deps: ConsumeStatsDeps): Handler[] {
       lane: 'admin',
       access: CLUSTER_GET,
       header: GetConsumeStatsInBrokerHeader,
-      handle: ({ header }) => allGroupStats(deps, header),
-    }),
-    handler({
-      code: ApogeeRequestCode.GET_GROUP_SUMS,
-      lane: 'admin',
-      access: 'user',
-      header: {},
-      handle: ({ caller }) => groupSums(deps, caller),
+      handle: (request) =>
+        ofAll.answer(request, {
+          rows: () => allGroupStats(deps, request.header),
+          bytesOf: ({ group, stats }) => group.length + (stats === null ? 8 : bytesOf(stats)),
+          encode: (rows) => encodeAllStats(rows, deps.brokerAddr()),
+        }),
     }),
     handler({
       code: RequestCode.QUERY_TOPICS_BY_CONSUMER,
       lane: 'admin',
       access: [needs.group(Action.Get, 'group')],
       header: QueryTopicsByConsumerRequestHeader,
-      handle: ({ header: { group } }) => {
-        const topicList = deps.offsets.whichTopicByConsumer(group)
-        return success(encodeBody(TopicList, { topicList, brokerAddr: deps.brokerAddr() }))
-      },
+      handle: (request) => topicsOfGroup(deps, topicNames, request),
     }),
     handler({
       code: RequestCode.QUERY_SUBSCRIPTION_BY_CONSUMER,
@@ -146,11 +165,42 @@ export function subscriptionBody(
   return data === undefined ? null : ({ ...data } as SubscriptionData)
 }
 
-function groupsOf(deps: ConsumeStatsDeps, topic: string): Answer {
-  const online = deps.consumers.queryTopicConsumeByWho(topic)
-  const withOffsets = deps.offsets.whichGroupByTopic(topic).filter((one) => deps.lag.exists(one))
-  const groups = new Set([...online, ...withOffsets])
-  return success(encodeBody(GroupList, { groupList: [...groups] }))
+/** Yields the groups that subscribe to a topic or have offsets in it. Null stands for a group that is skipped. */
+export function* groupsOf(
+  deps: Pick<ConsumeStatsDeps, 'consumers' | 'lag' | 'offsets'>,
+  topic: string,
+): Generator<string | null> {
+  const online = new Set(deps.consumers.queryTopicConsumeByWho(topic))
+  yield* online
+  for (const group of deps.offsets.groupsOf(topic)) {
+    yield online.has(group) || !deps.lag.exists(group) ? null : group
+  }
+}
+
+function consumersOf(
+  deps: ConsumeStatsDeps,
+  listings: Listings<string>,
+  request: Request<{ topic: string }>,
+): Answer | Promise<Answer> {
+  const { topic } = request.header
+  if (request.fields.has(START_AGES_FIELD)) return startAges(deps, topic)
+  return listings.answer(request, {
+    rows: () => groupsOf(deps, topic),
+    bytesOf: (name) => name.length + 3,
+    encode: (groupList) => encodeBodySteps(GroupList, { groupList }),
+  })
+}
+
+function topicsOfGroup(
+  deps: ConsumeStatsDeps,
+  listings: Listings<string>,
+  request: Request<{ group: string }>,
+): Promise<Answer> {
+  return listings.answer(request, {
+    rows: () => deps.offsets.topicsOf(request.header.group)[Symbol.iterator](),
+    bytesOf: (name) => name.length + 3,
+    encode: (topicList) => encodeBodySteps(TopicList, { topicList, brokerAddr: deps.brokerAddr() }),
+  })
 }
 
 function startAges({ groupStarts }: ConsumeStatsDeps, topic: string): Answer {
@@ -169,7 +219,9 @@ async function topicStats(deps: ConsumeStatsDeps, topic: string): Promise<Answer
   const { brokerName } = deps.config.values
   const offsetTable: BodyEntry<MessageQueue, TopicOffset>[] = []
   const queues = Math.max(config.writeQueueNums, config.readQueueNums)
+  const slices = new TimeSlices(deps.clock)
   for (let queueId = 0; queueId < queues; queueId++) {
+    if (slices.isOver()) await slices.next()
     const minOffset = deps.store.minOffset(topic, queueId)
     const maxOffset = deps.store.maxOffset(topic, queueId)
     const stored = maxOffset > 0 ? await deps.store.storeTime(topic, queueId, maxOffset - 1) : 0
@@ -180,14 +232,17 @@ async function topicStats(deps: ConsumeStatsDeps, topic: string): Promise<Answer
     })
   }
   const topicPutTps = config.counters.putNums.tps(deps.stats.tick)
-  return success(encodeBody(TopicStatsTable, { offsetTable, topicPutTps }))
+  return await encodedAnswer(
+    deps.clock,
+    encodeBodySteps(TopicStatsTable, { offsetTable, topicPutTps }),
+  )
 }
 
-async function groupStats(
+async function* groupStats(
   deps: ConsumeStatsDeps,
   header: GetConsumeStatsRequestHeader,
   caller: Caller,
-): Promise<Answer> {
+): AsyncGenerator<ConsumeStats, Answer | undefined> {
   const { consumerGroup: group, trackOffset } = header
   const withFigures = header.withFigures === true
   const tracked =
@@ -195,40 +250,66 @@ async function groupStats(
   const forbidden = tracked && refusalOfStored(deps.store, caller, tracked, Action.Get)
   if (forbidden !== null) return forbidden
   await deps.lag.whenLoaded()
-  const lags = lagOfTopics(deps, group, topicsOf(deps, header))
-  const refusal = withFigures ? null : refusalOf(lags)
-  if (refusal !== null) return refusal
-  const stats: ConsumeStats = { offsetTable: [], consumeTps: 0 }
-  for (const lag of lags) {
-    const one = await consumeStatsOf(deps, group, lag, withFigures)
-    stats.offsetTable.push(...one.offsetTable)
-    stats.consumeTps += one.consumeTps
+  const slices = new TimeSlices(deps.clock)
+  for await (const lags of lagOfTopics(deps, group, topicsOf(deps, header), slices)) {
+    const refusal = withFigures ? null : refusalOf(lags)
+    if (refusal !== null) return refusal
+    for (const lag of lags) yield await consumeStatsOf(deps, group, lag, withFigures, slices)
   }
-  if (trackOffset !== null) stats.fate = await fateOf(deps, group, tracked)
-  return success(encodeBody(ConsumeStats, stats))
+  if (trackOffset !== null) {
+    yield { offsetTable: [], consumeTps: 0, fate: await fateOf(deps, group, tracked) }
+  }
+  return undefined
 }
 
-/** Returns the topics that a request means. A topic includes its lite topics, and the retry topics that POP has for it. */
-function topicsOf(deps: ConsumeStatsDeps, header: GetConsumeStatsRequestHeader): string[] {
+function bytesOf({ offsetTable }: ConsumeStats): number {
+  const [first] = offsetTable
+  if (first === undefined) return 0
+  const figures = first.value.figures === undefined ? 0 : FIGURES_BYTES
+  return offsetTable.length * (QUEUE_BYTES + figures + first.key.topic.length)
+}
+
+function* encodeStats(rows: readonly ConsumeStats[]): Steps<Buffer> {
+  const stats: ConsumeStats = { offsetTable: [], consumeTps: 0, fate: rows.at(-1)?.fate }
+  for (const { consumeTps, offsetTable } of rows) {
+    stats.consumeTps += consumeTps
+    yield* forEachSteps(offsetTable, (entry) => stats.offsetTable.push(entry))
+  }
+  return yield* encodeBodySteps(ConsumeStats, stats)
+}
+
+/** Yields the topics that a request means. A topic includes its lite topics, and the retry topics that POP has for it. */
+function* topicsOf(
+  deps: ConsumeStatsDeps,
+  header: GetConsumeStatsRequestHeader,
+): Generator<string | null> {
   const { consumerGroup: group, topic, topicList, withFigures } = header
-  const all = deps.lag.topicsOf(group)
   const listed = (topicList ?? '').split(';').filter((name) => name !== '')
   if (listed.length === 0 && !topic?.trim()) {
-    return withFigures === true ? withSubscribed(deps, group, all) : all
+    yield* withFigures === true ? withSubscribed(deps, group) : deps.lag.eachTopicOf(group)
+    return
   }
-  const asked = listed.length > 0 ? listed : [topic!].filter((name) => deps.lag.isRead(group, name))
-  const parts = asked.flatMap((name) => [
-    name,
-    ...all.filter((one) => topicOfLiteQueue(one) === name),
-    ...deps.retryOwners.of(group, name).map(({ topicName }) => topicName),
-  ])
-  return [...new Set(parts)]
+  const asked = new Set(
+    listed.length > 0 ? listed : [topic!].filter((name) => deps.lag.isRead(group, name)),
+  )
+  for (const name of asked) {
+    yield name
+    for (const { topicName } of deps.retryOwners.of(group, name)) yield topicName
+  }
+  for (const name of deps.offsets.topicsOf(group)) {
+    yield asked.has(topicOfLiteQueue(name)) && isLiteQueue(name) ? name : null
+  }
 }
 
-/** Adds the topics that members subscribe to, so that an answer says where the lag is not known. */
-function withSubscribed(deps: ConsumeStatsDeps, group: string, topics: string[]): string[] {
-  const subscribed = deps.consumers.get(group)?.subscriptions.keys() ?? []
-  return [...new Set([...topics, ...[...subscribed].filter((name) => !isRetryTopic(name))])]
+/** Yields `eachTopicOf`, and the topics that members subscribe to, so that an answer says where the lag is not known. */
+export function* withSubscribed(
+  { consumers, lag }: Pick<ConsumeStatsDeps, 'consumers' | 'lag'>,
+  group: string,
+): Generator<string | null> {
+  yield* lag.eachTopicOf(group)
+  for (const name of consumers.get(group)?.subscriptions.keys() ?? []) {
+    if (!isRetryTopic(name)) yield name
+  }
 }
 
 /** Apache's fields cannot say that a figure is not known. So the broker refuses where they would be far too low. */
@@ -245,53 +326,41 @@ function refusalOf(lags: readonly TopicLag[]): Answer | null {
   return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, remark)
 }
 
-async function allGroupStats(
+async function* allGroupStats(
   deps: ConsumeStatsDeps,
   header: GetConsumeStatsInBrokerHeader,
-): Promise<Answer> {
+): AsyncGenerator<GroupStats, Answer | undefined> {
   const withFigures = header.withFigures === true
-  const consumeStatsList: Map<string, ConsumeStats[]>[] = []
-  let totalDiff = 0
-  let totalInflightDiff = 0
   await deps.lag.whenLoaded()
-  const topicsByGroup = deps.lag.topicsOfAll()
-  for (const { groupName } of deps.groups.all()) {
-    const topics = topicsByGroup.get(groupName) ?? []
-    const names = withFigures ? withSubscribed(deps, groupName, topics) : topics
-    const lags = lagOfTopics(deps, groupName, names).filter(
-      ({ topic }) => !header.isOrder || deps.topics.select(topic)?.order === true,
-    )
-    const refusal = withFigures ? null : refusalOf(lags)
-    if (refusal !== null) return refusal
-    const ofGroup: ConsumeStats[] = []
-    for (const lag of lags) ofGroup.push(await consumeStatsOf(deps, groupName, lag, withFigures))
-    for (const { inflight, lag, unknown } of lags.flatMap(({ queues }) => queues)) {
-      if (unknown !== 'no-offset') totalDiff += lag
-      totalInflightDiff += inflight
+  const slices = new TimeSlices(deps.clock)
+  for (const { groupName: group } of deps.groups.all()) {
+    yield { group, stats: null, lag: 0, inflight: 0 }
+    const names = withFigures ? withSubscribed(deps, group) : deps.lag.eachTopicOf(group)
+    for await (const batch of lagOfTopics(deps, group, names, slices)) {
+      const lags = batch.filter(({ topic }) => !header.isOrder || deps.topics.isOrderTopic(topic))
+      const refusal = withFigures ? null : refusalOf(lags)
+      if (refusal !== null) return refusal
+      for (const one of lags) {
+        const { inflight, lag } = sumsOf(deps, group, one)
+        const stats = await consumeStatsOf(deps, group, one, withFigures, slices)
+        yield { group, stats, lag, inflight }
+      }
     }
-    consumeStatsList.push(new Map([[groupName, ofGroup]]))
   }
-  const brokerAddr = deps.brokerAddr()
-  const body = { consumeStatsList, brokerAddr, totalDiff, totalInflightDiff }
-  return success(encodeBody(ConsumeStatsList, body))
+  return undefined
 }
 
-async function groupSums(deps: ConsumeStatsDeps, caller: Caller): Promise<Answer> {
-  await deps.lag.whenLoaded()
-  return success(await groupSumsBody(deps, readingsOf(deps, caller)))
-}
-
-/** Yields each group when the caller comes to it, so that the caller can do the work in time slices. */
-function* readingsOf(deps: ConsumeStatsDeps, caller: Caller): Generator<GroupReading> {
-  const left = new Set(listedGroups(deps, caller).map(({ groupName }) => groupName))
-  const readingOf = (group: string, topics: string[]): GroupReading => {
-    const members = deps.consumers.get(group)?.channels.size ?? 0
-    return { group, members, topics: withSubscribed(deps, group, topics) }
-  }
-  for (const [group, topics] of deps.lag.topicsOfEach()) {
-    if (left.delete(group)) yield readingOf(group, topics)
-  }
-  for (const group of left) yield readingOf(group, [])
+function* encodeAllStats(rows: readonly GroupStats[], brokerAddr: string): Steps<Buffer> {
+  const byGroup = new Map<string, ConsumeStats[]>()
+  const totals = { totalDiff: 0, totalInflightDiff: 0 }
+  yield* forEachSteps(rows, ({ group, inflight, lag, stats }) => {
+    const ofGroup = byGroup.get(group) ?? insert(byGroup, group, [])
+    if (stats !== null) ofGroup.push(stats)
+    totals.totalDiff += lag
+    totals.totalInflightDiff += inflight
+  })
+  const consumeStatsList = lazyMap(byGroup, (entry) => [entry])
+  return yield* encodeBodySteps(ConsumeStatsList, { consumeStatsList, brokerAddr, ...totals })
 }
 
 async function timeSpan(deps: ConsumeStatsDeps, topic: string, group: string): Promise<Answer> {
@@ -301,8 +370,13 @@ async function timeSpan(deps: ConsumeStatsDeps, topic: string, group: string): P
   const refusal = refusalOf([{ topic, queues }])
   if (refusal !== null) return refusal
   const spans: QueueTimeSpan[] = []
-  for (const queue of queues) spans.push(await queueTimeSpan(deps, queue))
-  return success(encodeBody(QueryConsumeTimeSpanBody, { consumeTimeSpanSet: spans }))
+  const slices = new TimeSlices(deps.clock)
+  for (const queue of queues) {
+    spans.push(await queueTimeSpan(deps, queue))
+    if (slices.isOver()) await slices.next()
+  }
+  const body = { consumeTimeSpanSet: spans }
+  return await encodedAnswer(deps.clock, encodeBodySteps(QueryConsumeTimeSpanBody, body))
 }
 
 async function queueTimeSpan(deps: ConsumeStatsDeps, queue: QueueLag): Promise<QueueTimeSpan> {

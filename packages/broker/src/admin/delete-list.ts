@@ -1,3 +1,4 @@
+import { type Clock, TimeSlices } from '@apogee/env'
 import { ResponseCode } from '@apogee/protocol'
 import { type Answer, refuse, success } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -5,20 +6,33 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 const NAMES_MAX = 10_000
 /** Concurrent deletions share their table writes and their NameServer registration. */
 const BATCH_MAX = 64
+const DELETION_STEPS = 100
+const MASTER_CHANGED = refuse(
+  ResponseCode.SYSTEM_ERROR,
+  'the master has changed: repeat the deletion',
+)
 
 /** Deletes topics or groups in batches, and stops at the first failure. Repeating the request completes it. */
 export async function deleteList(
-  config: BrokerConfig,
+  { clock, config }: { clock: Clock; config: BrokerConfig },
   names: readonly string[],
   remove: (name: string) => Answer | Promise<Answer>,
 ): Promise<Answer> {
   const left = [...new Set(names)]
   if (left.length === 0 || left.length > NAMES_MAX || left.some((name) => name.trim() === ''))
     return refuse(ResponseCode.INVALID_PARAMETER, `specify 1 to ${NAMES_MAX} non-blank names`)
+  const slices = new TimeSlices(clock)
   while (left.length > 0) {
-    if (config.values.brokerRole === 'SLAVE')
-      return refuse(ResponseCode.SYSTEM_ERROR, 'the master has changed: repeat the deletion')
-    const answers = await Promise.all(left.splice(0, BATCH_MAX).map(async (name) => remove(name)))
+    const started: (Answer | Promise<Answer>)[] = []
+    for (const name of left.splice(0, BATCH_MAX)) {
+      // A deletion looks for related entries in several tables.
+      if (slices.isOver(DELETION_STEPS)) await slices.next()
+      const answer = config.values.brokerRole === 'SLAVE' ? MASTER_CHANGED : remove(name)
+      // An error is reported below, after the rest of the batch has started.
+      if (answer instanceof Promise) answer.catch(() => {})
+      started.push(answer)
+    }
+    const answers = await Promise.all(started.map(async (answer) => answer))
     const failure = answers.find(({ code }) => code !== ResponseCode.SUCCESS)
     if (failure !== undefined) return failure
   }

@@ -1,9 +1,10 @@
+import { forEachSteps, lazyMap } from '@apogee/base'
+import type { Clock } from '@apogee/env'
 import {
   DeleteSubscriptionGroupRequestHeader,
   encodeBody,
-  encodeHeader,
+  encodeBodySteps,
   GetAllSubscriptionGroupRequestHeader,
-  GetAllSubscriptionGroupResponseHeader,
   GetSubscriptionGroupConfigRequestHeader,
   GroupDeletions,
   GroupForbidden,
@@ -23,12 +24,10 @@ import {
   type Handler,
   handler,
   needs,
-  type Request,
   refuse,
   success,
 } from '@apogee/remoting'
 import { AT_MASTER } from '../config/at-master.ts'
-import { groupWrapper } from '../persist/tables.ts'
 import { TO_CREATE_GROUP, TO_CREATE_GROUPS, TO_DELETE_GROUPS } from '../rights/request-needs.ts'
 import type { Fences } from '../subscription/fences.ts'
 import { subscriptionGroup } from '../subscription/subscription-group-config.ts'
@@ -36,13 +35,13 @@ import {
   FORBIDDEN_READ_INDEX,
   type SubscriptionGroupManager,
 } from '../subscription/subscription-group-manager.ts'
-import { answerTable, versionText } from '../versions/table-version.ts'
-import { bodyOf, pageOf, whenSaved } from './admin-common.ts'
+import { bodyOf, whenSaved } from './admin-common.ts'
 import { deleteList } from './delete-list.ts'
 import { type DeleteGroupDeps, deleteGroup } from './fence/delete-group.ts'
-import { parseVersion } from './topic-admin.ts'
+import { type TableFormat, TableSnapshots } from './table-snapshots.ts'
 
 export interface GroupAdminDeps extends DeleteGroupDeps {
+  clock: Clock
   groups: SubscriptionGroupManager
   fences: Fences
 }
@@ -53,6 +52,7 @@ export interface GroupAdminDeps extends DeleteGroupDeps {
  * AdminBrokerProcessor. A change is answered when it is on disk.
  */
 export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
+  const snapshots = new TableSnapshots(deps.groups, groupFormat(deps.groups), deps)
   return [
     handler({
       code: RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
@@ -82,7 +82,10 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
       access: CLUSTER_GET,
       polledBySlaves: true,
       header: GetAllSubscriptionGroupRequestHeader,
-      handle: (request) => versionedGroups(deps, request),
+      handle: (request) => {
+        const { dataVersion, groupSeq: first, maxGroupNum: max } = request.header
+        return snapshots.answer(request, { dataVersion, first, max })
+      },
     }),
     handler({
       code: RequestCode.DELETE_SUBSCRIPTIONGROUP,
@@ -126,7 +129,7 @@ function deleteGroups(deps: GroupAdminDeps, body: Buffer): Answer | Promise<Answ
   const list = bodyOf(GroupDeletions, body)
   if ('refusal' in list) return list.refusal
   const { cleanOffset, groupNameList } = list.value
-  return deleteList(deps.config, groupNameList, (group) => deleteGroup(deps, group, cleanOffset))
+  return deleteList(deps, groupNameList, (group) => deleteGroup(deps, group, cleanOffset))
 }
 
 /** Proxies repeat this question by themselves, so it does not create a group again that was deleted. */
@@ -179,39 +182,18 @@ function update(
   return refuse(code, problem.detail)
 }
 
-function versionedGroups(
-  deps: GroupAdminDeps,
-  request: Request<GetAllSubscriptionGroupRequestHeader>,
-): Answer {
-  return answerTable(request.fields, {
-    version: versionText(deps.groups.dataVersion),
-    logEnd: deps.store.maxPhysicalOffset,
-    fullTable: () => allGroups(deps, request),
-  })
-}
-
-function allGroups(
-  deps: GroupAdminDeps,
-  request: Request<GetAllSubscriptionGroupRequestHeader>,
-): Answer {
-  const { dataVersion, groupSeq, maxGroupNum } = request.header
-  const { enableSplitMetadata, splitMetadataSize } = deps.config.values
-  const page = pageOf(
-    deps.groups.all(),
-    'groupName',
-    deps.groups.dataVersion,
-    { dataVersion, first: groupSeq, max: maxGroupNum },
-    enableSplitMetadata ? splitMetadataSize : null,
-    parseVersion,
-  )
-  const { forbiddenTable, dataVersion: version } = groupWrapper(deps.groups)
-  const names = new Set(page.map((group) => group.groupName))
-  const body = encodeBody(SubscriptionGroupWrapper, {
-    subscriptionGroupTable: new Map(page.map((group) => [group.groupName, group])),
-    forbiddenTable: new Map([...forbiddenTable].filter(([group]) => names.has(group))),
-    dataVersion: version,
-  })
-  const totalGroupNum = deps.groups.size
-  const fields = encodeHeader(GetAllSubscriptionGroupResponseHeader, { totalGroupNum })
-  return { code: ResponseCode.SUCCESS, fields, body }
+function groupFormat(groups: SubscriptionGroupManager): TableFormat<SubscriptionGroupConfig> {
+  return {
+    totalField: 'totalGroupNum',
+    *encode(rows, dataVersion) {
+      const forbiddenTable = new Map<string, ReadonlyMap<string, number>>()
+      yield* forEachSteps(rows, ({ groupName }) => {
+        const bits = groups.allForbidden().get(groupName)
+        if (bits !== undefined) forbiddenTable.set(groupName, bits)
+      })
+      const subscriptionGroupTable = lazyMap(rows, (group) => [group.groupName, group] as const)
+      const body = { subscriptionGroupTable, forbiddenTable, dataVersion }
+      return yield* encodeBodySteps(SubscriptionGroupWrapper, body)
+    },
+  }
 }

@@ -1,3 +1,4 @@
+import { lazyMap } from '@apogee/base'
 import { inSlices } from '@apogee/env'
 import {
   ApogeeRequestCode,
@@ -23,16 +24,19 @@ import {
   type Handler,
   handler,
   needs,
+  type Request,
   success,
 } from '@apogee/remoting'
 import { AT_MASTER } from '../config/at-master.ts'
-import { delayWrapper, offsetSource } from '../persist/tables.ts'
+import type { GroupTopicOffsets } from '../offset/consumer-offset-manager.ts'
+import { delayWrapper } from '../persist/tables.ts'
 import { listedIn } from '../rights/request-needs.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import { answerTable, isKnown } from '../versions/table-version.ts'
 import { consumerStatus } from './consumer-status.ts'
 import { type CloneDeps, cloneOffsets } from './fence/clone-offsets.ts'
 import { countUnfinished, resetAtClients, resetHere, skipMessage } from './fence/reset-offsets.ts'
+import { Listings } from './listings.ts'
 
 export interface OffsetAdminDeps extends CloneDeps {
   schedule: ScheduleMessageService
@@ -58,6 +62,7 @@ const TO_CLONE = [
  * AdminBrokerProcessor, Broker2Client. Apache's broker does not have COUNT_UNFINISHED or SKIP_MESSAGE.
  */
 export function offsetAdminHandlers(deps: OffsetAdminDeps): Handler[] {
+  const listings = new Listings<GroupTopicOffsets>(deps.clock)
   return [
     handler({
       code: RequestCode.GET_ALL_CONSUMER_OFFSET,
@@ -65,7 +70,7 @@ export function offsetAdminHandlers(deps: OffsetAdminDeps): Handler[] {
       access: CLUSTER_GET,
       polledBySlaves: true,
       header: HeartbeatRequestHeader,
-      handle: ({ fields }) => allOffsets(deps, fields),
+      handle: (request) => allOffsets(deps, listings, request),
     }),
     handler({
       code: RequestCode.GET_ALL_DELAY_OFFSET,
@@ -134,18 +139,27 @@ export function offsetAdminHandlers(deps: OffsetAdminDeps): Handler[] {
  * in the text refers to a message beyond that end of the log.
  */
 async function allOffsets(
-  { clock, offsets, store }: OffsetAdminDeps,
-  fields: ExtFields,
+  { offsets, store }: OffsetAdminDeps,
+  listings: Listings<GroupTopicOffsets>,
+  request: Request<unknown>,
 ): Promise<Answer> {
   const version = offsets.contentVersion
-  const body = isKnown(fields, version)
-    ? undefined
-    : await inSlices(
-        clock,
-        encodeBodySteps(ConsumerOffsetSerializeWrapper, offsetSource(offsets), 'pretty'),
-      )
+  const answer = isKnown(request.fields, version)
+    ? success()
+    : await listings.answer(request, {
+        rows: () => offsets.allToKeep(),
+        bytesOf: (row) => row.topic.length + row.group.length + 4 * row.offsets.size,
+        encode: (rows) => {
+          const offsetTable = lazyMap(
+            rows,
+            (row) => [`${row.topic}@${row.group}`, row.offsets.entries()] as const,
+          )
+          const body = { offsetTable, dataVersion: offsets.dataVersion }
+          return encodeBodySteps(ConsumerOffsetSerializeWrapper, body)
+        },
+      })
   const logEnd = store.commitLog.confirmed
-  return answerTable(fields, { version, logEnd, fullTable: () => success(body) })
+  return answerTable(request.fields, { version, logEnd, fullTable: () => answer })
 }
 
 function allDelays({ schedule, store }: OffsetAdminDeps, fields: ExtFields): Answer {
@@ -162,12 +176,16 @@ function allDelays({ schedule, store }: OffsetAdminDeps, fields: ExtFields): Ans
 /** Java sends Long.MAX_VALUE for "nothing to correct". This is the largest number that both sides represent exactly. */
 const NOTHING_TO_CORRECT = Number.MAX_SAFE_INTEGER
 
-function correctionOffsets(deps: OffsetAdminDeps, header: QueryCorrectionOffsetHeader): Answer {
+async function correctionOffsets(
+  deps: OffsetAdminDeps,
+  header: QueryCorrectionOffsetHeader,
+): Promise<Answer> {
   const { topic, compareGroup, filterGroups } = header
   const without = new Set((filterGroups ?? '').split(',').filter((group) => group !== ''))
-  const correctionOffsets = deps.offsets.queryMinOffsetInAllGroup(topic, without, (queueId) =>
+  const steps = deps.offsets.queryMinOffsetInAllGroup(topic, without, (queueId) =>
     deps.store.minOffset(topic, queueId),
   )
+  const correctionOffsets = await inSlices(deps.clock, steps)
   const compared = deps.offsets.queryOffsets(compareGroup, topic)?.entries() ?? []
   for (const [queueId, offset] of compared) {
     const lowest = correctionOffsets.get(queueId)

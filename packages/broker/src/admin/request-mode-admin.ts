@@ -1,5 +1,7 @@
+import { forEachSteps, insert, type Steps } from '@apogee/base'
+import type { Clock } from '@apogee/env'
 import {
-  encodeBody,
+  encodeBodySteps,
   isRetryTopic,
   MessageRequestModeSerializeWrapper,
   RequestCode,
@@ -12,6 +14,7 @@ import {
   CLUSTER_UPDATE,
   type Handler,
   handler,
+  type Request,
   refuse,
   success,
 } from '@apogee/remoting'
@@ -20,10 +23,12 @@ import type { TableFile } from '../persist/table-file.ts'
 import type { MessageRequestModes } from '../subscription/message-request-modes.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
-import { answerTable, versionText } from '../versions/table-version.ts'
+import { answerTable, isKnown, versionText } from '../versions/table-version.ts'
 import { bodyOf, whenSaved } from './admin-common.ts'
+import { Listings } from './listings.ts'
 
 export interface RequestModeAdminDeps {
+  clock: Clock
   topics: TopicConfigManager
   groups: SubscriptionGroupManager
   modes: MessageRequestModes
@@ -36,7 +41,7 @@ export interface RequestModeAdminDeps {
  * QueryAssignmentProcessor, AdminBrokerProcessor.
  */
 export function requestModeAdminHandlers(deps: RequestModeAdminDeps): Handler[] {
-  const { modes, store } = deps
+  const listings = new Listings<SetMessageRequestModeRequestBody>(deps.clock)
   return [
     handler({
       code: RequestCode.SET_MESSAGE_REQUEST_MODE,
@@ -54,12 +59,7 @@ export function requestModeAdminHandlers(deps: RequestModeAdminDeps): Handler[] 
       access: CLUSTER_GET,
       polledBySlaves: true,
       header: {},
-      handle: ({ fields }) =>
-        answerTable(fields, {
-          version: versionText(modes.dataVersion),
-          logEnd: store.maxPhysicalOffset,
-          fullTable: () => success(encodeBody(MessageRequestModeSerializeWrapper, modes.wrapper)),
-        }),
+      handle: (request) => allModes(deps, listings, request),
     }),
     handler({
       code: RequestCode.POP_ROLLBACK,
@@ -70,6 +70,33 @@ export function requestModeAdminHandlers(deps: RequestModeAdminDeps): Handler[] 
       handle: () => success(),
     }),
   ]
+}
+
+async function allModes(
+  { modes, store }: RequestModeAdminDeps,
+  listings: Listings<SetMessageRequestModeRequestBody>,
+  request: Request<unknown>,
+): Promise<Answer> {
+  const version = versionText(modes.dataVersion)
+  const logEnd = store.maxPhysicalOffset
+  const answer = isKnown(request.fields, version)
+    ? success()
+    : await listings.answer(request, {
+        rows: () => modes.all(),
+        bytesOf: ({ consumerGroup, topic }) => 60 + 2 * consumerGroup.length + topic.length,
+        encode: encodeModes,
+      })
+  return answerTable(request.fields, { version, logEnd, fullTable: () => answer })
+}
+
+function* encodeModes(rows: readonly SetMessageRequestModeRequestBody[]): Steps<Buffer> {
+  const byTopic: MessageRequestModeSerializeWrapper['messageRequestModeMap'] = new Map()
+  yield* forEachSteps(rows, (mode) => {
+    const groups = byTopic.get(mode.topic) ?? insert(byTopic, mode.topic, new Map())
+    groups.set(mode.consumerGroup, mode)
+  })
+  const body = { messageRequestModeMap: byTopic }
+  return yield* encodeBodySteps(MessageRequestModeSerializeWrapper, body)
 }
 
 function setMode(

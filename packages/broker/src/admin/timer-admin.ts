@@ -1,3 +1,5 @@
+import { mapSteps, type Steps } from '@apogee/base'
+import type { Clock } from '@apogee/env'
 import { type ExtFields, RequestCode, ResponseCode } from '@apogee/protocol'
 import {
   type Answer,
@@ -13,8 +15,10 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import { TIMER_DISABLED } from '../timer/timer-time.ts'
 import { answerTable, TIMER_PROGRESS_FIELD } from '../versions/table-version.ts'
+import { encodedAnswer } from './listings.ts'
 
 export interface TimerAdminDeps {
+  clock: Clock
   config: BrokerConfig
   timers: TimerMessageService
   store: MessageStore
@@ -63,12 +67,21 @@ function checkpoint({ config, store, timers }: TimerAdminDeps, fields: ExtFields
 }
 
 /** Answers with the number of waiting messages by topic, in the JSON of Apache's TimerMetrics. */
-function metrics({ config, timers }: TimerAdminDeps): Answer {
+function metrics({ clock, config, timers }: TimerAdminDeps): Answer | Promise<Answer> {
   if (!config.values.timerWheelEnable) return refuse(ResponseCode.SYSTEM_ERROR, TIMER_DISABLED)
   const { counter, stateVersion, timestamp } = timers.dataVersion
   const dataVersion = { counter, stateVersion, timestamp }
-  const timingCount = Object.fromEntries(timers.topics)
-  return success(Buffer.from(JSON.stringify({ dataVersion, timingCount })))
+  return encodedAnswer(clock, encodeMetrics(dataVersion, timers.topics))
+}
+
+function* encodeMetrics(version: object, topics: TimerMessageService['topics']): Steps<Buffer> {
+  const counts = yield* mapSteps(
+    topics,
+    ([topic, count]) => `${JSON.stringify(topic)}:${JSON.stringify(count)}`,
+  )
+  return Buffer.from(
+    `{"dataVersion":${JSON.stringify(version)},"timingCount":{${counts.join(',')}}}`,
+  )
 }
 
 /** Apache's broker can keep waiting messages in files (F) or in RocksDB (R). This broker always has the same engine. */

@@ -1,18 +1,17 @@
 import { auditedFields } from '@apogee/access'
-import { isMalformed, Malformed } from '@apogee/base'
+import { isMalformed, lazyMap } from '@apogee/base'
+import type { Clock } from '@apogee/env'
 import {
   ApogeeRequestCode,
   CreateTopicListRequestBody,
   CreateTopicListRequestHeader,
   CreateTopicRequestHeader,
-  DataVersion,
+  type DataVersion,
   DEDUPLICATED,
   DeleteTopicRequestHeader,
-  decodeBody,
   encodeBody,
-  encodeHeader,
+  encodeBodySteps,
   GetAllTopicConfigRequestHeader,
-  GetAllTopicConfigResponseHeader,
   GetTopicConfigRequestHeader,
   HeartbeatRequestHeader,
   isValidPerm,
@@ -55,14 +54,16 @@ import type { DeletedGroups } from '../subscription/deleted-groups.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import { removeTopics } from '../topic/remove-topics.ts'
 import type { RetryOwners } from '../topic/retry-owners.ts'
+import type { TopicConfig } from '../topic/topic-config.ts'
 import type { TopicConfigManager, TopicUpdate } from '../topic/topic-config-manager.ts'
 import { withDeletions } from '../topic/topic-deletions.ts'
-import { answerTable, versionText } from '../versions/table-version.ts'
-import { bodyOf, pageOf, whenSaved } from './admin-common.ts'
+import { bodyOf, whenSaved } from './admin-common.ts'
 import { deleteList } from './delete-list.ts'
 import type { FenceLog } from './fence/fence-log.ts'
+import { type TableFormat, TableSnapshots } from './table-snapshots.ts'
 
 export interface TopicAdminDeps {
+  clock: Clock
   config: BrokerConfig
   topics: TopicConfigManager
   retryOwners: RetryOwners
@@ -80,6 +81,18 @@ export interface TopicAdminDeps {
 
 const NO_VERSION: DataVersion = { stateVersion: 0, timestamp: 0, counter: 0 }
 
+const TOPIC_FORMAT: TableFormat<TopicConfig> = {
+  totalField: 'totalTopicNum',
+  encode: (rows, dataVersion) =>
+    encodeBodySteps(TopicConfigAndMappingSerializeWrapper, {
+      topicConfigTable: lazyMap(rows, (topic) => [topic.topicName, topic] as const),
+      dataVersion,
+      topicQueueMappingInfoMap: [],
+      topicQueueMappingDetailMap: [],
+      mappingDataVersion: NO_VERSION,
+    }),
+}
+
 /**
  * UPDATE_AND_CREATE_TOPIC (17), UPDATE_AND_CREATE_TOPIC_LIST (18), GET_ALL_TOPIC_CONFIG (21), DELETE_TOPIC_IN_BROKER (215),
  * GET_SYSTEM_TOPIC_LIST_FROM_BROKER (305), CLEAN_UNUSED_TOPIC (316), GET_TOPIC_CONFIG (351); Java: AdminBrokerProcessor. A
@@ -87,6 +100,7 @@ const NO_VERSION: DataVersion = { stateVersion: 0, timestamp: 0, counter: 0 }
  * at once.
  */
 export function topicAdminHandlers(deps: TopicAdminDeps): Handler[] {
+  const snapshots = new TableSnapshots(deps.topics, TOPIC_FORMAT, deps)
   return [
     handler({
       code: RequestCode.UPDATE_AND_CREATE_TOPIC,
@@ -111,7 +125,7 @@ export function topicAdminHandlers(deps: TopicAdminDeps): Handler[] {
       polledBySlaves: true,
       header: GetAllTopicConfigRequestHeader,
       handle: (request) =>
-        answerDeletionRecords(request.fields, deps) ?? versionedTopics(deps, request),
+        answerDeletionRecords(request.fields, deps) ?? allTopics(deps, snapshots, request),
     }),
     ...deletionHandlers(deps),
     handler({
@@ -267,44 +281,14 @@ function systemTopicProblem(deps: TopicAdminDeps, topic: string): string | null 
   return `The topic[${topic}] is conflict with system topic.`
 }
 
-function versionedTopics(
+async function allTopics(
   deps: TopicAdminDeps,
+  snapshots: TableSnapshots<TopicConfig>,
   request: Request<GetAllTopicConfigRequestHeader>,
-): Answer {
-  const answer = answerTable(request.fields, {
-    version: versionText(deps.topics.dataVersion),
-    logEnd: deps.store.maxPhysicalOffset,
-    fullTable: () => allTopics(deps, request),
-  })
+): Promise<Answer> {
+  const { dataVersion, topicSeq: first, maxTopicNum: max } = request.header
+  const answer = await snapshots.answer(request, { dataVersion, first, max })
   return withDeletions(request.fields, answer, deps)
-}
-
-function allTopics(deps: TopicAdminDeps, request: Request<GetAllTopicConfigRequestHeader>): Answer {
-  const { dataVersion, topicSeq, maxTopicNum } = request.header
-  const { enableSplitMetadata, splitMetadataSize } = deps.config.values
-  const page = pageOf(
-    deps.topics.all(),
-    'topicName',
-    deps.topics.dataVersion,
-    { dataVersion, first: topicSeq, max: maxTopicNum },
-    enableSplitMetadata ? splitMetadataSize : null,
-    parseVersion,
-  )
-  const body = encodeBody(TopicConfigAndMappingSerializeWrapper, {
-    topicConfigTable: new Map(page.map((topic) => [topic.topicName, topic])),
-    dataVersion: deps.topics.dataVersion,
-    topicQueueMappingInfoMap: new Map(),
-    topicQueueMappingDetailMap: new Map(),
-    mappingDataVersion: NO_VERSION,
-  })
-  const fields = encodeHeader(GetAllTopicConfigResponseHeader, { totalTopicNum: deps.topics.size })
-  return { code: ResponseCode.SUCCESS, fields, body }
-}
-
-/** Parses a data version that a header contains as JSON; `null` when it cannot be read. */
-export function parseVersion(text: string): DataVersion | null {
-  const version = decodeBody(DataVersion, Buffer.from(text, 'utf8'))
-  return version instanceof Malformed ? null : version
 }
 
 function updateTopics(deps: TopicAdminDeps, body: Buffer): Answer | Promise<Answer> {
@@ -318,7 +302,7 @@ function deleteTopics(deps: TopicAdminDeps, topics: readonly string[]): Answer |
     const illegal = blank ?? validateTopic(topic)?.detail ?? systemTopicProblem(deps, topic)
     if (illegal !== null) return refuse(ResponseCode.INVALID_PARAMETER, illegal)
   }
-  return deleteList(deps.config, topics, (topic) => deleteTopic(deps, topic))
+  return deleteList(deps, topics, (topic) => deleteTopic(deps, topic))
 }
 
 function deleteTopic(deps: TopicAdminDeps, topic: string): Answer | Promise<Answer> {

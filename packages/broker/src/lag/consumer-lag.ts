@@ -76,6 +76,11 @@ export interface QueueLag {
   readonly unknown: LagUnknown | null
 }
 
+export interface Reading {
+  readonly group: string
+  readonly topic: string
+}
+
 interface Place {
   readonly minOffset: number
   readonly maxOffset: number
@@ -141,7 +146,19 @@ export class ConsumerLag {
 
   /** Returns the topics that count for the lag of a group, with their retry topics. */
   topicsOf(group: string): string[] {
-    return this.counted(group, this.deps.offsets.whichTopicByConsumer(group))
+    return [...this.eachTopicOf(group)].filter((topic) => topic !== null)
+  }
+
+  /** Like `topicsOf`, for a walk in time slices. Null stands for a topic that does not count. */
+  *eachTopicOf(group: string): Generator<string | null> {
+    const deadLetters = dlqTopicOf(group)
+    for (const topic of this.deps.offsets.topicsOf(group)) {
+      // The offsets in these two topics are no progress of a consumer.
+      const isProgress = topic !== deadLetters && topic !== SystemTopic.GROUP_FENCE
+      yield isProgress && this.isRead(group, topic) ? topic : null
+      if (!isRetryTopic(topic)) yield* this.unreadRetryTopics(group, topic)
+    }
+    yield* this.unreadRetryTopics(group, null)
   }
 
   /** False for a deleted group. Its offsets may be kept for a new group of the same name, but it has no lag. */
@@ -149,19 +166,14 @@ export class ConsumerLag {
     return this.deps.groups.select(group) !== undefined || isSystemGroup(group)
   }
 
-  /** Returns `topicsOf` for all existing groups that have offsets. */
-  topicsOfAll(): Map<string, string[]> {
-    return new Map(this.topicsOfEach())
-  }
-
-  /** Like `topicsOfAll`, but does the work for a group only when the caller comes to it. */
-  *topicsOfEach(): Generator<[group: string, topics: string[]]> {
-    const byGroup = new Map<string, string[]>()
-    for (const { group, topic } of this.deps.offsets.all()) {
-      if (byGroup.get(group)?.push(topic) === undefined) byGroup.set(group, [topic])
-    }
-    for (const [group, topics] of byGroup) {
-      if (this.exists(group)) yield [group, this.counted(group, topics)]
+  /** Yields `eachTopicOf` for all existing groups that have offsets. */
+  *readings(): Generator<Reading | null> {
+    for (const group of this.deps.offsets.groups()) {
+      if (!this.exists(group)) {
+        yield null
+        continue
+      }
+      for (const topic of this.eachTopicOf(group)) yield topic === null ? null : { group, topic }
     }
   }
 
@@ -259,6 +271,7 @@ export class ConsumerLag {
     const { clock, expiry, offsets, stats } = this.deps
     const slices = new TimeSlices(clock)
     for (const { group, topic } of offsets.all()) {
+      if (slices.isOver()) await slices.next()
       if (expiry.ttlMsOf(topic) === 0 || !this.exists(group) || !this.isRead(group, topic)) continue
       for (const { committed, lag, queueId } of this.queuesOf(group, topic)) {
         if (lag > 0) await expiry.firstLive(topic, queueId, Math.max(0, committed))
@@ -266,28 +279,21 @@ export class ConsumerLag {
         if (unknown !== null) continue
         const end = expiry.floorOf(topic, queueId)
         stats.group(topic, group).countExpired(queueId, maxOffset - ready, end, clock.monotonicMs())
+        if (slices.isOver(2)) await slices.next()
       }
-      if (slices.isOver()) await slices.next()
     }
   }
 
-  private counted(group: string, withOffsets: readonly string[]): string[] {
-    const { retryOwners } = this.deps
-    // The offsets in these two topics are no progress of a consumer.
-    const others = [dlqTopicOf(group), SystemTopic.GROUP_FENCE]
-    const topics = new Set(
-      withOffsets.filter((name) => !others.includes(name) && this.isRead(group, name)),
-    )
-    // A group gets its first offset in a retry topic only when it reads there.
-    for (const origin of [null, ...withOffsets.filter((name) => !isRetryTopic(name))]) {
-      for (const { topicName } of retryOwners.of(group, origin)) {
-        if (topics.has(topicName)) continue
-        const queues = this.queuesOf(group, topicName)
-        if (queues.some(({ lag, unknown }) => lag > 0 || unknown === 'loading'))
-          topics.add(topicName)
-      }
-    }
-    return [...topics]
+  /** A group gets its first offset in a retry topic only when it reads there. */
+  private unreadRetryTopics(group: string, origin: string | null): string[] {
+    const { offsets, retryOwners } = this.deps
+    const hasLag = ({ lag, unknown }: QueueLag): boolean => lag > 0 || unknown === 'loading'
+    return retryOwners
+      .of(group, origin)
+      .map(({ topicName }) => topicName)
+      .filter(
+        (name) => !offsets.queryOffsets(group, name) && this.queuesOf(group, name).some(hasLag),
+      )
   }
 
   private queueOf(group: string, topic: string, queueId: number, floor?: number): QueueLag {
@@ -300,7 +306,10 @@ export class ConsumerLag {
       unknown = 'unreadable'
     }
     const { committed, maxOffset, minOffset, next, popQueue, pulled } = place
-    const held = new HeldMessages(popQueue, next, pulled, this.deps.clock.monotonicMs())
+    const held =
+      popQueue === undefined
+        ? NOTHING_HELD
+        : new HeldMessages(popQueue, next, pulled, this.deps.clock.monotonicMs())
     const delayed = this.delayedOf(group, topic, queueId)
     const ready = Math.max(0, maxOffset - pulled - held.ahead)
     const inflight = pulled - next + held.inflight
@@ -379,6 +388,8 @@ export class ConsumerLag {
     return delayed
   }
 }
+
+const NOTHING_HELD = new HeldMessages(undefined, 0, 0, 0)
 
 const NOWHERE: Place = {
   minOffset: 0,

@@ -1,4 +1,5 @@
-import type { Clock } from '@apogee/env'
+import { insert } from '@apogee/base'
+import type { Clock, TimeSlices } from '@apogee/env'
 import {
   type ConsumeStats,
   isLiteQueue,
@@ -15,6 +16,7 @@ import type { ConsumerLag, QueueLag } from './consumer-lag.ts'
 import { expiryAt, nearExpiry } from './unread-messages.ts'
 
 const EXPIRED_SHOWN_MS = 3_600_000
+const BATCH_QUEUES = 512
 
 export interface StatsOfDeps extends DeliveryLimits {
   config: BrokerConfig
@@ -32,20 +34,43 @@ export interface TopicLag {
 }
 
 /**
- * Returns the figures of a group in these topics, all of the same moment. Lite topics are added up in queue 0 of their
- * topic, because tools ask the NameServer for the route of each topic that an answer names.
+ * Yields the figures of a group in these topics, in at least one batch. The figures of a batch are of the same moment. Lite
+ * topics are added up in queue 0 of their topic, because tools ask the NameServer for the route of each topic that an answer
+ * names. Names may repeat, and null is skipped.
  */
-export function lagOfTopics(
+export async function* lagOfTopics(
   { lag, topics }: StatsOfDeps,
   group: string,
-  names: readonly string[],
-): TopicLag[] {
-  const byTopic = Map.groupBy(names, topicOfLiteQueue)
-  return [...byTopic].flatMap(([topic, parts]) => {
-    if (topics.select(topic) === undefined) return []
-    const lite = parts.filter(isLiteQueue).flatMap((name) => lag.queuesOf(group, name))
-    return [{ topic, queues: lite.length > 0 ? lite : lag.queuesOf(group, topic) }]
-  })
+  names: Iterable<string | null>,
+  slices: TimeSlices,
+): AsyncGenerator<TopicLag[]> {
+  const liteByTopic = new Map<string, Set<string>>()
+  for (const name of names) {
+    if (slices.isOver()) await slices.next()
+    if (name === null) continue
+    const topic = topicOfLiteQueue(name)
+    const lite = liteByTopic.get(topic) ?? insert(liteByTopic, topic, new Set())
+    if (isLiteQueue(name)) lite.add(name)
+  }
+  let batch: TopicLag[] = []
+  let size = 0
+  for (const [topic, lite] of liteByTopic) {
+    if (size >= BATCH_QUEUES) {
+      yield batch
+      await slices.next()
+      batch = []
+      size = 0
+    }
+    if (topics.select(topic) === undefined) continue
+    const queues = lite.size === 0 ? lag.queuesOf(group, topic) : []
+    for (const name of lite) {
+      if (queues.push(...lag.queuesOf(group, name)) % BATCH_QUEUES === 0) await slices.next()
+    }
+    batch.push({ topic, queues })
+    size += 1 + queues.length
+  }
+  yield batch
+  if (slices.isOver(size)) await slices.next()
 }
 
 /**
@@ -64,10 +89,12 @@ export async function consumeStatsOf(
   group: string,
   { queues, topic }: TopicLag,
   withFigures: boolean,
+  slices: TimeSlices,
 ): Promise<ConsumeStats> {
   const { brokerName } = deps.config.values
   const rows: { queueId: number; value: OffsetWrapper }[] = []
   for (const queue of queues) {
+    if (slices.isOver(2)) await slices.next()
     const value = await wrapperOf(deps, group, queue, withFigures)
     if (value.figures) value.figures.blockingOffset = await deps.lag.blockingOffset(group, queue)
     if (isLiteQueue(queue.topic) && rows.length > 0) rows[0]!.value = sumOf(rows[0]!.value, value)

@@ -1,7 +1,8 @@
-import type { Logger } from '@apogee/base'
-import { type Clock, TimeSlices } from '@apogee/env'
+import { type Logger, mapSteps, type Steps, sortSteps } from '@apogee/base'
+import { type Clock, inSlices, runInSlices, TimeSlices } from '@apogee/env'
 import {
   dlqTopicOf,
+  isRetryTopic,
   isSystemGroup,
   topicOfLiteQueue,
   type UnreadExpiry,
@@ -11,6 +12,7 @@ import {
 import type { DeletedRange, FileExpiry, MessageStore } from '@apogee/store'
 import type { MessageExpiry } from '../limits/message-expiry.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import type { QueueOffsets } from '../offset/queue-offsets.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { RetryOwners } from '../topic/retry-owners.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
@@ -114,7 +116,9 @@ export class UnreadMessages {
   /** Returns the groups that are about to lose messages, have lost some in the last day, or stand before a gap. */
   async report(): Promise<UnreadReport> {
     const all = new Map<string, UnreadGroup>()
+    const slices = new TimeSlices(this.deps.clock)
     for (const { behind, expiry, group, topic } of await this.survey()) {
+      if (slices.isOver()) await slices.next()
       const near = nearExpiry(expiry)
       if (near === undefined && behind === 0) continue
       all.set(`${topic}@${group}`, { group, topic, deleted: behind, expiry: near })
@@ -125,9 +129,11 @@ export class UnreadMessages {
       const known = all.get(key)
       all.set(key, { ...known, group, topic, deleted: Math.max(count, known?.deleted ?? 0) })
     }
-    const sorted = [...all.values()].sort(
+    const steps = sortSteps(
+      [...all.values()],
       (a, b) => (a.expiry?.inMs ?? DAY_MS) - (b.expiry?.inMs ?? DAY_MS) || b.deleted - a.deleted,
     )
+    const sorted = await inSlices(this.deps.clock, steps)
     return { groups: sorted.slice(0, NAMED_MAX), more: Math.max(0, sorted.length - NAMED_MAX) }
   }
 
@@ -152,7 +158,7 @@ export class UnreadMessages {
 
   private count(range: DeletedRange, done: () => void): void {
     if (!this.isMaster) return done()
-    const { clock, store } = this.deps
+    const { clock, offsets, store } = this.deps
     const found = new Map<string, UnreadLoss>()
     const examine = ({ group, offset, queueId, topic }: Place): void => {
       const count = store.retention.countDeleted(topic, queueId, offset, range)
@@ -162,22 +168,28 @@ export class UnreadMessages {
       const atMs = clock.monotonicMs()
       found.set(`${name}@${group}`, { topic: name, group, count: before + count, atMs })
     }
-    // The offsets are copied at once, because a consumer that meets the gap moves its offset over it.
-    void this.inTurns([...this.places()], examine, () => {
-      this.record(found)
-      done()
+    // A consumer that meets the gap moves its offset over it, so the offsets from before its commit are kept.
+    const kept = new Map<QueueOffsets, ReadonlyMap<number, number>>()
+    offsets.beforeCommit = (changing) => {
+      if (!kept.has(changing)) kept.set(changing, new Map(changing.entries()))
+    }
+    void this.inTurns(this.places(kept), examine, () => {
+      offsets.beforeCommit = null
+      runInSlices(clock, this.record(found), done)
     })
   }
 
-  private record(found: ReadonlyMap<string, UnreadLoss>): void {
-    for (const [key, loss] of found) {
+  private *record(found: ReadonlyMap<string, UnreadLoss>): Steps {
+    const losses = yield* mapSteps(found.values(), (loss) => loss)
+    const sorted = yield* sortSteps(losses, (a, b) => b.count - a.count)
+    for (const loss of losses.slice(-LOSSES_MAX)) {
+      const key = `${loss.topic}@${loss.group}`
       const before = this.lost.get(key)?.count ?? 0
       this.lost.delete(key)
       this.lost.set(key, { ...loss, count: before + loss.count })
       if (this.lost.size > LOSSES_MAX) this.lost.delete(this.lost.keys().next().value!)
     }
-    const worst = [...found.values()].sort((a, b) => b.count - a.count).slice(0, NAMED_MAX)
-    for (const { count, group, topic } of worst) {
+    for (const { count, group, topic } of sorted.slice(0, NAMED_MAX)) {
       this.deps.log.warn(
         { event: 'unread_messages_deleted', topic, group, count, groups: found.size },
         'Retention has deleted messages that a consumer group had not read',
@@ -185,35 +197,42 @@ export class UnreadMessages {
     }
   }
 
-  /** Yields the offset of each group in each queue of the topics that it reads; −1 where it has none. */
-  private *places(): Generator<Place> {
-    const { lag, offsets, retryOwners, topics } = this.deps
+  /**
+   * Yields the offset of each group in each queue of the topics that it reads; −1 where it has none. The offsets in `kept`
+   * replace the current ones. Null stands for an entry that is skipped.
+   */
+  private *places(
+    kept: ReadonlyMap<QueueOffsets, ReadonlyMap<number, number>> = new Map(),
+  ): Generator<Place | null> {
+    const { expiry, lag, offsets, retryOwners, topics } = this.deps
     const withOffsets = new Set<string>()
-    for (const { group, offsets: ofQueues, topic } of offsets.all()) {
+    for (const { group, offsets: current, topic } of offsets.all()) {
+      yield null
       if (isSystemGroup(group) || topic === dlqTopicOf(group) || !lag.isRead(group, topic)) continue
-      if (!lag.exists(group)) continue
-      withOffsets.add(`${topic}@${group}`)
+      if (!lag.exists(group) || kept.get(current)?.size === 0) continue
+      if (isRetryTopic(topic)) withOffsets.add(`${topic}@${group}`)
       // A lite topic has one queue, and no configuration.
       const count = topics.select(topic)?.readQueueNums ?? 1
       for (let queueId = 0; queueId < count; queueId++) {
-        const offset = Math.max(ofQueues.get(queueId), this.deps.expiry.floorOf(topic, queueId))
-        yield { topic, group, queueId, offset }
+        const committed = (kept.get(current) ?? current).get(queueId) ?? -1
+        yield { topic, group, queueId, offset: Math.max(committed, expiry.floorOf(topic, queueId)) }
       }
     }
     // A group gets its first offset in a retry topic only when it reads there.
-    for (const { config, group } of retryOwners.all()) {
-      const topic = config.topicName
-      if (withOffsets.has(`${topic}@${group}`)) continue
-      withOffsets.add(`${topic}@${group}`)
-      for (let queueId = 0; queueId < config.readQueueNums; queueId++) {
-        yield { topic, group, queueId, offset: -1 }
+    for (const { readQueueNums, topicName: topic } of topics.all()) {
+      yield null
+      for (const group of new Set(retryOwners.ownersOf(topic).map((owner) => owner.group))) {
+        if (withOffsets.has(`${topic}@${group}`)) continue
+        for (let queueId = 0; queueId < readQueueNums; queueId++) {
+          yield { topic, group, queueId, offset: -1 }
+        }
       }
     }
   }
 
   /** Examines the places over as many turns of the event loop as they need. With few places, `done` is called at once. */
   private async inTurns(
-    places: Iterable<Place>,
+    places: Iterable<Place | null>,
     examine: (place: Place) => void,
     done?: () => void,
   ): Promise<void> {
@@ -222,6 +241,7 @@ export class UnreadMessages {
     for (const place of places) {
       if (slices.isOver()) await slices.next()
       if (this.isStopped) break
+      if (place === null) continue
       try {
         examine(place)
       } catch (err) {

@@ -29,6 +29,7 @@ import { groupLabels, LagNumbers } from './lag-numbers.ts'
 import { popNumbers } from './pop-numbers.ts'
 import { replicationNumbers } from './replication-numbers.ts'
 import { versionDesc } from './runtime-info.ts'
+import { SeriesLimits } from './series-limits.ts'
 import { probeStableAddress } from './stable-address-probe.ts'
 import { unreadNumbers } from './unread-numbers.ts'
 
@@ -56,6 +57,8 @@ type Labels = Record<string, string>
 /** Apache's broker has these labels on all metrics of its store, and on those of the timer. */
 const STORAGE: Labels = { storage_type: 'local', storage_medium: 'disk' }
 
+/** A scrape waits this long for the choice of its series, and then uses the previous choice. */
+const CHOOSE_MS = 4000
 /** A scrape waits for the disk for so long at most. */
 const REFRESH_MS = 4000
 /** A refresh begins no read of a message after this time. The next refresh goes on with the others. */
@@ -71,10 +74,12 @@ export class BrokerMetrics {
   private readonly deps: BrokerMetricsDeps
   private readonly common: Labels
   private readonly lag: LagNumbers
+  private readonly limits: SeriesLimits
   private readonly syncs = new LatencyHistogram(SYNC_BOUNDS_S)
   /** Read from disk by `refresh`. */
   private earliestStoreTime = -1
   private outlooks: readonly UnreadOutlook[] = []
+  private choosing: Promise<boolean> | null = null
   private refreshing: Promise<boolean> | null = null
   private refreshFailures = 0
   private probing: Promise<void> | null = null
@@ -84,6 +89,7 @@ export class BrokerMetrics {
     const { brokerClusterName, brokerName } = deps.config.values
     this.deps = deps
     this.lag = new LagNumbers(deps)
+    this.limits = new SeriesLimits(deps, () => this.outlooks)
     this.common = { cluster: brokerClusterName, node_type: 'broker', node_id: brokerName }
     deps.store.commitLog.onSynced = (tookMs) => this.syncs.add(tookMs / 1000)
   }
@@ -98,6 +104,10 @@ export class BrokerMetrics {
       this.isAddressUp = isUp
       this.probing = null
     })
+    this.choosing ??= this.choose().finally(() => {
+      this.choosing = null
+    })
+    if (!(await within(this.deps.clock, CHOOSE_MS, this.choosing, false))) this.refreshFailures++
     this.refreshing ??= this.read().finally(() => {
       this.refreshing = null
     })
@@ -108,8 +118,7 @@ export class BrokerMetrics {
 
   /**
    * The current metrics. Values that need the disk are as old as the last `refresh`. `isServing` is false while the broker
-   * sends producers to other brokers. The caller may let the event loop run between two values: tables are therefore copied
-   * before a walk, in which a name that is deleted and made again would come twice.
+   * sends producers to other brokers. The caller may let the event loop run between two values.
    */
   *collect(isServing: boolean): Generator<MetricSample> {
     for (const [name, value] of healthNumbers(this.deps, isServing)) {
@@ -131,9 +140,16 @@ export class BrokerMetrics {
     yield* this.storage()
     yield* this.replication()
     yield* this.rpc()
+    yield* this.leftOut()
     for (const sample of this.deps.users.service?.metrics() ?? accessMetrics(null)) {
       yield this.one(sample.name, sample.type, sample.labels, sample.value)
     }
+  }
+
+  private async choose(): Promise<boolean> {
+    await this.limits.choose()
+    await this.lag.readings.choose(this.deps.clock)
+    return true
   }
 
   /** Resolves to whether everything could be read. */
@@ -145,6 +161,7 @@ export class BrokerMetrics {
       await transactions.refresh()
       await this.lag.refresh(endMs)
       this.outlooks = await this.deps.unread.survey()
+      await this.limits.retention.choose(clock)
       return true
     } catch {
       return false
@@ -152,9 +169,17 @@ export class BrokerMetrics {
   }
 
   private *retention(): Generator<MetricSample> {
-    const outlooks = actsAsMaster(this.deps) ? this.outlooks : []
+    const outlooks = actsAsMaster(this.deps) ? this.limits.retention.entries() : []
     for (const { labels, name, type, value } of unreadNumbers(this.deps.unread, outlooks)) {
       yield this.one(name, type, labels, value)
+    }
+  }
+
+  private *leftOut(): Generator<MetricSample> {
+    const { connections, deliveries, retention, throttled, topics } = this.limits
+    const lists = { topics, lag: this.lag.readings, deliveries, connections, throttled, retention }
+    for (const [kind, { leftOut }] of Object.entries(lists)) {
+      yield this.one('apogee_metrics_left_out', 'gauge', { kind }, leftOut)
     }
   }
 
@@ -176,8 +201,7 @@ export class BrokerMetrics {
   }
 
   private *traffic(): Generator<MetricSample> {
-    const { stats, topics } = this.deps
-    for (const { counters, maxSendTps, topicName: topic } of Array.from(topics.all())) {
+    for (const { counters, maxSendTps, topicName: topic } of this.limits.topics.entries()) {
       if (counters.putNums.times === 0) continue
       const labels = { topic, is_system: String(isSystemTopic(topic)) }
       yield this.one('rocketmq_messages_in_total', 'counter', labels, counters.putNums.total)
@@ -185,25 +209,26 @@ export class BrokerMetrics {
       if (maxSendTps === 0 && counters.throttled === 0) continue
       yield this.one('apogee_send_throttled_messages_total', 'counter', labels, counters.throttled)
     }
-    for (const [consumer_group, { waits }] of Array.from(this.deps.receiveLimits.limits)) {
+    for (const consumer_group of this.limits.throttled.entries()) {
+      const waits = this.deps.receiveLimits.limits.get(consumer_group)?.waits
+      if (waits === undefined) continue
       yield this.one('apogee_consumer_throttled_total', 'counter', { consumer_group }, waits)
     }
-    for (const [topic, groups] of Array.from(stats.allGroups())) {
-      for (const [group, { expired, getNums, getSize }] of Array.from(groups)) {
-        const labels = groupLabels(topic, group)
-        if (expired !== null) {
-          const total = [...expired.values()].reduce((sum, { count }) => sum + count, 0)
-          yield this.one('apogee_consumer_expired_messages_total', 'counter', labels, total)
-        }
-        if (getNums.times === 0) continue
-        yield this.one('rocketmq_messages_out_total', 'counter', labels, getNums.total)
-        yield this.one('rocketmq_throughput_out_total', 'counter', labels, getSize.total)
+    for (const { counters, group, topic } of this.limits.deliveries.entries()) {
+      const { expired, getNums, getSize } = counters
+      const labels = groupLabels(topic, group)
+      if (expired !== null) {
+        const total = [...expired.values()].reduce((sum, { count }) => sum + count, 0)
+        yield this.one('apogee_consumer_expired_messages_total', 'counter', labels, total)
       }
+      if (getNums.times === 0) continue
+      yield this.one('rocketmq_messages_out_total', 'counter', labels, getNums.total)
+      yield this.one('rocketmq_throughput_out_total', 'counter', labels, getSize.total)
     }
   }
 
   private *sizes(): Generator<MetricSample> {
-    for (const { counters, topicName: topic } of Array.from(this.deps.topics.all())) {
+    for (const { counters, topicName: topic } of this.limits.topics.entries()) {
       if (counters.sizes === null) continue
       const labels = { topic, is_system: String(isSystemTopic(topic)) }
       const sum = counters.putSize.total
@@ -227,7 +252,9 @@ export class BrokerMetrics {
     for (const [labels, count] of producers.entries()) {
       yield this.one('rocketmq_producer_connections', 'gauge', labels, count)
     }
-    for (const [group, info] of Array.from(this.deps.consumers.all())) {
+    for (const group of this.limits.connections.entries()) {
+      const info = this.deps.consumers.get(group)
+      if (info === undefined) continue
       const consumers = new Tally()
       const mode = info.mode.consumeType === 'CONSUME_ACTIVELY' ? 'pull' : 'push'
       const is_system = String(isSystemGroup(group))
@@ -242,9 +269,8 @@ export class BrokerMetrics {
   }
 
   private *transactions(): Generator<MetricSample> {
-    const { topics, transactions } = this.deps
-    for (const [topic, counts] of transactions.counters.topics) {
-      if (topics.select(topic) === undefined) continue
+    const { transactions } = this.deps
+    for (const [topic, counts] of this.ofListedTopics(transactions.counters.topics)) {
       const { committed, finish, rolledBack } = counts
       const labels = { topic }
       yield this.one('rocketmq_commit_messages_total', 'counter', labels, committed)
@@ -254,8 +280,9 @@ export class BrokerMetrics {
       const name = 'rocketmq_finish_message_latency_milliseconds'
       yield* this.histogram(name, labels, bounds, finish.counts, sum)
     }
-    for (const [topic, count] of actsAsMaster(this.deps) ? transactions.halfMessages() : []) {
-      if (topics.select(topic) === undefined) continue
+    for (const [topic, count] of actsAsMaster(this.deps)
+      ? this.ofListedTopics(transactions.halfMessages())
+      : []) {
       yield this.one('rocketmq_half_messages', 'gauge', { topic }, count)
     }
     const { checksSent, discarded } = transactions.counters
@@ -265,9 +292,7 @@ export class BrokerMetrics {
 
   private *timers(): Generator<MetricSample> {
     const timers = actsAsMaster(this.deps) ? this.deps.timers : noTimers(this.deps.timers)
-    for (const [topic, { count }] of timers.topics) {
-      // The timers of a deleted topic are dropped only when they are due.
-      if (this.deps.topics.select(topic) === undefined) continue
+    for (const [topic, { count }] of this.ofListedTopics(timers.topics)) {
       const labels = { ...STORAGE, topic }
       yield this.one('rocketmq_timing_messages', 'gauge', labels, Math.max(0, count))
     }
@@ -290,8 +315,17 @@ export class BrokerMetrics {
     yield* this.histogram('apogee_timer_late_milliseconds', {}, bounds, counts, sum)
   }
 
+  /** Yields the entries of the topics that get series. Timers and transactions can outlive a deleted topic. */
+  private *ofListedTopics<T>(byTopic: ReadonlyMap<string, T>): Generator<[string, T]> {
+    if (byTopic.size === 0) return
+    for (const { topicName } of this.limits.topics.entries()) {
+      const value = byTopic.get(topicName)
+      if (value !== undefined) yield [topicName, value]
+    }
+  }
+
   private *timersOfTopics(): Generator<MetricSample> {
-    for (const { counters, topicName: topic } of Array.from(this.deps.topics.all())) {
+    for (const { counters, topicName: topic } of this.limits.topics.entries()) {
       if (counters.timers === null) continue
       const { delays, delivered, stored } = counters.timers
       const labels = { ...STORAGE, topic }
@@ -303,8 +337,8 @@ export class BrokerMetrics {
   }
 
   private *deduplication(): Generator<MetricSample> {
-    const { clock, recentSends, topics } = this.deps
-    for (const { counters, dedup, topicName: topic } of Array.from(topics.all())) {
+    const { clock, recentSends } = this.deps
+    for (const { counters, dedup, topicName: topic } of this.limits.topics.entries()) {
       if (dedup === null) continue
       const windowMs = Math.min(dedup.windowMs, clock.monotonicMs() - recentSends.table.evictedMs)
       yield this.one('apogee_dedup_duplicates_total', 'counter', { topic }, counters.duplicates!)

@@ -1,9 +1,11 @@
 import { type Clock, TimeSlices } from '@apogee/env'
 import { isRetryTopic, isSystemGroup, isSystemTopic } from '@apogee/protocol'
-import type { ConsumerLag, QueueLag } from '../lag/consumer-lag.ts'
+import type { ConsumerLag, QueueLag, Reading } from '../lag/consumer-lag.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import { actsAsMaster } from './health-numbers.ts'
+import { READINGS_MAX, readingKey } from './series-limits.ts'
+import { Shortlist } from './shortlist.ts'
 
 /** Most series of single queues in one scrape. A broker can have offsets for a million queues. */
 const QUEUE_SERIES_MAX = 10_000
@@ -28,6 +30,8 @@ export interface LagNumber {
 export class LagNumbers {
   /** How often a queue could not be loaded. */
   failures = 0
+  /** If there are too many pairs of group and topic, those with the largest lags. */
+  readonly readings: Shortlist<Reading>
   private readonly lag: ConsumerLag
   private readonly isMaster: () => boolean
   private readonly clock: Clock
@@ -42,6 +46,12 @@ export class LagNumbers {
     this.deleted = deleted
     this.lag = lag
     this.clock = clock
+    this.readings = new Shortlist({
+      max: READINGS_MAX,
+      all: () => (this.isMaster() ? lag.readings() : []),
+      keyOf: readingKey,
+      rankOf: ({ group, topic }) => rankOf(lag.queuesOf(group, topic)),
+    })
   }
 
   /** Reads the ages of the oldest unfinished messages. It begins no read after the monotonic time `endMs`. */
@@ -51,9 +61,15 @@ export class LagNumbers {
     const storeTimes = new Map<string, number>()
     const slices = new TimeSlices(this.clock)
     for (const { group, queues, topic } of this.all()) {
-      const times = await Promise.all(queues.map((one) => this.oldestOf(one, storeTimes, endMs)))
-      oldestMs.set(`${topic}@${group}`, Math.min(...times))
-      if (slices.isOver()) await slices.next()
+      const behind = queues.filter(({ lag }) => lag > 0)
+      if (behind.length > 0) {
+        const times = await Promise.all(behind.map((one) => this.oldestOf(one, storeTimes, endMs)))
+        oldestMs.set(
+          `${topic}@${group}`,
+          times.reduce((a, b) => Math.min(a, b)),
+        )
+      }
+      if (slices.isOver(1 + queues.length)) await slices.next()
     }
     // Metrics can be collected while this method waits for the disk.
     this.oldestMs = oldestMs
@@ -81,12 +97,10 @@ export class LagNumbers {
 
   private *all(): Generator<{ group: string; topic: string; queues: QueueLag[] }> {
     if (!this.isMaster()) return
-    for (const [group, topics] of this.lag.topicsOfEach()) {
-      for (const topic of topics) {
-        // The event loop runs between two steps, so the role can change.
-        if (!this.isMaster()) return
-        yield { group, topic, queues: this.lag.queuesOf(group, topic) }
-      }
+    for (const { group, topic } of this.readings.entries()) {
+      // The event loop runs between two steps, so the role can change.
+      if (!this.isMaster()) return
+      if (this.lag.exists(group)) yield { group, topic, queues: this.lag.queuesOf(group, topic) }
     }
   }
 
@@ -128,6 +142,12 @@ export class LagNumbers {
     if (oldestMs >= 0) read.set(key, oldestMs)
     return oldestMs
   }
+}
+
+/** An unknown lag matters more than none, and less than any that is known. */
+function rankOf(queues: readonly QueueLag[]): number {
+  if (queues.some(({ unknown }) => unknown !== null)) return 0.5
+  return queues.reduce((sum, { lag }) => sum + lag, 0)
 }
 
 export function groupLabels(topic: string, group: string): Record<string, string> {

@@ -13,7 +13,7 @@ export interface UnreadNumber {
 /** The metrics about retention and unread messages. Groups that keep up have no series. */
 export function* unreadNumbers(
   unread: UnreadMessages,
-  outlooks: readonly UnreadOutlook[],
+  outlooks: Iterable<UnreadOutlook>,
 ): Generator<UnreadNumber> {
   const counted = new Set<string>()
   for (const { count, group, topic } of unread.losses()) {

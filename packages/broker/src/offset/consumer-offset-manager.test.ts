@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import { silentLogger } from '@apogee/base'
+import { runSteps, silentLogger } from '@apogee/base'
 import { fc } from '@apogee/base/testing/fast-check'
 import { ManualClock } from '@apogee/env/testing'
 import { BrokerConfig } from '../config/broker-config.ts'
@@ -66,7 +66,7 @@ test('the lowest offset of all groups leaves out some groups and what lies befor
   offsets.commitOffset('b', 't', 0, 3)
   offsets.commitOffset('c', 't', 0, 1)
   offsets.commitOffset('c', 't', 1, 1)
-  const lowest = offsets.queryMinOffsetInAllGroup('t', new Set(['c']), () => 4)
+  const lowest = runSteps(offsets.queryMinOffsetInAllGroup('t', new Set(['c']), () => 4))
   deepEqual([...lowest], [[0, 5]])
 })
 

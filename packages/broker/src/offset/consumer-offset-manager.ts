@@ -1,4 +1,4 @@
-import { insert, type Logger } from '@apogee/base'
+import { insert, type Logger, type Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { ExtFields } from '@apogee/protocol'
 import type { Answer } from '@apogee/remoting'
@@ -277,15 +277,16 @@ export class ConsumerOffsetManager {
   }
 
   /** The lowest offset of each queue over all groups but `withoutGroups`. Offsets below `minOffset` are left out. */
-  queryMinOffsetInAllGroup(
+  *queryMinOffsetInAllGroup(
     topic: string,
     withoutGroups: ReadonlySet<string>,
     minOffset: (queueId: number) => number,
-  ): Map<number, number> {
+  ): Steps<Map<number, number>> {
     const lowest = new Map<number, number>()
     for (const [group, offsets] of this.committed.get(topic) ?? []) {
       if (withoutGroups.has(group)) continue
       for (const [queueId, offset] of offsets.entries()) {
+        yield
         if (offset < minOffset(queueId)) continue
         lowest.set(queueId, Math.min(offset, lowest.get(queueId) ?? offset))
       }

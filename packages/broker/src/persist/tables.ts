@@ -87,18 +87,6 @@ export function groupTable(groups: SubscriptionGroupManager): PersistedTable {
   }
 }
 
-/** Returns all groups in the form for files and for other brokers. */
-export function groupWrapper(groups: SubscriptionGroupManager): SubscriptionGroupWrapper {
-  const forbidden = [...groups.allForbidden()].map(
-    ([group, topics]) => [group, new Map(topics)] as const,
-  )
-  return {
-    subscriptionGroupTable: new Map([...groups.all()].map((group) => [group.groupName, group])),
-    forbiddenTable: new Map(forbidden),
-    dataVersion: groups.dataVersion,
-  }
-}
-
 /** config/consumerOffset.json. */
 export function offsetTable(offsets: ConsumerOffsetManager): PersistedTable {
   return {

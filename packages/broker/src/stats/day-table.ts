@@ -1,3 +1,5 @@
+import type { Steps } from '@apogee/base'
+
 const SAMPLES_KEPT = 24 * 60
 /** Each series takes 5.6 KiB. */
 export const SERIES_MAX = 150
@@ -8,20 +10,20 @@ export class DayTable {
   private readonly totals = new Float32Array(SAMPLES_KEPT).fill(NaN)
   private readonly series = new Map<string, Float32Array>()
   /** The series of all other names: 0, or unknown where a value was left out. */
-  private readonly others = new Float32Array(SAMPLES_KEPT)
+  private readonly others = new Float32Array(SAMPLES_KEPT);
 
   /** Stores a sample. A name without an entry has the value 0. */
-  add(minute: number, total: number, values: ReadonlyMap<string, number>): void {
+  *add(minute: number, total: number, values: ReadonlyMap<string, number>): Steps {
     const { others, series } = this
     const at = minute % SAMPLES_KEPT
     this.minutes[at] = minute
     this.totals[at] = total
     others[at] = 0
     for (const [name, ring] of series) ring[at] = values.get(name) ?? 0
-    const peakOf = (ring: Float32Array): number => ring.reduce((a, b) => Math.max(a, b || 0), 0)
     const ranked = Array.from(series, ([name, ring]) => ({ name, ring, peak: peakOf(ring) }))
     ranked.sort((a, b) => b.peak - a.peak)
     for (const [name, value] of values) {
+      yield
       if (series.has(name)) continue
       // The factor keeps names with similar values from replacing each other.
       if (series.size === SERIES_MAX && value > 2 * (ranked.at(-1)?.peak ?? Infinity)) {
@@ -47,4 +49,8 @@ export class DayTable {
   isLeftOut(name: string | null): boolean {
     return name !== null && (this.series.get(name) ?? this.others).includes(NaN)
   }
+}
+
+function peakOf(ring: Float32Array): number {
+  return ring.reduce((a, b) => Math.max(a, b || 0), 0)
 }

@@ -17,6 +17,9 @@ export interface GroupList {
 }
 export const GroupList: BodyCodec<GroupList> = record<GroupList>({ groupList: list(text()) })
 
+/** Apogee only: see ONLY_LISTED_FIELD. */
+export const NameList: BodyCodec<string[]> = list(text())
+
 /** A table of strings: REGISTER_BROKER (103), GET_KVLIST_BY_NAMESPACE (219), GET_BROKER_RUNTIME_INFO (28). */
 export interface KVTable {
   table: Map<string, string>

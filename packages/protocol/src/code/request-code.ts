@@ -207,6 +207,8 @@ export const ApogeeRequestCode = {
    * may be empty although more records follow.
    */
   LIST_WAITING_MESSAGES: 0x4172,
+  /** Returns the TopicTraffic of every topic that has messages or groups. */
+  GET_TOPIC_TRAFFIC: 0x4173,
   /** Servers exchange their users and rules. The package `access` defines the encrypted body. */
   SYNC_USERS: 0x4180,
   /** Takes an ExplainAccessHeader, and returns an AccessExplanation. Asking about another user needs Cluster Get. */
