@@ -54,8 +54,8 @@ export class GroupAdmin extends GroupOperations {
   }
 
   /**
-   * Returns every group with its lag in each topic, sorted by name. Unlike `list`, it sends at most three requests to
-   * each broker, however many groups there are; a lag that would require more requests is returned as a lower bound.
+   * Returns every group with its lag in each topic, sorted by name. It sends no request for a single group: a lag that
+   * would require one is returned as a lower bound.
    */
   overview(where: Where = {}): Promise<Answers<GroupOverview>> {
     return groupOverviews(this.deps, where)

@@ -1,11 +1,18 @@
-import { DLQ_GROUP_TOPIC_PREFIX, isRetryTopic, KVTable, RequestCode } from '@apogee/protocol'
+import {
+  type ConsumeStats,
+  DLQ_GROUP_TOPIC_PREFIX,
+  isRetryTopic,
+  KVTable,
+  RequestCode,
+} from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
-import { tryEach } from './answers.ts'
+import { inParallel, tryEach } from './answers.ts'
 import type { ClientOperations } from './client-operations.ts'
 import type { DeadLetterOperations } from './dead-letters/dead-letter-operations.ts'
-import { type GroupLag, lagOf, type QueueLag, totalsOf } from './group-lag.ts'
+import { consumeStatsAt, type GroupLag, lagOf, type QueueLag, totalsOf } from './group-lag.ts'
 import { isBuiltInGroup } from './group-operations.ts'
-import type { GroupSumsDeps } from './group-sums.ts'
+import { type GroupSumsDeps, sumsAt } from './group-sums.ts'
+import { mayHaveMessages, trafficOf } from './topic/topic-traffic.ts'
 
 export type BacklogDeps = GroupSumsDeps & {
   readonly clients: ClientOperations
@@ -15,11 +22,14 @@ type BacklogKind = 'unread' | 'inflight' | 'retries' | 'scheduled' | 'transactio
 /** The messages that a master has yet to deliver. A pull consumer's delayed retry also counts as scheduled. */
 export type BrokerBacklog = Record<BacklogKind, number>
 
+/** If more groups are behind, all groups are read in pages. */
+const SINGLE_REQUESTS_MAX = 1000
+
 /** Rejects with a retriable error while a figure is unknown. */
 export async function backlogOf(
   { brokers, clients, cluster, transport }: BacklogDeps,
   brokerName: string,
-): Promise<{ stage: number; backlog: BrokerBacklog; lags: GroupLag[] }> {
+): Promise<{ stage: number; backlog: BrokerBacklog; lags: GroupLag[]; read: Set<string> }> {
   const master = (await cluster.targets({ brokerName }))[0]!
   const { address } = master
   const header = { withUnread: 'boolean' } as const
@@ -36,7 +46,7 @@ export async function backlogOf(
     if (key === 'timerCongestNum' || key === 'timerOffsetBehind') backlog.scheduled += value
     if (key === 'openTransactions') backlog.transactions = value
   }
-  const groups = (await brokers.consumeStats(address)).consumeStatsList.flatMap((one) => [...one])
+  const { groups, read } = await groupsBehind({ brokers, transport }, address)
   const lags: GroupLag[] = []
   for (const [group, all] of groups) {
     if (isBuiltInGroup(group)) continue
@@ -54,7 +64,34 @@ export async function backlogOf(
     backlog.inflight += inflight
     backlog.retries += waiting
   }
-  return { stage: Number(table.get('retirementStage')), backlog, lags }
+  return { stage: Number(table.get('retirementStage')), backlog, lags, read }
+}
+
+/** Returns the queues of at least the groups that may have lag, and the topics that any group reads. */
+async function groupsBehind(
+  deps: Pick<BacklogDeps, 'brokers' | 'transport'>,
+  address: string,
+): Promise<{ groups: [string, ConsumeStats[]][]; read: Set<string> }> {
+  const read = new Set<string>()
+  const behind: string[] = []
+  for (const { group, topics } of (await sumsAt(deps, address, { forList: true })).values()) {
+    if (isBuiltInGroup(group)) continue
+    const begun = topics.filter(({ hasOffsets }) => hasOffsets)
+    for (const { topic } of begun) read.add(topic)
+    if (begun.some(({ isExact, lag }) => lag > 0 || !isExact)) behind.push(group)
+  }
+  if (behind.length > SINGLE_REQUESTS_MAX) {
+    const { consumeStatsList } = await deps.brokers.consumeStats(address)
+    return { groups: consumeStatsList.flatMap((one) => [...one]), read }
+  }
+  const groups = await inParallel(
+    behind,
+    async (consumerGroup): Promise<[string, ConsumeStats[]]> => [
+      consumerGroup,
+      [await consumeStatsAt(deps.transport, address, { consumerGroup })],
+    ],
+  )
+  return { groups, read }
 }
 
 /**
@@ -68,14 +105,14 @@ function deliverable(queue: QueueLag, isBroadcasting: boolean): QueueLag {
 }
 
 export async function lossWarnings(
-  { deadLetters, topics }: BacklogDeps,
+  { cluster, deadLetters, topics, transport }: BacklogDeps,
   name: string,
-  lags: readonly GroupLag[],
+  { lags, read }: { lags: readonly GroupLag[]; read: ReadonlySet<string> },
 ): Promise<string[]> {
-  const read = new Set(lags.flatMap((lag) => lag.queues).map((one) => !one.unknown && one.topic))
+  const traffic = await trafficOf(transport, await cluster.targets({ brokerName: name }))
   const hosted = (await topics.list()).results.filter(({ brokers }) => brokers.includes(name))
   const { problems, results } = await tryEach(
-    hosted,
+    hosted.filter(({ topic }) => mayHaveMessages(traffic, topic)),
     ({ topic }) => topic,
     async ({ kind, topic }) => {
       if (kind === 'dlq') {
@@ -83,11 +120,12 @@ export async function lossWarnings(
         const isOpen = parts.some((one) => one.queue.queue.brokerName === name && one.offsets.size)
         return isOpen ? `${topic} has open dead letters.` : []
       }
-      const queues =
-        kind === 'normal' && !read.has(topic) ? (await topics.stats(topic)).results : []
-      const isUnread = queues.some(
-        (one) => one.brokerName === name && one.maxOffset > one.minOffset,
-      )
+      if (kind !== 'normal' || read.has(topic)) return []
+      const isUnread =
+        traffic !== null ||
+        (await topics.stats(topic)).results.some(
+          (one) => one.brokerName === name && one.maxOffset > one.minOffset,
+        )
       return isUnread ? `${topic} has messages that no group reads.` : []
     },
   )

@@ -14,12 +14,12 @@ import {
   SettingDescriptions,
   ViewBrokerStatsDataRequestHeader,
 } from '@apogee/protocol'
-import { type AdminTransport, bodyOf } from '../transport/admin-transport.ts'
+import type { AdminTransport } from '../transport/admin-transport.ts'
 import { type Answers, askServers, orNull } from './answers.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
 import { expectMembers } from './missing-members.ts'
 import { configAt, requireApplied } from './server-config.ts'
-import { TABLE_LIMITS } from './table-pages.ts'
+import { readPages, rowsByName } from './table-pages.ts'
 import type { BrokerTarget, Where } from './where.ts'
 
 /** The answer of one broker. */
@@ -145,27 +145,47 @@ export class BrokerOperations {
   }
 
   /**
-   * Returns the progress of every group on one broker (GET_BROKER_CONSUME_STATS). The timeout is 30 s, because the
-   * response can be large.
+   * Returns the progress of every group on one broker (GET_BROKER_CONSUME_STATS). The timeout of each page is 30 s,
+   * because Apache's brokers send everything at once.
    */
   async consumeStats(
     address: string,
     isOrder = false,
     timeoutMs = 30_000,
   ): Promise<ConsumeStatsList> {
-    const { body } = await this.transport.call(address, {
+    const request = {
       code: RequestCode.GET_BROKER_CONSUME_STATS,
       header: GetConsumeStatsInBrokerHeader,
       values: { isOrder, withFigures: true },
       timeoutMs,
-    })
-    return bodyOf(ConsumeStatsList, body, address, TABLE_LIMITS)
+    }
+    const pages = await readPages(this.transport, address, request, ConsumeStatsList)
+    const entries = pages.map(({ consumeStatsList }) => consumeStatsList.flatMap((one) => [...one]))
+    return {
+      consumeStatsList: Array.from(
+        rowsByName(entries, ([group]) => group),
+        ([group, parts]) => new Map([[group, parts.flatMap(([, stats]) => stats)]]),
+      ),
+      brokerAddr: pages[0]?.brokerAddr ?? null,
+      totalDiff: pages.reduce((sum, page) => sum + page.totalDiff, 0),
+      totalInflightDiff: pages.reduce((sum, page) => sum + page.totalInflightDiff, 0),
+    }
   }
 
   /** Returns the producers connected to one broker, by group (GET_ALL_PRODUCER_INFO). */
-  producers(address: string): Promise<ProducerTableInfo> {
-    const request = { code: RequestCode.GET_ALL_PRODUCER_INFO, header: {}, values: {} }
-    return this.transport.callBody(address, request, ProducerTableInfo)
+  async producers(address: string): Promise<ProducerTableInfo> {
+    const { timeoutMs } = this.transport
+    const request = { code: RequestCode.GET_ALL_PRODUCER_INFO, header: {}, values: {}, timeoutMs }
+    const pages = await readPages(this.transport, address, request, ProducerTableInfo)
+    const byGroup = rowsByName(
+      pages.map(({ data }) => [...data]),
+      ([group]) => group,
+    )
+    const entries = Array.from(
+      byGroup,
+      ([group, parts]) => [group, parts.flatMap(([, infos]) => infos)] as const,
+    )
+    return { data: new Map(entries) }
   }
 
   private run(where: Where, request: { code: number }): Promise<Answers<OfBroker<null>>> {

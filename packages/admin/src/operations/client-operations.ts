@@ -94,32 +94,7 @@ export class ClientOperations {
       address,
       info: await this.connectionOrNull(address, group),
     }))
-    const clients = new Map<string, ConnectedClient>()
-    const subscriptions = new Map<string, SubscriptionData>()
-    let mode: Pick<GroupConnections, 'consumeType' | 'messageModel' | 'consumeFromWhere'> = {
-      consumeType: null,
-      messageModel: null,
-      consumeFromWhere: null,
-    }
-    for (const { address, info } of results) {
-      if (info === null) continue
-      const { consumeType, messageModel, consumeFromWhere } = info
-      mode = { consumeType, messageModel, consumeFromWhere }
-      for (const one of info.connectionSet) addClient(clients, one, address)
-      for (const [topic, data] of info.subscriptionTable) {
-        const known = subscriptions.get(topic)
-        if (known === undefined || known.subVersion < data.subVersion) {
-          subscriptions.set(topic, data)
-        }
-      }
-    }
-    return {
-      group,
-      clients: [...clients.values()].sort((a, b) => compareText(a.clientId, b.clientId)),
-      subscriptions: [...subscriptions.values()].sort((a, b) => compareText(a.topic, b.topic)),
-      ...mode,
-      problems,
-    }
+    return { ...mergedConnections(group, results), problems }
   }
 
   /**
@@ -228,6 +203,38 @@ export class ClientOperations {
       this.transport.callBody(address, request, ConsumerConnection),
       ResponseCode.CONSUMER_NOT_ONLINE,
     )
+  }
+}
+
+/** Merges what brokers report about the members of a group. `info` is null where it has none. */
+export function mergedConnections(
+  group: string,
+  results: readonly { address: string; info: ConsumerConnection | null }[],
+): GroupConnections {
+  const clients = new Map<string, ConnectedClient>()
+  const subscriptions = new Map<string, SubscriptionData>()
+  let mode: Pick<GroupConnections, 'consumeType' | 'messageModel' | 'consumeFromWhere'> = {
+    consumeType: null,
+    messageModel: null,
+    consumeFromWhere: null,
+  }
+  for (const { address, info } of results) {
+    if (info === null) continue
+    const { consumeType, messageModel, consumeFromWhere } = info
+    mode = { consumeType, messageModel, consumeFromWhere }
+    for (const one of info.connectionSet) addClient(clients, one, address)
+    for (const [topic, data] of info.subscriptionTable) {
+      const known = subscriptions.get(topic)
+      if (known === undefined || known.subVersion < data.subVersion) {
+        subscriptions.set(topic, data)
+      }
+    }
+  }
+  return {
+    group,
+    clients: [...clients.values()].sort((a, b) => compareText(a.clientId, b.clientId)),
+    subscriptions: [...subscriptions.values()].sort((a, b) => compareText(a.topic, b.topic)),
+    ...mode,
   }
 }
 

@@ -12,6 +12,7 @@ import {
 } from '@apogee/protocol'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import { type Answers, askServers, type Problem } from './answers.ts'
+import { readPages } from './table-pages.ts'
 
 /** The progress of a group in one queue. Apache's brokers do not tell the optional figures. */
 export interface QueueLag extends MessageQueue {
@@ -80,8 +81,11 @@ export interface BrokerLag {
   readonly stats: readonly ConsumeStats[]
 }
 
+/** Topics in one request, whose header has a size limit. */
+const LISTED_TOPICS_MAX = 250
+
 /** GET_CONSUME_STATS (208) at one broker. */
-export function consumeStatsAt(
+export async function consumeStatsAt(
   transport: AdminTransport,
   address: string,
   values: HeaderInput<typeof GetConsumeStatsRequestHeader>,
@@ -90,9 +94,13 @@ export function consumeStatsAt(
     code: RequestCode.GET_CONSUME_STATS,
     header: GetConsumeStatsRequestHeader,
     values: { ...values, withFigures: true },
-    timeoutMs: 30_000,
   }
-  return transport.callBody(address, request, ConsumeStats)
+  const pages = await readPages(transport, address, request, ConsumeStats)
+  return {
+    ...pages.at(-1),
+    offsetTable: pages.flatMap(({ offsetTable }) => offsetTable),
+    consumeTps: pages.reduce((sum, { consumeTps }) => sum + consumeTps, 0),
+  }
 }
 
 /**
@@ -110,16 +118,29 @@ export async function withUnbegun(
     answers,
     async ({ address, stats }): Promise<ConsumeStats> => {
       const listed = topicsIn(stats)
-      const topicList = wanted.filter((topic) => !listed.has(topic)).join(';')
-      if (topicList === '') return { offsetTable: [], consumeTps: 0 }
-      const more = await consumeStatsAt(transport, address, { consumerGroup: group, topicList })
-      const offsetTable = more.offsetTable.filter(
-        ({ key, value }) => value.figures !== undefined && !listed.has(key.topic),
-      )
+      const missing = wanted.filter((topic) => !listed.has(topic))
+      const more = await statsOfTopics(transport, address, group, missing)
+      const offsetTable = more.filter(({ key }) => !listed.has(key.topic))
       return { offsetTable, consumeTps: 0 }
     },
   )
   return { results: [...all, ...results], problems }
+}
+
+/** Returns a group's figures in these topics, even where it has no offsets. Apache's brokers report none. */
+export async function statsOfTopics(
+  transport: AdminTransport,
+  address: string,
+  consumerGroup: string,
+  topics: readonly string[],
+): Promise<ConsumeStats['offsetTable']> {
+  const tables: ConsumeStats['offsetTable'][] = []
+  for (let at = 0; at < topics.length; at += LISTED_TOPICS_MAX) {
+    const topicList = topics.slice(at, at + LISTED_TOPICS_MAX).join(';')
+    const more = await consumeStatsAt(transport, address, { consumerGroup, topicList })
+    tables.push(more.offsetTable.filter(({ value }) => value.figures !== undefined))
+  }
+  return tables.flat()
 }
 
 /** Sums up the answers of brokers about one group. `problems` are the brokers that have not answered. */

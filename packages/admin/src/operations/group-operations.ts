@@ -1,11 +1,8 @@
-import { compareText } from '@apogee/base'
 import {
   DeleteSubscriptionGroupRequestHeader,
-  defaultGroup,
   dlqTopicOf,
   encodeBody,
   GetSubscriptionGroupConfigRequestHeader,
-  isSystemGroup,
   RequestCode,
   ResponseCode,
   retryTopicOf,
@@ -16,9 +13,9 @@ import {
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
 import { permittedAt } from './access/own-rights.ts'
-import { type Answers, askServers, inParallel, orNull, problemsOf, tryEach } from './answers.ts'
+import { type Answers, askServers, orNull, problemsOf, tryEach } from './answers.ts'
 import type { BrokerOperations, OfBroker } from './broker-operations.ts'
-import type { ClientOperations, GroupConnections } from './client-operations.ts'
+import type { ClientOperations } from './client-operations.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
 import {
   type BrokerLag,
@@ -28,28 +25,20 @@ import {
   queueKey,
   withUnbegun,
 } from './group-lag.ts'
-import { changedGroup, type GroupSettings, type GroupSpec } from './group-settings.ts'
+import { type GroupSummary, listGroups } from './group-list.ts'
+import {
+  changedGroup,
+  type GroupSettings,
+  type GroupSpec,
+  isBuiltInGroup,
+} from './group-settings.ts'
+import { listBodies } from './list-bodies.ts'
 import { merged } from './partial-results.ts'
-import { GroupPages } from './table-pages.ts'
+import { groupTable } from './table-pages.ts'
 import type { TopicOperations } from './topic/topic-operations.ts'
 import type { Where } from './where.ts'
 
-/** A group, summed up over all brokers that have it. */
-export interface GroupSummary {
-  readonly group: string
-  readonly brokers: readonly string[]
-  readonly isSystem: boolean
-  readonly consumeEnable: boolean
-  readonly consumeMessageOrderly: boolean
-  readonly retryMaxTimes: number
-  /** Null when nothing of it is known, for example because the group has no offsets. */
-  readonly lag: number | null
-  /** False when `lag` is a lower bound; `lag()` tells why. */
-  readonly isLagExact: boolean
-  readonly consumeTps: number
-  /** Null when connections were not asked for. */
-  readonly connections: GroupConnections | null
-}
+export { type GroupSummary, isBuiltInGroup }
 
 /** Reads and changes the configuration of consumer groups, and reads their progress. */
 export class GroupOperations {
@@ -76,51 +65,21 @@ export class GroupOperations {
   }
 
   /**
-   * Returns every group that the caller may view, with its lag, sorted by name. Sends three requests per broker name. One
-   * more per group and broker name is needed to list online consumers (`connections`), without Get on the cluster, or if
-   * a group has offsets for a topic on only some brokers.
+   * Returns every group that the caller may view, with its lag, sorted by name. `connections` adds the online consumers,
+   * which takes one request per group at Apache's brokers.
    */
   async list(
     where: Where = {},
     options: { connections?: boolean } = {},
   ): Promise<Answers<GroupSummary>> {
-    const targets = await this.cluster.readers(where)
-    const answers = await askServers(targets, async (broker) => ({
-      broker,
-      ...(await this.listAt(broker.address)),
-    }))
-    const problems = merged(answers.problems, this.transport.scope?.problems)
-    const byName = new Map<string, SummaryParts>()
-    for (const { broker, configs } of answers.results) {
-      const partsOf = (group: string): SummaryParts => {
-        const parts = byName.get(group) ?? { brokers: new Set(), config: null }
-        byName.set(group, parts)
-        return parts
-      }
-      for (const config of configs) {
-        const parts = partsOf(config.groupName)
-        parts.brokers.add(broker.brokerName || broker.address)
-        parts.config ??= config
-      }
-    }
-    const names = [...byName.keys()].sort(compareText)
-    const results = await inParallel(names, async (group) => {
-      const connections =
-        options.connections === true ? await this.clients.consumersAt(group, targets) : null
-      const known = answers.results.map(({ broker, stats }) => ({
-        address: broker.address,
-        stats: stats.get(group) ?? [],
-      }))
-      const all = await withUnbegun(this.transport, group, known)
-      const lag = lagOf(group, all.results, [...problems, ...all.problems])
-      return groupSummary(lag, byName.get(group)!, connections)
-    })
-    return { results, problems }
+    const { brokers, clients, cluster, transport } = this
+    const deps = { brokers, clients, cluster, transport }
+    return await listGroups(deps, where, options.connections === true)
   }
 
   /** Returns all group configurations of one broker (GET_ALL_SUBSCRIPTIONGROUP_CONFIG). */
-  configs(address: string): Promise<SubscriptionGroupConfig[]> {
-    return new GroupPages(this.transport).all(address)
+  async configs(address: string): Promise<SubscriptionGroupConfig[]> {
+    return [...(await groupTable(this.transport, address)).values()]
   }
 
   /** Returns a group's configuration on each broker that has it. Rejects with ADMIN_GROUP_NOT_FOUND when none does. */
@@ -160,21 +119,24 @@ export class GroupOperations {
 
   /**
    * Creates or updates several groups, atomically per broker (UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST). Omitted settings
-   * keep their values.
+   * keep their values. A list of more than about 1,000 groups is applied in batches.
    */
   async createMany(
     groups: readonly GroupSpec[],
     where: Where = {},
   ): Promise<Answers<OfBroker<number>>> {
     return askServers(await this.cluster.targets(where), async (broker) => {
-      const configs = await this.configs(broker.address)
-      const known = new Map(configs.map((config) => [config.groupName, config]))
+      const names = groups.map(({ groupName }) => groupName)
+      const known = await groupTable(this.transport, broker.address, names)
       const groupConfigList = groups.map((spec) =>
         changedGroup(known.get(spec.groupName) ?? null, spec),
       )
-      const body = encodeBody(SubscriptionGroupList, { groupConfigList })
+      const bodies = listBodies(groupConfigList, (batch) =>
+        encodeBody(SubscriptionGroupList, { groupConfigList: batch }),
+      )
       const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
-      await this.transport.call(broker.address, { code, header: {}, values: {}, body })
+      for (const body of bodies)
+        await this.transport.call(broker.address, { code, header: {}, values: {}, body })
       return { broker, value: groups.length }
     })
   }
@@ -274,20 +236,6 @@ export class GroupOperations {
     return { byQueue, problems }
   }
 
-  private async listAt(address: string) {
-    const permitted = await permittedAt(this.transport, address, 'Group')
-    if (permitted === null) {
-      const configs = await this.configs(address)
-      const { consumeStatsList } = await this.brokers.consumeStats(address)
-      return { configs, stats: new Map(consumeStatsList.flatMap((map) => [...map])) }
-    }
-    const stats = await inParallel(permitted.groups, async ({ groupName: consumerGroup }) => {
-      const own = [await consumeStatsAt(this.transport, address, { consumerGroup })]
-      return [consumerGroup, own] as const
-    })
-    return { configs: permitted.groups, stats: new Map(stats) }
-  }
-
   /**
    * Finds a group in the table of all groups. GET_SUBSCRIPTIONGROUP_CONFIG (352) would give a smaller answer, but a broker
    * that creates groups by itself would create the group that is asked for.
@@ -298,9 +246,11 @@ export class GroupOperations {
   ): Promise<SubscriptionGroupConfig | null> {
     try {
       const permitted = await permittedAt(this.transport, address, 'Group')
-      const all = permitted?.groups ?? (await this.configs(address))
-      const found = all.find((one) => one.groupName === groupName) ?? null
-      if (found !== null || permitted === null) return found
+      if (permitted === null) {
+        return (await groupTable(this.transport, address, [groupName])).get(groupName) ?? null
+      }
+      const found = permitted.groups.find((one) => one.groupName === groupName)
+      if (found !== undefined) return found
     } catch (error) {
       if ((error as AdminError).code !== AdminErrorCode.NO_PERMISSION) throw error
     }
@@ -313,47 +263,6 @@ export class GroupOperations {
     const config = this.transport.callBody(address, request, SubscriptionGroupConfig)
     return await orNull(config, ResponseCode.SUBSCRIPTION_GROUP_NOT_EXIST)
   }
-}
-
-interface SummaryParts {
-  readonly brokers: Set<string>
-  config: SubscriptionGroupConfig | null
-}
-
-function groupSummary(
-  { consumeTps, group, totalLag, unknown }: GroupLag,
-  parts: SummaryParts,
-  connections: GroupConnections | null,
-): GroupSummary {
-  const config = parts.config ?? defaultGroup(group)
-  return {
-    group,
-    brokers: [...parts.brokers].sort(compareText),
-    isSystem: isBuiltInGroup(group),
-    consumeEnable: config.consumeEnable,
-    consumeMessageOrderly: config.consumeMessageOrderly,
-    retryMaxTimes: config.retryMaxTimes,
-    lag: unknown.length > 0 && totalLag === 0 ? null : totalLag,
-    isLagExact: unknown.length === 0,
-    consumeTps,
-    connections,
-  }
-}
-
-/** Groups that brokers make for RocketMQ's own clients and tools. */
-const SYSTEM_GROUPS: ReadonlySet<string> = new Set([
-  'TOOLS_CONSUMER',
-  'FILTERSRV_CONSUMER',
-  'SELF_TEST_C_GROUP',
-  'CID_ONS-HTTP-PROXY',
-  'CID_ONSAPI_PULL',
-  'CID_ONSAPI_PERMISSION',
-  'CID_ONSAPI_OWNER',
-])
-
-/** Whether brokers make this group by themselves. */
-export function isBuiltInGroup(group: string): boolean {
-  return isSystemGroup(group) || SYSTEM_GROUPS.has(group)
 }
 
 function noGroup(group: string): AdminError {

@@ -1,4 +1,4 @@
-import { defaultGroup, type SubscriptionGroupConfig } from '@apogee/protocol'
+import { defaultGroup, isSystemGroup, type SubscriptionGroupConfig } from '@apogee/protocol'
 
 /** The settings for a group. A setting that is left out stays as it is, or gets RocketMQ's default in a new group. */
 export type GroupSettings = Partial<Omit<SubscriptionGroupConfig, 'groupName'>>
@@ -17,4 +17,20 @@ export function changedGroup(
   const given = Object.entries(spec).filter(([, value]) => value !== undefined)
   const kept = { ...(known ?? defaultGroup(spec.groupName)), attributes: new Map<string, string>() }
   return { ...kept, ...Object.fromEntries(given) }
+}
+
+/** Groups that brokers make for RocketMQ's own clients and tools. */
+const SYSTEM_GROUPS: ReadonlySet<string> = new Set([
+  'TOOLS_CONSUMER',
+  'FILTERSRV_CONSUMER',
+  'SELF_TEST_C_GROUP',
+  'CID_ONS-HTTP-PROXY',
+  'CID_ONSAPI_PULL',
+  'CID_ONSAPI_PERMISSION',
+  'CID_ONSAPI_OWNER',
+])
+
+/** Whether brokers make this group by themselves. */
+export function isBuiltInGroup(group: string): boolean {
+  return isSystemGroup(group) || SYSTEM_GROUPS.has(group)
 }

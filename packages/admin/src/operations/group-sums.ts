@@ -1,28 +1,32 @@
-// The lag of all groups, with a number of requests that does not depend on the number of groups.
+// The lag of all groups, without a request for each group.
 
-import { compareText } from '@apogee/base'
+import { compareText, forEachSteps, insert, mapSteps, type Steps, sortSteps } from '@apogee/base'
+import { inSlices } from '@apogee/env'
 import {
   ApogeeRequestCode,
   type ConsumeStats,
+  GetGroupSumsRequestHeader,
   type GroupHealth,
+  type GroupSums,
   GroupSumsList,
+  type HeaderInput,
   isRetryTopic,
   ResponseCode,
   type TopicSums,
 } from '@apogee/protocol'
-import { type AdminTransport, bodyOf } from '../transport/admin-transport.ts'
+import type { AdminTransport } from '../transport/admin-transport.ts'
 import { type Answers, askServers, orNull } from './answers.ts'
 import type { BrokerOperations } from './broker-operations.ts'
 import type { ClusterOperations } from './cluster-operations.ts'
 import { lagOf } from './group-lag.ts'
-import { isBuiltInGroup } from './group-operations.ts'
+import { isBuiltInGroup } from './group-settings.ts'
 import { merged } from './partial-results.ts'
-import { TABLE_LIMITS } from './table-pages.ts'
+import { readPages, rowsByName } from './table-pages.ts'
 import type { TopicOperations } from './topic/topic-operations.ts'
 import type { Where } from './where.ts'
 
 /** A lag, summed over queues and brokers. */
-interface LagSum {
+export interface LagSum {
   /** Null when nothing of it is known, for example because the group has no offsets. */
   readonly lag: number | null
   /** False when `lag` is a lower bound. */
@@ -57,12 +61,7 @@ export interface GroupSumsDeps {
 }
 
 /** The answer of one broker about one group. */
-interface AtBroker extends GroupHealth {
-  readonly group: string
-  readonly brokerName: string
-  readonly members: number | null
-  readonly topics: readonly TopicSums[]
-}
+export type BrokerSums = Omit<GroupSums, 'members'> & { readonly members: number | null }
 
 /** Returns every group with its lag in each topic, sorted by name. */
 export async function groupOverviews(
@@ -71,48 +70,81 @@ export async function groupOverviews(
 ): Promise<Answers<GroupOverview>> {
   const targets = await deps.cluster.readers(where)
   const [answers, topics] = await Promise.all([
-    askServers(targets, async ({ address, brokerName }) =>
-      (await sumsAt(deps, address)).map((sums) => ({ ...sums, brokerName })),
-    ),
+    askServers(targets, ({ address }) => sumsAt(deps, address)),
     targets.length > 1 ? deps.topics.list(where) : null,
   ])
   const problems = merged(answers.problems, deps.transport.scope?.problems)
   const brokersOf = new Map(topics?.results.map(({ brokers, topic }) => [topic, brokers]))
   const isComplete = problems.length === 0 && (topics?.problems.length ?? 0) === 0
-  const results = Array.from(
-    Map.groupBy(answers.results.flat(), ({ group }) => group),
-    ([group, parts]) => overviewOf(group, parts, brokersOf, isComplete),
-  )
-  return { results: results.sort((a, b) => compareText(a.group, b.group)), problems }
+  const byGroup = new Map<string, BrokerSums[]>()
+  function* overviews(): Steps<GroupOverview[]> {
+    for (const groups of answers.results) {
+      yield* forEachSteps(groups, ([group, sums]) => {
+        const parts = byGroup.get(group) ?? insert(byGroup, group, [])
+        parts.push(sums)
+      })
+    }
+    const all = yield* mapSteps(byGroup, ([group, parts]) =>
+      overviewOf(group, parts, brokersOf, isComplete),
+    )
+    return yield* sortSteps(all, (a, b) => compareText(a.group, b.group))
+  }
+  return { results: await inSlices(deps.transport.clock, overviews()), problems }
 }
 
-/** GET_GROUP_SUMS, or GET_BROKER_CONSUME_STATS (317) at a broker that does not know that request. */
-async function sumsAt(
-  { brokers, transport }: GroupSumsDeps,
+/** GET_GROUP_SUMS by group, or GET_BROKER_CONSUME_STATS (317) at a broker that does not know that request. */
+export async function sumsAt(
+  { brokers, transport }: Pick<GroupSumsDeps, 'brokers' | 'transport'>,
   address: string,
-): Promise<Omit<AtBroker, 'brokerName'>[]> {
+  values: HeaderInput<typeof GetGroupSumsRequestHeader> = {},
+): Promise<Map<string, BrokerSums>> {
   const request = {
     code: ApogeeRequestCode.GET_GROUP_SUMS,
-    header: {},
-    values: {},
-    timeoutMs: 30_000,
+    header: GetGroupSumsRequestHeader,
+    values,
   }
-  const answer = await orNull(
-    transport.call(address, request),
+  const pages = await orNull(
+    readPages(transport, address, request, GroupSumsList),
     ResponseCode.REQUEST_CODE_NOT_SUPPORTED,
   )
-  if (answer !== null) return bodyOf(GroupSumsList, answer.body, address, TABLE_LIMITS)
-  const { consumeStatsList } = await brokers.consumeStats(address)
-  return consumeStatsList.flatMap((byGroup) =>
-    Array.from(byGroup, ([group, stats]) => ({
-      group,
-      members: null,
-      topics: stats.flatMap((ofTopic) => topicSumsOf(group, ofTopic)),
-    })),
-  )
+  if (pages === null) return await sumsOfQueues({ brokers }, address)
+  const sums = new Map<string, BrokerSums>()
+  for (const [group, rows] of rowsByName(pages, (row) => row.group)) sums.set(group, joined(rows))
+  return sums
 }
 
-function topicSumsOf(group: string, stats: ConsumeStats): TopicSums[] {
+/** Computes the sums from every queue of every group. */
+async function sumsOfQueues(
+  { brokers }: Pick<GroupSumsDeps, 'brokers'>,
+  address: string,
+): Promise<Map<string, BrokerSums>> {
+  const sums = new Map<string, BrokerSums>()
+  const { consumeStatsList } = await brokers.consumeStats(address)
+  for (const [group, stats] of consumeStatsList.flatMap((byGroup) => [...byGroup])) {
+    const topics = stats.flatMap((ofTopic) => topicSumsOf(group, ofTopic))
+    sums.set(group, { group, members: null, topics })
+  }
+  return sums
+}
+
+/** Joins the entries of a group with many topics. The first has everything that does not depend on a topic. */
+function joined(rows: readonly GroupSums[]): GroupSums {
+  if (rows.length === 1) return rows[0]!
+  const figure = (name: keyof GroupHealth, merge: (a: number, b: number) => number) => {
+    const values = rows.map((row) => row[name])
+    return values.every((value) => value !== undefined)
+      ? values.reduce((a, b) => merge(a, b))
+      : undefined
+  }
+  return {
+    ...rows[0]!,
+    oldestAgeMs: figure('oldestAgeMs', Math.max),
+    stuckQueues: figure('stuckQueues', (a, b) => a + b),
+    topics: rows.flatMap(({ topics }) => topics),
+  }
+}
+
+export function topicSumsOf(group: string, stats: ConsumeStats): TopicSums[] {
   const { consumeTps, queues, totalInflight, totalLag } = lagOf(group, [stats])
   if (queues.length === 0) return []
   const hasOffsets = queues.some(({ unknown }) => unknown !== 'no-offset')
@@ -120,12 +152,13 @@ function topicSumsOf(group: string, stats: ConsumeStats): TopicSums[] {
     ({ lag, unknown }) => !unknown || (unknown === 'no-offset' && lag === 0),
   )
   const { topic } = queues[0]!
+  const waiting = queues.reduce((sum, queue) => sum + (queue.waiting ?? 0), 0)
   return [{ topic, lag: totalLag, inflight: totalInflight, consumeTps, hasOffsets, isExact }]
 }
 
 function overviewOf(
   group: string,
-  parts: readonly AtBroker[],
+  parts: readonly BrokerSums[],
   brokersOf: ReadonlyMap<string, readonly string[]>,
   isComplete: boolean,
 ): GroupOverview {
@@ -167,7 +200,7 @@ function overviewOf(
   }
 }
 
-function lagSumOf(sums: readonly TopicSums[], isComplete: boolean): LagSum {
+export function lagSumOf(sums: readonly TopicSums[], isComplete: boolean): LagSum {
   const lag = sums.reduce((total, one) => total + one.lag, 0)
   // A group has an offset in its retry topic from its first heartbeat on.
   const hasOffsets = lag > 0 || sums.some((one) => one.hasOffsets && !isRetryTopic(one.topic))

@@ -45,8 +45,8 @@ export class RetirementOperations {
     const isKnown = results.some((view) => (view.knownBrokers ?? view.absentBrokers)?.has(name))
     const isUp = results.some((view) => view.brokerAddrTable.get(name)?.brokerAddrs.has(0))
     if (isKnown && !isUp) return { isRetired, backlog: null, warnings: [], problems }
-    const { backlog, lags } = await backlogOf(this.deps, name)
-    return { isRetired, backlog, warnings: await lossWarnings(this.deps, name, lags), problems }
+    const { backlog, ...groups } = await backlogOf(this.deps, name)
+    return { isRetired, backlog, warnings: await lossWarnings(this.deps, name, groups), problems }
   }
 
   /**

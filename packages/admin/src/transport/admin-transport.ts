@@ -1,10 +1,11 @@
 import { ApogeeError, isMalformed, silentLogger } from '@apogee/base'
-import type { Clock, ConnectOptions, Env } from '@apogee/env'
+import { type Clock, type ConnectOptions, type Env, inSlices } from '@apogee/env'
 import {
   type BodyCodec,
   type ClusterAddresses,
   ClusterInfo,
   decodeBody,
+  decodeBodySteps,
   decodeHeader,
   type ExtFields,
   encodeHeader,
@@ -205,7 +206,15 @@ export class AdminTransport {
     codec: BodyCodec<B>,
   ): Promise<B> {
     const { body } = await this.call(address, request)
-    return bodyOf(codec, body, address)
+    return await this.decode(codec, body, address)
+  }
+
+  /** @internal Like `bodyOf`, in time slices, because the process may have other work. */
+  async decode<B>(codec: BodyCodec<B>, body: Uint8Array, address: string): Promise<B> {
+    const steps = decodeBodySteps(codec, body.length === 0 ? EMPTY_OBJECT : body, BODY_LIMITS)
+    const value = await inSlices(this.clock, steps)
+    if (!isMalformed(value)) return value
+    throw invalidAnswer(address, `${value.code}: ${value.detail}`)
   }
 
   /** Returns an address for each NameServer. One name in the list may stand for several of them. */
@@ -248,7 +257,7 @@ export class AdminTransport {
     codec: BodyCodec<B>,
   ): Promise<B> {
     const { body } = await this.askNamesrv(request)
-    return bodyOf(codec, body, this.failover.current)
+    return await this.decode(codec, body, this.failover.current)
   }
 
   /**
@@ -345,13 +354,15 @@ function frameOf<T extends HeaderTable>(request: AdminRequest<T>): ClientRequest
 }
 
 const EMPTY_OBJECT = Buffer.from('{}')
+/** More than a full frame of any table has. */
+const BODY_LIMITS = { valuesMax: 5_000_000 } as const
 
 /** Decodes the body of an answer. Throws ADMIN_ANSWER_INVALID. */
 export function bodyOf<B>(
   codec: BodyCodec<B>,
   body: Uint8Array,
   address: string,
-  limits?: Parameters<typeof decodeBody>[2],
+  limits: Parameters<typeof decodeBody>[2] = BODY_LIMITS,
 ): B {
   const value = decodeBody(codec, body.length === 0 ? EMPTY_OBJECT : body, limits)
   if (!isMalformed(value)) return value

@@ -16,7 +16,6 @@ export function sumsOf(
     topic,
     lag: begun.reduce((sum, { lag }) => sum + lag, 0),
     inflight: begun.reduce((sum, { inflight }) => sum + inflight, 0),
-    waiting: begun.reduce((sum, { waiting }) => sum + waiting, 0) || undefined,
     consumeTps: stats.findGroup(topic, group)?.getNums.tps(stats.tick) ?? 0,
     hasOffsets: begun.length > 0,
     // An empty queue has no lag, wherever the group will begin.

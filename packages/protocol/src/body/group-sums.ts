@@ -15,8 +15,6 @@ export interface TopicSums {
   topic: string
   lag: number
   inflight: number
-  /** Failed messages that wait for their retry. Omitted if 0, and by versions that do not know `forList`. */
-  waiting?: number | undefined
   /** Messages that the group has received in a second, over the last minute. */
   consumeTps: number
   /** Without offsets in the topic, the other figures say nothing. */
@@ -66,7 +64,6 @@ export const GroupSums: BodyCodec<GroupSums> = record<GroupSums>({
       topic: text(),
       lag: long(),
       inflight: long(),
-      waiting: optional(long()),
       consumeTps: double(),
       hasOffsets: bool(),
       isExact: bool(),

@@ -138,7 +138,7 @@ interface ClientListOptions {
   readonly group?: string
 }
 
-/** Takes one request for each broker, and one more for each group and broker. Codes 106, 201, 317, 203, 328. */
+/** Code 328 and those of `group list --online`. */
 export const clientList: AdminCommand = command<ClientListOptions>({
   name: null,
   path: ['client', 'list'],

@@ -1,5 +1,5 @@
 import { type BrokerStatsData, SystemTopic } from '@apogee/protocol'
-import { askEach, askServers } from '../../operations/answers.ts'
+import { askServers } from '../../operations/answers.ts'
 import {
   type RuntimeInfo,
   runtimeDifference,
@@ -25,7 +25,7 @@ interface Metrics {
   readonly report: Readonly<Record<string, unknown>>
 }
 
-/** Java: ExportMetricsCommand. Codes 106, 28, 26, 21, 201, 203, 305, 315. */
+/** Java: ExportMetricsCommand. Codes 106, 28, 26, 21, 201, 305, 315 and those of `group list`. */
 export const exportMetrics: AdminCommand = command<Options>({
   name: 'exportMetrics',
   path: ['export', 'metrics'],
@@ -73,11 +73,7 @@ async function metricsOf(context: CommandContext, broker: BrokerTarget): Promise
     },
     runtimeVersion: {
       rocketmqVersion: runtime?.get('brokerVersionDesc') ?? null,
-      clientInfo: await clientVersions(
-        context,
-        broker,
-        groups.map(({ groupName }) => groupName),
-      ),
+      clientInfo: await clientVersions(context, broker),
     },
   }
   return { name: broker.brokerName || broker.address, tps, oneDayNum, report }
@@ -123,16 +119,11 @@ async function putsOf(
 /** Returns the language and version of each connected consumer, such as `JAVA%V5_3_3`, without duplicates. */
 async function clientVersions(
   { admin }: CommandContext,
-  broker: BrokerTarget,
-  groups: readonly string[],
+  { address }: BrokerTarget,
 ): Promise<string[]> {
-  const { results } = await askEach(
-    groups,
-    (group) => group,
-    (group) => admin.clients.consumersAt(group, [broker]),
-  )
-  const names = results.flatMap(({ clients }) =>
-    clients.map(({ language, version }) => `${language}%${versionName(version)}`),
+  const { results } = await admin.groups.list({ brokerAddr: address }, { connections: true })
+  const names = results.flatMap(({ connections }) =>
+    connections!.clients.map(({ language, version }) => `${language}%${versionName(version)}`),
   )
   return [...new Set(names)].sort()
 }

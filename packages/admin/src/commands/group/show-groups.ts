@@ -21,10 +21,7 @@ const COLUMNS = [
 ]
 const MEMBERS = numbers('members', 'MEMBERS')
 
-/**
- * Takes three requests for each broker, however many groups there are; --online takes one more for each group and broker.
- * Codes 106, 201, 317; 203.
- */
+/** Code 106 and GET_GROUP_SUMS. At Apache's brokers 201 and 317, and with --online 203 for each group. */
 export const groupList: AdminCommand = command<Options>({
   name: null,
   path: ['group', 'list'],

@@ -16,6 +16,9 @@ interface Options {
   readonly intervalSeconds: number
 }
 
+/** Each group takes about ten requests in each round. */
+const GROUPS_MAX = 1000
+
 const COLUMNS = [
   column('group', 'GROUP'),
   numbers('lag', 'LAG'),
@@ -25,7 +28,7 @@ const COLUMNS = [
   column('message', 'WHAT'),
 ]
 
-/** Java: StartMonitoringSubCommand, which looks once a minute. Codes 106, 201, 317 and those of `group why`. */
+/** Java: StartMonitoringSubCommand, which looks once a minute. Codes of `group list` and `group why`. */
 export const startMonitoring: AdminCommand = command<Options>({
   name: 'startMonitoring',
   path: ['group', 'monitor'],
@@ -52,7 +55,11 @@ async function sampleGroups(
   before: Map<string, GroupSnapshot>,
 ): Promise<CommandOutput> {
   const groups = await admin.groups.list()
-  const names = groups.results.filter(({ isSystem }) => !isSystem).map(({ group }) => group)
+  const all = groups.results.filter(({ isSystem }) => !isSystem)
+  const byLag = all.toSorted((a, b) => (b.lag ?? 0) - (a.lag ?? 0))
+  const checked = new Set(byLag.slice(0, GROUPS_MAX).map(({ group }) => group))
+  const names = all.map(({ group }) => group).filter((group) => checked.has(group))
+  for (const group of before.keys()) if (!checked.has(group)) before.delete(group)
   progress?.(`checking ${names.length} groups`)
   const collector = new Collector(transport)
   const sampled = await tryEach(
@@ -69,5 +76,7 @@ async function sampleGroups(
     if (findings.length === 0) return [{ ...state, severity: null, code: null, message: null }]
     return findings.map(({ severity, code, message }) => ({ ...state, severity, code, message }))
   })
-  return table(COLUMNS, rows, { problems: [...groups.problems, ...sampled.problems] })
+  const warning = `checked only the ${GROUPS_MAX} groups with the most lag, of ${all.length}; \`apogee group why\` checks any group`
+  const warnings = all.length > GROUPS_MAX ? [warning] : []
+  return table(COLUMNS, rows, { problems: [...groups.problems, ...sampled.problems], warnings })
 }

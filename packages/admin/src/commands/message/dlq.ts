@@ -1,6 +1,7 @@
 import { shellWord } from '@apogee/base'
 import { dlqTopicOf } from '@apogee/protocol'
 import { problemsOf, tryEach } from '../../operations/answers.ts'
+import { mayHaveMessages, trafficOf } from '../../operations/topic/topic-traffic.ts'
 import {
   type AdminCommand,
   type CommandContext,
@@ -73,8 +74,9 @@ async function groupsWithDead(
   filter: Filter,
 ): Promise<CommandOutput> {
   const topics = await admin.topics.list()
+  const traffic = await trafficOf(admin.transport, await admin.cluster.readers({}))
   const dead = await tryEach(
-    topics.results.filter(({ kind }) => kind === 'dlq'),
+    topics.results.filter(({ kind, topic }) => kind === 'dlq' && mayHaveMessages(traffic, topic)),
     ({ topic }) => topic,
     async ({ topic }) => {
       const group = topic.slice(dlqTopicOf('').length)

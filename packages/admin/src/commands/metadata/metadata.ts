@@ -15,10 +15,9 @@ import { UserRequests } from '../../operations/access/user-requests.ts'
 import type { AccessRule, AccessUser } from '../../operations/access/wire-forms.ts'
 import { inParallel, orNull } from '../../operations/answers.ts'
 import { isBuiltInGroup } from '../../operations/group-operations.ts'
-import { TABLE_LIMITS } from '../../operations/table-pages.ts'
+import { readPages } from '../../operations/table-pages.ts'
 import { kindOf } from '../../operations/topic/topic-settings.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
-import { bodyOf } from '../../transport/admin-transport.ts'
 import { ORDER_NAMESPACE } from '../topic/update-order-conf.ts'
 
 export type TopicEntry = Omit<TopicConfig, 'topicName'>
@@ -95,13 +94,12 @@ async function readModes(
   address: string,
 ): Promise<SetMessageRequestModeRequestBody[]> {
   const request = { code: RequestCode.GET_ALL_MESSAGE_REQUEST_MODE, header: {}, values: {} }
-  const answer = await orNull(
-    transport.call(address, request),
+  const pages = await orNull(
+    readPages(transport, address, request, MessageRequestModeSerializeWrapper),
     ResponseCode.REQUEST_CODE_NOT_SUPPORTED,
   )
-  if (answer === null) return []
-  const table = bodyOf(MessageRequestModeSerializeWrapper, answer.body, address, TABLE_LIMITS)
-  return [...table.messageRequestModeMap.values()].flatMap((one) => [...one.values()])
+  const byTopic = (pages ?? []).flatMap((page) => [...page.messageRequestModeMap.values()])
+  return byTopic.flatMap((one) => [...one.values()])
 }
 
 /** Reads the order configuration of each NameServer (219), because NameServers do not share it. */

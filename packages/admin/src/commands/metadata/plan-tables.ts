@@ -1,4 +1,5 @@
 // Compares the topics, groups and order configuration of a file with those of a cluster.
+
 import { isMalformed } from '@apogee/base'
 import {
   type Attribute,
@@ -7,6 +8,7 @@ import {
   TOPIC_ATTRIBUTES,
 } from '@apogee/protocol'
 import type { Admin } from '../../admin.ts'
+import { BATCH_MAX } from '../../operations/list-bodies.ts'
 import { changeOf, type TopicSpec } from '../../operations/topic/topic-change.ts'
 import { lossText, mayLose, type TopicLoss } from '../../operations/topic/topic-loss.ts'
 import { fileError } from '../shared/files.ts'
@@ -23,9 +25,6 @@ import {
   type Variant,
 } from './metadata.ts'
 import { type Change, lacking, type Plan, type Step, throwFirst } from './plan.ts'
-
-/** Largest number of topics or groups in one request, which keeps it far below the size limit of a frame. */
-const BATCH_MAX = 1_000
 
 type Kind = 'topic' | 'group'
 
@@ -59,9 +58,9 @@ export async function planTopics(
       if (mayLose(planned)) doubtful.push(spec)
       left.push(...leftParts('topic', name, at, 'attribute', before?.attributes, entry.attributes))
     }
-    left.push(...lacking(topics, wanted).map((name) => leftLine('topic', name, at)))
-    if (doubtful.length > 0)
-      losses.push(...(await admin.topics.previewMany(doubtful, where)).losses)
+    for (const name of lacking(topics, wanted)) left.push(leftLine('topic', name, at))
+    const preview = doubtful.length > 0 ? await admin.topics.previewMany(doubtful, where) : null
+    for (const loss of preview?.losses ?? []) losses.push(loss)
     steps.push(...inBatches(at, pending, (specs) => admin.topics.createMany(specs, where)))
   }
   const byTopic = Map.groupBy(losses, ({ topic }) => topic)

@@ -1,8 +1,16 @@
-import type { BrokerStatsData } from '@apogee/protocol'
+import { compareText } from '@apogee/base'
+import {
+  type BrokerStatsData,
+  type MessageRate,
+  retryTopicNamesOf,
+  type TopicSums,
+} from '@apogee/protocol'
 import { AdminError } from '../../admin-error.ts'
-import { tryEach } from '../../operations/answers.ts'
+import { inParallel, tryEach } from '../../operations/answers.ts'
 import type { StatsName } from '../../operations/broker-operations.ts'
+import { lagSumOf, sumsAt } from '../../operations/group-sums.ts'
 import { kindOf } from '../../operations/topic/topic-settings.ts'
+import { mayHaveMessages, trafficOf } from '../../operations/topic/topic-traffic.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
 import { type AdminCommand, type CommandContext, command, type Row } from '../command.ts'
 import { OPTIONAL_TOPIC_ARGUMENT, optional, TOPIC } from '../shared/options.ts'
@@ -23,7 +31,9 @@ const COLUMNS = [
   numbers('outToday', 'OUT 24 H'),
 ]
 
-/** Java: StatsAllSubCommand. Codes 105, 206, 208, 300, 315. */
+const NO_GROUP = { group: null, lag: null, outTps: null, outToday: null }
+
+/** Java: StatsAllSubCommand. Codes 105, 206, 208, 300, 315; for all topics GET_TOPIC_TRAFFIC and GET_GROUP_SUMS. */
 export const statsAll: AdminCommand = command<Options>({
   name: 'statsAll',
   path: ['topic', 'traffic'],
@@ -44,10 +54,11 @@ export const statsAll: AdminCommand = command<Options>({
     context.progress?.(`querying ${wanted.length} topics`)
     // A topic that the user named must exist. Of all topics, some may be deleted in the meantime.
     if (topic !== undefined) await context.admin.topics.route(topic)
+    const inBulk = topic === undefined ? await bulkRows(context) : null
     const { results, problems } = await tryEach(
       wanted,
       (name) => name,
-      (name) => rowsOf(context, name),
+      async (name) => inBulk?.(name) ?? (await rowsOf(context, name)),
     )
     const rows = results
       .flat()
@@ -58,15 +69,58 @@ export const statsAll: AdminCommand = command<Options>({
   },
 })
 
+/** Reads the figures of all topics, and returns the function that makes the rows of one. Null unless all brokers can. */
+async function bulkRows({ admin }: CommandContext): Promise<((topic: string) => Row[]) | null> {
+  const brokers = await admin.cluster.readers({})
+  const traffic = await trafficOf(admin.transport, brokers)
+  if (traffic === null) return null
+  const sums = await inParallel(brokers, async ({ address }) => {
+    const groups = (await sumsAt(admin, address, { forList: true })).values()
+    const pairs = [...groups].flatMap(({ group, topics }) =>
+      topics.map((one) => [`${one.topic}@${group}`, one] as const),
+    )
+    return new Map<string, TopicSums>(pairs)
+  })
+  const isWhole = (admin.transport.scope?.problems.length ?? 0) === 0
+  const lagIn = (group: string, topic: string): number | null => {
+    const keys = [topic, ...retryTopicNamesOf({ group, topic })].map((name) => `${name}@${group}`)
+    const parts = sums.flatMap((pairs) => keys.flatMap((key) => pairs.get(key) ?? []))
+    const isUnbegun = traffic.some(
+      (one, at) => mayHaveMessages([one], topic) && !sums[at]!.has(keys[0]!),
+    )
+    const { isLagExact, lag } = lagSumOf(parts, isWhole && !isUnbegun)
+    return isLagExact ? lag : null
+  }
+  return (topic) => {
+    const parts = traffic.flatMap((one) => one.get(topic) ?? [])
+    const put = totalOf(parts)
+    const common = { topic, inTps: put.tps, inToday: put.today }
+    const byGroup = Map.groupBy(
+      parts.flatMap(({ groups }) => groups),
+      ({ group }) => group,
+    )
+    if (byGroup.size === 0) return [{ ...common, ...NO_GROUP }]
+    return [...byGroup.keys()].sort(compareText).map((group) => {
+      const got = totalOf(byGroup.get(group)!)
+      return { ...common, group, lag: lagIn(group, topic), outTps: got.tps, outToday: got.today }
+    })
+  }
+}
+
+function totalOf(rates: readonly MessageRate[]): MessageRate {
+  return {
+    tps: rates.reduce((sum, { tps }) => sum + tps, 0),
+    today: rates.reduce((sum, { today }) => sum + today, 0),
+  }
+}
+
 async function rowsOf(context: CommandContext, topic: string): Promise<Row[]> {
   const { admin } = context
   const brokers = await admin.topics.brokersOf(topic)
   const put = await sumOf(context, brokers, 'TOPIC_PUT_NUMS', topic)
   const common = { topic, inTps: put.tps, inToday: put.today }
   const { results } = await admin.topics.groups(topic)
-  if (results.length === 0) {
-    return [{ ...common, group: null, lag: null, outTps: null, outToday: null }]
-  }
+  if (results.length === 0) return [{ ...common, ...NO_GROUP }]
   const rows: Row[] = []
   for (const group of results) {
     const got = await sumOf(context, brokers, 'GROUP_GET_NUMS', `${topic}@${group}`)
@@ -81,17 +135,14 @@ async function sumOf(
   brokers: readonly BrokerTarget[],
   name: StatsName,
   key: string,
-): Promise<{ tps: number; today: number }> {
+): Promise<MessageRate> {
   const { results } = await tryEach(
     brokers,
     ({ address }) => address,
     ({ address }) => admin.brokers.stats(address, name, key),
   )
   const known = results.filter((one): one is BrokerStatsData => one !== null)
-  return {
-    tps: known.reduce((sum, { statsMinute }) => sum + statsMinute.tps, 0),
-    today: known.reduce((sum, stats) => sum + todayOf(stats), 0),
-  }
+  return totalOf(known.map((stats) => ({ tps: stats.statsMinute.tps, today: todayOf(stats) })))
 }
 
 /**

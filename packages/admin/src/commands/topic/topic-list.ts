@@ -1,4 +1,5 @@
-import { tryEach } from '../../operations/answers.ts'
+import { type Answers, tryEach } from '../../operations/answers.ts'
+import { groupsIn, trafficOf } from '../../operations/topic/topic-traffic.ts'
 import {
   type AdminCommand,
   type CommandContext,
@@ -13,7 +14,7 @@ interface FlatOptions {
   readonly isClusterModel?: boolean
 }
 
-/** Java: TopicListSubCommand. Codes 206; with -c 106, 224, 300. */
+/** Java: TopicListSubCommand. Codes 206; with -c 106, 224, and GET_TOPIC_TRAFFIC or 300. */
 export const topicList: AdminCommand = command<FlatOptions>({
   name: 'topicList',
   path: null,
@@ -46,10 +47,15 @@ async function listByCluster({ admin }: CommandContext): Promise<CommandOutput> 
       if (!isInner) places.push({ cluster, topic })
     }
   }
+  const traffic = await trafficOf(admin.transport, await admin.cluster.readers({}))
+  const groupsOf = async (topic: string): Promise<Answers<string>> =>
+    traffic === null
+      ? await admin.topics.groups(topic)
+      : { results: groupsIn(traffic, topic), problems: [] }
   const answers = await tryEach(
     places,
     ({ topic }) => topic,
-    async (place) => ({ ...place, groups: await admin.topics.groups(place.topic) }),
+    async (place) => ({ ...place, groups: await groupsOf(place.topic) }),
   )
   const rows = answers.results.flatMap(({ cluster, topic, groups }): Row[] =>
     groups.results.length === 0
@@ -80,7 +86,7 @@ const COLUMNS = [
   ...wide(column('clusters', 'CLUSTERS'), column('order', 'ORDER')),
 ]
 
-/** Takes two requests for each broker, however many topics there are. Codes 106, 21. */
+/** Codes 106, 21. */
 export const nounTopicList: AdminCommand = command<NounOptions>({
   name: null,
   path: ['topic', 'list'],

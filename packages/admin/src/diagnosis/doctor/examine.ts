@@ -49,7 +49,10 @@ const NAMED_MAX = 20
 const START_NAMESERVER =
   'start one with `apogee start` or `apogee namesrv`, or specify another with -n'
 
-export type ExamineDeps = AddressDeps
+export type ExamineDeps = AddressDeps & {
+  /** Replaces `admin.topics.list`, for a caller that reads the list anyway. */
+  readonly listTopics?: () => ReturnType<AddressDeps['admin']['topics']['list']>
+}
 
 /** Runs all checks of a cluster. Returns them in the order in which they are to be read. */
 export async function examine(deps: ExamineDeps): Promise<Check[]> {
@@ -326,7 +329,7 @@ async function examineTopics(
 ): Promise<Check[]> {
   const { admin } = deps
   try {
-    const { results } = await admin.topics.list()
+    const { results } = await (deps.listTopics?.() ?? admin.topics.list())
     const users = results.filter(({ kind }) => kind === 'normal')
     const bad = users.filter(({ perm, readQueues, writeQueues }) => {
       const canWrite = isWriteable(perm) && writeQueues > 0

@@ -10,10 +10,10 @@ import {
 } from '@apogee/protocol'
 import type { ResourceType } from '@apogee/remoting'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
-import { type AdminTransport, bodyOf } from '../../transport/admin-transport.ts'
+import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { inParallel } from '../answers.ts'
 import { ClusterOperations } from '../cluster-operations.ts'
-import { TABLE_LIMITS } from '../table-pages.ts'
+import { readPages } from '../table-pages.ts'
 import type { UserRequests } from './user-requests.ts'
 import { checkedRule, orUsageError } from './wire-forms.ts'
 
@@ -75,10 +75,19 @@ export async function permittedAt(
   address: string,
   type: ResourceType,
 ): Promise<Permitted | null> {
-  const code = ApogeeRequestCode.LIST_PERMITTED
-  const fields = new Map([['resourceType', type]])
-  const { body } = await transport.invoke(address, { code, fields })
-  return body.length === 0 ? null : bodyOf(Permitted, body, address, TABLE_LIMITS)
+  const header = { resourceType: 'string' } as const
+  const request = { code: ApogeeRequestCode.LIST_PERMITTED, header, values: { resourceType: type } }
+  const timeoutMs = transport.timeoutMs
+  const pages = await readPages(transport, address, { ...request, timeoutMs }, Permitted).catch(
+    (error: unknown) => {
+      if (error instanceof AdminError && error.responseCode !== null) return []
+      throw error
+    },
+  )
+  if (pages.length === 0) return null
+  const topics = pages.flatMap((page) => page.topics.map((one) => [one.topicName, one] as const))
+  const groups = pages.flatMap((page) => page.groups.map((one) => [one.groupName, one] as const))
+  return { topics: [...new Map(topics).values()], groups: [...new Map(groups).values()] }
 }
 
 /** Returns the names on which the caller has Get, without causing a denial. Returns all if no broker can tell. */

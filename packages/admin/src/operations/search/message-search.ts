@@ -94,7 +94,7 @@ export class MessageSearch {
         results.push(...(found?.results ?? []))
         return found?.problems ?? []
       })
-      problems.push(...answers.problems, ...answers.results.flat())
+      for (const problem of [answers.problems, ...answers.results].flat()) problems.push(problem)
     }
     return { results, problems: results.length > 0 ? [] : problems }
   }

@@ -15,7 +15,8 @@ import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { type Answers, askServers, inParallel, orNull } from '../answers.ts'
 import type { OfBroker } from '../broker-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
-import { TopicPages } from '../table-pages.ts'
+import { listBodies } from '../list-bodies.ts'
+import { topicTable } from '../table-pages.ts'
 import type { BrokerTarget, Where } from '../where.ts'
 import { changeOf, type TopicChange, type TopicSpec } from './topic-change.ts'
 import { lossesOf, mayLose, type QueueSizes, type TopicLoss } from './topic-loss.ts'
@@ -67,7 +68,7 @@ export class TopicChanger {
     return { results: results.map(changedTopic), problems, losses: await this.losses(results) }
   }
 
-  /** GET_ALL_TOPIC_CONFIG (21), then UPDATE_AND_CREATE_TOPIC_LIST (18). Each broker takes all changes or none. */
+  /** GET_ALL_TOPIC_CONFIG (21), then UPDATE_AND_CREATE_TOPIC_LIST (18). Each broker takes a whole batch or none. */
   async applyList(
     specs: readonly TopicSpec[],
     where: Where,
@@ -78,9 +79,12 @@ export class TopicChanger {
         ...after,
         attributes: new Map(attributeChanges),
       }))
-      const body = encodeBody(CreateTopicListRequestBody, { topicConfigList })
+      const bodies = listBodies(topicConfigList, (batch) =>
+        encodeBody(CreateTopicListRequestBody, { topicConfigList: batch }),
+      )
       const code = RequestCode.UPDATE_AND_CREATE_TOPIC_LIST
-      await this.transport.call(address, { code, header: {}, values: {}, body })
+      for (const body of bodies)
+        await this.transport.call(address, { code, header: {}, values: {}, body })
       return changes
     })
   }
@@ -107,7 +111,11 @@ export class TopicChanger {
   }
 
   private async planList(address: string, specs: readonly TopicSpec[]): Promise<TopicChange[]> {
-    const known = await this.table(address)
+    const known = await topicTable(
+      this.transport,
+      address,
+      specs.map(({ topicName }) => topicName),
+    )
     return specs.map((spec) => changeOf(known.get(spec.topicName) ?? null, spec, LISTED_QUEUES))
   }
 
@@ -124,13 +132,8 @@ export class TopicChanger {
       const isOld = error instanceof AdminError && error.code === AdminErrorCode.NOT_SUPPORTED
       if (!isOld) throw error
       // Brokers of 4.x only know the request for all topics.
-      return (await this.table(address)).get(topic) ?? null
+      return (await topicTable(this.transport, address)).get(topic) ?? null
     }
-  }
-
-  private async table(address: string): Promise<Map<string, TopicConfig>> {
-    const configs = await new TopicPages(this.transport).all(address)
-    return new Map(configs.map((config) => [config.topicName, config]))
   }
 
   private async write(address: string, { after, attributeChanges }: TopicChange): Promise<void> {

@@ -1,4 +1,5 @@
-import { compareText } from '@apogee/base'
+import { compareText, forEachSteps, insert, mapSteps, type Steps, sortSteps } from '@apogee/base'
+import { inSlices } from '@apogee/env'
 import {
   DeleteTopicFromNamesrvRequestHeader,
   DeleteTopicRequestHeader,
@@ -24,7 +25,7 @@ import { type Answers, askEach, askServers, problemsOf } from '../answers.ts'
 import type { OfBroker } from '../broker-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
 import { expecting, reportStandIns } from '../missing-brokers.ts'
-import { TopicPages } from '../table-pages.ts'
+import { readPages, topicTable } from '../table-pages.ts'
 import type { BrokerTarget, Where } from '../where.ts'
 import { specOf, type TopicSpec } from './topic-change.ts'
 import { type ChangedTopic, TopicChanger, type TopicPreview } from './topic-changer.ts'
@@ -81,21 +82,12 @@ export class TopicOperations {
       const permitted = await permittedAt(this.transport, broker.address, 'Topic')
       return { broker, configs: permitted?.topics ?? (await this.configs(broker.address)) }
     })
-    const byName = new Map<string, [BrokerTarget, TopicConfig][]>()
-    for (const { broker, configs } of results) {
-      for (const config of configs) {
-        const known = byName.get(config.topicName)
-        if (known === undefined) byName.set(config.topicName, [[broker, config]])
-        else known.push([broker, config])
-      }
-    }
-    const summaries = [...byName].map(([topic, places]) => summaryOf(topic, places))
-    return { results: summaries.sort((a, b) => compareText(a.topic, b.topic)), problems }
+    return { results: await inSlices(this.transport.clock, summariesOf(results)), problems }
   }
 
   /** Returns all topic configurations of one broker (GET_ALL_TOPIC_CONFIG). */
-  configs(address: string): Promise<TopicConfig[]> {
-    return new TopicPages(this.transport).all(address)
+  async configs(address: string): Promise<TopicConfig[]> {
+    return [...(await topicTable(this.transport, address)).values()]
   }
 
   /** Returns a topic's configuration on one broker (GET_TOPIC_CONFIG). Rejects with ADMIN_TOPIC_NOT_FOUND. */
@@ -144,7 +136,7 @@ export class TopicOperations {
 
   /**
    * Creates or updates several topics, atomically per broker (UPDATE_AND_CREATE_TOPIC_LIST). Omitted settings keep their
-   * values.
+   * values. A list of more than about 2,000 topics is applied in batches.
    */
   async createMany(
     topicConfigList: readonly TopicSpec[],
@@ -259,11 +251,12 @@ export class TopicOperations {
       code: RequestCode.QUERY_TOPIC_CONSUME_BY_WHO,
       header: QueryTopicConsumeByWhoRequestHeader,
       values: { topic },
+      timeoutMs: this.transport.timeoutMs,
     }
     const { results, problems } = await askServers(await this.brokersOf(topic), ({ address }) =>
-      this.transport.callBody(address, request, GroupList),
+      readPages(this.transport, address, request, GroupList),
     )
-    const names = new Set(results.flatMap(({ groupList }) => groupList))
+    const names = new Set(results.flat().flatMap(({ groupList }) => groupList))
     return { results: [...names].sort(compareText), problems }
   }
 
@@ -344,6 +337,20 @@ export class TopicOperations {
     const targets = await this.cluster.targets(where)
     return askServers(targets, async (broker) => ({ broker, value: await ask(broker.address) }))
   }
+}
+
+function* summariesOf(
+  tables: readonly { broker: BrokerTarget; configs: readonly TopicConfig[] }[],
+): Steps<TopicSummary[]> {
+  const byName = new Map<string, [BrokerTarget, TopicConfig][]>()
+  for (const { broker, configs } of tables) {
+    yield* forEachSteps(configs, (config) => {
+      const places = byName.get(config.topicName) ?? insert(byName, config.topicName, [])
+      places.push([broker, config])
+    })
+  }
+  const summaries = yield* mapSteps(byName, ([topic, places]) => summaryOf(topic, places))
+  return yield* sortSteps(summaries, (a, b) => compareText(a.topic, b.topic))
 }
 
 function byQueue(a: QueueStats, b: QueueStats): number {
