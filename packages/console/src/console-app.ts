@@ -1,11 +1,13 @@
 import { Admin, AdminError, AdminErrorCode, reported } from '@apogee/admin'
 import { isMalformed } from '@apogee/base'
+import { inSlices } from '@apogee/env'
 import { UniqKeySource } from '@apogee/protocol'
 import { changes } from './api/changes.ts'
 import type { SessionCalls } from './api/contract.ts'
 import type { CallContext, Caller } from './api/handler.ts'
 import { inputOf, openapiText } from './api/input.ts'
 import { queries } from './api/queries.ts'
+import { SharedLists } from './api/shared-lists.ts'
 import type { SessionView } from './api/views.ts'
 import { History } from './history/history.ts'
 import {
@@ -17,7 +19,13 @@ import {
 } from './http/exchange.ts'
 import { type GateRules, refusalOf } from './http/gate.ts'
 import { Login } from './http/login.ts'
-import { failureOf, fileResponse, jsonResponse, linesResponse } from './http/responses.ts'
+import {
+  failureOf,
+  fileResponse,
+  jsonResponse,
+  linesResponse,
+  listResponse,
+} from './http/responses.ts'
 
 export interface ConsoleSettings extends GateRules {
   readonly isReadOnly: boolean
@@ -84,6 +92,7 @@ export class ConsoleApp {
   private readonly settings: ConsoleSettings
   private readonly deps: ConsoleDeps
   private readonly login: Login
+  private readonly lists = new SharedLists()
   private readonly history: History
   private readonly ids: UniqKeySource
 
@@ -93,7 +102,7 @@ export class ConsoleApp {
     const newToken = (): string => deps.randomBytes(32).toString('base64url')
     const admin = new Admin(deps.admin.transport.sparing(deps.admin.transport.timeoutMs))
     this.login = new Login(admin, settings.hasAccessControl, newToken)
-    this.history = new History(deps.admin.transport.clock, deps.failed)
+    this.history = new History(deps.admin.transport.clock, this.lists, deps.failed)
     const own = deps.randomBytes(10)
     this.ids = new UniqKeySource(own.subarray(0, 4), own.readUInt16BE(4), own.readInt32BE(6))
   }
@@ -145,7 +154,13 @@ export class ConsoleApp {
     const input = inputOf(name, request.body)
     if (isMalformed(input)) return { status: 400, code: input.code, message: input.detail }
     if (sessionCall !== undefined) return await this.session(request, sessionCall, caller, input)
-    return await this.call(request, caller!, (one) => handler!(this.contextOf(one, signal), input))
+    try {
+      return await this.call(request, caller!, (one) =>
+        handler!(this.contextOf(one, signal), input),
+      )
+    } finally {
+      if (Object.hasOwn(changes, name)) this.lists.invalidate()
+    }
   }
 
   private async file(request: ConsoleRequest): Promise<ConsoleResponse | Failure> {
@@ -173,7 +188,9 @@ export class ConsoleApp {
       const named = [...problems, ...downMembers].slice(0, PARTIAL_MAX)
       const missed = named.map(({ message }) => message)
       const headers = missed.length > 0 ? { 'apogee-partial': encodeURI(missed.join('\n')) } : {}
-      if (!(Symbol.asyncIterator in result)) return jsonResponse(request, result, headers)
+      if (!(Symbol.asyncIterator in result)) {
+        return await inSlices(transport.clock, listResponse(request, result, headers))
+      }
       return linesResponse(result as AsyncIterable<unknown>, (error) => this.describe(error))
     } catch (error) {
       const isRefused = error instanceof AdminError && error.code === AdminErrorCode.NO_PERMISSION
@@ -209,10 +226,18 @@ export class ConsoleApp {
   }
 
   private contextOf(caller: Caller, signal: AbortSignal): CallContext {
-    const { history, ids, settings } = this
+    const { history, ids, lists, settings } = this
     const newMessageId = (): string => ids.next(caller.admin.transport.clock.wallMs())
     const { ownHosts } = this.deps
-    return { ...caller, signal, isReadOnly: settings.isReadOnly, history, ownHosts, newMessageId }
+    return {
+      ...caller,
+      signal,
+      isReadOnly: settings.isReadOnly,
+      history,
+      lists,
+      ownHosts,
+      newMessageId,
+    }
   }
 
   private describe(error: unknown): Failure {

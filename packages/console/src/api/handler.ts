@@ -1,4 +1,5 @@
 import type { Admin } from '@apogee/admin'
+import type { SharedLists } from './shared-lists.ts'
 import type { ClusterHistory, GroupHistory } from './views.ts'
 
 /** Somebody who uses the console. */
@@ -15,6 +16,7 @@ export interface CallContext extends Caller {
   /** Aborted when the client has gone. */
   readonly signal: AbortSignal
   readonly isReadOnly: boolean
+  readonly lists: SharedLists
   readonly history: {
     ofCluster(caller: Caller): Promise<ClusterHistory>
     ofGroup(caller: Caller, group: string): Promise<GroupHistory>

@@ -37,9 +37,10 @@ export const queries: Handlers<Queries> = {
     return { isRestricted: clusters.length > 0 && visible.length === 0 }
   },
   'access.audit': ({ admin }) => admin.access.audit({ limit: AUDIT_ENTRIES_MAX }),
-  'doctor.examine': ({ admin, ownHosts }) =>
+  'doctor.examine': ({ admin, lists, ownHosts, user }) =>
     examine({
       admin,
+      listTopics: () => lists.topics({ admin, user }),
       nameservers: admin.transport.namesrvAddrs,
       timeoutMs: DOCTOR_TIMEOUT_MS,
       ownHosts: ownHosts(),
@@ -65,7 +66,7 @@ export const queries: Handlers<Queries> = {
     return await inParallel(groups, (group) => admin.clients.consumersAt(group, brokers))
   },
 
-  'topics.list': ({ admin }) => admin.topics.list(),
+  'topics.list': (context) => context.lists.topics(context),
   'topics.describe': ({ admin }, { topic }) => admin.topics.describe(topic),
   'topics.stats': ({ admin }, { topic }) => admin.topics.stats(topic),
   'topics.waiting': async ({ admin }, { topic }) =>
@@ -85,7 +86,7 @@ export const queries: Handlers<Queries> = {
     }
   },
 
-  'groups.overview': ({ admin }) => admin.groups.overview(),
+  'groups.overview': (context) => context.lists.groups(context),
   'groups.describe': ({ admin }, { group }) => admin.groups.describe(group),
   'groups.lag': ({ admin }, { group }) => admin.groups.lag(group),
   'groups.owners': ({ admin }, { group }) => admin.groups.owners(group),

@@ -11,6 +11,7 @@ import {
 import type { Clock, Timer } from '@apogee/env'
 import { brokerStatuses } from '../api/brokers.ts'
 import type { Caller } from '../api/handler.ts'
+import type { SharedLists } from '../api/shared-lists.ts'
 import type { ClusterHistory, GroupHistory } from '../api/views.ts'
 import { SeriesTable, SLOT_MS, SLOTS } from './series-table.ts'
 
@@ -30,6 +31,7 @@ const LAG_SHARE = 0.05
 export class History {
   private readonly clock: Clock
   private readonly failed: (error: unknown) => void
+  private readonly lists: SharedLists
   private readonly totals = new SeriesTable(3)
   private readonly lagTotal = new SeriesTable(1)
   private readonly disks = new SeriesTable(BROKERS_MAX)
@@ -43,7 +45,8 @@ export class History {
   private nextLagMs = 0
 
   /** `failed` gets the errors that are bugs. A server that fails leaves a gap instead. */
-  constructor(clock: Clock, failed: (error: unknown) => void) {
+  constructor(clock: Clock, lists: SharedLists, failed: (error: unknown) => void) {
+    this.lists = lists
     this.clock = clock
     this.failed = failed
   }
@@ -106,11 +109,12 @@ export class History {
   }
 
   private async sample(): Promise<void> {
-    const { admin } = this.sampler!
+    const sampler = this.sampler!
+    const { admin } = sampler
     const slot = Math.round(this.elapsedMs() / SLOT_MS)
     await Promise.all([
       this.attempt(() => this.sampleBrokers(admin, slot)),
-      this.attempt(() => this.sampleGroups(admin, slot)),
+      this.attempt(() => this.sampleGroups(sampler, slot)),
       inParallel([...this.watched], ([group, table]) =>
         this.sampleQueues(admin, slot, group, table),
       ),
@@ -138,10 +142,10 @@ export class History {
     this.disks.add(slot, new Map(disks), false)
   }
 
-  private async sampleGroups(admin: Admin, slot: number): Promise<void> {
+  private async sampleGroups(sampler: Caller, slot: number): Promise<void> {
     const beganMs = this.elapsedMs()
     if (beganMs < this.nextLagMs) return
-    const { problems, results } = await admin.groups.overview()
+    const { problems, results } = await this.lists.groups(sampler)
     this.nextLagMs = beganMs + (this.elapsedMs() - beganMs) / LAG_SHARE
     if (problems.length > 0) return
     const total = results.reduce((sum, { isSystem, lag }) => sum + (isSystem ? 0 : (lag ?? 0)), 0)

@@ -1,7 +1,9 @@
 // Turns results, errors and files into responses.
+
 import { hash } from 'node:crypto'
-import { gzipSync } from 'node:zlib'
+import { constants, crc32, deflateRawSync, gzipSync } from 'node:zlib'
 import { type AdminError, AdminErrorCode } from '@apogee/admin'
+import type { Steps } from '@apogee/base'
 import {
   COMMON_HEADERS,
   type ConsoleRequest,
@@ -11,6 +13,8 @@ import {
 } from './exchange.ts'
 
 const GZIP_FROM_BYTES = 1024
+const GZIP_HEADER = Buffer.from([0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff])
+const PIECE_ROWS = 1000
 
 const TYPES: Readonly<Record<string, string>> = {
   html: 'text/html; charset=utf-8',
@@ -48,6 +52,50 @@ export function jsonResponse(
   return encoded(request, jsonOf(value), { 'content-type': JSON_TYPE, ...headers })
 }
 
+/**
+ * Like `jsonResponse`, in steps if the value has a long list of `results`. A list of 100,000 groups takes seconds, and
+ * servers whose responses wait that long are taken for hung.
+ */
+export function* listResponse(
+  request: ConsoleRequest,
+  value: object,
+  own: Readonly<Record<string, string>>,
+): Steps<ConsoleResponse> {
+  const { results, ...rest } = value as { results?: unknown }
+  if (!Array.isArray(results) || results.length <= PIECE_ROWS)
+    return jsonResponse(request, value, own)
+  const pieces = [Buffer.from('{"results":[')]
+  for (let at = 0; at < results.length; at += PIECE_ROWS) {
+    const rows = jsonOf(results.slice(at, at + PIECE_ROWS)).slice(1, -1)
+    pieces.push(Buffer.from(at === 0 ? rows : `,${rows}`))
+    yield
+  }
+  const others = jsonOf(rest).slice(1)
+  pieces.push(Buffer.from(others === '}' ? ']}' : `],${others}`))
+  const headers = { ...COMMON_HEADERS, 'content-type': JSON_TYPE, ...own, vary: 'accept-encoding' }
+  if (!takesGzip(request)) return { status: 200, headers, body: Buffer.concat(pieces) }
+  const body = yield* gzipSteps(pieces)
+  return { status: 200, headers: { ...headers, 'content-encoding': 'gzip' }, body }
+}
+
+/** Compresses each piece to blocks that end on a byte, and joins them to one gzip member (RFC 1952). */
+function* gzipSteps(pieces: readonly Buffer[]): Steps<Buffer> {
+  const parts: Buffer[] = [GZIP_HEADER]
+  let checksum = 0
+  let size = 0
+  for (const [at, piece] of pieces.entries()) {
+    const finishFlush = at === pieces.length - 1 ? constants.Z_FINISH : constants.Z_SYNC_FLUSH
+    parts.push(deflateRawSync(piece, { finishFlush }))
+    checksum = crc32(piece, checksum)
+    size += piece.length
+    yield
+  }
+  const trailer = Buffer.alloc(8)
+  trailer.writeUInt32LE(checksum, 0)
+  trailer.writeUInt32LE(size, 4)
+  return Buffer.concat([...parts, trailer])
+}
+
 /** Returns one line of JSON for each value. The last line is an error if the values end with one. */
 export function linesResponse(
   values: AsyncIterable<unknown>,
@@ -82,12 +130,13 @@ function encoded(
   own: Record<string, string>,
 ): ConsoleResponse {
   const headers = { ...COMMON_HEADERS, ...own, vary: 'accept-encoding' }
-  const takesGzip = /\bgzip\b(?! *; *q=0(?:\.0*)? *(?:,|$))/.test(
-    request.headers['accept-encoding'] ?? '',
-  )
-  if (text.length < GZIP_FROM_BYTES || !takesGzip)
+  if (text.length < GZIP_FROM_BYTES || !takesGzip(request))
     return { status: 200, headers, body: Buffer.from(text) }
   return { status: 200, headers: { ...headers, 'content-encoding': 'gzip' }, body: gzipSync(text) }
+}
+
+export function takesGzip({ headers }: ConsoleRequest): boolean {
+  return /\bgzip\b(?! *; *q=0(?:\.0*)? *(?:,|$))/.test(headers['accept-encoding'] ?? '')
 }
 
 function jsonOf(value: unknown): string {

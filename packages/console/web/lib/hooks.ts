@@ -19,7 +19,10 @@ export interface Loaded<T> {
 /** No repetition changes these answers, and each refusal would be counted and logged. */
 const LASTING = /NO_PERMISSION|NOT_SUPPORTED|USAGE|INPUT_INVALID/
 
-/** Runs `step` now and then `everyMs` after each end of it, while the tab is visible, until it returns false. */
+/**
+ * Runs `step` now and then `everyMs` after each end of it, while the tab is visible, until it returns false. After a slow
+ * step it waits twice as long as the step took, so that an open page does not keep a large cluster busy.
+ */
 export function useRepeated(
   step: (signal: AbortSignal) => Promise<boolean>,
   everyMs: number | undefined,
@@ -30,11 +33,13 @@ export function useRepeated(
     const { signal } = stop
     let timer = 0
     const run = async (): Promise<void> => {
+      const startMs = performance.now()
       if (!(await step(signal)) || signal.aborted || everyMs === undefined) return
+      const pauseMs = Math.max(everyMs, 2 * (performance.now() - startMs))
       timer = window.setTimeout(() => {
         if (!document.hidden) return void run()
         document.addEventListener('visibilitychange', () => void run(), { once: true, signal })
-      }, everyMs)
+      }, pauseMs)
     }
     void run()
     return () => {
