@@ -152,7 +152,6 @@ export function topicSumsOf(group: string, stats: ConsumeStats): TopicSums[] {
     ({ lag, unknown }) => !unknown || (unknown === 'no-offset' && lag === 0),
   )
   const { topic } = queues[0]!
-  const waiting = queues.reduce((sum, queue) => sum + (queue.waiting ?? 0), 0)
   return [{ topic, lag: totalLag, inflight: totalInflight, consumeTps, hasOffsets, isExact }]
 }
 

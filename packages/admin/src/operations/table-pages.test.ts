@@ -82,7 +82,7 @@ test('lists take a few small responses and short turns, and one group takes one 
   const lastOf = async (name: string, raw = {}): Promise<Record<string, unknown>> => {
     sizes.length = 0
     const rows = await world.rows(name, raw)
-    ok(sizes.length < 40 && Math.max(...sizes) < 1 << 20, `${name}: ${sizes}`)
+    ok(sizes.length < 40 && Math.max(...sizes) < 1 << 20, `${name}: ${sizes.join()}`)
     return rows.findLast(({ group }) => group === largeGroup(2999))!
   }
   await assertShortTurns([world.machine('10.0.0.1')], async () => {

@@ -38,7 +38,7 @@ import {
 import { bodyOf, whenSaved } from './admin-common.ts'
 import { deleteList } from './delete-list.ts'
 import { type DeleteGroupDeps, deleteGroup } from './fence/delete-group.ts'
-import { type TableFormat, TableSnapshots } from './table-snapshots.ts'
+import { type PageRequest, type TableFormat, TableSnapshots } from './table-snapshots.ts'
 
 export interface GroupAdminDeps extends DeleteGroupDeps {
   clock: Clock
@@ -82,10 +82,7 @@ export function groupAdminHandlers(deps: GroupAdminDeps): Handler[] {
       access: CLUSTER_GET,
       polledBySlaves: true,
       header: GetAllSubscriptionGroupRequestHeader,
-      handle: (request) => {
-        const { dataVersion, groupSeq: first, maxGroupNum: max } = request.header
-        return snapshots.answer(request, { dataVersion, first, max })
-      },
+      handle: (request) => snapshots.answer(request, pageOf(request.header)),
     }),
     handler({
       code: RequestCode.DELETE_SUBSCRIPTIONGROUP,
@@ -180,6 +177,10 @@ function update(
   const isLimit = problem.code === 'GROUPS_MAX'
   const code = isLimit ? ResponseCode.SYSTEM_ERROR : ResponseCode.INVALID_PARAMETER
   return refuse(code, problem.detail)
+}
+
+function pageOf(header: GetAllSubscriptionGroupRequestHeader): PageRequest {
+  return { dataVersion: header.dataVersion, first: header.groupSeq, max: header.maxGroupNum }
 }
 
 function groupFormat(groups: SubscriptionGroupManager): TableFormat<SubscriptionGroupConfig> {

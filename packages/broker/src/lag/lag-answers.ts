@@ -35,8 +35,8 @@ export interface TopicLag {
 
 /**
  * Yields the figures of a group in these topics, in at least one batch. The figures of a batch are of the same moment. Lite
- * topics are added up in queue 0 of their topic, because tools ask the NameServer for the route of each topic that an answer
- * names. Names may repeat, and null is skipped.
+ * topics are added up in queue 0 of their topic, because tools ask the NameServer for the route of each topic that an
+ * answer names. Names may repeat, and null is skipped.
  */
 export async function* lagOfTopics(
   { lag, topics }: StatsOfDeps,

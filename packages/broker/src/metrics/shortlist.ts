@@ -5,11 +5,11 @@ export interface Candidates<T> {
   /** Most entries that get series. */
   readonly max: number
   /** Walks a live table. Null is skipped. */
-  all(): Iterable<T | null>
+  readonly all: () => Iterable<T | null>
   /** An entry that is deleted and created again during a walk comes twice, and a scrape must not repeat a series. */
-  keyOf(entry: T): string
+  readonly keyOf: (entry: T) => string
   /** Higher ranks are kept. Null for an entry that has no series. */
-  rankOf(entry: T): number | null
+  readonly rankOf: (entry: T) => number | null
 }
 
 interface Ranked<T> {

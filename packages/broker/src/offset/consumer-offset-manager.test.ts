@@ -109,7 +109,10 @@ test('offsets of pulls have the same limit, and are removed with their topic and
 test('the topics of each group follow commits, removals and replacements', () => {
   const offsets = manager()
   const index = (): string[] =>
-    Array.from(offsets.groups(), (group) => `${group}: ${offsets.whichTopicByConsumer(group)}`)
+    Array.from(
+      offsets.groups(),
+      (group) => `${group}: ${offsets.whichTopicByConsumer(group).join()}`,
+    )
   for (const [group, topic] of ['at', 'au', 'bt', 'cu']) offsets.commitOffset(group!, topic!, 0, 1)
   deepEqual(index(), ['a: t,u', 'b: t', 'c: u'])
   offsets.cleanOffsetByTopic('t')

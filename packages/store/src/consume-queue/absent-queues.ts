@@ -5,8 +5,8 @@ const SHARED_BIT = 29
 const WHOLE_TOPIC = (1 << (SHARED_BIT + 1)) - 1
 
 /**
- * Remembers which queues have no folder. Lag figures and metrics ask about every queue of every topic, and a system call for
- * each would take many seconds.
+ * Remembers which queues have no folder. Lag figures and metrics ask about every queue of every topic, and a system call
+ * for each would take many seconds.
  */
 export class AbsentQueues {
   /** By topic: one bit for each absent queue. */
