@@ -40,7 +40,8 @@ export class LoadBalancer {
     this.adminPort = portIn(own, PORTS.http)
     this.grpcAddress = addressIn(own, PORTS.grpc)
     this.memberConfs = members.map((block) => ({
-      dLegerClientAddress: addressIn(own, PORTS.client),
+      // The Helm chart and the compose file use a host name, to which Java reacts differently.
+      dLegerClientAddress: `localhost:${portIn(own, PORTS.client)}`,
       dLegerClientPort: portIn(block, PORTS.client),
       grpcServerPort: portIn(block, PORTS.grpc),
       httpPort: portIn(block, PORTS.http),
@@ -83,6 +84,15 @@ export class LoadBalancer {
     await weighOthers(0)
     await work()
     await weighOthers(1)
+  }
+
+  async untilReady(member: number): Promise<void> {
+    const url = `http://127.0.0.1:${this.memberConfs[member]!['httpPort']}/readyz`
+    await until(`member ${member} is ready`, TIMEOUT_MS, async () => {
+      const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) })
+      await response.arrayBuffer()
+      return response.ok
+    })
   }
 
   async kill(): Promise<void> {

@@ -63,6 +63,16 @@ export const FAILOVER_BUGS: readonly PlantedBug[] = [
     replace: 'const ELECTION_MS = 3000',
   },
   {
+    name: 'waits-for-heartbeat',
+    what: 'a new leader refuses pulls until the heartbeat of their consumer',
+    rule: /^(?:gap|failover):/,
+    simulator: 'failover:timed',
+    seed: 10,
+    file: 'packages/broker/src/pull/pull-message.ts',
+    find: 'if (!this.checks.lacksSubscription) return false',
+    replace: 'if (true) return false',
+  },
+  {
     name: 'stop-without-handover',
     what: 'a leader stops without waiting for clients to learn of its successor',
     rule: /^(?:gap|planned-stop):/,

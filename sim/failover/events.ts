@@ -26,8 +26,11 @@ export class Events {
   private readonly cluster: Topology
   private readonly applications: Applications
   private readonly ledger: Ledger
+  /** The outages of a timed plan do not change any route. */
+  private readonly isTimed: boolean
 
-  constructor(cluster: Topology, applications: Applications, ledger: Ledger) {
+  constructor(cluster: Topology, applications: Applications, ledger: Ledger, isTimed: boolean) {
+    this.isTimed = isTimed
     this.cluster = cluster
     this.applications = applications
     this.ledger = ledger
@@ -80,7 +83,7 @@ export class Events {
 
   /** Makes a failed send a violation until the end of the outage. First lets routes from an earlier outage expire. */
   private async forbidFailures(rule: string, { place }: Event): Promise<void> {
-    if (place > 0) await this.cluster.sleep(ROUTE_CACHE_MS)
+    if (place > 0 && !this.isTimed) await this.cluster.sleep(ROUTE_CACHE_MS)
     this.applications.sendRule = rule
   }
 

@@ -53,13 +53,16 @@ export class JavaClient {
   /** Addresses by broker name and id. All topics share this table. */
   private readonly brokers = new Map<string, Map<number, string>>()
   private readonly nameServer: string
+  private readonly heartbeat: ClientRequest
   private turn = 0
 
   constructor(env: Env, nameServer: string, heartbeat: ClientRequest) {
     this.env = env
     this.nameServer = nameServer
+    this.heartbeat = heartbeat
     const opened = ({ name }: { name: string }): void => {
-      if (name === nameServer) return
+      // Java compares the route's address with the connection's IP address, so a host name never matches.
+      if (name === nameServer || !/^[\d.]+:/.test(name)) return
       // The request that opened the connection precedes this heartbeat.
       env.clock.soon(() => void this.ask(name, heartbeat).then((ok) => ok && this.onConnected()))
     }
@@ -70,10 +73,12 @@ export class JavaClient {
     void this.every(ROUTE_CACHE_MS, async () => {
       for (const topic of this.routes.keys()) await this.refresh(topic)
     })
-    void this.every(HEARTBEAT_MS, async () => {
-      for (const addresses of this.brokers.values())
-        for (const address of addresses.values()) await this.ask(address, heartbeat)
-    })
+    void this.every(HEARTBEAT_MS, () => this.sendHeartbeats())
+  }
+
+  async sendHeartbeats(): Promise<void> {
+    for (const addresses of this.brokers.values())
+      for (const address of addresses.values()) await this.ask(address, this.heartbeat)
   }
 
   /** Repeats a task with a random phase, until the process is killed. */

@@ -1,4 +1,9 @@
-import { heartbeatRequest, messagesOf, pullRequest } from '@apogee/broker/testing'
+import {
+  heartbeatRequest,
+  messagesOf,
+  pullRequest,
+  runningInfoHandler,
+} from '@apogee/broker/testing'
 import { type Env, sleep } from '@apogee/env'
 import { PullSysFlag, RequestCode, ResponseCode } from '@apogee/protocol'
 import { type ClientRequest, handler, success } from '@apogee/remoting'
@@ -7,7 +12,7 @@ import { JavaClient, type Queue } from './java-client.ts'
 import { type Ledger, queueName } from './ledger.ts'
 
 const GROUP = 'java'
-const CLIENT_ID = 'java-consumer'
+const CLIENT_ID = 'java@consumer'
 const COMMIT_MS = 5000
 const REBALANCE_MS = 20_000
 const RETRY_MS = 1000
@@ -30,8 +35,9 @@ export class JavaConsumer {
   constructor(env: Env, nameServer: string, ledger: Ledger) {
     this.subVersion = env.clock.wallMs()
     const beat = { group: GROUP, clientId: CLIENT_ID, subVersion: this.subVersion }
-    const heartbeat = heartbeatRequest({ ...beat, consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET' })
-    this.client = new JavaClient(env, nameServer, heartbeat)
+    const consumer = { ...beat, consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET' } as const
+    this.client = new JavaClient(env, nameServer, heartbeatRequest(consumer))
+    this.client.registry.add(runningInfoHandler(consumer))
     this.ledger = ledger
   }
 
@@ -57,6 +63,8 @@ export class JavaConsumer {
     void client.every(COMMIT_MS, () => {
       for (const position of this.assigned.values()) this.commit(position)
     })
+    await client.refresh(TOPIC)
+    await client.sendHeartbeats()
     for (;;) {
       if (this.isRebalanceDue) await this.rebalance()
       await sleep(client.env.clock, RETRY_MS)

@@ -57,16 +57,26 @@ const TIMED_OUTAGES = [
   { kind: 'stop', shape: 'raft', hasStableAddress: false },
   { kind: 'kill', shape: 'witness', hasStableAddress: true },
   { kind: 'kill-follower', shape: 'witness', hasStableAddress: true },
+  { kind: 'series', shape: 'witness', hasStableAddress: true },
 ] as const
 /** Longer than every limit, so that the broker's return cannot end a gap in time. */
 const TIMED_DOWN_MS = 6000
+
+/** A series alternates stops and kills. With a witness, each new leader is the member that has just restarted. */
+const SERIES_STEPS = 10
 
 /** Any run of this many consecutive seeds has each timed outage with each consumer mode. */
 export const TIMED_PLANS: number = 2 * TIMED_OUTAGES.length
 
 export function drawTimedPlan(seed: number): FailoverPlan {
   const { kind, ...cluster } = TIMED_OUTAGES[Math.floor(seed / 2) % TIMED_OUTAGES.length]!
-  const step: Step = { place: 0, kind, downMs: TIMED_DOWN_MS, consumers: 'running', seed }
+  const kinds: StepKind[] =
+    kind === 'series'
+      ? Array.from({ length: SERIES_STEPS }, (_, place) => (place % 2 === 0 ? 'stop' : 'kill'))
+      : [kind]
+  const steps = kinds.map((one, place): Step => {
+    return { place, kind: one, downMs: TIMED_DOWN_MS, consumers: 'running', seed: seed + place }
+  })
   const mode = seed % 2 === 0 ? 'pull' : 'pop'
-  return { seed, ...cluster, mode, steps: [step], isTimed: true }
+  return { seed, ...cluster, mode, steps, isTimed: true }
 }

@@ -44,7 +44,7 @@ async function play(plan: FailoverPlan, cluster: Topology, ledger: Ledger): Prom
   await cluster.healthy()
   await cluster.sleep(500)
   const applications = new Applications(cluster, ledger)
-  const events = new Events(cluster, applications, ledger)
+  const events = new Events(cluster, applications, ledger, plan.isTimed === true)
   await createMetadata(cluster, applications)
   await applications.startConsumers(plan.mode)
   await cluster.sleep(2500)

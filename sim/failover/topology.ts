@@ -11,7 +11,7 @@ const GRACE_MS = 10_000
 const WAIT_MS = 60_000
 const WITNESS_GROUP = { shape: 'dledger', brokers: 3, hasWitness: true } as const
 const WITNESS_BALANCER = '10.0.4.1'
-const WITNESS_ADDRESS = { dLegerClientAddress: `${WITNESS_BALANCER}:${CLIENT_PORT}` }
+const WITNESS_ADDRESS = { dLegerClientAddress: `${hostNameOf(WITNESS_BALANCER)}:${CLIENT_PORT}` }
 
 /** The brokers of one broker name. */
 export type Replicas = BrokerProcess[]
@@ -31,7 +31,7 @@ export class Topology extends Cluster {
     if (shape === 'witness') {
       this.replicaSets.push([...this.brokers])
       const hosts = this.brokers.map(({ address }) => address)
-      startLoadBalancer(this.world.host(WITNESS_BALANCER).boot().net, CLIENT_PORT, hosts)
+      this.startBalancer(WITNESS_BALANCER, hosts)
       return
     }
     const first = this.addMaster(shape === 'sync-pair' ? 'SYNC_MASTER' : 'ASYNC_MASTER')
@@ -59,9 +59,9 @@ export class Topology extends Cluster {
     const dLegerPeers = hosts.map((host, id) => `n${id}-${host}:${PEER_PORT}`).join(';')
     const balancer = `10.0.4.${this.brokers.length}`
     const stable = this.hasStableAddress
-      ? { dLegerClientAddress: `${balancer}:${CLIENT_PORT}` }
+      ? { dLegerClientAddress: `${hostNameOf(balancer)}:${CLIENT_PORT}` }
       : {}
-    startLoadBalancer(this.world.host(balancer).boot().net, CLIENT_PORT, hosts)
+    this.startBalancer(balancer, hosts)
     for (const [id, { node }] of members.entries()) {
       const member = {
         brokerName,
@@ -71,6 +71,11 @@ export class Topology extends Cluster {
       }
       node.values = this.node(node.host, { ...member, ...stable }).values
     }
+  }
+
+  private startBalancer(address: string, backends: readonly string[]): void {
+    this.world.network.setName(hostNameOf(address), [address])
+    startLoadBalancer(this.world.host(address).boot().net, CLIENT_PORT, backends)
   }
 
   masterOf(replicas: Replicas): BrokerProcess | undefined {
@@ -103,6 +108,11 @@ export class Topology extends Cluster {
   sleep(ms: number): Promise<void> {
     return sleep(this.world.clock, Math.max(0, ms))
   }
+}
+
+/** A stable address is a host name, as in the Helm chart. */
+function hostNameOf(address: string): string {
+  return `balancer-${address.split('.').at(-1)}`
 }
 
 export function logEndOf({ broker }: BrokerProcess): number {

@@ -81,6 +81,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...endTransactionHandlers(services),
     ...sendReplyHandlers({
       ...services,
+      producers: services.recentProducers,
       clock,
       storeHost: services.advertised.storeHost,
     }),

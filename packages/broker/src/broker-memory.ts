@@ -11,6 +11,7 @@ import { ProducerManager } from './clients/producer-manager.ts'
 import { ProxiedClients } from './clients/proxied-clients.ts'
 import { PullSubscriptions } from './clients/pull-subscriptions.ts'
 import { RebalanceLockManager } from './clients/rebalance-lock-manager.ts'
+import { RecentProducers } from './clients/recent-producers.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import { ConsumerOffsetManager } from './offset/consumer-offset-manager.ts'
 import { LastBackup } from './persist/last-backup.ts'
@@ -43,6 +44,7 @@ export interface MemoryServices extends TableOwners {
   fences: Fences
   consumers: ConsumerManager
   producers: ProducerManager
+  recentProducers: RecentProducers
   proxied: ProxiedClients
   subscriptions: PullSubscriptions
   compiler: FilterCompiler
@@ -62,6 +64,7 @@ export function memoryServices(
   const compiler = new FilterCompiler(config)
   const groups = new SubscriptionGroupManager(config, common)
   const consumers = new ConsumerManager(config, { ...common, compiler, stats })
+  const producers = new ProducerManager(config, common)
   const longPolling = new LongPolling(config, { clock })
   consumers.onReplaced = ({ data, filter }) => longPolling.filterReplaced(data.topic, filter)
   const topics = new TopicConfigManager(config, common)
@@ -102,7 +105,8 @@ export function memoryServices(
     replicaState: new ReplicaState(),
     identity: new StoreIdentity(env.random),
     consumers,
-    producers: new ProducerManager(config, common),
+    producers,
+    recentProducers: new RecentProducers(config, producers, clock),
     proxied: new ProxiedClients(),
     subscriptions: new PullSubscriptions(config, { clock, groups, consumers, compiler, stats }),
     compiler,

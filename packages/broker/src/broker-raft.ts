@@ -30,7 +30,7 @@ export interface RaftPorts {
 export function raftPorts(deps: RaftPortsDeps, brokerDeps: BrokerDeps): RaftPorts {
   const { log, member, registry, server, services } = deps
   const { clock } = brokerDeps.env
-  const restarts = new PollRestarts({ clock, consumers: services.consumers, node: member.node })
+  const restarts = new PollRestarts({ ...services, clock, node: member.node })
   const handlers = deps.handlers.map((one) => restarts.extend(one))
   const forwarding = { ...services, clock, log, member, handlers }
   const forwarder = new RequestForwarder(services.config, forwarding)

@@ -9,6 +9,7 @@ export function enforceRevocations(services: BrokerServices): void {
     locks.revoke(isRevoked)
     consumers.revoke(isRevoked)
     producers.revoke(isRevoked)
+    services.recentProducers.revoke(isRevoked)
     pop.lite.subscriptions.removeWhere((it) => isRevoked(it.caller, it.group, [it.topic]))
     pop.polling.expireWhere((it) => isRevoked(it.caller, it.group, [it.topic]))
   })

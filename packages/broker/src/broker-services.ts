@@ -14,6 +14,7 @@ import {
 import { withRetention } from './broker-retention.ts'
 import { type BaseServices, baseServices, type OpenedStore, openStore } from './broker-store.ts'
 import { BrokerUsers } from './broker-users.ts'
+import { ReturningConsumers } from './clients/returning-consumers.ts'
 import { raftFolder } from './config/raft-group.ts'
 import { ConsumerLag } from './lag/consumer-lag.ts'
 import { Resolutions } from './lag/resolutions.ts'
@@ -42,6 +43,7 @@ export interface BrokerServices extends BaseServices, ReplicationServices {
   recentSends: RecentSends
   resolutions: Resolutions
   groupStarts: GroupStarts
+  returning: ReturningConsumers
   lookups: OffsetLookups
   firstPulls: FirstPulls
   positions: PositionGuard
@@ -176,7 +178,7 @@ function transactionService(
   const { storeHost } = advertised
   const delayLevelMax = ScheduleMessageService.levelsOf(config).maxLevel
   const deps = { ...base, clock: env.clock, log, delayLevelMax, address, storeHost }
-  return new TransactionalMessageService(config, deps)
+  return new TransactionalMessageService(config, { ...deps, producers: base.recentProducers })
 }
 
 /** Reads the fences, which every service needs before it delivers a retry. */
@@ -198,7 +200,7 @@ function positionServices(
   parts: BaseServices & ReplicationServices,
   groupStarts: GroupStarts,
   { env: { clock }, log }: StartDeps,
-): Pick<BrokerServices, 'firstPulls' | 'lookups' | 'positions'> {
+): Pick<BrokerServices, 'firstPulls' | 'lookups' | 'positions' | 'returning'> {
   const { copies, ha, replicaState } = parts
   const lookups = new OffsetLookups()
   const firstPulls = new FirstPulls({ ...parts, groupStarts, lookups })
@@ -216,6 +218,7 @@ function positionServices(
   return {
     firstPulls,
     lookups,
+    returning: new ReturningConsumers({ ...parts, groupStarts }, clock),
     positions: new PositionGuard({ ...parts, ...replication, clock, log, firstPulls, lookups }),
   }
 }

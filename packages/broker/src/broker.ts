@@ -456,6 +456,7 @@ function* scanClients(services: BrokerServices): Steps {
   yield* services.consumers.removeExpired()
   yield* services.consumers.reportDuplicates()
   yield* services.producers.removeExpired()
+  yield* services.recentProducers.removeExpired()
   yield* services.subscriptions.removeExpired()
   yield* services.locks.removeExpired()
 }

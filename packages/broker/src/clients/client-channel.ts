@@ -1,6 +1,9 @@
 import type { Clock } from '@apogee/env'
 import type { Caller, Connection } from '@apogee/remoting'
 
+/** A client sends its next heartbeat within this time: the default interval of Java and Go, with a margin. */
+export const HEARTBEAT_DUE_MS = 35_000
+
 /** The part of a connection that the services for clients use. */
 export type ClientConnection = Pick<
   Connection,
@@ -11,6 +14,8 @@ export type ClientConnection = Pick<
 export interface ClientChannel {
   readonly connection: ClientConnection
   readonly clientId: string
+  /** Consumers only: `clientId` is a placeholder until the first heartbeat; see ReturningConsumers. */
+  readonly isAnonymous?: boolean
   /** LanguageCode. */
   readonly language: number
   /** Ordinal of MQVersion. */

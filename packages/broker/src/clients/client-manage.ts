@@ -44,7 +44,7 @@ import type { ProxiedClients } from './proxied-clients.ts'
 /** More than any "ip:port" has. */
 const ADDRESS_LENGTH_MAX = 64
 
-export interface ClientManageDeps {
+export interface RegistrationDeps {
   config: BrokerConfig
   topics: TopicConfigManager
   retryOwners: RetryOwners
@@ -54,6 +54,14 @@ export interface ClientManageDeps {
   proxied: ProxiedClients
   compiler: FilterCompiler
   groupStarts: { subscribed(group: string, topic: string): void }
+}
+
+export interface ClientManageDeps extends RegistrationDeps {
+  /** See ReturningConsumers. */
+  returning: {
+    mustKeepQueues(connection: ClientConnection, group: string): boolean
+    released(connection: ClientConnection, group: string): void
+  }
 }
 
 /**
@@ -88,7 +96,7 @@ export function clientManageHandlers(deps: ClientManageDeps): Handler[] {
       lane: 'heartbeat',
       access: [needs.group(Action.Sub | Action.Get, 'consumerGroup')],
       header: GetConsumerListByGroupRequestHeader,
-      handle: ({ header }) => consumerList(deps, header.consumerGroup),
+      handle: ({ connection, header }) => consumerList(deps, connection, header.consumerGroup),
     }),
   ]
 }
@@ -135,8 +143,8 @@ function isMember({ consumers, producers }: ClientManageDeps, client: ClientConn
   return producers.hasMember(client) || consumers.hasMember(client)
 }
 
-function register(
-  deps: ClientManageDeps,
+export function register(
+  deps: RegistrationDeps,
   data: HeartbeatData,
   client: ClientIdentity,
   caller: Caller,
@@ -173,13 +181,13 @@ function register(
   return { code: ResponseCode.SUCCESS, fields }
 }
 
-function isRejected(deps: ClientManageDeps, consumer: ConsumerData): boolean {
+function isRejected(deps: RegistrationDeps, consumer: ConsumerData): boolean {
   const { rejectPullConsumerEnable } = deps.config.values
   return rejectPullConsumerEnable && consumer.consumeType === 'CONSUME_ACTIVELY'
 }
 
 function makeRetryTopic(
-  { retryOwners, topics }: ClientManageDeps,
+  { retryOwners, topics }: RegistrationDeps,
   { groupName, retryQueueNums }: SubscriptionGroupConfig,
   { subscriptionDataSet, unitMode }: ConsumerData,
   withoutSub: boolean,
@@ -199,7 +207,7 @@ function makeRetryTopic(
  * ignored, as in Apache's broker. Returns false when registrationsPerConnectionMax is reached.
  */
 function registerConsumer(
-  deps: ClientManageDeps,
+  deps: RegistrationDeps,
   client: ClientIdentity,
   consumer: ConsumerData,
   { heartbeatFingerprint, withoutSub }: HeartbeatData,
@@ -239,6 +247,7 @@ function unregister(deps: ClientManageDeps, request: Request<UnregisterFields>):
   if (consumerGroup !== null) {
     const notify = deps.groups.select(consumerGroup)?.notifyConsumerIdsChangedEnable ?? true
     deps.consumers.unregister(consumerGroup, connection, notify)
+    deps.returning.released(connection, consumerGroup)
   }
   if (proxied !== undefined && !isMember(deps, proxied)) proxied.close()
   return success()
@@ -258,7 +267,11 @@ function checkClient(deps: ClientManageDeps, request: Request<unknown>): Answer 
   return refuse(ResponseCode.SUBSCRIPTION_PARSE_FAILED, `${filter.code}: ${filter.detail}`)
 }
 
-function consumerList(deps: ClientManageDeps, group: string): Answer {
+function consumerList(deps: ClientManageDeps, asker: ClientConnection, group: string): Answer {
+  if (deps.returning.mustKeepQueues(asker, group)) {
+    const remark = `the members of group ${group} are still reconnecting: keep the current queues`
+    return refuse(ResponseCode.SYSTEM_ERROR, remark)
+  }
   const consumerIdList = deps.consumers.get(group)?.clientIds() ?? []
   if (consumerIdList.length === 0) {
     return refuse(ResponseCode.SYSTEM_ERROR, `no consumer for this group, ${group}`)

@@ -65,7 +65,7 @@ export class ConsumerGroupInfo {
       if (clientId === client.clientId) this.broughtBy.set(topic, client)
     }
     // One connection with two client ids in a group is a client error. Like Java's broker, do not report it as a change.
-    return known === undefined
+    return known === undefined || known.isAnonymous === true
   }
 
   /** Removes the client on this connection, and returns it. */
@@ -127,7 +127,7 @@ export class ConsumerGroupInfo {
 
   private noteVersions(channel: ClientChannel, subscriptions: readonly SubscriptionFields[]): void {
     const { heardMs, versions } = channel
-    const text = String(subscriptions.map(({ subVersion }) => subVersion).sort((a, b) => a - b))
+    const text = versionsText(subscriptions)
     channel.versions = {
       text,
       heardMs,
@@ -182,13 +182,18 @@ export class ConsumerGroupInfo {
    * connection has expired. Clients behind a proxy read all queues by POP, and maybe seldom: they get no share.
    */
   clientIds(): string[] {
-    return [...new Set(this.directChannels().map(({ clientId }) => clientId))]
+    const named = this.directChannels().filter(({ isAnonymous }) => !isAnonymous)
+    return [...new Set(named.map(({ clientId }) => clientId))]
   }
 
   /** The members that keep their offsets themselves: a proxy keeps none for its clients. */
   directChannels(): ClientChannel[] {
     return [...this.channels.values()].filter((channel) => !isProxied(channel))
   }
+}
+
+export function versionsText(subscriptions: readonly SubscriptionFields[]): string {
+  return String(subscriptions.map(({ subVersion }) => subVersion).sort((a, b) => a - b))
 }
 
 /** Whether a member is behind a proxy, which is the opposite of a direct member. */

@@ -64,6 +64,8 @@ export class PullChecks {
   remark = ''
   /** A ForbiddenType; −1 when the pull is not forbidden. */
   forbiddenType = -1
+  /** Whether `check` failed only because the heartbeats lack the subscription, or its newest version. */
+  lacksSubscription = false
   private readonly services: PullServices
   private readonly names = new InternedText()
   private foundGroup: SubscriptionGroupConfig | null = null
@@ -90,6 +92,7 @@ export class PullChecks {
   check(requestCode: number, connection: Connection): boolean {
     const { fields } = this
     const { buffer } = fields
+    this.lacksSubscription = false
     return (
       this.checkBrokerName() &&
       this.checkOptions() &&
@@ -245,6 +248,9 @@ export class PullChecks {
         : subscriptions.fromHeartbeat(this.group, topic, fields.subVersion)
     if (this.foundSubscription !== null) return true
     this.refuse(subscriptions.code, subscriptions.remark)
+    this.lacksSubscription =
+      this.code === ResponseCode.SUBSCRIPTION_NOT_EXIST ||
+      this.code === ResponseCode.SUBSCRIPTION_NOT_LATEST
     if (subscriptions.forbiddenType !== ForbiddenType.NONE)
       this.forbiddenType = subscriptions.forbiddenType
     return false

@@ -25,6 +25,7 @@ import {
   type PullPositionDeps,
   rewindVerdict,
 } from './pull-position.ts'
+import { PullRegistration, type PullRegistrationDeps } from './pull-registration.ts'
 import { PullTable, type PullTableDeps } from './pull-table.ts'
 import { PullWriter, REMARKS } from './pull-writer.ts'
 
@@ -36,6 +37,7 @@ export interface PullDeps
   extends PullServices,
     PullGuideDeps,
     PullPositionDeps,
+    PullRegistrationDeps,
     PullTableDeps,
     DeliveryLimits {
   access: AccessControl | null
@@ -65,6 +67,7 @@ class Puller implements PullResumer {
   private readonly rules: DeliveryRules<PendingPull>
   private readonly guide: PullGuide
   private readonly writer: PullWriter
+  private readonly registration: PullRegistration
   private readonly time: EventTime
 
   constructor(deps: PullDeps) {
@@ -75,6 +78,7 @@ class Puller implements PullResumer {
     this.rules = new DeliveryRules(deps, deps.offsets.history, this.table)
     this.guide = new PullGuide(deps)
     this.writer = new PullWriter(deps.store)
+    this.registration = new PullRegistration(deps, this.checks, this.writer)
     this.time = new EventTime(deps.clock)
     deps.access?.revocations.onCheck((isRevoked) => this.table.revoke(isRevoked))
   }
@@ -88,7 +92,7 @@ class Puller implements PullResumer {
         ? checks.check(frame.code, connection)
         : checks.refuse(ResponseCode.SYSTEM_ERROR, `${problem.code}: ${problem.detail}`)
     if (ok) this.start(frame, connection, caller)
-    else {
+    else if (problem !== null || !this.awaitSubscription(frame, connection, caller)) {
       this.writer.writeRefusal(frame, connection, checks)
       this.countRequest(frame.code, checks.code, connection.receivedMs, false)
     }
@@ -103,10 +107,20 @@ class Puller implements PullResumer {
     this.drop(this.table.get(token))
   }
 
+  /** Returns false when the pull must be refused at once. */
+  private awaitSubscription(frame: Frame, connection: Connection, caller: Caller): boolean {
+    if (!this.checks.lacksSubscription) return false
+    const { code } = frame
+    const { receivedMs } = connection
+    const count = (result: number): void => this.countRequest(code, result, receivedMs, true)
+    return this.registration.hold(frame, connection, caller, count)
+  }
+
   private start(frame: Frame, connection: Connection, caller: Caller): void {
     const { checks } = this
     const { fields, group, subscription } = checks
     const topic = checks.topic.topicName
+    this.registration.accepted(frame, connection, caller)
     // These two calls throw when the queue cannot be loaded from disk, so no pull is acquired before them.
     this.deps.store.maxOffset(topic, fields.queueId)
     const lost = this.position.checkLost(connection.remoteAddress, group.groupName, topic, fields)

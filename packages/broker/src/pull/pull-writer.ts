@@ -64,13 +64,19 @@ export class PullWriter {
     this.write(pull.connection, pull.type, null)
   }
 
-  /** Answers a request that has failed its checks. */
-  writeRefusal(frame: Frame, connection: Connection, checks: PullChecks): void {
+  /** Answers a request that has failed its checks. `offset` is for a code that makes the consumer continue. */
+  writeRefusal(
+    frame: Pick<Frame, 'opaque' | 'serializeType'>,
+    connection: Connection,
+    checks: Pick<PullChecks, 'code' | 'forbiddenType' | 'remark'>,
+    offset = 0,
+  ): void {
     const { reply } = this
     reply.code = checks.code
     reply.opaque = frame.opaque
     reply.remark = Buffer.from(checks.remark)
-    reply.nextBeginOffset = reply.minOffset = reply.maxOffset = reply.suggestWhichBrokerId = 0
+    reply.nextBeginOffset = offset
+    reply.minOffset = reply.maxOffset = reply.suggestWhichBrokerId = 0
     reply.topicSysFlag = reply.groupSysFlag = 0
     reply.forbiddenType = checks.forbiddenType
     this.write(connection, frame.serializeType, null)

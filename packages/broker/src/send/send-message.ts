@@ -7,11 +7,12 @@ import {
   isRetryTopic,
   MessageSysFlag,
   PROPERTIES_MAX_SIZE,
+  PropertySlot,
   RequestCode,
   ResponseCode,
   writeEmptyReply,
 } from '@apogee/protocol'
-import type { Connection, FrameHandler } from '@apogee/remoting'
+import { type Caller, type Connection, type FrameHandler, UNCHECKED_CALLER } from '@apogee/remoting'
 import {
   APPEND_BUSY,
   APPEND_DISK_FULL,
@@ -22,6 +23,7 @@ import {
   type MessageStore,
   type RecordDraft,
 } from '@apogee/store'
+import type { RecentProducers } from '../clients/recent-producers.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import { appendCopy } from '../redelivery/append-copy.ts'
 import { TO_SEND } from '../rights/request-needs.ts'
@@ -45,6 +47,7 @@ const COMPRESSED_FRAMING = 128
 
 export interface SendDeps extends SendServices, MessageRulesDeps, DuplicateChecksDeps {
   requests: RequestMetrics
+  recentProducers: RecentProducers
   /** This broker's address and port as message ids contain them: 8 or 20 bytes. */
   storeHost: Uint8Array
 }
@@ -63,7 +66,8 @@ export function sendHandlers(deps: SendDeps): FrameHandler[] {
     access: TO_SEND,
     masterOnly: AT_MASTER.send,
     forwarded: true,
-    handleFrame: (frame, connection) => sender.handle(frame, connection),
+    handleFrame: (frame, connection, caller = UNCHECKED_CALLER) =>
+      sender.handle(frame, connection, caller),
   }))
 }
 
@@ -76,6 +80,8 @@ class Sender implements SendPath {
   readonly pending: PendingSends
   readonly time: EventTime
   private readonly dedup: Deduplicator
+  /** The sender of the request in `handle`; null while a held send is repeated. */
+  private caller: Caller | null = null
 
   constructor(deps: SendDeps) {
     const { brokerName, regionId, traceOn } = deps.config.values
@@ -93,8 +99,10 @@ class Sender implements SendPath {
     })
   }
 
-  handle(frame: Frame, connection: Connection): void {
+  handle(frame: Frame, connection: Connection, caller: Caller): void {
+    this.caller = caller
     const isAccepted = this.accept(frame, connection, connection)
+    this.caller = null
     // Other sends are counted when they are acknowledged.
     if (isAccepted && frame.isOneway) this.count(frame, connection, ResponseCode.SUCCESS)
   }
@@ -147,10 +155,26 @@ class Sender implements SendPath {
     draft.bodyStart = frame.bodyStart
     draft.bodyEnd = frame.end
     if (!this.rules.draftSingle(draft)) return false
+    const { options, properties } = this.rules
+    if (options.isHalf || properties.spans.has(PropertySlot.REPLY_TO_CLIENT))
+      this.noteProducer(connection)
     if (!topic.hasSendRules) return this.append(frame, connection, topic, this.deps.store)
     if (topic.dedup !== null && this.dedup.holdIfNeeded(frame, connection, false)) return true
     if (!admitSend(request, 1, this.time)) return false
     return this.append(frame, connection, topic, topic.dedup ? this.dedup : this.deps.store)
+  }
+
+  /** The broker will address this producer, whose heartbeat may be up to 30 s away after a reconnect. */
+  private noteProducer(connection: Connection): void {
+    const { caller, request } = this
+    const { recentProducers } = this.deps
+    const { options, properties } = this.rules
+    if (caller === null || !recentProducers.awaitsHeartbeat(connection)) return
+    if (options.isHalf && connection.isIndirect)
+      recentProducers.addGroup(connection, caller, request.producerGroup)
+    const clientId = properties.textOf(PropertySlot.REPLY_TO_CLIENT)
+    if (clientId !== null && !properties.isReceived)
+      recentProducers.addClient(connection, caller, clientId)
   }
 
   private draft(from: ProducerAddress): RecordDraft {

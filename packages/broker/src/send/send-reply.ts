@@ -27,7 +27,7 @@ import {
   type Request,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
-import type { ProducerManager } from '../clients/producer-manager.ts'
+import type { ProducerChannels } from '../clients/recent-producers.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import { appendDraft } from '../redelivery/stored-appends.ts'
 import { TO_SEND } from '../rights/request-needs.ts'
@@ -37,7 +37,7 @@ import { SendRequest, type SendServices } from './send-request.ts'
 export interface SendReplyDeps extends SendServices {
   store: MessageStore
   stats: BrokerStats
-  producers: ProducerManager
+  producers: ProducerChannels
   /** This broker's address and port, as message ids contain them. */
   storeHost: Host
 }

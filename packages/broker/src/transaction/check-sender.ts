@@ -10,7 +10,7 @@ import {
   RequestCode,
   SystemTopic,
 } from '@apogee/protocol'
-import type { ProducerManager } from '../clients/producer-manager.ts'
+import type { ProducerChannels } from '../clients/recent-producers.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { Half } from './core/half.ts'
 import { realQueueIdOf } from './half-record.ts'
@@ -18,7 +18,7 @@ import type { TransactionCounters } from './transaction-counters.ts'
 
 export interface CheckSenderDeps {
   config: BrokerConfig
-  producers: ProducerManager
+  producers: ProducerChannels
   counters: TransactionCounters
   log: Logger
   /** This broker's address, as message ids contain it. */

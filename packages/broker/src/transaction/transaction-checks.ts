@@ -1,7 +1,7 @@
 import type { Timer } from '@apogee/env'
 import { MessageConst, type MessageExt, PermName, SystemTopic } from '@apogee/protocol'
 import { type QueueWaiter, UnreadableRecords } from '@apogee/store'
-import type { ProducerManager } from '../clients/producer-manager.ts'
+import type { ProducerChannels } from '../clients/recent-producers.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { readMessage } from '../redelivery/read-message.ts'
@@ -38,7 +38,7 @@ const ENDED_MAX = 1 << 16
 export interface TransactionChecksDeps extends RedeliveryDeps {
   config: BrokerConfig
   store: RedeliveryStore<'consumeQueue' | 'expiringBelow'>
-  producers: ProducerManager
+  producers: ProducerChannels
   offsets: ConsumerOffsetManager
   turns: IdentityTurns
   counters: TransactionCounters

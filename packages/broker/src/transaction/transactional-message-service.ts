@@ -9,7 +9,7 @@ import {
 } from '@apogee/protocol'
 import { Action, type Answer, type Caller, refuse, success } from '@apogee/remoting'
 import { APPEND_OK, type LogReference, type LogUser } from '@apogee/store'
-import type { ProducerManager } from '../clients/producer-manager.ts'
+import type { ProducerChannels } from '../clients/recent-producers.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { readMessage } from '../redelivery/read-message.ts'
@@ -44,7 +44,7 @@ export interface TransactionDeps extends RedeliveryDeps {
     | 'positionOf'
     | 'queryByKey'
   >
-  producers: ProducerManager
+  producers: ProducerChannels
   offsets: ConsumerOffsetManager
   timers: Pick<TimerMessageService, 'nowMs'>
   delayLevelMax: number

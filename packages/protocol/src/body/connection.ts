@@ -85,8 +85,36 @@ export const ProducerTableInfo: BodyCodec<ProducerTableInfo> = record<ProducerTa
   data: mapOf(list(ProducerInfo)),
 })
 
-/** GET_CONSUMER_RUNNING_INFO (307). The client writes this body; a broker only passes it on. */
+/** GET_CONSUMER_RUNNING_INFO (307). The client writes this body, and a broker passes it on unchanged. */
 export const ConsumerRunningInfo: BodyCodec<JsonValue> = anyJson()
+
+/** The part of a Java client's ConsumerRunningInfo that its heartbeat also contains. Java 4 omits the client's identity. */
+export interface ConsumerDescription {
+  properties: {
+    PROP_CONSUME_TYPE: ConsumeType | null
+    messageModel: MessageModel | null
+    consumeFromWhere: ConsumeFromWhere
+    unitMode: boolean
+    clientIP: string | null
+    instanceName: string | null
+    unitName: string
+    enableStreamRequestType: boolean
+  }
+  subscriptionSet: SubscriptionData[]
+}
+export const ConsumerDescription: BodyCodec<ConsumerDescription> = record<ConsumerDescription>({
+  properties: record<ConsumerDescription['properties']>({
+    PROP_CONSUME_TYPE: nullable(ConsumeType),
+    messageModel: nullable(MessageModel),
+    consumeFromWhere: ConsumeFromWhere,
+    unitMode: bool(),
+    clientIP: nullable(text()),
+    instanceName: nullable(text()),
+    unitName: text(),
+    enableStreamRequestType: bool(),
+  }),
+  subscriptionSet: list(SubscriptionData),
+})
 
 export type ConsumeResult =
   | 'CR_SUCCESS'

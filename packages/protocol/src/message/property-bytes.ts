@@ -88,6 +88,7 @@ export const PropertySlot = {
   LITE_TOPIC: 23,
   CLUSTER: 24,
   ONS_DELIVER_MS: 25,
+  REPLY_TO_CLIENT: 26,
 } as const
 export type PropertySlot = (typeof PropertySlot)[keyof typeof PropertySlot]
 
@@ -118,6 +119,7 @@ const SLOT_NAMES: readonly string[] = [
   MessageConst.LITE_TOPIC,
   MessageConst.CLUSTER,
   ONS_DELIVER_MS,
+  MessageConst.MESSAGE_REPLY_TO_CLIENT,
 ]
 
 /** Returns a set of slots for `PropertySpans.hasAny`. */

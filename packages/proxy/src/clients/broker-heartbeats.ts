@@ -19,6 +19,8 @@ const BURST_MAX = 500
 const BREAK_MS = 100
 /** Shortest time between two connections that heartbeats open to the same broker. It may be down for hours. */
 const CONNECT_GAP_MS = 5_000
+/** When the master of a lost connection is looked for, in ms after the loss. Later, the next heartbeat does that. */
+const RECOVER_AFTER_MS = [500, 1_500, 3_000, 6_000, 12_000]
 /** Topics whose routes are asked for at the same time. Clients can name topics that do not exist. */
 const ROUTE_FETCHES_MAX = 1_000
 
@@ -52,6 +54,8 @@ export class BrokerHeartbeats {
   private readonly routeFetches = new Map<string, Set<Client>>()
   /** When heartbeats have last opened a connection to an address, the oldest first. */
   private readonly connects = new Map<string, number>()
+  /** By the address of a lost connection: the remaining times at which to look for its master. */
+  private readonly lost = new Map<string, number[]>()
   private timer: Timer | null = null
   private timerMs = 0
   private breakEndMs = 0
@@ -80,7 +84,9 @@ export class BrokerHeartbeats {
   /** The broker at the other end of a new connection knows nobody yet. It hears of its clients when it is made. */
   opened(connection: Connection): void {
     connection.onEstablished((error) => {
-      if (error === null) this.resendAll(connection)
+      if (error !== null) return
+      this.resendAll(connection)
+      connection.onClose(() => this.closed(connection.name))
     })
   }
 
@@ -89,6 +95,36 @@ export class BrokerHeartbeats {
     this.registrations.close()
     this.timer?.cancel()
     this.timer = null
+  }
+
+  /** An idle producer would otherwise be unknown to the next master, and get no checks, until its next heartbeat. */
+  private closed(address: string): void {
+    if (this.producersOf(address).length === 0) return
+    const nowMs = this.deps.clock.monotonicMs()
+    this.lost.set(
+      address,
+      RECOVER_AFTER_MS.map((afterMs) => nowMs + afterMs),
+    )
+    this.arm(RECOVER_AFTER_MS[0]!)
+  }
+
+  /** Reconnects, and fetches the routes again, because the master may have another address now. */
+  private recover(nowMs: number): void {
+    for (const [address, times] of this.lost) {
+      if (nowMs < times[0]!) continue
+      times.shift()
+      const isBack = this.deps.remote().peek(address)?.established === true
+      if (isBack || times.length === 0) this.lost.delete(address)
+      if (isBack) continue
+      this.connects.delete(address)
+      this.connectionTo(address)
+      for (const client of this.producersOf(address))
+        for (const topic of client.topics) this.fetchRoute(client, topic, 'latest')
+    }
+  }
+
+  private producersOf(address: string): Client[] {
+    return [...this.clientsOf(address)].filter(({ topics }) => topics.length > 0)
   }
 
   private resendAll(connection: Connection): void {
@@ -120,6 +156,7 @@ export class BrokerHeartbeats {
   private tick(): boolean {
     let left = BURST_MAX
     const nowMs = this.deps.clock.monotonicMs()
+    this.recover(nowMs)
     // These clients come first. Brokers that connect again and again would otherwise keep the others waiting.
     for (const [client, { beatMs }] of this.told) {
       if (nowMs - beatMs < HEARTBEAT_MS) break
@@ -193,7 +230,7 @@ export class BrokerHeartbeats {
    * Asks for the route of a topic. A topic that does not exist yet, or for which there is no room, is asked for again with
    * the next heartbeat.
    */
-  private fetchRoute(client: Client, topic: string): void {
+  private fetchRoute(client: Client, topic: string, how: 'get' | 'latest' = 'get'): void {
     const waiting = this.routeFetches.get(topic)
     if (waiting !== undefined) {
       waiting.add(client)
@@ -202,23 +239,21 @@ export class BrokerHeartbeats {
     if (this.routeFetches.size >= ROUTE_FETCHES_MAX) return
     const clients = new Set([client])
     this.routeFetches.set(topic, clients)
-    this.deps
-      .topics()
-      .get(topic)
-      .then(
-        ({ addresses }) => {
-          this.routeFetches.delete(topic)
-          for (const it of clients)
-            for (const address of addresses.values()) this.found(it, address)
-        },
-        (err) => {
-          this.routeFetches.delete(topic)
-          this.deps.log.debug(
-            { event: 'proxy_topic_unknown', topic, err },
-            'The route of a topic could not be fetched for a heartbeat; the next heartbeat retries',
-          )
-        },
-      )
+    const topics = this.deps.topics()
+    const route = how === 'get' ? topics.get(topic) : topics.latest(topic)
+    route.then(
+      ({ addresses }) => {
+        this.routeFetches.delete(topic)
+        for (const it of clients) for (const address of addresses.values()) this.found(it, address)
+      },
+      (err) => {
+        this.routeFetches.delete(topic)
+        this.deps.log.debug(
+          { event: 'proxy_topic_unknown', topic, err },
+          'The route of a topic could not be fetched for a heartbeat; the next heartbeat retries',
+        )
+      },
+    )
   }
 
   /**

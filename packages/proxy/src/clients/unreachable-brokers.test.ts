@@ -95,3 +95,28 @@ test('only so many routes are asked for at once', () => {
   world.produces('p', ...Array.from({ length: 5_000 }, (_, i) => `t${i}`))
   equal(world.looks, 1_000)
 })
+
+for (const [next, port] of [
+  [BROKER, 10_911],
+  [OTHER, 10_912],
+] as const) {
+  test(`the next master at ${next} learns of an idle producer within 5 s of a failover`, async () => {
+    const world = new HeartbeatWorld()
+    const pass = async (ms: number): Promise<void> => {
+      for (let left = ms; left > 0; left -= 100) {
+        world.env.clock.runFor(100)
+        await drainPromises()
+      }
+    }
+    const old = await world.startBroker(true)
+    world.produces('p', 'orders')
+    await pass(1_000)
+    void old.stop(0)
+    await pass(1_500)
+    world.news()
+    world.route = routeTo(next)
+    await world.startBroker(true, port)
+    await pass(3_500)
+    equal(world.news()[0], 'p: producer orders')
+  })
+}

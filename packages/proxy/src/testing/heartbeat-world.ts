@@ -63,6 +63,7 @@ export class HeartbeatWorld {
         this.looks++
         return Promise.resolve(this.route)
       },
+      latest: () => Promise.resolve(this.route),
     } as unknown as Topics
     this.heartbeats = new BrokerHeartbeats({
       clock,
@@ -75,7 +76,7 @@ export class HeartbeatWorld {
   }
 
   /** Starts the broker. One that `takesAll` keeps several clients for a connection. */
-  async startBroker(takesAll: boolean): Promise<void> {
+  async startBroker(takesAll: boolean, port = 10_911): Promise<RemotingServer> {
     const common = { lane: 'heartbeat' } as const
     const registry = new HandlerRegistry().add(
       handler({
@@ -104,11 +105,12 @@ export class HeartbeatWorld {
         },
       }),
     )
-    const options = { host: '127.0.0.1', port: 10_911 }
+    const options = { host: '127.0.0.1', port }
     const server = new RemotingServer(options, { env: this.env, log: silentLogger, registry })
     const started = server.start()
     this.env.clock.runFor(10)
     await started
+    return server
   }
 
   produces(id: string, ...topics: string[]): Client {

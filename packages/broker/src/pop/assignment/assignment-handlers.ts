@@ -12,7 +12,9 @@ import {
   type SetMessageRequestModeRequestBody,
 } from '@apogee/protocol'
 import { type Answer, type Handler, handler, refuse, success } from '@apogee/remoting'
+import type { ClientConnection } from '../../clients/client-channel.ts'
 import type { ConsumerManager } from '../../clients/consumer-manager.ts'
+import type { ReturningConsumers } from '../../clients/returning-consumers.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { TO_BE_ASSIGNED } from '../../rights/request-needs.ts'
 import type { MessageRequestModes } from '../../subscription/message-request-modes.ts'
@@ -22,6 +24,7 @@ import type { TopicQueues } from './topic-queues.ts'
 export interface AssignmentDeps {
   config: BrokerConfig
   consumers: ConsumerManager
+  returning: ReturningConsumers
   modes: MessageRequestModes
   topicQueues: TopicQueues
   log: Logger
@@ -38,9 +41,9 @@ export function assignmentHandlers(deps: AssignmentDeps): Handler[] {
       lane: 'heartbeat',
       access: TO_BE_ASSIGNED,
       header: {},
-      handle: ({ body }) => {
+      handle: ({ body, connection }) => {
         const asked = decodeBody(QueryAssignmentRequestBody, body)
-        if (!isMalformed(asked)) return answerAssignment(deps, asked)
+        if (!isMalformed(asked)) return answerAssignment(deps, connection, asked)
         return refuse(ResponseCode.SYSTEM_ERROR, `${asked.code}: ${asked.detail}`)
       },
     }),
@@ -49,10 +52,12 @@ export function assignmentHandlers(deps: AssignmentDeps): Handler[] {
 
 async function answerAssignment(
   deps: AssignmentDeps,
+  connection: ClientConnection,
   asked: QueryAssignmentRequestBody,
 ): Promise<Answer> {
   const mode = modeOf(deps, asked)
-  const queues = await assigned(deps, asked, mode)
+  const mustKeep = deps.returning.mustKeepQueues(connection, asked.consumerGroup)
+  const queues = mustKeep ? null : await assigned(deps, asked, mode)
   const messageQueueAssignments =
     queues?.map((messageQueue) => ({ messageQueue, mode: mode.mode, attachments: null })) ?? null
   return success(encodeBody(QueryAssignmentResponseBody, { messageQueueAssignments }))

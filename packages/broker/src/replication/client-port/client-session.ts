@@ -175,7 +175,7 @@ export class ClientSession {
   }
 
   /**
-   * Closes the connection, so that the client introduces itself to the next leader. The Go client does not do that, and
+   * Closes the connection, so that the client repeats its requests at the next leader. The Go client does not do that, and
    * waits for the timeout of every request that it has written to a closing connection. It keeps its connection.
    */
   private leaveLeader(): void {

@@ -1,8 +1,9 @@
-import { deepEqual } from 'node:assert/strict'
+import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
-import { LanguageCode, RequestCode } from '@apogee/protocol'
+import { LanguageCode, MessageSysFlag, RequestCode } from '@apogee/protocol'
 import { handler, success } from '@apogee/remoting'
-import { heartbeatRequest } from '../../testing/requests.ts'
+import { answering } from '../../testing/java-consumer.ts'
+import { heartbeatRequest, properties, sendRequest } from '../../testing/requests.ts'
 import { portScene } from './testing/port-scene.ts'
 
 const LIST = {
@@ -53,3 +54,29 @@ for (const [language, lost, expected] of [
     deepEqual(ownsQueues, expected)
   })
 }
+
+test('a new leader asks a Go consumer to rebalance when it first hears of it through a commit', async () => {
+  const { cluster, connect, followers, leader } = await portScene(42_001)
+  await cluster.ask(leader.address, heartbeatRequest({}))
+  leader.kill()
+  await cluster.pass(3000)
+  const { ask, registry } = connect(followers[0], { language: LanguageCode.GO })
+  let notices = 0
+  registry.add(answering(RequestCode.NOTIFY_CONSUMER_IDS_CHANGED, () => notices++))
+  const header = { consumerGroup: 'g', topic: 'orders', queueId: '0', commitOffset: '0' }
+  const fields = new Map(Object.entries(header))
+  for (let i = 0; i < 2; i++) await ask({ code: RequestCode.UPDATE_CONSUMER_OFFSET, fields })
+  deepEqual(notices, 1)
+})
+
+test('a transaction is checked with a producer that has sent no heartbeat on its new connection', async () => {
+  const values = { transactionCheckInterval: 1000, transactionTimeOut: 1000 }
+  const { cluster, connect, followers } = await portScene(42_002, values)
+  const { ask, registry } = connect(followers[0])
+  let checks = 0
+  registry.add(answering(RequestCode.CHECK_TRANSACTION_STATE, () => checks++))
+  const half = properties(['TRAN_MSG', 'true'], ['PGROUP', 'p'])
+  await ask(sendRequest({ sysFlag: MessageSysFlag.TRANSACTION_PREPARED, properties: half }, 'x'))
+  await cluster.pass(4000)
+  ok(checks > 0)
+})

@@ -8,9 +8,9 @@ import {
   RequestCode,
   VersionGate,
 } from '@apogee/protocol'
-import { type Connection, type Handler, type Request, success } from '@apogee/remoting'
-import type { ClientConnection } from '../../clients/client-channel.ts'
+import { type Answer, type Connection, type Handler, type Request, success } from '@apogee/remoting'
 import type { ConsumerManager } from '../../clients/consumer-manager.ts'
+import { askToRebalance, type ReturningConsumers } from '../../clients/returning-consumers.ts'
 
 const CHECK_MS = 200
 /** Times after a loss at which consumers are asked to rebalance. A load balancer needs seconds to drop a hung member. */
@@ -29,7 +29,8 @@ const NO_SHARE = success(
 interface PollRestartsDeps {
   clock: Clock
   node: Pick<RaftNode, 'leader' | 'peers'>
-  consumers: Pick<ConsumerManager, 'all' | 'subscriptionCount'>
+  consumers: Pick<ConsumerManager, 'all' | 'get' | 'subscriptionCount'>
+  returning: Pick<ReturningConsumers, 'canRetakeQueues' | 'released'>
 }
 
 /**
@@ -38,6 +39,7 @@ interface PollRestartsDeps {
  * change of their queues ends both waits:
  *
  * 1. The remaining members ask them to rebalance, over the connections on which they send heartbeats to followers.
+ *    The leader also does so at their first commit on a new connection.
  * 2. On a new connection to the stable port, the leader omits them from the group, once for each topic. They commit their
  *    offsets and release their queues.
  * 3. The leader asks them to rebalance again, and they take their queues back.
@@ -69,16 +71,25 @@ export class PollRestarts {
     this.timer?.cancel()
   }
 
-  /** Adds step 2 to the handler of GET_CONSUMER_LIST_BY_GROUP, and returns any other handler unchanged. */
+  /** Adds steps 1 and 2 to the handlers of commits and of member lists. Returns any other handler unchanged. */
   extend(one: Handler): Handler {
-    if (one.code !== RequestCode.GET_CONSUMER_LIST_BY_GROUP || !('handle' in one)) return one
-    return { ...one, handle: (request) => (this.revoke(request) ? NO_SHARE : one.handle(request)) }
+    if (!('handle' in one)) return one
+    if (one.code === RequestCode.UPDATE_CONSUMER_OFFSET) {
+      const handle: typeof one.handle = (request) => {
+        this.noteCommit(request)
+        return one.handle(request)
+      }
+      return { ...one, handle }
+    }
+    if (one.code !== RequestCode.GET_CONSUMER_LIST_BY_GROUP) return one
+    // That handler always returns its answer.
+    return { ...one, handle: (request) => this.listMembers(request, () => one.handle(request)!) }
   }
 
   private *notifyAll(): Steps {
     for (const [group, info] of this.deps.consumers.all()) {
       for (const channel of info.directChannels()) {
-        if (missesClose(channel)) notify(channel.connection, group)
+        if (missesClose(channel)) askToRebalance(channel.connection, group)
         yield
       }
     }
@@ -96,20 +107,54 @@ export class PollRestarts {
     this.leader = leader
   }
 
-  private revoke(request: Request<unknown>): boolean {
-    const { clock, consumers } = this.deps
-    const { connection, fields } = request
-    if (!connection.isIndirect || !missesClose(request)) return false
-    this.detectLoss()
-    if (clock.monotonicMs() - Math.min(this.lostMs, connection.openedMs) > REVOKE_MS) return false
+  /** A member that has just restarted has no other connection to the client. */
+  private noteCommit(request: Request<unknown>): void {
+    const counts = this.countsOf(request)
+    if (counts === null) return
+    const group = request.fields.get('consumerGroup')!
+    if (counts.has(group) || counts.size >= GROUPS_MAX) return
+    counts.set(group, 0)
+    askToRebalance(request.connection, group)
+  }
+
+  private listMembers(
+    request: Request<unknown>,
+    list: () => Answer | Promise<Answer>,
+  ): Answer | Promise<Answer> {
+    const { consumers, returning } = this.deps
+    const { connection, fields, language } = request
+    const counts = this.countsOf(request)
+    if (counts === null) return list()
     const group = fields.get('consumerGroup')!
+    const answer = (mayRevoke: boolean): Answer | Promise<Answer> =>
+      mayRevoke && this.revoke(connection, group, counts) ? NO_SHARE : list()
+    const member = consumers.get(group)?.channels.get(connection)
+    const isListed = member !== undefined && !member.isAnonymous
+    if (isListed || language !== LanguageCode.JAVA) return answer(true)
+    return returning.canRetakeQueues(connection, group).then(answer)
+  }
+
+  /** Returns null unless the sender may still wait for pulls on a connection that was lost. */
+  private countsOf(request: Request<unknown>): Map<string, number> | null {
+    const { connection } = request
+    if (!connection.isIndirect || !missesClose(request)) return null
+    this.detectLoss()
+    const sinceMs = Math.min(this.lostMs, connection.openedMs)
+    if (this.deps.clock.monotonicMs() - sinceMs > REVOKE_MS) return null
     const counts = this.revoked.get(connection) ?? new Map<string, number>()
+    this.revoked.set(connection, counts)
+    return counts
+  }
+
+  private revoke(connection: Connection, group: string, counts: Map<string, number>): boolean {
+    const { clock, consumers, returning } = this.deps
     const count = (counts.get(group) ?? 0) + 1
     if (count > Math.max(1, consumers.subscriptionCount(group)) || counts.size >= GROUPS_MAX)
       return false
-    this.revoked.set(connection, counts.set(group, count))
+    counts.set(group, count)
+    returning.released(connection, group)
     clock.after(REASSIGN_MS, () => {
-      if (counts.get(group) === count) notify(connection, group)
+      if (counts.get(group) === count) askToRebalance(connection, group)
     })
     return true
   }
@@ -118,12 +163,4 @@ export class PollRestarts {
 function missesClose({ language, version }: { language: number; version: number }): boolean {
   if (language === LanguageCode.JAVA) return version < VersionGate.FAILS_REQUESTS_ON_CLOSE
   return language === LanguageCode.GO
-}
-
-function notify(connection: ClientConnection, group: string): void {
-  connection.oneway(
-    RequestCode.NOTIFY_CONSUMER_IDS_CHANGED,
-    new Map([['consumerGroup', group]]),
-    null,
-  )
 }
