@@ -44,6 +44,9 @@ export async function reconcileTables(
   identity.open()
   const isMaster = config.values.brokerRole !== 'SLAVE'
   let result: TailRecoveryResult = { recoversTail: false, truncation: null, haPort: null }
+  // A master that has discarded its side of a divergence fills the rest of its log with other messages.
+  const divergedAt =
+    isMaster && replicaState.tailRecovery?.isChosen ? store.maxPhysicalOffset : null
   if (isMaster) {
     if (replicaState.wasSlave) topics.takeOver()
     if (endMissing || replicaState.wasSlave || replicaState.tailRecovery !== null) {
@@ -59,7 +62,7 @@ export async function reconcileTables(
   }
   base.logBreaks.started(
     {
-      position: store.maxPhysicalOffset,
+      position: divergedAt ?? store.maxPhysicalOffset,
       atMs: env.clock.wallMs(),
       kind: crashed ? 'kill' : 'unknown',
     },

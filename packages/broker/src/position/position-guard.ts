@@ -14,10 +14,12 @@ import type { MessageStore } from '@apogee/store'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
+import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import type { FirstPulls } from './first-pulls.ts'
 import { type LogBreak, type LogBreaks, QueueReader } from './log-breaks.ts'
 import { offsetAt } from './offset-at.ts'
 import type { OffsetLookups } from './offset-lookups.ts'
+import { RecreatedTopics } from './recreated-topics.ts'
 
 /** In QUERY_CONSUMER_OFFSET, asks a slave which offsets it has served to the group. In the response: `from,to`. */
 export const SERVED_FIELD = 'served'
@@ -32,6 +34,7 @@ export interface PositionGuardDeps {
   store: MessageStore
   offsets: ConsumerOffsetManager
   consumers: ConsumerManager
+  deleted: DeletedTopics
   logBreaks: LogBreaks
   lookups: OffsetLookups
   firstPulls: FirstPulls
@@ -64,18 +67,22 @@ export interface Position {
  *
  * A position is valid up to the end that its queue had at a LogBreak. Beyond that it needs a source in this log: the
  * committed offset, a pull that this broker or a replica has served, or a lookup. Push consumers never choose an offset, so
- * they are checked after every start. Other clients may seek, so `applies` needs more evidence for them.
+ * they are checked after every start. Other clients may seek, so `applies` needs more evidence for them. The deletion of a
+ * topic acts as a break at the beginning of its queues, until the group has committed an offset in the new topic.
  */
 export class PositionGuard {
   private readonly deps: PositionGuardDeps
   private readonly log: LimitedLog
+  private readonly recreated: RecreatedTopics
   /** One question to the replicas for each group and queue, so that waiting commits keep their order. */
   private readonly asking = new Map<QueueReader, Promise<number[][]>>()
 
   constructor(deps: PositionGuardDeps) {
     this.deps = deps
     this.log = new LimitedLog(deps.log, () => deps.clock.monotonicMs())
+    this.recreated = new RecreatedTopics(deps.deleted, deps.clock)
     deps.offsets.deletionListeners.push((topic, group) => {
+      if (topic !== null && group === null) this.recreated.topicDeleted(topic)
       if (group === null || !deps.consumers.get(group)) deps.logBreaks.readers.delete(topic, group)
     })
   }
@@ -110,11 +117,30 @@ export class PositionGuard {
 
   private isInLog(group: string, topic: string, queueId: number, offset: number): boolean {
     const { config, logBreaks } = this.deps
+    if (config.values.brokerRole === 'SLAVE' && !config.values.enableDLegerCommitLog) return true
+    if (this.isNewInRecreated(group, topic, queueId, offset)) return false
     const last = logBreaks.all.at(-1)
     if (last === undefined) return true
-    if (config.values.brokerRole === 'SLAVE' && !config.values.enableDLegerCommitLog) return true
     const reader = logBreaks.readers.get(topic, group)?.get(queueId)
     return reader?.passed === last.id && offset <= reader.to && !this.isByHost(group)
+  }
+
+  /** Whether the topic was recreated, and the group has neither committed in the queue since nor read up to `offset`. */
+  private isNewInRecreated(group: string, topic: string, queueId: number, offset: number): boolean {
+    const { logBreaks, offsets } = this.deps
+    if (offset === 0 || !this.recreated.wasDeleted(topic)) return false
+    const served = logBreaks.readers.get(topic, group)?.get(queueId)?.to ?? -1
+    return offset > served && offsets.queryOffset(group, topic, queueId) <= 0
+  }
+
+  /** A consumer that commits nothing would look like this after every failover, so it is suspected only for a while. */
+  private isOfDeletedTopic(position: Position): boolean {
+    const { finished, group, offset, queueId, request, topic } = position
+    if (!this.isNewInRecreated(group, topic, queueId, offset)) return false
+    const isPush = this.isPush(position)
+    if (isPush && finished > 0 && !this.deps.consumers.get(group)?.isBroadcasting) return true
+    const isConsumer = isPush || isLite(request) || request === 'oneway-commit'
+    return isConsumer && this.recreated.isRecent(topic)
   }
 
   private checkBreaks(position: Position, mayAskLeader = true): number | Promise<number> {
@@ -196,6 +222,11 @@ export class PositionGuard {
     reader.to = Math.max(reader.to, next)
   }
 
+  /** Changes when this broker learns of a break. A position that was checked before must then be checked again. */
+  get lastBreak(): LogBreak | undefined {
+    return this.deps.logBreaks.all.at(-1)
+  }
+
   /** See SERVED_FIELD. */
   servedRange(group: string, topic: string, queueId: number): string {
     const { from = -1, to = -1 } = this.deps.logBreaks.readers.get(topic, group)?.get(queueId) ?? {}
@@ -212,6 +243,7 @@ export class PositionGuard {
     // A client can look up its start on one connection and pull on another.
     if (committed < 0 && lookups.hasReturned(topic, queueId, offset)) return offset
     if (position.request === 'commit' && this.isClone(position)) return offset
+    if (this.isOfDeletedTopic(position)) return 0
     for (const one of logBreaks.all) {
       const isCurrent = one === logBreaks.current
       // Another member of the group can still return with an old position, but it may also have read at a replica.

@@ -7,6 +7,7 @@ import type { Subscription } from '../clients/subscription.ts'
 import type { Reading, Recipient } from '../delivery/delivery-rules.ts'
 import type { ReadDone } from '../limits/message-expiry.ts'
 import type { ReceiveLimit } from '../limits/receive-limits.ts'
+import type { LogBreak } from '../position/log-breaks.ts'
 import type { GroupCounters } from '../stats/topic-counters.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
 
@@ -63,6 +64,8 @@ export class PendingPull implements Recipient, Reading {
   startedMs = 0
   /** When the request arrived or, after a wait, when it was resumed. The latency of the queue is measured from here. */
   readMs = 0
+  /** The newest break that was known when the position was checked. */
+  lastBreak: LogBreak | undefined = undefined
   /** Whether the pull was resumed. */
   waited = false
   /** Distinguishes the requests that use this object, so that a promise never continues a later one. */

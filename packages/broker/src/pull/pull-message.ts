@@ -127,6 +127,7 @@ class Puller implements PullResumer {
     const pull = this.table.acquire()
     pull.begin(frame, connection, caller, group, subscription)
     checks.describe(pull)
+    pull.lastBreak = this.deps.positions.lastBreak
     pull.counters.pulledMs = pull.startedMs
     if (lost.kind === 'wait') this.awaitPosition(pull, lost.until)
     else this.commitAndRead(pull, commitOffsetOf(fields), lost)
@@ -177,8 +178,16 @@ class Puller implements PullResumer {
     const { checks } = this
     pull.resume(this.time.nowMs())
     if (!pull.connection.open) this.drop(pull)
+    else if (pull.lastBreak !== this.deps.positions.lastBreak) this.repeat(pull)
     else if (checks.checkAgain(pull)) this.read(pull)
     else this.answerEmpty(pull, ResponseCode.PULL_NOT_FOUND, Buffer.from(checks.remark))
+  }
+
+  /** Makes the consumer pull again, so that its position is checked. The position does not count as served. */
+  private repeat(pull: PendingPull): void {
+    const code = ResponseCode.PULL_RETRY_IMMEDIATELY
+    this.writer.writeEmpty(pull, code, REMARKS.LOG_BREAK, pull.query.offset)
+    this.finish(pull, code)
   }
 
   private read(pull: PendingPull): void {

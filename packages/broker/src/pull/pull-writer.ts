@@ -11,8 +11,10 @@ import type { PullAdvice } from './core/pull-advice.ts'
 import type { PendingPull } from './pending-pull.ts'
 import type { PullChecks } from './pull-checks.ts'
 
+type OwnRemark = 'LOG_BREAK' | 'OFFSET_RESET' | 'POLLING_FULL' | 'THROTTLED'
+
 /** The encoded remarks of pull responses. */
-export const REMARKS: Record<GetStatus | 'OFFSET_RESET' | 'POLLING_FULL' | 'THROTTLED', Buffer> = {
+export const REMARKS: Record<GetStatus | OwnRemark, Buffer> = {
   FOUND: Buffer.from('FOUND'),
   NO_MATCHED_MESSAGE: Buffer.from('NO_MATCHED_MESSAGE'),
   MESSAGE_WAS_REMOVING: Buffer.from('MESSAGE_WAS_REMOVING'),
@@ -22,6 +24,7 @@ export const REMARKS: Record<GetStatus | 'OFFSET_RESET' | 'POLLING_FULL' | 'THRO
   OFFSET_TOO_SMALL: Buffer.from('OFFSET_TOO_SMALL'),
   NO_MATCHED_LOGIC_QUEUE: Buffer.from('NO_MATCHED_LOGIC_QUEUE'),
   NO_MESSAGE_IN_QUEUE: Buffer.from('NO_MESSAGE_IN_QUEUE'),
+  LOG_BREAK: Buffer.from('a part of the commit log was lost while the pull waited'),
   OFFSET_RESET: Buffer.from('OFFSET_RESET'),
   POLLING_FULL: Buffer.from('parkedPullsMax or parkedPullsPerConnectionMax is reached'),
   THROTTLED: Buffer.from('the group has reached max.receive.tps'),
