@@ -36,7 +36,7 @@ export function withRetention(
 ): { masterServices: MasterServices; logUsers: LogUsers } {
   const { raft, outer, store } = deps
   const transfer = raft === null ? [] : [new FullDiskTransfer({ ...deps, member: raft })]
-  const masterServices = new MasterServices([...services, ...transfer])
+  const masterServices = new MasterServices([...services, ...transfer], deps.clock)
   const logUsers = new LogUsers(config, {
     ...deps,
     masterServices,

@@ -1,10 +1,12 @@
 import { ApogeeError, type Logger } from '@apogee/base'
 import { type Clock, sleep, within } from '@apogee/env'
+import { RequestCode } from '@apogee/protocol'
 import type { HandlerRegistry, RemotingServer } from '@apogee/remoting'
 import type { RaftPorts } from './broker-raft.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { flushTables } from './broker-tables.ts'
 import { stopReplication } from './replication/ha-services.ts'
+import { FINISH_MS } from './replication/master-services.ts'
 import { StaleRoutes } from './replication/raft/stale-routes.ts'
 
 /** A leaving broker polls for new requests this often, and stops waiting after so many polls in a row without one. */
@@ -14,6 +16,13 @@ const LINGER_QUIET_POLLS = 5
 const AFTER_HANDOVER_MS = 5000
 /** Time for the leadership transfer, in addition to dLegerStopForwardMillis. */
 const TRANSFER_MS = 1000
+/** The longest wait for copies in flight, and then for the slaves to fetch the progress. */
+const FINISH_MAX_MS = 5000
+const FINISH_POLL_MS = 5
+const PROGRESS_REQUESTS: readonly number[] = [
+  RequestCode.GET_ALL_DELAY_OFFSET,
+  RequestCode.GET_TIMER_CHECK_POINT,
+]
 
 export interface BrokerShutdownDeps {
   clock: Clock
@@ -78,6 +87,7 @@ export class BrokerShutdown {
     if (portClosed !== undefined) await portClosed
     // Unregister even when the grace period is over; do not wait for the NameServers' replies.
     void services.outer.stop()
+    if (graceMs > 0) await this.finishWork(untilMs)
     services.masterServices.drain()
     // Answer parked pulls before the servers stop: a server does not count them as work in flight, and would close their
     // connections unanswered.
@@ -94,13 +104,46 @@ export class BrokerShutdown {
     // Replication ends after the clients and everything that appends for them: their acknowledgements may need replicas.
     const { ha } = services
     if (ha.raft === null) await stopReplication(ha, this.services.config, clock, untilMs)
-    else ha.stop()
+    else {
+      // A leader that no member has relieved starts again from the progress in its log.
+      ha.raft.tables.appendProgress()
+      ha.stop()
+    }
     services.claim.stop()
     const unwritten = await writeAll(services)
     await services.client.close()
     if (unwritten.length === 0) return
     const message = `some data could not be written: ${unwritten.map((one) => one.message).join('; ')}`
     throw new ApogeeError('BROKER_STOP_INCOMPLETE', message, { cause: unwritten[0] })
+  }
+
+  /** Waits until the progress covers all background copies, and until each slave has fetched it. */
+  private async finishWork(untilMs: number): Promise<void> {
+    const { clock } = this.deps
+    const { ha, masterServices } = this.services
+    const limitMs = Math.min(FINISH_MAX_MS, Math.max(FINISH_MS, untilMs - clock.monotonicMs()))
+    while (!masterServices.finishWork(limitMs)) await sleep(clock, FINISH_POLL_MS)
+    if (ha.raft !== null) return
+    // The slaves have fetched older progress already. Apache's slaves ask too seldom to wait for them.
+    const endMs = Math.min(untilMs, masterServices.copiedMs + FINISH_MAX_MS)
+    const before = this.progressFetches()
+    const isFetched = (): boolean => {
+      const slaves = ha.master?.peers.filter(({ protocol }) => protocol === 'apogee').length ?? 0
+      return this.progressFetches().every((count, at) => count - before[at]! >= slaves)
+    }
+    while (clock.monotonicMs() < endMs && !isFetched()) {
+      await sleep(clock, FINISH_POLL_MS)
+      masterServices.finishWork(limitMs)
+    }
+  }
+
+  private progressFetches(): number[] {
+    const counts = PROGRESS_REQUESTS.map(() => 0)
+    for (const { histogram, requestCode } of this.services.requests.latencies()) {
+      const at = PROGRESS_REQUESTS.indexOf(requestCode)
+      if (at >= 0) counts[at]! += histogram.count
+    }
+    return counts
   }
 
   private async withdrawFromRoutes(): Promise<void> {

@@ -1,4 +1,11 @@
+import type { Clock } from '@apogee/env'
 import type { LogUser } from '@apogee/store'
+import type { CopyGate } from '../redelivery/copy-gate.ts'
+
+/** The longest wait for copies in flight. Those that are not confirmed by then may be repeated. */
+export const FINISH_MS = 1000
+/** Copying resumes this long after the last call of `finishWork`, because a handover can fail without notice. */
+const PAUSE_MS = 2000
 
 /** A service that appends to the log, so that only a master runs it. It can start again after `stepDown`. */
 export interface MasterService {
@@ -7,10 +14,12 @@ export interface MasterService {
    * does not run, by the progress that was loaded or replicated, because this broker can be the next master.
    */
   readonly references?: LogUser
+  /** For a service that records its progress apart from its copies, so that `finishWork` must wait for them. */
+  readonly gate?: CopyGate
   start(): void
   /** Ends the work that the service begins by itself. Requests of clients are still served until `stop`. */
   drain?(): void
-  /** Appends the records that wait in memory, because another broker is about to take over. */
+  /** Appends the records that wait in memory, because this broker is about to stop or to hand over. */
   handOver?(): void
   /** Stops, and follows the progress of another master from now on. A service without this method only stops. */
   stepDown?(): void
@@ -21,12 +30,24 @@ export interface MasterService {
 /** Starts and ends all services that only a master runs, in the order of their list. */
 export class MasterServices {
   private readonly services: readonly MasterService[]
+  private readonly gates: readonly CopyGate[]
+  private readonly clock: Clock
+  private pausedSinceMs = 0
+  private pausedUntilMs = 0
 
-  constructor(services: readonly MasterService[]) {
+  constructor(services: readonly MasterService[], clock: Clock) {
     this.services = services
+    this.gates = services.flatMap(({ gate }) => gate ?? [])
+    this.clock = clock
+  }
+
+  /** Monotonic time of the last copy that only the progress of its service records. */
+  get copiedMs(): number {
+    return Math.max(...this.gates.map(({ copiedMs }) => copiedMs))
   }
 
   start(): void {
+    this.pauseUntil(0)
     for (const service of this.services) service.start()
   }
 
@@ -38,9 +59,19 @@ export class MasterServices {
     return null
   }
 
-  /** Called before a planned change of the master, while this broker can still append. */
-  handOver(): void {
+  /**
+   * Prepares a clean stop or a planned change of the master, while this broker can still append. Pauses background copies,
+   * and returns false while some are in flight, for at most `limitMs`: the caller must then call again. After true, the
+   * progress of every service covers its copies, and the records that waited in memory are appended.
+   */
+  finishWork(limitMs: number = FINISH_MS): boolean {
+    const nowMs = this.clock.monotonicMs()
+    if (nowMs >= this.pausedUntilMs) this.pausedSinceMs = nowMs
+    this.pauseUntil(nowMs + PAUSE_MS)
+    const isBusy = this.gates.some((gate) => gate.isBusy())
+    if (isBusy && nowMs - this.pausedSinceMs < limitMs) return false
     for (const service of this.services) service.handOver?.()
+    return true
   }
 
   /** Called when another broker is the master from now on. */
@@ -59,5 +90,10 @@ export class MasterServices {
   /** Called when the ports are closed. */
   async stop(): Promise<void> {
     for (const service of this.services) await service.stop()
+  }
+
+  private pauseUntil(untilMs: number): void {
+    this.pausedUntilMs = untilMs
+    for (const gate of this.gates) gate.closedUntilMs = untilMs
   }
 }

@@ -12,6 +12,7 @@ import {
   UnreadableWait,
 } from '@apogee/store'
 import { appendCopy } from '../redelivery/append-copy.ts'
+import type { CopyGate } from '../redelivery/copy-gate.ts'
 import { awaitAppendOutcome } from '../redelivery/late-record.ts'
 import type { RedeliveryStore } from '../redelivery/redelivery-deps.ts'
 import { RetryPause, verdictOf } from '../redelivery/retry-pauses.ts'
@@ -45,6 +46,7 @@ export interface DeliveryDeps {
   due: DueMessage
   timers?: TimerTopic
   retries?: DelayedRetries
+  gate?: CopyGate
   /** Called when `offset` has moved. */
   moved: () => void
   /** Called for each copy that was appended. */
@@ -285,6 +287,7 @@ export class DelayLevelDelivery implements AckSink, QueueWaiter {
       if (!(await this.unread.isLost(queueOffset, error))) throw error
     }
     if (!this.running || queueOffset !== this.copies.next) return RETRY_MS
+    if (this.deps.gate?.isClosed) return RETRY_MS
     if (!record || !due.fill(store.draft, record)) {
       this.drop(queueOffset, physicalOffset, record)
       return 0

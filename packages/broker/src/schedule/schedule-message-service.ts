@@ -2,6 +2,7 @@ import { ApogeeError, isMalformed } from '@apogee/base'
 import { type DelayLevels, type MessageExt, parseDelayLevels, SystemTopic } from '@apogee/protocol'
 import type { LogReference, LogUser, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { CopyGate } from '../redelivery/copy-gate.ts'
 import type { RedeliveryDeps } from '../redelivery/redelivery-deps.ts'
 import type { Fences } from '../subscription/fences.ts'
 import { DataVersion, type DataVersionFields } from '../versions/data-version.ts'
@@ -26,6 +27,7 @@ const REMOVED_DELAY_MS = 100 * 365 * 24 * 3_600_000
 export class ScheduleMessageService {
   readonly levels: DelayLevels
   readonly dataVersion: DataVersion
+  readonly gate: CopyGate
   /** Called on all progress, because delayOffset.json must then be written. */
   onChange: () => void = () => {}
   /** The messages that wait. The master moves those of long delays to the timer topic when their file is to be deleted. */
@@ -47,6 +49,7 @@ export class ScheduleMessageService {
     this.config = config
     this.deps = deps
     this.dataVersion = new DataVersion(deps.clock)
+    this.gate = new CopyGate(deps.clock, () => this.inFlight > 0)
   }
 
   /** Parses messageDelayLevel. Throws DELAY_LEVEL_ILLEGAL when it is malformed. */
@@ -86,6 +89,7 @@ export class ScheduleMessageService {
         due,
         timers,
         retries,
+        gate: this.gate,
         moved: this.moved,
         delivered: this.delivered,
       })
@@ -108,7 +112,6 @@ export class ScheduleMessageService {
     for (const delivery of this.deliveries) delivery.stop()
   }
 
-  /** Begins no further copy, so that those in flight are acknowledged before the broker saves the progress. */
   drain(): void {
     this.stop()
   }
@@ -204,6 +207,7 @@ export class ScheduleMessageService {
 
   private readonly delivered = (topic: string, bytes: number): void => {
     const { stats, topics } = this.deps
+    this.gate.copied()
     stats.messageGot(stats.group(SystemTopic.SCHEDULE, SCHEDULE_GROUP), 1, bytes)
     const config = topics.select(topic)
     if (config !== undefined) stats.messagePut(config, bytes)

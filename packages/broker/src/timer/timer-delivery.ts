@@ -19,7 +19,7 @@ import type { TimerProgress } from './core/timer-progress.ts'
 import { flagsOfInfo, TimerTable } from './core/timer-table.ts'
 import { WaitingTimers } from './core/waiting-timers.ts'
 import { BATCH_SIZE, DueBatch } from './due-batch.ts'
-import type { TimerMessage } from './timer-message.ts'
+import { queueOffsetOf, type TimerMessage } from './timer-message.ts'
 import { TimerQueue } from './timer-queue.ts'
 import { TimerReview } from './timer-review.ts'
 import { TimerRolls } from './timer-rolls.ts'
@@ -44,7 +44,7 @@ export interface TimerDeliveryDeps {
   clock: Clock
   log: Logger
   message: TimerMessage
-  /** Whether the operator holds all messages back. */
+  /** Whether the operator or a handover holds all messages back. */
   isHeld: () => boolean
   /** Called when the progress has moved. */
   moved: () => void
@@ -83,6 +83,8 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   private wakesAtMs = Number.POSITIVE_INFINITY
   /** When the store has refused a copy, the next one is not tried before this monotonic time. */
   private pausedUntilMs = 0
+  /** The message whose copy was acknowledged last. */
+  private readonly last = { dueMs: -1, position: -1, queueOffset: -1 }
 
   constructor(queue: ConsumeQueue, progress: TimerProgress, deps: TimerDeliveryDeps) {
     this.deps = deps
@@ -125,6 +127,11 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   get inFlight(): number {
     const others = this.stuck.size + this.rolls.open
     return this.batches.reduce((sum, { open }) => sum + open, others)
+  }
+
+  /** Whether a batch is being delivered. The progress does not pass its messages before it ends. */
+  get isCopying(): boolean {
+    return this.batches.some(({ count }) => count > 0)
   }
 
   /** How many entries of the queue were not read yet. */
@@ -213,8 +220,12 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   }
 
   private onCopyOutcome(batch: DueBatch, i: number, isIn: boolean, outcome: number): void {
-    if (isIn) this.done(batch, i)
-    else {
+    if (isIn) {
+      this.last.dueMs = batch.dueMs[i]!
+      this.last.position = batch.position[i]!
+      this.last.queueOffset = queueOffsetOf(batch.records[i]!)
+      this.done(batch, i)
+    } else {
       this.deps.log.warn(
         { event: 'timer_delivery_failed', outcome },
         'A due timer message was not stored in its topic; the broker retries',
@@ -254,9 +265,13 @@ export class TimerDelivery implements AckSink, QueueWaiter {
     const { firstOffset } = waiting
     progress.moveTo(firstOffset ?? source.next)
     if (firstOffset !== null) {
-      let nextMs = Math.min(waiting.nextDue, this.rolls.firstDueMs, this.stuck.firstDue)
-      for (const { firstDueMs } of this.batches) nextMs = Math.min(nextMs, firstDueMs)
-      progress.add({ dueMs: nextMs - 1, queueOffset: source.next })
+      let takenMs = Math.min(this.rolls.firstDueMs, this.stuck.firstDue)
+      for (const { firstDueMs } of this.batches) takenMs = Math.min(takenMs, firstDueMs)
+      progress.add({ dueMs: Math.min(takenMs, waiting.nextDue) - 1, queueOffset: source.next })
+      // Messages with the same time are delivered in the order of the queue, and a stop can come between two of them.
+      const { dueMs, position, queueOffset } = this.last
+      if (dueMs === waiting.nextDue && dueMs < takenMs && position < waiting.nextPosition)
+        progress.add({ dueMs, queueOffset: queueOffset + 1 })
     }
     this.deps.moved()
   }
@@ -369,6 +384,7 @@ export class TimerDelivery implements AckSink, QueueWaiter {
   }
 
   private tryOne(batch: DueBatch, i: number): number {
+    if (this.deps.isHeld()) return SLEEP_MAX_MS
     try {
       return this.deliverOne(batch, i)
     } catch (err) {

@@ -10,6 +10,7 @@ import {
   timerFlags,
 } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { CopyGate } from '../redelivery/copy-gate.ts'
 import type { RedeliveryDeps } from '../redelivery/redelivery-deps.ts'
 import { entriesBelow } from '../schedule/entries-below.ts'
 import { LatencyHistogram } from '../stats/latency-histogram.ts'
@@ -42,6 +43,7 @@ export interface TimerServiceDeps extends RedeliveryDeps {
 export class TimerMessageService {
   readonly progress: TimerProgress = new TimerProgress()
   readonly dataVersion: DataVersion
+  readonly gate: CopyGate
   /** Called when the progress has moved. */
   onChange: () => void = () => {}
   /** How long after their time messages were delivered, ms. */
@@ -66,6 +68,7 @@ export class TimerMessageService {
     this.config = config
     this.deps = deps
     this.dataVersion = new DataVersion(deps.clock)
+    this.gate = new CopyGate(deps.clock, () => this.delivery?.isCopying === true)
     this.postponed = new TimerMessage(deps)
     this.apache = new ApacheTimers(config.values.storePathRootDir, deps.disk)
   }
@@ -173,7 +176,7 @@ export class TimerMessageService {
       clock,
       log,
       message: new TimerMessage(this.deps),
-      isHeld: () => this.config.values.timerStopDequeue,
+      isHeld: () => this.config.values.timerStopDequeue || this.gate.isClosed,
       moved: this.moved,
       came: () => stats.timersStored.total++,
       waits: this.waits,
@@ -186,7 +189,6 @@ export class TimerMessageService {
     this.delivery?.stop()
   }
 
-  /** Begins no further copy, so that those in flight are acknowledged before the broker saves the progress. */
   drain(): void {
     this.stop()
   }
@@ -350,6 +352,7 @@ export class TimerMessageService {
 
   private readonly delivered = (topic: string, bytes: number, lateMs: number): void => {
     const { stats, topics } = this.deps
+    this.gate.copied()
     this.late.add(lateMs)
     stats.timersDelivered.total++
     const config = topics.select(topic)

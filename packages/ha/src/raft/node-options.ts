@@ -52,8 +52,8 @@ export interface RaftNodeDeps {
   readonly reseed: (isApart: boolean) => void
   /** The node cannot keep its promises to the group any more: the broker must exit. */
   readonly failed: (error: ApogeeError) => void
-  /** On the leader: a preferred leader takes over next. It gets what is appended in this call. */
-  readonly beforeTransfer: () => void
+  /** On the leader: another node takes over next, and gets what is appended in this call. False postpones that. */
+  readonly beforeTransfer: () => boolean
   /** On the leader: a write was committed this long after it was written. One write is measured at a time. */
   readonly committedIn: (tookMs: number) => void
 }

@@ -291,7 +291,8 @@ export class RaftNode implements NodeHost {
     const { core } = this
     const to = transfereeOf(this.peers.filter(({ id }) => core.isPeerFit(id)))
     if (to === null) return false
-    if (!core.isTransferring) this.run(() => core.transferTo(to, this.nowMs))
+    if (!core.isTransferring && this.deps.beforeTransfer())
+      this.run(() => core.transferTo(to, this.nowMs))
     return true
   }
 
@@ -573,10 +574,10 @@ export class RaftNode implements NodeHost {
   }
 
   private tick(): void {
-    if (this.core.willTransfer(this.nowMs)) this.deps.beforeTransfer()
+    const mayTransfer = !this.core.willTransfer(this.nowMs) || this.deps.beforeTransfer()
     this.run(() => {
       this.eligibility.check(this.nowMs)
-      this.core.tick(this.nowMs)
+      this.core.tick(this.nowMs, mayTransfer)
       // Later writes were not reported while another node was to take over. It may have failed to do so.
       if (this.core.role !== 'leader') return
       this.reportWritten()

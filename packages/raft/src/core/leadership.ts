@@ -120,7 +120,7 @@ export class Leadership {
   }
 
   /** Does what is due. Returns why the term must end; null: it goes on. */
-  tick(nowMs: number): string | null {
+  tick(nowMs: number, mayTransfer: boolean): string | null {
     this.tickedMs = nowMs
     if (nowMs >= this.checkQuorumAtMs) return 'a quorum did not respond within the election timeout'
     if (this.transfer !== null && nowMs >= this.transfer.untilMs) {
@@ -130,7 +130,7 @@ export class Leadership {
         return `${this.transfer.to} has not completed the leadership transfer in time`
       this.transfer = null
     }
-    const successor = this.transferTarget(nowMs)
+    const successor = mayTransfer ? this.transferTarget(nowMs) : null
     if (successor !== null) this.transferTo(successor, nowMs)
     this.maybeSendTakeOver(nowMs)
     this.changeMembers(nowMs)

@@ -187,9 +187,10 @@ export class RaftCore {
     return this.state.actions.splice(0)
   }
 
-  tick(nowMs: number): void {
+  /** Without `mayTransfer`, a leader postpones the transfer that `willTransfer` announces. */
+  tick(nowMs: number, mayTransfer = true): void {
     if (this.leadership !== null) {
-      const reason = this.leadership.tick(nowMs)
+      const reason = this.leadership.tick(nowMs, mayTransfer)
       if (reason !== null) this.becomeFollower(this.state.term, null, nowMs, reason)
     } else if (nowMs >= this.electionAtMs) this.campaign(nowMs, true, false)
   }

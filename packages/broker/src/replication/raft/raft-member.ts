@@ -54,8 +54,8 @@ export class RaftMember {
   readonly node: RaftNode
   /** Called when the role, the leader, or the commit offset has changed. */
   changed: () => void = () => {}
-  /** Called before another node takes over, to write to the log what only this broker knows. */
-  beforeTransfer: () => void = () => {}
+  /** Writes to the log what only this broker knows, before another node takes over. False postpones the transfer. */
+  beforeTransfer: () => boolean = () => true
   readonly tables: RaftTables
   readonly peers: RaftPeers
   /** Times from a write on the leader to its commit, ms. */
@@ -72,6 +72,8 @@ export class RaftMember {
   /** Whether dLegerBootstrap is still set in the configuration file. */
   private bootstraps: boolean
   private isStopped = false
+  /** When `beforeTransfer` last postponed a transfer. */
+  private postponedMs = 0
 
   /** Throws a DiskError. */
   constructor(config: BrokerConfig, deps: RaftMemberDeps) {
@@ -220,10 +222,10 @@ export class RaftMember {
   /** Lets another node take over from a leader, if one is connected. */
   async transferLeadership(): Promise<void> {
     const { clock } = this.deps.env
-    const endMs = clock.monotonicMs() + TRANSFER_MS
-    this.flushBeforeTransfer()
-    while (this.node.transferLeadership() && clock.monotonicMs() < endMs)
-      await sleep(clock, TRANSFER_POLL_MS)
+    const beganMs = clock.monotonicMs()
+    const isLate = (): boolean =>
+      clock.monotonicMs() >= Math.max(beganMs, this.postponedMs) + TRANSFER_MS
+    while (this.node.transferLeadership() && !isLate()) await sleep(clock, TRANSFER_POLL_MS)
   }
 
   /** Called when the broker is about to stop. Without a successor it stops anyway, because a supervisor would kill it. */
@@ -298,9 +300,13 @@ export class RaftMember {
     diverged(reseedOf(store.replication, savesLog ? 'for-good' : 'nothing'))
   }
 
-  private flushBeforeTransfer(): void {
-    this.beforeTransfer()
+  private flushBeforeTransfer(): boolean {
+    if (!this.beforeTransfer()) {
+      this.postponedMs = this.deps.env.clock.monotonicMs()
+      return false
+    }
     this.tables.appendProgress()
+    return true
   }
 
   private peerStatus({ address, id, isConnected, stored }: PeerStatus): HaPeerStatus {

@@ -59,7 +59,7 @@ export class RoleChanges {
     this.deps = deps
     deps.forwarder.onDrained = () => this.reconcileRole()
     deps.services.outer.onAnswer(() => this.reconcileRole())
-    deps.member.beforeTransfer = () => deps.services.masterServices.handOver()
+    deps.member.beforeTransfer = () => deps.services.masterServices.finishWork()
     this.serve()
   }
 

@@ -50,6 +50,11 @@ export class WaitingTimers {
     return this.table.firstDue
   }
 
+  /** The position in the log of the next message, if one waits. */
+  get nextPosition(): number {
+    return this.table.firstPosition
+  }
+
   /**
    * The lowest queue offset that is still needed; null for none. Messages that were taken and are not `done` are
    * needed, too.
