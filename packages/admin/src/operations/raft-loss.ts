@@ -20,8 +20,10 @@ export function leastStale(
     new AdminError(AdminErrorCode.REFUSED, `cannot accept a loss in ${brokerName}: ${reason}`)
   if (results.some(({ value }) => value.get('raftRole') === 'leader'))
     throw refusal('it has a leader')
-  if (problems.length > 0)
-    throw refusal(`${problems[0]!.target} does not respond, and may have the missing messages`)
+  // The member that was lost is not registered, which is why this command is needed.
+  const silent = problems.find(({ code }) => code !== AdminErrorCode.BROKER_NOT_FOUND)
+  if (silent !== undefined)
+    throw refusal(`${silent.target} does not respond, and may have the missing messages`)
   const endOf = (said: ReadonlyMap<string, string>) => Number(said.get('commitLogMaxOffset'))
   const { broker, value } = results.toSorted((a, b) => endOf(b.value) - endOf(a.value))[0]!
   const { name } = brokerIdentity({ ...broker, runtime: value }, [])
