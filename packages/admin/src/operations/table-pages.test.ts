@@ -4,6 +4,7 @@ import { largeGroup, largeTopic, type TableSizes, writeLargeTables } from '@apog
 import { assertShortTurns } from '@apogee/env/testing'
 import {
   ApogeeRequestCode,
+  FIRST_PAGE,
   NEXT_PAGE_FIELD,
   PAGE_FIELD,
   RequestCode,
@@ -103,7 +104,7 @@ test('a group with many topics is added up over its pages, also if the broker dr
   await world.send(largeTopic(499), 2)
   let drops = 1
   intercept(world, ({ fields }, response) => {
-    const isDropped = Boolean(fields?.get(PAGE_FIELD)) && drops-- > 0
+    const isDropped = (fields?.get(PAGE_FIELD) ?? FIRST_PAGE) !== FIRST_PAGE && drops-- > 0
     return isDropped ? { ...response, code: ResponseCode.QUERY_NOT_FOUND } : response
   })
   const lag = await world.settle(groups.lag(group))
@@ -125,7 +126,7 @@ test('a page token is valid once and on one connection, and a whole response mus
   const code = ApogeeRequestCode.GET_GROUP_SUMS
   const ask = (page: string, via = transport): Promise<Response> =>
     world.settle(via.invoke(BROKER_1, { code, fields: new Map([[PAGE_FIELD, page]]) }))
-  const token = (await ask('')).fields.get(NEXT_PAGE_FIELD)!
+  const token = (await ask(FIRST_PAGE)).fields.get(NEXT_PAGE_FIELD)!
   equal((await ask(token, transport.withNewConnections())).code, ResponseCode.QUERY_NOT_FOUND)
   equal((await ask(token)).code, ResponseCode.SUCCESS)
   equal((await ask(token)).code, ResponseCode.QUERY_NOT_FOUND)

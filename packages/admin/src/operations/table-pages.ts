@@ -2,6 +2,7 @@ import {
   type BodyCodec,
   DataVersion,
   encodeBody,
+  FIRST_PAGE,
   GetAllSubscriptionGroupRequestHeader,
   GetAllSubscriptionGroupResponseHeader,
   GetAllTopicConfigRequestHeader,
@@ -48,7 +49,7 @@ export async function readPages<T extends HeaderTable, B>(
     transport.call(address, withField({ timeoutMs: TIMEOUT_MS, ...request }, PAGE_FIELD, page))
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const pages: B[] = []
-    let response: Response | null = await ask('')
+    let response: Response | null = await ask(FIRST_PAGE)
     for (let count = 0; response !== null; count++) {
       if (count === PAGES_MAX) throw tooManyPages(address)
       const { body, fields }: Response = response

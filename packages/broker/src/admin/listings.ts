@@ -1,6 +1,6 @@
 import type { Steps } from '@apogee/base'
 import { type Clock, inSlices, TimeSlices } from '@apogee/env'
-import { NEXT_PAGE_FIELD, PAGE_FIELD, ResponseCode } from '@apogee/protocol'
+import { FIRST_PAGE, NEXT_PAGE_FIELD, PAGE_FIELD, ResponseCode } from '@apogee/protocol'
 import {
   type Answer,
   type Request,
@@ -50,7 +50,7 @@ export class Listings<T> {
 
   async answer(request: Asker, listing: Listing<T>): Promise<Answer> {
     const token = request.fields.get(PAGE_FIELD)
-    const rows = token ? this.resume(token, request) : listing.rows()
+    const rows = token && token !== FIRST_PAGE ? this.resume(token, request) : listing.rows()
     if (rows === null) {
       return refuse(ResponseCode.QUERY_NOT_FOUND, 'the page has expired: start with the first page')
     }
