@@ -8,7 +8,6 @@ import {
   TOPIC_ATTRIBUTES,
 } from '@apogee/protocol'
 import type { Admin } from '../../admin.ts'
-import { BATCH_MAX } from '../../operations/list-bodies.ts'
 import { changeOf, type TopicSpec } from '../../operations/topic/topic-change.ts'
 import { lossText, mayLose, type TopicLoss } from '../../operations/topic/topic-loss.ts'
 import { fileError } from '../shared/files.ts'
@@ -25,6 +24,9 @@ import {
   type Variant,
 } from './metadata.ts'
 import { type Change, lacking, type Plan, type Step, throwFirst } from './plan.ts'
+
+/** Largest number of topics or groups in one request, which keeps it far below the size limit of a frame. */
+const BATCH_MAX = 1_000
 
 type Kind = 'topic' | 'group'
 
