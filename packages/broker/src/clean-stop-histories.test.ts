@@ -12,7 +12,6 @@ const TRANSACTIONS = 20
 const VALUES = {
   mappedFileSizeCommitLog: 4 << 20,
   messageDelayLevel: '3s',
-  flushDiskType: 'SYNC_FLUSH',
   scheduleInFlightMax: 16,
 } as const
 
@@ -25,8 +24,8 @@ const PROCEDURES: [title: string, Shape, (scene: RetentionScene) => Promise<unkn
   ['a change of the preferred leader', 'group', (scene) => scene.group!.lead(scene.replicas[0]!)],
 ]
 
-function isLogSync({ kind, path }: { kind: string; path: string }): boolean {
-  return kind === 'sync' && path.includes('commitlog')
+function isLogWrite({ kind, path }: { kind: string; path: string }): boolean {
+  return kind === 'write' && path.includes('commitlog')
 }
 
 async function restart(scene: RetentionScene): Promise<void> {
@@ -75,20 +74,24 @@ async function leaveInFlight({ cluster, consumer, master }: RetentionScene): Pro
 }
 
 async function run(shape: Shape, seed: number, act: (typeof PROCEDURES)[number][2]): Promise<void> {
-  const scene = await new RetentionScene(shape, seed, VALUES).start()
+  // A stop waits for the records of acknowledgments and commits, and so for all earlier copies. Even seeds have none.
+  const isMixed = seed % 2 === 1
+  const transactions = isMixed ? TRANSACTIONS : 0
+  const flushDiskType = isMixed ? 'SYNC_FLUSH' : 'ASYNC_FLUSH'
+  const scene = await new RetentionScene(shape, seed, { ...VALUES, flushDiskType }).start()
   const { cluster, consumer, master } = scene
-  const unacknowledged = await leaveInFlight(scene)
+  const unacknowledged = isMixed ? await leaveInFlight(scene) : []
   const bodies = await sendWaiting(scene)
-  for (let i = 0; i < TRANSACTIONS; i++) {
+  for (let i = 0; i < transactions; i++) {
     await scene.end((await scene.prepare(`commit ${i}`))!)
     bodies.push(`commit ${i}`)
   }
   // Without a connected client, the broker stops without lingering.
   cluster.client.peek(master.address)?.close('done')
-  const delivered = TRANSACTIONS + 1 + new Prng(seed).below(2 * EACH)
+  const delivered = transactions + 1 + new Prng(seed).below(2 * EACH)
   await cluster.until(() => master.services.store.maxOffset('due', 0) >= delivered, 20_000, 1)
   // A slow disk keeps the copies in flight until the stop reaches their progress.
-  for (const { simHost } of scene.nodes) simHost.disk.faults.failWhen(isLogSync, { stallMs: 60 })
+  for (const { simHost } of scene.nodes) simHost.disk.faults.failWhen(isLogWrite, { stallMs: 60 })
   await act(scene)
   for (const { simHost } of scene.nodes) simHost.disk.faults.clear()
   await cluster.pass(6000)
