@@ -11,7 +11,7 @@ import { relayHandler } from './replication/client-port/relay-handler.ts'
 import { RequestForwarder } from './replication/raft/request-forwarder.ts'
 import { RoleChanges, type RoleChangesDeps } from './replication/raft/role-changes.ts'
 
-export interface RaftPortsDeps extends Omit<RoleChangesDeps, 'forwarder'> {
+export interface RaftPortsDeps extends Omit<RoleChangesDeps, 'clock' | 'forwarder'> {
   services: BrokerServices
   /** The handlers and the server of the main port. */
   registry: HandlerRegistry
@@ -34,7 +34,7 @@ export function raftPorts(deps: RaftPortsDeps, brokerDeps: BrokerDeps): RaftPort
   const handlers = deps.handlers.map((one) => restarts.extend(one))
   const forwarding = { ...services, clock, log, member, handlers }
   const forwarder = new RequestForwarder(services.config, forwarding)
-  const roles = new RoleChanges({ ...deps, forwarder, handlers })
+  const roles = new RoleChanges({ ...deps, clock, forwarder, handlers })
   const isMember = (host: string): boolean => member.node.isAllowed(host)
   const isServing = (): boolean => roles.isServing
   registry.add(forwarder.handler, relayHandler({ isMember, isServing, server }))

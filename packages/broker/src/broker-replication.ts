@@ -69,7 +69,7 @@ export async function reconcileTables(
     env.disk.fileId?.(`${config.values.storePathRootDir}/lock`) ?? null,
     isMaster,
   )
-  await recoverTopics({ ...base, log })
+  await recoverTopics({ ...base, clock: env.clock, log })
   await files.deleted.saveSoon()
   await files.topics.saveSoon()
   timers.addApacheProgress()
@@ -204,7 +204,7 @@ export function slaveService(
     lacksOwnEnd: (address, runtime) =>
       lacksEndOf(parts.store.replication, { address, runtime }, master),
     watch,
-    recoverTopics: () => recoverTopics({ ...parts, log: common.log }),
+    recoverTopics: () => recoverTopics({ ...parts, ...common }),
   })
   ha.changed = () => service.replicationChanged()
   return service

@@ -190,7 +190,7 @@ async function groupChangeServices(
   const host = base.advertised.bornHost
   const fenceLog = new FenceLog({ ...base, clock: env.clock, log, host })
   await fenceLog.catchUp()
-  const groupChanges = new GroupChanges({ ...base, log, fenceLog, pop })
+  const groupChanges = new GroupChanges({ ...base, clock: env.clock, log, fenceLog, pop })
   const { brokerRole, enableDLegerCommitLog } = base.config.values
   if (brokerRole !== 'SLAVE' && !enableDLegerCommitLog) await groupChanges.repeatTopicDeletions()
   return { fenceLog, groupChanges }

@@ -194,6 +194,7 @@ export class NameServer {
       saveRoster: () => this.saveRoster(),
       isExternal: (connection) => this.external?.connections.has(connection) === true,
       upMs: () => this.deps.env.clock.monotonicMs() - this.startedMs,
+      clock: this.deps.env.clock,
       log: this.deps.log,
     }
   }

@@ -1,5 +1,5 @@
 import type { Logger } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import { type Clock, runInSlices } from '@apogee/env'
 import type { Connection } from '@apogee/remoting'
 import { MasterClaims } from './core/master-claims.ts'
 import { PlaceConflicts } from './core/place-conflicts.ts'
@@ -25,6 +25,9 @@ export class RouteDriver implements Routes {
   private readonly deps: RouteDriverDeps
   /** The connections that brokers have registered over. The limit on connections bounds this map, too. */
   private readonly watched = new Map<number, Connection>()
+  /** The last registration or unregistration of each connection. */
+  private readonly lastRequests = new WeakMap<Connection, Promise<unknown>>()
+  private isWorking = false
   private isStopped = false
 
   constructor(options: RouteTableOptions, deps: RouteDriverDeps) {
@@ -35,7 +38,31 @@ export class RouteDriver implements Routes {
   change<T>(input: (table: RouteTable, nowMs: number) => T): T {
     const result = input(this.table, this.deps.clock.monotonicMs())
     for (const decision of this.table.takeDecisions()) this.carryOut(decision)
+    if (!this.isWorking && !this.table.work.isIdle) {
+      this.isWorking = true
+      this.deps.clock.soon(() => this.finishWork())
+    }
     return result
+  }
+
+  private finishWork(): void {
+    runInSlices(this.deps.clock, this.table.work.finish(), () => {
+      this.isWorking = false
+    })
+  }
+
+  applied(): Promise<void> {
+    return new Promise((resolve) => this.change(({ work }) => work.after(resolve)))
+  }
+
+  inOrder<T>(connection: Connection, request: () => Promise<T>): Promise<T> {
+    const result = this.lastRequests.get(connection)?.then(request, request) ?? request()
+    this.lastRequests.set(connection, result)
+    return result
+  }
+
+  isWatched(connection: Connection): boolean {
+    return this.watched.has(connection.id)
   }
 
   watch(connection: Connection): void {

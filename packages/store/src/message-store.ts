@@ -425,6 +425,21 @@ export class MessageStore {
     return this.openParts.queues.topics()
   }
 
+  /** Like `topics`, but a live view that reads no folders. It also has topics whose folders hold no queues. */
+  topicNames(): ReadonlySet<string> {
+    return this.openParts.queues.topicNames().all
+  }
+
+  /** Whether any queue has, or has had, a message. Throws a DiskError. */
+  get hasQueuedMessages(): boolean {
+    return this.openParts.queues.hasUnits()
+  }
+
+  /** The lite topics' queues among `topicNames`. */
+  liteQueueNames(): ReadonlySet<string> {
+    return this.openParts.queues.topicNames().lite
+  }
+
   queuesOf(topic: string): number[] {
     return this.openParts.queues.queuesOf(topic)
   }

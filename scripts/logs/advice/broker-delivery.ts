@@ -62,7 +62,6 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
   pop_record_read_failed: DISK,
   pop_renewal_failed: DISK,
   pop_request_failed: 'Report a bug and include the full log line.',
-  pop_retry_topic_recovery_failed: DISK,
   pop_retry_unwanted:
     'Give all consumers in `group` the same filter. If you changed the filter intentionally, find the old retries with `apogee dlq list`.',
   pop_revive_failed: DISK,

@@ -2,11 +2,10 @@
 
 import type { UserService } from '@apogee/access'
 import { type Clock, type Disk, inSlices, sleep } from '@apogee/env'
-import type { BackupOrigin } from '@apogee/protocol'
+import { type BackupOrigin, writeJsonSteps } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { LastBackup } from '../persist/last-backup.ts'
-import { tableText } from '../persist/table-text.ts'
 import {
   delayTable,
   deletedTopicTable,
@@ -123,18 +122,16 @@ function persistedTables(deps: SnapshotDeps): PersistedTable[] {
 
 async function encoded(table: PersistedTable, clock: Clock): Promise<Table> {
   await nextTurn(clock)
-  const text = await inSlices(clock, tableText(table, []))
+  const text = table.encodeInSteps ? await inSlices(clock, table.encodeInSteps()) : table.encode()
   const bytes = typeof text === 'string' ? Buffer.from(text) : Buffer.concat(text)
   return { name: `config/${table.name}.json`, bytes }
 }
 
 /** Lists the ends of the queues, because the log does not tell them for queues whose messages have all expired. */
-async function queueTable({ clock, config, disk, store, topics }: SnapshotDeps): Promise<Table> {
-  const names = new Set(disk.list(`${config.values.storePathRootDir}/consumequeue`))
-  for (const { topicName } of topics.all()) names.add(topicName)
+async function queueTable({ clock, store }: SnapshotDeps): Promise<Table> {
   const rows: QueueRow[] = []
   let reads = 0
-  for (const topic of names) {
+  for (const topic of store.topicNames()) {
     if (++reads % READS_AT_ONCE === 0) await nextTurn(clock)
     for (const queueId of store.queuesOf(topic)) {
       if (++reads % READS_AT_ONCE === 0) await nextTurn(clock)
@@ -142,7 +139,10 @@ async function queueTable({ clock, config, disk, store, topics }: SnapshotDeps):
       if (nextOffset > 0) rows.push([topic, queueId, nextOffset])
     }
   }
-  return { name: QUEUES_TABLE, bytes: Buffer.from(JSON.stringify(rows)) }
+  const pieces: Buffer[] = []
+  const emit = (piece: string): number => pieces.push(Buffer.from(piece))
+  await inSlices(clock, writeJsonSteps(rows, 'standard', emit))
+  return { name: QUEUES_TABLE, bytes: Buffer.concat(pieces) }
 }
 
 /** Without access control anybody may ask for a backup, so it has no secrets, even if the store has old ones. */

@@ -122,6 +122,8 @@ export const brokerInertKeys: readonly ConfigKey[] = [
   ),
   ...inertKeys('ignored', 'This behavior is always enabled.', [
     ['forceRegister', 'bool', true],
+    ['enableSingleTopicRegister', 'bool', false],
+    ['enableSplitRegistration', 'bool', false],
     ['loadBalancePollNameServerInterval', 'long', 30000],
     ['cleanOfflineBrokerInterval', 'int', 30000],
     ['skipPreOnline', 'bool', false],
@@ -217,15 +219,6 @@ export const brokerInertKeys: readonly ConfigKey[] = [
     ['rmqAddressServerDomain', 'string', ''],
     ['rmqAddressServerSubGroup', 'string', ''],
   ]),
-  ...inertKeys(
-    'later',
-    'Split registration is not supported yet: each registration includes all topics.',
-    [
-      ['enableSingleTopicRegister', 'bool', false],
-      ['enableSplitRegistration', 'bool', false],
-      ['splitRegistrationSize', 'int', 800],
-    ],
-  ),
   ...inertKeys('later', 'Throttling by network load or consumer lag is not supported yet.', [
     ['disableConsumeIfConsumerReadSlowly', 'bool', false],
     ['consumerFallbehindThreshold', 'long', 17179869184],

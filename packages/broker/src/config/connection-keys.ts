@@ -102,6 +102,12 @@ export const registrationKeys = {
     reloadable: true,
     help: 'Compresses registration requests.',
   },
+  splitRegistrationSize: {
+    type: 'int',
+    default: 800,
+    reloadable: true,
+    help: 'Maximum number of topics in one registration request. A broker with more topics registers them in several requests.',
+  },
 } as const
 
 /** Keys about connections, and how old a request may become before it is refused. */

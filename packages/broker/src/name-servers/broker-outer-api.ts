@@ -10,8 +10,7 @@ import {
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
-import type { TopicConfig } from '../topic/topic-config.ts'
-import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
+import type { TopicChange, TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { KnownMaster } from './known-master.ts'
 import { type Holder, NameServerLink } from './name-server-link.ts'
 import { NameServerList } from './name-server-list.ts'
@@ -21,18 +20,18 @@ import { type BrokerAddresses, RegistrationBuilder } from './registration.ts'
 const PERIOD_MIN_MS = 10_000
 const PERIOD_MAX_MS = 60_000
 /**
- * How often a slave without a master registers, to hear of one. Each MiB of its registration makes the interval a second
+ * How often a slave without a master registers, to hear of one. Each 6,000 topics make the interval a second
  * longer.
  */
 const SEARCH_MS = 2000
-const SEARCH_BYTES_PER_MS = 1024
+const SEARCH_TOPICS_PER_MS = 6
 /** How long `waitUntilRegistered` waits at most for the NameServers' responses. */
 const REGISTERED_WAIT_MS = 3000
 
 /**
- * Keeps this broker registered at all its NameServers. It registers all topics at the start, in each
- * registerNameServerPeriod and when a topic is deleted. Changed topics are registered at once. A NameServer that is away
- * does not delay the others.
+ * Keeps this broker registered at all its NameServers. It registers all topics at the start and in each
+ * registerNameServerPeriod (see RegistrationPlan). Changed and deleted topics are registered at once. A NameServer that is
+ * down does not delay the others.
  *
  * The responses to a slave tell it where its master is. A slave's topics are copies of the master's, so their changes are
  * not registered at once, only with the next period. Java: BrokerOuterAPI, BrokerController's registerBrokerAll.
@@ -101,8 +100,8 @@ export class BrokerOuterApi {
     // A NameServer may still hold the topics from before the last stop. It takes the new ones only with a new version.
     if (!this.isSlave) topics.dataVersion.next()
     if (isFirst) {
-      topics.onChange(({ changed, deleted }) => {
-        if (!this.isSlave) this.topicsChanged(changed, deleted)
+      topics.onChange((change) => {
+        if (!this.isSlave) this.topicsChanged(change)
       })
     }
     this.list.replace(nameServers(this.config.values.namesrvAddr))
@@ -187,7 +186,7 @@ export class BrokerOuterApi {
 
   /** How many NameServers hold this broker's topics at the moment. */
   get registeredCount(): number {
-    return this.links.filter((link) => link.registered).length
+    return this.links.filter((link) => link.hasAllTopics).length
   }
 
   /** host:port of the broker that has this broker's place at all NameServers that answer; null when there is none. */
@@ -274,7 +273,8 @@ export class BrokerOuterApi {
       clock,
       log,
       brokerAddr: () => this.addresses!.brokerAddr,
-      build: (changed) => builder.build(changed),
+      plan: builder.plan(),
+      build: (part) => builder.build(part),
       heartbeat: () => builder.heartbeat(),
       heartbeatMs: this.config.values.brokerHeartbeatInterval,
       timeoutMs: () => this.config.values.registerBrokerTimeoutMills,
@@ -306,17 +306,13 @@ export class BrokerOuterApi {
     const period = this.config.values.registerNameServerPeriod
     const usualMs = Math.min(Math.max(period, PERIOD_MIN_MS), PERIOD_MAX_MS)
     if (!this.isSearching || !this.isSlave) return usualMs
-    const bytes = this.builder?.build(null).body.length ?? 0
-    return Math.min(usualMs, SEARCH_MS + bytes / SEARCH_BYTES_PER_MS)
+    return Math.min(usualMs, SEARCH_MS + this.deps.topics.size / SEARCH_TOPICS_PER_MS)
   }
 
-  private topicsChanged(changed: readonly TopicConfig[], deleted: readonly string[]): void {
-    if (changed.length === 0 && deleted.length === 0) return
-    // Only a full registration removes deleted topics from the NameServers.
-    const all = deleted.length > 0 || changed.length >= this.deps.topics.size
+  private topicsChanged({ changed, deleted, isTouch }: TopicChange): void {
     for (const link of this.links) {
-      if (all) link.registerAll()
-      else link.registerTopics(changed)
+      if (isTouch === true) link.registerAll()
+      else link.registerTopics(changed, deleted)
     }
   }
 }

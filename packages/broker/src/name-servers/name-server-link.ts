@@ -1,5 +1,5 @@
-import { type ApogeeError, isMalformed, type Logger } from '@apogee/base'
-import type { Clock, Timer } from '@apogee/env'
+import { type ApogeeError, isMalformed, type Logger, type Steps } from '@apogee/base'
+import { type Clock, runInSlices, type Timer } from '@apogee/env'
 import {
   decodeBody,
   decodeClaim,
@@ -9,7 +9,9 @@ import {
   MASTER_STATE_VERSION,
   RequestCode,
   ResponseCode,
+  ROUTE_STATE,
   type StoreClaim,
+  TOPICS_IGNORED,
 } from '@apogee/protocol'
 import {
   type Connection,
@@ -21,6 +23,7 @@ import {
 } from '@apogee/remoting'
 import type { TopicConfig } from '../topic/topic-config.ts'
 import type { Registration } from './registration.ts'
+import type { RegistrationPart, RegistrationPlan } from './registration-plan.ts'
 
 /** A NameServer that cannot be reached is tried this often, so that it has the routes within a second of its return. */
 const RECONNECT_MS = 500
@@ -37,7 +40,8 @@ export interface LinkDeps {
   log: Logger
   /** Returns host:port to which clients connect. */
   brokerAddr: () => string
-  build: (changed: readonly TopicConfig[] | null) => Registration
+  plan: RegistrationPlan<TopicConfig>
+  build: (part: RegistrationPart<TopicConfig>) => Steps<Registration>
   heartbeat: () => Registration
   heartbeatMs: number
   timeoutMs: () => number
@@ -67,9 +71,7 @@ export class NameServerLink {
   /** The broker that this NameServer had in the place of this one at its last answer; null when there was none. */
   holder: Holder | null = null
   private readonly deps: LinkDeps
-  private wantsFull = false
-  private readonly changed = new Map<string, TopicConfig>()
-  /** Whether the NameServer has all topics of this broker. */
+  /** Whether the NameServer lists this broker. */
   private isRegistered = false
   private inFlight = false
   /** Callbacks that wait for the registration under way. */
@@ -97,13 +99,19 @@ export class NameServerLink {
     return this.isRegistered
   }
 
+  /** Whether it also has all topics. */
+  get hasAllTopics(): boolean {
+    return this.isRegistered && this.deps.plan.isComplete
+  }
+
   registerAll(): void {
-    this.wantsFull = true
+    this.deps.plan.wantAll()
     this.run()
   }
 
-  registerTopics(topics: readonly TopicConfig[]): void {
-    for (const topic of topics) this.changed.set(topic.topicName, topic)
+  registerTopics(changed: readonly TopicConfig[], deleted: readonly string[]): void {
+    for (const { topicName } of changed) this.deps.plan.topicChanged(topicName)
+    for (const topic of deleted) this.deps.plan.topicDeleted(topic)
     this.run()
   }
 
@@ -113,9 +121,10 @@ export class NameServerLink {
    */
   whenRegistered(done: () => void): void {
     const isAway = this.logged.code !== '' && this.watched?.established !== true
-    if (!this.inFlight || this.stopped || isAway) done()
-    else if (this.wantsFull || this.changed.size > 0) this.waiting.push(done)
-    else this.current.push(done)
+    if (this.timer !== null || this.stopped || isAway) done()
+    else if (this.deps.plan.hasChanges) this.waiting.push(done)
+    else if (this.inFlight) this.current.push(done)
+    else done()
   }
 
   /** Unregisters this broker. Calls `done` after the response, or when there is none in time. */
@@ -139,7 +148,7 @@ export class NameServerLink {
   forget(registration: ExtFields): void {
     if (this.stopped || !this.isRegistered) return
     const code = RequestCode.UNREGISTER_BROKER
-    this.request(code, registration, null, UNREGISTER_TIMEOUT_MS, () => this.registerAll())
+    this.request(code, registration, null, UNREGISTER_TIMEOUT_MS, () => this.registerAnew())
   }
 
   /** Stops registering this broker, without unregistering it. */
@@ -155,9 +164,14 @@ export class NameServerLink {
     this.watched?.close('name_server_dropped')
   }
 
+  private registerAnew(): void {
+    this.deps.plan.replaceAll()
+    this.run()
+  }
+
   private run(): void {
     if (this.stopped || this.inFlight || this.timer !== null) return
-    if (!this.wantsFull && this.isRegistered && this.changed.size === 0) return
+    if (this.isRegistered && this.deps.plan.isIdle) return
     this.inFlight = true
     // The registration is built once there is a connection: it may be large, and the NameServer away for long.
     this.whenConnected((error) => {
@@ -168,14 +182,19 @@ export class NameServerLink {
   }
 
   private register(): void {
-    const full = this.wantsFull || !this.isRegistered
-    const { fields, body } = this.deps.build(full ? null : [...this.changed.values()])
-    this.wantsFull = false
-    this.changed.clear()
-    this.current = [...this.current, ...this.waiting]
-    this.waiting = []
+    const { build, clock, plan } = this.deps
+    if (!this.isRegistered) plan.reset()
+    const part = plan.next()
+    if (!plan.hasChanges) this.current.push(...this.waiting.splice(0))
+    const connection = this.watched!
+    runInSlices(clock, build(part), (registration) => this.send(connection, registration))
+  }
+
+  /** A part must not be sent over a later connection, on which the NameServer has none of the other parts. */
+  private send(connection: Connection, { body, fields }: Registration): void {
+    if (this.stopped) return
     const timeoutMs = this.deps.timeoutMs()
-    this.request(RequestCode.REGISTER_BROKER, fields, body, timeoutMs, (error, response) => {
+    connection.request(RequestCode.REGISTER_BROKER, fields, body, timeoutMs, (error, response) => {
       this.inFlight = false
       if (error !== null) this.failed(error.message, error.code)
       else if (response!.code !== ResponseCode.SUCCESS) {
@@ -200,6 +219,9 @@ export class NameServerLink {
       this.warnOfLoopback()
     }
     this.isRegistered = true
+    const state = fields.get(ROUTE_STATE) ?? null
+    this.deps.plan.accepted(state, state === TOPICS_IGNORED)
+    if (this.deps.plan.isIdle) this.current.push(...this.waiting.splice(0))
     this.failures = 0
     this.logged.code = ''
     if (this.heartbeatTimer === null && !this.stopped) this.beatLater()
@@ -264,7 +286,7 @@ export class NameServerLink {
       if (response?.code !== ResponseCode.SUCCESS) return
       const wasForgotten = this.isForgotten
       this.isForgotten = response.body.length === 0
-      if (this.isForgotten && !wasForgotten) this.registerAll()
+      if (this.isForgotten && !wasForgotten) this.registerAnew()
     })
   }
 

@@ -49,11 +49,9 @@ export class OwnClaim {
   /** Whether the store has ever had a message. The log of a Raft group also has control records, which are in no queue. */
   get hasMessages(): boolean {
     const { config, store } = this.deps
-    const isFilled = (topic: string): boolean =>
-      store.queuesOf(topic).some((queueId) => store.maxOffset(topic, queueId) > 0)
     this.hasHadMessages ||=
       store.maxPhysicalOffset > 0 &&
-      (!config.values.enableDLegerCommitLog || store.topics().some(isFilled))
+      (!config.values.enableDLegerCommitLog || store.hasQueuedMessages)
     return this.hasHadMessages
   }
 

@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import {
   DataVersion,
   DEDUPLICATED,
@@ -7,8 +8,9 @@ import {
   encodeBody,
   encodeClaim,
   encodeHeader,
-  encodeRegisterBrokerBody,
+  encodeRegisterBrokerSteps,
   LISTEN_PORT,
+  PARTIAL_REGISTRATION,
   PermName,
   QueryDataVersionRequestHeader,
   RegisterBrokerRequestHeader,
@@ -20,6 +22,7 @@ import {
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
+import { type RegistrationPart, RegistrationPlan } from './registration-plan.ts'
 
 /** The addresses of this broker, which are known once its ports are open. */
 export interface BrokerAddresses {
@@ -31,7 +34,7 @@ export interface BrokerAddresses {
   readonly listenPort?: number
 }
 
-/** A REGISTER_BROKER request, the same for every NameServer. */
+/** A REGISTER_BROKER request. */
 export interface Registration {
   readonly fields: ExtFields
   readonly body: Buffer
@@ -39,14 +42,12 @@ export interface Registration {
 
 const READ_WRITE = PermName.READ | PermName.WRITE
 
-/** Builds registrations. Keeps the last full one, because every NameServer gets the same one in each period. */
+/** Builds registrations. */
 export class RegistrationBuilder {
   private readonly config: BrokerConfig
   private readonly topics: TopicConfigManager
   private readonly addresses: BrokerAddresses
   private readonly claim: { readonly current: StoreClaim }
-  private full: Registration | null = null
-  private fullKey = ''
   /** While true, topics are registered as not writable: the broker is about to stop, or does not take messages yet. */
   isRetired = false
 
@@ -62,10 +63,49 @@ export class RegistrationBuilder {
     this.addresses = addresses
   }
 
-  /** Builds a registration of the `changed` topics, or of all when null. A NameServer must get a full one first. */
-  build(changed: readonly TopicConfig[] | null): Registration {
-    const { body, fields } = changed === null ? this.allTopics() : this.encode(changed)
-    const all = new Map([...fields, ...encodeClaim(this.claim.current)])
+  /** Creates the plan for one NameServer. */
+  plan(): RegistrationPlan<TopicConfig> {
+    // NameServers refuse a first registration that has only one topic.
+    const partSize = (): number => Math.max(2, this.config.values.splitRegistrationSize)
+    return new RegistrationPlan({ topics: this.topics, partSize, epoch: () => this.epoch })
+  }
+
+  /** Builds a request. Only the encoding is sliced; everything else is read in the first step. */
+  *build(part: RegistrationPart<TopicConfig>): Steps<Registration> {
+    const { topics, version } = part
+    // The compressed form has no topicSysFlag, and would lose WRITES_PAUSED and DEDUPLICATED.
+    const hasFlags = this.isRetired || topics.some(({ dedup }) => dedup !== null)
+    const compressed = this.config.values.compressedRegister && !hasFlags
+    const fields = this.fields(compressed)
+    if (!part.isWhole) fields.set(PARTIAL_REGISTRATION, ['', ...part.deleted, ''].join(';'))
+    const topicConfigSerializeWrapper = {
+      topicConfigTable: new Map(topics.map((topic) => [topic.topicName, this.seen(topic)])),
+      dataVersion: version,
+      topicQueueMappingInfoMap: new Map(),
+      topicQueueMappingDetailMap: new Map(),
+      mappingDataVersion: { stateVersion: 0, timestamp: version.timestamp, counter: 0 },
+    }
+    const content = { topicConfigSerializeWrapper, filterServerList: [] }
+    const body = yield* encodeRegisterBrokerSteps(content, compressed)
+    return { body, fields: fields.set('bodyCrc32', String(registerBodyCrc32(body))) }
+  }
+
+  /** A slave does not register single changes, so each of them counts. */
+  private get epoch(): string {
+    const { dataVersion, touches } = this.topics
+    const { brokerId } = this.config.values
+    const changes = brokerId === 0 ? touches : `${dataVersion.timestamp}.${dataVersion.counter}`
+    return [
+      brokerId,
+      dataVersion.stateVersion,
+      changes,
+      this.permission,
+      this.addresses.brokerAddr,
+    ].join()
+  }
+
+  private fields(compressed: boolean): Map<string, string> {
+    const all = new Map([...this.header(compressed), ...encodeClaim(this.claim.current)])
     const { values } = this.config
     const { dLegerClientAddress, dLegerExternalClientAddress, externalAddress } = values
     const { listenPort } = this.addresses
@@ -76,40 +116,12 @@ export class RegistrationBuilder {
       if (dLegerExternalClientAddress !== '')
         all.set(EXTERNAL_STABLE_ADDR, dLegerExternalClientAddress)
     }
-    return { body, fields: all }
+    return all
   }
 
-  private allTopics(): Registration {
-    const { stateVersion, timestamp, counter } = this.topics.dataVersion
-    const { brokerId, compressedRegister } = this.config.values
-    const key = `${brokerId},${stateVersion},${timestamp},${counter},${this.permission},${compressedRegister},${this.addresses.brokerAddr}`
-    if (this.full === null || key !== this.fullKey) {
-      this.full = this.encode([...this.topics.all()])
-      this.fullKey = key
-    }
-    return this.full
-  }
-
-  private encode(topics: readonly TopicConfig[]): Registration {
+  private header(compressed: boolean): ExtFields {
     const { brokerName, brokerClusterName, brokerId } = this.config.values
-    // The compressed form has no topicSysFlag, and would lose WRITES_PAUSED and DEDUPLICATED.
-    const hasFlags = this.isRetired || topics.some(({ dedup }) => dedup !== null)
-    const compressedRegister = this.config.values.compressedRegister && !hasFlags
-    const { stateVersion, timestamp, counter } = this.topics.dataVersion
-    const body = encodeRegisterBrokerBody(
-      {
-        topicConfigSerializeWrapper: {
-          topicConfigTable: new Map(topics.map((topic) => [topic.topicName, this.seen(topic)])),
-          dataVersion: { stateVersion, timestamp, counter },
-          topicQueueMappingInfoMap: new Map(),
-          topicQueueMappingDetailMap: new Map(),
-          mappingDataVersion: { stateVersion: 0, timestamp, counter: 0 },
-        },
-        filterServerList: [],
-      },
-      compressedRegister,
-    )
-    const fields = encodeHeader(RegisterBrokerRequestHeader, {
+    return encodeHeader(RegisterBrokerRequestHeader, {
       brokerName,
       clusterName: brokerClusterName,
       brokerId,
@@ -117,10 +129,9 @@ export class RegistrationBuilder {
       haServerAddr: this.addresses.haServerAddr,
       enableActingMaster: false,
       heartbeatTimeoutMillis: this.heartbeatTimeoutMs,
-      compressed: compressedRegister,
-      bodyCrc32: registerBodyCrc32(body),
+      compressed,
+      bodyCrc32: 0,
     })
-    return { fields, body }
   }
 
   /**

@@ -1,7 +1,6 @@
 import { ApogeeError, type Logger } from '@apogee/base'
 import { type Clock, type DiskError, runInSlices, type Timer } from '@apogee/env'
 import type { ConfigFile, ConfigText } from '@apogee/store'
-import { recycleBuffers, tableText } from './table-text.ts'
 import type { PersistedTable } from './tables.ts'
 
 type Saved = (error: DiskError | null) => void
@@ -14,11 +13,18 @@ export type Ready = (done: (isReady: boolean) => void) => void
 
 /** Pause after a failed save. */
 const RETRY_MS = 5000
+/** After a large file, the next save waits for a multiple of the time that this one took. Less if a caller waits for it. */
+const REST = { factor: 4, maxMs: 5000 }
+const REST_IF_AWAITED = { factor: 1, maxMs: 1000 }
+const LARGE_BYTES = 1024 * 1024
 
 /**
  * Keeps a table's file up to date. A change is written after `delayMs` (0: in the next turn of the event loop), together
  * with all changes made until then. Changes during a save lead to one more save. A table that does not change needs no
  * timer. `flush` writes what is missing.
+ *
+ * A large table is encoded in slices. The file then has every change from before the save began, and each of its rows as it
+ * was at some moment of the save.
  */
 export class TableFile {
   private readonly table: PersistedTable
@@ -29,13 +35,16 @@ export class TableFile {
   private readonly ready: Ready
   private dirty = false
   private saving = false
+  /** Whether `flush` waits for the next save, which then begins without a rest. */
+  private isFlushing = false
   private timer: Timer | null = null
   /** Callbacks that wait for the save under way. */
   private current: Saved[] = []
   /** Callbacks that wait for the next save. */
   private waiting: Saved[] = []
-  /** Buffers for the text of a large table. */
-  private readonly free: Buffer[] = []
+  private startedMs = 0
+  /** The end and the duration of the last save, if it wrote a large file. */
+  private last = { endedMs: 0, tookMs: 0 }
 
   constructor(
     table: PersistedTable,
@@ -70,13 +79,14 @@ export class TableFile {
   flush(): Promise<DiskError | null> {
     return new Promise((resolve) => {
       this.wait(resolve)
+      this.isFlushing = this.waiting.length > 0
       if (!this.saving) this.saveNow()
     })
   }
 
   /**
    * Resolves when all changes so far are on disk, or with the error of the attempt, which is repeated later. Does not wait
-   * for `delayMs`: the save begins in the next turn of the event loop, so that it includes all changes of this turn.
+   * for `delayMs`: the save begins in the next turn of the event loop, or after the rest that follows a large file.
    */
   saveSoon(): Promise<DiskError | null> {
     if (!this.dirty && !this.saving) return Promise.resolve(null)
@@ -94,13 +104,21 @@ export class TableFile {
 
   private schedule(delayMs: number): void {
     this.timer?.cancel()
-    this.timer = this.clock.after(delayMs, () => {
+    this.timer = this.clock.after(Math.max(delayMs, this.restMs()), () => {
       this.timer = null
       if (!this.saving) this.saveNow()
     })
   }
 
+  private restMs(): number {
+    const { factor, maxMs } = this.waiting.length > 0 ? REST_IF_AWAITED : REST
+    const { endedMs, tookMs } = this.last
+    if (tookMs === 0 || this.isFlushing) return 0
+    return Math.max(0, endedMs + Math.min(tookMs * factor, maxMs) - this.clock.monotonicMs())
+  }
+
   private saveNow(): void {
+    this.isFlushing = false
     this.timer?.cancel()
     this.timer = null
     this.current.push(...this.waiting)
@@ -111,8 +129,10 @@ export class TableFile {
     }
     this.saving = true
     this.dirty = false
-    // A change that is made between two slices may be missing in this text. The next save has it in any case.
-    runInSlices(this.clock, tableText(this.table, this.free), (text) => this.write(text))
+    this.startedMs = this.clock.monotonicMs()
+    const steps = this.table.encodeInSteps?.()
+    if (steps === undefined) this.write(this.table.encode())
+    else runInSlices(this.clock, steps, (text) => this.write(text))
   }
 
   /**
@@ -131,7 +151,10 @@ export class TableFile {
   }
 
   private written(text: ConfigText, error: DiskError | null): void {
-    recycleBuffers(text, this.free)
+    const endedMs = this.clock.monotonicMs()
+    const bytes =
+      typeof text === 'string' ? text.length : text.reduce((sum, { length }) => sum + length, 0)
+    this.last = { endedMs, tookMs: bytes >= LARGE_BYTES ? endedMs - this.startedMs : 0 }
     this.ended(error)
   }
 
@@ -151,7 +174,8 @@ export class TableFile {
       return
     }
     this.release(null)
-    if (this.waiting.length > 0) this.saveNow()
+    if (this.waiting.length > 0 && this.restMs() === 0) this.saveNow()
+    else if (this.waiting.length > 0) this.schedule(0)
     else if (this.dirty) this.schedule(this.delayMs())
   }
 

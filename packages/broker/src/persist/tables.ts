@@ -7,10 +7,12 @@ import {
   DelayOffsetSerializeWrapper,
   decodeBody,
   JsonMembers,
-  type JsonOutput,
   jsonText,
   MessageRequestModeSerializeWrapper,
+  SubscriptionGroupConfig,
   SubscriptionGroupWrapper,
+  sourceJson,
+  TopicConfig as TopicConfigCodec,
   TopicConfigSerializeWrapper,
 } from '@apogee/protocol'
 import type { ConsumerOffsetManager, LoadedOffsets } from '../offset/consumer-offset-manager.ts'
@@ -22,39 +24,34 @@ import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import { TopicConfig } from '../topic/topic-config.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { offsetLines } from './offset-text.ts'
+import { cachedText, streamedText, type TableText } from './table-text.ts'
 
 /** A table that is saved in config/<name>.json. */
 export interface PersistedTable {
   readonly name: string
   /** Returns the text of the file. */
   encode(): string
-  /** Returns the same content as JSON that reads the table while it is written. For a table that may be large. */
-  content?(): JsonOutput
+  /** Set for a table that may be large. */
+  readonly encodeInSteps?: TableText['encodeInSteps']
   /** Loads the table from the text of the file. Throws the error of `decodeBody` when the file is damaged. */
   decode(text: string): void
-}
-
-/** Returns `encode` and `content` of a table that may be large. */
-export function largeTable<T>(
-  codec: Pick<BodyCodec<T>, 'encode'>,
-  source: () => NoInfer<T | BodySource<T>>,
-): Pick<PersistedTable, 'encode' | 'content'> {
-  return largeJson(() => codec.encode(source() as T))
-}
-
-/** The same for a table without a codec. */
-export function largeJson(content: () => JsonOutput): Pick<PersistedTable, 'encode' | 'content'> {
-  return { content, encode: () => jsonText(content(), 'pretty') }
 }
 
 /** config/topics.json. */
 export function topicTable(topics: TopicConfigManager): PersistedTable {
   return {
     name: 'topics',
-    ...largeTable(TopicConfigSerializeWrapper, () => ({
-      topicConfigTable: lazyMap(topics.all(), (topic) => [topic.topicName, topic] as const),
-      dataVersion: topics.dataVersion,
-    })),
+    ...cachedText({
+      content: (topicConfigTable) =>
+        sourceJson(TopicConfigSerializeWrapper, {
+          topicConfigTable,
+          dataVersion: topics.dataVersion,
+        }),
+      rows: () => topics.all(),
+      size: () => topics.size,
+      nameOf: (topic: TopicConfig) => topic.topicName,
+      codec: TopicConfigCodec,
+    }),
     decode: (text) => {
       const { topicConfigTable, dataVersion } = decodeTable(TopicConfigSerializeWrapper, text)
       const loaded = [...topicConfigTable.values()].filter((topic) => topic.topicName !== '')
@@ -70,11 +67,18 @@ export function topicTable(topics: TopicConfigManager): PersistedTable {
 export function groupTable(groups: SubscriptionGroupManager): PersistedTable {
   return {
     name: 'subscriptionGroup',
-    ...largeTable(SubscriptionGroupWrapper, () => ({
-      subscriptionGroupTable: lazyMap(groups.all(), (group) => [group.groupName, group] as const),
-      forbiddenTable: groups.allForbidden(),
-      dataVersion: groups.dataVersion,
-    })),
+    ...cachedText({
+      content: (subscriptionGroupTable) =>
+        sourceJson(SubscriptionGroupWrapper, {
+          subscriptionGroupTable,
+          forbiddenTable: groups.allForbidden(),
+          dataVersion: groups.dataVersion,
+        }),
+      rows: () => groups.all(),
+      size: () => groups.size,
+      nameOf: (group: SubscriptionGroupConfig) => group.groupName,
+      codec: SubscriptionGroupConfig,
+    }),
     decode: (text) => {
       const wrapper = decodeTable(SubscriptionGroupWrapper, text)
       const loaded = [...wrapper.subscriptionGroupTable.values()]
@@ -91,9 +95,9 @@ export function groupTable(groups: SubscriptionGroupManager): PersistedTable {
 export function offsetTable(offsets: ConsumerOffsetManager): PersistedTable {
   return {
     name: 'consumerOffset',
-    ...largeTable(ConsumerOffsetSerializeWrapper, () => {
+    ...streamedText(() => {
       offsets.onSave?.()
-      return offsetSource(offsets)
+      return sourceJson(ConsumerOffsetSerializeWrapper, offsetSource(offsets))
     }),
     decode: (text) => {
       const lines = offsetLines(text)
@@ -171,7 +175,7 @@ export function timerTable({ progress }: TimerMessageService): PersistedTable {
 export function modeTable(modes: MessageRequestModes): PersistedTable {
   return {
     name: 'messageRequestMode',
-    ...largeTable(MessageRequestModeSerializeWrapper, () => modes.wrapper),
+    ...streamedText(() => MessageRequestModeSerializeWrapper.encode(modes.wrapper)),
     decode: (text) => modes.load(decodeTable(MessageRequestModeSerializeWrapper, text)),
   }
 }
@@ -180,7 +184,7 @@ export function modeTable(modes: MessageRequestModes): PersistedTable {
 export function deletedTopicTable(deleted: DeletedTopics): PersistedTable {
   return {
     name: 'deletedTopics',
-    ...largeJson(() => new Map([['deletedTopicTable', new JsonMembers(deleted.entries())]])),
+    ...streamedText(() => new Map([['deletedTopicTable', new JsonMembers(deleted.entries())]])),
     decode: (text) => {
       const { deletedTopicTable: table } = JSON.parse(text) as { deletedTopicTable?: object }
       const entries = Object.entries(table ?? {}).filter(([, end]) => Number.isSafeInteger(end))

@@ -1,5 +1,5 @@
-import type { Logger } from '@apogee/base'
-import type { Clock, Timer } from '@apogee/env'
+import type { Logger, Steps } from '@apogee/base'
+import { type Clock, runInSlices, type Timer } from '@apogee/env'
 import { ownerInRetryTopicV2, type RetryOwner } from '@apogee/protocol'
 import { APPEND_OK, type GetResult, type MessageStore } from '@apogee/store'
 import { type AppendedRecord, appendedTo, awaitAppendOutcome } from '../redelivery/late-record.ts'
@@ -17,6 +17,9 @@ import type { ReviveLog } from './revive-log.ts'
 import type { Reviver } from './reviver.ts'
 
 const SCAN_INTERVAL_MS = 5000
+/** A long scan is followed by a pause of this many times its duration. */
+const SCAN_REST_FACTOR = 50
+const SCAN_REST_MAX_MS = 60_000
 /** A consumer that pulls asks again within this time, even when there are no messages. */
 const PULL_MS = 40_000
 const BYTES_MAX = 1024 * 1024
@@ -50,6 +53,9 @@ export class RetryMover {
   /** The groups that have received messages by POP within PULL_MS. */
   private groupsOfPop: ReadonlySet<string> = new Set()
   private isRecovered = false
+  private isRunning = false
+  /** Changes when a scan begins or must end. */
+  private scans = 0
   private timer: Timer | null = null
 
   constructor(deps: RetryMoverDeps) {
@@ -64,6 +70,8 @@ export class RetryMover {
   stop(): void {
     this.timer?.cancel()
     this.timer = null
+    this.isRunning = false
+    this.scans++
     this.moving.clear()
   }
 
@@ -77,38 +85,59 @@ export class RetryMover {
   }
 
   /** A master of an earlier version drops the names with a `+` from the table of topics. Their queues stay. */
-  private recover(): void {
-    const { log, store, topics } = this.deps
-    try {
-      for (const name of store.topics()) {
-        const owner = ownerInRetryTopicV2(name)
-        if (owner === null || topics.select(name) !== undefined || !this.exists(owner)) continue
-        topics.createForRetry(name, 1, 0)
-      }
-      this.isRecovered = true
-    } catch (err) {
-      log.warn(
-        { event: 'pop_retry_topic_recovery_failed', err },
-        'The POP retry topics in the store could not be added to the topic table; the broker retries',
-      )
+  private *recover(isOver: () => boolean): Steps {
+    const { store, topics } = this.deps
+    for (const name of store.topicNames()) {
+      const owner = topics.select(name) === undefined ? ownerInRetryTopicV2(name) : null
+      if (owner !== null && this.exists(owner)) topics.createForRetry(name, 1, 0)
+      yield
+      if (isOver()) return
     }
+    this.isRecovered = true
   }
 
   private scanRetryTopics(): void {
-    const { clock, retryOwners, stats } = this.deps
-    this.timer = clock.after(SCAN_INTERVAL_MS, () => this.scanRetryTopics())
-    this.groupsOfPop = stats.groupsOfPop(clock.monotonicMs() - PULL_MS)
-    if (!this.isRecovered) this.recover()
-    retryOwners.record()
+    const { clock } = this.deps
+    const startedMs = clock.monotonicMs()
+    const scan = ++this.scans
+    this.isRunning = true
+    runInSlices(
+      clock,
+      this.scan(() => this.scans !== scan),
+      () => {
+        if (this.scans !== scan) return
+        const restMs = Math.min(
+          (clock.monotonicMs() - startedMs) * SCAN_REST_FACTOR,
+          SCAN_REST_MAX_MS,
+        )
+        this.timer = clock.after(Math.max(SCAN_INTERVAL_MS, restMs), () => this.scanRetryTopics())
+      },
+    )
+  }
+
+  private *scan(isOver: () => boolean): Steps {
+    const { clock, inFlight, retryOwners, stats, topics } = this.deps
+    this.groupsOfPop = yield* stats.groupsOfPop(clock.monotonicMs() - PULL_MS)
+    if (isOver()) return
+    if (!this.isRecovered) yield* this.recover(isOver)
+    if (isOver()) return
     this.resume()
-    const busy = new Set([...this.moving.keys()].map(({ queue }) => queue))
-    for (const from of retryOwners.all()) {
-      const { readQueueNums, topicName } = from.config
-      for (let queueId = 0; queueId < readQueueNums; queueId++) {
-        const queue = this.deps.inFlight.findQueue(topicName, from.group, queueId)
-        if (queue === undefined || !busy.has(queue)) this.move(from, queueId)
+    for (const { topicName } of topics.all()) {
+      for (const from of retryOwners.record(topicName)) {
+        for (let queueId = 0; queueId < from.config.readQueueNums; queueId++) {
+          if (!this.isMoving(inFlight.findQueue(topicName, from.group, queueId)))
+            this.move(from, queueId)
+        }
       }
+      yield
+      if (isOver()) return
     }
+  }
+
+  private isMoving(queue: PopQueue | undefined): boolean {
+    if (queue === undefined) return false
+    for (const point of this.moving.keys()) if (point.queue === queue) return true
+    return false
   }
 
   private exists({ group, topic }: RetryOwner): boolean {
@@ -145,12 +174,12 @@ export class RetryMover {
     queue.isReading = true
     store.getMessage({ topic, queueId, offset, ...limits, ...disk, filter }, (result) => {
       queue.isReading = false
-      if (this.timer === null || queue.epoch !== epoch) return
+      if (!this.isRunning || queue.epoch !== epoch) return
       if (result.count > 0) return this.appendCheckPoint(from, queue, offset, result)
       if (result.nextBeginOffset <= offset) return
       // These messages are those of other owners, or have expired.
       popOffsets.advance(queue, result.nextBeginOffset)
-      clock.soon(() => this.timer !== null && this.move(from, queueId))
+      clock.soon(() => this.isRunning && this.move(from, queueId))
     })
   }
 
@@ -187,8 +216,7 @@ export class RetryMover {
     const { inFlight, popOffsets, reviver } = this.deps
     const { queue } = point
     const isIn =
-      (await ack.isStored) ||
-      (await awaitAppendOutcome(this.deps, record, () => this.timer === null))
+      (await ack.isStored) || (await awaitAppendOutcome(this.deps, record, () => !this.isRunning))
     queue.storing--
     if (!isIn) return inFlight.finish(point)
     if (point.epoch === queue.epoch) popOffsets.commit(queue, next)

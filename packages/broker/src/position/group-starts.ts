@@ -15,6 +15,7 @@ import { GroupTable } from '../offset/group-table.ts'
 import type { TableFile } from '../persist/table-file.ts'
 import type { DeletedGroups } from '../subscription/deleted-groups.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
+import type { TopicConfig } from '../topic/topic-config.ts'
 import type { TopicChange, TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { offsetAt } from './offset-at.ts'
 import { StartSurvey, type StartSurveyDeps } from './start-survey.ts'
@@ -27,6 +28,9 @@ const ATTEMPTS_MAX = 100
 /** The time after which the NameServers usually know a created topic. */
 const REGISTRATION_MS = 50
 const SURVEYS_AT_ONCE = 16
+/** A new master begins the surveys of this many topics in each interval. */
+const START_TOPICS = 100
+const START_INTERVAL_MS = 100
 const NOT_STARTED: Moment = { position: Number.POSITIVE_INFINITY, atMs: Number.POSITIVE_INFINITY }
 
 export interface GroupStartsDeps extends StartSurveyDeps {
@@ -68,12 +72,12 @@ interface Start extends Moment {
 export class GroupStarts {
   private readonly deps: GroupStartsDeps
   private readonly starts = new GroupTable<Start>()
-  /** On a master: its topics, and those whose survey is incomplete. */
-  private readonly topics = new Set<string>()
+  /** On a master: the topics whose survey is incomplete. */
   private readonly pending = new Map<string, StartSurvey>()
   private readonly due = new Set<string>()
   private running = 0
   private timer: Timer | null = null
+  private startTimer: Timer | null = null
   private isMaster = false
 
   constructor(deps: GroupStartsDeps) {
@@ -85,16 +89,33 @@ export class GroupStarts {
   start(): void {
     this.isMaster = true
     // As a replica, this broker may have recorded a start before it had copied the group's offsets.
-    for (const { group, topic } of this.deps.offsets.all()) this.starts.delete(topic, group)
-    for (const { topicName } of this.deps.topics.all()) this.addTopic(topicName, false)
-    this.retryLater()
+    for (const [topic, groups] of this.starts.topics) {
+      for (const group of groups.keys())
+        if (this.hasOffsets(group, topic)) this.starts.delete(topic, group)
+    }
+    const { topics } = this.deps
+    this.surveyExisting(topics.all(), topics.size, RETRY_MS)
+  }
+
+  /** Topics that are created meanwhile come after the first `count`, and have their own surveys. */
+  private surveyExisting(topics: Iterator<TopicConfig>, count: number, delayMs: number): void {
+    this.startTimer?.cancel()
+    this.startTimer = this.deps.clock.after(delayMs, () => {
+      const batch = this.due.size < START_TOPICS ? Math.min(count, START_TOPICS) : 0
+      for (let i = 0; i < batch; i++) {
+        const next = topics.next()
+        if (next.done !== true) this.addTopic(next.value.topicName, false)
+      }
+      if (count > batch) this.surveyExisting(topics, count - batch, START_INTERVAL_MS)
+    })
   }
 
   stop(): void {
     this.isMaster = false
     this.timer?.cancel()
     this.timer = null
-    for (const table of [this.topics, this.pending, this.due]) table.clear()
+    this.startTimer?.cancel()
+    for (const table of [this.pending, this.due]) table.clear()
   }
 
   now(): Moment {
@@ -255,19 +276,17 @@ export class GroupStarts {
     }
   }
 
-  private topicsChanged({ changed, deleted }: TopicChange): void {
+  private topicsChanged({ created, deleted }: TopicChange): void {
     for (const topic of deleted) {
-      for (const table of [this.topics, this.pending, this.due]) table.delete(topic)
+      for (const table of [this.pending, this.due]) table.delete(topic)
     }
-    for (const { topicName } of this.isMaster ? changed : []) this.addTopic(topicName, true)
+    for (const topic of this.isMaster ? created : []) this.addTopic(topic, true)
   }
 
   private addTopic(topic: string, isCreated: boolean): void {
-    if (this.topics.has(topic) || isRetryTopic(topic) || isDlqTopic(topic)) return
+    if (this.pending.has(topic) || isRetryTopic(topic) || isDlqTopic(topic)) return
     if (this.deps.topics.isSystemTopic(topic)) return
-    this.topics.add(topic)
     this.pending.set(topic, new StartSurvey(topic, isCreated, this.deps))
-    if (!isCreated) return
     this.due.add(topic)
     this.surveyDue()
   }

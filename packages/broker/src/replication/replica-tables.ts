@@ -1,15 +1,15 @@
 // The tables that only replication needs, in the form of their files. Apache has none of them.
 
-import { ApogeeError } from '@apogee/base'
-import { ConsumerOffsetSerializeWrapper, type JsonOutput, jsonText } from '@apogee/protocol'
+import { ApogeeError, lazyMap } from '@apogee/base'
 import {
-  decodeTable,
-  encodeTable,
-  largeJson,
-  offsetEntries,
-  type PersistedTable,
-  putOffset,
-} from '../persist/tables.ts'
+  ConsumerOffsetSerializeWrapper,
+  JsonItems,
+  type JsonOutput,
+  jsonText,
+  sourceJson,
+} from '@apogee/protocol'
+import { streamedText } from '../persist/table-text.ts'
+import { decodeTable, offsetEntries, type PersistedTable } from '../persist/tables.ts'
 import { type DeletedGroups, groupDeletionsOf } from '../subscription/deleted-groups.ts'
 import { isIdentityId, type StoreIdentity } from '../versions/store-identity.ts'
 import type { LockOwners } from './raft/lock-owners.ts'
@@ -30,13 +30,15 @@ const SETTLED = { stateVersion: 1, timestamp: 0, counter: 0 }
 export function slaveOffsetTable(committed: SlaveOffsets): PersistedTable {
   return {
     name: 'slaveOffsets',
-    encode: () => {
-      const offsetTable = new Map<string, Map<number, number>>()
-      for (const { topic, group, queueId, offset } of committed.all()) {
-        putOffset(offsetTable, `${topic}@${group}`, queueId, offset)
-      }
-      return encodeTable(ConsumerOffsetSerializeWrapper, { offsetTable, dataVersion: SETTLED })
-    },
+    ...streamedText(() => {
+      const offsetTable = lazyMap(committed.byTopicAndGroup(), ([key, queues]) => {
+        return [
+          key,
+          lazyMap(queues, ([queueId, { offset }]) => [queueId, offset] as const),
+        ] as const
+      })
+      return sourceJson(ConsumerOffsetSerializeWrapper, { offsetTable, dataVersion: SETTLED })
+    }),
     decode: (text) => {
       const { dataVersion, offsetTable } = decodeTable(ConsumerOffsetSerializeWrapper, text)
       committed.load(offsetEntries(offsetTable))
@@ -49,7 +51,7 @@ export function slaveOffsetTable(committed: SlaveOffsets): PersistedTable {
 export function lockOwnerTable(owners: LockOwners): PersistedTable {
   return {
     name: 'queueLocks',
-    ...largeJson(() => new Map([['owners', owners.all()]])),
+    ...streamedText(() => new Map([['owners', owners.all()]])),
     decode: (text) => {
       const fields = (JSON.parse(text) as { owners?: Record<string, object> }).owners ?? {}
       for (const [group, queues] of Object.entries(fields)) {
@@ -65,10 +67,9 @@ export function lockOwnerTable(owners: LockOwners): PersistedTable {
 export function offsetResetTable(resets: OffsetResets): PersistedTable {
   return {
     name: 'offsetResets',
-    encode: () => {
-      const offsetTable = new Map([...resets.all()].map(([key, queues]) => [key, new Map(queues)]))
-      return encodeTable(ConsumerOffsetSerializeWrapper, { offsetTable, dataVersion: null })
-    },
+    ...streamedText(() =>
+      sourceJson(ConsumerOffsetSerializeWrapper, { offsetTable: resets.all(), dataVersion: null }),
+    ),
     decode: (text) => resets.apply(decodeTable(ConsumerOffsetSerializeWrapper, text).offsetTable),
   }
 }
@@ -129,7 +130,7 @@ export function identityTable(identity: StoreIdentity): PersistedTable {
 export function deletedGroupTable(deleted: DeletedGroups): PersistedTable {
   return {
     name: 'deletedGroups',
-    encode: () => JSON.stringify({ deletedGroups: [...deleted.entries()] }),
+    ...streamedText(() => new Map([['deletedGroups', new JsonItems(deleted.entries())]])),
     decode: (text) => {
       const { deletedGroups } = JSON.parse(text) as { deletedGroups?: unknown }
       deleted.load(groupDeletionsOf(deletedGroups))

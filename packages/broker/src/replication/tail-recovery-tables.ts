@@ -83,7 +83,10 @@ function mergeGroups(
     if (news.group) groups.delete(group)
     if (news.offsets) offsets.removeOffset(group)
   }
-  if (isReplaced) groups.replaceAll([], new Map(), version)
+  if (isReplaced) {
+    groups.clear()
+    groups.dataVersion.assign(version)
+  }
   const own = [...groups.allForbidden()].filter(([group]) => !rows.has(group))
   groups.take(rows.values(), new Map([...own, ...forbidden]))
 }

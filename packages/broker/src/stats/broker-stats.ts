@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { RateRing } from './rate-ring.ts'
 import { GroupCounters, type TopicCounters } from './topic-counters.ts'
@@ -156,10 +157,13 @@ export class BrokerStats {
   }
 
   /** Returns the groups that have received messages of any topic by POP since this monotonic time. */
-  groupsOfPop(sinceMs: number): Set<string> {
+  *groupsOfPop(sinceMs: number): Steps<Set<string>> {
     const found = new Set<string>()
     for (const groups of this.groups.values()) {
-      for (const [group, { poppedMs }] of groups) if (poppedMs > sinceMs) found.add(group)
+      for (const [group, { poppedMs }] of groups) {
+        if (poppedMs > sinceMs) found.add(group)
+        yield
+      }
     }
     return found
   }

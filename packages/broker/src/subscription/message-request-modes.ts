@@ -57,6 +57,14 @@ export class MessageRequestModes {
     for (const groups of this.modes.values()) yield* groups.values()
   }
 
+  delete({ consumerGroup, topic }: Mode): void {
+    const groups = this.modes.get(topic)
+    if (groups?.delete(consumerGroup) !== true) return
+    if (groups.size === 0) this.modes.delete(topic)
+    this.size--
+    this.notifyListeners()
+  }
+
   /** Removes the modes for which `isRetained` returns false. */
   retain(isRetained: (mode: Mode) => boolean): void {
     const before = this.size

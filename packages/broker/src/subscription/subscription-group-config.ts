@@ -13,3 +13,17 @@ export function subscriptionGroup(
 ): SubscriptionGroupConfig {
   return { ...defaultGroup(groupName), ...settings, groupName }
 }
+
+export function isSameGroup(
+  group: SubscriptionGroupConfig,
+  other: SubscriptionGroupConfig | undefined,
+): boolean {
+  if (other === undefined) return false
+  return (Object.keys(group) as (keyof SubscriptionGroupConfig)[]).every(
+    (field) => group[field] === other[field] || textOf(group[field]) === textOf(other[field]),
+  )
+}
+
+function textOf(value: unknown): string {
+  return JSON.stringify(value instanceof Map ? [...value] : value)
+}

@@ -3,7 +3,11 @@ import type { Clock } from '@apogee/env'
 import { alterAttributes, GROUP_ATTRIBUTES, isSystemGroup, validateGroup } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { DataVersion, type DataVersionFields } from '../versions/data-version.ts'
-import { type SubscriptionGroupConfig, subscriptionGroup } from './subscription-group-config.ts'
+import {
+  isSameGroup,
+  type SubscriptionGroupConfig,
+  subscriptionGroup,
+} from './subscription-group-config.ts'
 
 /** Consumer group whose offsets store the progress in the half queue and the op queue (Java: MixAll.CID_SYS_RMQ_TRANS). */
 export const TRANSACTION_GROUP = 'CID_RMQ_SYS_TRANS'
@@ -182,30 +186,37 @@ export class SubscriptionGroupManager {
     return this.forbidden
   }
 
-  /** Takes over a master's whole table and its version. Removes the groups that the master does not have. */
-  replaceAll(
-    groups: Iterable<SubscriptionGroupConfig>,
+  /** Removes all groups, because an operator has chosen the tables of another broker. */
+  clear(): void {
+    this.groups.clear()
+    this.take([], new Map())
+  }
+
+  /** Ends the copy of a master's table, whose rows `take` has taken over. */
+  endCopy(
     forbidden: ReadonlyMap<string, ReadonlyMap<string, number>>,
     version: DataVersionFields,
   ): void {
     const isSame = this.dataVersion.equals(version)
-    this.groups.clear()
     this.forbidden.clear()
     this.forbiddenCount = 0
-    this.load(groups, forbidden, version)
+    this.load([], forbidden, version)
     if (!isSame) for (const listener of this.listeners) listener({})
   }
 
-  /** Takes over groups from the master of this broker's Raft group, and all forbidden bits unless `forbidden` is null. */
+  /** Takes over groups from a master, and all forbidden bits unless `forbidden` is null. Equal rows stay as they are. */
   take(
     groups: Iterable<SubscriptionGroupConfig>,
     forbidden: ReadonlyMap<string, ReadonlyMap<string, number>> | null,
   ): void {
+    const changed = [...groups].filter(
+      (group) => !isSameGroup(group, this.groups.get(group.groupName)),
+    )
     if (forbidden !== null) {
       this.forbidden.clear()
       this.forbiddenCount = 0
-    }
-    this.load(groups, forbidden ?? new Map(), null)
+    } else if (changed.length === 0) return
+    this.load(changed, forbidden ?? new Map(), null)
     this.notifyListeners({})
   }
 

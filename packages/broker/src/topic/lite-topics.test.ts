@@ -26,7 +26,7 @@ class Scene {
       deleted: { add: () => {} },
       offsets: { cleanOffsetByTopic: () => {} },
       store: {
-        topics: () => [...stored],
+        liteQueueNames: () => stored,
         consumeQueue: (name: string) => void stored.add(name),
         deleteTopic: (name: string) => stored.delete(name),
         maxPhysicalOffset: 0,
@@ -41,7 +41,7 @@ class Scene {
   }
 
   deleteTopic(name: string): void {
-    this.tell({ changed: [], deleted: [name] })
+    this.tell({ changed: [], created: [], deleted: [name] })
   }
 }
 

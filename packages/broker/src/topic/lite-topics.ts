@@ -1,6 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
-import { isLiteQueue, liteQueueOf, topicOfLiteQueue } from '@apogee/protocol'
+import { liteQueueOf, topicOfLiteQueue } from '@apogee/protocol'
 import type { ConsumeQueue, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { DeletedTopics } from './deleted-topics.ts'
@@ -75,7 +75,7 @@ export class LiteTopics {
   private load(): void {
     if (this.isLoaded) return
     this.isLoaded = true
-    for (const name of this.deps.store.topics()) if (isLiteQueue(name)) this.add(name)
+    for (const name of this.deps.store.liteQueueNames()) this.add(name)
   }
 
   private add(queueName: string): LiteTopic {
@@ -119,8 +119,8 @@ export class LiteTopics {
    * must not remember them here, or it would delete them as expired.
    */
   private deleteAllOf(topics: ReadonlySet<string>): void {
-    for (const name of this.deps.store.topics()) {
-      if (isLiteQueue(name) && topics.has(topicOfLiteQueue(name))) this.delete(name)
+    for (const name of this.deps.store.liteQueueNames()) {
+      if (topics.has(topicOfLiteQueue(name))) this.delete(name)
     }
   }
 

@@ -149,16 +149,16 @@ export class RetryOwners {
     return filter
   }
 
-  /** Records the owners that a topic's configuration lacks, as after an upgrade or a crash. For masters only. */
-  record(): void {
-    const changed: TopicConfig[] = []
-    for (const config of this.deps.topics.all()) {
-      const owners = this.ownersOf(config.topicName)
-      if (owners.length === 0) continue
-      if (textOf(owners) === config.attributes.get(RETRY_OWNERS_ATTRIBUTE)) continue
-      changed.push(config.with({ attributes: recordOf(owners, config.attributes) }))
+  /** Records the owners that a topic's configuration lacks, as after an upgrade or a crash, and returns all owners. */
+  record(name: string): OwnedRetryTopic[] {
+    const { topics } = this.deps
+    const owners = this.ownersOf(name)
+    if (owners.length === 0) return []
+    const before = topics.select(name)!
+    if (textOf(owners) !== before.attributes.get(RETRY_OWNERS_ATTRIBUTE)) {
+      topics.applyTopics([before.with({ attributes: recordOf(owners, before.attributes) })])
     }
-    this.deps.topics.applyTopics(changed)
+    return owners.map((owner) => ({ ...owner, config: topics.select(name)! }))
   }
 
   /**

@@ -18,6 +18,10 @@ import { defaultTopicSettings, TopicConfig, type TopicSettings } from './topic-c
 export interface TopicChange {
   readonly changed: readonly TopicConfig[]
   readonly deleted: readonly string[]
+  /** The names of the new topics among `changed`. */
+  readonly created: readonly string[]
+  /** Set by `touch`, which names no topics. */
+  readonly isTouch?: boolean
 }
 
 /** A topic's settings as request codes 17 and 18 carry them. The attributes are changes (`+key`, `-key`). */
@@ -34,19 +38,23 @@ export class TopicConfigManager {
   onCreatedInSend: ((topic: TopicConfig) => void) | null = null
   /** See RetirementStage. As part of this table, it survives restarts and failovers. */
   retirementStage = 0
+  /** Counts the calls of `touch`. */
+  touches = 0
   private readonly config: BrokerConfig
   private readonly log: Logger
   private readonly topics = new Map<string, TopicConfig>()
   private readonly ownSystemTopics: ReadonlySet<string>
   private readonly listeners: ((change: TopicChange) => void)[] = []
   private queues = 0
+  /** New topics of which the listeners have not been told yet. */
+  private created: string[] = []
 
   constructor(config: BrokerConfig, deps: { clock: Clock; log: Logger }) {
     this.config = config
     this.log = deps.log
     this.dataVersion = new DataVersion(deps.clock)
     const system = systemTopicConfigs(config.values)
-    for (const topic of system) this.put(topic)
+    this.load(system, null)
     this.ownSystemTopics = new Set([
       ...Object.values(SystemTopic),
       ...system.map((topic) => topic.topicName),
@@ -224,35 +232,25 @@ export class TopicConfigManager {
     this.touch()
   }
 
-  /** Gives the topics a new version and reports all of them as changed, for example after a new broker permission. */
+  /** Gives the topics a new version, so that NameServers replace all of them, for example after a new broker permission. */
   touch(): void {
-    this.notifyListeners({ changed: [...this.topics.values()], deleted: [] })
+    this.touches++
+    this.notifyListeners({ changed: [], deleted: [], isTouch: true })
   }
 
   /**
-   * Takes over a master's whole table and its version. This broker's limits do not apply. Removes the topics that the
-   * master does not have, except RocketMQ's own, and returns their names.
+   * Ends the copy of a master's table, whose rows `applyTopics` has taken over. Deletes the topics `gone`, except
+   * RocketMQ's own, and returns those that existed.
    */
-  replaceAll(
-    table: Iterable<TopicSettings & { readonly topicName: string }>,
-    version: DataVersionFields,
-  ): string[] {
-    const missing = new Set(this.topics.keys())
-    const changed: TopicConfig[] = []
-    for (const topic of table) {
-      const existing = this.topics.get(topic.topicName)
-      missing.delete(topic.topicName)
-      if (existing?.sameSettings(topic) || validateTopic(topic.topicName) !== null) continue
-      changed.push(this.put(new TopicConfig(topic.topicName, topic, existing)))
-    }
-    const deleted = [...missing].filter((name) => !this.isSystemTopic(name))
+  endCopy(gone: Iterable<string>, version: DataVersionFields): string[] {
+    const deleted = [...gone].filter((name) => this.topics.has(name) && !this.isSystemTopic(name))
     for (const name of deleted) {
       this.queues -= queuesOf(this.topics.get(name)!)
       this.topics.delete(name)
     }
-    const isSame = changed.length === 0 && deleted.length === 0 && this.dataVersion.equals(version)
+    if (deleted.length === 0 && this.dataVersion.equals(version)) return deleted
     this.dataVersion.assign(version)
-    if (!isSame) for (const listener of this.listeners) listener({ changed, deleted })
+    for (const listener of this.listeners) listener({ changed: [], created: [], deleted })
     return deleted
   }
 
@@ -270,6 +268,7 @@ export class TopicConfigManager {
   /** Takes over the topics of a file. Topics that the file lacks stay; these are the system topics. */
   load(topics: Iterable<TopicConfig>, version: DataVersionFields | null): void {
     for (const topic of topics) this.put(topic)
+    this.created = []
     if (version !== null) this.dataVersion.assign(version)
   }
 
@@ -316,6 +315,7 @@ export class TopicConfigManager {
   }
 
   private put(topic: TopicConfig): TopicConfig {
+    if (!this.topics.has(topic.topicName)) this.created.push(topic.topicName)
     this.queues += queuesOf(topic) - queuesOf(this.topics.get(topic.topicName))
     this.topics.set(topic.topicName, topic)
     if (topic.topicName === SystemTopic.SELF_TEST) this.retirementStage = topic.topicSysFlag
@@ -340,9 +340,10 @@ export class TopicConfigManager {
     return null
   }
 
-  private notifyListeners(change: TopicChange): void {
+  private notifyListeners(change: Omit<TopicChange, 'created'>): void {
     this.dataVersion.next()
-    for (const listener of this.listeners) listener(change)
+    const created = this.created.splice(0)
+    for (const listener of this.listeners) listener({ ...change, created })
   }
 }
 

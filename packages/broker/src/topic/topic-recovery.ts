@@ -1,4 +1,5 @@
 import type { Logger } from '@apogee/base'
+import { type Clock, TimeSlices } from '@apogee/env'
 import { PermName, RESOLUTION_QUEUE_ID, validateTopic } from '@apogee/protocol'
 import { type ConsumeQueue, type MessageStore, QueueUnits } from '@apogee/store'
 import type { DeletedTopics } from './deleted-topics.ts'
@@ -10,6 +11,7 @@ export interface TopicRecoveryDeps {
   deleted: DeletedTopics
   store: MessageStore
   log: Logger
+  clock: Clock
 }
 
 /**
@@ -22,8 +24,12 @@ export interface TopicRecoveryDeps {
 export async function recoverTopics(deps: TopicRecoveryDeps): Promise<void> {
   const { deleted, store, topics } = deps
   deleted.fit(store.minPhysicalOffset, store.maxPhysicalOffset)
-  for (const topic of store.topics()) {
+  const slices = new TimeSlices(deps.clock)
+  for (const topic of store.topicNames()) {
+    if (slices.isOver()) await slices.next()
     const deletedEnd = deleted.endOf(topic)
+    if (deletedEnd === undefined && topics.select(topic) !== undefined) continue
+    if (store.queuesOf(topic).length === 0) continue
     if (deletedEnd === undefined || (await holdsFrom(store, topic, deletedEnd))) {
       if (deletedEnd !== undefined) await emptyOldQueues(deps, topic, deletedEnd)
       if (topics.select(topic) !== undefined || topics.isSystemTopic(topic)) continue
@@ -37,7 +43,7 @@ export async function recoverTopics(deps: TopicRecoveryDeps): Promise<void> {
 
 /** Removes the queues of a topic. Records below `logEnd` that are still to come belong to the deleted topic, too. */
 export function removeQueues(
-  { log, store }: TopicRecoveryDeps,
+  { log, store }: Pick<TopicRecoveryDeps, 'log' | 'store'>,
   topic: string,
   logEnd?: number,
 ): void {

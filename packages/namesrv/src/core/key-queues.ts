@@ -1,13 +1,17 @@
+import type { Steps } from '@apogee/base'
 import { keyQueueCount } from '@apogee/protocol'
 import { ABSENT_MAX } from './broker-roster.ts'
-import { type BrokerTable, hasMaster } from './broker-table.ts'
+import { type BrokerMember, type BrokerTable, hasMaster } from './broker-table.ts'
 import type { TopicTable } from './topic-table.ts'
+import type { TopicWork } from './topic-work.ts'
 
 interface Remembered {
   readonly clusterName: string | null
   readonly storeId: string | null
-  /** Number of queues by topic. Null: an operator has drained the broker. */
-  readonly counts: Map<string, number> | null
+  /** Number of queues by topic. */
+  readonly counts: Map<string, number>
+  /** Whether an operator has drained the broker, so that topics without a count have no queues. */
+  readonly isDrained: boolean
 }
 
 /**
@@ -17,9 +21,11 @@ interface Remembered {
 export class KeyQueues {
   private readonly brokers: BrokerTable
   private readonly topics: TopicTable
+  private readonly work: TopicWork
   private readonly byBroker = new Map<string, Remembered>()
 
-  constructor(brokers: BrokerTable, topics: TopicTable) {
+  constructor(brokers: BrokerTable, topics: TopicTable, work: TopicWork) {
+    this.work = work
     this.brokers = brokers
     this.topics = topics
   }
@@ -29,49 +35,75 @@ export class KeyQueues {
     const registered = [...this.brokers.allReplicaSets()].map(({ brokerName }) => brokerName)
     const counts = new Map<string, number>()
     for (const name of new Set([...registered, ...this.byBroker.keys()].sort())) {
-      const count = this.count(topic, name)
+      const count = this.count(topic, name, this.isMasterUp(name))
       if (count !== undefined) counts.set(name, count)
     }
     return counts
   }
 
-  /** Call it before a member leaves, or registers its topics with writes paused. */
-  remember(brokerName: string): void {
+  /** Call it before a member leaves, or registers its topics with writes paused. `only` names the topics of a part. */
+  remember(brokerName: string, only: Iterable<string> | null = null): void {
     const [member] = this.brokers.replicaSet(brokerName)?.members.values() ?? []
     if (member === undefined) return
-    const counts = new Map<string, number>()
-    for (const topic of this.topics.ofBroker(brokerName)) {
-      const count = this.count(topic, brokerName)
-      if (count !== undefined) counts.set(topic, count)
+    this.work.add(this.rememberCounts(member, this.isMasterUp(brokerName), only))
+  }
+
+  private *rememberCounts(
+    { brokerName, claim, clusterName }: BrokerMember,
+    isMasterUp: boolean,
+    only: Iterable<string> | null,
+  ): Steps {
+    const kept = only === null ? undefined : this.byBroker.get(brokerName)
+    const counts = kept?.counts ?? new Map<string, number>()
+    for (const topic of only ?? this.topics.ofBroker(brokerName)) {
+      const count = this.count(topic, brokerName, isMasterUp)
+      if (count !== undefined && this.topics.has(topic, brokerName)) counts.set(topic, count)
+      yield
     }
-    this.put(brokerName, { clusterName: member.clusterName, storeId: member.claim.storeId, counts })
+    this.put(brokerName, {
+      clusterName,
+      storeId: claim.storeId,
+      counts,
+      isDrained: kept?.isDrained === true,
+    })
   }
 
   /** Frees the keys of a broker, which need not be registered. Returns the number of its remembered topics. */
   drain(brokerName: string): number {
-    const topics = this.byBroker.get(brokerName)?.counts?.size ?? 0
-    this.put(brokerName, { clusterName: null, storeId: null, counts: null })
+    const topics = this.byBroker.get(brokerName)?.counts.size ?? 0
+    this.work.after(() => this.putDrained(brokerName))
     return topics
   }
 
   /** Frees the keys of the names that this store had before it was renamed. */
   drainFormerNames(brokerName: string, storeId: string | null): void {
-    for (const [name, known] of this.byBroker) {
-      if (storeId !== null && known.storeId === storeId && name !== brokerName) this.drain(name)
-    }
+    this.work.after(() => {
+      for (const [name, known] of this.byBroker) {
+        if (storeId !== null && known.storeId === storeId && name !== brokerName)
+          this.putDrained(name)
+      }
+    })
   }
 
   deleteTopic(topic: string, cluster: string | null): void {
     for (const { clusterName, counts } of this.byBroker.values()) {
-      if (counts?.has(topic) && (cluster === null || cluster === clusterName)) counts.set(topic, 0)
+      if (counts.has(topic) && (cluster === null || cluster === clusterName)) counts.set(topic, 0)
     }
   }
 
-  private count(topic: string, brokerName: string): number | undefined {
-    const counts = this.byBroker.get(brokerName)?.counts
-    const known = counts === null ? 0 : counts?.get(topic)
+  private isMasterUp(brokerName: string): boolean {
     const replicaSet = this.brokers.replicaSet(brokerName)
-    const isMasterUp = replicaSet !== null && hasMaster(replicaSet)
+    return replicaSet !== null && hasMaster(replicaSet)
+  }
+
+  private putDrained(brokerName: string): void {
+    this.put(brokerName, { clusterName: null, storeId: null, counts: new Map(), isDrained: true })
+  }
+
+  private count(topic: string, brokerName: string, isMasterUp: boolean): number | undefined {
+    const remembered = this.byBroker.get(brokerName)
+    let known = remembered?.counts.get(topic)
+    if (remembered?.isDrained === true) known ??= 0
     const queues = this.topics.queuesOf(topic)?.get(brokerName)
     if (queues !== undefined) return keyQueueCount(queues, isMasterUp, known)
     return isMasterUp ? 0 : known

@@ -1,3 +1,4 @@
+import { lazyMap, type Steps } from '@apogee/base'
 import { NO_CLAIM, type StoreClaim, WRITES_PAUSED } from '@apogee/protocol'
 import {
   type BrokerMember,
@@ -40,7 +41,10 @@ export function registerBroker(
   if (refusal !== null) return { kind: 'refused', reason: refusal }
 
   const isPaused = registration.topics.some(({ topicSysFlag }) => topicSysFlag & WRITES_PAUSED)
-  if (isPaused || brokerId !== MASTER_ID) table.keyQueues.remember(brokerName)
+  const part = registration.deletedTopics
+    ? lazyMap(registration.topics, ({ topicName }) => topicName)
+    : null
+  if (isPaused || brokerId !== MASTER_ID) table.keyQueues.remember(brokerName, part)
   if (known === null) table.keyQueues.drainFormerNames(brokerName, claimIn(registration).storeId)
   const lowestBefore = known === null ? null : minBrokerId(known)
   const replicaSet = table.brokers.join(brokerName)
@@ -55,11 +59,13 @@ export function registerBroker(
   table.roster.add(member, isWritable && brokerId === MASTER_ID)
   if (previous === null) table.report('broker_registered', member)
 
-  if (bringsTopics) mergeTopics(table, replicaSet, registration, owner === null, previous)
+  const isReadOnly = brokerId !== MASTER_ID && replicaSet.enableActingMaster
+  if (bringsTopics)
+    table.work.add(mergeTopics(table, registration, isReadOnly, owner === null ? null : previous))
   if (lowestBefore !== null && brokerId < lowestBefore) {
     table.notifyMinBrokerId(brokerName, null, member.haServerAddr)
   }
-  return outcomeFor(replicaSet, brokerId)
+  return outcomeFor(replicaSet, brokerId, bringsTopics)
 }
 
 /** Returns the claim of a registration. Every broker tells its state version, also one that tells nothing else. */
@@ -91,7 +97,15 @@ function isTopicSource(
   if (stableLeader(known, nowMs) !== null) return false
   for (const member of known?.members.values() ?? []) {
     const isOther = member.brokerAddr !== registration.brokerAddr
-    if (isOther && member.brokerId < registration.brokerId) return false
+    // A member on an empty disk has no topics to offer.
+    const isEmptier =
+      member.claim.hasMessages === false && claimIn(registration).hasMessages === true
+    if (
+      isOther &&
+      member.brokerId < registration.brokerId &&
+      (member.brokerId === MASTER_ID || !isEmptier)
+    )
+      return false
   }
   return true
 }
@@ -109,7 +123,8 @@ function reasonToRefuse(
   if (owner === null && previous === null && table.brokers.size >= brokersMax) {
     return `too many brokers: brokersMax=${brokersMax}`
   }
-  const newTopics = bringsTopics ? table.topics.countNew(registration.topics) : 0
+  const mayOverflow = table.topics.size + registration.topics.length > topicsMax
+  const newTopics = bringsTopics && mayOverflow ? table.topics.countNew(registration.topics) : 0
   if (table.topics.size + newTopics > topicsMax) {
     return `too many topics: topicsMax=${topicsMax}`
   }
@@ -146,49 +161,58 @@ function memberOf(
 
 /**
  * Writes the topics of a registration into the table: all of them if the data version of the broker has changed, otherwise
- * only those that the table does not have for this broker.
+ * only those that the table does not have for this broker. `previous` is null for a broker that is new under its id.
  */
-function mergeTopics(
+function* mergeTopics(
   table: RouteTable,
-  replicaSet: ReplicaSet,
   registration: BrokerRegistration,
-  isFirst: boolean,
+  isReadOnly: boolean,
   previous: BrokerMember | null,
-): void {
+): Steps {
   const { brokerName, dataVersion } = registration
   const hasMappings = registration.topicQueueMappings.length > 0
   if (table.options.deleteTopicWithBrokerRegistration && !hasMappings) {
-    deleteMissingTopics(table, registration)
+    yield* deleteMissingTopics(table, registration)
   }
   const isChanged =
-    isFirst ||
     previous === null ||
     previous.claim.storeId !== claimIn(registration).storeId ||
     !sameDataVersion(previous.dataVersion, dataVersion)
-  const isReadOnly = registration.brokerId !== MASTER_ID && replicaSet.enableActingMaster
   for (const topic of registration.topics) {
+    yield
     if (!isChanged && table.topics.has(topic.topicName, brokerName)) continue
     table.topics.put(brokerName, topic, isReadOnly ? topic.perm & ~PERM_WRITE : topic.perm)
   }
   for (const mapping of registration.topicQueueMappings) {
     if (isChanged || !table.topics.hasMapping(mapping)) table.topics.putMapping(mapping)
+    yield
   }
 }
 
-function deleteMissingTopics(table: RouteTable, registration: BrokerRegistration): void {
+function* deleteMissingTopics(table: RouteTable, registration: BrokerRegistration): Steps {
+  const { brokerName, deletedTopics, topics } = registration
   const named = new Set<string>()
-  for (const topic of registration.topics) named.add(topic.topicName)
-  for (const topic of table.topics.ofBroker(registration.brokerName)) {
-    if (!named.has(topic)) table.topics.remove(topic, registration.brokerName)
+  for (const topic of topics) {
+    named.add(topic.topicName)
+    yield
+  }
+  for (const topic of deletedTopics ?? table.topics.ofBroker(brokerName)) {
+    if (!named.has(topic)) table.topics.remove(topic, brokerName)
+    yield
   }
 }
 
 /** Tells a slave where its master is, and where the master serves replication. */
-function outcomeFor(replicaSet: ReplicaSet, brokerId: number): RegisterOutcome {
+function outcomeFor(
+  replicaSet: ReplicaSet,
+  brokerId: number,
+  takesTopics: boolean,
+): RegisterOutcome {
   const master = brokerId === MASTER_ID ? undefined : replicaSet.members.get(MASTER_ID)
   return {
     kind: 'registered',
     masterAddr: master?.brokerAddr ?? null,
     haServerAddr: master?.haServerAddr ?? null,
+    takesTopics,
   }
 }

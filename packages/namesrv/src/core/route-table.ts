@@ -1,4 +1,4 @@
-import { assert } from '@apogee/base'
+import { assert, type Steps } from '@apogee/base'
 import type { DataVersion, QueueData } from '@apogee/protocol'
 import { BrokerRoster } from './broker-roster.ts'
 import { type BrokerMember, BrokerTable, hasMaster, memberAt, minBrokerId } from './broker-table.ts'
@@ -10,20 +10,21 @@ import {
   sameDataVersion,
 } from './route-types.ts'
 import { TopicTable } from './topic-table.ts'
+import { TopicWork } from './topic-work.ts'
 
 /**
  * The routes of all clusters (Java: RouteInfoManager), as a synchronous state machine. Each input carries the time, in ms
  * of one clock that never goes back. The table does nothing outside itself: it collects decisions, which the driver fetches
  * with `takeDecisions` after every input and carries out.
  *
- * Unlike Apache's, an unregistration is applied at once and not queued. That is cheap, because topics are indexed by
- * broker.
+ * Brokers join and leave at once. Every change of `topics` and `keyQueues` goes through `work`, which may finish later.
  */
 export class RouteTable {
   readonly brokers: BrokerTable = new BrokerTable()
   readonly topics: TopicTable = new TopicTable()
+  readonly work: TopicWork = new TopicWork()
   readonly roster: BrokerRoster = new BrokerRoster(this.brokers)
-  readonly keyQueues: KeyQueues = new KeyQueues(this.brokers, this.topics)
+  readonly keyQueues: KeyQueues = new KeyQueues(this.brokers, this.topics, this.work)
   readonly options: RouteTableOptions
   private decisions: RouteDecision[] = []
 
@@ -107,12 +108,14 @@ export class RouteTable {
 
   /** Handles WIPE_WRITE_PERM_OF_BROKER (205). Returns the number of topics of that broker name. */
   wipeWritePerm(brokerName: string): number {
-    return this.topics.wipeWritePerm(brokerName)
+    this.work.add(this.topics.wipeWritePerm(brokerName))
+    return this.topics.ofBroker(brokerName).size
   }
 
   /** Handles ADD_WRITE_PERM_OF_BROKER (327). Returns the number of topics of that broker name. */
   addWritePerm(brokerName: string): number {
-    return this.topics.addWritePerm(brokerName)
+    this.work.add(this.topics.addWritePerm(brokerName))
+    return this.topics.ofBroker(brokerName).size
   }
 
   /** Handles REGISTER_TOPIC_IN_NAMESRV (217). Changes nothing when one of the brokers is unknown or the table is full. */
@@ -126,20 +129,21 @@ export class RouteTable {
     }
     const isNew = this.topics.queuesOf(topic) === null
     if (isNew && this.topics.size >= this.options.topicsMax) return 'full'
-    for (const queueData of queueDatas) this.topics.putQueues(topic, queueData)
+    this.work.after(() => {
+      for (const queueData of queueDatas) this.topics.putQueues(topic, queueData)
+    })
     return 'done'
   }
 
   /** Handles DELETE_TOPIC_IN_NAMESRV (216): deletes a topic from all brokers, or from those of one cluster. */
   deleteTopic(topic: string, clusterName: string | null): void {
-    this.keyQueues.deleteTopic(topic, clusterName)
-    if (clusterName === null) {
-      this.topics.removeTopic(topic)
-      return
-    }
-    for (const brokerName of this.brokers.allClusters().get(clusterName) ?? []) {
-      this.topics.remove(topic, brokerName)
-    }
+    const names =
+      clusterName === null ? null : [...(this.brokers.allClusters().get(clusterName) ?? [])]
+    this.work.after(() => {
+      this.keyQueues.deleteTopic(topic, clusterName)
+      if (names === null) this.topics.removeTopic(topic)
+      else for (const brokerName of names) this.topics.remove(topic, brokerName)
+    })
   }
 
   /**
@@ -160,13 +164,17 @@ export class RouteTable {
       this.keyQueues.remember(brokerName)
       this.brokers.removeMember(member)
       this.report(event, member)
-      if (this.brokers.dropIfEmpty(brokerName)) {
-        this.roster.lastTopics.set(brokerName, new Set(this.topics.ofBroker(brokerName)))
-        this.topics.removeBroker(brokerName)
-      } else if (replicaSet.enableActingMaster && !hasMaster(replicaSet))
-        this.topics.wipeWritePerm(brokerName)
+      if (this.brokers.dropIfEmpty(brokerName)) this.work.add(this.removeTopics(brokerName))
+      else if (replicaSet.enableActingMaster && !hasMaster(replicaSet))
+        this.wipeWritePerm(brokerName)
     }
     for (const [brokerName, brokerAddr] of offline) this.notifyLoss(brokerName, brokerAddr)
+  }
+
+  private *removeTopics(brokerName: string): Steps {
+    this.roster.lastTopics.delete(brokerName)
+    const topics = yield* this.topics.removeBroker(brokerName)
+    if (this.roster.known.has(brokerName)) this.roster.lastTopics.set(brokerName, topics)
   }
 
   /** Notifies the remaining members of a replica set that has lost its lowest id, if the set uses acting masters. */

@@ -51,6 +51,8 @@ export interface BrokerRegistration {
   readonly enableActingMaster: boolean | null
   readonly dataVersion: DataVersion
   readonly topics: readonly TopicEntry[]
+  /** Set if `topics` are only some of the broker's topics. Lists those that it has deleted. */
+  readonly deletedTopics?: readonly string[] | null
   readonly topicQueueMappings: readonly TopicQueueMappingInfo[]
   /** `null` = the registration does not mention filter servers; empty = the broker has none. */
   readonly filterServers: readonly string[] | null
@@ -67,6 +69,8 @@ export type RegisterOutcome =
       /** Null for a master, and for a slave whose master is not registered. */
       readonly masterAddr: string | null
       readonly haServerAddr: string | null
+      /** Whether the NameServer takes the topics of this broker. */
+      readonly takesTopics: boolean
     }
   /** Another address has the better claim to this broker id. The answer is a success all the same, as with Apache. */
   | { readonly kind: 'ignored' }

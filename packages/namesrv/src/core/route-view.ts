@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import type {
   BrokerAddressInfo,
   BrokerData,
@@ -23,6 +24,7 @@ export function pickTopicRoute(table: RouteTable, topic: string): TopicRouteData
   const queues = table.topics.queuesOf(topic)
   if (queues === null) return null
   const brokerDatas: BrokerData[] = []
+  const queueDatas: QueueData[] = []
   const filterServerTable = new Map<string, string[]>()
   const withActingMaster =
     table.options.supportActingMaster && !topic.startsWith(SYNC_BROKER_MEMBER_PREFIX)
@@ -30,6 +32,7 @@ export function pickTopicRoute(table: RouteTable, topic: string): TopicRouteData
     const replicaSet = table.brokers.replicaSet(brokerName)
     if (replicaSet === null) continue
     const brokerData = brokerDataOf(replicaSet)
+    queueDatas.push(queueData)
     brokerDatas.push(withActingMaster ? showActingMaster(brokerData, queueData) : brokerData)
     addFilterServers(filterServerTable, replicaSet)
   }
@@ -37,7 +40,7 @@ export function pickTopicRoute(table: RouteTable, topic: string): TopicRouteData
   const mappings = table.topics.mappingsOf(topic)
   return {
     orderTopicConf: null,
-    queueDatas: [...queues.values()],
+    queueDatas,
     brokerDatas,
     filterServerTable,
     topicQueueMappingByBroker: mappings === null ? null : new Map(mappings),
@@ -115,17 +118,33 @@ export function memberAddrs(table: RouteTable, brokerName: string): Map<number, 
 }
 
 /** GET_ALL_TOPIC_LIST_FROM_NAMESERVER (206). */
-export function allTopics(table: RouteTable): TopicList {
-  return { topicList: [...table.topics.names()], brokerAddr: null }
+export function allTopics(table: RouteTable): Steps<TopicList> {
+  return listOf([table.topics.names()], () => true)
+}
+
+function* listOf(
+  parts: Iterable<Iterable<string>>,
+  isListed: (topic: string) => boolean,
+): Steps<TopicList> {
+  const topics = new Set<string>()
+  const topicList: string[] = []
+  for (const part of parts) {
+    for (const topic of part) {
+      if (!topics.has(topic) && isListed(topic)) topicList.push(topic)
+      topics.add(topic)
+      yield
+    }
+  }
+  return { topicList, brokerAddr: null }
 }
 
 /** GET_TOPICS_BY_CLUSTER (224); empty when the cluster is unknown. */
-export function topicsOfCluster(table: RouteTable, clusterName: string): TopicList {
-  const topics = new Set<string>()
-  for (const brokerName of table.brokers.allClusters().get(clusterName) ?? []) {
-    for (const topic of table.topics.ofBroker(brokerName)) topics.add(topic)
-  }
-  return { topicList: [...topics], brokerAddr: null }
+export function topicsOfCluster(table: RouteTable, clusterName: string): Steps<TopicList> {
+  const brokerNames = [...(table.brokers.allClusters().get(clusterName) ?? [])]
+  return listOf(
+    brokerNames.map((name) => table.topics.ofBroker(name)),
+    () => true,
+  )
 }
 
 /**
@@ -149,13 +168,11 @@ export function systemTopics(table: RouteTable, isExternal = false): TopicList {
 export type UnitList = 'unit' | 'unit-sub' | 'unit-sub-not-unit'
 
 /** GET_UNIT_TOPIC_LIST (311), GET_HAS_UNIT_SUB_TOPIC_LIST (312), GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST (313). */
-export function unitTopics(table: RouteTable, list: UnitList): TopicList {
-  const topicList: string[] = []
-  for (const topic of table.topics.names()) {
+export function unitTopics(table: RouteTable, list: UnitList): Steps<TopicList> {
+  return listOf([table.topics.names()], (topic) => {
     const first = table.topics.queuesOf(topic)?.values().next().value
-    if (first !== undefined && isInUnitList(first.topicSysFlag, list)) topicList.push(topic)
-  }
-  return { topicList, brokerAddr: null }
+    return first !== undefined && isInUnitList(first.topicSysFlag, list)
+  })
 }
 
 function isInUnitList(topicSysFlag: number, list: UnitList): boolean {

@@ -1,4 +1,4 @@
-import { assert, insert } from '@apogee/base'
+import { assert, insert, type Steps } from '@apogee/base'
 import type { QueueData, TopicQueueMappingInfo } from '@apogee/protocol'
 import { PERM_READ, PERM_WRITE, type TopicEntry } from './route-types.ts'
 
@@ -11,6 +11,9 @@ export class TopicTable {
   private readonly queues = new Map<string, Map<string, QueueData>>()
   private readonly topicsOfBroker = new Map<string, Set<string>>()
   private readonly mappings = new Map<string, Map<string, TopicQueueMappingInfo>>()
+  /** For each broker name with topics: the value of `removals` when it got its first topic or last lost one. */
+  private readonly states = new Map<string, number>()
+  private removals = 0
 
   get size(): number {
     return this.queues.size
@@ -31,6 +34,11 @@ export class TopicTable {
   /** Returns the topics that have queues on this broker name. */
   ofBroker(brokerName: string): ReadonlySet<string> {
     return this.topicsOfBroker.get(brokerName) ?? noTopics
+  }
+
+  /** Returns a number that changes whenever this broker name loses a topic. */
+  stateOf(brokerName: string): number {
+    return this.states.get(brokerName) ?? this.removals
   }
 
   has(topic: string, brokerName: string): boolean {
@@ -61,6 +69,7 @@ export class TopicTable {
     const topics =
       this.topicsOfBroker.get(queueData.brokerName) ??
       insert(this.topicsOfBroker, queueData.brokerName, new Set())
+    if (topics.size === 0) this.states.set(queueData.brokerName, this.removals)
     topics.add(topic)
   }
 
@@ -82,7 +91,9 @@ export class TopicTable {
     if (byBroker === undefined || !byBroker.delete(brokerName)) return false
     const topics = this.topicsOfBroker.get(brokerName)
     assert(topics?.delete(topic) === true, 'topic missing from the index of its broker', topic)
-    if (topics?.size === 0) this.topicsOfBroker.delete(brokerName)
+    this.states.set(brokerName, ++this.removals)
+    if (topics?.size === 0)
+      for (const map of [this.topicsOfBroker, this.states]) map.delete(brokerName)
     const mappings = this.mappings.get(topic)
     mappings?.delete(brokerName)
     if (byBroker.size === 0) this.queues.delete(topic)
@@ -96,29 +107,35 @@ export class TopicTable {
     }
   }
 
-  removeBroker(brokerName: string): void {
-    for (const topic of this.ofBroker(brokerName)) this.remove(topic, brokerName)
+  /** Removes all topics of a broker, and returns their names. */
+  *removeBroker(brokerName: string): Steps<Set<string>> {
+    const removed = new Set<string>()
+    for (const topic of this.ofBroker(brokerName)) {
+      this.remove(topic, brokerName)
+      removed.add(topic)
+      yield
+    }
+    return removed
   }
 
-  /** Takes the write permission from all topics of a broker. Returns the number of its topics. */
-  wipeWritePerm(brokerName: string): number {
+  /** Takes the write permission from all topics of a broker. */
+  wipeWritePerm(brokerName: string): Steps {
     return this.changePerm(brokerName, (perm) => perm & ~PERM_WRITE)
   }
 
   /** Sets the permission of all topics of a broker to exactly read and write. Other bits are dropped, as Apache does. */
-  addWritePerm(brokerName: string): number {
+  addWritePerm(brokerName: string): Steps {
     return this.changePerm(brokerName, () => PERM_READ | PERM_WRITE)
   }
 
-  private changePerm(brokerName: string, change: (perm: number) => number): number {
-    const topics = this.ofBroker(brokerName)
-    for (const topic of topics) {
+  private *changePerm(brokerName: string, change: (perm: number) => number): Steps {
+    for (const topic of this.ofBroker(brokerName)) {
       const byBroker = this.queues.get(topic)
       const queueData = byBroker?.get(brokerName)
       assert(byBroker !== undefined && queueData !== undefined, 'index without queues', topic)
       byBroker.set(brokerName, { ...queueData, perm: change(queueData.perm) })
+      yield
     }
-    return topics.size
   }
 }
 

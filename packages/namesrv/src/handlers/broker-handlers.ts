@@ -1,5 +1,6 @@
 import { auditedFields } from '@apogee/access'
 import { isMalformed } from '@apogee/base'
+import { inSlices } from '@apogee/env'
 import {
   ApogeeRequestCode,
   BrokerHeartbeatRequestHeader,
@@ -13,20 +14,24 @@ import {
   encodeClaim,
   GetBrokerMemberGroupRequestHeader,
   GetBrokerMemberGroupResponseBody,
+  type HeaderOf,
   HOLDER_ADDR,
   judgeClaim,
   KVTable,
   LISTEN_PORT,
   MASTER_STATE_VERSION,
+  PARTIAL_REGISTRATION,
   QueryDataVersionRequestHeader,
   QueryDataVersionResponseHeader,
   RegisterBrokerRequestHeader,
   RegisterBrokerResponseHeader,
   RequestCode,
   ResponseCode,
+  ROUTE_STATE,
   registerBodyCrc32,
   STABLE_ADDR,
   type StoreClaim,
+  TOPICS_IGNORED,
   UnRegisterBrokerRequestHeader,
 } from '@apogee/protocol'
 import {
@@ -72,21 +77,20 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
       access: 'super',
       bindsConnection: true,
       header: RegisterBrokerRequestHeader,
-      handle: (request) => answerRegistration(services, request),
+      handle(request) {
+        services.routes.watch(request.connection)
+        return services.routes.inOrder(request.connection, () =>
+          answerRegistration(services, request),
+        )
+      },
     }),
     handler({
       code: RequestCode.UNREGISTER_BROKER,
       lane: 'heartbeat',
       access: CLUSTER_UPDATE,
       header: UnRegisterBrokerRequestHeader,
-      handle({ fields, header: { brokerName, brokerAddr } }) {
-        const { storeId } = decodeClaim(fields)
-        const held = services.routes.table.brokers.member(brokerName, brokerAddr)?.claim.storeId
-        // A copied configuration can name the address of the broker that it was copied from.
-        if (storeId !== null && storeId !== (held ?? storeId)) return success()
-        services.routes.change((table) => table.unregister(brokerName, brokerAddr))
-        return success()
-      },
+      handle: (request) =>
+        services.routes.inOrder(request.connection, () => unregister(services, request)),
     }),
     handler({
       code: RequestCode.QUERY_DATA_VERSION,
@@ -128,10 +132,26 @@ export function brokerHandlers(services: NamesrvServices): Handler[] {
   ]
 }
 
-function answerRegistration(
+async function unregister(
+  { routes }: NamesrvServices,
+  {
+    fields,
+    header: { brokerName, brokerAddr },
+  }: Request<HeaderOf<typeof UnRegisterBrokerRequestHeader>>,
+): Promise<Answer> {
+  const { storeId } = decodeClaim(fields)
+  const held = routes.table.brokers.member(brokerName, brokerAddr)?.claim.storeId
+  // A copied configuration can name the address of the broker that it was copied from.
+  if (storeId !== null && storeId !== (held ?? storeId)) return success()
+  routes.change((table) => table.unregister(brokerName, brokerAddr))
+  await routes.applied()
+  return success()
+}
+
+async function answerRegistration(
   services: NamesrvServices,
   request: Request<RegisterBrokerRequestHeader>,
-): Answer {
+): Promise<Answer> {
   const { header, body, connection } = request
   if (header.bodyCrc32 !== 0 && registerBodyCrc32(body) !== header.bodyCrc32) {
     services.log.warn(
@@ -140,7 +160,10 @@ function answerRegistration(
     )
     return refuse(ResponseCode.SYSTEM_ERROR, 'crc32 not match')
   }
-  const content = decodeRegistration(body, header.compressed, request.version)
+  const content = await inSlices(
+    services.clock,
+    decodeRegistration(body, header.compressed, request.version),
+  )
   if (isMalformed(content)) return refuseBody(content)
   for (const name of [EXTERNAL_ADDR, STABLE_ADDR, EXTERNAL_STABLE_ADDR]) {
     const address = request.fields.get(name)
@@ -148,7 +171,8 @@ function answerRegistration(
       return refuse(ResponseCode.SYSTEM_ERROR, `${name} must be host:port`)
     }
   }
-  services.routes.watch(connection)
+  if (!services.routes.isWatched(connection))
+    return refuse(ResponseCode.SYSTEM_ERROR, 'the connection has closed')
   const claim = decodeClaim(request.fields)
   const hostOf = (address: string): string | undefined => parseAddress(address)?.host
   if (claim.storeId !== null && hostOf(header.brokerAddr) === hostOf(connection.remoteAddress)) {
@@ -170,18 +194,32 @@ function answerRegistration(
     heartbeatTimeoutMs: header.heartbeatTimeoutMillis,
     enableActingMaster: header.enableActingMaster,
     connectionId: connection.id,
+    deletedTopics: request.fields.get(PARTIAL_REGISTRATION)?.split(';') ?? null,
     ...content,
   })
   if (outcome.kind === 'refused') return refuse(ResponseCode.SYSTEM_ERROR, outcome.reason)
   if (outcome.kind === 'ignored') return ignored(services, request, outcome.holder)
-  const { haServerAddr } = outcome
+  await services.routes.applied()
+  return accepted(services, request, outcome)
+}
+
+function accepted(
+  services: NamesrvServices,
+  request: Request<RegisterBrokerRequestHeader>,
+  outcome: Extract<RegisterOutcome, { kind: 'registered' }>,
+): Answer {
+  const { haServerAddr, takesTopics } = outcome
   const shown = addressView(services, request)
   const masterAddr = outcome.masterAddr === null ? null : shown(outcome.masterAddr)
-  return succeedWith(
+  const answer = succeedWith(
     RegisterBrokerResponseHeader,
     { masterAddr, haServerAddr },
     orderConfig(services),
   )
+  if (!request.fields.has(PARTIAL_REGISTRATION)) return answer
+  const { topics } = services.routes.table
+  const state = takesTopics ? String(topics.stateOf(request.header.brokerName)) : TOPICS_IGNORED
+  return { ...answer, fields: new Map(answer.fields).set(ROUTE_STATE, state) }
 }
 
 function listenAddrOf({ connection, fields }: Request<unknown>): string | null {

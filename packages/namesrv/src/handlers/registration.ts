@@ -1,8 +1,8 @@
-import { type Decoded, isMalformed } from '@apogee/base'
+import { type Decoded, isMalformed, type Steps } from '@apogee/base'
 import {
   type DataVersion,
-  decodeBody,
-  decodeRegisterBrokerBody,
+  decodeBodySteps,
+  decodeRegisterBrokerSteps,
   type TopicConfig,
   TopicConfigSerializeWrapper,
   type TopicQueueMappingInfo,
@@ -23,31 +23,41 @@ const NO_VERSION: DataVersion = { stateVersion: 0, timestamp: 0, counter: 0 }
  * servers and queue mappings, plain or compressed. The body may also be empty. No part of the result points into the
  * receive buffer.
  */
-export function decodeRegistration(
+export function* decodeRegistration(
   body: Buffer,
   compressed: boolean,
   brokerVersion: number,
-): Decoded<RegistrationContent> {
+): Steps<Decoded<RegistrationContent>> {
   const isOld = brokerVersion < VersionGate.REGISTER_BODY
-  if (body.length === 0) return contentOf([], NO_VERSION, [], isOld ? null : [])
+  if (body.length === 0) return yield* contentOf([], NO_VERSION, [], isOld ? null : [])
   if (isOld) {
-    const wrapper = decodeBody(TopicConfigSerializeWrapper, body)
+    const wrapper = yield* decodeBodySteps(TopicConfigSerializeWrapper, body)
     if (isMalformed(wrapper)) return wrapper
-    return contentOf(wrapper.topicConfigTable.values(), wrapper.dataVersion, [], null)
+    return yield* contentOf(wrapper.topicConfigTable.values(), wrapper.dataVersion, [], null)
   }
-  const decoded = decodeRegisterBrokerBody(body, compressed, brokerVersion)
+  const decoded = yield* decodeRegisterBrokerSteps(body, compressed, brokerVersion)
   if (isMalformed(decoded)) return decoded
   const { topicConfigTable, dataVersion, topicQueueMappingInfoMap } =
     decoded.topicConfigSerializeWrapper
   const mappings = topicQueueMappingInfoMap.values()
-  return contentOf(topicConfigTable.values(), dataVersion, mappings, decoded.filterServerList)
+  return yield* contentOf(
+    topicConfigTable.values(),
+    dataVersion,
+    mappings,
+    decoded.filterServerList,
+  )
 }
 
-function contentOf(
-  topics: Iterable<TopicConfig>,
+function* contentOf(
+  table: Iterable<TopicConfig>,
   dataVersion: DataVersion,
   mappings: Iterable<TopicQueueMappingInfo>,
   filterServers: readonly string[] | null,
-): RegistrationContent {
-  return { topics: [...topics], dataVersion, topicQueueMappings: [...mappings], filterServers }
+): Steps<RegistrationContent> {
+  const topics: TopicConfig[] = []
+  for (const topic of table) {
+    topics.push(topic)
+    yield
+  }
+  return { topics, dataVersion, topicQueueMappings: [...mappings], filterServers }
 }

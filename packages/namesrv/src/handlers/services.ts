@@ -1,4 +1,5 @@
 import type { Logger, Malformed } from '@apogee/base'
+import type { Clock } from '@apogee/env'
 import { ResponseCode } from '@apogee/protocol'
 import { type Answer, type Connection, refuse } from '@apogee/remoting'
 import type { NamesrvSettings } from '../config/namesrv-settings.ts'
@@ -17,6 +18,12 @@ export interface Routes {
   change<T>(input: (table: RouteTable, nowMs: number) => T): T
   /** Watches a connection: when it closes, the brokers that registered over it are removed. */
   watch(connection: Connection): void
+  /** Whether a connection that was passed to `watch` is still open. */
+  isWatched(connection: Connection): boolean
+  /** Resolves when the routes show all changes made so far. */
+  applied(): Promise<void>
+  /** Starts `request` when the previous one of its connection has ended, so that it cannot overtake a large one. */
+  inOrder<T>(connection: Connection, request: () => Promise<T>): Promise<T>
 }
 
 /** The parts of a NameServer that its handlers use. Each handler takes only those that it needs. */
@@ -31,6 +38,7 @@ export interface NamesrvServices {
   isExternal(connection: Connection): boolean
   /** Milliseconds since the start of the NameServer. */
   upMs(): number
+  readonly clock: Clock
   readonly log: Logger
 }
 

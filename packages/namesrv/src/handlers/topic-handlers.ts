@@ -1,8 +1,10 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, type Steps } from '@apogee/base'
+import { inSlices } from '@apogee/env'
 import {
   DeleteTopicFromNamesrvRequestHeader,
   decodeBody,
   encodeBody,
+  encodeBodySteps,
   GetTopicsByClusterRequestHeader,
   RegisterTopicRequestHeader,
   RequestCode,
@@ -48,12 +50,17 @@ export function topicHandlers(services: NamesrvServices): Handler[] {
       header: GetTopicsByClusterRequestHeader,
       handle({ header: { cluster } }) {
         if (!services.settings.values.enableTopicList) return refuseDisabled()
-        return success(encodeBody(TopicList, topicsOfCluster(routes.table, cluster)))
+        return answerList(services, topicsOfCluster(routes.table, cluster))
       },
     }),
-    listHandler(services, RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_NS, null, (isExternal) =>
-      systemTopics(routes.table, isExternal),
-    ),
+    handler({
+      code: RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_NS,
+      lane: 'admin',
+      access: CLUSTER_GET,
+      header: {},
+      handle: ({ connection }) =>
+        success(encodeBody(TopicList, systemTopics(routes.table, services.isExternal(connection)))),
+    }),
     unitHandler(services, RequestCode.GET_UNIT_TOPIC_LIST, 'unit'),
     unitHandler(services, RequestCode.GET_HAS_UNIT_SUB_TOPIC_LIST, 'unit-sub'),
     unitHandler(services, RequestCode.GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST, 'unit-sub-not-unit'),
@@ -69,8 +76,9 @@ export function topicHandlers(services: NamesrvServices): Handler[] {
       lane: 'admin',
       access: [needs.topic(Action.Delete, 'topic')],
       header: DeleteTopicFromNamesrvRequestHeader,
-      handle({ header: { topic, clusterName } }) {
+      async handle({ header: { topic, clusterName } }) {
         routes.change((table) => table.deleteTopic(topic, clusterName === '' ? null : clusterName))
+        await routes.applied()
         return success()
       },
     }),
@@ -87,29 +95,34 @@ function unitHandler(services: NamesrvServices, code: number, list: UnitList): H
 function listHandler(
   services: NamesrvServices,
   code: number,
-  enabledBy: 'enableAllTopicList' | 'enableTopicList' | null,
-  list: (isExternal: boolean) => TopicList,
+  enabledBy: 'enableAllTopicList' | 'enableTopicList',
+  list: () => Steps<TopicList>,
 ): Handler {
   return handler({
     code,
     lane: 'admin',
     access: CLUSTER_GET,
     header: {},
-    handle({ connection }) {
-      if (enabledBy !== null && !services.settings.values[enabledBy]) return refuseDisabled()
-      return success(encodeBody(TopicList, list(services.isExternal(connection))))
+    handle() {
+      if (!services.settings.values[enabledBy]) return refuseDisabled()
+      return answerList(services, list())
     },
   })
+}
+
+async function answerList({ clock }: NamesrvServices, list: Steps<TopicList>): Promise<Answer> {
+  const topics = await inSlices(clock, list)
+  return success(await inSlices(clock, encodeBodySteps(TopicList, topics)))
 }
 
 function refuseDisabled(): Answer {
   return refuse(ResponseCode.SYSTEM_ERROR, 'disable')
 }
 
-function registerTopic(
+async function registerTopic(
   services: NamesrvServices,
   request: Request<RegisterTopicRequestHeader>,
-): Answer {
+): Promise<Answer> {
   const { topic } = request.header
   // Without a body there are no queues to register. Apache answers with success, too.
   if (request.body.length === 0) return success()
@@ -126,5 +139,6 @@ function registerTopic(
       { event: 'topic_of_unknown_broker', topic },
       'A topic registration refers to an unregistered broker and was ignored',
     )
+  await services.routes.applied()
   return success()
 }

@@ -21,9 +21,10 @@ export function writePermHandlers({ routes, log }: NamesrvServices): Handler[] {
       access: CLUSTER_UPDATE,
       audited: auditedFields('brokerName'),
       header: WipeWritePermOfBrokerRequestHeader,
-      handle({ header: { brokerName }, connection: { remoteAddress } }) {
+      async handle({ header: { brokerName }, connection: { remoteAddress } }) {
         const remembered = routes.change((table) => table.keyQueues.drain(brokerName))
         const topics = routes.change((table) => table.wipeWritePerm(brokerName)) || remembered
+        await routes.applied()
         log.info(
           { event: 'write_perm_wiped', brokerName, topics, remoteAddress },
           'The write permission of a broker was removed from the routes of its topics',
@@ -37,8 +38,9 @@ export function writePermHandlers({ routes, log }: NamesrvServices): Handler[] {
       access: CLUSTER_UPDATE,
       audited: auditedFields('brokerName'),
       header: AddWritePermOfBrokerRequestHeader,
-      handle({ header: { brokerName }, connection: { remoteAddress } }) {
+      async handle({ header: { brokerName }, connection: { remoteAddress } }) {
         const topics = routes.change((table) => table.addWritePerm(brokerName))
+        await routes.applied()
         log.info(
           { event: 'write_perm_added', brokerName, topics, remoteAddress },
           'The write permission of a broker was added to the routes of its topics',

@@ -59,7 +59,10 @@ export class HandlerBench {
 
   constructor(config: Partial<NamesrvConfig> = {}) {
     this.settings = new NamesrvSettings(config)
-    const clock = { monotonicMs: () => this.nowMs } as Env['clock']
+    const clock = {
+      monotonicMs: () => this.nowMs,
+      soon: (task: () => void) => queueMicrotask(task),
+    } as Env['clock']
     const log = silentLogger
     this.routes = new RouteDriver(this.settings.values, {
       clock,
@@ -80,6 +83,7 @@ export class HandlerBench {
       saveRoster: async () => this.keepProblem === null,
       isExternal: () => false,
       upMs: () => this.nowMs,
+      clock,
       log,
     })
   }

@@ -1,4 +1,4 @@
-import { ApogeeError, assert } from '@apogee/base'
+import { ApogeeError, assert, runSteps } from '@apogee/base'
 import type { Command, Script } from '@apogee/base/testing'
 import type { TopicList } from '@apogee/protocol'
 import { externalRoute } from '../core/external-view.ts'
@@ -131,13 +131,15 @@ const commands: Record<string, (script: RouteScript, args: Arguments) => string[
   members: ({ table }, args) => [addrsText(memberAddrs(table, text(args, 'name')))],
   topics: ({ table }, args) => {
     const cluster = args.get('cluster')
-    return listText(cluster === undefined ? allTopics(table) : topicsOfCluster(table, cluster))
+    return listText(
+      runSteps(cluster === undefined ? allTopics(table) : topicsOfCluster(table, cluster)),
+    )
   },
   'system-topics': ({ table }) => listText(systemTopics(table)),
   'unit-topics': ({ table }) => [
-    ...listText(unitTopics(table, 'unit')),
-    ...listText(unitTopics(table, 'unit-sub')),
-    ...listText(unitTopics(table, 'unit-sub-not-unit')),
+    ...listText(runSteps(unitTopics(table, 'unit'))),
+    ...listText(runSteps(unitTopics(table, 'unit-sub'))),
+    ...listText(runSteps(unitTopics(table, 'unit-sub-not-unit'))),
   ],
 }
 

@@ -3,7 +3,7 @@
 import { type Decoded, Malformed, type Steps } from '@apogee/base'
 import { type BodyCodec, decodeBody, readValue } from './codec.ts'
 import { type JsonLimits, JsonReader } from './json-reader.ts'
-import { type JsonSpelling, writeJsonSteps } from './json-writer.ts'
+import { type JsonOutput, type JsonSpelling, writeJsonSteps } from './json-writer.ts'
 
 /** A body in which any iterable, such as a generator over a live table, can replace a Map or an array. */
 export type BodySource<T> =
@@ -15,6 +15,11 @@ export type BodySource<T> =
         ? { readonly [Member in keyof T]: BodySource<T[Member]> }
         : T
 
+/** Like `codec.encode`, for a BodySource. */
+export function sourceJson<T>(codec: BodyCodec<T>, value: NoInfer<T | BodySource<T>>): JsonOutput {
+  return codec.encode(value as T)
+}
+
 /** Writes a body. Each entry of a map or list is read only when it is written. */
 export function* encodeBodySteps<T>(
   codec: BodyCodec<T>,
@@ -22,7 +27,7 @@ export function* encodeBodySteps<T>(
   spelling: JsonSpelling = 'fastjson',
 ): Steps<Buffer> {
   const pieces: Buffer[] = []
-  const json = codec.encode(value as T)
+  const json = sourceJson(codec, value)
   yield* writeJsonSteps(json, spelling, (piece) => pieces.push(Buffer.from(piece)))
   return pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces)
 }

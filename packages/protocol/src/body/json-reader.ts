@@ -17,6 +17,7 @@ export interface JsonLimits {
 const VALUES_MAX = 50_000
 /** `small` reads a list or object only if it has at most this many values and keys. */
 const SMALL_VALUES_MAX = 256
+const VALUES_PER_STEP = 12
 const QUOTE = 0x22
 const APOSTROPHE = 0x27
 const BACKSLASH = 0x5c
@@ -111,8 +112,9 @@ export class JsonReader {
   /** Reads a list that `small` has refused. `readItem` must consume one value. */
   *items(readItem: () => Steps): Steps {
     for (let more = this.begin(); more; more = this.hasMore(CLOSE_LIST)) {
+      const { valuesLeft } = this
       yield* readItem()
-      yield
+      for (let steps = this.stepsSince(valuesLeft); steps > 0; steps--) yield
     }
   }
 
@@ -123,9 +125,15 @@ export class JsonReader {
       const key = this.space() === OPEN ? ((yield* this.tree()) as JsonMap) : this.newKey(keys)
       if (!this.colon()) return
       if (this.refusesDuplicates && typeof key === 'string') keys.add(key)
+      const { valuesLeft } = this
       yield* readMember(key, this)
-      yield
+      for (let steps = this.stepsSince(valuesLeft); steps > 0; steps--) yield
     }
+  }
+
+  /** An entry with many values counts as several steps, because slices also end by their number of steps. */
+  private stepsSince(valuesLeft: number): number {
+    return Math.ceil(Math.min(valuesLeft - this.valuesLeft, SMALL_VALUES_MAX) / VALUES_PER_STEP)
   }
 
   private begin(): boolean {

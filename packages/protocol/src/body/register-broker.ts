@@ -1,6 +1,7 @@
 import { constants, crc32, deflateSync, inflateSync } from 'node:zlib'
-import { type Decoded, Malformed, readInt32, writeInt32 } from '@apogee/base'
+import { type Decoded, Malformed, readInt32, runSteps, type Steps, writeInt32 } from '@apogee/base'
 import { VersionGate } from '../code/version.ts'
+import { decodeBodySteps, encodeBodySteps } from './body-steps.ts'
 import { type BodyCodec, decodeBody, encodeBody, list, mapOf, record, text } from './codec.ts'
 import { TopicQueueMappingDetail, TopicQueueMappingInfo } from './queue-mapping.ts'
 import {
@@ -37,6 +38,18 @@ export const RegisterBrokerBody: BodyCodec<RegisterBrokerBody> = record<Register
   filterServerList: list(text()),
 })
 
+/**
+ * Apogee only, in REGISTER_BROKER: the body has only some of the broker's topics. The value lists topics that the broker
+ * has deleted, separated by semicolons.
+ */
+export const PARTIAL_REGISTRATION = 'partial'
+/**
+ * Apogee only, in the response: a text that changes whenever the NameServer may have lost topics of this broker name, or
+ * TOPICS_IGNORED if it takes the topics from another broker of that name.
+ */
+export const ROUTE_STATE = 'routeState'
+export const TOPICS_IGNORED = 'ignored'
+
 const FilterServers: BodyCodec<string[]> = list(text())
 
 /**
@@ -54,13 +67,21 @@ export function registerBodyCrc32(body: Uint8Array): number {
  *   | size i32 | filter servers JSON | mapping count i32 | { size i32 | mapping JSON }… |
  */
 export function encodeRegisterBrokerBody(body: RegisterBrokerBody, compressed: boolean): Buffer {
-  if (!compressed) return encodeBody(RegisterBrokerBody, body)
+  return runSteps(encodeRegisterBrokerSteps(body, compressed))
+}
+
+export function* encodeRegisterBrokerSteps(
+  body: RegisterBrokerBody,
+  compressed: boolean,
+): Steps<Buffer> {
+  if (!compressed) return yield* encodeBodySteps(RegisterBrokerBody, body)
   const wrapper = body.topicConfigSerializeWrapper
   const parts: Buffer[] = []
   addSized(parts, encodeBody(DataVersion, wrapper.dataVersion))
   addInt(parts, wrapper.topicConfigTable.size)
   for (const topic of wrapper.topicConfigTable.values()) {
     addSized(parts, Buffer.from(encodeTopicConfigText(topic)))
+    yield
   }
   addSized(parts, encodeBody(FilterServers, body.filterServerList))
   addInt(parts, wrapper.topicQueueMappingInfoMap.size)
@@ -82,10 +103,10 @@ function addSized(parts: Buffer[], bytes: Buffer): void {
 }
 
 /**
- * Number of JSON values that an uncompressed registration has for one topic: its key and its members, with some room for
+ * Number of JSON values that an uncompressed registration has for one topic: 18 keys and values, with some room for
  * attributes.
  */
-const VALUES_PER_TOPIC = 12
+const VALUES_PER_TOPIC = 24
 /**
  * A topic takes some 150 bytes. A body with more values per byte than this is not a registration and would only cost
  * time.
@@ -112,15 +133,24 @@ export function decodeRegisterBrokerBody(
   brokerVersion: number,
   limits: RegisterBrokerLimits = {},
 ): Decoded<RegisterBrokerBody> {
+  return runSteps(decodeRegisterBrokerSteps(bytes, compressed, brokerVersion, limits))
+}
+
+export function* decodeRegisterBrokerSteps(
+  bytes: Uint8Array,
+  compressed: boolean,
+  brokerVersion: number,
+  limits: RegisterBrokerLimits = {},
+): Steps<Decoded<RegisterBrokerBody>> {
   const topicsMax = limits.topicsMax ?? 100_000
   if (!compressed) {
     const dense = PART_VALUES_MAX + Math.floor(bytes.length / BYTES_PER_VALUE)
     const valuesMax = Math.min(topicsMax * VALUES_PER_TOPIC, dense)
-    return decodeBody(RegisterBrokerBody, bytes, { valuesMax })
+    return yield* decodeBodySteps(RegisterBrokerBody, bytes, { valuesMax })
   }
   const inflated = inflate(bytes, limits.inflatedMax ?? 16 * 1024 * 1024)
   if (inflated instanceof Malformed) return inflated
-  return new Reader(inflated, topicsMax).read(brokerVersion)
+  return yield* new Reader(inflated, topicsMax).read(brokerVersion)
 }
 
 function inflate(bytes: Uint8Array, outputMax: number): Decoded<Buffer> {
@@ -145,15 +175,15 @@ class Reader {
     this.topicsMax = topicsMax
   }
 
-  read(brokerVersion: number): Decoded<RegisterBrokerBody> {
+  *read(brokerVersion: number): Steps<Decoded<RegisterBrokerBody>> {
     const dataVersion = this.part(DataVersion)
     if (dataVersion instanceof Malformed) return dataVersion
-    const topicConfigTable = this.topics()
+    const topicConfigTable = yield* this.topics()
     if (topicConfigTable instanceof Malformed) return topicConfigTable
     const filterServerList = this.part(FilterServers)
     if (filterServerList instanceof Malformed) return filterServerList
     const mapped = brokerVersion >= VersionGate.REGISTER_QUEUE_MAPPINGS
-    const topicQueueMappingInfoMap = mapped ? this.mappings() : new Map()
+    const topicQueueMappingInfoMap = mapped ? yield* this.mappings() : new Map()
     if (topicQueueMappingInfoMap instanceof Malformed) return topicQueueMappingInfoMap
     return {
       topicConfigSerializeWrapper: {
@@ -167,7 +197,7 @@ class Reader {
     }
   }
 
-  private topics(): Decoded<Map<string, TopicConfig>> {
+  private *topics(): Steps<Decoded<Map<string, TopicConfig>>> {
     const table = new Map<string, TopicConfig>()
     const count = this.int()
     if (count > this.topicsMax) return this.tooMany(count)
@@ -177,11 +207,12 @@ class Reader {
       const topic = decodeTopicConfigText(bytes.toString())
       if (topic instanceof Malformed) return topic
       table.set(topic.topicName, topic)
+      yield
     }
     return count < 0 ? this.cut() : table
   }
 
-  private mappings(): Decoded<Map<string, TopicQueueMappingInfo>> {
+  private *mappings(): Steps<Decoded<Map<string, TopicQueueMappingInfo>>> {
     const map = new Map<string, TopicQueueMappingInfo>()
     const count = this.int()
     if (count > this.topicsMax) return this.tooMany(count)
@@ -189,6 +220,7 @@ class Reader {
       const mapping = this.part(TopicQueueMappingInfo)
       if (mapping instanceof Malformed) return mapping
       map.set(mapping.topic, mapping)
+      yield
     }
     return count < 0 ? this.cut() : map
   }

@@ -12,6 +12,7 @@ import { clearTail, placeOnDisk, readRange } from './queue-files.ts'
 import { beginAnew, finishRecovery, isDoubtful, prepare, resolveDoubts } from './queue-recovery.ts'
 import { QueueTable } from './queue-table.ts'
 import type { QueueUnit } from './queue-units.ts'
+import { TopicNames } from './topic-names.ts'
 
 /** Queues used within this time are the last to lose the newest units that they hold in memory. */
 const RECENT_MS = 10_000
@@ -25,6 +26,8 @@ export class ConsumeQueues {
   private readonly table = new QueueTable()
   private readonly absent = new AbsentQueues()
   private readonly expiry: QueueExpiry
+  private readonly names = new TopicNames()
+  private isListed = false
   private staging: Buffer | null = null
   private serial = 0
   private run: FlushRun | null = null
@@ -34,6 +37,7 @@ export class ConsumeQueues {
   private readonly advancing = new Map<ConsumeQueue, number>()
   private closing: Done | null = null
   private closed = false
+  private isDiskSearched = false
   private synced = 0
   private whole = 0
 
@@ -98,8 +102,9 @@ export class ConsumeQueues {
     if (offset > this.context.dispatchedOffset) this.context.dispatchedOffset = offset
   }
 
-  /** Sets `syncedThrough` when the store is opened, to `dispatchedThrough` of apogee.checkpoint. */
+  /** Sets `syncedThrough` when the store is opened, to `dispatchedThrough` of apogee.checkpoint, and lists the topics. */
   startFrom(offset: number): void {
+    this.topicNames()
     this.synced = offset
     this.dispatched(offset)
   }
@@ -172,12 +177,35 @@ export class ConsumeQueues {
     return placeOnDisk(this.context, topic, queueId, queueOffset) === physicalOffset
   }
 
+  /** Lists the folder of every topic. A running server uses `topicNames` instead. */
   topics(): string[] {
     const names = new Set(this.table.topicNames())
     for (const name of this.context.disk.list(this.context.options.folder)) {
       if (!names.has(name) && this.queuesOnDisk(name).length > 0) names.add(name)
     }
     return [...names].sort()
+  }
+
+  /** Only the first call reads the folder. */
+  topicNames(): TopicNames {
+    const { context, names } = this
+    if (this.isListed) return names
+    for (const topic of context.disk.list(context.options.folder))
+      if (!context.isStale(topic)) names.add(topic)
+    this.isListed = true
+    return names
+  }
+
+  /** Whether a queue ends above 0. Only loaded queues can grow, so the folders are searched once. */
+  hasUnits(): boolean {
+    for (const queue of this.table.all()) if (queue.maxOffset > 0) return true
+    if (this.isDiskSearched) return false
+    for (const topic of this.topicNames().all) {
+      if (this.queuesOnDisk(topic).some((queueId) => this.queue(topic, queueId).maxOffset > 0))
+        return true
+    }
+    this.isDiskSearched = true
+    return false
   }
 
   queuesOf(topic: string): number[] {
@@ -248,6 +276,7 @@ export class ConsumeQueues {
       if (end <= this.context.dispatchedOffset) this.deletedEnds.delete(other)
     }
     this.deletedEnds.set(topic, logEnd)
+    this.names.delete(topic)
     for (const queue of this.table.removeTopic(topic)) this.discard(queue)
     const folder = `${this.context.options.folder}/${topic}`
     if (this.run !== null || this.context.disk.exists(folder)) this.context.remove(folder)
@@ -288,7 +317,7 @@ export class ConsumeQueues {
    */
   deleteExpired(logMin: number): number {
     this.setLogRange(logMin, Number.MAX_SAFE_INTEGER)
-    return this.expiry.start()
+    return this.expiry.start(this.topicNames().all.values())
   }
 
   /** Frees the memory of queues that were not used for `idleMs`. */
@@ -410,6 +439,7 @@ export class ConsumeQueues {
     }
     this.absent.forget(topic)
     this.table.add(queue)
+    this.names.add(topic)
     return queue
   }
 

@@ -257,7 +257,8 @@ export class FlushRun {
   /** Syncs the folders of new files, as many at a time as a batch has pieces. */
   private syncFolders(): void {
     const { disk, foldersToSync, options } = this.context
-    const folders = [...foldersToSync].slice(0, options.flushBatchPieces)
+    const folders: string[] = []
+    for (const folder of foldersToSync) if (folders.push(folder) >= options.flushBatchPieces) break
     disk.apply(folders.filter((folder) => disk.exists(folder)).map(folderSync), (error) => {
       if (error !== null) return this.done(error)
       for (const folder of folders) foldersToSync.delete(folder)

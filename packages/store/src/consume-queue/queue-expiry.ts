@@ -3,6 +3,8 @@ import { fileOfName, queueOfName } from './layout.ts'
 import type { QueueContext } from './queue-context.ts'
 import { isMissing, lastOffsetOfFile } from './queue-files.ts'
 
+const TOPICS_PER_TURN = 64
+
 /**
  * Deletes the files of all queues, loaded or not, whose last unit points below the beginning of the log. The last file of
  * a queue always stays, because it holds the queue's offset. Works topic by topic, for a few milliseconds in each turn of
@@ -11,7 +13,7 @@ import { isMissing, lastOffsetOfFile } from './queue-files.ts'
 export class QueueExpiry {
   private readonly context: QueueContext
   private readonly find: (topic: string, queueId: number) => ConsumeQueue | null
-  private topics: string[] = []
+  private topics: Iterator<string> | null = null
   private running = false
 
   constructor(
@@ -23,23 +25,24 @@ export class QueueExpiry {
   }
 
   /** Starts over with the current beginning of the log. Returns how many files were deleted in this turn. */
-  start(): number {
-    this.topics = this.context.disk.list(this.context.options.folder)
+  start(topics: Iterator<string>): number {
+    this.topics = topics
     if (this.running) return 0
     this.running = true
     return this.turn()
   }
 
   stop(): void {
-    this.topics = []
+    this.topics = null
   }
 
   private turn(): number {
     const context = this.context
     const until = context.clock.monotonicMs() + context.options.turnMs
     let removed = 0
-    while (this.topics.length > 0) {
-      const topic = this.topics.pop()!
+    for (let count = 0; count < TOPICS_PER_TURN; count++) {
+      const topic = this.nextTopic()
+      if (topic === null) break
       try {
         removed += this.expireTopic(topic)
       } catch (error) {
@@ -55,9 +58,16 @@ export class QueueExpiry {
         { event: 'consume_queue_files_expired', count: removed },
         'Retention has deleted expired consume queue files',
       )
-    if (this.topics.length > 0) context.clock.soon(() => this.turn())
+    if (this.topics !== null) context.clock.soon(() => this.turn())
     else this.running = false
     return removed
+  }
+
+  private nextTopic(): string | null {
+    const next = this.topics?.next()
+    if (next?.done === false) return next.value
+    this.topics = null
+    return null
   }
 
   private expireTopic(topic: string): number {

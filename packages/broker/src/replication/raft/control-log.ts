@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isMalformed, type Steps } from '@apogee/base'
 import { type BodyCodec, decodeBody, encodeBody } from '@apogee/protocol'
 
 /** The log of a Raft group, as the tables of its master are written to it. */
@@ -60,18 +60,21 @@ export interface ReplicatedTable {
   recovered?(): void
   /** On the other nodes: a snapshot begins. `keeps` names those optional kinds that its master writes. */
   snapshotBegan?(keeps: readonly string[]): void
-  /** On the other nodes: the snapshot is complete, so an entry that it has not named does not exist. */
-  snapshotEnded?(): void
+  /**
+   * On the other nodes: the snapshot is complete, so an entry that it has not named does not exist. Later records are
+   * applied between the steps, and their entries count as named.
+   */
+  snapshotEnded?(): Steps
 }
 
 /** Entries of a table in one control record, at most. */
 export const ROWS_MAX = 500
 
-/** Yields the rows in lists of at most ROWS_MAX. No row is read before the list in front of it has been used. */
-function* batches<T>(rows: Iterable<T>): Generator<T[]> {
+/** Yields the rows in lists of at most `rowsMax`. No row is read before the list in front of it has been used. */
+function* batches<T>(rows: Iterable<T>, rowsMax: number = ROWS_MAX): Generator<T[]> {
   let batch: T[] = []
   for (const row of rows) {
-    if (batch.push(row) < ROWS_MAX) continue
+    if (batch.push(row) < rowsMax) continue
     yield batch
     batch = []
   }
@@ -108,10 +111,14 @@ export function writeChanges<T>(
 }
 
 /** The snapshot of a table with these rows. */
-export function* inBatches<T>(rows: Iterable<T>, write: (rows: T[]) => void): Generator<void> {
-  for (const batch of batches(rows)) {
+export function* inBatches<T>(
+  rows: Iterable<T>,
+  write: (rows: T[]) => void,
+  rowsMax: number = ROWS_MAX,
+): Generator<void> {
+  for (const batch of batches(rows, rowsMax)) {
     write(batch)
-    if (batch.length === ROWS_MAX) yield
+    if (batch.length === rowsMax) yield
   }
 }
 

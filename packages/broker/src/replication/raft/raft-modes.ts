@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import {
   MessageRequestModeSerializeWrapper,
   type SetMessageRequestModeRequestBody as Mode,
@@ -59,10 +60,14 @@ export class RaftModes implements ReplicatedTable {
     this.named = keeps.includes('modes-set') ? new Set() : null
   }
 
-  snapshotEnded(): void {
-    const { named } = this
+  *snapshotEnded(): Steps {
+    const { modes, named } = this
+    if (named === null) return
+    for (const mode of modes.all()) {
+      if (!named.has(keyOf(mode))) modes.delete(mode)
+      yield
+    }
     this.named = null
-    if (named !== null) this.modes.retain((mode) => named.has(keyOf(mode)))
   }
 
   private write(changed: readonly Mode[]): void {

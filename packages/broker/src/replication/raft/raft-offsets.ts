@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { ConsumerOffsetSerializeWrapper, isSystemGroup } from '@apogee/protocol'
 import type { BrokerConfig } from '../../config/broker-config.ts'
@@ -99,6 +100,7 @@ export class RaftOffsets implements ReplicatedTable {
   private isInFlight = false
   /** `topic@group` of the offsets that the snapshot under way has named; null outside of a snapshot. */
   private named: Set<string> | null = null
+  private isSweeping = false
   /** Tells which keys, `topic@group`, have offsets. */
   private readonly known = {
     has: (key: string): boolean => {
@@ -272,14 +274,21 @@ export class RaftOffsets implements ReplicatedTable {
     this.named = keeps.includes('offsets') ? new Set() : null
   }
 
-  snapshotEnded(): void {
-    const { named, offsets } = this
-    this.named = null
-    if (named === null) return
-    for (const { group, topic } of this.slaveOffsets.all()) named.add(`${topic}@${group}`)
-    for (const { group, topic } of offsets.all()) {
-      if (!named.has(`${topic}@${group}`)) offsets.removeTable(topic, group)
+  *snapshotEnded(): Steps {
+    if (this.named === null) return
+    this.isSweeping = true
+    for (const { group, topic } of this.offsets.all()) {
+      this.removeUnnamed(group, topic)
+      yield
     }
+    this.isSweeping = false
+    this.named = null
+  }
+
+  private removeUnnamed(group: string, topic: string): void {
+    const key = `${topic}@${group}`
+    if (this.named!.has(key) || this.slaveOffsets.byTopicAndGroup().has(key)) return
+    this.offsets.removeTable(topic, group)
   }
 
   /** On the master: the group has committed a record of offsets that ends there. */
@@ -290,6 +299,9 @@ export class RaftOffsets implements ReplicatedTable {
 
   /** On the other brokers: takes over offsets of the log, but none below what a consumer has committed here. */
   private applyOffsets(table: MasterOffsets): void {
+    // A record may have only some queues of an entry that the snapshot has not named.
+    for (const { group, topic } of this.isSweeping ? offsetEntries(table) : [])
+      this.removeUnnamed(group, topic)
     for (const key of table.keys()) this.named?.add(key)
     this.offsets.merge(offsetEntries(mergedOffsets(table, this.removeReplicated(table))))
   }

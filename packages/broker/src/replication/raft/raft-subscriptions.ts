@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import { type SubscriptionGroupConfig, SubscriptionGroupWrapper } from '@apogee/protocol'
 import type {
   ForbiddenRow,
@@ -16,6 +17,8 @@ import { LegacyRecord } from './legacy-record.ts'
 
 /** The data version of a `groups` record that says nothing about forbidden bits. */
 const PARTIAL = { stateVersion: 0, timestamp: 0, counter: -1 }
+/** Groups in one record of a snapshot. A group takes more than twice as long to encode as a topic. */
+const SNAPSHOT_GROUPS_MAX = 200
 
 /**
  * The consumer groups of a Raft group, and the topics that are forbidden to them.
@@ -58,7 +61,7 @@ export class RaftSubscriptions implements ReplicatedTable {
 
   *snapshot(): Generator<void> {
     const { groups, log } = this
-    yield* inBatches(groups.all(), (rows) => this.writeGroups(rows))
+    yield* inBatches(groups.all(), (rows) => this.writeGroups(rows), SNAPSHOT_GROUPS_MAX)
     yield* inBatches(groups.forbiddenRows(), (rows) => writeChanges(log, 'forbidden', rows))
   }
 
@@ -72,16 +75,17 @@ export class RaftSubscriptions implements ReplicatedTable {
   }
 
   /** Deletes groups and forbidden bits that an earlier master had made, but that were never committed. */
-  snapshotEnded(): void {
+  *snapshotEnded(): Steps {
     const { groups, namedForbidden, namedGroups } = this
-    this.namedGroups = this.namedForbidden = null
     for (const { groupName } of groups.all()) {
       if (!namedGroups!.has(groupName)) groups.delete(groupName)
+      yield
     }
-    const extra = [...groups.forbiddenRows()].filter(
-      (row) => namedForbidden?.has(keyOf(row)) === false,
-    )
-    if (extra.length > 0) groups.applyForbidden(extra.map(([group, topic]) => [group, topic, 0]))
+    for (const row of groups.forbiddenRows()) {
+      if (namedForbidden?.has(keyOf(row)) === false) groups.applyForbidden([[row[0], row[1], 0]])
+      yield
+    }
+    this.namedGroups = this.namedForbidden = null
   }
 
   private writeGroups(changed: readonly SubscriptionGroupConfig[]): void {

@@ -1,5 +1,5 @@
-import type { Logger } from '@apogee/base'
-import type { Clock, Timer } from '@apogee/env'
+import { type Logger, runSteps, type Steps } from '@apogee/base'
+import { type Clock, runInSlices, type Timer } from '@apogee/env'
 import type { RaftNode } from '@apogee/ha'
 import type { MessageStore } from '@apogee/store'
 import type { RebalanceLockManager } from '../../clients/rebalance-lock-manager.ts'
@@ -110,6 +110,8 @@ export class RaftTables {
   private isApplying = false
   /** Whether this node has applied `whole`, and not yet its `whole-end`. */
   private isInSnapshot = false
+  /** The rest of the removal of entries that the last snapshot has not named. */
+  private sweep: Steps | null = null
   /** The offset of the last committed `whole`, until its `whole-end` is committed; otherwise Infinity. */
   private snapshotFrom = Number.POSITIVE_INFINITY
   private timer: Timer | null = null
@@ -248,6 +250,7 @@ export class RaftTables {
    */
   beginTerm(): void {
     const { groups, topics } = this.memory
+    this.finishSweep()
     this.isLeading = true
     this.isInSnapshot = false
     for (const table of this.tables) table.lead?.()
@@ -302,6 +305,7 @@ export class RaftTables {
 
   /** Called when the broker stops, before the tables are written to their files. */
   leave(): void {
+    this.finishSweep()
     this.endTerm()
     this.deps?.handover.stop()
     this.deps?.quorum.stop()
@@ -332,7 +336,7 @@ export class RaftTables {
 
   private async save(): Promise<void> {
     // It is not known yet whether the records from the start are committed: save nothing before that.
-    if (this.deps !== null && this.held === null) {
+    if (this.deps !== null && this.held === null && this.sweep === null) {
       this.savingFrom = this.unsavedFrom
       this.unsavedFrom = Number.POSITIVE_INFINITY
       try {
@@ -393,17 +397,22 @@ export class RaftTables {
       const { waiting } = this
       while (waiting.length > 0 && waiting[0]!.end <= end) waiting.shift()!.done(true)
     } catch (error) {
-      this.log.error(
-        { event: 'raft_table_apply_failed', kind: name, err: error },
-        'A committed change of a replicated table could not be applied and is skipped; the table may differ from that of the leader until the next snapshot',
-      )
+      this.applyFailed(name, error)
     } finally {
       this.isApplying = false
     }
   }
 
+  private applyFailed(kind: string, error: unknown): void {
+    this.log.error(
+      { event: 'raft_table_apply_failed', kind, err: error },
+      'A committed change of a replicated table could not be applied and is skipped; the table may differ from that of the leader until the next snapshot',
+    )
+  }
+
   private snapshotBegan(json: Buffer): void {
     const { keeps = [] } = JSON.parse(json.toString()) as { keeps?: readonly string[] }
+    this.finishSweep()
     this.isInSnapshot = true
     for (const table of this.tables) table.snapshotBegan?.(keeps)
   }
@@ -412,6 +421,21 @@ export class RaftTables {
     if (!this.isInSnapshot) return
     this.isInSnapshot = false
     this.isDoubtful = false
-    for (const table of this.tables) table.snapshotEnded?.()
+    this.sweep = this.sweepTables()
+    runInSlices(this.clock, this.sweep, () => {})
+  }
+
+  private *sweepTables(): Steps {
+    try {
+      for (const table of this.tables) yield* table.snapshotEnded?.() ?? []
+    } catch (error) {
+      this.applyFailed('whole-end', error)
+    }
+    this.sweep = null
+  }
+
+  /** Must be called before this broker adds entries itself, because the sweep would remove them. */
+  finishSweep(): void {
+    if (this.sweep !== null) runSteps(this.sweep)
   }
 }

@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import { type TopicConfig, TopicConfigSerializeWrapper } from '@apogee/protocol'
 import { removeTopics, type TopicRemoval } from '../../topic/remove-topics.ts'
 import {
@@ -58,12 +59,13 @@ export class RaftTopics implements ReplicatedTable {
   }
 
   /** Deletes topics that an earlier master had made, but that were never committed. */
-  snapshotEnded(): void {
-    const { named } = this
+  *snapshotEnded(): Steps {
     const { topics } = this.owners
+    for (const { topicName: name } of topics.all()) {
+      if (!this.named!.has(name) && !topics.isSystemTopic(name)) topics.delete([name])
+      yield
+    }
     this.named = null
-    const isExtra = (name: string): boolean => !named!.has(name) && !topics.isSystemTopic(name)
-    topics.delete([...topics.all()].map(({ topicName }) => topicName).filter(isExtra))
   }
 
   /** See RaftTables.deleteTopics. */

@@ -1,4 +1,5 @@
 import type { Logger } from '@apogee/base'
+import type { Clock } from '@apogee/env'
 import type { Handler, HandlerRegistry } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followerId } from '../../config/raft-group.ts'
@@ -21,7 +22,7 @@ import type { RequestForwarder } from './request-forwarder.ts'
 export type RaftMemberRole = 'joining' | 'follower' | 'leader'
 
 /** The services that run differently on a master and on a follower. */
-interface RoleServices extends Omit<TopicRecoveryDeps, 'log'> {
+interface RoleServices extends Omit<TopicRecoveryDeps, 'clock' | 'log'> {
   config: BrokerConfig
   outer: BrokerOuterApi
   claim: { readonly hasMessages: boolean }
@@ -38,6 +39,7 @@ export interface RoleChangesDeps {
   registries: readonly HandlerRegistry[]
   addresses: BrokerAddresses
   log: Logger
+  clock: Clock
 }
 
 /**
@@ -122,8 +124,9 @@ export class RoleChanges {
     const { log, member, services } = this.deps
     const { config, masterServices, topics } = services
     const { term } = member.node
+    member.tables.finishSweep()
     try {
-      await recoverTopics({ ...services, log })
+      await recoverTopics({ ...services, clock: this.deps.clock, log })
     } catch (error) {
       log.error(
         { event: 'topic_recovery_failed', err: error },

@@ -5,8 +5,9 @@ import type { ControlLog, ReplicatedTable } from './control-log.ts'
 const SNAPSHOT_HEADER = JSON.stringify({
   keeps: ['locks', 'resets', 'modes-set', 'forbidden', 'offsets'],
 })
-/** Batches of rows that are written in one turn of the event loop. */
+/** One turn of the event loop writes at most so many batches of rows, and begins none after so many bytes. */
 const BATCHES_AT_ONCE = 4
+const BYTES_AT_ONCE = 64 * 1024
 /** A snapshot that is larger than this share of a log file is not written into each file. */
 const FILE_SHARE = 1 / 4
 
@@ -106,7 +107,9 @@ export class SnapshotWriter {
       return
     }
     this.isWriting = true
-    for (let i = 0; i < BATCHES_AT_ONCE && this.steps === steps; i++) steps.next()
+    const bytesMax = this.bytes + BYTES_AT_ONCE
+    for (let i = 0; i < BATCHES_AT_ONCE && this.steps === steps && this.bytes < bytesMax; i++)
+      steps.next()
     this.isWriting = false
     if (this.steps === steps) later()
   }

@@ -42,7 +42,7 @@ function tablesOf(
   invoke: (code: number, fields: ReadonlyMap<string, string>) => Response,
 ): MasterTables {
   return new MasterTables('m:1', {
-    clock: new ManualClock(),
+    clock: Object.assign(new ManualClock(), { soon: setImmediate }),
     client: {
       invoke: (_address, { code, fields }) => Promise.resolve(invoke(code, fields ?? new Map())),
     },

@@ -1,11 +1,14 @@
-import { ApogeeError, type Decoded, isMalformed } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import { ApogeeError, type Decoded, insert, isMalformed, type Steps } from '@apogee/base'
+import { type Clock, inSlices } from '@apogee/env'
 import {
   ConsumerOffsetSerializeWrapper,
   type DataVersion,
   DelayOffsetSerializeWrapper,
-  decodeBody,
+  decodeBodySteps,
+  FIRST_PAGE,
   MessageRequestModeSerializeWrapper,
+  NEXT_PAGE_FIELD,
+  PAGE_FIELD,
   RequestCode,
   ResponseCode,
   type SubscriptionGroupConfig,
@@ -31,8 +34,10 @@ import {
 
 /** A master that does not answer a small request within this time counts as gone. */
 const TIMEOUT_MS = 3000
-/** Timeout for a table that arrives in one response, whatever its size. */
+/** Timeout for a table that a master may send in one response, whatever its size. */
 const TABLE_TIMEOUT_MS = 10_000
+/** Matches no table. An empty field would be dropped from a signed request, whose response then lacks the log's end. */
+const NO_VERSION = 'none'
 /** Rows in one page; Apache's splitMetadataSize is the same. */
 const PAGE_ROWS = 2000
 /** How often the slave tries to fetch a table that keeps changing between its pages. */
@@ -82,7 +87,7 @@ interface PagedTable<T> {
   readonly seqField: string
   readonly maxField: string
   readonly totalField: string
-  readonly decode: (body: Buffer) => Decoded<Page<T>>
+  readonly decode: (body: Buffer) => Steps<Decoded<Page<T>>>
 }
 
 const NONE: Forbidden = new Map()
@@ -92,8 +97,8 @@ const TOPICS: PagedTable<TopicConfig> = {
   seqField: 'topicSeq',
   maxField: 'maxTopicNum',
   totalField: 'totalTopicNum',
-  decode: (body) => {
-    const wrapper = decodeBody(TopicConfigAndMappingSerializeWrapper, body, LIMITS)
+  *decode(body) {
+    const wrapper = yield* decodeBodySteps(TopicConfigAndMappingSerializeWrapper, body, LIMITS)
     if (isMalformed(wrapper)) return wrapper
     const { dataVersion: version, topicConfigTable: rows } = wrapper
     return { rows, version, forbidden: NONE }
@@ -105,8 +110,8 @@ const GROUPS: PagedTable<SubscriptionGroupConfig> = {
   seqField: 'groupSeq',
   maxField: 'maxGroupNum',
   totalField: 'totalGroupNum',
-  decode: (body) => {
-    const wrapper = decodeBody(SubscriptionGroupWrapper, body, LIMITS)
+  *decode(body) {
+    const wrapper = yield* decodeBodySteps(SubscriptionGroupWrapper, body, LIMITS)
     if (isMalformed(wrapper)) return wrapper
     const { dataVersion, forbiddenTable: forbidden, subscriptionGroupTable: rows } = wrapper
     return {
@@ -138,8 +143,13 @@ export class MasterTables {
   private deletionsEnd = 0
   private readonly client: Pick<RemotingClient, 'invoke'>
   private readonly clock: Clock
+  private readonly isOver: () => boolean
 
-  constructor(address: string, deps: { client: Pick<RemotingClient, 'invoke'>; clock: Clock }) {
+  constructor(
+    address: string,
+    deps: { client: Pick<RemotingClient, 'invoke'>; clock: Clock; isOver?: () => boolean },
+  ) {
+    this.isOver = deps.isOver ?? (() => false)
     this.address = address
     this.client = deps.client
     this.clock = deps.clock
@@ -164,7 +174,7 @@ export class MasterTables {
     ])
     const response = await this.ask(RequestCode.GET_ALL_TOPIC_CONFIG, fields, TIMEOUT_MS)
     if (isUnchanged(response, known)) return null
-    const records = this.read(() => decodeDeletionRecords(response.body))
+    const records = valid(decodeDeletionRecords(response.body))
     this.deletionVersion = response.fields.get(TABLE_VERSION_FIELD) ?? ''
     this.deletionsEnd = logEndOf(response) ?? 0
     return records
@@ -177,13 +187,18 @@ export class MasterTables {
 
   /** Fetches all consumer offsets; null when they are unchanged since the last fetch. `force`: fetch them in any case. */
   async offsets(force: boolean): Promise<FetchedProgress<ConsumerOffsetSerializeWrapper> | null> {
+    const table: ConsumerOffsetSerializeWrapper = { offsetTable: new Map(), dataVersion: null }
     const known = force ? '' : this.offsetVersion
-    const fields = new Map([[KNOWN_VERSION_FIELD, known]])
-    const response = await this.ask(RequestCode.GET_ALL_CONSUMER_OFFSET, fields, TABLE_TIMEOUT_MS)
-    if (isUnchanged(response, known)) return null
-    const table = this.read(() => decodeBody(ConsumerOffsetSerializeWrapper, response.body, LIMITS))
-    this.offsetVersion = response.fields.get(TABLE_VERSION_FIELD) ?? ''
-    return { table, logEnd: logEndOf(response) }
+    const ends = await this.listing(RequestCode.GET_ALL_CONSUMER_OFFSET, known, function* (body) {
+      const page = yield* decodeBodySteps(ConsumerOffsetSerializeWrapper, body, LIMITS)
+      if (isMalformed(page)) return page
+      table.dataVersion ??= page.dataVersion
+      return yield* addAll(table.offsetTable, page.offsetTable)
+    })
+    if (ends === null) return null
+    // A change between the pages makes the next call fetch again. No page refers to a message beyond the last one's end.
+    this.offsetVersion = ends.first.fields.get(TABLE_VERSION_FIELD) ?? ''
+    return { table, logEnd: logEndOf(ends.last) }
   }
 
   /** Fetches the progress of all delay levels; null when it is unchanged since the last fetch. */
@@ -192,7 +207,7 @@ export class MasterTables {
     const fields = new Map([[KNOWN_VERSION_FIELD, known]])
     const response = await this.ask(RequestCode.GET_ALL_DELAY_OFFSET, fields, TIMEOUT_MS)
     if (isUnchanged(response, known)) return null
-    const table = this.read(() => decodeBody(DelayOffsetSerializeWrapper, response.body))
+    const table = await this.read(decodeBodySteps(DelayOffsetSerializeWrapper, response.body))
     this.delayVersion = response.fields.get(TABLE_VERSION_FIELD) ?? ''
     return { table, logEnd: logEndOf(response) }
   }
@@ -212,16 +227,21 @@ export class MasterTables {
 
   /** Fetches how groups receive messages; null when that is unchanged since the last fetch, or the master does not know. */
   async modes(): Promise<MessageRequestModeSerializeWrapper | null> {
-    const known = this.modeVersion
-    const fields = new Map([[KNOWN_VERSION_FIELD, known]])
+    const modes: MessageRequestModeSerializeWrapper['messageRequestModeMap'] = new Map()
     // Masters before 5.0, and earlier versions of Apogee, do not have this request.
-    const response = await this.askIfKnown(RequestCode.GET_ALL_MESSAGE_REQUEST_MODE, fields)
-    if (response === null || isUnchanged(response, known)) return null
-    const table = this.read(() =>
-      decodeBody(MessageRequestModeSerializeWrapper, response.body, LIMITS),
+    const ends = await unlessRefused(
+      this.listing(RequestCode.GET_ALL_MESSAGE_REQUEST_MODE, this.modeVersion, function* (body) {
+        const page = yield* decodeBodySteps(MessageRequestModeSerializeWrapper, body, LIMITS)
+        if (isMalformed(page)) return page
+        for (const [topic, byGroup] of page.messageRequestModeMap) {
+          yield* addAll(modes.get(topic) ?? insert(modes, topic, new Map()), byGroup)
+        }
+        return null
+      }),
     )
-    this.modeVersion = response.fields.get(TABLE_VERSION_FIELD) ?? ''
-    return table
+    if (ends === null) return null
+    this.modeVersion = ends.first.fields.get(TABLE_VERSION_FIELD) ?? ''
+    return { messageRequestModeMap: modes }
   }
 
   /** Makes the next call of `modes` fetch the table even if it has not changed. */
@@ -233,15 +253,27 @@ export class MasterTables {
   async stats(topic: string): Promise<TopicStatsTable | null> {
     const fields = new Map([['topic', topic]])
     const response = await this.askIfKnown(RequestCode.GET_TOPIC_STATS_INFO, fields)
-    return response && this.read(() => decodeBody(TopicStatsTable, response.body, LIMITS))
+    return response && this.read(decodeBodySteps(TopicStatsTable, response.body, LIMITS))
   }
 
-  /** Runs `work`, which takes over fetched data, and adds its duration to `busyMs`. */
-  busy<T>(work: () => T): T {
-    const startedMs = this.clock.monotonicMs()
-    const result = work()
-    this.busyMs += this.clock.monotonicMs() - startedMs
-    return result
+  /**
+   * Runs `steps`, which decode or take over fetched data, in slices, and adds their duration to `busyMs`. Rejects with
+   * MASTER_SESSION_ENDED instead of running a step after the end of the session.
+   */
+  busy<T>(steps: Steps<T>): Promise<T> {
+    return inSlices(this.clock, this.timed(steps))
+  }
+
+  private *timed<T>(steps: Steps<T>): Steps<T> {
+    for (;;) {
+      if (this.isOver())
+        throw new ApogeeError('MASTER_SESSION_ENDED', 'the session with the master has ended')
+      const startedMs = this.clock.monotonicMs()
+      const step = steps.next()
+      this.busyMs += this.clock.monotonicMs() - startedMs
+      if (step.done === true) return step.value
+      yield
+    }
   }
 
   private async paged<T>(spec: PagedTable<T>, known: string): Promise<FetchedTable<T> | null> {
@@ -268,11 +300,11 @@ export class MasterTables {
       const response = await this.ask(spec.code, fields, TIMEOUT_MS)
       if (isFirstOfTopics) deletions = deletionsOf(response.fields)
       if (first === null && isUnchanged(response, known)) return null
-      const page = this.read(() => spec.decode(response.body))
+      const page = await this.read(spec.decode(response.body))
       if (first !== null && jsonOf(first.version) !== jsonOf(page.version)) return 'changed'
       first ??= page
       const before = rows.size
-      for (const [name, row] of page.rows) rows.set(name, row)
+      await this.busy(addAll(rows, page.rows))
       for (const [name, bits] of page.forbidden) forbidden.set(name, bits)
       const total = response.fields.get(spec.totalField)
       // Masters before 5.x send the whole table at once, without its size.
@@ -284,14 +316,37 @@ export class MasterTables {
     }
   }
 
-  /** Returns null when the master refuses the request, as versions do that do not know it. */
-  private async askIfKnown(code: number, fields: Map<string, string>): Promise<Response | null> {
-    try {
-      return await this.ask(code, fields, TIMEOUT_MS)
-    } catch (error) {
-      if ((error as ApogeeError).code === 'MASTER_REFUSED') return null
-      throw error
+  /**
+   * Passes each page of a table (see PAGE_FIELD) to `take`, and returns the first and the last response. Null: the master's
+   * table still has the version `known`.
+   */
+  private async listing(
+    code: number,
+    known: string,
+    take: (body: Buffer) => Steps<Decoded<null>>,
+  ): Promise<{ first: Response; last: Response } | null> {
+    const timeoutMs = code === RequestCode.GET_ALL_CONSUMER_OFFSET ? TABLE_TIMEOUT_MS : TIMEOUT_MS
+    const ask = (version: string, page: string): Promise<Response> =>
+      this.ask(
+        code,
+        new Map([
+          [KNOWN_VERSION_FIELD, version],
+          [PAGE_FIELD, page],
+        ]),
+        timeoutMs,
+      )
+    const first = await ask(known, FIRST_PAGE)
+    if (isUnchanged(first, known)) return null
+    for (let last = first; ; ) {
+      await this.read(take(last.body))
+      const next = last.fields.get(NEXT_PAGE_FIELD)
+      if (next === undefined) return { first, last }
+      last = await ask(NO_VERSION, next)
     }
+  }
+
+  private askIfKnown(code: number, fields: Map<string, string>): Promise<Response | null> {
+    return unlessRefused(this.ask(code, fields, TIMEOUT_MS))
   }
 
   private async ask(
@@ -308,10 +363,8 @@ export class MasterTables {
     return response
   }
 
-  private read<T>(decode: () => Decoded<T>): T {
-    const value = this.busy(decode)
-    if (isMalformed(value)) throw new ApogeeError(value.code, value.detail)
-    return value
+  private async read<T>(steps: Steps<Decoded<T>>): Promise<T> {
+    return valid(await this.busy(steps))
   }
 }
 
@@ -332,6 +385,29 @@ function pageFields<T>(
   ])
   if (version !== null) fields.set('dataVersion', jsonOf(version))
   return fields
+}
+
+/** Resolves to null when the master refuses the request, as versions do that do not know it. */
+async function unlessRefused<T>(request: Promise<T>): Promise<T | null> {
+  try {
+    return await request
+  } catch (error) {
+    if ((error as ApogeeError).code === 'MASTER_REFUSED') return null
+    throw error
+  }
+}
+
+function valid<T>(value: Decoded<T>): T {
+  if (isMalformed(value)) throw new ApogeeError(value.code, value.detail)
+  return value
+}
+
+function* addAll<K, V>(into: Map<K, V>, entries: ReadonlyMap<K, V>): Steps<null> {
+  for (const [key, value] of entries) {
+    into.set(key, value)
+    yield
+  }
+  return null
 }
 
 function logEndOf({ fields }: Response): number | null {

@@ -43,7 +43,7 @@ function scene(queues: Queues, existing: readonly string[] = []): Scene {
   const store = {
     minPhysicalOffset: 0,
     maxPhysicalOffset: 1000,
-    topics: () => Object.keys(queues),
+    topicNames: () => new Set(Object.keys(queues)),
     queuesOf: (topic: string) => (queues[topic] ?? []).map((_, queueId) => queueId),
     consumeQueue: (topic: string, queueId: number) => queueOf(queues[topic]?.[queueId]),
     emptyQueue: (topic: string, queueId: number) => {

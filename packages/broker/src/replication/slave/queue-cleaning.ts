@@ -1,4 +1,4 @@
-import type { Clock } from '@apogee/env'
+import { TimeSlices } from '@apogee/env'
 import { validateTopic } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import {
@@ -12,10 +12,6 @@ import {
 /** How often queues are checked when no topic has changed: records of a deleted topic may arrive after its deletion. */
 const AGAIN_MS = 30_000
 
-export interface QueueCleaningDeps extends TopicRecoveryDeps {
-  clock: Clock
-}
-
 /**
  * Removes the queues of topics that the master has deleted.
  *
@@ -25,12 +21,12 @@ export interface QueueCleaningDeps extends TopicRecoveryDeps {
  * deleted topic.
  */
 export class QueueCleaning {
-  private readonly deps: QueueCleaningDeps
+  private readonly deps: TopicRecoveryDeps
   private lastMs = 0
   /** Topics made again whose old queues could not be emptied yet, with the end of the log at their deletion. */
   private readonly unfinished = new Map<string, number>()
 
-  constructor(deps: QueueCleaningDeps) {
+  constructor(deps: TopicRecoveryDeps) {
     this.deps = deps
   }
 
@@ -38,9 +34,10 @@ export class QueueCleaning {
   async clean(): Promise<void> {
     this.lastMs = this.deps.clock.monotonicMs()
     const { deleted, store, topics } = this.deps
-    for (const topic of store.topics()) {
-      const logEnd = deleted.endOf(topic)
-      if (logEnd === undefined || validateTopic(topic) !== null) continue
+    const slices = new TimeSlices(this.deps.clock)
+    for (const [topic, logEnd] of deleted.entries()) {
+      if (slices.isOver()) await slices.next()
+      if (!store.topicNames().has(topic) || validateTopic(topic) !== null) continue
       if (topics.select(topic) !== undefined || topics.isSystemTopic(topic)) continue
       const before = headsOf(store, topic)
       if ((await holdsFrom(store, topic, logEnd)) || headsOf(store, topic) !== before) continue

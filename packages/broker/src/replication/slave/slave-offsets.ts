@@ -1,3 +1,4 @@
+import { insert } from '@apogee/base'
 import type { LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
 import type { QueueOffset } from './core/offset-merge.ts'
 
@@ -11,26 +12,42 @@ export class SlaveOffsets {
   onChange: () => void = () => {}
   /** Whether an earlier version wrote the file, which did not remove offsets once a Raft group had them. */
   mayBeLeftOver: boolean = false
-  private readonly byKey = new Map<string, QueueOffset>()
+  /** By `topic@group` and queue id. */
+  private readonly rows = new Map<string, Map<number, QueueOffset>>()
+  private count = 0
 
   get size(): number {
-    return this.byKey.size
+    return this.count
   }
 
-  all(): Iterable<QueueOffset> {
-    return this.byKey.values()
+  *all(): Iterable<QueueOffset> {
+    for (const queues of this.rows.values()) yield* queues.values()
+  }
+
+  byTopicAndGroup(): ReadonlyMap<string, ReadonlyMap<number, QueueOffset>> {
+    return this.rows
   }
 
   committed(group: string, topic: string, queueId: number, offset: number): void {
-    this.byKey.set(keyOf(group, topic, queueId), { group, topic, queueId, offset })
+    this.put({ group, topic, queueId, offset })
     this.onChange()
+  }
+
+  private put(one: QueueOffset): void {
+    const key = `${one.topic}@${one.group}`
+    const queues = this.rows.get(key) ?? insert(this.rows, key, new Map())
+    if (!queues.has(one.queueId)) this.count++
+    queues.set(one.queueId, one)
   }
 
   /** Removes an offset that the master has taken or refused for good. A newer commit for the same queue stays. */
   remove(one: QueueOffset): void {
-    const key = keyOf(one.group, one.topic, one.queueId)
-    if (this.byKey.get(key) !== one) return
-    this.byKey.delete(key)
+    const key = `${one.topic}@${one.group}`
+    const queues = this.rows.get(key)
+    if (queues?.get(one.queueId) !== one) return
+    queues.delete(one.queueId)
+    if (queues.size === 0) this.rows.delete(key)
+    this.count--
     this.onChange()
   }
 
@@ -45,18 +62,17 @@ export class SlaveOffsets {
   }
 
   private forget(isMeant: (one: QueueOffset) => boolean): void {
-    const { size } = this
-    for (const [key, one] of this.byKey) if (isMeant(one)) this.byKey.delete(key)
-    if (this.size < size) this.onChange()
+    for (const one of this.all()) if (isMeant(one)) this.remove(one)
   }
 
   /** Returns the offsets of those queues that `entries` name, too. */
   among(entries: Iterable<LoadedOffsets>): QueueOffset[] {
     const found: QueueOffset[] = []
-    if (this.byKey.size === 0) return found
+    if (this.count === 0) return found
     for (const { group, offsets, topic } of entries) {
+      const queues = this.rows.get(`${topic}@${group}`)
       for (const [queueId] of offsets) {
-        const one = this.byKey.get(keyOf(group, topic, queueId))
+        const one = queues?.get(queueId)
         if (one !== undefined) found.push(one)
       }
     }
@@ -65,8 +81,9 @@ export class SlaveOffsets {
 
   /** Removes all offsets, because a broker that starts as a master has no master to send them to. */
   clear(): void {
-    if (this.byKey.size === 0) return
-    this.byKey.clear()
+    if (this.count === 0) return
+    this.rows.clear()
+    this.count = 0
     this.onChange()
   }
 
@@ -85,13 +102,8 @@ export class SlaveOffsets {
   load(entries: Iterable<LoadedOffsets>): void {
     for (const { topic, group, offsets } of entries) {
       for (const [queueId, offset] of offsets) {
-        this.byKey.set(keyOf(group, topic, queueId), { group, topic, queueId, offset })
+        this.put({ group, topic, queueId, offset })
       }
     }
   }
-}
-
-/** The key is unambiguous, because no topic name contains `@`. */
-function keyOf(group: string, topic: string, queueId: number): string {
-  return `${queueId}@${topic}@${group}`
 }

@@ -1,6 +1,8 @@
+import { insert, type Steps } from '@apogee/base'
+import { type Clock, TimeSlices } from '@apogee/env'
 import { isSystemGroup } from '@apogee/protocol'
 import { type ConsumeQueue, type MessageStore, QueueUnits } from '@apogee/store'
-import type { ConsumerOffsetManager, LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
+import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
 import { queueOf } from '../../topic/topic-recovery.ts'
 import type { MasterOffsets } from './core/offset-merge.ts'
 
@@ -18,12 +20,18 @@ interface SlaveOnlyQueue {
  */
 export class SlaveOnlyOffsets {
   private readonly offsets: ConsumerOffsetManager
+  private readonly clock: Clock
   private readonly store: MessageStore
   /** The end of the slave's log when the session began. */
   private readonly logEnd: number
   private queues: SlaveOnlyQueue[] | null = null
 
-  constructor({ offsets, store }: { offsets: ConsumerOffsetManager; store: MessageStore }) {
+  constructor({
+    clock,
+    offsets,
+    store,
+  }: { clock: Clock; offsets: ConsumerOffsetManager; store: MessageStore }) {
+    this.clock = clock
     this.offsets = offsets
     this.store = store
     this.logEnd = store.maxPhysicalOffset
@@ -40,9 +48,11 @@ export class SlaveOnlyOffsets {
    */
   async find(master: MasterOffsets): Promise<string[]> {
     if (this.queues !== null) return []
-    let queues: SlaveOnlyQueue[] = []
+    const slices = new TimeSlices(this.clock)
+    const queues: SlaveOnlyQueue[] = []
     let isMasterOlder = false
     for (const { group, offsets, topic } of this.offsets.all()) {
+      if (slices.isOver()) await slices.next()
       const listed = master.get(`${topic}@${group}`)
       for (const [queueId, limit] of offsets.entries()) {
         const atMaster = listed?.get(queueId)
@@ -50,28 +60,38 @@ export class SlaveOnlyOffsets {
         else if (atMaster < limit) isMasterOlder = true
       }
     }
-    if (isMasterOlder) queues = queues.filter(({ group }) => !isSystemGroup(group))
+    const groups = new Set<string>()
+    const kept: SlaveOnlyQueue[] = []
     for (const one of queues) {
+      if (slices.isOver()) await slices.next()
+      if (isMasterOlder && isSystemGroup(one.group)) continue
       const queue = queueOf(this.store, one.topic, one.queueId)
       if (queue !== null) one.limit = await countBelow(queue, this.logEnd, one.limit)
+      kept.push(one)
+      groups.add(one.group)
     }
-    this.queues = queues
-    return [...new Set(queues.map(({ group }) => group))]
+    this.queues = kept
+    return [...groups]
   }
 
   /** Returns the kept offsets that this table of the master still lacks, and that were not deleted here. */
-  besides(master: MasterOffsets): LoadedOffsets[] {
-    const entries: LoadedOffsets[] = []
-    this.queues &&= this.queues.filter((one) => {
+  *besides(master: MasterOffsets): Steps<MasterOffsets> {
+    const table = new Map<string, Map<number, number>>()
+    const kept: SlaveOnlyQueue[] = []
+    for (const one of this.queues ?? []) {
+      yield
       const { group, limit, queueId, topic } = one
+      const key = `${topic}@${group}`
       const offset = this.offsets.queryOffsets(group, topic)?.get(queueId) ?? -1
-      if (offset < 0 || master.get(`${topic}@${group}`)?.has(queueId) === true) return false
-      entries.push({ group, topic, offsets: [[queueId, Math.min(offset, limit)]] })
+      if (offset < 0 || master.get(key)?.has(queueId) === true) continue
+      const queues = table.get(key) ?? insert(table, key, new Map())
+      queues.set(queueId, Math.min(offset, limit))
       // Clients that commit to the slave from now on have read this log.
       one.limit = Number.POSITIVE_INFINITY
-      return true
-    })
-    return entries
+      kept.push(one)
+    }
+    this.queues = kept
+    return table
   }
 }
 

@@ -2,17 +2,15 @@ import { ApogeeError } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { RemotingError } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
-import type { LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
-import { offsetEntries } from '../../persist/tables.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import { QueueStarts } from '../queue-starts.ts'
 import { mergedOffsets, offsetsToReport } from './core/offset-merge.ts'
-import { isProgress } from './core/progress-offsets.ts'
 import { nextRoundMs } from './core/round-plan.ts'
 import { HeldProgress } from './held-progress.ts'
 import { MasterSession, type MasterSessionDeps } from './master-session.ts'
 import { MasterTables } from './master-tables.ts'
+import { copyOffsets } from './offset-copy.ts'
 import { OffsetReporter } from './offset-reporter.ts'
 import { QueueCleaning } from './queue-cleaning.ts'
 import { SlaveOnlyOffsets } from './slave-only-offsets.ts'
@@ -98,7 +96,11 @@ export class SlaveSynchronize {
     }
     const addressee = { clusterName, brokerName, brokerId: 0, storeId }
     const session = new MasterSession(address, addressee, { peers: deps.peers, closed })
-    const tables = new MasterTables(address, { client: session, clock: deps.clock })
+    const tables = new MasterTables(address, {
+      client: session,
+      clock: deps.clock,
+      isOver: () => session.isOver,
+    })
     const logEnd = (): number => deps.store.commitLog.confirmed
     return {
       session,
@@ -235,28 +237,12 @@ export class SlaveSynchronize {
         'The master has accepted consumer offsets that were committed to this slave',
       )
     if (session.isOver) return
-    tables.busy(() => {
-      // Include what clients committed during the requests.
-      const here = [...reported, ...committed.all()]
-      const entries = offsetEntries(mergedOffsets(offsetTable, here))
-      // A group's offset may be ahead of the log here. That is harmless: a broker that becomes the master lowers such
-      // offsets to the ends of its queues. Only what `isProgress` names must wait for the log, see HeldProgress.
-      const isHeld = (one: LoadedOffsets): boolean => isProgress(one, offsetTable)
-      const progress = entries.filter(isHeld)
-      const taken = progress.flatMap((listed) => this.ownOffsetsIn(listed))
-      const direct = entries.filter((one) => !isHeld(one))
-      offsets.replaceAll([...taken, ...slaveOnly.besides(offsetTable), ...direct], dataVersion)
-      if (progress.length > 0) sync.progress.offer({ logEnd, apply: () => offsets.merge(progress) })
-    })
-  }
-
-  /** Returns this slave's offsets in the listed queues. SlaveOnlyOffsets decides about the other queues. */
-  private ownOffsetsIn({ group, offsets, topic }: LoadedOffsets): LoadedOffsets[] {
-    const listed = new Map(offsets)
-    return this.deps.offsets.entryOf(group, topic).map((own) => ({
-      ...own,
-      offsets: [...own.offsets].filter(([queueId]) => listed.has(queueId)),
-    }))
+    const kept = await tables.busy(slaveOnly.besides(offsetTable))
+    const sources = { master: offsetTable, reported: mergedOffsets(new Map(), reported), kept }
+    const progress = await tables.busy(copyOffsets(this.deps, sources))
+    if (session.isOver) return
+    offsets.load([], dataVersion)
+    if (progress.length > 0) sync.progress.offer({ logEnd, apply: () => offsets.merge(progress) })
   }
 
   /** Logs each new reason only once, because a master that is away is asked every second. */

@@ -1,6 +1,10 @@
-import type { Logger } from '@apogee/base'
+import type { Logger, Steps } from '@apogee/base'
 import type { HaSlaveStatus } from '@apogee/ha'
-import type { MessageRequestModeSerializeWrapper } from '@apogee/protocol'
+import type {
+  MessageRequestModeSerializeWrapper,
+  SetMessageRequestModeRequestBody,
+  SubscriptionGroupConfig,
+} from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { TableFile } from '../../persist/table-file.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
@@ -10,12 +14,13 @@ import { versionText } from '../../versions/table-version.ts'
 import type { MetadataOwners } from '../replica-owners.ts'
 import { ListedNames } from './core/listed-names.ts'
 import type { MasterSession } from './master-session.ts'
-import type { MasterTables } from './master-tables.ts'
+import type { FetchedTable, MasterTables } from './master-tables.ts'
 import type { QueueCleaning } from './queue-cleaning.ts'
 import type { SlaveOffsets } from './slave-offsets.ts'
 
 /** Most names in one line of the log. */
 const NAMED_MAX = 20
+const BATCH_ROWS = 100
 
 export interface TableCopyDeps extends MetadataOwners {
   log: Logger
@@ -79,41 +84,45 @@ export class TableCopy {
     if (fetched === null) return await cleaning.again()
     const { deletions, logEnd, rows, version } = fetched
     const ends = new Map([...topicRecords, ...deletions])
+    await tables.busy(inBatches(rows.values(), (batch) => topics.applyTopics(batch)))
+    const dropped = await tables.busy(listedTopics.next(rows, version))
+    const unlisted = await tables.busy(unlistedIn(topics.all(), 'topicName', rows))
     const gone = await this.recordedAsGone(ends, rows)
     if (this.session.isOver) return
     topicRecords.clear()
-    for (const topic of listedTopics.next(rows, version)) {
+    for (const topic of dropped) {
       if (topics.isSystemTopic(topic)) continue
       gone.set(topic, logEnd ?? heardEnd)
       if (logEnd === null) this.unbounded.add(topic)
     }
     for (const [topic, end] of gone) if (end > (deleted.endOf(topic) ?? -1)) deleted.add(topic, end)
     this.extendUnbounded(rows, heardEnd)
-    const slaveOnly = [...topics.all()].filter(
-      ({ topicName: name }) => !rows.has(name) && !gone.has(name) && !topics.isSystemTopic(name),
-    )
-    const removed = tables.busy(() => topics.replaceAll([...rows.values(), ...slaveOnly], version))
+    const slaveOnly = unlisted.filter((name) => !gone.has(name) && !topics.isSystemTopic(name))
+    const removed = topics.endCopy(gone.keys(), version)
     const renewed = cleaning.recordDeletions(
       new Map([...ends].filter(([topic]) => rows.has(topic))),
     )
     this.forgetTopics([...gone.keys(), ...renewed], removed, logEnd ?? heardEnd)
-    this.logSlaveOnly(
-      'topics',
-      slaveOnly.map(({ topicName }) => topicName),
-    )
+    this.logSlaveOnly('topics', slaveOnly)
     for (const topic of renewed) await cleaning.renew(topic, ends.get(topic)!)
     await cleaning.clean()
   }
 
   async copyGroups(): Promise<void> {
     const { groupRecords, listedGroups, tables } = this
-    const { committed, deletedGroups, groups, modes, offsets } = this.deps
+    const { groups } = this.deps
     const isWanted = listedGroups.isFirst || groupRecords.size > 0
     const fetched = await tables.groups(isWanted ? '' : versionText(groups.dataVersion))
     if (fetched === null) return
-    const { rows, version } = fetched
-    const gone = new Set(listedGroups.next(rows, version))
+    await tables.busy(this.takeGroups(fetched))
+  }
+
+  private *takeGroups({ forbidden, rows, version }: FetchedTable<SubscriptionGroupConfig>): Steps {
+    const { groupRecords, listedGroups, tables } = this
+    const { committed, deletedGroups, groups, modes, offsets } = this.deps
+    const gone = yield* listedGroups.next(rows, version)
     for (const [group, deletion] of groupRecords) {
+      yield
       const news = deletedGroups.merge(group, deletion)
       if (news.group && !rows.has(group)) groups.delete(group)
       if (news.group) {
@@ -126,15 +135,15 @@ export class TableCopy {
       this.offsetsRemoved()
     }
     groupRecords.clear()
-    for (const group of gone) groups.delete(group)
-    const slaveOnly = [...groups.all()].filter(
-      ({ groupName: one }) => !rows.has(one) && !gone.has(one),
-    )
-    const names = new Set(slaveOnly.map(({ groupName }) => groupName))
-    const slaveOnlyBits = [...groups.allForbidden()].filter(([group]) => names.has(group))
-    const forbidden = new Map([...fetched.forbidden, ...slaveOnlyBits])
-    tables.busy(() => groups.replaceAll([...rows.values(), ...slaveOnly], forbidden, version))
-    this.logSlaveOnly('groups', [...names])
+    for (const group of gone) {
+      groups.delete(group)
+      yield
+    }
+    yield* inBatches(rows.values(), (batch) => groups.take(batch, null))
+    const slaveOnly = new Set(yield* unlistedIn(groups.all(), 'groupName', rows))
+    const slaveOnlyBits = [...groups.allForbidden()].filter(([group]) => slaveOnly.has(group))
+    groups.endCopy(new Map([...forbidden, ...slaveOnlyBits]), version)
+    this.logSlaveOnly('groups', [...slaveOnly])
   }
 
   /** Request modes are deleted only with their topic or group, so the slave keeps all that the master lacks. */
@@ -142,13 +151,7 @@ export class TableCopy {
     const { modes } = this.deps
     const fetched = await this.tables.modes()
     if (fetched === null) return
-    const merged: MessageRequestModeSerializeWrapper['messageRequestModeMap'] = new Map(
-      modes.wrapper.messageRequestModeMap,
-    )
-    for (const [topic, byGroup] of fetched.messageRequestModeMap) {
-      merged.set(topic, new Map([...(merged.get(topic) ?? []), ...byGroup]))
-    }
-    modes.replaceAll({ messageRequestModeMap: merged })
+    await this.tables.busy(inBatches(modesIn(fetched), (batch) => modes.merge(batch)))
   }
 
   /** Logs the names of a table that only this slave has, unless it has just logged the same ones. */
@@ -172,7 +175,7 @@ export class TableCopy {
   ): Promise<Map<string, number>> {
     const { store, topics } = this.deps
     const gone = new Map<string, number>()
-    const stored = new Set(ends.size === 0 ? [] : store.topics())
+    const stored = store.topicNames()
     for (const [topic, end] of ends) {
       if (rows.has(topic) || topics.isSystemTopic(topic)) continue
       if (!stored.has(topic) || !(await holdsFrom(store, topic, end))) gone.set(topic, end)
@@ -213,4 +216,36 @@ export class TableCopy {
     // A deletion is news only once, so a restart must not bring the offsets back. The file logs and repeats a failed write.
     void this.deps.files.offsets.saveSoon()
   }
+}
+
+function* inBatches<T>(rows: Iterable<T>, take: (batch: T[]) => void): Steps {
+  let batch: T[] = []
+  for (const row of rows) {
+    if (batch.push(row) === BATCH_ROWS) {
+      take(batch)
+      batch = []
+    }
+    yield
+  }
+  if (batch.length > 0) take(batch)
+}
+
+/** Returns the names of the slave's rows that the master's table lacks. */
+function* unlistedIn<Name extends string>(
+  own: Iterable<Record<Name, string>>,
+  name: Name,
+  listed: ReadonlyMap<string, unknown>,
+): Steps<string[]> {
+  const names: string[] = []
+  for (const row of own) {
+    if (!listed.has(row[name])) names.push(row[name])
+    yield
+  }
+  return names
+}
+
+function* modesIn(
+  table: MessageRequestModeSerializeWrapper,
+): Generator<SetMessageRequestModeRequestBody> {
+  for (const byGroup of table.messageRequestModeMap.values()) yield* byGroup.values()
 }

@@ -71,7 +71,8 @@ export class RecentSends {
     const { clock, config, store } = this.deps
     for (const topic of HOLDING_TOPICS) windowsMs.set(topic, this.longestMs)
     const ranges: { queue: ConsumeQueue; from: number; count: number }[] = []
-    for (const topic of store.topics().filter((one) => windowsMs.has(topicOfLiteQueue(one)))) {
+    const lite = [...store.liteQueueNames()].filter((one) => windowsMs.has(topicOfLiteQueue(one)))
+    for (const topic of [...windowsMs.keys(), ...lite].sort()) {
       const sinceMs = clock.wallMs() - windowsMs.get(topicOfLiteQueue(topic))!
       for (const queue of store.queuesOf(topic).map((id) => store.consumeQueue(topic, id))) {
         const from = await store.searchOffset(topic, queue.queueId, sinceMs, 'lower')
