@@ -88,10 +88,11 @@ async function run(shape: Shape, seed: number, act: (typeof PROCEDURES)[number][
   }
   // Without a connected client, the broker stops without lingering.
   cluster.client.peek(master.address)?.close('done')
-  const delivered = transactions + 1 + new Prng(seed).below(2 * EACH)
+  const delivered = transactions + 1 + new Prng(seed).below(EACH / 2)
   await cluster.until(() => master.services.store.maxOffset('due', 0) >= delivered, 20_000, 1)
   // A slow disk keeps the copies in flight until the stop reaches their progress.
   for (const { simHost } of scene.nodes) simHost.disk.faults.failWhen(isLogWrite, { stallMs: 60 })
+  await cluster.until(() => master.services.schedule.inFlight > 0, 20_000, 1)
   await act(scene)
   for (const { simHost } of scene.nodes) simHost.disk.faults.clear()
   await cluster.pass(6000)
