@@ -182,7 +182,7 @@ export class Trial {
     const failedSends = this.probe.failed - failedBefore
     const phase = { name, kind, seconds, failedSends, ...this.site.stalls(fromMs, Date.now()) }
     phases.push(phase)
-    console.error(`  ${JSON.stringify(phase)}`)
+    console.error(`  ${JSON.stringify({ ...phase, cpuSeconds: cpuSeconds.toFixed(2) })}`)
   }
 }
 

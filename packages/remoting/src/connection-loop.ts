@@ -2,6 +2,7 @@ import { assert, LimitedLog, type Logger } from '@apogee/base'
 import type { Clock, Env, Socket, Timer } from '@apogee/env'
 import type { Frame, SerializeType } from '@apogee/protocol'
 import { afterReads } from './after-reads.ts'
+import { CloseQueue } from './close-queue.ts'
 import { Connection, type ConnectionHost, Pause } from './connection/connection.ts'
 import { OutputPool } from './connection/output-pool.ts'
 import { PeerMemory } from './connection/peer-memory.ts'
@@ -21,6 +22,9 @@ const INPUT_PAUSE_MIN = 64 * 1024
 
 /** Interval at which the pool looks for unused memory. Such memory goes back to the system after one to two intervals. */
 const TRIM_MS = 1000
+
+/** So many connections can all close in one turn without a noticeable stall. */
+const FEW_CONNECTIONS = 256
 
 interface ConnectionLoopDeps {
   env: Pick<Env, 'clock'>
@@ -69,6 +73,7 @@ export class ConnectionLoop implements ConnectionHost {
   private readonly memory: PeerMemory
   private readonly liveness: Liveness | undefined
   private readonly checks = new ConnectionChecks(this.connections)
+  private readonly closeQueue: CloseQueue
   private readonly flushList: Connection[] = []
   /** Whether `flushAll` is sure to run by the end of the current event, so that nobody has to schedule it. */
   private flushComes = false
@@ -91,6 +96,7 @@ export class ConnectionLoop implements ConnectionHost {
     this.signer = deps.signer ?? null
     this.log = new LimitedLog(deps.log, () => this.clock.monotonicMs())
     this.errorLog = deps.log
+    this.closeQueue = new CloseQueue(this.clock)
     this.liveness = deps.liveness
     this.memory = deps.memory ?? new PeerMemory()
     this.memory.join(this.connections)
@@ -163,6 +169,11 @@ export class ConnectionLoop implements ConnectionHost {
 
   closing(reason: string): void {
     this.closings.set(reason, (this.closings.get(reason) ?? 0) + 1)
+  }
+
+  socketClosed(finish: () => void): void {
+    if (this.connections.size <= FEW_CONNECTIONS) finish()
+    else this.closeQueue.add(finish)
   }
 
   gone(connection: Connection): void {

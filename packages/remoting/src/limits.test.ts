@@ -210,6 +210,17 @@ test('a tick checks few of the quiet connections, and all timeouts still apply',
   equal(server.closings.get('idle'), 2_000)
 })
 
+test('when thousands of connections close at once, each turn cleans up a few', () => {
+  const { net, clock, server } = serve([hotHandler(SEND, 'send', 0)])
+  const sockets = Array.from({ length: 2_000 }, () => net.open())
+  for (const socket of sockets) socket.peerCloses()
+  equal(server.connections.size, 2_000 - 32)
+  clock.turn()
+  equal(server.connections.size, 2_000 - 64)
+  clock.settle()
+  deepEqual([server.connections.size, server.closings.get('peer_closed')], [0, 2_000])
+})
+
 test('honest clients are served beside 4,000 idle connections of their address, and the limits can change', () => {
   const { net, server } = serve([hotHandler(SEND, 'send', 0)], { refusalsMax: 0 })
   const idle = Array.from({ length: 4_000 }, () => net.open('10.0.0.1'))

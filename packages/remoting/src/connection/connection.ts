@@ -53,6 +53,8 @@ export interface ConnectionHost {
   received(connection: Connection, bytes: Buffer, lent: boolean): void
   /** Passes a frame to its handler. */
   handle(frame: Frame, connection: Connection): void
+  /** Calls `finish` for a socket that has closed, at once or in a later turn. */
+  socketClosed(finish: () => void): void
   /** Forgets a connection whose socket is closed. */
   gone(connection: Connection): void
   /** Logs an error that a callback threw. */
@@ -163,7 +165,7 @@ export class Connection extends ConnectionMemory {
       data: (bytes) => host.received(this, bytes, false),
       lent: (bytes) => host.received(this, bytes, true),
       drained: () => this.drained(),
-      closed: (error) => this.finish(error),
+      closed: (error) => host.socketClosed(() => this.finish(error)),
     }
   }
 
