@@ -5,13 +5,14 @@ import { credentialsFor, SECURED } from '@apogee/broker/testing'
 import { Admin } from './admin.ts'
 import { AdminError, type Problem } from './admin-error.ts'
 import { adminCommands } from './commands/all-commands.ts'
-import { type AdminCommand, type CommandContext, isStream } from './commands/command.ts'
+import { isStream } from './commands/command.ts'
 import { confirmationOf } from './commands/partial-output.ts'
 import { readOptions } from './commands/read-options.ts'
 import { commandOf } from './testing/admin-world.ts'
 import { DeadLetterWorld } from './testing/dead-letter-world.ts'
 import { addMaster, LOST, OUTAGES, type Outage, takeDown } from './testing/outage.ts'
 import { COMMANDS, MESSAGE, OPERATIONS, ROUTES_ONLY } from './testing/outage-entries.ts'
+import { contextOf, parse } from './testing/sweep-commands.ts'
 import { AdminTransport } from './transport/admin-transport.ts'
 
 type Resources = Record<string, Record<string, (...args: unknown[]) => unknown>>
@@ -59,34 +60,6 @@ async function reportOf(run: () => unknown): Promise<string> {
   } catch (error) {
     if (error instanceof AdminError) return error.message
     throw error
-  }
-}
-
-function parse(command: AdminCommand, line: string): Record<string, unknown> {
-  const words = line.split(' ').filter(Boolean)
-  const positions = [...(command.arguments ?? [])]
-  const raw: Record<string, unknown> = {}
-  while (words.length > 0) {
-    const word = words.shift()!
-    const option = command.options.find(({ flags }) => flags.split(/,? /).includes(word))
-    if (option === undefined) raw[positions.shift()!.key] = word
-    else raw[option.key] = option.flags.includes('<') ? words.shift() : true
-  }
-  return raw
-}
-
-function contextOf(world: DeadLetterWorld, admin: Admin): CommandContext {
-  world.files.set('topics.json', '[{"topicName":"new"}]')
-  world.files.set('groups.json', '[{"groupName":"new"}]')
-  const documents = {
-    parse: async () => ({ line: 1, value: new Map([['version', { line: 1, value: '1' }]]) }),
-    format: async () => '',
-  }
-  return {
-    ...world.context(new AbortController().signal),
-    admin,
-    transport: admin.transport,
-    documents,
   }
 }
 

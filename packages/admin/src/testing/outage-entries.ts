@@ -1,6 +1,7 @@
 // The inputs of the outage sweep: one line for each operation and command. They run in this order, deletions last.
 const [topic, group, user, password] = ['orders', 'billing', 'shop', 'password-of-shop']
 const id = '0A00000200002A9F0000000000000000'
+export const MESSAGE_ID: string = id
 
 /** Not run: it concerns only the NameServers. */
 const NAMESRV = null
