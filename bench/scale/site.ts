@@ -14,6 +14,7 @@ import { until } from '../../e2e/harness/until.ts'
 import { BROKER_NAME } from '../candidates/candidate.ts'
 import { withNodeOptions } from '../candidates/node-options.ts'
 import { withProfile } from '../candidates/start-candidate.ts'
+import { processUsage } from '../measure/process-usage.ts'
 
 const MONITOR = new URL('./stall-monitor.ts', import.meta.url).href
 const START_MS = 120_000
@@ -72,6 +73,11 @@ export class Site {
       return leader !== undefined
     })
     return leader!
+  }
+
+  /** The CPU time of each broker so far; 0 after it was killed. */
+  cpuSeconds(): number[] {
+    return this.brokers.map(({ isRunning, pid }) => (isRunning ? processUsage(pid).cpuSeconds : 0))
   }
 
   /** The highest Raft term in the brokers' logs. */

@@ -10,7 +10,7 @@ import { callConsole } from '../../e2e/harness/console.ts'
 import { runCommand } from '../../e2e/harness/processes.ts'
 import { until } from '../../e2e/harness/until.ts'
 import { BROKER_NAME } from '../candidates/candidate.ts'
-import { peakMemoryMiB, processUsage } from '../measure/process-usage.ts'
+import { peakMemoryMiB } from '../measure/process-usage.ts'
 import { reachConnectionLimit, reachTableLimits } from './limits.ts'
 import { Probe } from './probe.ts'
 import { Site, type SiteOptions } from './site.ts'
@@ -26,6 +26,8 @@ export interface Phase {
   /** `read`: a list or a scrape. `command`: any other administration. `clients`: a mass connect or a failover. */
   readonly kind: 'read' | 'command' | 'clients'
   readonly seconds: number
+  /** Of the busiest broker. On a busy machine, it tells more than `seconds`. */
+  readonly cpuSeconds: number
   readonly brokerStallMs: number
   readonly namesrvStallMs: number
   readonly failedSends: number
@@ -135,16 +137,11 @@ export class Trial {
 
   /** Consumers keep polling and sending heartbeats. */
   private async measureIdle(): Promise<void> {
-    const { idleSeconds } = this.options
-    const usage = (): number[] => this.site.brokers.map(({ pid }) => processUsage(pid).cpuSeconds)
     this.probe.stop()
     await sleep(5 * AFTERMATH_MS)
-    const before = usage()
-    await this.phase('idle', 'command', async () => {
-      await sleep(idleSeconds * 1000)
-      const usedSeconds = Math.max(...usage().map((seconds, index) => seconds - before[index]!))
-      this.result.values['idlePercent'] = (100 * usedSeconds) / idleSeconds
-    })
+    await this.phase('idle', 'command', () => sleep(this.options.idleSeconds * 1000))
+    const { cpuSeconds, seconds } = this.result.phases.at(-1)!
+    this.result.values['idlePercent'] = (100 * cpuSeconds) / seconds
   }
 
   private async killLeader(): Promise<void> {
@@ -173,14 +170,24 @@ export class Trial {
   ): Promise<void> {
     const { phases, problems, values } = this.result
     const [fromMs, failedBefore] = [Date.now(), this.probe.failed]
+    const cpuBefore = this.site.cpuSeconds()
     await work().catch((error: unknown) => {
       values['failedPhases']!++
       problems.push(`${name} failed: ${String(error).slice(0, 500)}`)
+      console.error(`  ${problems.at(-1)}`)
     })
     const seconds = (Date.now() - fromMs) / 1000
+    const cpuSeconds = Math.max(...this.site.cpuSeconds().map((now, at) => now - cpuBefore[at]!))
     await sleep(AFTERMATH_MS)
     const failedSends = this.probe.failed - failedBefore
-    const phase = { name, kind, seconds, failedSends, ...this.site.stalls(fromMs, Date.now()) }
+    const phase = {
+      name,
+      kind,
+      seconds,
+      cpuSeconds,
+      failedSends,
+      ...this.site.stalls(fromMs, Date.now()),
+    }
     phases.push(phase)
     console.error(`  ${JSON.stringify({ ...phase, cpuSeconds: cpuSeconds.toFixed(2) })}`)
   }

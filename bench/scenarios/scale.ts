@@ -14,7 +14,12 @@ const SIZES = {
   small: { tables: { topics: 1000, groups: 1000 }, connections: 500, targets: LARGE_TARGETS },
   large: { tables: { topics: 10_000, groups: 10_000 }, connections: 5000, targets: LARGE_TARGETS },
   limit: {
-    tables: { topics: 84_000, groups: 100_000 - ROOM, offsets: 1_000_000 - ROOM },
+    tables: {
+      topics: 84_000,
+      retryTopics: 15_000,
+      groups: 100_000 - ROOM,
+      offsets: 1_000_000 - ROOM,
+    },
     connections: 16_000 - ROOM,
     targets: LIMIT_TARGETS,
   },

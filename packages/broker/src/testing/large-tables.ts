@@ -1,5 +1,6 @@
 // Writes the config tables of a large site directly, which is much faster than creating each entry with a request.
 import type { Disk } from '@apogee/env'
+import { RETRY_OWNERS_ATTRIBUTE, retryTopicOf } from '@apogee/protocol'
 
 export interface TableSizes {
   readonly topics: number
@@ -44,10 +45,15 @@ function tableText(name: string, entries: Iterable<string>): string {
 }
 
 function* topicEntries({ topics, queues = 8, retryTopics = 0 }: TableSizes): Generator<string> {
-  const entry = (name: string, count: number): string =>
-    `\n\t\t"${name}":{"topicName":"${name}","perm":6,"readQueueNums":${count},"writeQueueNums":${count}}`
+  const entry = (name: string, count: number, attributes = {}): string => {
+    const queueNums = { readQueueNums: count, writeQueueNums: count }
+    return `\n\t\t"${name}":${JSON.stringify({ topicName: name, perm: 6, ...queueNums, attributes })}`
+  }
   for (let index = 0; index < topics; index++) yield entry(largeTopic(index), queues)
-  for (let index = 0; index < retryTopics; index++) yield entry(`%RETRY%${largeGroup(index)}`, 1)
+  for (let index = 0; index < retryTopics; index++) {
+    const group = largeGroup(index)
+    yield entry(retryTopicOf(group), 1, { [RETRY_OWNERS_ATTRIBUTE]: group })
+  }
 }
 
 function* groupEntries({ groups }: TableSizes): Generator<string> {
