@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../ports.ts'
+import { hasAcceptedRecently } from './accepts.ts'
 
 /** The longest delay setTimeout accepts; with a longer one it fires at once. */
 const TIMEOUT_MAX_MS = 0x7fff_ffff
@@ -23,6 +24,10 @@ export class NodeClock implements Clock {
 
   endOfEvent(task: () => void): void {
     queueMicrotask(task)
+  }
+
+  isAccepting(): boolean {
+    return hasAcceptedRecently()
   }
 }
 

@@ -5,6 +5,7 @@ import { NetFailure } from '../failures.ts'
 import { deliverLent } from '../lent-bytes.ts'
 import type { ConnectOptions, Listener, ListenOptions, LookupDone, Net, Socket } from '../ports.ts'
 import { type LookupProblem, Resolver } from '../resolver.ts'
+import { noteAccept } from './accepts.ts'
 import { NodeClock } from './clock.ts'
 import { connectByName, querySystem, systemQueriesMax } from './connect-by-name.ts'
 import { BalancerConnections, byFirstBytes } from './first-bytes.ts'
@@ -84,6 +85,7 @@ export class NodeNet implements Net {
     const listener = new NodeListener(server, balancers)
     const open = this.opener(options, accept)
     server.on('connection', (transport) => {
+      noteAccept()
       const address = plainAddress(transport.remoteAddress)
       // A port probe can reset its connection before it is accepted. It then has no address to check or log.
       if (address === '') transport.destroy()
