@@ -184,6 +184,20 @@ test('a refused connection is told the limit in the response to its first reques
   deepEqual([silent.gone, server.connections.size, server.refused], [true, 1, 3])
 })
 
+test('a port takes 16,000 connections by default, and 8,000 from one address', () => {
+  const { net, server } = serve([hotHandler(SEND, 'send', 0)])
+  const refusalOf = (address: string): unknown => {
+    const socket = net.open(address)
+    socket.deliver(frames(1))
+    return framesIn(socket.output())[0]?.remark
+  }
+  for (let i = 0; i < 8_000; i++) net.open('10.0.0.1')
+  equal(refusalOf('10.0.0.1'), 'too many connections: connectionsPerAddressMax=8000 is reached')
+  for (let i = 0; i < 8_000; i++) net.open('10.0.0.2')
+  equal(refusalOf('10.0.0.3'), 'too many connections: connectionsMax=16000 is reached')
+  equal(server.connections.size, 16_000)
+})
+
 test('a tick checks few of the quiet connections, and all timeouts still apply', (t) => {
   const limits = { idleMs: 5_000, outputStalledMs: 200 }
   const { net, clock, server } = serve([hotHandler(SEND, 'send', 0)], limits)
