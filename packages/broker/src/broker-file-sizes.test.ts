@@ -87,16 +87,25 @@ test('configured sizes and existing files that do not fit give a warning', async
   equal(warnings.filter((event) => event === 'volume_too_small').length, 2)
 })
 
-test('a damaged fileSizes.json stops the start', async () => {
-  const cluster = await newCluster()
-  const node = onVolume(cluster.node('10.0.0.1'), GIB)
+function withSizesFile(node: BrokerNode, text: string): BrokerNode {
   const { disk } = node.simHost.boot()
   disk.makeFolder('/store/config')
   const file = disk.open('/store/config/fileSizes.json', { create: true })
-  file.writeNow(Buffer.from('{"maxIndexNum":-1}'), 0)
+  file.writeNow(Buffer.from(text), 0)
   file.close()
   node.kill()
-  await rejects(node.start(), { code: 'CONFIG_FILE_DAMAGED' })
+  return onVolume(node, 100 * GIB)
+}
+
+test('fileSizes.json of store format 6 is read, and a damaged one stops the start', async () => {
+  const cluster = await newCluster()
+  const text = '{\n\t"mappedFileSizeCommitLog": 8388608,\n\t"maxIndexNum": 156250\n}'
+  const node = withSizesFile(cluster.node('10.0.0.1'), text)
+  await node.start()
+  deepEqual([logSize(node), node.services.store.options.indexEntries], [8 * MIB, 156_250])
+
+  const damaged = withSizesFile(cluster.node('10.0.0.2'), '{"maxIndexNum":-1}')
+  await rejects(damaged.start(), { code: 'CONFIG_FILE_DAMAGED' })
 })
 
 for (const [masterVolume, slaveVolume, size] of [
