@@ -7,7 +7,7 @@ const NAMES_MAX = 10_000
 /** Concurrent deletions share their table writes and their NameServer registration. */
 const BATCH_MAX = 64
 const DELETION_STEPS = 100
-const MASTER_CHANGED = refuse(
+export const MASTER_CHANGED: Answer = refuse(
   ResponseCode.SYSTEM_ERROR,
   'the master has changed: repeat the deletion',
 )

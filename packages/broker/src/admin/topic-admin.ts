@@ -1,6 +1,6 @@
 import { auditedFields } from '@apogee/access'
 import { isMalformed, lazyMap } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import { type Clock, TimeSlices } from '@apogee/env'
 import {
   ApogeeRequestCode,
   CreateTopicListRequestBody,
@@ -58,7 +58,7 @@ import type { TopicConfig } from '../topic/topic-config.ts'
 import type { TopicConfigManager, TopicUpdate } from '../topic/topic-config-manager.ts'
 import { withDeletions } from '../topic/topic-deletions.ts'
 import { bodyOf, whenSaved } from './admin-common.ts'
-import { deleteList } from './delete-list.ts'
+import { deleteList, MASTER_CHANGED } from './delete-list.ts'
 import type { FenceLog } from './fence/fence-log.ts'
 import { type TableFormat, TableSnapshots } from './table-snapshots.ts'
 
@@ -199,10 +199,16 @@ function setRetirement(deps: TopicAdminDeps, stage: number): Promise<Answer> {
   return whenKnown(deps, [files.topics])
 }
 
-function cleanUnused(deps: TopicAdminDeps): Promise<Answer> {
-  for (const topic of deps.store.topics()) {
+async function cleanUnused(deps: TopicAdminDeps): Promise<Answer> {
+  const slices = new TimeSlices(deps.clock)
+  for (const topic of [...deps.store.topicNames()]) {
+    if (slices.isOver()) {
+      await slices.next()
+      if (deps.config.values.brokerRole === 'SLAVE') return MASTER_CHANGED
+    }
     const isKnown = deps.topics.select(topicOfLiteQueue(topic)) !== undefined
     if (isKnown || deps.topics.isSystemTopic(topic)) continue
+    if (deps.store.queuesOf(topic).length === 0) continue
     deps.deleted.add(topic, deps.store.maxPhysicalOffset)
     deps.store.deleteTopic(topic)
   }
