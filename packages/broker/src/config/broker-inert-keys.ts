@@ -123,7 +123,6 @@ export const brokerInertKeys: readonly ConfigKey[] = [
   ...inertKeys('ignored', 'This behavior is always enabled.', [
     ['forceRegister', 'bool', true],
     ['enableSingleTopicRegister', 'bool', false],
-    ['enableSplitRegistration', 'bool', false],
     ['loadBalancePollNameServerInterval', 'long', 30000],
     ['cleanOfflineBrokerInterval', 'int', 30000],
     ['skipPreOnline', 'bool', false],

@@ -102,11 +102,17 @@ export const registrationKeys = {
     reloadable: true,
     help: 'Compresses registration requests.',
   },
+  enableSplitRegistration: {
+    type: 'bool',
+    default: false,
+    reloadable: true,
+    help: "Splits large registrations for Apache's NameServer and earlier versions too, which must not have deleteTopicWithBrokerRegistration set. Otherwise they get one request if the topics fit.",
+  },
   splitRegistrationSize: {
     type: 'int',
     default: 800,
     reloadable: true,
-    help: 'Maximum number of topics in one registration request. A broker with more topics registers them in several requests.',
+    help: 'Maximum number of topics in one request of a split registration.',
   },
 } as const
 

@@ -7,6 +7,7 @@ import {
   encodeBody,
   KVTable,
   NO_CLAIM,
+  PARTIAL_REGISTRATION,
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
@@ -14,6 +15,7 @@ import type { Connection, Response } from '@apogee/remoting'
 import { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import { nameServers } from '../config/name-server-addresses.ts'
+import { TopicConfig } from '../topic/topic-config.ts'
 import { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { BrokerOuterApi } from './broker-outer-api.ts'
 
@@ -23,6 +25,8 @@ class FakeNameServer {
   /** Topics of each registration, and fields. */
   readonly registrations: { topics: string[]; perms: number[]; fields: Map<string, string> }[] = []
   isAway = false
+  knowsParts = false
+  topicsMax = 100_000
   remoteAddress = '10.0.0.9:9876'
   orderTopics: string[] = []
   private open: Connection | null = null
@@ -76,11 +80,15 @@ class FakeNameServer {
       fields: new Map(),
       body: Buffer.alloc(0),
     }
+    if (code === RequestCode.QUERY_DATA_VERSION && this.knowsParts)
+      return { ...answer, fields: new Map([[PARTIAL_REGISTRATION, 'true']]) }
     if (code !== RequestCode.REGISTER_BROKER) return answer
     const compressed = fields.get('compressed') === 'true'
     const data = decodeRegisterBrokerBody(body ?? Buffer.alloc(0), compressed, 479)
     if (isMalformed(data)) throw new Error(data.detail)
     const table = [...data.topicConfigSerializeWrapper.topicConfigTable.values()]
+    if (table.length > this.topicsMax)
+      return { ...answer, code: ResponseCode.SYSTEM_ERROR, remark: 'bad body: JSON_TOO_LARGE at 9' }
     this.registrations.push({
       topics: table.map((topic) => topic.topicName).sort(),
       perms: table.map((topic) => topic.perm),
@@ -288,4 +296,71 @@ test('a deleted topic is out of the next registration at once, also when it was 
   const last = servers.get('a:1')!.registrations.at(-1)!
   equal(last.topics.length, topics.size)
   equal(last.topics.includes('two'), false)
+})
+
+/** Adds topics until the broker has `size`. */
+function fill(
+  topics: TopicConfigManager,
+  size: number,
+  attributes = new Map<string, string>(),
+): void {
+  const added = Array.from({ length: size - topics.size }, (_, index) => `topic-${index}`)
+  topics.applyTopics(added.map((name) => new TopicConfig(name, { attributes })))
+}
+
+/** Returns the number of topics in each registration since the last call. */
+function takeSizes(server: FakeNameServer): number[] {
+  return server.registrations.splice(0).map(({ topics }) => topics.length)
+}
+
+test('a large table is split only for a NameServer that knows split registrations', () => {
+  const { clock, servers, start, topics } = setUp()
+  const [older, newer] = [servers.get('a:1')!, servers.get('b:2')!]
+  newer.knowsParts = true
+  fill(topics, 2000)
+  start()
+  clock.advance(100)
+  deepEqual([takeSizes(older), takeSizes(newer)], [[2000], [800, 800, 400]])
+
+  topics.delete(['topic-0'])
+  clock.advance(100)
+  deepEqual([takeSizes(older), takeSizes(newer)], [[1999], [0]])
+  clock.advance(30_000)
+  deepEqual(takeSizes(older), [1999])
+
+  takeSizes(newer)
+  older.knowsParts = true
+  newer.knowsParts = false
+  for (const server of servers.values()) server.dropConnection()
+  clock.advance(1000)
+  deepEqual([takeSizes(older), takeSizes(newer)], [[800, 800, 399], [1999]])
+})
+
+test('enableSplitRegistration splits a large table for every NameServer', () => {
+  const { clock, servers, start, topics } = setUp({ enableSplitRegistration: true })
+  fill(topics, 1000)
+  start()
+  clock.advance(100)
+  deepEqual(takeSizes(servers.get('a:1')!), [800, 200])
+})
+
+test('a table that a NameServer rejects as too large is split at once, until it has shrunk', () => {
+  const { clock, outer, servers, start, topics } = setUp()
+  const server = servers.get('a:1')!
+  server.topicsMax = 950
+  fill(topics, 1000)
+  start()
+  clock.advance(100)
+  deepEqual([takeSizes(server), outer.registeredCount], [[800, 200], 2])
+  topics.delete(Array.from({ length: 100 }, (_, index) => `topic-${index}`))
+  clock.advance(100)
+  deepEqual(takeSizes(server), [900])
+})
+
+test('a table that exceeds a frame is split', () => {
+  const { clock, servers, start, topics } = setUp({ namesrvAddr: 'a:1' })
+  fill(topics, 1500, new Map([['note', 'x'.repeat(12_000)]]))
+  start()
+  clock.advance(100)
+  deepEqual(takeSizes(servers.get('a:1')!), [800, 700])
 })

@@ -7,6 +7,7 @@ import {
   HOLDER_ADDR,
   KVTable,
   MASTER_STATE_VERSION,
+  PARTIAL_REGISTRATION,
   RequestCode,
   ResponseCode,
   ROUTE_STATE,
@@ -25,6 +26,10 @@ import type { TopicConfig } from '../topic/topic-config.ts'
 import type { Registration } from './registration.ts'
 import type { RegistrationPart, RegistrationPlan } from './registration-plan.ts'
 
+/** The frame limit of NameServers, less some room for the header. */
+const BODY_BYTES_MAX = 16 * 1024 * 1024 - 2048
+/** The remark with which earlier versions reject a registration that has too many topics. */
+const TOO_LARGE = /^bad body: (?:JSON|BODY)_TOO_LARGE/
 /** A NameServer that cannot be reached is tried this often, so that it has the routes within a second of its return. */
 const RECONNECT_MS = 500
 /** A registration that a NameServer has answered with an error, or too late, is repeated at growing intervals. */
@@ -184,21 +189,50 @@ export class NameServerLink {
   private register(): void {
     const { build, clock, plan } = this.deps
     if (!this.isRegistered) plan.reset()
+    if (plan.needsProbe) {
+      this.probe()
+      return
+    }
     const part = plan.next()
     if (!plan.hasChanges) this.current.push(...this.waiting.splice(0))
     const connection = this.watched!
     runInSlices(clock, build(part), (registration) => this.send(connection, registration))
   }
 
+  /** Asks whether the NameServer knows split registrations, with a request that changes no route. */
+  private probe(): void {
+    const { body, fields } = this.deps.heartbeat()
+    const asking = new Map(fields).set(PARTIAL_REGISTRATION, ';')
+    const code = RequestCode.QUERY_DATA_VERSION
+    this.watched!.request(code, asking, body, this.deps.timeoutMs(), (error, response) => {
+      this.inFlight = false
+      if (error !== null) return this.failed(error.message, error.code)
+      this.deps.plan.knowsParts = response!.fields.has(PARTIAL_REGISTRATION)
+      this.run()
+    })
+  }
+
+  /** Repeats a registration that was too large in parts. Returns false if it was a part already. */
+  private split(): boolean {
+    if (!this.deps.plan.tooLarge()) return false
+    this.waiting.push(...this.current.splice(0))
+    this.inFlight = false
+    this.run()
+    return true
+  }
+
   /** A part must not be sent over a later connection, on which the NameServer has none of the other parts. */
   private send(connection: Connection, { body, fields }: Registration): void {
     if (this.stopped) return
+    if (body.length > BODY_BYTES_MAX && this.split()) return
     const timeoutMs = this.deps.timeoutMs()
     connection.request(RequestCode.REGISTER_BROKER, fields, body, timeoutMs, (error, response) => {
       this.inFlight = false
       if (error !== null) this.failed(error.message, error.code)
       else if (response!.code !== ResponseCode.SUCCESS) {
-        this.failed(response!.remark ?? '', String(response!.code))
+        const remark = response!.remark ?? ''
+        if (TOO_LARGE.test(remark) && this.split()) return
+        this.failed(remark, String(response!.code))
       } else this.onRegisterResponse(response!)
     })
   }
@@ -365,6 +399,7 @@ export class NameServerLink {
   private watch(connection: Connection): void {
     if (this.watched === connection) return
     this.watched = connection
+    this.deps.plan.reconnected()
     // The NameServer forgets the broker with the connection before this one.
     this.isRegistered = false
     connection.onClose(() => {

@@ -2,6 +2,8 @@ import type { DataVersionFields } from '../versions/data-version.ts'
 
 /** Deleted topics in one request. With the longest names, they take 25 KB of the header. */
 const DELETIONS_MAX = 100
+/** After a table was too large for one request, it is tried again when it has shrunk to this fraction. */
+const RETRY_WHOLE_AT = 0.9
 
 /** The content of one REGISTER_BROKER request. */
 export interface RegistrationPart<Topic> {
@@ -19,8 +21,10 @@ export interface PlanSource<Topic> {
     all(): Iterator<Topic>
     select(name: string): Topic | undefined
   }
-  /** Maximum number of topics in one request. */
+  /** Maximum number of topics in one request of a split registration. */
   partSize(): number
+  /** Whether to split a large table for every NameServer. */
+  alwaysSplits(): boolean
   /** A text that changes whenever the NameServer must replace all topics, for example with the broker's permission. */
   epoch(): string
 }
@@ -39,13 +43,19 @@ interface Pass<Topic> {
  * Decides what each registration with one NameServer contains. A table that fits into one request is registered whole. A
  * larger one is split, and its parts alternate with the topics that change meanwhile. Without I/O.
  *
+ * A NameServer that does not know PARTIAL_REGISTRATION may delete the topics that a request omits, so it gets the whole
+ * table for as long as one request can carry it.
+ *
  * Every NameServer replaces the topics of a request only if its data version differs from that of the previous request.
  * So each part that replaces gets a unique timestamp, and the other parts repeat the last version.
  */
 export class RegistrationPlan<Topic> {
   /** Whether the NameServer has received all topics since `reset`. */
   isComplete = false
+  /** Whether the NameServer knows PARTIAL_REGISTRATION; null until it has been asked on this connection. */
+  knowsParts: boolean | null = null
   private readonly source: PlanSource<Topic>
+  private wholeMax = Number.POSITIVE_INFINITY
   private readonly changed = new Set<string>()
   private readonly deleted = new Set<string>()
   private wantsAll = true
@@ -69,6 +79,29 @@ export class RegistrationPlan<Topic> {
   get hasChanges(): boolean {
     if (this.wantsAll || this.changed.size > 0 || this.deleted.size > 0) return true
     return this.pass?.replaces === true && !this.pass.isAtEnd
+  }
+
+  /** Whether the caller must set `knowsParts` before it calls `next`. */
+  get needsProbe(): boolean {
+    const { source } = this
+    return (
+      this.knowsParts === null && !source.alwaysSplits() && source.topics.size > source.partSize()
+    )
+  }
+
+  /** Forgets what is known about the NameServer, which may run another version by now. */
+  reconnected(): void {
+    this.knowsParts = null
+    this.wholeMax = Number.POSITIVE_INFINITY
+  }
+
+  /** Records that the last request was too large. Returns true if the plan splits it now, false if it cannot. */
+  tooLarge(): boolean {
+    const { isWhole, topics } = this.last!.part
+    if (!isWhole || topics.length <= this.source.partSize()) return false
+    this.wholeMax = topics.length * RETRY_WHOLE_AT
+    this.replaceAll()
+    return true
   }
 
   wantAll(): void {
@@ -99,10 +132,10 @@ export class RegistrationPlan<Topic> {
     this.changed.delete(name)
     // Other NameServers learn of a deletion only from a whole table.
     if (this.fitsOneRequest) this.wantsAll = true
-    else if (this.deleted.size < this.source.topics.size) this.deleted.add(name)
+    if (this.deleted.size < this.source.topics.size) this.deleted.add(name)
   }
 
-  /** Returns the next request. The caller must report its result with `accepted` or `reset` before the next call. */
+  /** Returns the next request. The caller must report its result with `accepted`, `tooLarge` or `reset`. */
   next(): RegistrationPart<Topic> {
     if (this.wantsAll && this.fitsOneRequest) return this.whole()
     const isStarting = this.wantsAll && this.beginPass()
@@ -129,7 +162,9 @@ export class RegistrationPlan<Topic> {
   }
 
   private get fitsOneRequest(): boolean {
-    return this.source.topics.size <= this.source.partSize()
+    const { source } = this
+    if (source.topics.size <= source.partSize()) return true
+    return this.knowsParts !== true && !source.alwaysSplits() && source.topics.size <= this.wholeMax
   }
 
   /** Returns false if the current pass can continue instead. */

@@ -1,4 +1,4 @@
-import type { Steps } from '@apogee/base'
+import { forEachSteps, type Steps } from '@apogee/base'
 import {
   DataVersion,
   DEDUPLICATED,
@@ -67,10 +67,16 @@ export class RegistrationBuilder {
   plan(): RegistrationPlan<TopicConfig> {
     // NameServers refuse a first registration that has only one topic.
     const partSize = (): number => Math.max(2, this.config.values.splitRegistrationSize)
-    return new RegistrationPlan({ topics: this.topics, partSize, epoch: () => this.epoch })
+    const alwaysSplits = (): boolean => this.config.values.enableSplitRegistration
+    return new RegistrationPlan({
+      topics: this.topics,
+      partSize,
+      alwaysSplits,
+      epoch: () => this.epoch,
+    })
   }
 
-  /** Builds a request. Only the encoding is sliced; everything else is read in the first step. */
+  /** Builds a request. The broker's state is read in the first step. */
   *build(part: RegistrationPart<TopicConfig>): Steps<Registration> {
     const { topics, version } = part
     // The compressed form has no topicSysFlag, and would lose WRITES_PAUSED and DEDUPLICATED.
@@ -78,8 +84,11 @@ export class RegistrationBuilder {
     const compressed = this.config.values.compressedRegister && !hasFlags
     const fields = this.fields(compressed)
     if (!part.isWhole) fields.set(PARTIAL_REGISTRATION, ['', ...part.deleted, ''].join(';'))
+    const seen = this.view()
+    const topicConfigTable = new Map<string, TopicConfig>()
+    yield* forEachSteps(topics, (topic) => topicConfigTable.set(topic.topicName, seen(topic)))
     const topicConfigSerializeWrapper = {
-      topicConfigTable: new Map(topics.map((topic) => [topic.topicName, this.seen(topic)])),
+      topicConfigTable,
       dataVersion: version,
       topicQueueMappingInfoMap: new Map(),
       topicQueueMappingDetailMap: new Map(),
@@ -161,15 +170,19 @@ export class RegistrationBuilder {
     return isWritable ? brokerPermission : brokerPermission & ~PermName.WRITE
   }
 
-  /** Returns the topic with its permissions limited to those of the broker. */
-  private seen(topic: TopicConfig): TopicConfig {
+  /** Returns a function that limits the permissions of a topic to those that the broker has now. */
+  private view(): (topic: TopicConfig) => TopicConfig {
     const { permission } = this
+    const { brokerPermission } = this.config.values
+    const { retirementStage } = this.topics
     const isOpen = (permission & READ_WRITE) === READ_WRITE
-    if (isOpen && topic.dedup === null) return topic
-    const withheld = topic.perm & this.config.values.brokerPermission & ~permission
-    const isPaused = withheld !== 0 && this.topics.retirementStage === 0
-    const topicSysFlag =
-      topic.topicSysFlag | (isPaused ? WRITES_PAUSED : 0) | (topic.dedup ? DEDUPLICATED : 0)
-    return topic.with({ perm: isOpen ? topic.perm : topic.perm & permission, topicSysFlag })
+    return (topic) => {
+      if (isOpen && topic.dedup === null) return topic
+      const withheld = topic.perm & brokerPermission & ~permission
+      const isPaused = withheld !== 0 && retirementStage === 0
+      const topicSysFlag =
+        topic.topicSysFlag | (isPaused ? WRITES_PAUSED : 0) | (topic.dedup ? DEDUPLICATED : 0)
+      return topic.with({ perm: isOpen ? topic.perm : topic.perm & permission, topicSysFlag })
+    }
   }
 }

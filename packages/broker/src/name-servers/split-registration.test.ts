@@ -31,7 +31,12 @@ class Pair {
       all: () => rows.values(),
       select: (name: string) => rows.get(name),
     }
-    this.plan = new RegistrationPlan({ topics, partSize: () => 4, epoch: () => String(this.epoch) })
+    this.plan = new RegistrationPlan({
+      topics,
+      partSize: () => 4,
+      alwaysSplits: () => true,
+      epoch: () => String(this.epoch),
+    })
   }
 
   /** Sends one request, whose request or response may be lost. */

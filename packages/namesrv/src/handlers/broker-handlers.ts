@@ -396,5 +396,7 @@ function queryDataVersion(
     table.queryDataVersion(header.brokerName, header.brokerAddr, sent, nowMs),
   )
   const answer = known === null ? undefined : encodeBody(DataVersion, known)
-  return succeedWith(QueryDataVersionResponseHeader, { changed }, answer)
+  const response = succeedWith(QueryDataVersionResponseHeader, { changed }, answer)
+  if (!request.fields.has(PARTIAL_REGISTRATION)) return response
+  return { ...response, fields: new Map(response.fields).set(PARTIAL_REGISTRATION, 'true') }
 }

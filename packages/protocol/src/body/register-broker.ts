@@ -40,7 +40,7 @@ export const RegisterBrokerBody: BodyCodec<RegisterBrokerBody> = record<Register
 
 /**
  * Apogee only, in REGISTER_BROKER: the body has only some of the broker's topics. The value lists topics that the broker
- * has deleted, separated by semicolons.
+ * has deleted, separated by semicolons. A NameServer that knows the field returns it to a QUERY_DATA_VERSION that has it.
  */
 export const PARTIAL_REGISTRATION = 'partial'
 /**
