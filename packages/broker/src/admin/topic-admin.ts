@@ -201,7 +201,7 @@ function setRetirement(deps: TopicAdminDeps, stage: number): Promise<Answer> {
 
 async function cleanUnused(deps: TopicAdminDeps): Promise<Answer> {
   const slices = new TimeSlices(deps.clock)
-  for (const topic of [...deps.store.topicNames()]) {
+  for (const topic of deps.store.topicNames()) {
     if (slices.isOver()) {
       await slices.next()
       if (deps.config.values.brokerRole === 'SLAVE') return MASTER_CHANGED
