@@ -53,7 +53,6 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
   const { env, log } = deps
   const { clock, disk } = env
   const brokerAddr = (): string => services.advertised.brokerAddr
-  const delayLevelMax = services.schedule.levels.maxLevel
   return [
     ...sendHandlers({
       ...services,
@@ -76,7 +75,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
       log,
       topicQueues: new TopicQueues(services.config, { ...services, clock }),
     }),
-    ...sendBackHandlers({ ...services, clock, delayLevelMax }),
+    ...sendBackHandlers({ ...services, clock, delayLevelMax: services.schedule.levels.maxLevel }),
     ...deadLetterHandlers({ ...services, clock, liteTopics: services.pop.lite.topics }),
     ...endTransactionHandlers(services),
     ...sendReplyHandlers({
