@@ -88,22 +88,15 @@ test('a small volume is accepted, and leaves the file sizes to the broker', asyn
 
 test('a restriction that other values would defeat is refused, and the error names the fix', async () => {
   const ranges = 'loadBalancerSourceRanges={192.0.2.0/24}'
-  const variable = 'broker.env[0].name=ROCKETMQ_CONSOLE_MODE,broker.env[0].value=ON'
   for (const [error, ...settings] of [
     [/Set external.type=LoadBalancer/, 'external.enabled=true', `external.${ranges}`],
     [/Set grpc.service.type=LoadBalancer/, 'grpc.service.type=NodePort', `grpc.service.${ranges}`],
-    [/overrides console.enabled=false/, 'console.enabled=false', variable],
-    [/overrides console.readOnly/, 'console.readOnly=true', 'nameserver.config.consoleMode=ON'],
     [/broker.config.httpHost.*network policy/, 'broker.config.httpHost=127.0.0.1'],
     [/nameserver.config.httpPort.*network policy/, 'nameserver.config.httpPort=-1'],
   ] as const) {
     await rejects(render(settings), error)
   }
-  await render([
-    'console.readOnly=true',
-    'broker.config.consoleMode=OFF',
-    'broker.config.httpHost=::',
-  ])
+  await render(['broker.config.httpHost=::'])
 })
 
 test('source ranges restrict every external load balancer', async () => {
@@ -138,6 +131,17 @@ test('the notes name each value that has no effect', async () => {
   )
   const others = ['tls.mode=permissive', 'stableAddress.enabled=false,stableAddress.external=true']
   match((await warnings(others)).join('\n'), /^tls.mode .*\nstableAddress.address .*$/)
+})
+
+test("the notes warn when a server's own setting opens a restricted console", async () => {
+  const variable = 'broker.env[0].name=ROCKETMQ_CONSOLE_MODE,broker.env[0].value=ON'
+  deepEqual(await warnings(['console.enabled=false', variable]), [
+    'console.enabled=false has no effect on broker pods, because broker.env ROCKETMQ_CONSOLE_MODE=ON overrides it.',
+  ])
+  const modes = ['broker.config.consoleMode=OFF', 'nameserver.config.consoleMode=ON']
+  deepEqual(await warnings(['console.readOnly=true', ...modes]), [
+    'console.readOnly=true has no effect on nameserver pods, because nameserver.config.consoleMode=ON overrides it.',
+  ])
 })
 
 test('a witness serves no clients, avoids the data members and shares their disruption budget', async () => {

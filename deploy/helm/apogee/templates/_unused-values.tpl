@@ -9,18 +9,8 @@
 {{- end -}}
 {{- end -}}
 
-{{- $console := (include "apogee.consoleKeys" . | fromJson).consoleMode -}}
 {{- range $section := list "broker" "nameserver" -}}
-{{- $server := get $v $section -}}
-{{- $config := $server.config | default dict -}}
-{{- $mode := $config.consoleMode -}}
-{{- $source := "config.consoleMode" -}}
-{{- range $server.env -}}
-{{- if eq .name "ROCKETMQ_CONSOLE_MODE" }}{{ $mode = .value }}{{ $source = "env ROCKETMQ_CONSOLE_MODE" }}{{ end -}}
-{{- end -}}
-{{- if and $console $mode (not (has (toString $mode | upper) (list "OFF" $console))) -}}
-{{- fail (printf "%s.%s=%v overrides %s. Remove one of them." $section $source $mode (eq $console "OFF" | ternary "console.enabled=false" "console.readOnly=true")) -}}
-{{- end -}}
+{{- $config := (get $v $section).config | default dict -}}
 {{- $probes := "because the kubelet must reach the probes. Remove it, and restrict port 8082 with a network policy or console.enabled=false." -}}
 {{- if and $config.httpHost (not (has $config.httpHost (list "0.0.0.0" "::"))) -}}
 {{- fail (printf "%s.config.httpHost=%v cannot be applied, %s" $section $config.httpHost $probes) -}}
@@ -64,9 +54,19 @@ serviceAccount.annotations has no effect without serviceAccount.create=true.
 {{- if and ($v.console).hosts (hasKey ($v.nameserver.config | default dict) "consoleHosts") }}
 console.hosts has no effect, because nameserver.config.consoleHosts overrides it.
 {{- end }}
+{{- $console := (include "apogee.consoleKeys" . | fromJson).consoleMode }}
 {{- range $section := list "broker" "nameserver" }}
-{{- if not (has (toString ((get $v $section).config).httpPort) (list "<nil>" "8082")) }}
+{{- $server := get $v $section }}
+{{- if not (has (toString ($server.config).httpPort) (list "<nil>" "8082")) }}
 {{ $section }}.config.httpPort has no effect. The port is always 8082.
+{{- end }}
+{{- $mode := ($server.config).consoleMode }}
+{{- $source := "config.consoleMode" }}
+{{- range $server.env }}
+{{- if eq .name "ROCKETMQ_CONSOLE_MODE" }}{{ $mode = .value }}{{ $source = "env ROCKETMQ_CONSOLE_MODE" }}{{ end }}
+{{- end }}
+{{- if and $console $mode (not (has (toString $mode | upper) (list "OFF" $console))) }}
+{{ eq $console "OFF" | ternary "console.enabled=false" "console.readOnly=true" }} has no effect on {{ $section }} pods, because {{ $section }}.{{ $source }}={{ $mode }} overrides it.
 {{- end }}
 {{- end }}
 {{- end -}}
