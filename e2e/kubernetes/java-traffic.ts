@@ -80,7 +80,12 @@ export class JavaTraffic {
 
   private async run(client: CommandArguments): Promise<void> {
     const consumer = { name: GROUP, group: GROUP, instance: 'consumer', from: 'LAST', stream: true }
-    await this.program.run('start-consumer', { ...client, ...consumer })
+    // On a busy machine, a new JVM can exceed the default request timeout. The consumer then shuts down.
+    const start = async (): Promise<boolean> => {
+      await this.program.run('start-consumer', { ...client, ...consumer })
+      return true
+    }
+    await until('the start of the Java consumer', WAIT_MS, start, { pollMs: 1000 })
     await until('the queues of the Java consumer', WAIT_MS, async () => {
       const { owned } = await this.program.run('owned', { name: GROUP })
       return owned.some(({ topic }) => topic === TOPIC)
