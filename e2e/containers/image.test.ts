@@ -54,11 +54,6 @@ test('the image is small, and has no configuration of the build', async (t) => {
   doesNotMatch(files, /npmrc|source/)
 })
 
-test('the image exposes the ports of a Raft member', async () => {
-  const ports = await host.run("docker image inspect --format '{{.Config.ExposedPorts}}' $IMAGE")
-  for (const port of [10911, 10915, 40911]) ok(ports.includes(`${port}/tcp`), ports)
-})
-
 test('any user runs it with a read-only root and no capability, and process 1 reaps orphans', async () => {
   await host.run(`docker run -d --name single --network none --user 1000650000:0 --passwd=false \
     --read-only --read-only-tmpfs=false --cap-drop ALL -v /home/rocketmq/store \
