@@ -3,9 +3,11 @@
 import { deepEqual, equal, match, rejects } from 'node:assert/strict'
 import { readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, before, describe, test } from 'node:test'
+import { after, before, describe, type TestContext, test } from 'node:test'
 import { type Admin, connectAdmin } from '@apogee/admin'
 import { RocketMQ } from '@apogee/client'
+import { Application, startJvm } from '../cluster/procedures/application.ts'
+import { TOPIC } from '../cluster/witness-steps.ts'
 import { startApacheNamesrv } from '../harness/apache.ts'
 import { apogeeCommand } from '../harness/apogee.ts'
 import { caughtUp, setBrokerConfig } from '../harness/broker-facts.ts'
@@ -50,20 +52,26 @@ function place(
   brokerName: string,
   folder: string,
   conf: BrokerConf,
+  address: { port?: number } = {},
 ): Promise<BrokerNode> {
-  const role = { brokerId: 0, role: 'ASYNC_MASTER' } as const
+  const role = { brokerId: 0, role: 'ASYNC_MASTER', ...address } as const
   const own = { dir: join(dir, folder), conf: { ...CONF, inSyncReplicas: 1, ...conf } }
   return BrokerNode.place({ kind, brokerName, namesrvAddr, ...role, ...own })
 }
 
-/** Places three members. The first has the folder `first`, which may hold a store already. */
-async function placeRaftGroup(brokerName: string, first: string): Promise<BrokerNode[]> {
+/** Places three members. The first has the folder `first`, which may hold a store already, and the given port. */
+async function placeRaftGroup(
+  brokerName: string,
+  first: string,
+  address: { port?: number } = {},
+): Promise<BrokerNode[]> {
   const port = await freePorts(3)
   const dLegerPeers = [0, 1, 2].map((i) => `n${i}-127.0.0.1:${port + i}`).join(';')
   const members: BrokerNode[] = []
   for (const i of [0, 1, 2]) {
     const conf = { enableDLegerCommitLog: true, dLegerPeers, dLegerSelfId: `n${i}` }
-    members.push(await place('apogee', brokerName, i === 0 ? first : `${brokerName}-${i}`, conf))
+    if (i === 0) members.push(await place('apogee', brokerName, first, conf, address))
+    else members.push(await place('apogee', brokerName, `${brokerName}-${i}`, conf))
   }
   return members
 }
@@ -203,7 +211,7 @@ async function assertConsumerResumes(traffic: Traffic): Promise<void> {
 }
 
 /** Follows "From a controller cluster" in docs/operating/witness.md. */
-async function fromControllerToWitness(): Promise<void> {
+async function fromControllerToWitness(t: TestContext): Promise<void> {
   await using traffic = new Traffic('Witnessed')
   await using admin = await connectAdmin({ nameservers: [namesrvAddr] })
   const controlled = { enableControllerMode: true, controllerAddr, allAckInSyncStateSet: true }
@@ -217,16 +225,24 @@ async function fromControllerToWitness(): Promise<void> {
   await traffic.waitUntilConsumed()
   await stopFirst()
   await caughtUp(master.address, slave.address, STEP_MS)
+  const jvm = await startJvm()
+  const java = new Application(jvm, { namesrvAddr, options: {} })
+  t.after(() => Promise.all([java.stop(), jvm.kill()]))
+  await createTopic(master.address, TOPIC, 4)
+  await waitForRoute(namesrvAddr, TOPIC)
+  await java.start()
   await traffic.sendEachKind()
-  await slave.stop()
-  await master.stop()
-
-  renameSync(slave.storeDir, `${slave.storeDir}.old`)
-  const members = await placeRaftGroup('broker-w', 'w')
-  for (const member of members) {
-    member.conf = { ...member.conf, dLegerWitnesses: 'n2' }
-    await member.start()
-  }
+  const members = await placeRaftGroup('broker-w', 'w', { port: master.port })
+  await java.during(t, 'witness.md#from-a-controller-cluster', async () => {
+    await slave.stop()
+    await master.stop()
+    renameSync(slave.storeDir, `${slave.storeDir}.old`)
+    for (const member of members) {
+      member.conf = { ...member.conf, dLegerWitnesses: 'n2' }
+      await member.start()
+    }
+  })
+  await java.stop()
   await until('all members are up', STEP_MS, async () =>
     (await admin.raft.members('broker-w')).every((one) => one.state === 'up' && !one.behindBytes),
   )

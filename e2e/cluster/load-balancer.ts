@@ -1,4 +1,5 @@
 // Runs HAProxy in front of three Raft members, with the shipped configuration moved to loopback ports.
+import { match } from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
@@ -28,24 +29,30 @@ function configurationOf(own: number, members: readonly number[]): string {
     .concat(`global\n  stats socket ${addressIn(own, PORTS.http)} level admin\n`)
 }
 
+function memberConfOf(stableAddress: string, block: number): BrokerConf {
+  return {
+    dLegerClientAddress: stableAddress,
+    dLegerClientPort: portIn(block, PORTS.client),
+    grpcServerPort: portIn(block, PORTS.grpc),
+    httpPort: portIn(block, PORTS.http),
+  }
+}
+
 export class LoadBalancer {
   readonly grpcAddress: string
   /** The settings that put each member behind this balancer. */
   readonly memberConfs: readonly BrokerConf[]
   private readonly running: RunningProcess
   private readonly adminPort: number
+  private readonly stableAddress: string
 
   private constructor(running: RunningProcess, own: number, members: readonly number[]) {
     this.running = running
     this.adminPort = portIn(own, PORTS.http)
     this.grpcAddress = addressIn(own, PORTS.grpc)
-    this.memberConfs = members.map((block) => ({
-      // The Helm chart and the compose file use a host name, to which Java reacts differently.
-      dLegerClientAddress: `localhost:${portIn(own, PORTS.client)}`,
-      dLegerClientPort: portIn(block, PORTS.client),
-      grpcServerPort: portIn(block, PORTS.grpc),
-      httpPort: portIn(block, PORTS.http),
-    }))
+    // The Helm chart and the compose file use a host name, to which Java reacts differently.
+    this.stableAddress = `localhost:${portIn(own, PORTS.client)}`
+    this.memberConfs = members.map((block) => memberConfOf(this.stableAddress, block))
   }
 
   static async start(dir: string): Promise<LoadBalancer> {
@@ -93,6 +100,20 @@ export class LoadBalancer {
       await response.arrayBuffer()
       return response.ok
     })
+  }
+
+  /** Returns the settings of a new member, which gets connections after `replace`. */
+  async newMemberConf(): Promise<BrokerConf> {
+    return memberConfOf(this.stableAddress, await freePorts(BLOCK.length))
+  }
+
+  /** Directs new remoting connections to the member with these settings, instead of the one at that position. */
+  async replace(member: number, { dLegerClientPort, httpPort }: BrokerConf): Promise<void> {
+    const server = `set server remoting/n${member}`
+    await this.ask(`${server} check-port ${httpPort}`)
+    await this.ask(`${server} addr 127.0.0.1 port ${dLegerClientPort}`)
+    const ports = new RegExp(` ${dLegerClientPort} .* ${httpPort} `)
+    match(await this.ask('show servers state remoting'), ports)
   }
 
   async kill(): Promise<void> {

@@ -31,7 +31,7 @@ export async function prepareGroup(
 }
 
 /** Gives a member an HTTP port and a gRPC port. */
-export function openPorts(node: BrokerNode): void {
+function openPorts(node: BrokerNode): void {
   node.set({ httpPort: node.port + 2, grpcServerPort: node.port - 1 })
 }
 
@@ -48,8 +48,8 @@ export async function startGroup(
   return { leader, follower: group.nodes.find((node) => node !== leader)! }
 }
 
-export function get({ port }: BrokerNode, path: string): Promise<Response> {
-  return fetch(`http://127.0.0.1:${port + 2}${path}`)
+export function get({ conf }: BrokerNode, path: string): Promise<Response> {
+  return fetch(`http://127.0.0.1:${conf['httpPort']}${path}`)
 }
 
 export async function untilAnswers(node: BrokerNode, path: string, text: RegExp): Promise<void> {
@@ -72,12 +72,21 @@ export async function bodies({ address }: BrokerNode): Promise<string[]> {
   return records.map(({ body }) => String(body))
 }
 
-/** Returns the output of a command, including its errors. */
-export async function run({ namesrvAddr, options }: Cluster, line: string): Promise<string> {
-  const { keys } = options
+/** The address and credentials that commands use. A `Cluster` has both. */
+export interface CommandTarget {
+  readonly namesrvAddr: string
+  readonly options: Pick<ClusterOptions, 'keys'>
+}
+
+export function runAt(target: CommandTarget, line: string): ReturnType<typeof runCli> {
+  const { keys } = target.options
   const login = keys && { APOGEE_ACCESS_KEY: keys.accessKey, APOGEE_SECRET_KEY: keys.secretKey }
-  const environment = { ...login, NAMESRV_ADDR: namesrvAddr }
-  const { err, out } = await runCli(line.split(' '), { environment })
+  return runCli(line.split(' '), { environment: { ...login, NAMESRV_ADDR: target.namesrvAddr } })
+}
+
+/** Returns the output of a command, including its errors. */
+export async function run(group: Cluster, line: string): Promise<string> {
+  const { err, out } = await runAt(group, line)
   return out + err
 }
 
@@ -87,7 +96,7 @@ export async function untilShown(group: Cluster, line: string, text: RegExp): Pr
     shown = await run(group, line)
     return text.test(shown)
   }
-  await until(`${line} shows ${text}`, WAIT_MS, isShown, { state: () => shown })
+  await until(`${line} shows ${text}`, WAIT_MS, isShown, { pollMs: 250, state: () => shown })
   return shown
 }
 

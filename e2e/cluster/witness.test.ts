@@ -1,4 +1,4 @@
-// The guarantees and procedures in docs/operating/witness.md, with real processes.
+// The guarantees in docs/operating/witness.md, with real processes. procedures.test.ts follows its procedures.
 
 import { deepEqual, equal, match, notEqual } from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
@@ -6,7 +6,7 @@ import { mkdirSync, readdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { assertBound } from '@apogee/base/testing'
-import { caughtUp, commitOffset, committedOffset } from '../harness/broker-facts.ts'
+import { commitOffset, committedOffset } from '../harness/broker-facts.ts'
 import type { BrokerNode } from '../harness/broker-node.ts'
 import { apogeeBin, rootFolder } from '../harness/builds.ts'
 import { type Cluster, peersOf } from '../harness/cluster.ts'
@@ -17,7 +17,6 @@ import { sendWhole } from './one-send.ts'
 import {
   bodies,
   type Members,
-  openPorts,
   prepareGroup,
   run,
   send,
@@ -26,7 +25,6 @@ import {
   untilAnswers,
   untilLeads,
   untilShown,
-  WAIT_MS,
 } from './witness-steps.ts'
 
 const ACCEPT = 'broker accept-loss -b broker-a'
@@ -97,25 +95,6 @@ for (const role of ['leader', 'follower'] as const) {
   })
 }
 
-test('after the only copy is lost, an operator must accept the loss [full]', async (t) => {
-  const { follower, group, leader } = await running(t)
-  await follower.kill()
-  await send(leader, 'lost')
-  await leader.loseDisk()
-  await Promise.all([leader.start(), follower.start()])
-  await untilShown(
-    group,
-    ACCEPT,
-    new RegExp(`${follower.name} will lead without at least \\d+ bytes`),
-  )
-  match(await run(group, `${ACCEPT} --yes`), /is the leader/)
-  await send(follower, 'c')
-  await startGroup(group)
-  await follower.stop()
-  await untilLeads(group, leader)
-  deepEqual(await bodies(leader), ['a', 'c'])
-})
-
 test('the loss of both data members can be accepted [full]', async (t) => {
   const { follower, group, leader } = await running(t)
   await Promise.all([leader.loseDisk(), follower.loseDisk()])
@@ -133,62 +112,6 @@ test('minInSyncReplicas=2 refuses sends with one copy, but serves consumers [ful
   await startGroup(group)
   await untilAnswers(leader, '/metrics', singleCopy(0))
   await send(leader, 'b')
-})
-
-test('a master and its slave become a group with their data [full]', async (t) => {
-  const group = await prepareGroup(t)
-  const [master, slave] = group.nodes as Members
-  const confs = [master.conf, slave.conf] as const
-  master.set({ enableDLegerCommitLog: false, brokerRole: 'SYNC_MASTER' })
-  slave.set({ enableDLegerCommitLog: false, brokerRole: 'SLAVE', brokerId: 1 })
-  await master.start()
-  await slave.start()
-  await untilShown(group, 'doctor', /2 replicas in sync/)
-  await fill(master)
-  await caughtUp(master.address, slave.address, WAIT_MS)
-  await master.stop()
-  await slave.stop()
-  master.conf = confs[0]
-  slave.conf = confs[1]
-  await failOver(group)
-})
-
-test('one of three full members becomes a witness [full]', async (t) => {
-  const { group, witness } = await running(t, { dLegerWitnesses: '' })
-  group.set({ dLegerWitnesses: 'n2' })
-  await witness.stop()
-  const refused = spawnSync(process.execPath, [...witness.command, '-c', witness.writeConf()], {
-    timeout: WAIT_MS,
-  })
-  match(`${refused.status} ${refused.output.join()}`, /^3 .*RAFT_WITNESS_HAS_LOG/s)
-  await witness.loseDisk()
-  await startGroup(group)
-  for (const member of group.nodes.slice(0, 2)) {
-    await member.stop()
-    await startGroup(group)
-  }
-  await failOver(group)
-})
-
-test('set-members replaces a data member, and then the witness [full]', async (t) => {
-  const { group, leader } = await running(t)
-  const steps = [
-    [group.nodes.indexOf(leader), 'n3', 'n2'],
-    [2, 'n4', 'n2;n4'],
-  ] as const
-  for (const [index, id, dLegerWitnesses] of steps) {
-    const [old, next] = [group.nodes[index]!, await group.placeNewcomer(id)]
-    openPorts(next)
-    next.set({ dLegerWitnesses })
-    await next.start()
-    group.nodes[index] = next
-    const line = `broker set-members ${peersOf(group.nodes)} --linger 1 --wait 30 --yes`
-    match(await run(group, line), /has the members of the list/)
-    await old.kill()
-  }
-  // Its file still lists the old witness.
-  await group.nodes[2]!.stop()
-  await failOver(group)
 })
 
 /** The last release without witnesses. A shallow clone does not have it. */

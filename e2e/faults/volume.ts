@@ -175,6 +175,10 @@ export class MemoryVolume {
     return new MemoryVolume(path)
   }
 
+  async resize(sizeMiB: number): Promise<void> {
+    await run('mount', ['-o', `remount,size=${sizeMiB}m`, this.path])
+  }
+
   async dispose(): Promise<void> {
     await run('umount', [this.path])
     mounted.delete(this.path)

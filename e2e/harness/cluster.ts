@@ -62,9 +62,12 @@ export class Cluster {
   readonly options: ClusterOptions
   /** Also includes the brokers that a test has removed from `nodes`. */
   private readonly placed: BrokerNode[] = []
+  /** The NameServers read this object at each start. */
+  private readonly namesrvConf: BrokerConf
 
-  private constructor(options: ClusterOptions, namesrvs: readonly Server[]) {
+  private constructor(options: ClusterOptions, namesrvs: readonly Server[], conf: BrokerConf) {
     this.options = options
+    this.namesrvConf = conf
     this.namesrvs = namesrvs
   }
 
@@ -89,7 +92,7 @@ export class Cluster {
     const starts = Array.from({ length: namesrvs }, (_, index) =>
       startNamesrv(kind, join(dir, `namesrv-${index}`), conf, network?.hostAddress),
     )
-    const cluster = new Cluster(options, await Promise.all(starts))
+    const cluster = new Cluster(options, await Promise.all(starts), conf)
     await (cluster.isRaft ? cluster.placeRaftGroup() : cluster.placeMasters())
     for (const [index, node] of cluster.nodes.entries()) node.set(options.nodeConfs?.[index] ?? {})
     return cluster
@@ -126,6 +129,11 @@ export class Cluster {
     for (const node of this.nodes) node.set(conf)
   }
 
+  /** Changes settings of all NameServers for their next start. */
+  setNamesrvs(conf: BrokerConf): void {
+    Object.assign(this.namesrvConf, conf)
+  }
+
   /** Starts the brokers that are down. Slaves start last, so that their first registration finds the master. */
   async startNodes(): Promise<void> {
     const down = this.nodes.filter(({ isRunning }) => !isRunning)
@@ -138,6 +146,12 @@ export class Cluster {
     const node = await this.placeMember(name, LOOPBACK)
     node.set({ dLegerPeers: peersOf([...this.nodes, node]) })
     return node
+  }
+
+  /** Prepares a broker with the name and settings of `node`, and its own ports. It is not added to `nodes`. */
+  async placeCopyOf(node: BrokerNode, own: { storeDir?: string } = {}): Promise<BrokerNode> {
+    const { brokerId, brokerName, conf, name, role } = node
+    return await this.place(`${name}-copy`, { brokerId, brokerName, conf, role, ...own })
   }
 
   /** Creates a topic on each master, or on the leader, and waits until all NameServers know it. */

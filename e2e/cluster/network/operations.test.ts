@@ -2,12 +2,11 @@
 // consumer run through each of them, and no acknowledged message may be lost. This test needs root.
 
 import { equal, match, notEqual } from 'node:assert/strict'
-import { renameSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { afterEach, beforeEach, test } from 'node:test'
 import { knowsTopic, logRange } from '../../harness/broker-facts.ts'
 import type { BrokerNode } from '../../harness/broker-node.ts'
 import { haStatus } from '../../harness/ha-status.ts'
-import { mustRun } from '../../harness/processes.ts'
 import { createTopic, waitForRoute } from '../../harness/raw-client.ts'
 import { until } from '../../harness/until.ts'
 import { sendOnce } from '../one-send.ts'
@@ -90,37 +89,6 @@ test('a slave ignores the master of another name that has got the address of its
 
   await master.start()
   await untilInSync(master, 1)
-  await job.acknowledges(100)
-  await job.judge(t)
-})
-
-test('a master that returns with an empty volume takes everything from its slave', async (t) => {
-  const [master] = await startPair()
-  await startJob(master)
-
-  await master.kill()
-  rmSync(master.storeDir, { recursive: true })
-  await master.start()
-
-  await job.acknowledges(100)
-  await readWaiting('afterwards')
-  await job.judge(t)
-})
-
-test('a master that is restored from a backup takes the rest from its slave', async (t) => {
-  const [master] = await startPair()
-  await startJob(master)
-  const backup = `${master.storeDir}.backup`
-  await master.stop()
-  await mustRun({ command: 'cp', args: ['-a', master.storeDir, backup], timeoutMs: WAIT_MS })
-  await master.start()
-  await job.acknowledges(200)
-
-  await master.stop()
-  rmSync(master.storeDir, { recursive: true })
-  renameSync(backup, master.storeDir)
-  await master.start()
-
   await job.acknowledges(100)
   await job.judge(t)
 })
