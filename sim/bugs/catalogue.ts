@@ -129,7 +129,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'tail-not-cut',
     simulator: 'cluster:dledger',
-    seed: 31,
+    seed: 38,
     what: 'messages that a new leader does not have stay in the log (rocketmq#10666)',
     file: `${STORE}/raft-log.ts`,
     find: 'this.parts.log.truncate(to, done)',
@@ -169,7 +169,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'shown-before-committed',
     simulator: 'cluster:dledger',
-    seed: 37,
+    seed: 38,
     what: 'consumers see what no majority has (rocketmq#8239)',
     file: `${STORE}/commit-log/ack-gate.ts`,
     find: 'this.confirmed = Math.max(before, Math.min(local, this.replicated))',
@@ -223,7 +223,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'checkpoint-runs-ahead',
     simulator: 'cluster:multi-master',
-    seed: 108,
+    seed: 168,
     what: 'a checkpoint speaks of queues that are not on the disk (rocketmq#678)',
     file: `${STORE}/lifecycle/checkpointing.ts`,
     find: 'dispatchedThrough: this.dispatchedThrough()',
@@ -275,7 +275,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'half-is-a-majority',
     simulator: 'cluster:dledger',
-    seed: 44,
+    seed: 57,
     what: 'one of three nodes is enough for a commit',
     file: `${CORE}/members.ts`,
     find: 'Math.floor(voters.length / 2) + 1',
@@ -361,7 +361,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'retry-forgotten',
     simulator: 'cluster:dledger',
-    seed: 19,
+    seed: 23,
     what: 'a message whose handler failed is gone when the broker does not take it back at once',
     file: 'packages/client/src/consumer/send-back.ts',
     find: 'await this.sendToRetryTopic(message, fields)',

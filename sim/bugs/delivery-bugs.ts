@@ -26,7 +26,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   {
     name: 'acknowledged-in-memory',
     simulator: 'cluster:dledger',
-    seed: 38,
+    seed: 45,
     what: 'acknowledgements of POP consumers are not written to the log',
     file: `${POP}/done-writer.ts`,
     find: 'if (bits !== 0) {',
@@ -44,7 +44,7 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   {
     name: 'offset-before-the-check-point',
     simulator: 'cluster:dledger',
-    seed: 66,
+    seed: 73,
     what: 'the offset of a POP group moves before the check point of the messages is stored',
     file: `${POP}/receive/pop-task.ts`,
     find: 'const status = reviveLog.appendPoint(point, this, this.pieces.length)',
