@@ -2,7 +2,6 @@ import { assert, LimitedLog, type Logger } from '@apogee/base'
 import type { Clock, Env, Socket, Timer } from '@apogee/env'
 import type { Frame, SerializeType } from '@apogee/protocol'
 import { afterReads } from './after-reads.ts'
-import { CloseQueue } from './close-queue.ts'
 import { Connection, type ConnectionHost, Pause } from './connection/connection.ts'
 import { OutputPool } from './connection/output-pool.ts'
 import { PeerMemory } from './connection/peer-memory.ts'
@@ -14,6 +13,7 @@ import type { HandlerRegistry } from './requests/handler.ts'
 import { Inbound } from './requests/inbound.ts'
 import type { UnsupportedCodes } from './requests/unsupported-codes.ts'
 import type { ServerSigner } from './signer.ts'
+import { TurnQueue } from './turn-queue.ts'
 
 /** Part of inFlightBytesMax that the waiting input of all connections together may take. */
 const INPUT_PART = 0.5
@@ -23,8 +23,11 @@ const INPUT_PAUSE_MIN = 64 * 1024
 /** Interval at which the pool looks for unused memory. Such memory goes back to the system after one to two intervals. */
 const TRIM_MS = 1000
 
-/** So many connections can all close in one turn without a noticeable stall. */
+/** So many connections can all open or close in one turn without a noticeable stall. */
 const FEW_CONNECTIONS = 256
+const CLOSES_PER_TURN = 32
+/** The first request is usually a heartbeat, which joins groups and may create retry topics. */
+const FIRST_REQUESTS_PER_TURN = 16
 
 interface ConnectionLoopDeps {
   env: Pick<Env, 'clock'>
@@ -73,7 +76,8 @@ export class ConnectionLoop implements ConnectionHost {
   private readonly memory: PeerMemory
   private readonly liveness: Liveness | undefined
   private readonly checks = new ConnectionChecks(this.connections)
-  private readonly closeQueue: CloseQueue
+  private readonly closes: TurnQueue
+  private readonly firstRequests: TurnQueue
   private readonly flushList: Connection[] = []
   /** Whether `flushAll` is sure to run by the end of the current event, so that nobody has to schedule it. */
   private flushComes = false
@@ -96,7 +100,8 @@ export class ConnectionLoop implements ConnectionHost {
     this.signer = deps.signer ?? null
     this.log = new LimitedLog(deps.log, () => this.clock.monotonicMs())
     this.errorLog = deps.log
-    this.closeQueue = new CloseQueue(this.clock)
+    this.closes = new TurnQueue(this.clock, CLOSES_PER_TURN)
+    this.firstRequests = new TurnQueue(this.clock, FIRST_REQUESTS_PER_TURN)
     this.liveness = deps.liveness
     this.memory = deps.memory ?? new PeerMemory()
     this.memory.join(this.connections)
@@ -139,6 +144,7 @@ export class ConnectionLoop implements ConnectionHost {
 
   received(connection: Connection, bytes: Buffer, lent: boolean): void {
     this.watch(connection)
+    if (connection.input.frames === 0) this.admitNew(connection)
     this.flushComes = true
     try {
       this.inbound.receive(connection, bytes, lent)
@@ -172,8 +178,8 @@ export class ConnectionLoop implements ConnectionHost {
   }
 
   socketClosed(finish: () => void): void {
-    if (this.connections.size <= FEW_CONNECTIONS) finish()
-    else this.closeQueue.add(finish)
+    if (this.connections.size <= FEW_CONNECTIONS || this.closes.admit()) finish()
+    else this.closes.defer(finish)
   }
 
   gone(connection: Connection): void {
@@ -200,6 +206,18 @@ export class ConnectionLoop implements ConnectionHost {
     for (let i = 0; i < list.length; i++) list[i]!.flush()
     list.length = 0
     this.flushing = false
+  }
+
+  /** Makes the input of a new connection wait if this turn has served enough of them. */
+  private admitNew(connection: Connection): void {
+    const { input } = connection
+    if (input.queued || this.connections.size <= FEW_CONNECTIONS) return
+    if (this.firstRequests.admit()) return
+    input.queued = true
+    this.firstRequests.defer(() => {
+      input.queued = false
+      this.wake(connection)
+    })
   }
 
   private watch(connection: Connection): void {

@@ -224,6 +224,20 @@ test('a tick checks few of the quiet connections, and all timeouts still apply',
   equal(server.closings.get('idle'), 2_000)
 })
 
+test('the first requests of many connections take turns, and do not delay an established client', () => {
+  let handled = 0
+  const { net, clock } = serve([hotHandler(SEND, 'send', 0, () => handled++)])
+  const established = net.open()
+  established.deliver(frames(1))
+  const sockets = Array.from({ length: 2_000 }, () => net.open())
+  for (const socket of sockets) socket.deliver(frames(1))
+  equal(handled, 1 + 16)
+  established.deliver(frames(1))
+  equal(framesIn(established.output()).length, 2)
+  clock.settle()
+  equal(sockets.filter((socket) => framesIn(socket.output()).length === 1).length, 2_000)
+})
+
 test('when thousands of connections close at once, each turn cleans up a few', () => {
   const { net, clock, server } = serve([hotHandler(SEND, 'send', 0)])
   const sockets = Array.from({ length: 2_000 }, () => net.open())
