@@ -10,7 +10,7 @@ import { peersOf } from '../../harness/cluster.ts'
 import { freePorts } from '../../harness/processes.ts'
 import { type Members, send, startGroup, untilAnswers } from '../witness-steps.ts'
 import { replaceMember, untilMembers } from './members.ts'
-import { leaveRaft, restart, Site } from './site.ts'
+import { leaveRaft, restart, Site, untilLogged } from './site.ts'
 
 const QUORUM = 'recovery.md#a-raft-group-has-lost-its-quorum'
 const FOUNDER = 'recovery.md#the-founder-of-a-raft-group-is-down'
@@ -24,9 +24,17 @@ export async function raftGroup(t: TestContext, jvm: ClientProgram): Promise<voi
     await site.untilNoLag()
   })
   await changeMembers(site)
+  // Members that start empty later must find the moved member, although its log begins with its old address.
   await changeAddress(site)
   await divergedMember(site)
   await lostQuorum(site)
+  await restoreGroup(site)
+  await site.procedure(`${QUORUM} survivor as a single master`, async () => {
+    const survivor = await loseTwoDisks(site)
+    await apogeeCommand(['broker', '-c', survivor.writeConf(), '--print-log-end'])
+    leaveRaft(survivor, 'ASYNC_MASTER', 0)
+    await survivor.start()
+  })
 }
 
 async function changeMembers(site: Site): Promise<void> {
@@ -78,6 +86,16 @@ async function divergedMember(site: Site): Promise<void> {
   })
 }
 
+/** Leaves all members down, and only the returned one with a store. It lacks the latest messages. */
+async function loseTwoDisks(site: Site): Promise<BrokerNode> {
+  const [survivor, ...others] = site.cluster.nodes as Members
+  await site.application.mayLoseDuring(async () => {
+    await site.leaveBehind(survivor)
+    await Promise.all(others.map((member) => member.loseDisk()))
+  })
+  return survivor
+}
+
 async function lostQuorum(site: Site): Promise<void> {
   const { cluster } = site
   await site.procedure(`${QUORUM} intact stores`, async () => {
@@ -87,6 +105,27 @@ async function lostQuorum(site: Site): Promise<void> {
     const listed = await site.shows('broker epochs -b broker-a', /EPOCH/)
     for (const { name } of [leader, follower]) ok(listed.includes(`broker-a/${name}`), listed)
     await startGroup(cluster)
+  })
+  await site.procedure(`${QUORUM} two lost disks`, async () => {
+    const survivor = await loseTwoDisks(site)
+    await startGroup(cluster)
+    await untilLogged([survivor], /RAFT_MAJORITY_LOST/)
+  })
+}
+
+async function restoreGroup(site: Site): Promise<void> {
+  const { application, cluster } = site
+  await site.procedure('backup.md#restore-a-lost-raft-group', async () => {
+    let backup = ''
+    await application.mayLoseDuring(async () => {
+      backup = await site.backUp()
+      await application.catchUp(60)
+      await Promise.all(cluster.nodes.map((member) => member.loseDisk()))
+    })
+    await site.restore(backup, cluster.nodes[1]!)
+    await cluster.startNodes()
+    await site.untilNoLag()
+    await site.shows('doctor', /all 3 members are running/)
   })
 }
 
