@@ -115,7 +115,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...clientAdminHandlers({ ...services, clock }),
     ...storeAdminHandlers(services),
     ...haStatusHandlers(services),
-    ...divergenceHandlers(services),
+    ...divergenceHandlers({ ...services, clock }),
     acceptLossHandler({ ...services, clock, log }),
     ...backupHandlers({ ...services, clock, disk }),
     ...services.users.handlers(),

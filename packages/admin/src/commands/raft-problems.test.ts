@@ -56,6 +56,7 @@ for (const diverged of [
     match(problem!, /^RAFT_LOG_DIFFERS: .*n1 has offsets 0 to \d+ .* -b raft --keep n1`/)
     await rejects(world.run('broker resolve-divergence', { ...WHERE, keep: 'both' }), /neither/)
     await world.run('broker resolve-divergence', { ...WHERE, keep: 'n1' })
+    deepEqual(kept.services!.logBreaks.all.at(-1)?.isFork, true)
     await world.until(() => emptied.length === diverged.length - 1)
     if (emptied.includes(2)) await start(2)
     const { identity } = (await start(0)).services!

@@ -20,6 +20,13 @@ export class GroupDivergenceOperations {
    * address.
    */
   async plan(brokerName: string, keep: string): Promise<Map<string, string>> {
+    return (await this.sides(brokerName, keep)).losers
+  }
+
+  private async sides(
+    brokerName: string,
+    keep: string,
+  ): Promise<{ keptAddress: string; losers: Map<string, string> }> {
     if (!/^n\d+$/.test(keep)) {
       throw usageError(`"${keep}" is neither master, slave, nor a Raft member such as n0`)
     }
@@ -33,17 +40,22 @@ export class GroupDivergenceOperations {
       throw new AdminError(AdminErrorCode.BROKER_NOT_FOUND, message, { hint })
     }
     const [kept] = (await this.brokers.status({ brokerAddr })).results
-    return raftMembers(kept!.value.get('raftDiverged'))
+    return { keptAddress: brokerAddr, losers: raftMembers(kept!.value.get('raftDiverged')) }
   }
 
   /** Makes the members in `plan` move their logs to `diverged/` and replicate the log of `keep`. Resolves to their ids. */
   async resolve(brokerName: string, keep: string): Promise<string[]> {
-    const losers = await this.plan(brokerName, keep)
+    const { keptAddress, losers } = await this.sides(brokerName, keep)
+    if (losers.size === 0) return []
     const request = {
       code: ApogeeRequestCode.GIVE_UP_DIVERGED_LOG,
       header: GiveUpDivergedLogRequestHeader,
       values: { slaveId: Number(keep.slice(1)) + 1, from: 0 },
     }
+    await this.transport.call(keptAddress, request).catch((error: Error) => {
+      // Earlier versions take this request for a divergence from themselves.
+      if (!error.message.includes('no divergence is known')) throw error
+    })
     await Promise.all([...losers.values()].map((address) => this.transport.call(address, request)))
     return [...losers.keys()]
   }

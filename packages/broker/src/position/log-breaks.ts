@@ -16,6 +16,8 @@ export interface LogBreak {
   readonly kind: 'loss' | 'kill' | 'unknown'
   /** Set for the first start after `apogee restore`. */
   readonly isRestore?: true
+  /** Set for a resolved divergence. Both logs had messages after `position`, so an offset beyond it proves nothing. */
+  readonly isFork?: true
 }
 
 /** The reading of one queue by one group. */
@@ -54,6 +56,12 @@ export class LogBreaks implements PersistedTable {
   /** Records a loss while the broker runs. */
   addLoss(position: number, atMs: number): void {
     this.started({ position, atMs, kind: 'loss' }, this.lockId, false)
+    this.onChange()
+  }
+
+  /** Records that another log, which differs from this one after `position`, is being discarded. */
+  addFork(position: number, atMs: number): void {
+    this.started({ position, atMs, kind: 'loss', isFork: true }, this.lockId, false)
     this.onChange()
   }
 

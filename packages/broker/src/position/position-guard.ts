@@ -254,7 +254,7 @@ export class PositionGuard {
       if (!this.applies(one, position, committed)) continue
       const end = offsetAt(store, topic, queueId, one.position)
       // The group may have passed an earlier break under another master or version, which has not recorded that.
-      if (isCurrent || committed <= end) return end
+      if (isCurrent || one.isFork || committed <= end) return end
     }
     return offset
   }

@@ -3,9 +3,9 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { seeds } from '@apogee/base/testing'
-import { ResponseCode } from '@apogee/protocol'
+import { ApogeeRequestCode, GiveUpDivergedLogRequestHeader, ResponseCode } from '@apogee/protocol'
 import { BackupMachine } from '../backup/testing/backup-machine.ts'
-import { isLeader } from '../replication/raft/testing/raft-brokers.ts'
+import { isLeader, RaftBrokers } from '../replication/raft/testing/raft-brokers.ts'
 import { WitnessGroup } from '../replication/raft/testing/witness-group.ts'
 import type { BrokerNode, ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
 import { ReplicaPair } from '../replication/testing/replica-pair.ts'
@@ -161,6 +161,43 @@ const keepSlave: Procedure = async (seed, throttles) => {
   await run.check(older)
 }
 
+/** A member runs alone and stores messages, while the consumer reads the group's. The operator keeps that member's log. */
+const keepLoneMember: Procedure = async (seed, throttles) => {
+  const group = await new RaftBrokers(seed).start()
+  const { cluster, nodes } = group
+  const run = new Run(cluster, nodes, throttles)
+  await run.expect(await run.send('kept', 2))
+  await group.untilSame()
+  const lone = nodes.find((node) => !isLeader(node))!
+  const others = nodes.filter((node) => node !== lone)
+  await lone.stop()
+  const asMember = lone.values
+  const alone = cluster.node(lone.host, { namesrvAddr: '' })
+  await alone.start()
+  const older = Array.from({ length: 2 * LOST }, (_, i) => `of the lone member ${i}`)
+  for (const text of older) await cluster.send(alone, 'orders', text)
+  // Another member of the consumer's group reads five of them.
+  deepEqual(await cluster.texts(alone, 'orders', 2), older)
+  await cluster.commit(alone, 'g', 'orders', 7)
+  await alone.stop()
+  await run.readDoomed()
+
+  await lone.start(asMember)
+  const divergedFrom = (node: BrokerNode): number =>
+    Object.keys(node.services.ha.raft!.node.admission.problems.diverged).length
+  await cluster.until(
+    () => divergedFrom(lone) === 2 && others.every((node) => divergedFrom(node) === 1),
+  )
+  const header = { slaveId: nodes.indexOf(lone) + 1, from: 0 }
+  for (const { address } of [lone, ...others]) {
+    const code = ApogeeRequestCode.GIVE_UP_DIVERGED_LOG
+    const response = await cluster.call(address, code, GiveUpDivergedLogRequestHeader, header)
+    equal(response.code, ResponseCode.SUCCESS, response.remark ?? '')
+  }
+  await group.leader([lone])
+  await run.check(older.slice(5))
+}
+
 const PROCEDURES: Record<string, Procedure> = {
   'a topic is recreated on a single master': recreate('single'),
   'a topic is recreated on a master with a slave': recreate('pair'),
@@ -171,6 +208,7 @@ const PROCEDURES: Record<string, Procedure> = {
   'a slave that was behind is promoted': promote,
   'a loss is accepted': acceptLoss,
   'a divergence is resolved in favor of the slave': keepSlave,
+  'a divergence is resolved in favor of a Raft member that ran alone': keepLoneMember,
 }
 
 for (const [title, procedure] of Object.entries(PROCEDURES)) {

@@ -84,6 +84,14 @@ export function forkOf(a: LogSummary, b: LogSummary): number | null {
   return Math.min(endOf(a, 0), endOf(b, 0))
 }
 
+/** Returns an offset below which two diverged logs are the same. Only a term of the group proves that its bytes are. */
+export function commonEndOf(a: LogSummary, b: LogSummary): number {
+  const shared = a.terms.findLast(([term]) => b.terms.some(([other]) => other === term))
+  if (shared === undefined) return 0
+  const [term, from] = shared
+  return term % TERMS_OF_A_GROUP === 0 ? from : Math.min(endOf(a, term), endOf(b, term))
+}
+
 function lastTermOf(terms: LogSummary['terms']): number {
   return terms.at(-1)?.[0] ?? 0
 }

@@ -3,7 +3,7 @@ import type { Clock } from '@apogee/env'
 import type { Addresses, NodeId, RaftCore, Refusal } from '@apogee/raft'
 import type { Bootstrap } from './bootstrap.ts'
 import type { NodeGreeting } from './greeting.ts'
-import { isEmpty } from './log-summary.ts'
+import { commonEndOf, isEmpty, type LogSummary } from './log-summary.ts'
 import type { PeerView } from './peer-view.ts'
 import type { TableOrigin } from './table-origin.ts'
 import type { Witnesses } from './witnesses.ts'
@@ -71,6 +71,15 @@ export class RaftProblems {
     const ids = Object.keys(core.members.addresses ?? {})
     const found = ids.map((id) => [id, peers.linkTo(id)?.divergedAt ?? null])
     return Object.fromEntries(found.filter(([, address]) => address !== null))
+  }
+
+  /** Returns an offset below which the logs of all diverged members equal `own`; null if none has diverged. */
+  forkOf(own: LogSummary): number | null {
+    const ends = Object.keys(this.diverged).map((id) => {
+      const log = this.deps.peers.linkTo(id)?.welcome?.log
+      return log === undefined ? 0 : commonEndOf(own, log)
+    })
+    return ends.length === 0 ? null : Math.min(...ends)
   }
 
   /** Whether the logs of members have diverged, and none of these members has a leader. */
