@@ -1,4 +1,5 @@
 import type { NodeId, Refusal } from '@apogee/raft'
+import type { NodeGreeting } from './greeting.ts'
 
 /** The parts of Peers that Admission uses. */
 export interface PeerView {
@@ -8,7 +9,7 @@ export interface PeerView {
         readonly divergedAt: string | null
         readonly fault: Refusal | null
         readonly wasReached: boolean
-        readonly welcome: { readonly isLed?: boolean } | null
+        readonly welcome: Pick<NodeGreeting, 'isLed' | 'log'> | null
       }
     | undefined
   /** Null while the other node is not connected. */
