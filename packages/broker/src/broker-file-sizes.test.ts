@@ -31,9 +31,9 @@ function logSize(node: BrokerNode): number {
 }
 
 function warningsOf(cluster: ClusterWorld): unknown[] {
-  const events: unknown[] = []
-  cluster.log = { ...silentLogger, warn: ({ event }) => void events.push(event) }
-  return events
+  const codes: unknown[] = []
+  cluster.log = { ...silentLogger, warn: (fields) => void codes.push(Reflect.get(fields, 'code')) }
+  return codes
 }
 
 async function untilCopied(cluster: ClusterWorld, to: BrokerNode, from: BrokerNode): Promise<void> {
@@ -63,7 +63,7 @@ test('a new store on 1 GiB gets smaller files, and keeps them after a power fail
   equal(logSize(node), 128 * MIB)
   equal(node.services.config.values.maxIndexNum, 2_500_000)
   deepEqual(await cluster.allTexts(node, 'orders'), ['one'])
-  equal(warnings.includes('volume_too_small'), false)
+  equal(warnings.includes('CONFIG_VOLUME_TOO_SMALL'), false)
 
   await node.stop()
   const { end } = stoppedLog(BrokerConfig.of(node.values), { ...node.env!, log: silentLogger })
@@ -84,7 +84,7 @@ test('configured sizes and existing files that do not fit give a warning', async
   equal(existing.simHost.disk.exists('/store/config/fileSizes.json'), false)
   await onVolume(existing, GIB).start()
   equal(logSize(existing), GIB)
-  equal(warnings.filter((event) => event === 'volume_too_small').length, 2)
+  equal(warnings.filter((code) => code === 'CONFIG_VOLUME_TOO_SMALL').length, 2)
 })
 
 function withSizesFile(node: BrokerNode, text: string): BrokerNode {

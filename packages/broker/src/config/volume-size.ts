@@ -97,7 +97,10 @@ function divisorFor(volumeBytes: number): number {
 export function warnOfSmallVolume(values: BrokerConfigValues, disk: Disk, log: Logger): void {
   const reason = smallVolume(values, disk)
   if (reason === null) return
-  log.warn({ event: 'volume_too_small', reason }, 'The volume is too small for retention')
+  log.warn(
+    { event: 'volume_too_small', code: 'CONFIG_VOLUME_TOO_SMALL', reason },
+    'The volume is too small for retention',
+  )
 }
 
 /** A disk that does not tell its space, such as a network disk that is away, must not cost the other figures. */

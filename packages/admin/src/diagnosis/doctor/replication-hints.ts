@@ -69,7 +69,8 @@ export function notFollowingHint(replica: ReplicaStatus): string {
   const isMisdirected =
     masterHaAddress !== null && isLoopback(masterHaAddress) && !isLoopback(address)
   // At a loopback address, the slave reaches nothing or itself, and reports whatever follows from that.
-  const isOwnFault = /^HA_(?:STORE|LOG|DIVERGED|MASTER_|SECRET)/.test(reason)
+  const isTailRecovery = reason.startsWith('HA_MASTER_')
+  const isOwnFault = isTailRecovery || /^HA_(?:STORE|LOG|DIVERGED|SECRET)/.test(reason)
   if (known !== undefined && (isOwnFault || !isMisdirected)) return known[1]
   if (raftRole !== null) return `check the network between the members; ${members}`
   const master = `in the configuration of ${brokerName}'s master`
