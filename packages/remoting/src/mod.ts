@@ -16,7 +16,7 @@ export { exporterKeys, httpKeys } from './config/http-keys.ts'
 export { parseValue } from './config/parse-value.ts'
 export { serverLimitKeys, serverLimits } from './config/server-limit-keys.ts'
 export { type Answer, refuse, succeedWith, success } from './connection/answer.ts'
-export { Connection, WRONG_PEER } from './connection/connection.ts'
+export { Connection, type FrameBytes, WRONG_PEER } from './connection/connection.ts'
 export { type MemoryHolder, type MemoryUser, PeerMemory } from './connection/peer-memory.ts'
 export { RemotingError, type RequestSink, type Response } from './connection/requests-in-flight.ts'
 export { ConnectionCounts } from './connection-counts.ts'
@@ -30,6 +30,13 @@ export {
   type RemotingServerOptions,
   remotingClientDefaults,
 } from './options.ts'
+export {
+  closeForRetry,
+  type OpenRequest,
+  Relay,
+  retriesAfterClose,
+  unverifiedTls,
+} from './relay.ts'
 export { type ClientRequest, RemotingClient } from './remoting-client.ts'
 export { RemotingServer } from './remoting-server.ts'
 export {

@@ -81,7 +81,10 @@ export const Pause = {
 const PAUSES_HANDLING = Pause.OUTPUT | Pause.UNANSWERED
 
 /** Pending output of a connection at which the one that is piped to it is paused. */
-const PIPE_BYTES = 2 * 1024 * 1024
+export const PIPE_BYTES: number = 2 * 1024 * 1024
+
+/** The bytes of a whole frame. */
+export type FrameBytes = Pick<Frame, 'buffer' | 'start' | 'end'>
 
 /** The close reason that `RemotingClient.close` gives. */
 export const CLIENT_CLOSED = 'client_closed'
@@ -117,6 +120,8 @@ export class Connection extends ConnectionMemory {
   lastHotCode = -1
   /** Whether the peer is behind a load balancer or a relay, so that the socket's address must give it no privileges. */
   isIndirect = false
+  /** Whether the peer is behind a proxy, which keeps its connection and its requests during a failover. */
+  isProxied = false
   /** Sees each frame first. When it returns true, the frame is not dispatched. */
   intercept: ((frame: Frame) => boolean) | null = null
 
@@ -303,7 +308,7 @@ export class Connection extends ConnectionMemory {
   }
 
   /** Writes a frame of this connection to `to`, unchanged, and applies backpressure. */
-  pipeFrame({ buffer, end, start }: Frame, to: Connection): void {
+  pipeFrame({ buffer, end, start }: FrameBytes, to: Connection): void {
     const output = to.reserve(end - start)
     to.commit(buffer.copy(output, to.outputEnd, start, end))
     if (to.pendingOutput < PIPE_BYTES || (this.pauses & Pause.PIPE) !== 0) return

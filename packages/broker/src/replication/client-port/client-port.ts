@@ -1,19 +1,21 @@
 import { LimitedLog, type Logger, type Steps } from '@apogee/base'
 import { type Env, runInSlices, sleep, type Timer, type TlsIdentity } from '@apogee/env'
+import { ApogeeRequestCode } from '@apogee/protocol'
 import {
   type Connection,
   type HandlerRegistry,
+  Relay,
   RemotingClient,
   type RemotingClientOptions,
   type RemotingServer,
   type ServerSigner,
+  unverifiedTls,
 } from '@apogee/remoting'
 import { bindFailure } from '../../config/bind-failure.ts'
-import { address, anyReplica, type OwnIdentity } from '../../peers/addressee.ts'
+import { address, anyReplica, isMisdirected, type OwnIdentity } from '../../peers/addressee.ts'
 import { forwardFields } from '../raft/forwarded-request.ts'
 import { ClientSession, type SessionHost } from './client-session.ts'
 import type { PollRestarts } from './poll-restarts.ts'
-import { Relay } from './relay.ts'
 
 const POLL_MS = 10
 /** Memory for the requests of all connections that wait for a leader. */
@@ -122,9 +124,14 @@ export class ClientPort implements SessionHost {
   relay(client: Connection, changed: () => void): Relay | null {
     const { clientOptions, isLeader, own } = this.deps
     if (isLeader()) return null
-    const tls = clientOptions.tls ?? (client.socket.encrypted ? this.unverifiedTls() : undefined)
+    const tls =
+      clientOptions.tls ?? (client.socket.encrypted ? unverifiedTls(this.deps.tls?.()) : undefined)
     const fields = address(forwardFields(client.remoteAddress), anyReplica(own))
-    return new Relay(client, this.client.dial(this.leader!, tls), fields, changed)
+    return new Relay(client, this.client.dial(this.leader!, tls), {
+      handshake: { code: ApogeeRequestCode.RELAY_CONNECTION, fields },
+      changed,
+      isWrongPeer: (refusal) => isMisdirected(refusal.fields),
+    })
   }
 
   reserve(bytes: number): boolean {
@@ -148,13 +155,6 @@ export class ClientPort implements SessionHost {
       { leader: this.leader, reason },
       'A connection to dLegerClientPort was closed, because no leader accepted it in time',
     )
-  }
-
-  /** Keeps the traffic of a TLS client encrypted when TLS between servers is not configured. */
-  private unverifiedTls(): RemotingClientOptions['tls'] {
-    const identity = this.deps.tls?.()
-    const own = identity?.requireClientCert ? { cert: identity.cert, key: identity.key } : {}
-    return { rejectUnauthorized: false, ...own }
   }
 
   private scheduleAll(): void {

@@ -1,7 +1,13 @@
-import { Frame, LanguageCode, ResponseCode, VersionGate } from '@apogee/protocol'
-import { type Connection, refuse } from '@apogee/remoting'
+import { Frame, LanguageCode, ResponseCode } from '@apogee/protocol'
+import {
+  type Connection,
+  closeForRetry,
+  type OpenRequest,
+  type Relay,
+  refuse,
+  retriesAfterClose,
+} from '@apogee/remoting'
 import { readRequest } from '../raft/forwarded-request.ts'
-import type { OpenRequest, Relay } from './relay.ts'
 
 /** How long requests wait for a leader. Clients give up after 3 s, and a request must not be served after that. */
 const WAIT_MS = 2500
@@ -21,13 +27,6 @@ const TOO_MANY = refuse(
   ResponseCode.SERVICE_NOT_AVAILABLE,
   'too many requests are waiting for the leader of the Raft group: retry the request',
 )
-
-/**
- * Java before 5.2 lets its pending requests time out when the server closes their connection. Later versions do so when
- * another thread reconnects before the close event is handled. After a frame that it cannot decode, every version
- * closes the connection itself and retries them at once.
- */
-const BAD_FRAME = Buffer.from([0, 0, 0, 4, 0xff, 0, 0, 1])
 
 /** The port, as its sessions see it. */
 export interface SessionHost {
@@ -99,7 +98,7 @@ export class ClientSession {
       if (!frame.isResponse) this.hold(frame)
       return true
     }
-    this.relay?.toLeader(frame, isAwaited ? this.requestOf(frame) : null)
+    this.relay?.toBroker(frame, isAwaited ? this.requestOf(frame) : null)
     return this.relay !== null
   }
 
@@ -198,24 +197,11 @@ export class ClientSession {
   private close(): void {
     for (const frame of this.takeHeld()) if (!frame.isOneway) this.interrupt(this.requestOf(frame))
     this.detach()
-    const { client } = this
-    if (this.isJava) {
-      const output = client.reserve(BAD_FRAME.length)
-      client.commit(BAD_FRAME.copy(output, client.outputEnd))
-    }
-    client.close('leader_changed')
+    closeForRetry(this.client, this.version, 'leader_changed')
   }
 
-  private get isJava(): boolean {
-    return (
-      this.client.peerLanguage === LanguageCode.JAVA &&
-      this.version >= VersionGate.CLOSES_ON_BAD_FRAME
-    )
-  }
-
-  /** Java's requests fail with their connection. A response would make it waste an attempt on the closing connection. */
   private interrupt({ opaque, serializeType }: OpenRequest): void {
-    if (this.isJava) return
+    if (retriesAfterClose(this.client, this.version)) return
     this.client.answer(opaque, serializeType, INTERRUPTED)
   }
 }

@@ -137,7 +137,7 @@ export class PollRestarts {
   /** Returns null unless the sender may still wait for pulls on a connection that was lost. */
   private countsOf(request: Request<unknown>): Map<string, number> | null {
     const { connection } = request
-    if (!connection.isIndirect || !missesClose(request)) return null
+    if (!connection.isIndirect || connection.isProxied || !missesClose(request)) return null
     this.detectLoss()
     const sinceMs = Math.min(this.lostMs, connection.openedMs)
     if (this.deps.clock.monotonicMs() - sinceMs > REVOKE_MS) return null
