@@ -60,11 +60,12 @@ export class BrokerTable {
   }
 
   addresses(withSlaves: boolean): string[] {
-    const all: string[] = []
+    // Behind a proxy, all brokers have one address.
+    const all = new Set<string>()
     for (const addresses of this.byName.values()) {
-      for (const [id, address] of addresses) if (id === 0 || withSlaves) all.push(address)
+      for (const [id, address] of addresses) if (id === 0 || withSlaves) all.add(address)
     }
-    return all
+    return [...all]
   }
 
   nameOf(address: string): string | null {

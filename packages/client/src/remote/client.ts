@@ -127,9 +127,12 @@ export class ClientInstance implements Client {
   private createMembers(options: RocketMQOptions): MemberTable {
     const { clientId, env, log, remote, routes, nameServers } = this
     const heartbeatIntervalMs = options.heartbeatBrokerIntervalMs ?? 30_000
+    // A proxy is both the NameServer and every broker.
+    const isNameServer = (address: string): boolean =>
+      nameServers.has(address) && routes.brokerNameOf(address) === null
     return new MemberTable(
       { clientId, heartbeatIntervalMs, timeoutMs: this.requestTimeoutMs },
-      { env, log, remote, routes, isNameServer: (address) => nameServers.has(address) },
+      { env, log, remote, routes, isNameServer },
     )
   }
 
