@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { connect as connectTls } from 'node:tls'
 import {
   Code,
   decodeQueryRouteResponse,
@@ -12,11 +13,13 @@ import {
   encodeSendMessageRequest,
   MessageType,
 } from '@apogee/proxy/proto'
-import { GrpcClient } from '@apogee/proxy/testing'
+import { GREETING, GrpcClient } from '@apogee/proxy/testing'
 import { ApogeeProcess, RawClient, runCli, runToEnd, testFolder } from 'apogee/testing'
+import { freePorts } from '../harness/processes.ts'
 
 const TOPIC = { resourceNamespace: '', name: 'orders' }
 const UNVERIFIED = { rejectUnauthorized: false }
+const HTTP2_SETTINGS = 4
 
 interface Mapping {
   readonly port: number
@@ -146,4 +149,59 @@ test('the external port of a NameServer has the TLS mode of the main port, and s
   deepEqual(await encrypted.route(address, 'orders'), {})
   server.kill('SIGTERM')
   equal(await server.ended, 0)
+})
+
+test('one mapped port serves remoting and gRPC clients, at an address that is set while the broker runs', async (t) => {
+  const server = await ApogeeProcess.serve(t, [...startWords(t), '--set', 'remotingListenPort=0'])
+  const { ports } = server
+  await cli(`127.0.0.1:${ports.namesrv}`, 'topic', 'create', 'orders')
+  const mapped = await mapPort(t, () => ports.grpcSecond!)
+  await using client = new RawClient()
+  deepEqual(await client.masters(mapped.address, 'orders'), [`127.0.0.1:${ports.grpcSecond}`])
+  const update = [
+    'updateBrokerConfig',
+    '-b',
+    `localhost:${ports.broker}`,
+    '-k',
+    'remotingAccessAddr',
+  ]
+  const { code, text } = await runToEnd([...update, '-v', mapped.address], 'mqadmin.js')
+  equal(code, 0, text)
+  deepEqual(await client.masters(mapped.address, 'orders'), [mapped.address])
+  await cli(mapped.address, 'send', 'orders', 'through one port')
+  const consume = ['consume', 'orders', '--group', 'g', '--from', 'first', '--max', '1']
+  match(await cli(mapped.address, ...consume), /through one port/)
+  await sendByGrpc(mapped.port)
+  server.kill('SIGTERM')
+  equal(await server.ended, 0)
+})
+
+test("a proxy's one port has the TLS mode of the process, for both protocols", async (t) => {
+  const { ports } = await ApogeeProcess.serve(t, startWords(t))
+  const nameserver = `127.0.0.1:${ports.namesrv}`
+  await cli(nameserver, 'topic', 'create', 'orders')
+  const port = await freePorts(1)
+  const words = ['proxy', '-n', nameserver, '--port', String(port), '--tls-mode', 'enforcing']
+  await ApogeeProcess.serve(t, [...words, '--set', `remotingListenPort=${port}`])
+  const address = `127.0.0.1:${port}`
+  await using plain = new RawClient()
+  await rejects(plain.send(address, 'orders', 'plain'), { code: 'REMOTING_CLOSED' })
+  await using encrypted = new RawClient({ tls: UNVERIFIED })
+  equal((await encrypted.send(address, 'orders', 'encrypted')).code, 0)
+  const socket = connectTls({ host: '127.0.0.1', port, ALPNProtocols: ['h2'], ...UNVERIFIED })
+  t.after(() => socket.destroy())
+  socket.write(GREETING)
+  const [settings] = (await once(socket, 'data')) as [Buffer]
+  equal(settings[3], HTTP2_SETTINGS)
+})
+
+test('a broker does not start when its remotingListenPort is in use', async (t) => {
+  const taken = await mapPort(t, () => 0)
+  const { code, text } = await runToEnd([
+    ...startWords(t),
+    '--set',
+    `remotingListenPort=${taken.port}`,
+  ])
+  ok(code !== 0)
+  match(text, /set remotingListenPort to another port/)
 })

@@ -26,6 +26,7 @@ import { enforceRevocations } from './broker-revocations.ts'
 import { checkRole } from './broker-role.ts'
 import { type BrokerServices, storeServices } from './broker-services.ts'
 import { BrokerShutdown } from './broker-shutdown.ts'
+import { proxyConnectionHandler } from './clients/proxy-connection.ts'
 import { bindFailure } from './config/bind-failure.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import { MasterAdmission } from './name-servers/master-admission.ts'
@@ -158,7 +159,8 @@ export class Broker {
       const handlerDeps = { env, log, machine, fastPort: () => this.openFastPort, keepConfig }
       enforceRevocations(services)
       const handlers = allHandlers(services, handlerDeps)
-      handlers.push(this.events.handler, this.recorder!.handler)
+      const proxying = { config: this.config, env, server: () => this.servers[0]! }
+      handlers.push(this.events.handler, this.recorder!.handler, proxyConnectionHandler(proxying))
       const isMaster = ha.raft === null && this.config.values.brokerRole !== 'SLAVE'
       const first = isMaster
         ? forUnadmitted(handlers, this.config, null)

@@ -2,6 +2,7 @@ import { ApogeeError, type Logger } from '@apogee/base'
 import { type ConnectOptions, type Env, isHostName, LOOKUP_TIMEOUT_MS } from '@apogee/env'
 import type { ExtFields } from '@apogee/protocol'
 import { CLIENT_CLOSED, type Connection, WRONG_PEER } from './connection/connection.ts'
+import type { PeerMemory } from './connection/peer-memory.ts'
 import { RemotingError, type Response } from './connection/requests-in-flight.ts'
 import { ConnectionLoop } from './connection-loop.ts'
 import { hostAndPort, isLoopbackHost, parseAddress } from './host-address.ts'
@@ -28,6 +29,8 @@ interface RemotingClientDeps {
   ping?: MakePing
   /** Signs every request whose frame the caller does not write itself. */
   signer?: ServerSigner | null
+  /** Counts the memory of the connections towards the bound of a server. */
+  memory?: PeerMemory
 }
 
 export interface ClientRequest {

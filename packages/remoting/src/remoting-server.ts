@@ -157,7 +157,8 @@ export class RemotingServer {
     this.loop.clock.after(STOP_POLL_MS, () => this.closeIdle(untilMs))
   }
 
-  private accept(socket: Socket): void {
+  /** Takes a connection. Besides the listener of `start`, the owner of a port with several protocols calls this. */
+  accept(socket: Socket): void {
     const address = socket.remoteAddress
     const refusal = this.stopping === null ? this.counts.add(address, this.options) : null
     if (this.stopping === null && refusal === null) {

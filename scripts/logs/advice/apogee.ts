@@ -31,7 +31,9 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
   grpc_port_taken:
     'Set `grpcServerPort` to a free port, or to -1 if you have no gRPC clients. Remoting clients are unaffected.',
   grpc_second_port_taken:
-    'Set `remotingListenPort` to a free port, or to -1 if all gRPC clients use `grpcServerPort`.',
+    'Set `remotingListenPort` to a free port, or to -1 if all clients use `grpcServerPort`.',
+  remoting_proxy_failed:
+    'Check `err` for an incomplete installation or an exhausted open file limit. The server retries on the next remoting connection.',
   console_failed:
     'The console restarts on the next visit, without its sessions and history. For ERR_WORKER_OUT_OF_MEMORY, give the process more memory or run `apogee console` elsewhere. Report any other error as a bug.',
   http_port_taken:

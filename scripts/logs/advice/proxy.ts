@@ -18,6 +18,10 @@ export const PROXY_ADVICE: Readonly<Record<string, string>> = {
     'Fix the producer problem described in `reason`. `apogee dlq list` shows the message.',
   proxy_namespace_ignored:
     'Set `enableGrpcNamespace=true` to isolate namespaces, or remove the namespace from the client.',
+  proxy_brokers_unknown:
+    'Check `namesrvAddr` and the NameServers. Until one responds, the proxy misses new brokers and new Raft leaders.',
+  proxy_relay_not_admitted:
+    'Give the proxy `authenticationEnabled` and the `innerClientAuthenticationCredentials` of a Super user. With access control, the broker must also be an Apogee broker that knows PROXY_CONNECTION: upgrade it.',
   proxy_not_admitted:
     'Give the proxy `authenticationEnabled=true` and the `innerClientAuthenticationCredentials` of the broker at `address`.',
   proxy_receive_failed:

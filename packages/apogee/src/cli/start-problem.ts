@@ -61,6 +61,9 @@ export function startProblem(error: unknown, io: Pick<CliIo, 'words'>): StartPro
   const message = `port ${cause.port} on ${cause.address} is in use by another program`
   const derived = DERIVED_PORTS.find(([mark]) => (error as Error).message.includes(mark))
   if (derived !== undefined) return { message: `${message}; ${derived[1]}`, hint: derived[2] }
+  if (code === 'PROXY_BIND_FAILED') {
+    return { message, hint: 'set remotingListenPort to another port, or to 0 for any free port' }
+  }
   if (code === 'GRPC_BIND_FAILED' && command !== 'proxy') {
     return {
       message,

@@ -44,9 +44,9 @@ function containerValues(environment: NodeJS.ProcessEnv): Record<string, string>
   }
 }
 
-/** Apache's proxy also serves gRPC on 8080. Its broker has no gRPC port, so a proxy beside it can take 8081. */
+/** Apache's proxy serves both protocols on 8080. Its broker has no gRPC port, so a proxy beside it can take 8081. */
 function dropInPort(table: ConfigTable): Flag {
-  return table.get('remotingListenPort') === undefined
+  return table.get('proxyMode') === undefined
     ? { key: 'grpcServerPort', value: '-1', flag: 'mqbroker' }
     : { key: 'remotingListenPort', value: '8080', flag: 'mqproxy' }
 }

@@ -67,6 +67,29 @@ const GRPC: MetricSection = {
   ],
 }
 
+const REMOTING_PROXY: MetricSection = {
+  title: 'Remoting clients of a proxy',
+  introduction:
+    'A proxy or broker reports these after the first remoting connection to `remotingListenPort`.',
+  families: [
+    ...families('gauge', [], {
+      apogee_proxy_remoting_connections: 'Open connections of remoting clients.',
+      apogee_proxy_remoting_kept_bytes:
+        'Memory for copies of requests and heartbeats, which are sent again if a broker fails. At most connectionMemoryMax.',
+    }),
+    ...families('counter', [], {
+      apogee_proxy_remoting_requests_total:
+        'Requests for one broker, such as sends, pulls and commits.',
+      apogee_proxy_remoting_resent_total:
+        'Requests that were sent again after their broker had failed or been replaced.',
+    }),
+    ...families('counter', ['reason'], {
+      apogee_proxy_remoting_refusals_total:
+        'Requests that the proxy refused itself, including one-way requests that it dropped.',
+    }),
+  ],
+}
+
 const ACCESS: MetricSection = {
   title: 'Access control',
   introduction:
@@ -99,6 +122,7 @@ export const METRIC_SECTIONS: readonly MetricSection[] = [
   ...REPLICATION_SECTIONS,
   NAME_SERVER,
   GRPC,
+  REMOTING_PROXY,
   ACCESS,
 ]
 

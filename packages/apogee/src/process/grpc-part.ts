@@ -1,16 +1,22 @@
 import { nameServers } from '@apogee/broker'
-import type { GrpcServerOptions, ProxyAccess, ProxyLimits, ProxyOptions } from '@apogee/proxy'
+import type {
+  GrpcServerOptions,
+  ProxyAccess,
+  ProxyLimits,
+  ProxyOptions,
+  RemotingProxyOptions,
+} from '@apogee/proxy'
 import { hostAndPort } from '@apogee/remoting'
 import type { BrokerSettings } from '../config/broker-settings.ts'
 import type { BrokerPart } from './broker-part.ts'
-import { startGrpcPort } from './grpc-port.ts'
+import { type RemotingPort, startGrpcPort } from './grpc-port.ts'
 import type { Part, PartDeps } from './server-process.ts'
 
 /** Settings of the port that are no keys of a broker. `apogee proxy` has them when it runs a broker, too. */
 export interface GrpcSettings {
   /** Address to listen on, when it is not the broker's. */
   host?: string
-  /** The value of remotingListenPort. */
+  /** The proxy's remotingListenPort, which counts unless the broker has its own. */
   secondPort?: number
   /** When the broker has the same limit, the lower of the two values counts. */
   limits?: Partial<ProxyLimits>
@@ -18,8 +24,8 @@ export interface GrpcSettings {
 }
 
 /**
- * Opens the port for gRPC clients beside a broker of this process. Returns null when the configuration turns it off, or
- * when the port is taken and was not asked for. Rejects with GRPC_BIND_FAILED.
+ * Opens grpcServerPort and remotingListenPort beside a broker of this process. Returns null when they are turned off, or
+ * taken and not asked for. Rejects with GRPC_BIND_FAILED or PROXY_BIND_FAILED.
  */
 export async function startBrokerGrpc(
   { config, entries }: Pick<BrokerSettings, 'config' | 'entries'>,
@@ -28,7 +34,8 @@ export async function startBrokerGrpc(
   settings: GrpcSettings = {},
 ): Promise<Part | null> {
   const { bindAddress, brokerIP1, grpcServerPort: port } = config.values
-  if (port < 0) return null
+  const remoting = remotingPort(broker, deps, settings)
+  if (port < 0 && remoting.port < 0) return null
   // Routes name the advertised address, which may be out of reach from inside a container.
   deps.localNet.alias = (to, toPort) => {
     const address = hostAndPort(to, toPort)
@@ -40,8 +47,7 @@ export async function startBrokerGrpc(
   const host = settings.host ?? bindAddress
   const advertisedHost = host === bindAddress ? brokerIP1 : host
   const balancers = config.values.proxyProtocolAllowedPeers
-  const { secondPort } = settings
-  const listening = { host, port, secondPort, isPortAsked, advertisedHost, balancers }
+  const listening = { host, port, remoting, isPortAsked, advertisedHost, balancers }
   return await startGrpcPort(listening, deps, async () => {
     const { serveGrpc } = await import('@apogee/proxy')
     const options = {
@@ -51,6 +57,39 @@ export async function startBrokerGrpc(
     const env = { ...deps.env, net: deps.localNet }
     return serveGrpc(options, { ...deps, env, access: accessOf(broker) })
   })
+}
+
+function remotingPort(
+  broker: BrokerPart,
+  deps: PartDeps,
+  { secondPort = -1 }: GrpcSettings,
+): RemotingPort {
+  const { remotingAccessAddr: accessAddress, remotingListenPort } = broker.values
+  const options: RemotingProxyOptions = {
+    nameServers: () => nameServers(broker.values.namesrvAddr),
+    get accessAddress() {
+      return broker.values.remotingAccessAddr
+    },
+    get connectionsMax() {
+      return broker.values.connectionsMax
+    },
+    get connectionsPerAddressMax() {
+      return broker.values.connectionsPerAddressMax
+    },
+    get connectionMemoryMax() {
+      return broker.values.connectionMemoryMax
+    },
+  }
+  return {
+    port: remotingListenPort >= 0 ? remotingListenPort : secondPort,
+    isRequired: remotingListenPort >= 0 || accessAddress !== '',
+    accessAddress,
+    async load() {
+      const { RemotingProxy } = await import('@apogee/proxy')
+      const env = { ...deps.env, net: deps.localNet }
+      return await new RemotingProxy(options, { ...deps, env, inner: broker.access?.inner }).start()
+    },
+  }
 }
 
 function accessOf(broker: BrokerPart): ProxyAccess | undefined {

@@ -2,10 +2,10 @@ import { accessMetrics } from '@apogee/access'
 import type { FetchedAccess, ServedGrpc } from '@apogee/proxy'
 import { proxyLimitsOf } from '@apogee/proxy/config'
 import type { ProxySettings } from '../config/proxy-settings.ts'
-import { startGrpcPort } from './grpc-port.ts'
+import { type RemotingPort, startGrpcPort } from './grpc-port.ts'
 import type { Part, PartDeps } from './server-process.ts'
 
-/** Starts a proxy without a broker. Rejects with GRPC_BIND_FAILED. */
+/** Starts a proxy without a broker. Rejects with GRPC_BIND_FAILED or PROXY_BIND_FAILED. */
 export async function startProxy({ config }: ProxySettings, deps: PartDeps): Promise<Part> {
   const { bindAddress: host, grpcMaxInboundMessageSize, grpcServerPort: port, namesrvAddr } = config
   const nameServers = namesrvAddr.split(/[;,\s]+/).filter((address) => address !== '')
@@ -22,8 +22,18 @@ export async function startProxy({ config }: ProxySettings, deps: PartDeps): Pro
     const { serveGrpc } = await import('@apogee/proxy')
     return serveGrpc({ proxy, server }, { ...ofProxy, access })
   }
-  const { proxyProtocolAllowedPeers: balancers, remotingListenPort: secondPort } = config
-  const listening = { host, port, secondPort, isPortAsked: true, balancers }
+  const { proxyProtocolAllowedPeers: balancers, remotingAccessAddr: accessAddress } = config
+  const remoting: RemotingPort = {
+    port: config.remotingListenPort,
+    isRequired: accessAddress !== '',
+    accessAddress,
+    async load() {
+      const { RemotingProxy } = await import('@apogee/proxy')
+      const options = { ...limits, accessAddress, nameServers: proxy.nameServers }
+      return await new RemotingProxy(options, { ...ofProxy, inner: access?.inner }).start()
+    },
+  }
+  const listening = { host, port, remoting, isPortAsked: true, balancers }
   const part = await startGrpcPort(listening, deps, load)
   return withAccess({ ...part!, nameservers: nameServers }, access)
 }

@@ -43,7 +43,7 @@ export interface Ports {
   metrics?: number
   /** Port for the gRPC clients of RocketMQ 5. */
   grpc?: number
-  /** The proxy's remotingListenPort. */
+  /** remotingListenPort, which serves remoting and gRPC clients. */
   grpcSecond?: number
 }
 

@@ -32,7 +32,7 @@ export function withAddressChanges(
   const port = parsed('advertisedPort')
   if ((port === 0 ? advertised.listenPort : port) === advertised.port)
     changes.delete('advertisedPort')
-  for (const key of ['brokerIP1', 'externalAddress'] as const) {
+  for (const key of ['brokerIP1', 'externalAddress', 'remotingAccessAddr'] as const) {
     if (parsed(key) === config.values[key]) changes.delete(key)
   }
   return changes

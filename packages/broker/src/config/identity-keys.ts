@@ -20,7 +20,12 @@ export const consentKeys = {
  * The keys of the advertised addresses. They are not `reloadable`, but UPDATE_BROKER_CONFIG changes them until the process
  * ends, for callers with more than the usual right.
  */
-export const ADDRESS_KEYS: readonly string[] = ['brokerIP1', 'advertisedPort', 'externalAddress']
+export const ADDRESS_KEYS: readonly string[] = [
+  'brokerIP1',
+  'advertisedPort',
+  'externalAddress',
+  'remotingAccessAddr',
+]
 
 /** Keys about the broker's name, its role, and its addresses. */
 export const identityKeys = {
@@ -87,6 +92,24 @@ export const identityKeys = {
     why: "Apache configures this in the proxy's rmq-proxy.json; an Apogee broker serves gRPC clients itself.",
     help: 'Port for RocketMQ 5 gRPC clients. 0 selects a free port, and -1 disables gRPC. If this is unset and the default port is in use, the broker starts without gRPC.',
   },
+  remotingListenPort: {
+    type: 'int',
+    default: -1,
+    min: -1,
+    max: 65_535,
+    own: true,
+    why: "Apache configures this in the proxy's rmq-proxy.json; an Apogee broker can be a proxy itself.",
+    help: 'Port at which remoting and gRPC clients reach the whole cluster. Remoting clients use it as their NameServer address. 0 selects a free port, and -1 disables it.',
+  },
+  remotingAccessAddr: {
+    type: 'string',
+    form: 'endpoint',
+    default: '',
+    reloadable: true,
+    own: true,
+    why: "Apache configures this in the proxy's rmq-proxy.json; an Apogee broker can be a proxy itself.",
+    help: 'The host or host:port at which clients reach remotingListenPort. Its routes give this address for every broker. If empty, they give the address at which the connection arrived, which is wrong behind a port mapping or load balancer. A change made with updateBrokerConfig lasts until the process exits.',
+  },
   enableGrpcNamespace: {
     type: 'bool',
     default: false,
@@ -100,7 +123,7 @@ export const identityKeys = {
     default: '',
     own: true,
     why: "Apache's proxy accepts the header from any peer, which lets a client forge its address.",
-    help: 'Comma-separated addresses, networks and host names of load balancers that may send a PROXY protocol header to grpcServerPort or dLegerClientPort. Any other peer that sends one is disconnected, and the log mentions this setting.',
+    help: 'Comma-separated addresses, networks and host names of load balancers that may send a PROXY protocol header to grpcServerPort, remotingListenPort or dLegerClientPort. Any other peer that sends one is disconnected, and the log mentions this setting. A proxy in this list may also report the addresses of its remoting clients without being a Super user.',
   },
   bindAddress: {
     type: 'string',

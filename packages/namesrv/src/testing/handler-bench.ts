@@ -107,6 +107,7 @@ export class HandlerBench {
       oneway: false,
       version: input.version ?? CURRENT_VERSION,
       language: 0,
+      serializeType: 0,
       reply() {},
     }
     const answer = await handler.handle(request)

@@ -185,6 +185,8 @@ export const ApogeeRequestCode = {
   FORWARD_REQUEST: 0x4150,
   /** A Raft follower dedicates this connection to one client, whose frames follow unchanged. */
   RELAY_CONNECTION: 0x4151,
+  /** A proxy dedicates this connection to one remoting client, whose frames follow unchanged. */
+  PROXY_CONNECTION: 0x4152,
   /** The broker gives up its side of a divergence. */
   GIVE_UP_DIVERGED_LOG: 0x4158,
   /** A stale member of a Raft group with a witness may become the leader. */

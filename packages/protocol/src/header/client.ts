@@ -76,3 +76,8 @@ export const ConsumeMessageDirectlyResultRequestHeader = {
 export type ConsumeMessageDirectlyResultRequestHeader = HeaderOf<
   typeof ConsumeMessageDirectlyResultRequestHeader
 >
+
+/** A field of the response to PROXY_CONNECTION: the broker belongs to a Raft group, so another one will replace it. */
+export const RAFT_MEMBER = 'raftMember'
+/** A field of a proxy's refusal of a request that it does not serve: the host:port that it advertises in routes. */
+export const PROXY_ADDRESS = 'proxyAddress'

@@ -80,16 +80,20 @@ export const proxyInertKeys: readonly ConfigKey[] = [
   ...inertKeys('ignored', 'With access control on, the proxy always signs its requests.', [
     ['enableAclRpcHookForClusterMode', 'bool', false],
   ]),
-  ...inertKeys('ignored', 'Remoting clients connect directly to the brokers.', [
-    ['enableRemotingLocalProxyGrpc', 'bool', true],
-    ['localProxyConnectTimeoutMs', 'int', 3000],
-    ['remotingWaitTimeMillsInSendQueue', 'long', 3000],
-    ['remotingWaitTimeMillsInPullQueue', 'long', 5000],
-    ['remotingWaitTimeMillsInHeartbeatQueue', 'long', 31000],
-    ['remotingWaitTimeMillsInUpdateOffsetQueue', 'long', 3000],
-    ['remotingWaitTimeMillsInTopicRouteQueue', 'long', 3000],
-    ['remotingWaitTimeMillsInDefaultQueue', 'long', 3000],
-  ]),
+  ...inertKeys(
+    'ignored',
+    'The proxy relays remoting requests without queues, and serves gRPC on the same port itself.',
+    [
+      ['enableRemotingLocalProxyGrpc', 'bool', true],
+      ['localProxyConnectTimeoutMs', 'int', 3000],
+      ['remotingWaitTimeMillsInSendQueue', 'long', 3000],
+      ['remotingWaitTimeMillsInPullQueue', 'long', 5000],
+      ['remotingWaitTimeMillsInHeartbeatQueue', 'long', 31000],
+      ['remotingWaitTimeMillsInUpdateOffsetQueue', 'long', 3000],
+      ['remotingWaitTimeMillsInTopicRouteQueue', 'long', 3000],
+      ['remotingWaitTimeMillsInDefaultQueue', 'long', 3000],
+    ],
+  ),
   ...inertKeys(
     'later',
     'Metrics are never pushed or truncated: Prometheus scrapes all of them from /metrics as cumulative values.',
@@ -146,11 +150,6 @@ export const proxyInertKeys: readonly ConfigKey[] = [
     ['detectInterval', 'int', 2000],
     ['enableBatchAck', 'bool', false],
   ]),
-  ...inertKeys(
-    'later',
-    'The proxy has no remoting port: remoting clients connect directly to NameServers and brokers.',
-    [['remotingAccessAddr', 'string', '']],
-  ),
   ...inertKeys('later', 'This setting affects clients, but its value is fixed in the proxy.', [
     ['enableMessageBodyEmptyCheck', 'bool', true],
     ['defaultInvisibleTimeMills', 'long', 60000],

@@ -53,7 +53,13 @@ export const addressKeys = {
     max: 65_535,
     apache: 8080,
     why: "Applications often use 8080, so only the image's `mqproxy` and `mqbroker --enable-proxy` open it by default.",
-    help: 'Second port for gRPC clients. 0 selects a free port, and -1 disables it. Remoting clients must connect directly to NameServers and brokers.',
+    help: 'Port for both remoting and gRPC clients. Remoting clients use it as their NameServer address. It may equal grpcServerPort. 0 selects a free port, and -1 disables it.',
+  },
+  remotingAccessAddr: {
+    type: 'string',
+    form: 'endpoint',
+    default: '',
+    help: 'The host or host:port at which clients reach remotingListenPort. Its routes give this address for every broker. If empty, they give the address at which the connection arrived, which is wrong behind a port mapping or load balancer.',
   },
   enableGrpcNamespace: {
     type: 'bool',
@@ -68,7 +74,7 @@ export const addressKeys = {
     default: '',
     own: true,
     why: "Apache's proxy accepts the header from any peer, which lets a client forge its address.",
-    help: 'Comma-separated addresses, networks and host names of load balancers that may send a PROXY protocol header to grpcServerPort. Any other peer that sends one is disconnected, and the log mentions this setting.',
+    help: 'Comma-separated addresses, networks and host names of load balancers that may send a PROXY protocol header to grpcServerPort or remotingListenPort. Any other peer that sends one is disconnected, and the log mentions this setting.',
   },
   bindAddress: {
     type: 'string',

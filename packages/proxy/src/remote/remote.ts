@@ -125,9 +125,13 @@ export class Remote {
   }
 
   /** Sends a request to the NameServers with failover, and returns the response, whatever its code. */
-  async askNameServer(code: number, fields: ExtFields): Promise<Response> {
+  async askNameServer(
+    code: number,
+    fields: ExtFields,
+    timeoutMs: number = this.timeoutMs,
+  ): Promise<Response> {
     const addresses = await this.client.expand(this.nameServers())
-    const { response } = await this.failover.ask(addresses, this.timeoutMs, {
+    const { response } = await this.failover.ask(addresses, timeoutMs, {
       send: (address, shareMs) => this.invoke(address, code, fields, null, shareMs),
       allFailed(errors) {
         const message = `no NameServer is reachable (${addresses.join(', ') || 'none is configured'})`

@@ -9,6 +9,7 @@ export type TextForm =
   | 'host'
   | 'hosts'
   | 'address'
+  | 'endpoint'
   | 'addresses'
   | 'networks'
   | 'path'

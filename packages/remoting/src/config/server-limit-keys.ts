@@ -37,7 +37,10 @@ const PAUSE_PART = 0.75
 /** Converts the values of these keys to options of a server. Each of them may change while the server runs. */
 export function serverLimits(
   values: ConfigValuesOf<typeof serverLimitKeys>,
-): Partial<RemotingServerOptions> {
+): Pick<
+  RemotingServerOptions,
+  'connectionsMax' | 'connectionsPerAddressMax' | 'inFlightBytesMax' | 'inFlightCloseBytes'
+> {
   const { connectionMemoryMax, connectionsMax, connectionsPerAddressMax } = values
   return {
     connectionsMax,

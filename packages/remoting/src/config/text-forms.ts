@@ -46,6 +46,11 @@ const FORMS: Readonly<Record<TextForm, FormRule>> = {
     accepts: isAddress,
     expected: 'host:port, such as 10.0.0.7:10912',
   },
+  endpoint: {
+    kind: 'host or host:port',
+    accepts: (text) => isHost(text) || (isAddress(text) && parseAddress(text)!.port > 0),
+    expected: 'a host with an optional port from 1 to 65535, such as mq.example or mq.example:8080',
+  },
   addresses: {
     kind: 'host:port;host:port',
     accepts: (text) => listOf(text, /[;,]/).every(isAddress),

@@ -1,5 +1,5 @@
 import { assert } from '@apogee/base'
-import type { ExtFields, Frame, HeaderOf, HeaderTable } from '@apogee/protocol'
+import type { ExtFields, Frame, HeaderOf, HeaderTable, SerializeType } from '@apogee/protocol'
 import type { Answer } from '../connection/answer.ts'
 import type { Connection } from '../connection/connection.ts'
 import type { Lane } from '../options.ts'
@@ -35,6 +35,7 @@ export interface Request<H> {
   readonly version: number
   /** LanguageCode. */
   readonly language: number
+  readonly serializeType: SerializeType
   /** Sends the answer, once, if the handler returned null. Ignored for a one-way request and on a closed connection. */
   reply(answer: Answer): void
 }

@@ -1,4 +1,4 @@
-import type { ExtFields, Frame } from '@apogee/protocol'
+import type { ExtFields, Frame, SerializeType } from '@apogee/protocol'
 import type { Answer } from '../connection/answer.ts'
 import type { Connection } from '../connection/connection.ts'
 import { type Caller, UNCHECKED_CALLER } from './access.ts'
@@ -24,7 +24,7 @@ export class TypedRequest implements Request<unknown> {
   readonly oneway: boolean
   readonly version: number
   readonly language: number
-  readonly serializeType: number
+  readonly serializeType: SerializeType
   readonly startedMs: number
   private readonly owner: TypedRequestOwner
   /** Whether the connection counts this request as unanswered. */

@@ -28,7 +28,7 @@ interface ProxyCommandOptions extends ServerOptions, PrintFlags {
 export function addProxyCommand(program: Command): void {
   const command = program
     .command('proxy')
-    .description('run a proxy for RocketMQ 5 gRPC clients in front of any brokers')
+    .description('run a proxy that gives gRPC and remoting clients one address for all brokers')
     .option(
       '-n, --namesrv-addr <list>',
       'NameServers of the brokers: host:port, separated by ; (namesrvAddr)',
@@ -50,6 +50,7 @@ export function addProxyCommand(program: Command): void {
     examples(
       'apogee proxy -n 127.0.0.1:9876',
       "apogee proxy -n '10.0.0.1:9876;10.0.0.2:9876' --host 0.0.0.0",
+      'apogee proxy -n 10.0.0.1:9876 --host 0.0.0.0 --set remotingListenPort=8080 --set remotingAccessAddr=mq.example',
       'apogee proxy --proxy-config-path conf/rmq-proxy.json --print-config',
     ),
   )
@@ -115,6 +116,7 @@ function missingNameServers({ config }: ProxySettings): PlacedProblem[] {
 /** Keys of rmq-proxy.json that a broker has for its gRPC port, too. */
 const PORT_KEYS: ReadonlySet<string> = new Set([
   'enableGrpcNamespace',
+  'remotingAccessAddr',
   'proxyProtocolAllowedPeers',
   'connectionsMax',
   'connectionsPerAddressMax',
@@ -139,7 +141,7 @@ async function runLocal(
       ...[...settings.entries].flatMap(([key, value]) =>
         PORT_KEYS.has(key) ? { key, value } : [],
       ),
-      ...options.set.filter(({ key }) => isOfBroker(key)),
+      ...options.set.filter(({ key }) => isOfBroker(key) && key !== 'remotingListenPort'),
       { key: 'grpcServerPort', value: String(grpcServerPort) },
     ],
   }

@@ -62,6 +62,7 @@ export function addStartCommand(program: Command): void {
       'apogee start --secure',
       'apogee start --store /var/lib/apogee --set flushDiskType=SYNC_FLUSH',
       'apogee start --host 0.0.0.0 --set brokerIP1=broker.example',
+      'apogee start --host 0.0.0.0 --set remotingListenPort=8080 --set remotingAccessAddr=localhost:18080',
       'apogee start --host 0.0.0.0 --set externalListenPort=19876 --set externalAddress=localhost:20911',
       'apogee start --port 0 --namesrv-port 0 --http-port 0 --ports-file ports.json',
     ),

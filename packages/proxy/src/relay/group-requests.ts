@@ -1,0 +1,213 @@
+// The requests that name no broker: those about a client's groups.
+import { createHash } from 'node:crypto'
+import { isMalformed } from '@apogee/base'
+import type { Clock } from '@apogee/env'
+import {
+  type BodyCodec,
+  CheckClientRequestBody,
+  decodeBody,
+  encodeFrame,
+  FrameFlag,
+  type HeaderOf,
+  HeartbeatData,
+  QueryAssignmentRequestBody,
+  RequestCode,
+  ResponseCode,
+  UnregisterClientRequestHeader,
+} from '@apogee/protocol'
+import {
+  type Answer,
+  type Connection,
+  type Handler,
+  handler,
+  type Request,
+  refuse,
+  success,
+} from '@apogee/remoting'
+import type { Remote } from '../remote/remote.ts'
+import type { BrokerDirectory } from './broker-directory.ts'
+import { lookUpRoute } from './proxy-routes.ts'
+import type { ProxySession } from './proxy-session.ts'
+import { NO_BROKER, type Refusal, type Refusals } from './refusals.ts'
+import type { ReplicaSet } from './replica-set.ts'
+
+/** A client sends its heartbeat once for each broker name. Within this time, only the first is passed on. */
+const REPEAT_MS = 1000
+/** No further broker is asked after this time, because the client is about to give up. */
+const ATTEMPTS_MS = 2200
+
+export interface GroupDeps {
+  clock: Clock
+  remote: Remote
+  directory: BrokerDirectory
+  refusals: Refusals
+  sessionOf(client: Connection): ProxySession
+}
+
+/** Each broker checks the client's own signature, so the proxy needs no permission for these. */
+const FACTS = { lane: 'heartbeat', access: 'anybody', header: {} } as const
+
+export function groupHandlers(deps: GroupDeps): Handler[] {
+  return [
+    handler({
+      ...FACTS,
+      code: RequestCode.HEART_BEAT,
+      handle: (request) => heartbeat(deps, request),
+    }),
+    handler({
+      ...FACTS,
+      code: RequestCode.UNREGISTER_CLIENT,
+      header: UnregisterClientRequestHeader,
+      handle: (request) => unregister(deps, request),
+    }),
+    handler({
+      ...FACTS,
+      code: RequestCode.GET_CONSUMER_LIST_BY_GROUP,
+      handle: (request) => askInTurn(deps, request, deps.directory.all),
+    }),
+    handler({
+      ...FACTS,
+      code: RequestCode.QUERY_ASSIGNMENT,
+      handle: (request) =>
+        askAboutTopic(deps, request, QueryAssignmentRequestBody, ({ topic }) => topic),
+    }),
+    handler({
+      ...FACTS,
+      code: RequestCode.CHECK_CLIENT_CONFIG,
+      handle: (request) =>
+        askAboutTopic(
+          deps,
+          request,
+          CheckClientRequestBody,
+          (body) => body.subscriptionData?.topic ?? '',
+        ),
+    }),
+  ]
+}
+
+/** The response has none of the broker's fields, so that clients never omit their subscriptions from a heartbeat. */
+async function heartbeat(deps: GroupDeps, request: Request<unknown>): Promise<Answer> {
+  const { clock } = deps
+  const session = deps.sessionOf(request.connection)
+  const digest = createHash('sha1').update(request.body).digest('base64')
+  const last = session.lastHeartbeat
+  if (last?.digest === digest && clock.monotonicMs() - last.acceptedMs < REPEAT_MS) return success()
+  const data = decodeBody(HeartbeatData, request.body)
+  if (isMalformed(data)) return refuse(ResponseCode.SYSTEM_ERROR, `${data.code}: ${data.detail}`)
+  const groups = [
+    ...data.consumerDataSet.map(({ groupName }) => `consumer ${groupName}`),
+    ...data.producerDataSet.map(({ groupName }) => `producer ${groupName}`),
+  ]
+  // Apogee's client pings with such a heartbeat.
+  if (groups.length === 0) return success()
+  session.lastHeartbeat = null
+  const entry = session.memberships.joined(groups, frameOf(request, FrameFlag.ONEWAY))
+  const changes = ++session.groupChanges
+  const answer = await askAll(deps, request)
+  if (answer.code === ResponseCode.SUCCESS) {
+    if (session.groupChanges === changes)
+      session.lastHeartbeat = { digest, acceptedMs: clock.monotonicMs() }
+  } else if (entry !== null && !isRefusal(answer)) session.memberships.refused(entry)
+  return answer
+}
+
+function unregister(
+  deps: GroupDeps,
+  request: Request<HeaderOf<typeof UnregisterClientRequestHeader>>,
+): Promise<Answer> {
+  const { consumerGroup, producerGroup } = request.header
+  const session = deps.sessionOf(request.connection)
+  const groups: string[] = []
+  if (consumerGroup !== null) groups.push(`consumer ${consumerGroup}`)
+  if (producerGroup !== null) groups.push(`producer ${producerGroup}`)
+  session.lastHeartbeat = null
+  session.groupChanges++
+  session.memberships.left(groups, frameOf(request, FrameFlag.ONEWAY))
+  return askAll(deps, request)
+}
+
+/** Resolves at the first success, so that a broker that is down delays nothing. */
+function askAll(deps: GroupDeps, request: Request<unknown>): Promise<Answer> {
+  const { all } = deps.directory
+  if (all.length === 0) return Promise.resolve(failureOf(deps, []))
+  const bytes = frameOf(request, 0)
+  const failures: Answer[] = []
+  return new Promise((resolve) => {
+    for (const replicaSet of all) {
+      void ask(deps, request, bytes, replicaSet).then((answer) => {
+        if (answer.code === ResponseCode.SUCCESS) resolve(answer)
+        else if (failures.push(answer) === all.length) resolve(failureOf(deps, failures))
+      })
+    }
+  })
+}
+
+/**
+ * Asks one broker after the other, until one succeeds. Every proxy uses the same order, so the members of a group get the
+ * same response. A later broker is needed when the group or the client's user exists only on some.
+ */
+async function askInTurn(
+  deps: GroupDeps,
+  request: Request<unknown>,
+  replicaSets: readonly ReplicaSet[],
+): Promise<Answer> {
+  const { clock } = deps
+  const deadlineMs = request.connection.receivedMs + ATTEMPTS_MS
+  const bytes = frameOf(request, 0)
+  const rank = ({ isDown, isMaster }: ReplicaSet): number => 2 * Number(isDown) + Number(!isMaster)
+  const failures: Answer[] = []
+  for (const replicaSet of replicaSets.toSorted((a, b) => rank(a) - rank(b))) {
+    if (failures.length > 0 && clock.monotonicMs() >= deadlineMs) break
+    const answer = await ask(deps, request, bytes, replicaSet)
+    if (answer.code === ResponseCode.SUCCESS) return answer
+    failures.push(answer)
+  }
+  return failureOf(deps, failures)
+}
+
+/** Asks the brokers of the topic that the body names, because their settings decide the response. */
+async function askAboutTopic<T>(
+  deps: GroupDeps,
+  request: Request<unknown>,
+  codec: BodyCodec<T>,
+  topicOf: (body: T) => string,
+): Promise<Answer> {
+  const body = decodeBody(codec, request.body)
+  if (isMalformed(body)) return refuse(ResponseCode.SYSTEM_ERROR, `${body.code}: ${body.detail}`)
+  const route = await lookUpRoute(deps.remote, new Map([['topic', topicOf(body)]]))
+  const { all } = deps.directory
+  const names = new Set(
+    'code' in route ? [] : route.brokerDatas.map(({ brokerName }) => brokerName),
+  )
+  const ofTopic = all.filter(({ name }) => names.has(name))
+  return askInTurn(deps, request, ofTopic.length > 0 ? ofTopic : all)
+}
+
+function ask(
+  deps: GroupDeps,
+  request: Request<unknown>,
+  bytes: Buffer,
+  to: ReplicaSet,
+): Promise<Answer> {
+  const { code, connection, opaque, serializeType, version } = request
+  if (!connection.open) return Promise.resolve(NO_BROKER)
+  const facts = { code, isOneway: false, opaque, serializeType, version }
+  return deps.sessionOf(connection).linkTo(to).ask(facts, bytes)
+}
+
+/** Prefers a broker's own response, which says more than an outage of another. */
+function failureOf({ refusals }: GroupDeps, failures: readonly Answer[]): Answer {
+  const answer = failures.find((one) => !isRefusal(one)) ?? failures[0] ?? NO_BROKER
+  if (isRefusal(answer)) refusals.count(answer)
+  return answer
+}
+
+function isRefusal(answer: Answer): answer is Refusal {
+  return 'reason' in answer
+}
+
+/** Encodes a request again. A signature covers only the fields and the body, so it stays valid. */
+function frameOf(request: Request<unknown>, flag: number): Buffer {
+  const { body, code, fields, language, opaque, serializeType, version } = request
+  return encodeFrame({ body, code, fields, flag, language, opaque, serializeType, version })
+}

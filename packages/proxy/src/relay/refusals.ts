@@ -1,0 +1,64 @@
+import { type Frame, LanguageCode, RequestCode, ResponseCode, Version } from '@apogee/protocol'
+import { type Answer, type Connection, refuse } from '@apogee/remoting'
+
+/** Why the proxy has not relayed a request. It is a label of a metric, and in upper case the code in the remark. */
+export type RefusalReason =
+  | 'request_not_served'
+  | 'broker_not_named'
+  | 'broker_unavailable'
+  | 'not_admitted'
+  | 'memory_full'
+  | 'stopping'
+
+/** Clients retry SERVICE_NOT_AVAILABLE on another broker, but give up after the other two codes. */
+const CODES: Readonly<Record<RefusalReason, number>> = {
+  request_not_served: ResponseCode.REQUEST_CODE_NOT_SUPPORTED,
+  broker_not_named: ResponseCode.INVALID_PARAMETER,
+  broker_unavailable: ResponseCode.SERVICE_NOT_AVAILABLE,
+  not_admitted: ResponseCode.SERVICE_NOT_AVAILABLE,
+  memory_full: ResponseCode.SERVICE_NOT_AVAILABLE,
+  stopping: ResponseCode.SERVICE_NOT_AVAILABLE,
+}
+
+export interface Refusal extends Answer {
+  readonly reason: RefusalReason
+}
+
+export type RefusedRequest = Pick<
+  Frame,
+  'code' | 'isOneway' | 'opaque' | 'serializeType' | 'version'
+>
+
+export function refusal(reason: RefusalReason, text: string): Refusal {
+  return { ...refuse(CODES[reason], `[PROXY_${reason.toUpperCase()}] ${text}`), reason }
+}
+
+export const STOPPING: Refusal = refusal('stopping', 'the proxy is stopping: retry the request')
+export const NO_BROKER: Refusal = refusal('broker_unavailable', 'the proxy knows no running broker')
+
+/** Counts the proxy's own refusals, and sends them. */
+export class Refusals {
+  readonly counts: Map<RefusalReason, number> = new Map()
+
+  count({ reason }: Refusal): void {
+    this.counts.set(reason, (this.counts.get(reason) ?? 0) + 1)
+  }
+
+  send(client: Connection, request: RefusedRequest, answer: Refusal): void {
+    this.count(answer)
+    if (request.isOneway) return
+    const sent = mistakesRefusal(client, request)
+      ? { ...answer, code: ResponseCode.SUCCESS }
+      : answer
+    client.answer(request.opaque, request.serializeType, sent)
+  }
+}
+
+/**
+ * Java 4 takes every refusal of an offset query for "the group has no offset", and would start at the end of the queue.
+ * A success without an offset makes it fail, and ask again in the next rebalance.
+ */
+function mistakesRefusal(client: Connection, { code, version }: RefusedRequest): boolean {
+  if (code !== RequestCode.QUERY_CONSUMER_OFFSET) return false
+  return client.peerLanguage === LanguageCode.JAVA && version < Version.V5_0_0
+}
