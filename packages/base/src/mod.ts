@@ -20,10 +20,21 @@ export { LimitedLog } from './limited-log.ts'
 export { type Logger, silentLogger, type UserLogger } from './logger.ts'
 export { insert } from './maps.ts'
 export type { MetricSample } from './metric-sample.ts'
+export { MultiMap } from './multi-map.ts'
 export { Prng } from './prng.ts'
 export { RingQueue } from './ring-queue.ts'
 export { asksForProtection, isPlaceholder } from './security-settings.ts'
-export { forEachSteps, lazyMap, mapSteps, runSteps, type Steps, sortSteps } from './steps.ts'
+export {
+  batches,
+  forEachSteps,
+  inBatches,
+  lazyMap,
+  mapSteps,
+  runSteps,
+  type Steps,
+  sortSteps,
+  weigh,
+} from './steps.ts'
 export {
   copyWords,
   findByte,

@@ -62,3 +62,32 @@ export function* mapSteps<T, U>(items: Iterable<T>, convert: (item: T) => U): St
   yield* forEachSteps(items, (item) => converted.push(convert(item)))
   return converted
 }
+
+/** Counts work that cannot be interrupted as `steps` steps, so that a slice holds less of it. */
+export function* weigh(steps: number): Steps {
+  for (let step = 0; step < steps; step++) yield
+}
+
+/** Yields the items in lists of at most `size`. No item is read before the previous list has been used. */
+export function* batches<T>(items: Iterable<T>, size: number): Generator<T[]> {
+  let batch: T[] = []
+  for (const item of items) {
+    if (batch.push(item) < size) continue
+    yield batch
+    batch = []
+  }
+  if (batch.length > 0) yield batch
+}
+
+/** Passes the items to `take` in lists of at most `size`. Each full list counts as `steps` steps. */
+export function* inBatches<T>(
+  items: Iterable<T>,
+  size: number,
+  take: (batch: T[]) => void,
+  steps = 1,
+): Steps {
+  for (const batch of batches(items, size)) {
+    take(batch)
+    if (batch.length === size) yield* weigh(steps)
+  }
+}
