@@ -440,6 +440,10 @@ export class MessageStore {
     return this.openParts.queues.topicNames().lite
   }
 
+  liteQueuesOf(topic: string): string[] {
+    return this.openParts.queues.topicNames().liteByTopic.get(topic)
+  }
+
   queuesOf(topic: string): number[] {
     return this.openParts.queues.queuesOf(topic)
   }

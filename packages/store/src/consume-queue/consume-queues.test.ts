@@ -405,3 +405,18 @@ test('a queue without files is looked up on disk only once, and is found after i
   queues.queue('new', 2).put(0, 5000, 100, 0)
   deepEqual(found('new'), [2])
 })
+
+test('a topic that has no folder costs no system call once the topics are listed', (t) => {
+  const world = makeWorld(60)
+  const queues = openQueues(world)
+  queues.topicNames()
+  const calls = (['exists', 'list'] as const).map((name) => t.mock.method(world.disk, name).mock)
+  deepEqual(
+    [queues.find('a', 0), queues.queuesOf('b'), queues.queue('c', 0).maxOffset],
+    [null, [], 0],
+  )
+  deepEqual(
+    calls.map((call) => call.callCount()),
+    [0, 0],
+  )
+})

@@ -151,6 +151,10 @@ export class ConsumeQueues {
     if (queue !== null) return queue
     if (this.absent.has(topic, queueId)) return null
     checkTopic(topic)
+    if (this.lacksFolder(topic)) {
+      this.absent.add(topic, queueId, () => false)
+      return null
+    }
     if (this.context.isStale(topic)) return null
     const { disk, options } = this.context
     if (disk.exists(this.context.folderOf(topic, queueId))) return this.load(topic, queueId)
@@ -432,7 +436,7 @@ export class ConsumeQueues {
     const queue = new ConsumeQueue(topic, queueId, this.serial++, this.context)
     queue.recordsFrom = this.deletedEnds.get(topic) ?? 0
     // If the topic is being deleted, the files on disk still belong to the deleted one.
-    if (!this.context.isStale(topic)) {
+    if (!this.context.isStale(topic) && !this.lacksFolder(topic)) {
       const range = readRange(this.context, topic, queueId)
       if (range.junk) clearTail(this.context, topic, queueId, range)
       queue.adopt(range)
@@ -456,8 +460,13 @@ export class ConsumeQueues {
     queue.waiter?.deleted?.()
   }
 
+  /** Saves the system calls for a topic that has never had a queue. */
+  private lacksFolder(topic: string): boolean {
+    return this.isListed && !this.names.all.has(topic)
+  }
+
   private queuesOnDisk(topic: string): number[] {
-    if (this.context.isStale(topic)) return []
+    if (this.context.isStale(topic) || this.lacksFolder(topic)) return []
     return this.context.disk
       .list(`${this.context.options.folder}/${topic}`)
       .map(queueOfName)

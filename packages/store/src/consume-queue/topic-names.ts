@@ -1,18 +1,22 @@
-import { isLiteQueue } from '@apogee/protocol'
+import { MultiMap } from '@apogee/base'
+import { isLiteQueue, topicOfLiteQueue } from '@apogee/protocol'
 
 /** The topics that have a folder or a loaded queue. A topic whose folder is empty is among them. */
 export class TopicNames {
   readonly all: Set<string> = new Set()
   /** The queue names of lite topics. */
   readonly lite: Set<string> = new Set()
+  readonly liteByTopic: MultiMap<string> = new MultiMap()
 
   add(topic: string): void {
     this.all.add(topic)
-    if (isLiteQueue(topic)) this.lite.add(topic)
+    if (!isLiteQueue(topic)) return
+    this.lite.add(topic)
+    this.liteByTopic.add(topicOfLiteQueue(topic), topic)
   }
 
   delete(topic: string): void {
     this.all.delete(topic)
-    this.lite.delete(topic)
+    if (this.lite.delete(topic)) this.liteByTopic.delete(topicOfLiteQueue(topic), topic)
   }
 }
