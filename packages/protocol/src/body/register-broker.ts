@@ -1,8 +1,9 @@
-import { constants, crc32, deflateSync, inflateSync } from 'node:zlib'
+import { crc32, inflateSync } from 'node:zlib'
 import { type Decoded, Malformed, readInt32, runSteps, type Steps, writeInt32 } from '@apogee/base'
 import { VersionGate } from '../code/version.ts'
 import { decodeBodySteps, encodeBodySteps } from './body-steps.ts'
 import { type BodyCodec, decodeBody, encodeBody, list, mapOf, record, text } from './codec.ts'
+import { deflateSteps } from './deflate-steps.ts'
 import { TopicQueueMappingDetail, TopicQueueMappingInfo } from './queue-mapping.ts'
 import {
   DataVersion,
@@ -50,6 +51,9 @@ export const PARTIAL_REGISTRATION = 'partial'
 export const ROUTE_STATE = 'routeState'
 export const TOPICS_IGNORED = 'ignored'
 
+/** Small buffers that are joined in one step. */
+const PARTS_MAX = 1000
+
 const FilterServers: BodyCodec<string[]> = list(text())
 
 /**
@@ -76,11 +80,13 @@ export function* encodeRegisterBrokerSteps(
 ): Steps<Buffer> {
   if (!compressed) return yield* encodeBodySteps(RegisterBrokerBody, body)
   const wrapper = body.topicConfigSerializeWrapper
+  const joined: Buffer[] = []
   const parts: Buffer[] = []
   addSized(parts, encodeBody(DataVersion, wrapper.dataVersion))
   addInt(parts, wrapper.topicConfigTable.size)
   for (const topic of wrapper.topicConfigTable.values()) {
     addSized(parts, Buffer.from(encodeTopicConfigText(topic)))
+    if (parts.length >= PARTS_MAX) joined.push(Buffer.concat(parts.splice(0)))
     yield
   }
   addSized(parts, encodeBody(FilterServers, body.filterServerList))
@@ -88,7 +94,7 @@ export function* encodeRegisterBrokerSteps(
   for (const mapping of wrapper.topicQueueMappingInfoMap.values()) {
     addSized(parts, encodeBody(TopicQueueMappingInfo, mapping))
   }
-  return deflateSync(Buffer.concat(parts), { level: constants.Z_BEST_COMPRESSION })
+  return yield* deflateSteps(Buffer.concat([...joined, ...parts]))
 }
 
 function addInt(parts: Buffer[], value: number): void {
