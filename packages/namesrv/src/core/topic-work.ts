@@ -2,6 +2,8 @@ import { RingQueue, type Steps } from '@apogee/base'
 
 /** Steps that a change may run before it returns. */
 const STEPS_AT_ONCE = 1000
+/** Changes that may wait. None can be dropped, so one more makes `add` finish the oldest without interruption. */
+export const JOBS_MAX = 10_000
 
 /**
  * Applies changes of the topic table in their order. A small change is complete when `add` returns, unless a large one is
@@ -18,6 +20,7 @@ export class TopicWork {
   add(job: Steps): void {
     if (this.current !== null) {
       this.jobs.push(job)
+      while (this.jobs.size > JOBS_MAX) this.step()
       return
     }
     this.current = job
