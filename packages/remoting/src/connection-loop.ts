@@ -28,6 +28,8 @@ const FEW_CONNECTIONS = 256
 const CLOSES_PER_TURN = 32
 /** The first request is usually a heartbeat, which joins groups and may create retry topics. */
 const FIRST_REQUESTS_PER_TURN = 16
+/** Long turns would delay sends, and Node.js accepts only one connection in each. */
+const READS_PER_TURN = 64
 
 interface ConnectionLoopDeps {
   env: Pick<Env, 'clock'>
@@ -78,6 +80,9 @@ export class ConnectionLoop implements ConnectionHost {
   private readonly checks = new ConnectionChecks(this.connections)
   private readonly closes: TurnQueue
   private readonly firstRequests: TurnQueue
+  private readonly reads: TurnQueue
+  /** The connections whose input waits in `firstRequests` or `reads`. */
+  private readonly deferred = new Set<Connection>()
   private readonly flushList: Connection[] = []
   /** Whether `flushAll` is sure to run by the end of the current event, so that nobody has to schedule it. */
   private flushComes = false
@@ -102,6 +107,7 @@ export class ConnectionLoop implements ConnectionHost {
     this.errorLog = deps.log
     this.closes = new TurnQueue(this.clock, CLOSES_PER_TURN)
     this.firstRequests = new TurnQueue(this.clock, FIRST_REQUESTS_PER_TURN)
+    this.reads = new TurnQueue(this.clock, READS_PER_TURN)
     this.liveness = deps.liveness
     this.memory = deps.memory ?? new PeerMemory()
     this.memory.join(this.connections)
@@ -144,7 +150,7 @@ export class ConnectionLoop implements ConnectionHost {
 
   received(connection: Connection, bytes: Buffer, lent: boolean): void {
     this.watch(connection)
-    if (connection.input.frames === 0) this.admitNew(connection)
+    if (this.connections.size > FEW_CONNECTIONS) this.admit(connection)
     this.flushComes = true
     try {
       this.inbound.receive(connection, bytes, lent)
@@ -177,7 +183,12 @@ export class ConnectionLoop implements ConnectionHost {
     this.closings.set(reason, (this.closings.get(reason) ?? 0) + 1)
   }
 
-  socketClosed(finish: () => void): void {
+  socketClosed(connection: Connection, closed: () => void): void {
+    const finish = (): void => {
+      // A client may close right after a one-way request.
+      this.serveDeferred(connection)
+      closed()
+    }
     if (this.connections.size <= FEW_CONNECTIONS || this.closes.admit()) finish()
     else this.closes.defer(finish)
   }
@@ -208,16 +219,21 @@ export class ConnectionLoop implements ConnectionHost {
     this.flushing = false
   }
 
-  /** Makes the input of a new connection wait if this turn has served enough of them. */
-  private admitNew(connection: Connection): void {
+  /** Makes the input of a connection wait if this turn has served enough others. Producers never wait here. */
+  private admit(connection: Connection): void {
     const { input } = connection
-    if (input.queued || this.connections.size <= FEW_CONNECTIONS) return
-    if (this.firstRequests.admit()) return
+    if (input.queued || connection.hasSent) return
+    const isNew = input.frames === 0
+    if (!isNew && !this.pausesPeers) return
+    const queue = isNew ? this.firstRequests : this.reads
+    if (queue.admit()) return
     input.queued = true
-    this.firstRequests.defer(() => {
-      input.queued = false
-      this.wake(connection)
-    })
+    this.deferred.add(connection)
+    queue.defer(() => this.serveDeferred(connection))
+  }
+
+  private serveDeferred(connection: Connection): void {
+    if (this.deferred.delete(connection)) this.inbound.serve(connection)
   }
 
   private watch(connection: Connection): void {

@@ -1,9 +1,10 @@
-import { ApogeeError, type Logger } from '@apogee/base'
+import { ApogeeError, type Logger, type Steps, weigh } from '@apogee/base'
 import {
   discardSocket,
   type Env,
   type Listener,
   type ListenOptions,
+  runInSlices,
   type Socket,
 } from '@apogee/env'
 import { LanguageCode, SerializeType } from '@apogee/protocol'
@@ -21,6 +22,7 @@ import type { UnsupportedCodes } from './requests/unsupported-codes.ts'
 
 /** Interval at which a stopping server looks for connections that can be closed. */
 const STOP_POLL_MS = 5
+const CLOSE_STEPS = 8
 
 interface RemotingServerDeps {
   env: Pick<Env, 'clock' | 'net'>
@@ -139,7 +141,6 @@ export class RemotingServer {
     this.closeListener()
     this.refusals?.closeAll()
     const untilMs = this.loop.clock.monotonicMs() + graceMs
-    for (const connection of this.loop.connections) connection.pause(Pause.STOPPING)
     if (this.loop.connections.size === 0) return
     await new Promise<void>((resolve) => {
       this.allGone = resolve
@@ -148,13 +149,19 @@ export class RemotingServer {
   }
 
   private closeIdle(untilMs: number): void {
-    const late = this.loop.clock.monotonicMs() >= untilMs
+    const { clock, connections } = this.loop
+    runInSlices(clock, this.pauseAndClose(clock.monotonicMs() >= untilMs), () => {
+      if (connections.size > 0) clock.after(STOP_POLL_MS, () => this.closeIdle(untilMs))
+    })
+  }
+
+  private *pauseAndClose(isLate: boolean): Steps {
     for (const connection of this.loop.connections) {
-      if (late) connection.abort('stopped_late')
+      connection.pause(Pause.STOPPING)
+      if (isLate) connection.abort('stopped_late')
       else if (!this.loop.busy(connection)) connection.close('stopped')
+      yield* weigh(CLOSE_STEPS)
     }
-    if (this.loop.connections.size === 0) return
-    this.loop.clock.after(STOP_POLL_MS, () => this.closeIdle(untilMs))
   }
 
   /** Takes a connection. Besides the listener of `start`, the owner of a port with several protocols calls this. */

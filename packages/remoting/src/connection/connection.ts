@@ -54,7 +54,7 @@ export interface ConnectionHost {
   /** Passes a frame to its handler. */
   handle(frame: Frame, connection: Connection): void
   /** Calls `finish` for a socket that has closed, at once or in a later turn. */
-  socketClosed(finish: () => void): void
+  socketClosed(connection: Connection, finish: () => void): void
   /** Forgets a connection whose socket is closed. */
   gone(connection: Connection): void
   /** Logs an error that a callback threw. */
@@ -118,6 +118,8 @@ export class Connection extends ConnectionMemory {
   /** The LanguageCode of the peer's last request, and the last code that a FrameHandler has served; initially −1. */
   peerLanguage = -1
   lastHotCode = -1
+  /** Whether the peer has sent a message over this connection. */
+  hasSent = false
   /** Whether the peer is behind a load balancer or a relay, so that the socket's address must give it no privileges. */
   isIndirect = false
   /** Whether the peer is behind a proxy, which keeps its connection and its requests during a failover. */
@@ -170,7 +172,7 @@ export class Connection extends ConnectionMemory {
       data: (bytes) => host.received(this, bytes, false),
       lent: (bytes) => host.received(this, bytes, true),
       drained: () => this.drained(),
-      closed: (error) => host.socketClosed(() => this.finish(error)),
+      closed: (error) => host.socketClosed(this, () => this.finish(error)),
     }
   }
 

@@ -86,6 +86,13 @@ export class Inbound {
     this.clock.soon(this.takeTurn)
   }
 
+  /** Handles the waiting frames of a connection that its owner has marked as queued. */
+  serve(connection: Connection): void {
+    connection.input.queued = false
+    if (this.running) this.enqueue(connection)
+    else this.run(connection, this.clock.monotonicMs())
+  }
+
   get size(): number {
     return this.waiting.size
   }
@@ -186,6 +193,7 @@ export class Inbound {
   }
 
   private handle(frame: Frame, connection: Connection, nowMs: number): number {
+    connection.hasSent ||= this.dispatcher.isSend(frame)
     const ageMs = nowMs - connection.input.arrivedMs
     if (ageMs > this.ageLimitMinMs) {
       const limitMs = this.dispatcher.ageLimitMs(frame)
