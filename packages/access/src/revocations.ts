@@ -1,4 +1,5 @@
-import type { Clock } from '@apogee/env'
+import type { Steps } from '@apogee/base'
+import { type Clock, runInSlices } from '@apogee/env'
 import { type Caller, mayConsume } from '@apogee/remoting'
 
 /** Whether a change has invalidated the credential of a caller, or its permission to consume `topics` as `group`. */
@@ -11,6 +12,7 @@ export type IsRevoked = (caller: Caller, group?: string, topics?: readonly strin
 export class Revocations {
   private readonly clock: Clock
   private readonly listeners: ((isRevoked: IsRevoked) => void)[] = []
+  private readonly scans: ((isRevoked: IsRevoked) => Steps)[] = []
   /** The users that have changed in this turn. Null stands for all users. */
   private changed = new Set<string | null>()
 
@@ -20,6 +22,11 @@ export class Revocations {
 
   onCheck(listener: (isRevoked: IsRevoked) => void): void {
     this.listeners.push(listener)
+  }
+
+  /** Like `onCheck`, for state that grows with the number of clients. */
+  onScan(scan: (isRevoked: IsRevoked) => Steps): void {
+    this.scans.push(scan)
   }
 
   /** Calls the listeners after this turn, so that they see no intermediate state of a change with several steps. */
@@ -35,5 +42,6 @@ export class Revocations {
       (changed.has(null) || changed.has(caller.user) || changed.has(caller.signer ?? null)) &&
       !(group === undefined ? caller.isValid() : mayConsume(caller, group, topics))
     for (const listener of this.listeners) listener(isRevoked)
+    for (const scan of this.scans) runInSlices(this.clock, scan(isRevoked), () => {})
   }
 }

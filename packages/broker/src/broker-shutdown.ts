@@ -92,7 +92,8 @@ export class BrokerShutdown {
     // Answer parked pulls before the servers stop: a server does not count them as work in flight, and would close their
     // connections unanswered.
     services.longPolling.stop()
-    await new Promise<void>((resolve) => clock.soon(resolve))
+    do await new Promise<void>((resolve) => clock.soon(resolve))
+    while (services.longPolling.isResuming)
     const leftMs = Math.max(0, untilMs - clock.monotonicMs())
     await Promise.all(this.deps.servers.map((server) => server.stop(leftMs)))
     services.stats.stop()

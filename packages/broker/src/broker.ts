@@ -157,7 +157,7 @@ export class Broker {
       const haPort = ha.raft ? 0 : await startReplication(ha, this.config, store.replication)
       const { env, keepConfig, log, machine = {} } = this.deps
       const handlerDeps = { env, log, machine, fastPort: () => this.openFastPort, keepConfig }
-      enforceRevocations(services)
+      enforceRevocations(services, env.clock)
       const handlers = allHandlers(services, handlerDeps)
       const proxying = { config: this.config, env, server: () => this.servers[0]! }
       handlers.push(this.events.handler, this.recorder!.handler, proxyConnectionHandler(proxying))

@@ -1,6 +1,6 @@
 import { auditedFields } from '@apogee/access'
 import { isMalformed, lazyMap } from '@apogee/base'
-import { type Clock, TimeSlices } from '@apogee/env'
+import { type Clock, inSlices, TimeSlices } from '@apogee/env'
 import {
   ApogeeRequestCode,
   CreateTopicListRequestBody,
@@ -46,7 +46,11 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { TableFile } from '../persist/table-file.ts'
-import { answerDeletionRecords } from '../replication/deletion-records.ts'
+import {
+  answerDeletionRecords,
+  DELETION_RECORDS_FIELD,
+  type DeletionRow,
+} from '../replication/deletion-records.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { TO_CREATE_TOPICS, TO_DELETE_TOPICS } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -60,6 +64,7 @@ import { withDeletions } from '../topic/topic-deletions.ts'
 import { bodyOf, whenSaved } from './admin-common.ts'
 import { deleteList, MASTER_CHANGED } from './delete-list.ts'
 import type { FenceLog } from './fence/fence-log.ts'
+import { Listings } from './listings.ts'
 import { type TableFormat, TableSnapshots } from './table-snapshots.ts'
 
 export interface TopicAdminDeps {
@@ -101,6 +106,7 @@ const TOPIC_FORMAT: TableFormat<TopicConfig> = {
  */
 export function topicAdminHandlers(deps: TopicAdminDeps): Handler[] {
   const snapshots = new TableSnapshots(deps.topics, TOPIC_FORMAT, deps)
+  const deletions = new Listings<DeletionRow>(deps.clock)
   return [
     handler({
       code: RequestCode.UPDATE_AND_CREATE_TOPIC,
@@ -125,7 +131,9 @@ export function topicAdminHandlers(deps: TopicAdminDeps): Handler[] {
       polledBySlaves: true,
       header: GetAllTopicConfigRequestHeader,
       handle: (request) =>
-        answerDeletionRecords(request.fields, deps) ?? allTopics(deps, snapshots, request),
+        request.fields.has(DELETION_RECORDS_FIELD)
+          ? answerDeletionRecords(request, deps, deletions)
+          : allTopics(deps, snapshots, request),
     }),
     ...deletionHandlers(deps),
     handler({
@@ -294,7 +302,7 @@ async function allTopics(
 ): Promise<Answer> {
   const { dataVersion, topicSeq: first, maxTopicNum: max } = request.header
   const answer = await snapshots.answer(request, { dataVersion, first, max })
-  return withDeletions(request.fields, answer, deps)
+  return await inSlices(deps.clock, withDeletions(request.fields, answer, deps))
 }
 
 function updateTopics(deps: TopicAdminDeps, body: Buffer): Answer | Promise<Answer> {

@@ -145,11 +145,13 @@ export class ConsumerManager {
     this.remove(group, connection, notify)
   }
 
-  revoke(isRevoked: IsRevoked): void {
+  *revoke(isRevoked: IsRevoked): Steps {
     for (const [group, { channels }] of this.groups) {
-      for (const [connection, { grant }] of channels)
+      for (const [connection, { grant }] of channels) {
         if (grant && isRevoked(grant.caller, group, grant.topics))
           this.unregister(group, connection, true)
+        yield
+      }
     }
   }
 

@@ -123,11 +123,12 @@ export class ProducerManager {
     this.remove(group, connection)
   }
 
-  revoke(isRevoked: IsRevoked): void {
+  *revoke(isRevoked: IsRevoked): Steps {
     for (const [group, channels] of this.groups) {
       for (const [connection, { callers }] of channels) {
         for (const [user, caller] of callers) if (isRevoked(caller)) callers.delete(user)
         if (callers.size === 0) this.unregister(group, connection)
+        yield
       }
     }
   }

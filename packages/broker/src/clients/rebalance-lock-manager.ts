@@ -1,7 +1,8 @@
 import type { IsRevoked } from '@apogee/access'
-import type { Steps } from '@apogee/base'
+import { type Steps, weigh } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { Caller } from '@apogee/remoting'
+import { LockTable } from './lock-table.ts'
 
 /** One queue of a topic on a broker, which is the unit that clients lock. */
 export interface LockedQueue {
@@ -26,6 +27,8 @@ interface LockEntry {
   caller?: Caller | undefined
   request?: LockRequest | undefined
 }
+
+export type Locks = LockTable<LockEntry>
 
 /** Identifies a request. Clients number their requests in the order in which they make them. */
 export interface LockRequest {
@@ -58,8 +61,7 @@ export class RebalanceLockManager {
   private readonly clock: Clock
   private readonly lockMaxLiveMs: number
   private readonly locksMax: number
-  private readonly groups = new Map<string, Map<string, LockEntry>>()
-  private count = 0
+  private table: Locks = new LockTable()
   /** Set on the master of a Raft group. */
   private log: LockLog | null = null
 
@@ -70,30 +72,39 @@ export class RebalanceLockManager {
   }
 
   get size(): number {
-    return this.count
+    return this.table.size
+  }
+
+  private get groups(): Locks['groups'] {
+    return this.table.groups
   }
 
   /**
-   * Begins to give locks as the master of a Raft group. `owners` are the clients that hold queues according to the log, by
-   * group and queue. It is not known when they have renewed their locks, so they get the whole time to do it again.
+   * Returns the locks with which the master of a Raft group begins. `owners` are the clients that hold queues according to
+   * the log, by group and queue. It is not known when they have renewed their locks, so they get the whole time again.
    */
-  lead(owners: ReadonlyMap<string, ReadonlyMap<string, string>>, log: LockLog): void {
-    this.follow()
-    this.log = log
+  *inherit(owners: ReadonlyMap<string, ReadonlyMap<string, string>>): Steps<Locks> {
+    const table: Locks = new LockTable()
     const updatedMs = this.clock.monotonicMs()
     for (const [group, queues] of owners) {
-      const locks = new Map<string, LockEntry>()
-      for (const [key, clientId] of queues) locks.set(key, { clientId, updatedMs, recordEnd: 0 })
-      this.groups.set(group, locks)
-      this.count += locks.size
+      for (const [key, clientId] of queues) {
+        table.add(group, key, { clientId, updatedMs, recordEnd: 0 })
+        yield
+      }
     }
+    return table
+  }
+
+  /** Begins to give locks as the master of a Raft group. */
+  lead(inherited: Locks, log: LockLog): void {
+    this.table = inherited
+    this.log = log
   }
 
   /** Forgets all locks, because another broker of the group is the master and gives them. */
   follow(): void {
     this.log = null
-    this.groups.clear()
-    this.count = 0
+    this.table = new LockTable()
   }
 
   groupNames(): Iterable<string> {
@@ -130,7 +141,7 @@ export class RebalanceLockManager {
     const recordEnd = this.log.write(group, [...taken], clientId)
     if (recordEnd === -1) {
       // The next master would not know these locks, so they are not given.
-      this.drop(group, taken)
+      this.table.delete(group, taken)
       return held.filter((queue) => !taken.has(keyOf(queue)))
     }
     const locks = this.groups.get(group)!
@@ -169,17 +180,18 @@ export class RebalanceLockManager {
       if (lock?.clientId === clientId && !isOvertaken(oneway, lock.request)) freed.add(key)
     }
     if (freed.size === 0) return
-    this.drop(group, freed)
+    this.table.delete(group, freed)
     // Without the record, the next master keeps these queues for the client until the locks expire.
     this.log?.write(group, [...freed], null)
   }
 
-  revoke(isRevoked: IsRevoked): void {
+  *revoke(isRevoked: IsRevoked): Steps {
     for (const [group, locks] of this.groups) {
       this.release(group, (key) => {
         const { caller } = locks.get(key)!
         return caller !== undefined && isRevoked(caller, group, key.split('@', 1))
       })
+      yield* weigh(1 + locks.size)
     }
   }
 
@@ -190,7 +202,7 @@ export class RebalanceLockManager {
 
   /** Frees the queues of a deleted topic. */
   releaseTopic(topic: string): void {
-    for (const group of this.groups.keys())
+    for (const group of this.table.groupsOf(topic))
       this.release(group, (key) => key.startsWith(`${topic}@`))
   }
 
@@ -216,22 +228,15 @@ export class RebalanceLockManager {
         if (this.isExpired(entry, nowMs)) expired.push(key)
       if (expired.length === 0) continue
       // Without the record, the next master would take these locks for valid ones: try again later.
-      if (this.log?.write(group, expired, null) !== -1) this.drop(group, expired)
+      if (this.log?.write(group, expired, null) !== -1) this.table.delete(group, expired)
     }
   }
 
   private release(group: string, isMeant: (key: string) => boolean): void {
     const freed = [...(this.groups.get(group)?.keys() ?? [])].filter(isMeant)
     if (freed.length === 0) return
-    this.drop(group, freed)
+    this.table.delete(group, freed)
     this.log?.write(group, freed, null)
-  }
-
-  private drop(group: string, keys: Iterable<string>): void {
-    const locks = this.groups.get(group)
-    if (locks === undefined) return
-    for (const key of keys) if (locks.delete(key)) this.count--
-    if (locks.size === 0) this.groups.delete(group)
   }
 
   /** Adds the queue to `taken` when it has a new owner. */
@@ -242,8 +247,7 @@ export class RebalanceLockManager {
     nowMs: number,
     taken: Set<string>,
   ): boolean {
-    let locks = this.groups.get(group)
-    const entry = locks?.get(key)
+    const entry = this.groups.get(group)?.get(key)
     if (entry !== undefined) {
       if (entry.clientId !== clientId && !this.isExpired(entry, nowMs)) return false
       if (entry.clientId !== clientId) taken.add(key)
@@ -251,13 +255,8 @@ export class RebalanceLockManager {
       entry.updatedMs = nowMs
       return true
     }
-    if (this.count >= this.locksMax) return false
-    if (locks === undefined) {
-      locks = new Map()
-      this.groups.set(group, locks)
-    }
-    locks.set(key, { clientId, updatedMs: nowMs, recordEnd: 0 })
-    this.count++
+    if (this.table.size >= this.locksMax) return false
+    this.table.add(group, key, { clientId, updatedMs: nowMs, recordEnd: 0 })
     taken.add(key)
     return true
   }

@@ -67,7 +67,7 @@ export class RecentProducers implements ProducerChannels {
     return this.recent.findChannel(clientId)
   }
 
-  revoke(isRevoked: IsRevoked): void {
-    this.recent.revoke(isRevoked)
+  revoke(isRevoked: IsRevoked): Steps {
+    return this.recent.revoke(isRevoked)
   }
 }

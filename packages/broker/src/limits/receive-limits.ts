@@ -22,8 +22,11 @@ export class ReceiveLimits {
   constructor(groups: SubscriptionGroupManager, clock: Clock) {
     this.groups = groups
     this.clock = clock
-    groups.onChange(() => {
-      for (const [group, limit] of this.limits) {
+    groups.onChange(({ changed, deleted }) => {
+      const named = changed?.map(({ groupName }) => groupName) ?? deleted
+      for (const group of named ?? this.limits.keys()) {
+        const limit = this.limits.get(group)
+        if (limit === undefined) continue
         if (this.of(group) === null) this.limits.delete(group)
         limit.setRate(this.rateOf(group))
       }

@@ -5,6 +5,7 @@ import type { Answer } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { DataVersion, type DataVersionFields } from '../versions/data-version.ts'
 import { DeliveryHistory } from './delivery-history.ts'
+import { GroupTable } from './group-table.ts'
 import type { OffsetBounds } from './offset-bounds.ts'
 import { QueueOffsets } from './queue-offsets.ts'
 
@@ -101,10 +102,10 @@ export class ConsumerOffsetManager {
   /** Offsets from before the start that were not compared with the ends of their queues yet. */
   private readonly unfitted = new Set<QueueOffsets>()
   /** The offset after the last pull of each queue. In memory only; for figures of lag. */
-  private readonly pulled: OffsetTable = new Map()
+  private readonly pulled = new GroupTable<QueueOffsets>()
   private pulledCount = 0
   /** Offsets that were reset and that no consumer has picked up yet. */
-  private readonly reset: OffsetTable = new Map()
+  private readonly reset = new GroupTable<QueueOffsets>()
   private count = 0
   private changes = 0
   private readonly createdMs: number
@@ -157,8 +158,11 @@ export class ConsumerOffsetManager {
     this.beforeCommit?.(offsets)
     if (offsets.set(queueId, offset)) this.count++
     offsets.movedMs ??= new QueueOffsets()
-    if (offset !== before) offsets.movedMs.set(queueId, this.clock.monotonicMs())
-    this.changed()
+    // Idle consumers repeat their offsets with every pull, which must not cause a save of the whole table.
+    if (offset !== before) {
+      offsets.movedMs.set(queueId, this.clock.monotonicMs())
+      this.changed()
+    }
     this.onCommit?.(group, topic, queueId, offset, before)
     return true
   }
@@ -175,7 +179,7 @@ export class ConsumerOffsetManager {
    */
   queryOffset(group: string, topic: string, queueId: number): number {
     if (this.reset.size > 0 && this.config.values.useServerSideResetOffset) {
-      const offset = find(this.reset, topic, group)?.get(queueId) ?? -1
+      const offset = this.reset.get(topic, group)?.get(queueId) ?? -1
       if (offset !== -1) return offset
     }
     return this.queryOffsets(group, topic)?.get(queueId) ?? -1
@@ -191,17 +195,17 @@ export class ConsumerOffsetManager {
 
   /** Notes where the last pull of a queue has ended. Beyond offsetsMax queues nothing more is noted. */
   commitPullOffset(group: string, topic: string, queueId: number, offset: number): void {
-    let offsets = find(this.pulled, topic, group)
+    let offsets = this.pulled.get(topic, group)
     if (this.pulledCount >= this.config.values.offsetsMax && (offsets?.get(queueId) ?? -1) === -1) {
       return
     }
-    offsets ??= findOrCreate(this.pulled, topic, group)
+    offsets ??= this.pulled.set(topic, group, new QueueOffsets())
     if (offsets.set(queueId, offset)) this.pulledCount++
   }
 
   /** The offset after the last pull of the queue, else `queryOffset`. */
   queryPullOffset(group: string, topic: string, queueId: number): number {
-    const offset = find(this.pulled, topic, group)?.get(queueId) ?? -1
+    const offset = this.pulled.get(topic, group)?.get(queueId) ?? -1
     return offset === -1 ? this.queryOffset(group, topic, queueId) : offset
   }
 
@@ -212,7 +216,8 @@ export class ConsumerOffsetManager {
   assignResetOffset(topic: string, group: string, queueId: number, offset: number): boolean {
     if (queueId < 0 || offset < 0) return false
     if (!this.commitOffset(group, topic, queueId, offset)) return false
-    findOrCreate(this.reset, topic, group).set(queueId, offset)
+    const resets = this.reset.get(topic, group) ?? this.reset.set(topic, group, new QueueOffsets())
+    resets.set(queueId, offset)
     this.onReset?.(group, topic, queueId, offset)
     this.onPending?.(group, topic, queueId, offset)
     return true
@@ -220,17 +225,17 @@ export class ConsumerOffsetManager {
 
   hasOffsetReset(topic: string, group: string, queueId: number): boolean {
     if (this.reset.size === 0) return false
-    return (find(this.reset, topic, group)?.get(queueId) ?? -1) !== -1
+    return (this.reset.get(topic, group)?.get(queueId) ?? -1) !== -1
   }
 
   /** Returns the offset that the group's next pull must be sent to, and forgets it; −1 when there is none. */
   queryThenEraseResetOffset(topic: string, group: string, queueId: number): number {
     if (this.reset.size === 0) return -1
-    const offsets = find(this.reset, topic, group)
+    const offsets = this.reset.get(topic, group)
     const offset = offsets?.get(queueId) ?? -1
     if (offset === -1) return -1
     offsets?.delete(queueId)
-    if (offsets?.size === 0) remove(this.reset, topic, group)
+    if (offsets?.size === 0) this.reset.delete(topic, group)
     this.onPending?.(group, topic, queueId, -1)
     this.onPickedUp?.(group, topic, queueId)
     return offset
@@ -238,12 +243,12 @@ export class ConsumerOffsetManager {
 
   /** The offsets that were reset and that no consumer has picked up. */
   *allResets(): Generator<GroupTopicOffsets> {
-    yield* entriesOf(this.reset)
+    yield* entriesOf(this.reset.topics)
   }
 
   /** Forgets all resets that no consumer has picked up. Their offsets stay committed. */
   forgetResets(): void {
-    this.reset.clear()
+    this.reset.delete(null, null)
   }
 
   whichGroupByTopic(topic: string): string[] {
@@ -296,15 +301,15 @@ export class ConsumerOffsetManager {
 
   cleanOffsetByTopic(topic: string): void {
     for (const group of this.committed.get(topic)?.keys() ?? []) this.removeTable(topic, group)
-    for (const group of this.pulled.get(topic)?.keys() ?? []) this.removePulled(topic, group)
-    this.reset.delete(topic)
+    for (const group of this.pulled.topics.get(topic)?.keys() ?? []) this.removePulled(topic, group)
+    this.reset.delete(topic, null)
     for (const listener of this.deletionListeners) listener(topic, null)
   }
 
   removeOffset(group: string): void {
     for (const topic of this.topicsOf(group)) this.removeTable(topic, group)
-    for (const topic of this.pulled.keys()) this.removePulled(topic, group)
-    for (const topic of this.reset.keys()) remove(this.reset, topic, group)
+    for (const topic of this.pulled.topicsOf(group)) this.removePulled(topic, group)
+    this.reset.delete(null, group)
     for (const listener of this.deletionListeners) listener(null, group)
   }
 
@@ -321,7 +326,7 @@ export class ConsumerOffsetManager {
 
   /** Takes over some entries of a master's table as they are. */
   merge(entries: Iterable<LoadedOffsets>): void {
-    this.load(entries, null)
+    if (!this.put(entries)) return
     this.changes++
     this.onChange()
   }
@@ -338,11 +343,23 @@ export class ConsumerOffsetManager {
 
   /** Adds the entries of a file, and takes over its version. */
   load(entries: Iterable<LoadedOffsets>, version: DataVersionFields | null): void {
-    for (const { topic, group, offsets } of entries) {
-      const table = this.committedOf(topic, group)
-      for (const [queueId, offset] of offsets) if (table.set(queueId, offset)) this.count++
-    }
+    this.put(entries)
     if (version !== null) this.dataVersion.assign(version)
+  }
+
+  /** Returns whether the table has changed. */
+  private put(entries: Iterable<LoadedOffsets>): boolean {
+    let isChanged = false
+    for (const { topic, group, offsets } of entries) {
+      const known = find(this.committed, topic, group)
+      const table = known ?? this.committedOf(topic, group)
+      isChanged ||= known === undefined
+      for (const [queueId, offset] of offsets) {
+        isChanged ||= table.get(queueId) !== offset
+        if (table.set(queueId, offset)) this.count++
+      }
+    }
+    return isChanged
   }
 
   /**
@@ -413,15 +430,15 @@ export class ConsumerOffsetManager {
     const topics = this.topicsByGroup.get(group)!
     topics.delete(topic)
     if (topics.size === 0) this.topicsByGroup.delete(group)
-    remove(this.reset, topic, group)
+    this.reset.delete(topic, group)
     this.changed()
     this.onRemove?.(group, topic, offsets)
     for (const listener of this.deletionListeners) listener(topic, group)
   }
 
   private removePulled(topic: string, group: string): void {
-    this.pulledCount -= find(this.pulled, topic, group)?.size ?? 0
-    remove(this.pulled, topic, group)
+    this.pulledCount -= this.pulled.get(topic, group)?.size ?? 0
+    this.pulled.delete(topic, group)
   }
 
   private changed(): void {
@@ -432,7 +449,7 @@ export class ConsumerOffsetManager {
   }
 }
 
-function* entriesOf(table: OffsetTable): Generator<GroupTopicOffsets> {
+function* entriesOf(table: GroupTable<QueueOffsets>['topics']): Generator<GroupTopicOffsets> {
   for (const [topic, groups] of table) {
     for (const [group, offsets] of groups) yield { topic, group, offsets }
   }

@@ -41,7 +41,8 @@ export class QueueOffsets {
   /** Queue ids with their offsets, ascending for those below 4,096. */
   entries(): [queueId: number, offset: number][] {
     const entries: [number, number][] = []
-    for (const [queueId, offset] of this.dense.entries()) {
+    for (let queueId = 0; queueId < this.dense.length; queueId++) {
+      const offset = this.dense[queueId]!
       if (offset !== -1) entries.push([queueId, offset])
     }
     if (this.sparse !== null) entries.push(...this.sparse)

@@ -1,7 +1,9 @@
-import type { LoadedOffsets } from '../offset/consumer-offset-manager.ts'
+import { lazyMap, type Steps } from '@apogee/base'
+import type { GroupTopicOffsets, LoadedOffsets } from '../offset/consumer-offset-manager.ts'
+import { writeRows } from './table-text.ts'
 
-// A fast path for loading consumerOffset.json at startup. The general decoder builds a Map for each group on each topic,
-// which takes several times the time and memory. This one reads only the exact text that the broker writes:
+// Fast paths for consumerOffset.json, which a busy broker saves every few seconds. The general codec takes several times
+// the time and memory. These write and read only this exact text:
 //
 //     {
 //     	"dataVersion":{ … },
@@ -16,6 +18,26 @@ import type { LoadedOffsets } from '../offset/consumer-offset-manager.ts'
 const TABLE = '\n\t"offsetTable":{'
 /** A JavaScript number may not hold more digits exactly. */
 const DIGITS_MAX = 15
+
+/** Writes the file. `empty` is its text without offsets. */
+export function writeOffsetLines(
+  empty: string,
+  entries: Iterable<GroupTopicOffsets>,
+  emit: (piece: string) => void,
+): Steps {
+  const head = empty.slice(0, empty.indexOf(TABLE) + TABLE.length)
+  const tailOf = (isEmpty: boolean): string => (isEmpty ? '}\n}' : '\n\t}\n}')
+  return writeRows(head, lazyMap(entries, linesOf), tailOf, emit)
+}
+
+function linesOf({ group, offsets, topic }: GroupTopicOffsets): string {
+  let lines = ''
+  for (const [queueId, offset] of offsets.entries()) {
+    lines += `${lines === '' ? '' : ','}\n\t\t\t${queueId}:${offset}`
+  }
+  const key = JSON.stringify(`${topic}@${group}`)
+  return lines === '' ? `\n\t\t${key}:{}` : `\n\t\t${key}:{${lines}\n\t\t}`
+}
 
 /**
  * Returns the offsets of a text in this form, and the rest of the text as JSON. Returns null when the text has any other

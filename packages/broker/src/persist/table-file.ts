@@ -14,9 +14,8 @@ export type Ready = (done: (isReady: boolean) => void) => void
 /** Pause after a failed save. */
 const RETRY_MS = 5000
 /** After a large file, the next save waits for a multiple of the time that this one took. Less if a caller waits for it. */
-const REST = { factor: 4, maxMs: 5000 }
-const REST_IF_AWAITED = { factor: 1, maxMs: 1000 }
-const LARGE_BYTES = 1024 * 1024
+const REST = { factor: 4, maxMs: 5000, fromBytes: 128 * 1024 }
+const REST_IF_AWAITED = { factor: 1, maxMs: 1000, fromBytes: 1024 * 1024 }
 
 /**
  * Keeps a table's file up to date. A change is written after `delayMs` (0: in the next turn of the event loop), together
@@ -43,8 +42,8 @@ export class TableFile {
   /** Callbacks that wait for the next save. */
   private waiting: Saved[] = []
   private startedMs = 0
-  /** The end and the duration of the last save, if it wrote a large file. */
-  private last = { endedMs: 0, tookMs: 0 }
+  /** The end, the duration and the size of the last save. */
+  private last = { endedMs: 0, tookMs: 0, bytes: 0 }
 
   constructor(
     table: PersistedTable,
@@ -111,9 +110,9 @@ export class TableFile {
   }
 
   private restMs(): number {
-    const { factor, maxMs } = this.waiting.length > 0 ? REST_IF_AWAITED : REST
-    const { endedMs, tookMs } = this.last
-    if (tookMs === 0 || this.isFlushing) return 0
+    const { factor, fromBytes, maxMs } = this.waiting.length > 0 ? REST_IF_AWAITED : REST
+    const { bytes, endedMs, tookMs } = this.last
+    if (bytes < fromBytes || this.isFlushing) return 0
     return Math.max(0, endedMs + Math.min(tookMs * factor, maxMs) - this.clock.monotonicMs())
   }
 
@@ -154,7 +153,7 @@ export class TableFile {
     const endedMs = this.clock.monotonicMs()
     const bytes =
       typeof text === 'string' ? text.length : text.reduce((sum, { length }) => sum + length, 0)
-    this.last = { endedMs, tookMs: bytes >= LARGE_BYTES ? endedMs - this.startedMs : 0 }
+    this.last = { endedMs, tookMs: endedMs - this.startedMs, bytes }
     this.ended(error)
   }
 

@@ -4,13 +4,15 @@ import { runSteps, silentLogger } from '@apogee/base'
 import { fc } from '@apogee/base/testing/fast-check'
 import type { Done } from '@apogee/env'
 import { ManualClock } from '@apogee/env/testing'
+import { ConsumerOffsetSerializeWrapper } from '@apogee/protocol'
 import type { ConfigText } from '@apogee/store'
 import { BrokerConfig } from '../config/broker-config.ts'
+import { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import { TopicConfig } from '../topic/topic-config.ts'
 import { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { TableFile } from './table-file.ts'
-import { groupTable, type PersistedTable, topicTable } from './tables.ts'
+import { encodeTable, groupTable, offsetTable, type PersistedTable, topicTable } from './tables.ts'
 
 const deps = { clock: new ManualClock(), log: silentLogger }
 
@@ -88,4 +90,24 @@ test('saves of a large file take a fifth of the time, or half of it while caller
   )
   ok(savesDuring((file) => file.flush(), large) >= 99)
   ok(savesDuring(() => null, 'small') >= 99)
+  const medium = 'x'.repeat(128 * 1024)
+  equal(
+    savesDuring(() => null, medium),
+    20,
+  )
+  ok(savesDuring((file) => file.saveSoon(), medium) >= 99)
+})
+
+test('the text of the offsets equals that of the general encoder', () => {
+  for (const count of [0, 1, 2, 2000]) {
+    const offsets = new ConsumerOffsetManager(BrokerConfig.of({}), deps)
+    const table = new Map<string, Map<number, number>>()
+    for (let index = 0; index < count; index++) {
+      const queues = new Map(Array.from({ length: index % 3 }, (_, id) => [id * 5000, index]))
+      table.set(`t${index}@"g"`, queues)
+      offsets.merge([{ topic: `t${index}`, group: '"g"', offsets: queues }])
+    }
+    const body = { offsetTable: table, dataVersion: offsets.dataVersion }
+    equal(saved(offsetTable(offsets)), encodeTable(ConsumerOffsetSerializeWrapper, body))
+  }
 })

@@ -1,6 +1,6 @@
 // Encodes the files of large tables in steps.
 
-import { lazyMap, type Steps } from '@apogee/base'
+import { lazyMap, runSteps, type Steps, weigh } from '@apogee/base'
 import {
   type BodyCodec,
   JSON_PIECE_LENGTH,
@@ -15,6 +15,7 @@ import type { ConfigText } from '@apogee/store'
 const BUFFER_SIZE = JSON_PIECE_LENGTH + 1024
 const CHUNK_ROWS_MAX = 128
 const ROWS_PER_STEP = 4
+const CHARACTERS_PER_STEP = 48
 const END_OF_NO_ROWS = '}\n}'
 const END_OF_ROWS = '\n\t}\n}'
 
@@ -25,8 +26,36 @@ export interface TableText {
   encodeInSteps(): Steps<ConfigText>
 }
 
-/** For a table whose rows change in place. It reuses its buffers, because the garbage collector frees buffers late. */
+type Emit = (piece: string) => void
+
+/** For a table whose rows change in place. */
 export function streamedText(content: () => JsonOutput): TableText {
+  return piecewiseText((emit) => writeJsonSteps(content(), 'pretty', emit))
+}
+
+/** Writes encoded rows, separated by commas, in pieces of about JSON_PIECE_LENGTH characters. */
+export function* writeRows(
+  head: string,
+  rows: Iterable<string>,
+  tailOf: (isEmpty: boolean) => string,
+  emit: Emit,
+): Steps {
+  let piece = head
+  let comma = ''
+  for (const row of rows) {
+    if (piece.length >= JSON_PIECE_LENGTH) {
+      emit(piece)
+      piece = ''
+    }
+    piece += comma + row
+    comma = ','
+    yield* weigh(row.length / CHARACTERS_PER_STEP)
+  }
+  emit(piece + tailOf(comma === ''))
+}
+
+/** For a text that `write` produces in pieces. It reuses its buffers, because the garbage collector frees buffers late. */
+export function piecewiseText(write: (emit: Emit) => Steps): TableText {
   const pool: Buffer[] = []
   const bytesOf = (text: string, index: number): Buffer => {
     if (Buffer.byteLength(text) > BUFFER_SIZE) return Buffer.from(text)
@@ -35,11 +64,15 @@ export function streamedText(content: () => JsonOutput): TableText {
     return buffer.subarray(0, buffer.write(text))
   }
   return {
-    encode: () => jsonText(content(), 'pretty'),
+    encode() {
+      const pieces: string[] = []
+      runSteps(write((piece) => pieces.push(piece)))
+      return pieces.join('')
+    },
     *encodeInSteps() {
       const buffers: Buffer[] = []
       let last = ''
-      yield* writeJsonSteps(content(), 'pretty', (piece) => {
+      yield* write((piece) => {
         if (last !== '') buffers.push(bytesOf(last, buffers.length))
         last = piece
       })

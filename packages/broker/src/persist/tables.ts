@@ -1,7 +1,6 @@
-import { ApogeeError, isMalformed, lazyMap } from '@apogee/base'
+import { ApogeeError, isMalformed } from '@apogee/base'
 import {
   type BodyCodec,
-  type BodySource,
   ConsumerOffsetSerializeWrapper,
   type DataVersion,
   DelayOffsetSerializeWrapper,
@@ -23,8 +22,8 @@ import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import { TopicConfig } from '../topic/topic-config.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
-import { offsetLines } from './offset-text.ts'
-import { cachedText, streamedText, type TableText } from './table-text.ts'
+import { offsetLines, writeOffsetLines } from './offset-text.ts'
+import { cachedText, piecewiseText, streamedText, type TableText } from './table-text.ts'
 
 /** A table that is saved in config/<name>.json. */
 export interface PersistedTable {
@@ -95,9 +94,11 @@ export function groupTable(groups: SubscriptionGroupManager): PersistedTable {
 export function offsetTable(offsets: ConsumerOffsetManager): PersistedTable {
   return {
     name: 'consumerOffset',
-    ...streamedText(() => {
+    ...piecewiseText((emit) => {
       offsets.onSave?.()
-      return sourceJson(ConsumerOffsetSerializeWrapper, offsetSource(offsets))
+      const empty = { offsetTable: new Map(), dataVersion: offsets.dataVersion }
+      const text = encodeTable(ConsumerOffsetSerializeWrapper, empty)
+      return writeOffsetLines(text, offsets.allToKeep(), emit)
     }),
     decode: (text) => {
       const lines = offsetLines(text)
@@ -109,17 +110,6 @@ export function offsetTable(offsets: ConsumerOffsetManager): PersistedTable {
       offsets.load(entries, given(wrapper.dataVersion))
     },
   }
-}
-
-/** Returns all offsets in the form for files and for other brokers. Each entry is read when it is encoded. */
-export function offsetSource(
-  offsets: ConsumerOffsetManager,
-): BodySource<ConsumerOffsetSerializeWrapper> {
-  const offsetTable = lazyMap(
-    offsets.allToKeep(),
-    (entry) => [`${entry.topic}@${entry.group}`, entry.offsets.entries()] as const,
-  )
-  return { offsetTable, dataVersion: offsets.dataVersion }
 }
 
 /** Sets an offset in a table with the keys `topic@group`. */

@@ -101,9 +101,10 @@ export class PopService {
     const newView = (): ReviveView => this.makeView()
     this.references = new PopReferences({ ...deps, serving: () => this.ready, newView })
     deps.topics.onChange(({ deleted }) => {
-      for (const topic of deleted) this.current.inFlight.forget(topic)
-      if (deleted.length > 0)
-        this.lite.subscriptions.removeWhere(({ topic }) => deleted.includes(topic))
+      for (const topic of deleted) {
+        this.current.inFlight.forget(topic)
+        this.lite.subscriptions.removeTopic(topic)
+      }
     })
   }
 

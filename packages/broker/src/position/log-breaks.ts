@@ -1,4 +1,7 @@
+import { lazyMap, type Steps } from '@apogee/base'
+import type { ConfigText } from '@apogee/store'
 import { GroupTable } from '../offset/group-table.ts'
+import { piecewiseText, writeRows } from '../persist/table-text.ts'
 import type { PersistedTable } from '../persist/tables.ts'
 
 const BREAKS_MAX = 16
@@ -46,6 +49,7 @@ export class LogBreaks implements PersistedTable {
   readonly readers: GroupTable<Map<number, QueueReader>> = new GroupTable()
   /** The file id of the store's lock file, which differs in a copy of the store. */
   private lockId: string | null = null
+  private readonly text = piecewiseText((emit) => this.write(emit))
 
   /** Makes the next `started` record a loss, also after a crash. */
   markLoss(cause: 'lost' | 'restored' = 'lost'): void {
@@ -103,17 +107,6 @@ export class LogBreaks implements PersistedTable {
     return this.all.findLast(isStored)?.id ?? 0
   }
 
-  *parts(): Generator<string> {
-    const { lockId } = this
-    yield JSON.stringify({ lockId, breaks: this.all.filter(isStored), readers: [] }).slice(0, -2)
-    let comma = ''
-    for (const row of this.readerRows()) {
-      yield comma + JSON.stringify(row)
-      comma = ','
-    }
-    yield ']}'
-  }
-
   *readerRows(): Generator<ReaderRow> {
     const { storedId } = this
     for (const [topic, readers] of this.readers.topics) {
@@ -123,7 +116,18 @@ export class LogBreaks implements PersistedTable {
   }
 
   encode(): string {
-    return [...this.parts()].join('')
+    return this.text.encode()
+  }
+
+  encodeInSteps(): Steps<ConfigText> {
+    return this.text.encodeInSteps()
+  }
+
+  private *write(emit: (piece: string) => void): Steps {
+    const { lockId } = this
+    const head = JSON.stringify({ lockId, breaks: this.all.filter(isStored), readers: [] })
+    const rows = lazyMap(this.readerRows(), (row) => JSON.stringify(row))
+    yield* writeRows(head.slice(0, -2), rows, () => ']}', emit)
   }
 
   decode(text: string): void {

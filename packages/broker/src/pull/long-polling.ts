@@ -108,6 +108,11 @@ export class LongPolling {
     this.resumeWhere(() => true)
   }
 
+  /** Whether woken pulls still wait for their turn. */
+  get isResuming(): boolean {
+    return this.wakeScheduled
+  }
+
   resumeWhere(matches: (token: number) => boolean): void {
     for (const list of this.wheel) {
       for (let link = list.first; link !== null; link = link.next)
@@ -182,7 +187,7 @@ export class LongPolling {
   private readonly resumeAll = (): void => {
     this.wakeScheduled = false
     // Resumed pulls may park and be woken again. They are then behind `count`, and wait for the next round.
-    const count = Math.min(this.waking.length, this.stopped ? Infinity : RESUMED_PER_TURN)
+    const count = Math.min(this.waking.length, RESUMED_PER_TURN)
     for (let i = 0; i < count; i++) {
       const pull = this.waking[i]!
       // The connection was closed after the pull was woken.

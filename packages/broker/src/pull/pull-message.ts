@@ -80,7 +80,7 @@ class Puller implements PullResumer {
     this.writer = new PullWriter(deps.store)
     this.registration = new PullRegistration(deps, this.checks, this.writer)
     this.time = new EventTime(deps.clock)
-    deps.access?.revocations.onCheck((isRevoked) => this.table.revoke(isRevoked))
+    deps.access?.revocations.onScan((isRevoked) => this.table.revoke(isRevoked))
   }
 
   handle(frame: Frame, connection: Connection, caller: Caller): void {

@@ -1,5 +1,5 @@
 import type { IsRevoked } from '@apogee/access'
-import { assert } from '@apogee/base'
+import { assert, type Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
 import type { DeliveryMode } from '../delivery/delivery-rules.ts'
@@ -81,12 +81,15 @@ export class PullTable implements DeliveryMode<PendingPull> {
   }
 
   /** Marks the pulls whose permission was revoked, and wakes those of them that wait. */
-  revoke(isRevoked: IsRevoked): void {
+  *revoke(isRevoked: IsRevoked): Steps {
+    let isAnyRevoked = false
     for (const pull of this.pulls) {
+      yield
       if (pull.state === 'answered') continue
       pull.isRevoked ||= isRevoked(pull.caller, pull.group, [pull.query.topic])
+      isAnyRevoked ||= pull.isRevoked
     }
-    this.deps.longPolling.resumeWhere((token) => this.get(token).isRevoked)
+    if (isAnyRevoked) this.deps.longPolling.resumeWhere((token) => this.get(token).isRevoked)
   }
 
   isRevoked(pull: PendingPull): boolean {

@@ -1,17 +1,18 @@
-import { type Decoded, Malformed } from '@apogee/base'
-import { type Answer, success } from '@apogee/remoting'
+import { type Decoded, Malformed, type Steps } from '@apogee/base'
+import { type Answer, type Request, success } from '@apogee/remoting'
+import type { Listings } from '../admin/listings.ts'
 import {
   type DeletedGroups,
   type GroupDeletion,
   groupDeletionsOf,
 } from '../subscription/deleted-groups.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
-import { answerTable } from '../versions/table-version.ts'
+import { answerTable, isKnown } from '../versions/table-version.ts'
 
 /**
  * Field of request code 21: the slave asks for the deletions that the master has recorded, instead of its topics. The value
  * is the log offset from which deletions of topics are wanted. Only brokers that tell their store id know the field. The
- * body of the response is `{"topics":[["orders",4096]],"groups":[["billing",[1700000000000,0]]]}`.
+ * body of the response is `{"topics":[["orders",4096]],"groups":[["billing",[1700000000000,0]]]}`, in pages if the slave asks for them.
  */
 export const DELETION_RECORDS_FIELD = 'deletionRecordsFrom'
 
@@ -27,22 +28,50 @@ export interface DeletionTables {
   store: { readonly maxPhysicalOffset: number }
 }
 
-/** Returns the response to a request for the recorded deletions; null for other requests. */
-export function answerDeletionRecords(
-  fields: ReadonlyMap<string, string>,
-  { deleted, deletedGroups, store }: DeletionTables,
-): Answer | null {
-  const from = fields.get(DELETION_RECORDS_FIELD)
-  if (from === undefined) return null
-  return answerTable(fields, {
-    // A slave compares versions only within one connection, so counters that begin at each start are enough.
-    version: `${deleted.changes}.${deletedGroups.changes}`,
-    logEnd: store.maxPhysicalOffset,
-    fullTable: () => {
-      const topics = [...deleted.entries()].filter(([, end]) => end >= Number(from))
-      return success(Buffer.from(JSON.stringify({ topics, groups: [...deletedGroups.entries()] })))
-    },
-  })
+/** One deletion, encoded. */
+export interface DeletionRow {
+  readonly table: 'topics' | 'groups'
+  readonly json: string
+}
+
+/** Responds to a request that has DELETION_RECORDS_FIELD. */
+export async function answerDeletionRecords(
+  request: Request<unknown>,
+  tables: DeletionTables,
+  listings: Listings<DeletionRow>,
+): Promise<Answer> {
+  const { deleted, deletedGroups, store } = tables
+  const { fields } = request
+  // A slave compares versions only within one connection, so counters that begin at each start are enough.
+  const version = `${deleted.changes}.${deletedGroups.changes}`
+  const logEnd = store.maxPhysicalOffset
+  const answer = isKnown(fields, version)
+    ? success()
+    : await listings.answer(request, {
+        rows: () => rowsOf(tables, Number(fields.get(DELETION_RECORDS_FIELD))),
+        bytesOf: ({ json }) => json.length,
+        encode: encodeRows,
+      })
+  return answerTable(fields, { version, logEnd, fullTable: () => answer })
+}
+
+function* rowsOf(tables: DeletionTables, from: number): Generator<DeletionRow | null, undefined> {
+  for (const entry of tables.deleted.entries()) {
+    yield entry[1] >= from ? { table: 'topics', json: JSON.stringify(entry) } : null
+  }
+  for (const entry of tables.deletedGroups.entries()) {
+    yield { table: 'groups', json: JSON.stringify(entry) }
+  }
+  return undefined
+}
+
+function* encodeRows(rows: readonly DeletionRow[]): Steps<Buffer> {
+  const lists: Record<DeletionRow['table'], string[]> = { topics: [], groups: [] }
+  for (const { json, table } of rows) {
+    lists[table].push(json)
+    yield
+  }
+  return Buffer.from(`{"topics":[${lists.topics.join()}],"groups":[${lists.groups.join()}]}`)
 }
 
 export function decodeDeletionRecords(body: Buffer): Decoded<DeletionRecords> {

@@ -1,5 +1,6 @@
 import type { Steps } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
+import { GroupTable } from '../offset/group-table.ts'
 import { RateRing } from './rate-ring.ts'
 import { GroupCounters, type TopicCounters } from './topic-counters.ts'
 import { TICK_SECONDS, WindowCounter } from './window-counter.ts'
@@ -54,9 +55,8 @@ export class BrokerStats {
   private readonly clock: Clock
   private readonly dayOf: (wallMs: number) => number
   private readonly groupCountersMax: number
-  private readonly groups = new Map<string, Map<string, GroupCounters>>()
+  private readonly groups = new GroupTable<GroupCounters>()
   private readonly overflow = new GroupCounters()
-  private groupCount = 0
   private queueCount = 0
   private day: number
   private timer: Timer | null = null
@@ -137,29 +137,21 @@ export class BrokerStats {
 
   /** Returns the counters of a group on a topic. The object stays the same until the group or the topic is deleted. */
   group(topic: string, group: string): GroupCounters {
-    let groups = this.groups.get(topic)
-    const known = groups?.get(group)
+    const known = this.groups.get(topic, group)
     if (known !== undefined) return known
-    if (this.groupCount >= this.groupCountersMax) return this.overflow
-    if (groups === undefined) {
-      groups = new Map()
-      this.groups.set(topic, groups)
-    }
-    const counters = new GroupCounters()
-    groups.set(group, counters)
-    this.groupCount++
-    return counters
+    if (this.groups.size >= this.groupCountersMax) return this.overflow
+    return this.groups.set(topic, group, new GroupCounters())
   }
 
   /** Returns the counters of a group on a topic if they exist. Never creates them. */
   findGroup(topic: string, group: string): GroupCounters | undefined {
-    return this.groups.get(topic)?.get(group)
+    return this.groups.get(topic, group)
   }
 
   /** Returns the groups that have received messages of any topic by POP since this monotonic time. */
   *groupsOfPop(sinceMs: number): Steps<Set<string>> {
     const found = new Set<string>()
-    for (const groups of this.groups.values()) {
+    for (const groups of this.groups.topics.values()) {
       for (const [group, { poppedMs }] of groups) {
         if (poppedMs > sinceMs) found.add(group)
         yield
@@ -170,27 +162,21 @@ export class BrokerStats {
 
   /** Returns the counters of all groups: topic → group → counters. */
   allGroups(): ReadonlyMap<string, ReadonlyMap<string, GroupCounters>> {
-    return this.groups
+    return this.groups.topics
   }
 
   topicDeleted(topic: string): void {
-    for (const counters of this.groups.get(topic)?.values() ?? []) this.forget(counters)
-    this.groups.delete(topic)
+    for (const counters of this.groups.topics.get(topic)?.values() ?? []) this.forget(counters)
+    this.groups.delete(topic, null)
   }
 
   groupDeleted(group: string): void {
-    for (const [topic, groups] of this.groups) {
-      const counters = groups.get(group)
-      if (counters === undefined) continue
-      this.forget(counters)
-      groups.delete(group)
-      if (groups.size === 0) this.groups.delete(topic)
-    }
+    for (const topic of this.groups.topicsOf(group)) this.forget(this.groups.get(topic, group)!)
+    this.groups.delete(null, group)
   }
 
   private forget(counters: GroupCounters): void {
     counters.isForgotten = true
-    this.groupCount--
     this.queueCount -= counters.getLatency.size
   }
 

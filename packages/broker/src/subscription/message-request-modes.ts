@@ -4,10 +4,10 @@ import type {
   SetMessageRequestModeRequestBody,
 } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { GroupTable } from '../offset/group-table.ts'
 import { DataVersion } from '../versions/data-version.ts'
 
 type Mode = SetMessageRequestModeRequestBody
-type Modes = MessageRequestModeSerializeWrapper['messageRequestModeMap']
 
 /**
  * How groups receive the messages of topics, by pull or by POP, where an operator has decided that. Limit: offsetsMax.
@@ -16,8 +16,7 @@ type Modes = MessageRequestModeSerializeWrapper['messageRequestModeMap']
 export class MessageRequestModes {
   readonly dataVersion: DataVersion
   private readonly config: BrokerConfig
-  private modes: Modes = new Map()
-  private size = 0
+  private readonly modes = new GroupTable<Mode>()
   private readonly listeners: ((changed: readonly Mode[]) => void)[] = []
 
   constructor(config: BrokerConfig, { clock }: { clock: Clock }) {
@@ -31,75 +30,59 @@ export class MessageRequestModes {
   }
 
   find(topic: string, group: string): Mode | undefined {
-    return this.modes.get(topic)?.get(group)
+    return this.modes.get(topic, group)
   }
 
   /** Returns false when there are too many modes already. */
   set(mode: Mode): boolean {
     const isNew = this.find(mode.topic, mode.consumerGroup) === undefined
-    if (isNew && this.size >= this.config.values.offsetsMax) return false
+    if (isNew && this.modes.size >= this.config.values.offsetsMax) return false
     this.merge([mode])
     return true
   }
 
   /** Stores modes without a limit, for those that a master has accepted. */
   merge(modes: readonly Mode[]): void {
-    for (const mode of modes) {
-      const groups = this.modes.get(mode.topic) ?? new Map<string, Mode>()
-      if (!groups.has(mode.consumerGroup)) this.size++
-      this.modes.set(mode.topic, groups.set(mode.consumerGroup, mode))
-    }
+    for (const mode of modes) this.modes.set(mode.topic, mode.consumerGroup, mode)
     this.notifyListeners(modes)
   }
 
   /** Yields all modes. The table may change in between: a mode that was removed meanwhile is left out. */
   *all(): Generator<Mode> {
-    for (const groups of this.modes.values()) yield* groups.values()
+    for (const groups of this.modes.topics.values()) yield* groups.values()
   }
 
   delete({ consumerGroup, topic }: Mode): void {
-    const groups = this.modes.get(topic)
-    if (groups?.delete(consumerGroup) !== true) return
-    if (groups.size === 0) this.modes.delete(topic)
-    this.size--
+    if (this.find(topic, consumerGroup) === undefined) return
+    this.modes.delete(topic, consumerGroup)
     this.notifyListeners()
-  }
-
-  /** Removes the modes for which `isRetained` returns false. */
-  retain(isRetained: (mode: Mode) => boolean): void {
-    const before = this.size
-    for (const [topic, groups] of this.modes) {
-      for (const [group, mode] of groups) if (!isRetained(mode) && groups.delete(group)) this.size--
-      if (groups.size === 0) this.modes.delete(topic)
-    }
-    if (this.size < before) this.notifyListeners()
   }
 
   /** Forgets the modes of deleted topics. */
   forget(topics: readonly string[]): void {
-    const before = this.size
-    for (const topic of topics) {
-      this.size -= this.modes.get(topic)?.size ?? 0
-      this.modes.get(topic)?.clear()
-      this.modes.delete(topic)
-    }
-    if (this.size < before) this.notifyListeners()
+    const before = this.modes.size
+    for (const topic of topics) this.modes.delete(topic, null)
+    if (this.modes.size < before) this.notifyListeners()
   }
 
   /** Forgets the modes of deleted groups. */
   forgetGroups(groups: readonly string[]): void {
-    if (groups.length > 0) this.retain(({ consumerGroup }) => !groups.includes(consumerGroup))
+    const before = this.modes.size
+    for (const group of groups) this.modes.delete(null, group)
+    if (this.modes.size < before) this.notifyListeners()
   }
 
-  /** The whole table, as files and other brokers have it. */
+  /** The whole table, as files and other brokers have it. It must not be modified. */
   get wrapper(): MessageRequestModeSerializeWrapper {
-    return { messageRequestModeMap: this.modes }
+    return { messageRequestModeMap: this.modes.topics as Map<string, Map<string, Mode>> }
   }
 
   /** Takes over the table of a file. */
   load({ messageRequestModeMap }: MessageRequestModeSerializeWrapper): void {
-    this.modes = messageRequestModeMap
-    this.size = [...this.modes.values()].reduce((sum, groups) => sum + groups.size, 0)
+    this.modes.delete(null, null)
+    for (const [topic, groups] of messageRequestModeMap) {
+      for (const [group, mode] of groups) this.modes.set(topic, group, mode)
+    }
   }
 
   /** Takes over the whole table of a master. */

@@ -2,7 +2,7 @@ import { deepEqual } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
-import { liteQueueOf } from '@apogee/protocol'
+import { liteQueueOf, topicOfLiteQueue } from '@apogee/protocol'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { LiteTopics } from './lite-topics.ts'
 import type { TopicChange } from './topic-config-manager.ts'
@@ -27,6 +27,8 @@ class Scene {
       offsets: { cleanOffsetByTopic: () => {} },
       store: {
         liteQueueNames: () => stored,
+        liteQueuesOf: (topic: string) =>
+          [...stored].filter((name) => topicOfLiteQueue(name) === topic),
         consumeQueue: (name: string) => void stored.add(name),
         deleteTopic: (name: string) => stored.delete(name),
         maxPhysicalOffset: 0,

@@ -47,7 +47,7 @@ export class LiteTopics {
     this.config = config
     this.deps = deps
     deps.topics.onChange(({ deleted }) => {
-      if (deleted.length > 0) this.deleteAllOf(new Set(deleted))
+      for (const topic of deleted) this.deleteAllOf(topic)
     })
   }
 
@@ -115,13 +115,11 @@ export class LiteTopics {
   }
 
   /**
-   * Deletes the lite topics of deleted topics. A slave does this, too, but does not know when lite topics are used: it
+   * Deletes the lite topics of a deleted topic. A slave does this, too, but does not know when lite topics are used: it
    * must not remember them here, or it would delete them as expired.
    */
-  private deleteAllOf(topics: ReadonlySet<string>): void {
-    for (const name of this.deps.store.liteQueueNames()) {
-      if (topics.has(topicOfLiteQueue(name))) this.delete(name)
-    }
+  private deleteAllOf(topic: string): void {
+    for (const name of this.deps.store.liteQueuesOf(topic)) this.delete(name)
   }
 
   private delete(queueName: string): void {

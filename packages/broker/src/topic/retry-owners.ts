@@ -15,6 +15,7 @@ import {
 import type { MessageFilter } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { bothFilters, ownerOfGroupIn, RetryFilter, withRelease } from './retry-filter.ts'
+import { popReadersFitting } from './retry-names.ts'
 import type { TopicConfig } from './topic-config.ts'
 import type { TopicConfigManager } from './topic-config-manager.ts'
 
@@ -73,23 +74,24 @@ export class RetryOwners {
       .map((name) => this.deps.topics.select(name)!)
   }
 
-  /** Returns all retry topics of a group. Walks all topics. */
+  /** Returns all retry topics of a group. */
   ofGroup(group: string): OwnedRetryTopic[] {
-    const prefix = retryTopicOf(group)
-    return [...this.all((name) => name.startsWith(prefix))].filter((one) => one.group === group)
+    const names = [retryTopicOf(group), ...this.deps.topics.retryNames.byGroup.get(group)]
+    return this.owned(names).filter((one) => one.group === group)
   }
 
-  /** Returns the retry topics of all groups that receive a topic by POP. Walks all topics. */
+  /** Returns the retry topics of all groups that receive a topic by POP. */
   ofTopic(topic: string): OwnedRetryTopic[] {
-    return [...this.all((name) => name.endsWith(topic))].filter((one) => one.topic === topic)
+    const names = this.deps.topics.retryNames.byTopic.get(topic)
+    return this.owned(names).filter((one) => one.topic === topic)
   }
 
-  /** Yields each retry topic once for each of its owners. `mayFit` only saves work. */
-  *all(mayFit: (name: string) => boolean = isRetryTopic): Generator<OwnedRetryTopic> {
-    for (const config of this.deps.topics.all()) {
-      if (!mayFit(config.topicName)) continue
-      for (const owner of this.ownersOf(config.topicName)) yield { ...owner, config }
-    }
+  /** Returns each of these topics once for each of its owners. */
+  private owned(names: readonly string[]): OwnedRetryTopic[] {
+    const { topics } = this.deps
+    return names.flatMap((name) =>
+      this.ownersOf(name).map((owner) => ({ ...owner, config: topics.select(name)! })),
+    )
   }
 
   /** Returns the name of the retry topic that POP requests read, and that new retries go to. It need not exist. */
@@ -225,10 +227,9 @@ export class RetryOwners {
    * from which its messages come.
    */
   private readersOfOrigin(name: string): RetryOwner[] {
-    const text = name.slice(RETRY_GROUP_TOPIC_PREFIX.length)
-    return [...text.matchAll(/_/g)]
-      .map(({ index }) => ({ group: text.slice(0, index), topic: text.slice(index + 1) }))
-      .filter(({ group, topic }) => this.deps.offsets.queryOffsets(group, topic) !== undefined)
+    return popReadersFitting(name).filter(
+      ({ group, topic }) => this.deps.offsets.queryOffsets(group, topic) !== undefined,
+    )
   }
 }
 

@@ -11,6 +11,7 @@ import {
 } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { DataVersion, type DataVersionFields } from '../versions/data-version.ts'
+import { RetryNames } from './retry-names.ts'
 import { autoCreateTopic, systemTopicConfigs } from './system-topics.ts'
 import { defaultTopicSettings, TopicConfig, type TopicSettings } from './topic-config.ts'
 
@@ -34,6 +35,7 @@ export interface TopicUpdate extends TopicSettings {
  */
 export class TopicConfigManager {
   readonly dataVersion: DataVersion
+  readonly retryNames: RetryNames = new RetryNames()
   /** Called for each topic that a send has created. */
   onCreatedInSend: ((topic: TopicConfig) => void) | null = null
   /** See RetirementStage. As part of this table, it survives restarts and failovers. */
@@ -216,8 +218,7 @@ export class TopicConfigManager {
     for (const name of topics) {
       const topic = this.topics.get(name)
       if (topic === undefined) continue
-      this.topics.delete(name)
-      this.queues -= queuesOf(topic)
+      this.remove(topic)
       deleted.push(name)
     }
     if (deleted.length > 0) this.notifyListeners({ changed: [], deleted })
@@ -244,10 +245,7 @@ export class TopicConfigManager {
    */
   endCopy(gone: Iterable<string>, version: DataVersionFields): string[] {
     const deleted = [...gone].filter((name) => this.topics.has(name) && !this.isSystemTopic(name))
-    for (const name of deleted) {
-      this.queues -= queuesOf(this.topics.get(name)!)
-      this.topics.delete(name)
-    }
+    for (const name of deleted) this.remove(this.topics.get(name)!)
     if (deleted.length === 0 && this.dataVersion.equals(version)) return deleted
     this.dataVersion.assign(version)
     for (const listener of this.listeners) listener({ changed: [], created: [], deleted })
@@ -315,11 +313,20 @@ export class TopicConfigManager {
   }
 
   private put(topic: TopicConfig): TopicConfig {
-    if (!this.topics.has(topic.topicName)) this.created.push(topic.topicName)
+    if (!this.topics.has(topic.topicName)) {
+      this.created.push(topic.topicName)
+      this.retryNames.add(topic.topicName)
+    }
     this.queues += queuesOf(topic) - queuesOf(this.topics.get(topic.topicName))
     this.topics.set(topic.topicName, topic)
     if (topic.topicName === SystemTopic.SELF_TEST) this.retirementStage = topic.topicSysFlag
     return topic
+  }
+
+  private remove(topic: TopicConfig): void {
+    this.topics.delete(topic.topicName)
+    this.retryNames.delete(topic.topicName)
+    this.queues -= queuesOf(topic)
   }
 
   private limitOf(topics: readonly TopicConfig[]): Malformed | null {

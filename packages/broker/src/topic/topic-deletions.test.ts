@@ -1,5 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { runSteps } from '@apogee/base'
 import { DeletedTopics } from './deleted-topics.ts'
 import { TopicConfig } from './topic-config.ts'
 import { deletionsOf, withDeletions } from './topic-deletions.ts'
@@ -9,7 +10,9 @@ const topics = {
 }
 
 function told(deleted: DeletedTopics, since: string): [string, number][] {
-  const answer = withDeletions(new Map([['deletedSince', since]]), { code: 0 }, { deleted, topics })
+  const answer = runSteps(
+    withDeletions(new Map([['deletedSince', since]]), { code: 0 }, { deleted, topics }),
+  )
   return [...deletionsOf(answer.fields ?? new Map())]
 }
 
@@ -25,7 +28,7 @@ test('a slave hears of the deletions since its last comparison, of topics that e
   ])
   deepEqual(told(deleted, '301'), [])
   const answer = { code: 0 }
-  equal(withDeletions(new Map(), answer, { deleted, topics }), answer)
+  equal(runSteps(withDeletions(new Map(), answer, { deleted, topics })), answer)
 })
 
 test('beyond the limit the newest deletions are told', () => {

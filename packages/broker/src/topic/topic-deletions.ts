@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import type { Answer } from '@apogee/remoting'
 import type { DeletedTopics } from './deleted-topics.ts'
 import type { TopicConfigManager } from './topic-config-manager.ts'
@@ -18,16 +19,17 @@ interface Fields {
 }
 
 /** Returns the master's response with the deletions for which the request asks. */
-export function withDeletions(
+export function* withDeletions(
   request: Fields,
   answer: Answer,
   { deleted, topics }: { deleted: DeletedTopics; topics: Pick<TopicConfigManager, 'select'> },
-): Answer {
+): Steps<Answer> {
   const since = request.get(DELETED_SINCE_FIELD)
   if (since === undefined) return answer
   const found: string[] = []
   for (const [topic, end] of deleted.entries()) {
     if (end >= Number(since) && topics.select(topic) !== undefined) found.push(`${topic}=${end}`)
+    yield
   }
   if (found.length === 0) return answer
   const fields = new Map(answer.fields)

@@ -116,7 +116,7 @@ export class GroupChanges implements MasterService {
     if (withOffsets) offsets.removeOffset(group)
     offsets.history.forget(null, group)
     locks.releaseGroup(group)
-    pop.lite.subscriptions.removeWhere((subscriber) => subscriber.group === group)
+    pop.lite.subscriptions.removeGroup(group)
   }
 
   /** A consumer that has run through a restart of the broker would otherwise commit its own offset, and undo the reset. */

@@ -1,4 +1,5 @@
-import type { Clock, Timer } from '@apogee/env'
+import { MultiMap, type Steps } from '@apogee/base'
+import { type Clock, runInSlices, type Timer } from '@apogee/env'
 import { liteQueueOf, ResponseCode } from '@apogee/protocol'
 import { type Answer, type Caller, refuse, UNCHECKED_CALLER } from '@apogee/remoting'
 import type { ConsumeQueue } from '@apogee/store'
@@ -61,6 +62,8 @@ export class LiteSubscriptions {
   private readonly deps: LiteSubscriptionsDeps
   /** By `keyOf`. */
   private readonly clients = new Map<string, Subscriber>()
+  private readonly byTopic = new MultiMap<Subscriber>()
+  private readonly byGroup = new MultiMap<Subscriber>()
   private readonly wakeners = new Map<string, Wakener>()
   private count = 0
   private timer: Timer | null = null
@@ -123,14 +126,26 @@ export class LiteSubscriptions {
       this.count--
       this.unwatch(queueName, subscriber)
     }
-    if (subscriber.queues.size === 0) this.clients.delete(keyOf(client))
+    if (subscriber.queues.size > 0) return
+    this.clients.delete(keyOf(client))
+    this.byTopic.delete(client.topic, subscriber)
+    this.byGroup.delete(client.group, subscriber)
   }
 
   /** Ends all subscriptions of the clients that match. */
-  removeWhere(matches: (subscriber: Subscriber) => boolean): void {
+  *removeWhere(matches: (subscriber: Subscriber) => boolean): Steps {
     for (const subscriber of this.clients.values()) {
       if (matches(subscriber)) this.remove(subscriber, [], true)
+      yield
     }
+  }
+
+  removeTopic(topic: string): void {
+    for (const subscriber of this.byTopic.get(topic)) this.remove(subscriber, [], true)
+  }
+
+  removeGroup(group: string): void {
+    for (const subscriber of this.byGroup.get(group)) this.remove(subscriber, [], true)
   }
 
   /** Forgets everything. Clients repeat their subscriptions. */
@@ -147,6 +162,8 @@ export class LiteSubscriptions {
     if (subscriber === undefined) {
       subscriber = { clientId, group, topic, queues: new Map(), updatedMs: 0, turn: 0, caller }
       this.clients.set(keyOf(client), subscriber)
+      this.byTopic.add(topic, subscriber)
+      this.byGroup.add(group, subscriber)
     }
     subscriber.caller = caller
     subscriber.updatedMs = clock.monotonicMs()
@@ -179,9 +196,8 @@ export class LiteSubscriptions {
   private readonly expire = (): void => {
     const { clock } = this.deps
     const sinceMs = clock.monotonicMs() - EXPIRY_MS
-    for (const subscriber of this.clients.values()) {
-      if (subscriber.updatedMs <= sinceMs) this.remove(subscriber, [], true)
-    }
+    const steps = this.removeWhere(({ updatedMs }) => updatedMs <= sinceMs)
+    runInSlices(clock, steps, () => {})
     this.timer = this.clients.size === 0 ? null : clock.after(EXPIRY_MS, this.expire)
   }
 }

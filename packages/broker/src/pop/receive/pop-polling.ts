@@ -1,17 +1,20 @@
-import { insert, type Logger } from '@apogee/base'
-import type { Clock, Timer } from '@apogee/env'
+import { forEachSteps, type Logger, runSteps, type Steps, weigh } from '@apogee/base'
+import { type Clock, runInSlices, type Timer } from '@apogee/env'
 import { isRetryTopic, popNormalTopicOf, topicOfLiteQueue } from '@apogee/protocol'
 import type { Caller, Connection } from '@apogee/remoting'
 import type { ConsumeQueue, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
+import { GroupTable } from '../../offset/group-table.ts'
 import type { LongPolling, QueueWatcher } from '../../pull/long-polling.ts'
+import { popReadersFitting } from '../../topic/retry-names.ts'
 import type { RetryOwners } from '../../topic/retry-owners.ts'
 import type { TopicConfig } from '../../topic/topic-config.ts'
-import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
+import type { TopicChange, TopicConfigManager } from '../../topic/topic-config-manager.ts'
 import type { QueueSection } from './queue-sections.ts'
 
 /** Queues are watched for this much longer than somebody waits for them, because most consumers come back soon. */
 const IDLE_MS = 10_000
+const RESPONSE_STEPS = 8
 
 /** A request that waits for a message. */
 export interface PopWaiter {
@@ -80,18 +83,20 @@ export class PopPolling {
     topics: TopicConfigManager
     retryOwners: RetryOwners
   }
-  private readonly groups = new Map<string, Map<string, Waiters>>()
+  private readonly table = new GroupTable<Waiters>()
   private readonly timers = new Map<PopWaiter, Timer>()
   private readonly connections = new Map<Connection, Set<PopWaiter>>()
   private idleTimer: Timer | null = null
   private isStopped = false
+  /** The rest of the work of `stop`. */
+  private stopping: Steps | null = null
 
   constructor(config: BrokerConfig, deps: PopPolling['deps']) {
     this.config = config
     this.deps = deps
-    deps.topics.onChange(() => this.topicsChanged())
+    deps.topics.onChange((change) => this.topicsChanged(change))
     config.onChange((keys) => {
-      if (keys.includes('enableRetryTopicV2')) this.topicsChanged()
+      if (keys.includes('enableRetryTopicV2')) this.refreshAll()
     })
   }
 
@@ -118,7 +123,7 @@ export class PopPolling {
   freed(): void {
     if (this.blocked.size === 0) return
     for (const group of this.blocked) {
-      for (const waiters of this.groups.get(group)?.values() ?? []) waiters.changed()
+      for (const topic of this.table.topicsOf(group)) this.table.get(topic, group)!.changed()
     }
     this.blocked.clear()
   }
@@ -129,15 +134,14 @@ export class PopPolling {
 
   /** Resumes the group's next request, if there are messages for it. `topic` may be a lite queue or a retry topic. */
   more(group: string, topic: string): void {
-    const topics = this.groups.get(group)
-    topics?.get(topicOfLiteQueue(topic))?.changed()
-    if (isRetryTopic(topic)) topics?.get(popNormalTopicOf(topic, group))?.changed()
+    this.table.get(topicOfLiteQueue(topic), group)?.changed()
+    if (isRetryTopic(topic)) this.table.get(popNormalTopicOf(topic, group), group)?.changed()
   }
 
   /** Number of requests that wait for this queue; `queueId` −1 counts those that wait for any. */
   count(group: string, topic: string, queueId: number): number {
     let count = 0
-    for (const waiter of this.groups.get(group)?.get(topic)?.waiting ?? []) {
+    for (const waiter of this.table.get(topic, group)?.waiting ?? []) {
       if (waiter.queueId === queueId && !waiter.isNotification) count++
     }
     return count
@@ -146,32 +150,44 @@ export class PopPolling {
   /** Answers all waiting requests, and lets none wait until `start`. */
   stop(): void {
     this.isStopped = true
-    this.expireWhere(() => true)
     this.idleTimer?.cancel()
     this.idleTimer = null
-    for (const waiters of this.all()) this.unwatch(waiters)
-    this.groups.clear()
+    this.stopping ??= this.expireAll()
+    runInSlices(this.deps.clock, this.stopping, () => {})
   }
 
-  expireWhere(matches: (waiter: PopWaiter) => boolean): void {
+  /** Covers the requests that wait at its first step, and possibly later ones. */
+  *expireWhere(matches: (waiter: PopWaiter) => boolean): Steps {
+    let left = this.timers.size
     for (const waiter of this.timers.keys()) {
-      if (!matches(waiter)) continue
-      this.remove(waiter)
-      waiter.expire()
+      if (left-- === 0) return
+      if (matches(waiter)) {
+        this.remove(waiter)
+        waiter.expire()
+        yield* weigh(RESPONSE_STEPS)
+      } else yield
     }
   }
 
   start(): void {
+    if (this.stopping !== null) runSteps(this.stopping)
     this.isStopped = false
   }
 
-  private *all(): Generator<Waiters> {
-    for (const topics of this.groups.values()) yield* topics.values()
+  private *expireAll(): Steps {
+    yield* this.expireWhere(() => true)
+    yield* this.dropIdle(Number.POSITIVE_INFINITY)
+    this.stopping = null
+  }
+
+  private *all(): Generator<readonly [topic: string, group: string, Waiters]> {
+    for (const [topic, groups] of this.table.topics) {
+      for (const [group, waiters] of groups) yield [topic, group, waiters]
+    }
   }
 
   private waitersOf(group: string, topic: string): Waiters {
-    const topics = this.groups.get(group) ?? insert(this.groups, group, new Map())
-    return topics.get(topic) ?? insert(topics, topic, new Waiters(this.wakeSoon))
+    return this.table.get(topic, group) ?? this.table.set(topic, group, new Waiters(this.wakeSoon))
   }
 
   private readonly wakeSoon = (waiters: Waiters): void => {
@@ -184,6 +200,7 @@ export class PopPolling {
   }
 
   private wake(waiters: Waiters): void {
+    if (this.isStopped) return
     let empty: PopWaiter | null = null
     for (const waiter of waiters.waiting) {
       if (waiter.waitsForRoom === true) continue
@@ -208,7 +225,7 @@ export class PopPolling {
     this.timers.delete(waiter)
     this.connections.get(waiter.connection)?.delete(waiter)
     this.size--
-    const waiters = this.groups.get(waiter.group)?.get(waiter.topic)
+    const waiters = this.table.get(waiter.topic, waiter.group)
     waiters?.waiting.delete(waiter)
     if (waiters?.waiting.size === 0) waiters.idleSinceMs = this.deps.clock.monotonicMs()
   }
@@ -262,26 +279,37 @@ export class PopPolling {
    * Called when topics have changed. A topic may have got more queues, and a group's retry topic is created when the
    * first message comes again.
    */
-  private topicsChanged(): void {
-    for (const [group, topics] of this.groups) {
-      for (const [topic, waiters] of topics) {
-        if (waiters.waiting.size === 0) continue
-        this.watch(group, topic, waiters)
-        this.wakeSoon(waiters)
-      }
+  private topicsChanged({ changed, deleted, isTouch }: TopicChange): void {
+    if (isTouch === true) this.refreshAll()
+    for (const name of [...changed.map(({ topicName }) => topicName), ...deleted]) {
+      for (const group of this.table.topics.get(name)?.keys() ?? []) this.refresh(name, group)
+      for (const { group, topic } of popReadersFitting(name)) this.refresh(topic, group)
     }
   }
 
+  private refreshAll(): void {
+    const steps = forEachSteps(this.all(), ([topic, group]) => this.refresh(topic, group))
+    runInSlices(this.deps.clock, steps, () => {})
+  }
+
+  private refresh(topic: string, group: string): void {
+    const waiters = this.table.get(topic, group)
+    if (this.isStopped || waiters === undefined || waiters.waiting.size === 0) return
+    this.watch(group, topic, waiters)
+    this.wakeSoon(waiters)
+  }
+
   private readonly leaveIdle = (): void => {
-    const sinceMs = this.deps.clock.monotonicMs() - IDLE_MS
-    for (const [group, topics] of this.groups) {
-      for (const [topic, waiters] of topics) {
-        if (waiters.waiting.size > 0 || waiters.idleSinceMs > sinceMs) continue
-        this.unwatch(waiters)
-        topics.delete(topic)
-      }
-      if (topics.size === 0) this.groups.delete(group)
-    }
-    this.idleTimer = this.groups.size === 0 ? null : this.deps.clock.after(IDLE_MS, this.leaveIdle)
+    const { clock } = this.deps
+    runInSlices(clock, this.dropIdle(clock.monotonicMs() - IDLE_MS), () => {})
+    this.idleTimer = this.table.size === 0 ? null : clock.after(IDLE_MS, this.leaveIdle)
+  }
+
+  private dropIdle(sinceMs: number): Steps {
+    return forEachSteps(this.all(), ([topic, group, waiters]) => {
+      if (waiters.waiting.size > 0 || waiters.idleSinceMs > sinceMs) return
+      this.unwatch(waiters)
+      this.table.delete(topic, group)
+    })
   }
 }

@@ -1,4 +1,4 @@
-import { isMalformed, type Steps } from '@apogee/base'
+import { batches, isMalformed, type Steps } from '@apogee/base'
 import { type BodyCodec, decodeBody, encodeBody } from '@apogee/protocol'
 
 /** The log of a Raft group, as the tables of its master are written to it. */
@@ -53,11 +53,13 @@ export interface ReplicatedTable {
   snapshot(): Iterable<void>
   /** On the master, once a second and before a handover: writes the changes that are not written at once. */
   flush?(): void
+  /** Runs right before `lead`. All earlier records are applied by then, and no new ones are written. */
+  prepareLead?(): Steps
   /** Called when this broker becomes the master, and when it is not the master any more. */
   lead?(): void
   follow?(): void
-  /** Called when the records that were found at the start have been applied. */
-  recovered?(): void
+  /** Applies one record that had to wait for all others that were found at the start. False: none is left. */
+  applyDeferred?(): boolean
   /** On the other nodes: a snapshot begins. `keeps` names those optional kinds that its master writes. */
   snapshotBegan?(keeps: readonly string[]): void
   /**
@@ -70,24 +72,13 @@ export interface ReplicatedTable {
 /** Entries of a table in one control record, at most. */
 export const ROWS_MAX = 500
 
-/** Yields the rows in lists of at most `rowsMax`. No row is read before the list in front of it has been used. */
-function* batches<T>(rows: Iterable<T>, rowsMax: number = ROWS_MAX): Generator<T[]> {
-  let batch: T[] = []
-  for (const row of rows) {
-    if (batch.push(row) < rowsMax) continue
-    yield batch
-    batch = []
-  }
-  if (batch.length > 0) yield batch
-}
-
 /** Yields the JSON of one record after the other, with its rows. Only a single row can exceed `log.bytesMax`. */
 export function* recordsOf<T>(
   log: Pick<ControlLog, 'bytesMax'>,
   rows: Iterable<T>,
   encode: (rows: readonly T[]) => string,
 ): Generator<{ json: string; rows: readonly T[] }> {
-  for (const batch of batches(rows)) {
+  for (const batch of batches(rows, ROWS_MAX)) {
     const json = encode(batch)
     const count = Math.ceil(Buffer.byteLength(json) / log.bytesMax())
     if (count <= 1 || batch.length === 1) yield { json, rows: batch }
@@ -108,18 +99,6 @@ export function writeChanges<T>(
   encode: (rows: readonly T[]) => string = JSON.stringify,
 ): void {
   for (const { json } of recordsOf(log, rows, encode)) log.writeChange(kind, json)
-}
-
-/** The snapshot of a table with these rows. */
-export function* inBatches<T>(
-  rows: Iterable<T>,
-  write: (rows: T[]) => void,
-  rowsMax: number = ROWS_MAX,
-): Generator<void> {
-  for (const batch of batches(rows, rowsMax)) {
-    write(batch)
-    if (batch.length === rowsMax) yield
-  }
 }
 
 export function textOf<T>(codec: BodyCodec<T>, value: T): string {

@@ -1,4 +1,5 @@
-import { isLiteQueue, topicOfLiteQueue } from '@apogee/protocol'
+import { MultiMap } from '@apogee/base'
+import { topicOfLiteQueue } from '@apogee/protocol'
 
 /** Offsets by `topic@group` and queue id. */
 type Rows = ReadonlyMap<string, ReadonlyMap<number, number>>
@@ -12,6 +13,7 @@ export class OffsetResets {
   /** Called on every change, because config/offsetResets.json must then be written. */
   onChange: () => void = () => {}
   private readonly rows = new Map<string, Map<number, number>>()
+  private readonly keysByTopic = new MultiMap<string>()
 
   all(): Rows {
     return this.rows
@@ -25,27 +27,34 @@ export class OffsetResets {
         if (offset < 0) queues.delete(queueId)
         else queues.set(queueId, offset)
       }
-      if (queues.size === 0) this.rows.delete(key)
-      else this.rows.set(key, queues)
+      if (queues.size === 0) this.forget(key)
+      else {
+        this.rows.set(key, queues)
+        this.keysByTopic.add(topicOf(key), key)
+      }
     }
     this.onChange()
   }
 
   forget(key: string): void {
-    if (this.rows.delete(key)) this.onChange()
+    if (!this.rows.delete(key)) return
+    this.keysByTopic.delete(topicOf(key), key)
+    this.onChange()
   }
 
   /** Forgets the resets in these topics and in their lite topics. */
   forgetTopics(topics: ReadonlySet<string>): void {
-    for (const key of this.rows.keys()) {
-      const name = key.slice(0, key.indexOf('@'))
-      if (topics.has(isLiteQueue(name) ? topicOfLiteQueue(name) : name)) this.forget(key)
-    }
+    for (const topic of topics) for (const key of this.keysByTopic.get(topic)) this.forget(key)
   }
 
   clear(): void {
     if (this.rows.size === 0) return
     this.rows.clear()
+    this.keysByTopic.clear()
     this.onChange()
   }
+}
+
+function topicOf(key: string): string {
+  return topicOfLiteQueue(key.slice(0, key.indexOf('@')))
 }

@@ -1,6 +1,7 @@
+import { inBatches } from '@apogee/base'
 import type { LogBreak, LogBreaks, ReaderRow } from '../../position/log-breaks.ts'
 import { type LostOffsetsDeps, lowerLostOffsets } from '../../position/lost-offsets.ts'
-import { type ControlLog, inBatches, type ReplicatedTable, recordsOf } from './control-log.ts'
+import { type ControlLog, type ReplicatedTable, ROWS_MAX, recordsOf } from './control-log.ts'
 
 /**
  * Replicates the log breaks of a restored Raft group, so that every member can check positions: see PositionGuard.
@@ -47,7 +48,7 @@ export function raftBreaks(
       unwritten.length = 0
       const losses = breaks.all.filter(({ kind }) => kind === 'loss')
       log.write('breaks', JSON.stringify(losses))
-      if (losses.length > 0) yield* inBatches(breaks.readerRows(), write)
+      if (losses.length > 0) yield* inBatches(breaks.readerRows(), ROWS_MAX, write)
     },
     flush: () => write(unwritten.splice(0)),
   }

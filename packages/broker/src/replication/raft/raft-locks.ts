@@ -1,4 +1,5 @@
-import type { LockLog, RebalanceLockManager } from '../../clients/rebalance-lock-manager.ts'
+import type { Steps } from '@apogee/base'
+import type { LockLog, Locks, RebalanceLockManager } from '../../clients/rebalance-lock-manager.ts'
 import { type ControlLog, forAll, type ReplicatedTable, ROWS_MAX } from './control-log.ts'
 import type { LockOwners } from './lock-owners.ts'
 
@@ -32,6 +33,7 @@ export class RaftLocks implements LockLog, ReplicatedTable {
   private readonly locks: RebalanceLockManager
   private readonly owners: LockOwners
   private readonly deps: RaftLocksDeps
+  private inherited: Locks | null = null
 
   constructor(
     { lockOwners, locks }: { lockOwners: LockOwners; locks: RebalanceLockManager },
@@ -42,9 +44,14 @@ export class RaftLocks implements LockLog, ReplicatedTable {
     this.deps = deps
   }
 
+  *prepareLead(): Steps {
+    this.inherited = yield* this.locks.inherit(this.owners.all())
+  }
+
   /** Called when this broker becomes the master. */
   lead(): void {
-    this.locks.lead(this.owners.all(), this)
+    this.locks.lead(this.inherited!, this)
+    this.inherited = null
   }
 
   /** Called when this broker is not the master any more. Its locks may differ from those in the log. */
@@ -54,8 +61,7 @@ export class RaftLocks implements LockLog, ReplicatedTable {
 
   *snapshot(): Generator<void> {
     let rows = 0
-    const groups = [...this.locks.groupNames()]
-    for (const group of groups) {
+    for (const group of this.locks.groupNames()) {
       rows += this.writeGroup(group)
       if (rows < ROWS_MAX) continue
       rows = 0

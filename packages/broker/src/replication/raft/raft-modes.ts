@@ -1,4 +1,4 @@
-import type { Steps } from '@apogee/base'
+import { inBatches, type Steps } from '@apogee/base'
 import {
   MessageRequestModeSerializeWrapper,
   type SetMessageRequestModeRequestBody as Mode,
@@ -7,8 +7,8 @@ import type { MessageRequestModes } from '../../subscription/message-request-mod
 import {
   type ControlLog,
   decode,
-  inBatches,
   type ReplicatedTable,
+  ROWS_MAX,
   textOf,
   writeChanges,
 } from './control-log.ts'
@@ -48,7 +48,7 @@ export class RaftModes implements ReplicatedTable {
   }
 
   *snapshot(): Generator<void> {
-    yield* inBatches(this.modes.all(), (rows) => this.write(rows))
+    yield* inBatches(this.modes.all(), ROWS_MAX, (rows) => this.write(rows))
     this.legacy.changed()
   }
 

@@ -65,8 +65,10 @@ export class RaftQueues implements ReplicatedTable {
     this.write(rows)
   }
 
-  recovered(): void {
-    for (const record of this.held.splice(0)) this.applyQueueOffsets(record)
+  applyDeferred(): boolean {
+    const record = this.held.shift()
+    if (record !== undefined) this.applyQueueOffsets(record)
+    return record !== undefined
   }
 
   /** Yields each queue of the store, and the id −1 for each topic, because listing its queues costs a read, too. */

@@ -1,4 +1,4 @@
-import type { Steps } from '@apogee/base'
+import { inBatches, type Steps } from '@apogee/base'
 import { type SubscriptionGroupConfig, SubscriptionGroupWrapper } from '@apogee/protocol'
 import type {
   ForbiddenRow,
@@ -7,9 +7,9 @@ import type {
 import {
   type ControlLog,
   decode,
-  inBatches,
   namesOf,
   type ReplicatedTable,
+  ROWS_MAX,
   textOf,
   writeChanges,
 } from './control-log.ts'
@@ -61,8 +61,10 @@ export class RaftSubscriptions implements ReplicatedTable {
 
   *snapshot(): Generator<void> {
     const { groups, log } = this
-    yield* inBatches(groups.all(), (rows) => this.writeGroups(rows), SNAPSHOT_GROUPS_MAX)
-    yield* inBatches(groups.forbiddenRows(), (rows) => writeChanges(log, 'forbidden', rows))
+    yield* inBatches(groups.all(), SNAPSHOT_GROUPS_MAX, (rows) => this.writeGroups(rows))
+    yield* inBatches(groups.forbiddenRows(), ROWS_MAX, (rows) =>
+      writeChanges(log, 'forbidden', rows),
+    )
   }
 
   flush(): void {

@@ -1,4 +1,4 @@
-import { type Logger, runSteps, type Steps } from '@apogee/base'
+import { type Logger, runSteps, type Steps, weigh } from '@apogee/base'
 import { type Clock, runInSlices, type Timer } from '@apogee/env'
 import type { RaftNode } from '@apogee/ha'
 import type { MessageStore } from '@apogee/store'
@@ -36,6 +36,10 @@ const RECORD_FILE_SHARE = 1 / 4
 /** Room that a record needs in its file besides its body, and the largest body that every version accepts, bytes. */
 const RECORD_OVERHEAD = 256
 const BODY_BYTES_MAX = 16 << 20
+
+/** The weight of a recovered record in a time slice. */
+const BYTES_PER_STEP = 32
+const DEFERRED_STEPS = 100
 
 /** The tables in memory that the group replicates. */
 interface Memory extends Omit<TopicRemoval, 'store'> {
@@ -106,6 +110,8 @@ export class RaftTables {
    * applied.
    */
   private held: Control[] | null = []
+  /** The rest of the work on `held`; null until it begins. */
+  private recovery: Steps | null = null
   private isLeading = false
   private isApplying = false
   /** Whether this node has applied `whole`, and not yet its `whole-end`. */
@@ -233,15 +239,48 @@ export class RaftTables {
     return this.deps?.origin.current.source === 'group' ? saved : Math.min(saved, this.snapshotFrom)
   }
 
-  /** Applies the control records found at the start, which are committed by now. */
+  /**
+   * Begins to apply the control records found at the start, which are committed by now. Returns whether that is done.
+   * Otherwise, the `done` of the first call is called later.
+   */
+  recover(done: () => void): boolean {
+    if (this.recovery === null) {
+      let isLate = false
+      this.recovery = this.applyHeld()
+      runInSlices(this.clock, this.recovery, () => {
+        if (isLate) done()
+      })
+      isLate = true
+    }
+    return this.held === null
+  }
+
+  /** Like `recover`, in one turn. */
   applyRecoveredRecords(): void {
-    if (this.held === null) return
+    this.recovery ??= this.applyHeld()
+    runSteps(this.recovery)
+  }
+
+  /** Records that are committed between the steps are appended to `held`. */
+  private *applyHeld(): Steps {
+    const held = this.held!
     // The tables of a former master are more recent than the control records from before it joined.
     const { at, source } = this.deps!.origin.current
     const first = source === 'master' ? at : 0
-    for (const control of this.held) if (control.from >= first) this.apply(control, false)
+    for (let next = 0; ; ) {
+      if (next < held.length) {
+        const control = held[next++]!
+        if (control.from >= first) this.apply(control, false)
+        yield* weigh(control.json.length / BYTES_PER_STEP)
+      } else if (this.tables.some((table) => table.applyDeferred?.())) yield* weigh(DEFERRED_STEPS)
+      else break
+    }
     this.held = null
-    for (const table of this.tables) table.recovered?.()
+  }
+
+  /** Must be run right before `beginTerm`. */
+  *prepareTerm(): Steps {
+    for (const table of this.tables) yield* table.prepareLead?.() ?? []
   }
 
   /**
@@ -305,6 +344,7 @@ export class RaftTables {
 
   /** Called when the broker stops, before the tables are written to their files. */
   leave(): void {
+    this.recovery?.return()
     this.finishSweep()
     this.endTerm()
     this.deps?.handover.stop()
@@ -434,8 +474,12 @@ export class RaftTables {
     this.sweep = null
   }
 
-  /** Must be called before this broker adds entries itself, because the sweep would remove them. */
-  finishSweep(): void {
+  /** Must be run before this broker adds entries itself, because the sweep would remove them. */
+  *awaitSweep(): Steps {
+    while (this.sweep?.next().done === false) yield
+  }
+
+  private finishSweep(): void {
     if (this.sweep !== null) runSteps(this.sweep)
   }
 }

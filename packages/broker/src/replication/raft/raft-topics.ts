@@ -1,4 +1,4 @@
-import type { Steps } from '@apogee/base'
+import { inBatches, type Steps } from '@apogee/base'
 import { type TopicConfig, TopicConfigSerializeWrapper } from '@apogee/protocol'
 import { removeTopics, type TopicRemoval } from '../../topic/remove-topics.ts'
 import {
@@ -6,9 +6,9 @@ import {
   type ControlRecord,
   decode,
   forAll,
-  inBatches,
   namesOf,
   type ReplicatedTable,
+  ROWS_MAX,
   recordsOf,
   textOf,
   writeChanges,
@@ -46,7 +46,7 @@ export class RaftTopics implements ReplicatedTable {
   }
 
   snapshot(): Iterable<void> {
-    return inBatches(this.owners.topics.all(), (topics) => this.write(topics))
+    return inBatches(this.owners.topics.all(), ROWS_MAX, (topics) => this.write(topics))
   }
 
   follow(): void {

@@ -1,5 +1,5 @@
 import type { Logger } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import { type Clock, inSlices } from '@apogee/env'
 import type { Handler, HandlerRegistry } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import { followerId } from '../../config/raft-group.ts'
@@ -70,7 +70,7 @@ export class RoleChanges {
     if (this.isStopped) return
     const { node, tables } = this.deps.member
     const isSettled = node.isSettled && !node.hasLeft
-    if (isSettled) tables.applyRecoveredRecords()
+    if (isSettled && !tables.recover(() => this.reconcileRole())) return
     const isFollower = isSettled && node.tables.isComplete
     const role = node.isLeading ? 'leader' : isFollower ? 'follower' : 'joining'
     if (role !== this.role) this.become(role)
@@ -121,12 +121,12 @@ export class RoleChanges {
    * last leader died, this node may have got its messages without the topic itself.
    */
   private async beginTerm(): Promise<void> {
-    const { log, member, services } = this.deps
+    const { clock, log, member, services } = this.deps
     const { config, masterServices, topics } = services
     const { term } = member.node
-    member.tables.finishSweep()
+    await inSlices(clock, member.tables.awaitSweep())
     try {
-      await recoverTopics({ ...services, clock: this.deps.clock, log })
+      await recoverTopics({ ...services, clock, log })
     } catch (error) {
       log.error(
         { event: 'topic_recovery_failed', err: error },
@@ -136,6 +136,8 @@ export class RoleChanges {
     const isOver = (): boolean =>
       this.isStopped || this.role !== 'leader' || member.node.term !== term
     await services.fenceLog.catchUpWithLog(isOver)
+    if (isOver()) return
+    await inSlices(clock, member.tables.prepareTerm())
     if (isOver()) return
     config.setRaftRole('SYNC_MASTER', 0)
     // With the higher state version NameServers refuse an older leader that still registers.

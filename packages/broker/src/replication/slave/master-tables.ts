@@ -18,6 +18,7 @@ import {
   TopicStatsTable,
 } from '@apogee/protocol'
 import type { RemotingClient, Response } from '@apogee/remoting'
+import type { GroupDeletion } from '../../subscription/deleted-groups.ts'
 import { decodeCheckpoint, type TimerCheckpoint } from '../../timer/timer-checkpoint.ts'
 import { DELETED_SINCE_FIELD, deletionsOf } from '../../topic/topic-deletions.ts'
 import {
@@ -167,16 +168,23 @@ export class MasterTables {
    * that tells its store id: others would send their topics.
    */
   async deletionRecords(): Promise<DeletionRecords | null> {
-    const known = this.deletionVersion
-    const fields = new Map([
-      [KNOWN_VERSION_FIELD, known],
-      [DELETION_RECORDS_FIELD, String(this.deletionsEnd)],
-    ])
-    const response = await this.ask(RequestCode.GET_ALL_TOPIC_CONFIG, fields, TIMEOUT_MS)
-    if (isUnchanged(response, known)) return null
-    const records = valid(decodeDeletionRecords(response.body))
-    this.deletionVersion = response.fields.get(TABLE_VERSION_FIELD) ?? ''
-    this.deletionsEnd = logEndOf(response) ?? 0
+    const records = { topics: new Map<string, number>(), groups: new Map<string, GroupDeletion>() }
+    function* take(body: Buffer): Steps<Decoded<null>> {
+      const page = decodeDeletionRecords(body)
+      if (isMalformed(page)) return page
+      yield* addAll(records.topics, page.topics)
+      return yield* addAll(records.groups, page.groups)
+    }
+    const from = new Map([[DELETION_RECORDS_FIELD, String(this.deletionsEnd)]])
+    const ends = await this.listing(
+      RequestCode.GET_ALL_TOPIC_CONFIG,
+      this.deletionVersion,
+      take,
+      from,
+    )
+    if (ends === null) return null
+    this.deletionVersion = ends.first.fields.get(TABLE_VERSION_FIELD) ?? ''
+    this.deletionsEnd = logEndOf(ends.first) ?? 0
     return records
   }
 
@@ -324,15 +332,13 @@ export class MasterTables {
     code: number,
     known: string,
     take: (body: Buffer) => Steps<Decoded<null>>,
+    more: ReadonlyMap<string, string> = new Map(),
   ): Promise<{ first: Response; last: Response } | null> {
     const timeoutMs = code === RequestCode.GET_ALL_CONSUMER_OFFSET ? TABLE_TIMEOUT_MS : TIMEOUT_MS
     const ask = (version: string, page: string): Promise<Response> =>
       this.ask(
         code,
-        new Map([
-          [KNOWN_VERSION_FIELD, version],
-          [PAGE_FIELD, page],
-        ]),
+        new Map([...more, [KNOWN_VERSION_FIELD, version], [PAGE_FIELD, page]]),
         timeoutMs,
       )
     const first = await ask(known, FIRST_PAGE)

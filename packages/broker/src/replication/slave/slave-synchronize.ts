@@ -1,7 +1,8 @@
-import { ApogeeError } from '@apogee/base'
-import type { Clock, Timer } from '@apogee/env'
+import { ApogeeError, forEachSteps, runSteps, type Steps } from '@apogee/base'
+import { type Clock, inSlices, runInSlices, type Timer } from '@apogee/env'
 import { RemotingError } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
+import type { LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import { QueueStarts } from '../queue-starts.ts'
@@ -57,6 +58,8 @@ export class SlaveSynchronize {
   private readonly queueStarts: QueueStarts
   private sync: Sync | null = null
   private timer: Timer | null = null
+  /** The rest of the POP and transaction progress that the log has caught up with. */
+  private merging: Steps | null = null
   private isRunning = false
   private isStopped = false
   private failure = ''
@@ -84,6 +87,7 @@ export class SlaveSynchronize {
     this.isStopped = true
     this.timer?.cancel()
     this.sync?.session.end()
+    if (this.merging !== null) runSteps(this.merging)
   }
 
   private begin(master: FollowedMaster): Sync {
@@ -155,6 +159,8 @@ export class SlaveSynchronize {
   private async round(sync: Sync): Promise<boolean> {
     const { copy, session, tables } = sync
     let failure = ''
+    // The rest of the progress would bring back offsets that this round deletes.
+    if (this.merging !== null) await inSlices(this.deps.clock, this.merging)
     const parts = [
       () => session.open().then(() => copy.fetchDeletions()),
       () => this.syncTopics(sync),
@@ -242,7 +248,15 @@ export class SlaveSynchronize {
     const progress = await tables.busy(copyOffsets(this.deps, sources))
     if (session.isOver) return
     offsets.load([], dataVersion)
-    if (progress.length > 0) sync.progress.offer({ logEnd, apply: () => offsets.merge(progress) })
+    if (progress.length > 0) sync.progress.offer({ logEnd, apply: () => this.merge(progress) })
+  }
+
+  /** Each progress is complete, so it replaces the rest of an earlier one. */
+  private merge(progress: readonly LoadedOffsets[]): void {
+    const { clock, offsets } = this.deps
+    this.merging?.return()
+    this.merging = forEachSteps(progress, (entry) => offsets.merge([entry]))
+    runInSlices(clock, this.merging, () => {})
   }
 
   /** Logs each new reason only once, because a master that is away is asked every second. */

@@ -1,4 +1,4 @@
-import type { Logger, Steps } from '@apogee/base'
+import { forEachSteps, inBatches, type Logger, type Steps } from '@apogee/base'
 import type { HaSlaveStatus } from '@apogee/ha'
 import type {
   MessageRequestModeSerializeWrapper,
@@ -71,8 +71,10 @@ export class TableCopy {
   /** Must run before the tables are fetched: a name that is recorded and then listed was created again. */
   async fetchDeletions(): Promise<void> {
     const records = this.session.hasDeletionRecords ? await this.tables.deletionRecords() : null
-    for (const [topic, end] of records?.topics ?? []) this.topicRecords.set(topic, end)
-    for (const [group, times] of records?.groups ?? []) this.groupRecords.set(group, times)
+    if (records === null) return
+    const { groupRecords, tables, topicRecords } = this
+    await tables.busy(forEachSteps(records.topics, (entry) => topicRecords.set(...entry)))
+    await tables.busy(forEachSteps(records.groups, (entry) => groupRecords.set(...entry)))
   }
 
   async copyTopics(): Promise<void> {
@@ -84,7 +86,9 @@ export class TableCopy {
     if (fetched === null) return await cleaning.again()
     const { deletions, logEnd, rows, version } = fetched
     const ends = new Map([...topicRecords, ...deletions])
-    await tables.busy(inBatches(rows.values(), (batch) => topics.applyTopics(batch)))
+    await tables.busy(
+      inBatches(rows.values(), BATCH_ROWS, (batch) => topics.applyTopics(batch), BATCH_ROWS),
+    )
     const dropped = await tables.busy(listedTopics.next(rows, version))
     const unlisted = await tables.busy(unlistedIn(topics.all(), 'topicName', rows))
     const gone = await this.recordedAsGone(ends, rows)
@@ -139,7 +143,7 @@ export class TableCopy {
       groups.delete(group)
       yield
     }
-    yield* inBatches(rows.values(), (batch) => groups.take(batch, null))
+    yield* inBatches(rows.values(), BATCH_ROWS, (batch) => groups.take(batch, null), BATCH_ROWS)
     const slaveOnly = new Set(yield* unlistedIn(groups.all(), 'groupName', rows))
     const slaveOnlyBits = [...groups.allForbidden()].filter(([group]) => slaveOnly.has(group))
     groups.endCopy(new Map([...forbidden, ...slaveOnlyBits]), version)
@@ -151,7 +155,9 @@ export class TableCopy {
     const { modes } = this.deps
     const fetched = await this.tables.modes()
     if (fetched === null) return
-    await this.tables.busy(inBatches(modesIn(fetched), (batch) => modes.merge(batch)))
+    await this.tables.busy(
+      inBatches(modesIn(fetched), BATCH_ROWS, (batch) => modes.merge(batch), BATCH_ROWS),
+    )
   }
 
   /** Logs the names of a table that only this slave has, unless it has just logged the same ones. */
@@ -216,18 +222,6 @@ export class TableCopy {
     // A deletion is news only once, so a restart must not bring the offsets back. The file logs and repeats a failed write.
     void this.deps.files.offsets.saveSoon()
   }
-}
-
-function* inBatches<T>(rows: Iterable<T>, take: (batch: T[]) => void): Steps {
-  let batch: T[] = []
-  for (const row of rows) {
-    if (batch.push(row) === BATCH_ROWS) {
-      take(batch)
-      batch = []
-    }
-    yield
-  }
-  if (batch.length > 0) take(batch)
 }
 
 /** Returns the names of the slave's rows that the master's table lacks. */
