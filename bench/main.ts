@@ -82,6 +82,7 @@ Options:
   --warmup S          unmeasured load before a run (2), or before the first turn (15)
   --jvm-warmup S      load that a JVM gets before the first round; with turns, the limit (40)
   --shapes LIST       which loads of the send and scale scenarios to measure, such as 1x64,16x4 (all)
+  --phases LIST       which phases of the scale scenario follow the first connect, such as reconnect,idle (all)
   --ceilings          also measure Apogee without some required work (see bench/README.md)
   --pin               server on core 0, load on core 1 (needs taskset)
   --minutes M         length of the memory scenario (10)
@@ -104,6 +105,7 @@ const { values, positionals } = parseArgs({
     warmup: { type: 'string' },
     'jvm-warmup': { type: 'string', default: '40' },
     shapes: { type: 'string' },
+    phases: { type: 'string' },
     results: {
       type: 'string',
       default: join(import.meta.dirname, '..', '.cache', 'bench-results'),
@@ -141,6 +143,7 @@ function benchOptions(): BenchOptions {
     turnWarmupSeconds: positive(values.warmup ?? '15', 'warmup'),
     jvmWarmupSeconds: positive(values['jvm-warmup'], 'jvm-warmup'),
     shapes: values.shapes?.split(',') ?? [],
+    phases: values.phases?.split(',') ?? [],
     ceilings: values.ceilings,
     pin: values.pin,
     profileFolder: values.profile ? join(values.folder, `profiles-${process.pid}`) : null,
@@ -169,6 +172,7 @@ async function runScenario(scenario: Scenario, options: BenchOptions): Promise<v
       options: {
         ...plain,
         shapes: plain.shapes.join(','),
+        phases: plain.phases.join(','),
         candidates: candidates.join(','),
         sizesGb: sizesGb.join(','),
       },

@@ -10,8 +10,8 @@ import { callConsole } from '../../e2e/harness/console.ts'
 import { runCommand } from '../../e2e/harness/processes.ts'
 import { until } from '../../e2e/harness/until.ts'
 import { BROKER_NAME } from '../candidates/candidate.ts'
-import { peakMemoryMiB } from '../measure/process-usage.ts'
-import { reachConnectionLimit, reachTableLimits } from './limits.ts'
+import { peakMemoryMiB, processUsage } from '../measure/process-usage.ts'
+import { reachConnectionLimit, reachLiteTopicLimit, reachTableLimits } from './limits.ts'
 import { Probe } from './probe.ts'
 import { Site, type SiteOptions } from './site.ts'
 
@@ -19,15 +19,19 @@ export interface TrialOptions extends SiteOptions {
   readonly connections: number
   readonly isAtLimit: boolean
   readonly idleSeconds: number
+  /** The names of the phases to run after the first connect; empty for all. */
+  readonly phases: readonly string[]
 }
 
 export interface Phase {
   readonly name: string
-  /** `read`: a list or a scrape. `command`: any other administration. `clients`: a mass connect or a failover. */
+  /** `read`: a list or a scrape. `command`: any other administration. `clients`: a mass connect, mass sends or a failover. */
   readonly kind: 'read' | 'command' | 'clients'
   readonly seconds: number
   /** Of the busiest broker. On a busy machine, it tells more than `seconds`. */
   readonly cpuSeconds: number
+  /** Of the process that runs the consumers. If it is close to `seconds`, that process was the bottleneck. */
+  readonly loadCpuSeconds: number
   readonly brokerStallMs: number
   readonly namesrvStallMs: number
   readonly failedSends: number
@@ -51,6 +55,8 @@ export class Trial {
   private readonly site: Site
   private readonly result: TrialResult = { phases: [], values: { failedPhases: 0 }, problems: [] }
   private probe!: Probe
+  private consumers: ChildProcess | null = null
+  private readonly knownPhases = new Set<string>()
 
   constructor(options: TrialOptions) {
     this.options = options
@@ -70,6 +76,7 @@ export class Trial {
     const term = site.term()
     const consumers = fork(CONSUMERS, [String(options.connections), ...site.clientAddresses])
     cleanup.defer(() => void consumers.kill())
+    this.consumers = consumers
     await this.phase('first connect', 'clients', () => untilConsuming(consumers))
     await this.administer()
     await this.phase('reconnect', 'clients', async () => {
@@ -81,9 +88,14 @@ export class Trial {
     values['failedSends'] = this.probe.failed
     for (const [reason, count] of this.probe.failures) problems.push(`${count} sends: ${reason}`)
     values['peakMiB'] = Math.max(...site.brokers.map(({ pid }) => peakMemoryMiB(pid)))
-    if (!options.isRaft) return this.result
-    values['elections'] = site.term() - term
-    await this.killLeader()
+    if (options.isRaft) {
+      values['elections'] = site.term() - term
+      await this.killLeader()
+    } else if (options.isAtLimit) {
+      await this.phase('lite topic limit', 'clients', () => reachLiteTopicLimit(site.address))
+    }
+    const unknown = options.phases.filter((name) => !this.knownPhases.has(name))
+    if (unknown.length > 0) problems.push(`--phases: this shape has no ${unknown.join(', ')}`)
     return this.result
   }
 
@@ -119,6 +131,7 @@ export class Trial {
   }
 
   private async openOverview(): Promise<void> {
+    if (!this.includes('console overview')) return
     const args = ['-n', this.site.namesrvAddr, '--port', '0']
     const { ports, running } = await startApogeeProcess('console', args, this.options.folder)
     const call = async (name: string): Promise<string> =>
@@ -138,6 +151,7 @@ export class Trial {
   /** Consumers keep polling and sending heartbeats. */
   private async measureIdle(): Promise<void> {
     this.probe.stop()
+    if (!this.includes('idle')) return
     await sleep(5 * AFTERMATH_MS)
     await this.phase('idle', 'command', () => sleep(this.options.idleSeconds * 1000))
     const { cpuSeconds, seconds } = this.result.phases.at(-1)!
@@ -145,6 +159,7 @@ export class Trial {
   }
 
   private async killLeader(): Promise<void> {
+    if (!this.includes('leader killed')) return
     const leader = await this.site.leader()
     this.probe.start()
     await this.untilSendsSucceed()
@@ -163,12 +178,21 @@ export class Trial {
     await until('sends succeed', TIMEOUT_MS, () => this.probe.acknowledged >= wanted)
   }
 
+  private includes(name: string): boolean {
+    const { phases } = this.options
+    this.knownPhases.add(name)
+    return name === 'first connect' || phases.length === 0 || phases.includes(name)
+  }
+
   private async phase(
     name: string,
     kind: Phase['kind'],
     work: () => Promise<unknown>,
   ): Promise<void> {
+    if (!this.includes(name)) return
     const { phases, problems, values } = this.result
+    const loadCpu = (): number => processUsage(this.consumers!.pid!).cpuSeconds
+    const loadCpuBefore = loadCpu()
     const [fromMs, failedBefore] = [Date.now(), this.probe.failed]
     const cpuBefore = this.site.cpuSeconds()
     await work().catch((error: unknown) => {
@@ -178,6 +202,7 @@ export class Trial {
     })
     const seconds = (Date.now() - fromMs) / 1000
     const cpuSeconds = Math.max(...this.site.cpuSeconds().map((now, at) => now - cpuBefore[at]!))
+    const loadCpuSeconds = Math.round(100 * (loadCpu() - loadCpuBefore)) / 100
     await sleep(AFTERMATH_MS)
     const failedSends = this.probe.failed - failedBefore
     const phase = {
@@ -185,6 +210,7 @@ export class Trial {
       kind,
       seconds,
       cpuSeconds,
+      loadCpuSeconds,
       failedSends,
       ...this.site.stalls(fromMs, Date.now()),
     }

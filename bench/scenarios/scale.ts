@@ -42,14 +42,16 @@ function rowsOf(
     const goal = { measure: `${shape}: ${what}`, unit, atLeast: target, aim: target }
     return rowOf({ ...goal, better: 'lower' }, value ?? null, 'limit')
   }
-  const slowest = (some: Phase[]): number => Math.max(...some.map(({ seconds }) => seconds))
+  const highest = (all: number[]): number | undefined =>
+    all.length === 0 ? undefined : Math.max(...all)
+  const slowest = (some: Phase[]): number | undefined => highest(some.map(({ seconds }) => seconds))
   const stalls = phases
     .filter(({ kind }) => kind !== 'clients')
     .flatMap(({ brokerStallMs, namesrvStallMs }) => [brokerStallMs, namesrvStallMs])
   const reconnects = phases.filter(({ name }) => name === 'reconnect')
   const reads = phases.filter(({ kind }) => kind === 'read')
   return [
-    row('longest stall during administration', 'ms', targets.stall, Math.max(...stalls)),
+    row('longest stall during administration', 'ms', targets.stall, highest(stalls)),
     row('refused sends', '', 0, values['failedSends']),
     row('elections without a failure', '', 0, values['elections']),
     row('leader killed: pause in sends', 's', targets.pause, values['pauseSeconds']),
@@ -73,7 +75,8 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
       ...site,
       folder,
       profileFolder,
-      idleSeconds: 3 * seconds,
+      idleSeconds: 6 * seconds,
+      phases: options.phases,
     }).run()
     rmSync(folder, { recursive: true })
     for (const { name, kind: _, ...values } of result.phases) {

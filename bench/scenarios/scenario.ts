@@ -26,6 +26,8 @@ export interface BenchOptions {
   jvmWarmupSeconds: number
   /** The loads to measure, such as `1x64`; empty for all. */
   shapes: readonly string[]
+  /** The phases of the scale scenario to run; empty for all. */
+  phases: readonly string[]
   /** Runs the server on one core and the load on another. */
   pin: boolean
   /**
