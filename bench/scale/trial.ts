@@ -25,7 +25,7 @@ export interface TrialOptions extends SiteOptions {
 
 export interface Phase {
   readonly name: string
-  /** `read`: a list or a scrape. `command`: any other administration. `clients`: a mass connect, mass sends or a failover. */
+  /** `read`: a list or a scrape. `command`: any other administration. `clients`: mass traffic or a failover. */
   readonly kind: 'read' | 'command' | 'clients'
   readonly seconds: number
   /** Of the busiest broker. On a busy machine, it tells more than `seconds`. */

@@ -46,11 +46,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { TableFile } from '../persist/table-file.ts'
-import {
-  answerDeletionRecords,
-  DELETION_RECORDS_FIELD,
-  type DeletionRow,
-} from '../replication/deletion-records.ts'
+import { DELETION_RECORDS_FIELD } from '../replication/deletion-records.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { TO_CREATE_TOPICS, TO_DELETE_TOPICS } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -63,6 +59,7 @@ import type { TopicConfigManager, TopicUpdate } from '../topic/topic-config-mana
 import { withDeletions } from '../topic/topic-deletions.ts'
 import { bodyOf, whenSaved } from './admin-common.ts'
 import { deleteList, MASTER_CHANGED } from './delete-list.ts'
+import { answerDeletionRecords, type DeletionRow } from './deletion-listing.ts'
 import type { FenceLog } from './fence/fence-log.ts'
 import { Listings } from './listings.ts'
 import { type TableFormat, TableSnapshots } from './table-snapshots.ts'

@@ -1,5 +1,4 @@
-import { insert } from '@apogee/base'
-import { GroupTable } from '../offset/group-table.ts'
+import { GroupTable, insert } from '@apogee/base'
 
 /** Locks by group and queue. A queue is `topic@brokerName@queueId`. */
 export class LockTable<Lock> {

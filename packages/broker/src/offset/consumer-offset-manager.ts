@@ -1,11 +1,10 @@
-import { insert, type Logger, type Steps } from '@apogee/base'
+import { GroupTable, insert, type Logger, type Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { ExtFields } from '@apogee/protocol'
 import type { Answer } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { DataVersion, type DataVersionFields } from '../versions/data-version.ts'
 import { DeliveryHistory } from './delivery-history.ts'
-import { GroupTable } from './group-table.ts'
 import type { OffsetBounds } from './offset-bounds.ts'
 import { QueueOffsets } from './queue-offsets.ts'
 

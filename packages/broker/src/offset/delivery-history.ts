@@ -1,3 +1,4 @@
+import { GroupTable } from '@apogee/base'
 import {
   type MessageExt,
   type MessageFate,
@@ -5,7 +6,6 @@ import {
   type SubscriptionData,
   TOOLS_GROUP,
 } from '@apogee/protocol'
-import { GroupTable } from './group-table.ts'
 
 /** Ranges kept for a group in one queue. The oldest is dropped first. */
 export const RANGES_MAX = 64

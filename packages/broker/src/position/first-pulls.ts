@@ -1,8 +1,8 @@
+import { GroupTable } from '@apogee/base'
 import { isRetryTopic } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
-import { GroupTable } from '../offset/group-table.ts'
 import type { GroupStarts, Moment } from './group-starts.ts'
 import type { Lookup, OffsetLookups } from './offset-lookups.ts'
 

@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/base'
+import { GroupTable, type Logger } from '@apogee/base'
 import { type Timer, within } from '@apogee/env'
 import {
   isDlqTopic,
@@ -11,7 +11,6 @@ import {
 import type { MessageStore } from '@apogee/store'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
-import { GroupTable } from '../offset/group-table.ts'
 import type { TableFile } from '../persist/table-file.ts'
 import type { DeletedGroups } from '../subscription/deleted-groups.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'

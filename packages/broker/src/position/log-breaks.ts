@@ -1,6 +1,5 @@
-import { lazyMap, type Steps } from '@apogee/base'
+import { GroupTable, lazyMap, type Steps } from '@apogee/base'
 import type { ConfigText } from '@apogee/store'
-import { GroupTable } from '../offset/group-table.ts'
 import { piecewiseText, writeRows } from '../persist/table-text.ts'
 import type { PersistedTable } from '../persist/tables.ts'
 

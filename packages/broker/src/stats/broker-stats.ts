@@ -1,6 +1,5 @@
-import type { Steps } from '@apogee/base'
+import { GroupTable, type Steps } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
-import { GroupTable } from '../offset/group-table.ts'
 import { RateRing } from './rate-ring.ts'
 import { GroupCounters, type TopicCounters } from './topic-counters.ts'
 import { TICK_SECONDS, WindowCounter } from './window-counter.ts'

@@ -1,10 +1,10 @@
+import { GroupTable } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type {
   MessageRequestModeSerializeWrapper,
   SetMessageRequestModeRequestBody,
 } from '@apogee/protocol'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { GroupTable } from '../offset/group-table.ts'
 import { DataVersion } from '../versions/data-version.ts'
 
 type Mode = SetMessageRequestModeRequestBody

@@ -1,4 +1,4 @@
-import { MultiMap } from '@apogee/base'
+import { MultiMap } from './multi-map.ts'
 
 /** Values by topic and consumer group. A lookup allocates nothing. */
 export class GroupTable<T> {
