@@ -94,7 +94,7 @@ for (const [line, error] of [
 for (const [path, expected] of [
   ['bench/main.ts', []],
   ['sim/run.ts', ['simulator', 'real-time']],
-  ['deploy/helm/apogee/values.yaml', ['kubernetes', 'monitoring', 'package']],
+  ['deploy/helm/apogee/values.yaml', ['cli', 'kubernetes', 'monitoring', 'package']],
   ['e2e/transport/h2spec/go.mod', ['transport']],
 ] as const) {
   test(`a change of ${path} selects the unit tests and [${expected.join(', ')}]`, () => {

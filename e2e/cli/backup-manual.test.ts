@@ -17,7 +17,10 @@ import {
 const timeoutMs = 120_000
 const cwd = temporaryFolder('backup-manual')
 const page = readFileSync(join(rootFolder, 'docs/operating/backup.md'), 'utf8')
-const blocks = [...page.matchAll(/```sh\n([^`]+)```/g)].map((found) => found[1]!)
+/** The blocks that need a bucket run in backup-remote.test.ts. */
+const blocks = [...page.matchAll(/```sh\n([^`]+)```/g)]
+  .map((found) => found[1]!)
+  .filter((block) => !block.includes('backup-remote.sh'))
 const port = await freePorts(51)
 const env = { PATH: `${cwd}/bin:${process.env['PATH']}`, HOME: cwd, XDG_CONFIG_HOME: cwd }
 const START = `apogee cluster start --mode raft --secure --base-port ${port} --detach --set dLegerStopForwardMillis=0`

@@ -199,10 +199,16 @@ export async function h2specProgram(): Promise<string> {
   return join(folder, 'h2spec')
 }
 
-/** A program of the conda-forge packages in e2e/conda/packages.txt, installed with micromamba: the path of its binary. */
-export async function condaProgram(name: string): Promise<string> {
-  const packages = join(e2eFolder, 'conda', 'packages.txt')
-  const folder = await cached(join(cacheFolder, 'conda'), [packages], async (target) => {
+/** Each set of conda-forge packages has its own folder in the cache, so that a suite installs only the set that it uses. */
+const CONDA_LISTS = { conda: 'packages.txt', 'conda-s3': 's3.txt' } as const
+
+/** A program of the conda-forge packages listed in e2e/conda, installed with micromamba: the path of its binary. */
+export async function condaProgram(
+  name: string,
+  set: keyof typeof CONDA_LISTS = 'conda',
+): Promise<string> {
+  const packages = join(e2eFolder, 'conda', CONDA_LISTS[set])
+  const folder = await cached(join(cacheFolder, set), [packages], async (target) => {
     // micromamba refuses a folder that exists and is no environment.
     rmSync(target, { recursive: true })
     const args = ['create', '-q', '-y', '-p', target, '-c', 'conda-forge', '-f', packages]

@@ -17,7 +17,7 @@ const RULES: readonly { readonly paths: readonly string[]; readonly suites: read
   [
     { paths: ['packages/**/*.test.ts', 'packages/**/simulator/**', 'sim/**'], suites: LONG },
     { paths: ['bench/**', 'scripts/**/*.test.ts', '.github/**'], suites: [] },
-    { paths: ['deploy/helm/**'], suites: ['kubernetes', 'monitoring', 'package'] },
+    { paths: ['deploy/helm/**'], suites: ['cli', 'kubernetes', 'monitoring', 'package'] },
     { paths: ['deploy/**', 'Dockerfile'], suites: ['cluster', 'monitoring', ...PACKAGED] },
     {
       paths: ['**/*.md', 'docs/**', 'examples/**'],

@@ -97,7 +97,7 @@ export const SUITES: readonly Suite[] = [
     tools: ['promtool=prometheus', 'prometheus', 'strace', 'mount', 'prlimit=util-linux'],
   }),
   e2e('browser', { concurrency: 2, tools: ['chromium'], gateFile: 'e2e/browser/single.test.ts' }),
-  e2e('cli', { concurrency: 2, tools: ['tmux', 'bash'] }),
+  e2e('cli', { concurrency: 2, tools: ['tmux', 'bash', 'busybox'] }),
   e2e('access', {
     concurrency: 2,
     build: '../../e2e/access/build.ts',

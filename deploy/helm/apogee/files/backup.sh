@@ -7,7 +7,10 @@ trap 'kill -TERM "${!:-}" 2>/dev/null; wait; exit 143' TERM
 
 status=0
 for name in $BROKER_NAMES; do
+  [ ! -e "/tmp/failed-$name" ] || continue
   sh /etc/apogee/admin backup -b "$name" --to "/backups/$name" ${KEEP:+--keep "$KEEP"} ${RATE:+--rate "$RATE"} &
-  wait $! || status=1
+  wait $! && continue
+  # With a remote, this is an init container. It must succeed for the other names to be uploaded; see backup-transfer.sh.
+  if [ -n "${REMOTE:-}" ]; then : >"/tmp/failed-$name"; else status=1; fi
 done
 exit $status
