@@ -19,31 +19,36 @@ interface JavaClientOptions {
   heap?: string
   /** A logback configuration that replaces the client's own. */
   logConfiguration?: string
+  /** A command that runs the JVM, for example in another network namespace. */
+  inside?: readonly string[]
 }
 
 export async function startJavaClient(options: JavaClientOptions): Promise<ClientProgram> {
   const home = join(options.dir, `java-${options.version}`)
   const serializeType = options.serializeType ?? 'JSON'
+  const [command, ...words] = [...(options.inside ?? []), 'java']
   const running = new RunningProcess({
     name: `java client ${options.version}`,
-    command: 'java',
-    args: javaArguments({
-      classPath: await javaProgram('client', options.version),
-      main: 'client.Main',
-      args: ['serve'],
-      home,
-      flags: options.version === rocketmqVersions.current ? await classSharingFlags() : [],
-      ...(options.heap === undefined ? {} : { heap: options.heap }),
-      properties: {
-        'rocketmq.serialize.type': serializeType,
-        // By default, the client would write half a megabyte of logs into the home folder of the user.
-        'rocketmq.client.logRoot': join(home, 'logs'),
-        'rocketmq.client.localOffsetStoreDir': join(home, 'offsets'),
-        ...(options.logConfiguration === undefined
-          ? {}
-          : { 'rmq.logback.configurationFile': options.logConfiguration }),
-      },
-    }),
+    command,
+    args: words.concat(
+      javaArguments({
+        classPath: await javaProgram('client', options.version),
+        main: 'client.Main',
+        args: ['serve'],
+        home,
+        flags: options.version === rocketmqVersions.current ? await classSharingFlags() : [],
+        ...(options.heap === undefined ? {} : { heap: options.heap }),
+        properties: {
+          'rocketmq.serialize.type': serializeType,
+          // By default, the client would write half a megabyte of logs into the home folder of the user.
+          'rocketmq.client.logRoot': join(home, 'logs'),
+          'rocketmq.client.localOffsetStoreDir': join(home, 'offsets'),
+          ...(options.logConfiguration === undefined
+            ? {}
+            : { 'rmq.logback.configurationFile': options.logConfiguration }),
+        },
+      }),
+    ),
     logFile: join(home, 'client.out'),
   })
   await running.waitForLine(/"ready":true/, READY_TIMEOUT_MS)

@@ -3,15 +3,18 @@ import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { connectAdmin } from 'apogee'
-import { apogeeBin } from '../harness/builds.ts'
+import { apogeeBin, rocketmqVersions } from '../harness/builds.ts'
 import { callConsole, openConsole } from '../harness/console.ts'
-import { mustRun } from '../harness/processes.ts'
+import { startJavaClient } from '../harness/java-client.ts'
+import { mustRun, temporaryFolder } from '../harness/processes.ts'
 import { until } from '../harness/until.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import { GATEWAY, OUTSIDE_HOST } from './cluster/network.ts'
-import { Release } from './release.ts'
+import { type Credentials, Release } from './release.ts'
 
 const WAIT_MS = 300_000
+/** Kubernetes does not assign this node port by itself. */
+const PROXY_PORT = 30_080
 
 type Scenario = (release: Release, settings: string[], cluster: Cluster) => Promise<void>
 
@@ -19,7 +22,7 @@ const SHAPES: [mode: string, title: string, run: Scenario][] = [
   ['single', 'it runs without access control, and under any user id', runAsAnyUser],
   [
     'multi-master',
-    'a client outside the cluster uses both masters through node ports',
+    'a client outside the cluster uses both masters through node ports, and through the proxy alone',
     sendFromOutside,
   ],
   [
@@ -41,7 +44,7 @@ export function testOtherShapes(cluster: Cluster): void {
         const release = await Release.prepare(cluster, mode)
         await run(release, [`mode=${mode}`, 'nameserver.replicas=1'], cluster)
         release.assertNoRestarts()
-        await release.kubectl('delete', 'statefulset', '--all')
+        await release.kubectl('delete', 'statefulset,deployment', '--all')
       }))
   }
 }
@@ -112,7 +115,12 @@ async function sendFromOutside(
   settings: string[],
   cluster: Cluster,
 ): Promise<void> {
-  await release.install(...settings, 'external.enabled=true')
+  await release.install(
+    ...settings,
+    'external.enabled=true',
+    `proxy.enabled=true,proxy.address=${GATEWAY.address},proxy.resources.requests.cpu=50m`,
+    `proxy.service.type=NodePort,proxy.service.nodePort=${PROXY_PORT}`,
+  )
   const { accessKey, secretKey } = await release.credentials('admin')
   const env = {
     HOME: cluster.dir,
@@ -130,6 +138,36 @@ async function sendFromOutside(
   await outside('send', 'orders', '--lines', '--file', cluster.file('one\ntwo\n'))
   const read = await outside('tail', 'orders', '--from=first', '--no-follow', '--format={{broker}}')
   deepEqual(read.trim().split('\n').toSorted(), ['broker-a', 'broker-b'])
+
+  // The proxy's Service is then the only way into the release.
+  const direct = ['namesrv', 'broker-0', 'broker-1'].map(
+    (part) => `${release.prefix}-${part}-external`,
+  )
+  await release.kubectl('delete', 'service', ...direct)
+  await sendThroughProxy({ accessKey, secretKey })
+}
+
+/** Sends to both masters with the Java client, and consumes these messages and the earlier two. */
+async function sendThroughProxy(credentials: Credentials): Promise<void> {
+  const java = await startJavaClient({
+    version: rocketmqVersions.current,
+    namesrvAddr: `${GATEWAY.address}:${PROXY_PORT}`,
+    dir: temporaryFolder('java'),
+    inside: ['ip', 'netns', 'exec', OUTSIDE_HOST],
+  })
+  try {
+    const args = { ...credentials, topic: 'orders' }
+    const { sent } = await java.run('send', { ...args, count: 4, prefix: 'proxy' })
+    deepEqual(new Set(sent.map((one) => one.brokerName)), new Set(['broker-a', 'broker-b']))
+    const name = 'billing'
+    await java.run('start-consumer', { ...args, name, group: name, instance: name, from: 'FIRST' })
+    await java.run('await-consumer', { name, expected: 6, timeoutMs: 80_000, settleMs: 0 })
+    const { received } = await java.run('stop-consumer', { name })
+    const bodies = ['one', 'two', ...sent.map(({ body }) => body)]
+    deepEqual(new Set(received.map(({ body }) => body)), new Set(bodies))
+  } finally {
+    await java.kill()
+  }
 }
 
 /** Makes a Secret with a certificate that is its own authority, for the names that the chart's page asks for. */

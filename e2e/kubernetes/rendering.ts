@@ -4,7 +4,7 @@ import { before, test } from 'node:test'
 import type { Cluster } from './cluster/cluster.ts'
 import { asFlags, chartFolder, createNamespace } from './release.ts'
 
-import { MONITORING, PLATFORM } from './templates.ts'
+import { MONITORING, PLATFORM, PROXY, REMOTE_BACKUP } from './templates.ts'
 
 const NAMESPACE = 'rendering'
 
@@ -30,6 +30,7 @@ const ACCEPTED: Readonly<Record<string, readonly string[]>> = {
     'grpc.service.type=LoadBalancer',
   ],
   'platform values': [...PLATFORM, 'tls.existingSecret=certificate', 'tls.caSecret=authority'],
+  'a proxy and backups to a bucket': [...PROXY, ...REMOTE_BACKUP, ...MONITORING],
   witnesses: ['witness.enabled=true', 'groups=2', ...MONITORING],
   'TLS and monitoring': ['tls.existingSecret=certificate', 'tls.mutual=true', ...MONITORING],
 }

@@ -15,14 +15,17 @@ interface Probe {
 export interface Manifest {
   readonly kind: string
   readonly metadata: { name: string; labels: Labels; annotations?: Labels }
+  readonly data: Labels
   readonly spec: {
     readonly [field: string]: unknown
     readonly selector: Labels
     readonly template: Manifest
     readonly containers: {
+      name: string
       command: string[]
+      env: { name: string; value?: string }[]
       image: string
-      volumeMounts: object[]
+      volumeMounts: { name: string }[]
       startupProbe: Probe
       livenessProbe: Probe
       lifecycle: { preStop: { exec: { command: string[] } } }
@@ -34,6 +37,12 @@ export const MONITORING: readonly string[] = ['serviceMonitor', 'prometheusRule'
   (part) => `monitoring.${part}.enabled=true`,
 )
 export const BACKUP: readonly string[] = ['backup.enabled=true', 'backup.existingClaim=backups']
+export const REMOTE_BACKUP: readonly string[] = [
+  'backup.enabled=true',
+  'backup.remote.path=vault:mq',
+  'backup.remote.existingSecret=rclone',
+]
+export const PROXY: readonly string[] = ['proxy.enabled=true', 'proxy.address=mq.example.com']
 export const PLATFORM: readonly string[] = [
   ...BACKUP,
   'image.tag=1234567',
@@ -56,6 +65,10 @@ export async function render(
   const args = ['template', 'mq', chart, '--namespace=shop', ...asFlags(settings)]
   const text = await mustRun({ command: await condaProgram('helm'), args, timeoutMs: 60_000 })
   return parseAllDocuments(text).flatMap((one) => (one.toJS() as Manifest | null) ?? [])
+}
+
+export function find(objects: readonly Manifest[], kind: string, suffix: string): Manifest {
+  return objects.find((one) => one.kind === kind && one.metadata.name === `mq-apogee${suffix}`)!
 }
 
 /** Returns the warnings in the notes of an installation. */

@@ -1,15 +1,24 @@
 // Tests of the chart's values that need helm, but no control plane.
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from 'node:assert/strict'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { mustRun } from '../harness/processes.ts'
-import { type Manifest, MONITORING, PLATFORM, parentChart, render, warnings } from './templates.ts'
-
-function find(objects: readonly Manifest[], kind: string, suffix: string): Manifest {
-  return objects.find((one) => one.kind === kind && one.metadata.name === `mq-apogee${suffix}`)!
-}
+import { chartFolder } from './release.ts'
+import {
+  BACKUP,
+  find,
+  type Manifest,
+  MONITORING,
+  PLATFORM,
+  parentChart,
+  REMOTE_BACKUP,
+  render,
+  warnings,
+} from './templates.ts'
 
 /** Returns the names of the StatefulSets whose pods a Service selects. */
 function selected(objects: readonly Manifest[], service: Manifest): string[] {
@@ -196,4 +205,60 @@ test('a stopping witness waits while one data member is not ready, up to its lim
     stop('3', 'up', 'down'),
   ])
   ok(refusals < 0)
+})
+
+function backupPod(objects: readonly Manifest[]): Manifest['spec'] {
+  return (find(objects, 'CronJob', '-backup').spec['jobTemplate'] as Manifest).spec.template.spec
+}
+
+test("rclone runs the unchanged script before and after the backup, without the cluster's secrets", async () => {
+  const objects = await render([...REMOTE_BACKUP, 'groups=2', 'tls.existingSecret=certificate'])
+  const pod = backupPod(objects)
+  const [download, backup] = pod['initContainers'] as typeof pod.containers
+  const variables = [
+    { name: 'BROKER_NAMES', value: 'broker-a broker-b' },
+    { name: 'REMOTE', value: 'vault:mq' },
+  ]
+  for (const [step, container] of Object.entries({ download, upload: pod.containers[0] })) {
+    const { command, env, image, volumeMounts } = container!
+    match(image, /rclone\/rclone:/)
+    deepEqual(command, ['sh', '/etc/apogee/backup-transfer', step])
+    deepEqual(env.slice(-2), variables)
+    deepEqual(
+      volumeMounts.map(({ name }) => name),
+      ['rclone', 'tmp', 'config', 'backups'],
+    )
+  }
+  deepEqual(backup!.env.at(-1), variables[1])
+  const fileOf = (name: string): string =>
+    readFileSync(join(chartFolder, `files/${name}.sh`), 'utf8')
+  equal(backup!.command.at(-1), fileOf('backup'))
+  for (const name of ['backup-remote', 'backup-transfer'])
+    equal(find(objects, 'ConfigMap', '-config').data[name]!.trim(), fileOf(name).trim())
+})
+
+test('backups need a claim only without a remote, and a remote needs its Secret', async () => {
+  const temporary = 'backup.remote.temporaryVolume.emptyDir.sizeLimit=1Gi'
+  for (const [source, ...settings] of [
+    [{ emptyDir: {} }],
+    [{ emptyDir: { sizeLimit: '1Gi' } }, temporary],
+    [{ persistentVolumeClaim: { claimName: 'backups' } }, ...BACKUP],
+  ] as const) {
+    const volumes = backupPod(await render([...REMOTE_BACKUP, ...settings]))['volumes'] as object[]
+    deepEqual(volumes.slice(-2), [
+      { name: 'backups', ...source },
+      { name: 'rclone', secret: { secretName: 'rclone', defaultMode: 0o440 } },
+    ])
+  }
+  await rejects(render(['backup.enabled=true']), /backup.existingClaim must name/)
+  await rejects(render([...BACKUP, 'backup.remote.path=vault:mq']), /existingSecret must name/)
+  await rejects(render([...REMOTE_BACKUP, 'backup.remote.path=/mq']), /schema.*path/s)
+  deepEqual(await warnings(REMOTE_BACKUP), [])
+  for (const [warning, ...settings] of [
+    [/without backup.enabled/, 'backup.remote.path=vault:mq'],
+    [/without backup.remote.path/, ...BACKUP, 'backup.remote.existingSecret=rclone'],
+    [/with backup.existingClaim/, ...BACKUP, ...REMOTE_BACKUP, temporary],
+  ] as const) {
+    match((await warnings(settings)).join(), warning)
+  }
 })

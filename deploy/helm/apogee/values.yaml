@@ -52,7 +52,7 @@ jobs:
 # A CronJob that backs up every broker name.
 backup:
   enabled: false
-  # The PersistentVolumeClaim for the backups. Required; use a separate one for each release.
+  # The PersistentVolumeClaim for the backups; use a separate one for each release. Required unless remote.path is set.
   existingClaim: ""
   schedule: "*/15 * * * *"
   # --keep (such as 7d) and --rate of `apogee backup`. Empty selects the command's default.
@@ -62,6 +62,19 @@ backup:
   timeoutSeconds: 3600
   # monitoring.prometheusRule alerts when the last backup is older than this. Must exceed the schedule's interval.
   maxAgeSeconds: 3600
+  # Uploads each backup with rclone, for example to an S3 bucket.
+  remote:
+    # A crypt remote and a path, such as vault:mq. Use a separate path for each release.
+    path: ""
+    # A Secret with the key rclone.conf, which defines that remote. Required with path.
+    existingSecret: ""
+    image: docker.io/rclone/rclone:1.73.3
+    # Variables for rclone, such as RCLONE_BWLIMIT.
+    env: []
+    # Defaults to 100m of CPU and 256Mi of memory, limited to 512Mi.
+    resources: {}
+    # The volume source for the local copy if there is no existingClaim, such as {ephemeral: …}. Defaults to an emptyDir.
+    temporaryVolume: {}
 
 clusterDomain: cluster.local
 
@@ -188,7 +201,45 @@ stableAddress:
   # Also create a Service per group for external clients, at external.host. {pod} expands to the group's StatefulSet name.
   external: false
 
-# The Service for the gRPC SDKs. Use NodePort or LoadBalancer to expose it outside the cluster.
+# One Service for remoting and gRPC clients outside the cluster, in front of a Deployment of proxies.
+proxy:
+  enabled: false
+  # The host or host:port at which clients reach the Service. Routes advertise it for every broker. Required, except with
+  # ClusterIP, where it defaults to the Service's name. The port defaults to service.nodePort with NodePort, otherwise to
+  # service.port.
+  address: ""
+  service:
+    # LoadBalancer, NodePort, or ClusterIP behind your own TCP gateway.
+    type: LoadBalancer
+    port: 8080
+    # Required with NodePort. With LoadBalancer, 0 lets Kubernetes choose.
+    nodePort: 0
+    # Local preserves the addresses of clients, but only nodes that run a proxy accept connections.
+    externalTrafficPolicy: Cluster
+    # Requires LoadBalancer, because Kubernetes cannot restrict node ports.
+    loadBalancerSourceRanges: []
+    annotations: {}
+  replicas: 2
+  # Additional proxy settings, such as proxyProtocolAllowedPeers. The proxies do not read broker.config.
+  config: {}
+  resources:
+    requests: { cpu: 250m, memory: 512Mi }
+    limits: { memory: 512Mi }
+  antiAffinity: preferred
+  antiAffinityTopologyKey: kubernetes.io/hostname
+  disruptionBudget: true
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+  env: []
+  affinity: {}
+  topologySpreadConstraints: []
+  extraVolumes: []
+  extraVolumeMounts: []
+
+# The Service for the gRPC SDKs, which selects the brokers. NodePort or LoadBalancer exposes it outside the cluster.
 grpc:
   service:
     type: ClusterIP
@@ -206,7 +257,7 @@ console:
   # if access control is disabled, mutual TLS is enabled, or an Ingress uses plain HTTP while TLS is enforced.
   hosts: []
 
-# External access for remoting clients: one Service per broker pod, and one for the NameServers.
+# Direct access for external remoting clients and admin tools: one Service per broker pod, and one for the NameServers.
 external:
   enabled: false
   # NodePort or LoadBalancer.

@@ -2,11 +2,13 @@
 A StatefulSet of servers, with its disruption budget. Takes a dict with root, component, name, service, pods, hasPeers,
 preStop (a command), lingerSeconds (its longest duration; 0 omits it), values (those of the broker or of the NameServer),
 command (a list), env (a list), ports (a dict), and config (the text whose change restarts the pods). Optional: group (an
-item of apogee.brokerSets).
+item of apogee.brokerSets). Values without storage, such as the proxy's, make a Deployment, which needs no service.
 */}}
 {{- define "apogee.servers" -}}
 {{- $root := .root -}}
-{{- $selector := include "apogee.selector" (list $root .component) | fromYaml | merge (dict "apogee/statefulset" .name) -}}
+{{- $storage := .values.storage -}}
+{{- $owner := empty $storage | ternary (dict "apogee/installation" (include "apogee.name" $root)) (dict "apogee/statefulset" .name) -}}
+{{- $selector := include "apogee.selector" (list $root .component) | fromYaml | merge $owner -}}
 {{- $peers := dict "matchLabels" $selector -}}
 {{- if (.group).witness -}}
 {{- $sets := dict "key" "apogee/statefulset" "operator" "In" "values" (list .group.name .group.witness) -}}
@@ -14,13 +16,19 @@ item of apogee.brokerSets).
 {{- end -}}
 {{- $labels := include "apogee.labels" (list $root .component) | fromYaml -}}
 apiVersion: apps/v1
-kind: StatefulSet
+kind: {{ empty $storage | ternary "Deployment" "StatefulSet" }}
 metadata: {{- include "apogee.metadata" (list $root .component .name) | nindent 2 }}
 spec:
   replicas: {{ .pods }}
+  {{- if $storage }}
   serviceName: {{ include "apogee.name" $root }}-{{ .service }}
   # No member of a new Raft group is ready before all of them run.
   podManagementPolicy: Parallel
+  {{- else }}
+  # With required anti-affinity, a new pod may need the node of an old one.
+  strategy:
+    rollingUpdate: { maxSurge: 1, maxUnavailable: {{ gt .pods 1 | ternary 1 0 }} }
+  {{- end }}
   selector:
     matchLabels: {{- toYaml $selector | nindent 6 }}
   template:
@@ -40,6 +48,7 @@ spec:
         {{- range .values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}
+  {{- if $storage }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -52,6 +61,7 @@ spec:
         {{- end }}
         resources:
           requests: { storage: {{ quote .values.storage.size }} }
+  {{- end }}
 {{- if .values.disruptionBudget }}
 ---
 apiVersion: policy/v1
@@ -158,7 +168,9 @@ lifecycle:
 {{- end }}
 resources: {{- toYaml .values.resources | nindent 2 }}
 {{ include "apogee.containerBasics" .root }}
+  {{- if .values.storage }}
   - { name: store, mountPath: /home/rocketmq/store }
+  {{- end }}
   {{- range .values.extraVolumeMounts }}
   - {{ toJson . }}
   {{- end }}

@@ -3,6 +3,7 @@
 {{- $v := .Values -}}
 {{- $services := dict "grpc.service" $v.grpc.service -}}
 {{- if $v.external.enabled }}{{ $_ := set $services "external" $v.external }}{{ end -}}
+{{- if ($v.proxy).enabled }}{{ $_ := set $services "proxy.service" (include "apogee.proxyValues" . | fromJson).service }}{{ end -}}
 {{- range $path, $service := $services -}}
 {{- if and $service.loadBalancerSourceRanges (eq $service.type "NodePort") -}}
 {{- fail (printf "%[1]s.loadBalancerSourceRanges cannot restrict node ports, which would be open to every address. Set %[1]s.type=LoadBalancer, or remove the ranges and restrict the ports with a firewall." $path) -}}
@@ -47,6 +48,23 @@ The values under external have no effect without external.enabled=true.
 {{- end }}
 {{- if and ($v.backup).existingClaim (not $v.backup.enabled) }}
 backup.existingClaim has no effect without backup.enabled=true. No backups are taken.
+{{- end }}
+{{- $remote := ($v.backup).remote | default dict }}
+{{- if and $remote.path (not $v.backup.enabled) }}
+backup.remote has no effect without backup.enabled=true. No backups are taken.
+{{- else if and (not $remote.path) (or $remote.existingSecret $remote.temporaryVolume $remote.env) }}
+The values under backup.remote have no effect without backup.remote.path. No backups are uploaded.
+{{- else if and $remote.temporaryVolume $v.backup.existingClaim }}
+backup.remote.temporaryVolume has no effect with backup.existingClaim.
+{{- end }}
+{{- $proxy := include "apogee.proxyValues" . | fromJson }}
+{{- if and (not $proxy.enabled) (or $proxy.address $proxy.config $proxy.service.loadBalancerSourceRanges (ne $proxy.service.type "LoadBalancer")) }}
+The values under proxy have no effect without proxy.enabled=true.
+{{- else if and $proxy.service.loadBalancerSourceRanges (eq $proxy.service.type "ClusterIP") }}
+proxy.service.loadBalancerSourceRanges has no effect on a ClusterIP Service, which every pod can reach.
+{{- end }}
+{{- if and $proxy.enabled (ne (toString ($v.broker.config).enableGrpcNamespace | eq "true") (toString $proxy.config.enableGrpcNamespace | eq "true")) }}
+enableGrpcNamespace differs between broker.config and proxy.config, so gRPC clients see different topics at the two Services.
 {{- end }}
 {{- if and ($v.serviceAccount).annotations (not $v.serviceAccount.create) }}
 serviceAccount.annotations has no effect without serviceAccount.create=true.

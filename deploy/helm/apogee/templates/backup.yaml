@@ -1,13 +1,20 @@
 {{- /* Defaults are repeated here, because an upgrade with --reuse-values from an earlier chart has none. */}}
 {{- $backup := .Values.backup | default dict }}
 {{- if $backup.enabled }}
-{{- $claim := required "backup.existingClaim must name the PersistentVolumeClaim that stores the backups." $backup.existingClaim }}
+{{- $remote := $backup.remote | default dict }}
+{{- $volume := $remote.temporaryVolume | default (dict "emptyDir" dict) }}
+{{- if or $backup.existingClaim (not $remote.path) }}
+{{- $claim := required "backup.existingClaim must name the PersistentVolumeClaim that stores the backups, unless backup.remote.path is set." $backup.existingClaim }}
+{{- $volume = dict "persistentVolumeClaim" (dict "claimName" $claim) }}
+{{- end }}
 {{- $names := list }}
 {{- range until (int (include "apogee.shape" . | fromJson).sets) }}
 {{- $names = append $names (print "broker-" (include "apogee.letters" .)) }}
 {{- end }}
 {{- $env := dict "BROKER_NAMES" (join " " $names) "KEEP" (get $backup "keep") "RATE" (get $backup "rate") }}
-{{- $volumes := dict "/backups" (dict "persistentVolumeClaim" (dict "claimName" $claim)) }}
+{{- with $remote.path }}{{ $_ := set $env "REMOTE" (trimSuffix "/" .) }}{{ end }}
+{{- $pod := include "apogee.scriptPod" (dict "root" . "script" "backup" "isEarly" false "env" $env "volumes" (dict "/backups" $volume)) }}
+{{- if $remote.path }}{{ $pod = include "apogee.withTransfers" (list . $pod) }}{{ end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata: {{- include "apogee.metadata" (list . "backup" (print (include "apogee.name" .) "-backup")) | nindent 2 }}
@@ -24,5 +31,5 @@ spec:
       template:
         metadata: {{- include "apogee.jobPodMetadata" (list . "backup") | nindent 10 }}
         spec:
-          {{- include "apogee.scriptPod" (dict "root" . "script" "backup" "isEarly" false "env" $env "volumes" $volumes) | nindent 10 }}
+          {{- $pod | nindent 10 }}
 {{- end }}

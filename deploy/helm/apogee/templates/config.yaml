@@ -15,6 +15,13 @@ data:
   {{- end }}
   start-broker: | {{- .Files.Get "files/start-broker.sh" | trim | nindent 4 }}
   admin: | {{- .Files.Get "files/admin.sh" | trim | nindent 4 }}
+  {{- if ((.Values.backup).remote).path }}
+  backup-remote: | {{- .Files.Get "files/backup-remote.sh" | trim | nindent 4 }}
+  backup-transfer: | {{- .Files.Get "files/backup-transfer.sh" | trim | nindent 4 }}
+  {{- end }}
+  {{- if (.Values.proxy).enabled }}
+  proxy.json: {{ include "apogee.proxyConf" . | quote }}
+  {{- end }}
 ---
 # This ConfigMap records the shape that the volumes belong to, so it stays with them when the release is uninstalled.
 apiVersion: v1
