@@ -27,7 +27,7 @@ ENV APOGEE_CONTAINER=true \
     PATH=/home/rocketmq/rocketmq-5.5.0/bin:$PATH
 WORKDIR /home/rocketmq/rocketmq-5.5.0/bin
 USER 3000:3000
-EXPOSE 9876 19876 10909 10911 10912 8081 8082
+EXPOSE 9876 19876 10909 10911 10912 8080 8081 8082
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s CMD ["/home/rocketmq/rocketmq-5.5.0/bin/apogee-health"]
 ENTRYPOINT ["/home/rocketmq/rocketmq-5.5.0/bin/docker-entrypoint.sh"]
 CMD []

@@ -1,7 +1,11 @@
 // The image by itself: its users, its process 1, its health check and its memory.
 import { deepEqual, doesNotMatch, equal, match, ok } from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { assertBound } from '@apogee/base/testing'
+import { rootFolder } from '../harness/builds.ts'
+import { requestTimeout } from '../harness/client-program.ts'
 import { Host, sendAndRead } from './host.ts'
 import { baseImage } from './podman.ts'
 
@@ -39,6 +43,31 @@ test('without arguments it is a whole broker for the host, which stops on SIGTER
   await host.run('docker start single')
   await host.until('docker healthcheck run single')
   deepEqual(await sendAndRead(java, { topic: 'first' }, 2), ['first-0', 'java-0'])
+})
+
+test('one published port with another number serves Java and gRPC clients', async (t) => {
+  const page = readFileSync(join(rootFolder, 'docs/operating/containers.md'), 'utf8')
+  const [command] = /docker run .*?store apogee$/ms.exec(page)!
+  await host.run(
+    command.replace('--name apogee', '--name single').replace(/-v apogee:.*/, '$IMAGE'),
+  )
+  await host.until('docker healthcheck run single')
+  equal(await host.run('docker port single'), '8080/tcp -> 127.0.0.1:18080\n')
+  match(await host.run("docker image inspect --format '{{.Config.ExposedPorts}}' $IMAGE"), /8080/)
+
+  const java = await host.javaClient({ namesrv: 'localhost:18080', ...requestTimeout })
+  t.after(() => java.kill())
+  const [topic, name] = ['orders', 'billing']
+  await java.run('send', { topic, prefix: 'java' })
+  await host.sendByGrpc({ endpoints: '127.0.0.1:18080', topic })
+  await java.run('start-consumer', { topic, name, group: name, from: 'FIRST' })
+  await java.run('await-consumer', { name, expected: 2, timeoutMs: 80_000, settleMs: 0 })
+  const { received } = await java.run('stop-consumer', { name })
+  deepEqual(new Set(received.map(({ body }) => body)), new Set(['java-0', 'grpc-0']))
+  // This host could also reach the container's own address, so check that the routes do not contain it.
+  const { stdout } = await host.attempt(`ss -Htnp state established | grep 'pid=${java.pid},'`)
+  match(stdout, /:18080 /)
+  doesNotMatch(stdout, /:(?:8080|109\d\d) /)
 })
 
 test('the image is small, and has no configuration of the build', async (t) => {
