@@ -11,7 +11,7 @@ import { readConfFile } from '../../config/conf-file.ts'
 import { roleOfFile } from '../../config/file-role.ts'
 import { keepContext, nameserversOfPlace } from '../../secure/keep-context.ts'
 import { type Secured, secureFiles, secureStore } from '../../secure/secure-files.ts'
-import { readNodes } from '../cluster/node-folders.ts'
+import { readNodes, serverConfs } from '../cluster/node-folders.ts'
 
 export interface EnableFlags extends OutputFlags {
   readonly store?: string
@@ -124,7 +124,7 @@ function clusterTarget(dir: string, flags: EnableFlags): Target {
     throw usageError(`there is no cluster in ${resolve(dir)}`, hint)
   }
   const option = resolve(dir) === resolve('cluster') ? '' : ` --dir ${shellWord(dir)}`
-  const files = nodes.map(({ conf }) => conf)
+  const files = serverConfs(nodes)
   const addresses = nodes.filter(({ kind }) => kind === 'namesrv').map(({ address }) => address)
   return {
     secure: () => secureFiles(files, join(dir, 'secrets'), flags),

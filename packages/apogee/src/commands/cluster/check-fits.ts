@@ -2,7 +2,7 @@ import { readConfFile } from '../../config/conf-file.ts'
 import { ClusterError } from './cluster-error.ts'
 import type { ClusterStartFlags } from './cluster-flags.ts'
 import { EACH_CORE, modeNamed } from './cluster-plan.ts'
-import { modeOf, type NodeFolder } from './node-folders.ts'
+import { modeOf, type NodeFolder, portOf } from './node-folders.ts'
 
 /**
  * Checks that the options fit the cluster in the folder, which is never rewritten. Options that describe the cluster as it
@@ -19,7 +19,7 @@ export function checkFits(
   const masters = brokers.filter(({ brokerId }) => brokerId === 0).length
   const wrong: string[] = []
   const isOverridden = ({ kind }: NodeFolder): boolean =>
-    kind === 'broker' && set.some(({ key }) => key === 'bindAddress')
+    kind === 'proxy' || (kind === 'broker' && set.some(({ key }) => key === 'bindAddress'))
   const check = (name: string, asked: string | number | undefined, is: string | number): void => {
     if (asked !== undefined && asked !== is)
       wrong.push(`--${name} ${asked}, but the cluster has ${is}`)
@@ -32,7 +32,7 @@ export function checkFits(
   if (flags.masters !== EACH_CORE) check('masters', flags.masters, masters)
   check('slaves', flags.slaves, (copies - masters) / Math.max(1, masters))
   if (flags.witness && copies === brokers.length) wrong.push('--witness, but the cluster has none')
-  check('nameservers', flags.nameservers, nodes.length - brokers.length)
+  check('nameservers', flags.nameservers, nodes.filter(({ kind }) => kind === 'namesrv').length)
   check('base-port', basePort, firstPort(nodes))
   const elsewhere = nodes.find(
     (node) => flags.host !== undefined && node.host !== flags.host && !isOverridden(node),
@@ -59,9 +59,7 @@ export function checkFits(
 
 /** Port of the first NameServer, which is what `--base-port` sets. */
 function firstPort(nodes: readonly NodeFolder[]): number {
-  const ports = nodes
-    .filter(({ kind }) => kind === 'namesrv')
-    .map(({ address }) => Number(address.slice(address.lastIndexOf(':') + 1)))
+  const ports = nodes.filter(({ kind }) => kind === 'namesrv').map(({ address }) => portOf(address))
   return Math.min(...ports)
 }
 

@@ -9,15 +9,21 @@ import type { Started } from '../../process/banner.ts'
 import { type Secured, secureFiles } from '../../secure/secure-files.ts'
 import { loginNotes } from '../../secure/start-context.ts'
 import { ClusterError } from './cluster-error.ts'
-import type { NodeFolder } from './node-folders.ts'
-import { type NodeProcess, nodeEnvironment } from './node-process.ts'
+import { nodeEnvironment } from './node-environment.ts'
+import { type NodeFolder, serverConfs } from './node-folders.ts'
+import type { NodeProcess } from './node-process.ts'
 
 /** Turns access control on in the files of all nodes. Rejects with CLUSTER_NODE_STATE when a node runs without it. */
 export async function secureCluster(
   dir: string,
   processes: readonly NodeProcess[],
 ): Promise<Secured> {
-  const open = processes.find(({ node, pid }) => pid !== null && !isSecured(node))
+  const nodes = processes.map(({ node }) => node)
+  const files = serverConfs(nodes)
+  const open = processes.find(({ node, pid }) => {
+    const sources = node.kind === 'proxy' ? files : [node.conf]
+    return pid !== null && !sources.every(isSecured)
+  })
   if (open !== undefined) {
     throw new ClusterError(
       'CLUSTER_NODE_STATE',
@@ -27,10 +33,9 @@ export async function secureCluster(
       },
     )
   }
-  const files = processes.map(({ node }) => node.conf)
   const secured = await secureFiles(files, join(dir, 'secrets'))
   // APOGEE_ADMIN_PASSWORD wins over the files.
-  const { values } = firstBroker(processes.map(({ node }) => node)).config
+  const { values } = firstBroker(nodes).config
   const admin = credentialsOf(values, 'initAuthenticationUser')
   return admin === null || isMalformed(admin) ? secured : { ...secured, admin }
 }
@@ -39,7 +44,8 @@ export async function secureCluster(
 export function clusterAccess(nodes: readonly NodeFolder[], log: Logger): AccessNotice {
   const { values } = firstBroker(nodes).config
   const control = { isDryRun: values.accessControlDryRun, authorizes: values.authorizationEnabled }
-  const parts = [{ name: 'broker', host: values.bindAddress }]
+  const proxies = nodes.filter(({ kind }) => kind === 'proxy')
+  const parts = [{ name: 'broker', host: values.bindAddress }, ...proxies]
   return accessNotice(values.authenticationEnabled ? control : null, parts, log)
 }
 
@@ -57,7 +63,7 @@ function firstBroker(nodes: readonly NodeFolder[]): BrokerSettings {
   return brokerSettings({ path, flags: [], environment: nodeEnvironment() })
 }
 
-function isSecured({ conf }: NodeFolder): boolean {
+function isSecured(conf: string): boolean {
   return readConfFile(conf).some(
     ({ key, value }) => key === 'authenticationEnabled' && value.trim().toLowerCase() === 'true',
   )

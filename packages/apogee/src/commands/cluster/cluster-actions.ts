@@ -22,6 +22,7 @@ import {
   portsOf,
   usualPortBases,
 } from './cluster-plan.ts'
+import { checkNewProxy, clientAddressOf, configureProxy, proxyPortOn } from './cluster-proxy.ts'
 import { type ClusterStatus, clusterStatus, statusTable } from './cluster-status.ts'
 import { findNode, findRunningNode } from './find-node.ts'
 import { nearbyClustersHint } from './nearby-clusters.ts'
@@ -58,6 +59,7 @@ export async function startCluster(
   const there = readNodes(dir)
   if (there.length === 0) await makeCluster(io, dir, flags)
   else checkFits(dir, there, flags)
+  await configureProxy(dir, readNodes(dir), flags)
   const nodes = readNodes(dir)
   const processes = nodes.map((node) => new NodeProcess(node))
   const secured =
@@ -132,7 +134,7 @@ async function announceCluster(
 
 /** Writes the folders and configurations of a new cluster. Throws CLUSTER_OPTION_INVALID, CLUSTER_PORT_IN_USE. */
 async function makeCluster(io: CliIo, dir: string, flags: ClusterStartFlags): Promise<void> {
-  const { basePort, host = LOOPBACK, mode, set } = flags
+  const { basePort, host = LOOPBACK, mode, proxyPort = 0, set } = flags
   if (mode === undefined) {
     throw new ClusterError('CLUSTER_OPTION_INVALID', `there is no cluster in ${dir} yet`, {
       hint: `create one with --mode: ${CLUSTER_MODES.join(', ')}`,
@@ -140,13 +142,25 @@ async function makeCluster(io: CliIo, dir: string, flags: ClusterStartFlags): Pr
   }
   const shape = clusterShape(mode, flags)
   await checkHost(host)
+  checkNewProxy(flags)
+  await proxyPortOn(host, proxyPort)
   const base = await freeBase(
     basePort,
     usualPortBases(),
     (one) => portsOf(planNodes(shape, one)),
     host,
   )
-  writeNodes(dir, planNodes(shape, base), set, host)
+  const nodes = planNodes(shape, base)
+  if (portsOf(nodes).includes(proxyPort)) {
+    throw new ClusterError(
+      'CLUSTER_PORT_IN_USE',
+      `--proxy-port ${proxyPort} is another node's port`,
+      {
+        hint: 'choose another port, or move the other nodes with --base-port',
+      },
+    )
+  }
+  writeNodes(dir, nodes, set, host)
   await tellUnknownKeys(io, set)
 }
 
@@ -192,7 +206,9 @@ async function addressesOf(
   }
   const grpc = brokers.flatMap(({ grpcAddress }) => grpcAddress ?? [])
   const http = processes.flatMap(({ httpAddress }) => httpAddress ?? [])
+  const proxies = processes.filter(({ node }) => node.kind === 'proxy')
   return [
+    ...proxies.map((one) => ({ what: one.label, address: clientAddressOf(one) })),
     { what: 'namesrv', address: namesrvAddr(processes) },
     ...brokers.map((one) => ({
       what: one.label,
@@ -227,7 +243,8 @@ export async function startNode(
   signal: AbortSignal,
 ): Promise<number> {
   const { mode, masters, nameservers, slaves, host, basePort, set, witness } = flags
-  const shaped = [mode, masters, nameservers, slaves, host, basePort, witness].some(
+  const ofProxy = [flags.proxyPort, flags.proxyAddress]
+  const shaped = [mode, masters, nameservers, slaves, host, basePort, witness, ...ofProxy].some(
     (one) => one !== undefined,
   )
   if (shaped || set.length > 0 || flags.secure === true || flags.restart === true) {

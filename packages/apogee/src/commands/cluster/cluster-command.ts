@@ -58,6 +58,7 @@ An existing cluster in the directory starts with its current configuration.`,
     )
     .summary('start a cluster, or one of its nodes')
   addShape(start)
+  addProxy(start)
   start
     .option(
       '--secure',
@@ -71,13 +72,14 @@ An existing cluster in the directory starts with its current configuration.`,
       `${examples(
         'apogee cluster start --mode raft',
         'apogee cluster start --mode raft --secure',
+        'apogee cluster start --mode raft --proxy-port 8080',
         'apogee cluster start --mode sync-replica --masters 2 --slaves 1',
         'apogee cluster start --mode async-replica --set flushDiskType=SYNC_FLUSH --detach',
         'apogee cluster start --mode multi-master --masters cores --host 0.0.0.0 --secure --restart',
         'apogee cluster start broker-a',
       )}
-Nodes are named namesrv-1, broker-a (a master), broker-a/1 (its first slave) and
-broker-a/n0 (a member of a Raft group). Their directory names work too.
+Nodes are named namesrv-1, broker-a (a master), broker-a/1 (its first slave),
+broker-a/n0 (a Raft member) and proxy. Their directory names work too.
 `,
     )
     .action((node: string | undefined, flags: ClusterStartFlags) =>
@@ -131,6 +133,21 @@ function addShape(start: Command): void {
     )
 }
 
+/** Adds the options of the proxy. They also apply to an existing cluster. */
+function addProxy(start: Command): void {
+  start
+    .option(
+      '--proxy-port <port>',
+      'add a proxy that serves all remoting and gRPC clients on this port; 0 picks a free port',
+      port,
+    )
+    .option(
+      '--proxy-address <host[:port]>',
+      'address at which clients reach the proxy, if it is behind a port mapping (remotingAccessAddr)',
+      hostAndOptionalPort,
+    )
+}
+
 function addStatus(cluster: Command, session: Session): void {
   const status = cluster
     .command('status')
@@ -157,7 +174,7 @@ function addStop(cluster: Command, session: Session): void {
     .argument('[node]', `stop only this node: ${RUNNING_NODE}`)
     .description(
       `Stop a cluster gracefully: the masters finish in-flight requests first,
-then the slaves and NameServers stop.`,
+then the slaves and NameServers stop. A proxy stops before all of them.`,
     )
     .summary('stop a cluster or one node gracefully')
   addDir(stop)
@@ -223,6 +240,13 @@ function addResume(cluster: Command, session: Session): void {
 
 function addDir(command: Command): Command {
   return command.option('--dir <dir>', 'cluster directory', 'cluster')
+}
+
+function hostAndOptionalPort(text: string): string {
+  const match = /^(?:\[[\da-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?$/i.exec(text)
+  const number = Number(match?.[1] ?? 1)
+  if (match !== null && number >= 1 && number <= 65_535) return text
+  throw new InvalidArgumentError('must be host or host:port, with an IPv6 address in brackets')
 }
 
 function masterCount(text: string): MasterCount {

@@ -13,6 +13,8 @@ export interface ClusterStartFlags extends ClusterFlags {
   readonly host?: string
   readonly basePort?: number
   readonly set: readonly { readonly key: string; readonly value: string }[]
+  readonly proxyPort?: number
+  readonly proxyAddress?: string
   readonly detach?: boolean
   readonly restart?: boolean
   readonly secure?: boolean

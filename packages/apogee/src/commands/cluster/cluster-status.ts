@@ -12,7 +12,7 @@ import {
 import { HARuntimeInfo, KVTable, RequestCode } from '@apogee/protocol'
 import { connectionAdmin } from '../../cli/context/open-admin.ts'
 import { serverKeysIn } from '../../secure/server-keys.ts'
-import type { BrokerFolder } from './node-folders.ts'
+import { type BrokerFolder, serverConfs } from './node-folders.ts'
 import type { NodeProcess, NodeState } from './node-process.ts'
 
 /** Time limit for an answer. The nodes run on this machine, so a slower one hangs. */
@@ -24,7 +24,7 @@ export interface NodeStatus {
   readonly node: string
   /** Name under which commands show the node. */
   readonly name: string
-  /** `NAMESRV`, or the brokerRole; `LEADER`, `FOLLOWER` or `WITNESS` in a Raft group. */
+  /** `NAMESRV`, `PROXY`, or the brokerRole; `LEADER`, `FOLLOWER` or `WITNESS` in a Raft group. */
   readonly role: string
   /** Null outside Raft groups, and for a member that did not answer. */
   readonly raftRole: RaftRole | 'witness' | null
@@ -75,7 +75,7 @@ export async function clusterStatus(processes: readonly NodeProcess[]): Promise<
   const brokers = running.filter(({ node }) => node.kind === 'broker' && !node.isWitness)
   const namesrvAddrs = nameservers.map(({ address }) => address)
   // The owner of the folder can read the secret of the servers, and so needs no context.
-  const credentials = serverKeysIn(running.map(({ node }) => node.conf))
+  const credentials = serverKeysIn(serverConfs(running.map(({ node }) => node)))
   await using admin = connectionAdmin(
     { nameservers: namesrvAddrs, credentials, tls: null },
     TIMEOUT_MS,
@@ -135,8 +135,8 @@ function problemOf(target: string, error: unknown): Problem {
 function statusOf(one: NodeProcess, known: Known): NodeStatus {
   const { address, label, name, node, pid, state } = one
   const common = { node: name, name: label, state, address, pid, log: node.log }
-  if (node.kind === 'namesrv') {
-    return { ...common, ...NOTHING_SAID, role: 'NAMESRV', raftRole: null, serves: [] }
+  if (node.kind !== 'broker') {
+    return { ...common, ...NOTHING_SAID, role: node.kind.toUpperCase(), raftRole: null, serves: [] }
   }
   if (node.isWitness) {
     const leader = known.said.get(masterOf(node, known)?.name ?? '')

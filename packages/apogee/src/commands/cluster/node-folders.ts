@@ -3,12 +3,14 @@
 //
 //   DIR/namesrv-1/namesrv.conf            DIR/broker-a/broker.conf      yours to edit
 //                 namesrv.log, pid, …                  broker.log, pid, ports.json, store/
+//   DIR/proxy/rmq-proxy.json              optional
 import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { isIPv6 } from 'node:net'
 import { join } from 'node:path'
 import { raftMembers } from '@apogee/admin'
 import { brokerLabel } from '@apogee/base'
 import { readConfFile } from '../../config/conf-file.ts'
+import { isInContainer } from '../../config/sources.ts'
 import { nodeNameOf } from '../../node-names.ts'
 import { ClusterError } from './cluster-error.ts'
 import {
@@ -17,6 +19,7 @@ import {
   GRPC_OFFSET,
   type PlannedNode,
 } from './cluster-plan.ts'
+import { readJsonFile } from './json-file.ts'
 
 type PlannedBroker = Extract<PlannedNode, { kind: 'broker' }>
 
@@ -39,6 +42,10 @@ interface NamesrvFolder extends AnyNode {
   readonly kind: 'namesrv'
 }
 
+interface ProxyFolder extends AnyNode {
+  readonly kind: 'proxy'
+}
+
 export interface BrokerFolder extends AnyNode {
   readonly kind: 'broker'
   readonly brokerName: string
@@ -50,21 +57,37 @@ export interface BrokerFolder extends AnyNode {
   readonly isWitness?: boolean
 }
 
-export type NodeFolder = NamesrvFolder | BrokerFolder
+export type NodeFolder = NamesrvFolder | BrokerFolder | ProxyFolder
 
 /** Returns the name under which commands show a node. */
 export function nodeLabel(node: NodeFolder): string {
-  if (node.kind === 'namesrv') return node.name
+  if (node.kind !== 'broker') return node.name
   const { brokerId, brokerName, memberId, name } = node
   // A slave that was promoted by hand keeps the name of its folder, because the old master has the same label.
   if (memberId === null && name !== nodeNameOf(brokerName, brokerId)) return name
   return brokerLabel(brokerName, brokerId, memberId)
 }
 
-const CONFS = { namesrv: 'namesrv.conf', broker: 'broker.conf' } as const
+const KINDS = ['namesrv', 'broker', 'proxy'] as const
+const CONFS = { namesrv: 'namesrv.conf', broker: 'broker.conf', proxy: 'rmq-proxy.json' } as const
 const WILDCARDS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '[::1]' }
 /** The address on which nodes listen by default. */
 export const LOOPBACK = '127.0.0.1'
+
+/** Returns the path of the configuration that `--proxy-port` creates. */
+export function proxyConfIn(dir: string): string {
+  return join(dir, 'proxy', CONFS.proxy)
+}
+
+/** Returns the address on which a proxy without a bindAddress listens. */
+export function defaultProxyHost(): string {
+  return isInContainer(process.env) ? '0.0.0.0' : LOOPBACK
+}
+
+/** Returns the port of `host:port`. */
+export function portOf(address: string): number {
+  return Number(address.slice(address.lastIndexOf(':') + 1))
+}
 
 /** Whether a node with this bindAddress listens on all interfaces. */
 export function isWildcard(host: string): boolean {
@@ -77,15 +100,17 @@ function reachedAt(host: string): string {
   return isIPv6(host) ? `[${host}]` : host
 }
 
-/** Reads the nodes in the folder of a cluster: NameServers first, then brokers by name and id. Throws CLUSTER_FOLDER. */
+/** Reads the nodes of a cluster: NameServers, then brokers by name and id, then the proxy. Throws CLUSTER_FOLDER. */
 export function readNodes(dir: string): NodeFolder[] {
   if (!exists(dir)) return []
   const nodes = readdirSync(dir, { withFileTypes: true }).flatMap((entry) => {
     if (!entry.isDirectory()) return []
     const folder = join(dir, entry.name)
-    for (const kind of ['namesrv', 'broker'] as const) {
+    for (const kind of KINDS) {
       const conf = join(folder, CONFS[kind])
-      if (exists(conf)) return [readNode(kind, entry.name, folder, conf)]
+      if (!exists(conf)) continue
+      if (kind === 'proxy') return [readProxy(entry.name, folder, conf)]
+      return [readNode(kind, entry.name, folder, conf)]
     }
     return []
   })
@@ -97,13 +122,36 @@ function exists(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false }) !== undefined
 }
 
+/** Returns the settings in the file of a broker or a NameServer. */
+export function confValues(conf: string): Map<string, string> {
+  return new Map(readConfFile(conf).map(({ key, value }) => [key, value]))
+}
+
+/** Returns the files of the brokers and NameServers. The proxy gets its access control from a broker's. */
+export function serverConfs(nodes: readonly NodeFolder[]): string[] {
+  return nodes.filter(({ kind }) => kind !== 'proxy').map(({ conf }) => conf)
+}
+
+function readProxy(name: string, folder: string, conf: string): NodeFolder {
+  const values = readJsonFile(conf)
+  const text = (key: string, otherwise: string): string => {
+    const value = values[key]
+    return typeof value === 'string' || typeof value === 'number' ? String(value) : otherwise
+  }
+  const host = text('bindAddress', defaultProxyHost())
+  const address = `${reachedAt(host)}:${text('remotingListenPort', '0')}`
+  const httpHost = reachedAt(text('httpHost', LOOPBACK))
+  const log = join(folder, 'proxy.log')
+  return { kind: 'proxy', name, folder, conf, address, host, httpHost, log }
+}
+
 function readNode(
-  kind: NodeFolder['kind'],
+  kind: 'namesrv' | 'broker',
   name: string,
   folder: string,
   conf: string,
 ): NodeFolder {
-  const values = new Map(readConfFile(conf).map(({ key, value }) => [key, value]))
+  const values = confValues(conf)
   const host = values.get('bindAddress') || LOOPBACK
   const httpHost = reachedAt(values.get('httpHost') || LOOPBACK)
   const port = values.get('listenPort') || (kind === 'namesrv' ? '9876' : '10911')
@@ -134,8 +182,8 @@ function readNode(
 }
 
 function byPlace(a: NodeFolder, b: NodeFolder): number {
-  if (a.kind !== b.kind) return a.kind === 'namesrv' ? -1 : 1
-  if (a.kind === 'namesrv' || b.kind === 'namesrv') return a.name < b.name ? -1 : 1
+  if (a.kind !== b.kind) return KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind)
+  if (a.kind !== 'broker' || b.kind !== 'broker') return a.name < b.name ? -1 : 1
   // The shorter name is first, so that broker-aa follows broker-z.
   if (a.brokerName.length !== b.brokerName.length) return a.brokerName.length - b.brokerName.length
   if (a.brokerName !== b.brokerName) return a.brokerName < b.brokerName ? -1 : 1

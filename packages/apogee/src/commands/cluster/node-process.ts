@@ -13,6 +13,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { launcherPath } from '../../own-package.ts'
 import { ClusterError } from './cluster-error.ts'
+import { environmentOf } from './node-environment.ts'
 import { type NodeFolder, nodeLabel } from './node-folders.ts'
 import { isSameProcess, runningProcess } from './process-identity.ts'
 
@@ -72,7 +73,7 @@ export class NodeProcess {
    */
   get address(): string {
     const { address, kind } = this.node
-    const port = this.ports()?.[kind]
+    const port = this.ports()?.[kind === 'proxy' ? 'grpcSecond' : kind]
     return port === undefined ? address : address.replace(/:\d+$/, `:${port}`)
   }
 
@@ -106,7 +107,7 @@ export class NodeProcess {
     const args = [
       launcherPath(),
       kind,
-      '-c',
+      kind === 'proxy' ? '--proxy-config-path' : '-c',
       conf,
       '--log-format',
       'json',
@@ -120,7 +121,7 @@ export class NodeProcess {
         cwd: folder,
         // With a session of its own the node does not get Ctrl-C. The command gets it, and ends its nodes in order.
         detached: true,
-        env: nodeEnvironment(),
+        env: environmentOf(this.node),
         stdio: attached ? ['ignore', output, output, 'ipc'] : ['ignore', output, output],
       })
       child.unref()
@@ -243,15 +244,6 @@ function messageOf(line: string): string {
   } catch {
     return line
   }
-}
-
-/** The environment of this process without the variables that would override the configuration of every node. */
-export function nodeEnvironment(): NodeJS.ProcessEnv {
-  return Object.fromEntries(
-    Object.entries(process.env).filter(
-      ([name]) => name !== 'NAMESRV_ADDR' && !name.startsWith('ROCKETMQ_'),
-    ),
-  )
 }
 
 /** Sends a signal to a process that was running a moment ago. It is no error when the process has ended since. */

@@ -1,4 +1,4 @@
-import { createServer, isIP } from 'node:net'
+import { type AddressInfo, createServer, isIP } from 'node:net'
 import { ClusterError } from './cluster-error.ts'
 import { type PortBase, portBase } from './cluster-plan.ts'
 import { LOOPBACK } from './node-folders.ts'
@@ -9,8 +9,8 @@ const HOST_NAME = /^[a-z][\w.-]*$/i
 /** Checks that nodes can listen on the address of `--host`. Rejects with CLUSTER_OPTION_INVALID. */
 export async function checkHost(host: string): Promise<void> {
   const isWellFormed = isIP(host) !== 0 || HOST_NAME.test(host)
-  const cause = isWellFormed ? await listenError(0, host) : undefined
-  if (cause === null) return
+  const cause = isWellFormed ? await tryListen(0, host) : undefined
+  if (typeof cause === 'number') return
   const reason = isWellFormed
     ? 'not an address of this machine'
     : 'not an IP address or a host name'
@@ -51,16 +51,25 @@ export async function freeBase(
 
 async function firstTaken(ports: readonly number[], host: string): Promise<number | null> {
   for (const address of new Set([host, LOOPBACK])) {
-    for (const port of ports) if ((await listenError(port, address)) !== null) return port
+    for (const port of ports) if ((await freePort(port, address)) === null) return port
   }
   return null
 }
 
-/** Listens on a port for a moment. Resolves to the error, or to null when the port is free. */
-function listenError(port: number, host: string): Promise<Error | null> {
+/** Resolves to the port if it is free, to any free port for 0, and otherwise to null. */
+export async function freePort(port: number, host: string): Promise<number | null> {
+  const result = await tryListen(port, host)
+  return typeof result === 'number' ? result : null
+}
+
+/** Listens on a port for a moment. Resolves to the port that was opened, or to the error. */
+function tryListen(port: number, host: string): Promise<Error | number> {
   return new Promise((resolve) => {
     const server = createServer()
     server.once('error', resolve)
-    server.listen({ port, host, exclusive: true }, () => server.close(() => resolve(null)))
+    server.listen({ port, host, exclusive: true }, () => {
+      const opened = (server.address() as AddressInfo).port
+      server.close(() => resolve(opened))
+    })
   })
 }

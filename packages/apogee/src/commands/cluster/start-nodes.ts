@@ -1,4 +1,4 @@
-// Starts NameServers, then masters, then slaves. Nodes of one kind start at the same time.
+// Starts NameServers, then masters, then slaves, then the proxy. Nodes of one kind start at the same time.
 import type { ChildProcess } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
