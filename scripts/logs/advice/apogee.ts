@@ -40,8 +40,12 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'If probes or Prometheus need a fixed port, set `--http-port`, or change `metricsPromExporterPort` from 5557.',
   inner_credentials_missing:
     'Give all brokers, NameServers and proxies in the cluster the same `innerClientAuthenticationCredentials` or APOGEE_CLUSTER_SECRET. This is unnecessary for a single broker whose NameServer has no access control.',
+  log_rotation_failed:
+    'Check `err`. A rotation needs free space for a copy of the file. If another program has moved the file, restart the node.',
+  master_incomplete:
+    'Run `apogee cluster add-master` again to copy the topics and groups. Until then, clients may not use that master.',
   masters_differ_from_cores:
-    'No data is affected. If `cores` is lower than `masters`, the masters share cores: check the CPU limit and affinity of the process. If it is higher, you can [add masters](../operating/clusters.md#a-master-for-each-core).',
+    'No data is affected. If `cores` is lower than `masters`, the masters share cores: check the CPU limit and affinity of the process. If it is higher, you can [add masters](../operating/clusters.md#adding-a-master).',
   no_access_control:
     'Run `apogee access enable`, or restrict access to trusted machines with a firewall or client certificates (`--tls-mode enforcing` and `--tls-ca`).',
   notify_failed:

@@ -8,6 +8,7 @@ import { printableLine } from '../cli/output/printable.ts'
 import { describeError } from '../cli/report-error.ts'
 import { startProblem } from '../cli/start-problem.ts'
 import { systemProblem } from '../cli/system-error.ts'
+import { type LogRotation, ROTATION_VARIABLE, rotateOutput } from './log-rotation.ts'
 import { type LogLine, textOf } from './log-text.ts'
 
 /** Characters that may wait for a log file. Further lines are dropped. */
@@ -47,6 +48,14 @@ export class ProcessLog {
       formatters: { level: (name: string) => ({ level: name }) },
     }
     this.root = pino(settings, this.isText ? text : lines)
+    const rotation = process.env[ROTATION_VARIABLE]
+    if (rotation === undefined || sync) return
+    rotateOutput(JSON.parse(rotation) as LogRotation, lines, (err) =>
+      this.of().warn(
+        { event: 'log_rotation_failed', err },
+        'The log file could not be rotated, and keeps growing; retrying in a minute',
+      ),
+    )
   }
 
   /** Returns a logger whose lines have `node` as their writer. */
