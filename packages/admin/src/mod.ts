@@ -17,6 +17,7 @@ export {
   type TableOutput,
 } from './commands/command.ts'
 export { formatCell, outputToJson } from './commands/format-output.ts'
+export { type Extension, extendToMaster } from './commands/metadata/extend.ts'
 export { asMqadmin } from './commands/mqadmin/as-mqadmin.ts'
 export { confirmationOf } from './commands/partial-output.ts'
 export { readOptions } from './commands/read-options.ts'
