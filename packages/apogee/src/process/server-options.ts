@@ -20,32 +20,14 @@ export interface ServerOptions extends TlsFlags {
 }
 
 export function addServerOptions(command: Command): Command {
-  return command
+  command
     .option('--set <key=value>', 'override a setting; may be repeated', keyValue, [])
     .option(
       '--strict',
       'fail to start if the configuration has unknown or unsupported settings',
       false,
     )
-    .option('--tls-config <file>', "read the TLS settings from RocketMQ's tls.properties")
-    .option('--tls-cert <file>', 'certificate of this server as PEM (tls.server.certPath)')
-    .option('--tls-key <file>', 'private key of the certificate as PEM (tls.server.keyPath)')
-    .option('--tls-ca <file>', 'require client certificates signed by this CA')
-    .option(
-      '--tls-peer-ca <file>',
-      'connect to other servers with TLS, and verify them against this CA',
-    )
-    .option(
-      '--tls-client-cert <file>',
-      'certificate to present to other servers (tls.client.certPath; default: --tls-cert)',
-    )
-    .option('--tls-client-key <file>', 'private key of that certificate (tls.client.keyPath)')
-    .addOption(
-      new Option(
-        '--tls-mode <mode>',
-        'disabled: no TLS; permissive: clients choose (default); enforcing: TLS only',
-      ).choices(['disabled', 'permissive', 'enforcing']),
-    )
+  return addTlsOptions(command)
     .option(
       '--ports-file <file>',
       'write the ports that the server listens on to this file, as JSON',
@@ -79,6 +61,29 @@ export function addServerOptions(command: Command): Command {
       'time allowed for in-flight requests to finish at shutdown',
       seconds,
       30,
+    )
+}
+
+export function addTlsOptions(command: Command): Command {
+  return command
+    .option('--tls-config <file>', "read the TLS settings from RocketMQ's tls.properties")
+    .option('--tls-cert <file>', 'certificate of this server as PEM (tls.server.certPath)')
+    .option('--tls-key <file>', 'private key of the certificate as PEM (tls.server.keyPath)')
+    .option('--tls-ca <file>', 'require client certificates signed by this CA')
+    .option(
+      '--tls-peer-ca <file>',
+      'connect to other servers with TLS, and verify them against this CA',
+    )
+    .option(
+      '--tls-client-cert <file>',
+      'certificate to present to other servers (tls.client.certPath; default: --tls-cert)',
+    )
+    .option('--tls-client-key <file>', 'private key of that certificate (tls.client.keyPath)')
+    .addOption(
+      new Option(
+        '--tls-mode <mode>',
+        'disabled: no TLS; permissive: clients choose (default); enforcing: TLS only',
+      ).choices(['disabled', 'permissive', 'enforcing']),
     )
 }
 

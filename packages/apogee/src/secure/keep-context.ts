@@ -1,6 +1,7 @@
 import type { SigningCredentials } from '@apogee/remoting'
 import {
   type Context,
+  type ContextTls,
   contextFilePath,
   loadContexts,
   saveContexts,
@@ -31,6 +32,22 @@ export function keepContext(
   const after = { current: name, contexts: { ...before.contexts, [name]: context } }
   if (JSON.stringify(after) !== JSON.stringify(before)) saveContexts(path, after)
   return name
+}
+
+/** Sets the TLS of the context that `keepContext` has made for a place, if there is one. Throws CONTEXT_FILE. */
+export function keepContextTls(
+  environment: CliIo['environment'],
+  place: string,
+  tls: ContextTls,
+  replaces: boolean,
+): void {
+  const path = contextFilePath(environment)
+  const { contexts, current } = loadContexts(path)
+  const own = Object.entries(contexts).find(([, one]) => one.description === descriptionOf(place))
+  if (own === undefined) return
+  const [name, context] = own
+  if (context.tls !== undefined && !replaces) return
+  saveContexts(path, { current, contexts: { ...contexts, [name]: { ...context, tls } } })
 }
 
 /** Returns the NameServers in the context that `keepContext` has made for a place; null when there is none. */

@@ -11,7 +11,8 @@ import {
   readOptions,
   resolveBrokerNames,
 } from '@apogee/admin'
-import { CliError, CliErrorCode, usageError } from '../../cli/cli-error.ts'
+import { usageError } from '../../cli/cli-error.ts'
+import { confirmDamage, isConfirmed } from '../../cli/confirm.ts'
 import { openAdmin } from '../../cli/context/open-admin.ts'
 import { keysOfTools } from '../../cli/context/tools-file.ts'
 import { ExitCode } from '../../cli/exit-codes.ts'
@@ -57,7 +58,7 @@ export async function runAdminCommand(
   const watchMs = isWatchOurs ? readSpan('--watch', flags.watch) : null
   if (watchMs !== null && watchMs < WATCH_MIN_MS)
     throw usageError(`--watch must be at least ${WATCH_MIN_MS} ms`)
-  const isYes = flags.yes === true || io.environment['APOGEE_YES'] === '1'
+  const isYes = isConfirmed(io, flags)
   const admin = await openAdmin(
     flags,
     io.environment,
@@ -197,32 +198,6 @@ function readValues(
     isWord(option.key) ? { ...option, required: false } : option,
   )
   return readOptions({ ...command, options }, raw, nowMs)
-}
-
-/**
- * Asks the user before something is lost; the question names the damage. Throws CLI_NOT_CONFIRMED unless the answer is
- * yes. Without a terminal nobody can be asked, and `--yes` or APOGEE_YES=1 is needed.
- */
-async function confirmDamage(io: CliIo, damage: string): Promise<void> {
-  if (!io.input.isTerminal || !io.err.isTerminal) {
-    const hint = 'confirm with --yes (or APOGEE_YES=1), or run the command in a terminal'
-    throw new CliError(CliErrorCode.NOT_CONFIRMED, `confirmation required: ${damage}`, { hint })
-  }
-  const { confirm, isCancel } = await import('@clack/prompts')
-  const answer = await confirm({
-    message: `${damage}\n  Continue?`,
-    initialValue: false,
-    output: process.stderr,
-  })
-  if (isCancel(answer)) {
-    const details = { exitCode: ExitCode.INTERRUPTED }
-    throw new CliError(CliErrorCode.NOT_CONFIRMED, 'nothing was done', details)
-  }
-  if (answer !== true) {
-    throw new CliError(CliErrorCode.NOT_CONFIRMED, 'nothing was done', {
-      exitCode: ExitCode.FAILURE,
-    })
-  }
 }
 
 /** Clears the screen and moves the cursor to its top left corner. */

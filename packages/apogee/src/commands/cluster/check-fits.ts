@@ -1,18 +1,37 @@
 import { readConfFile } from '../../config/conf-file.ts'
 import { ClusterError } from './cluster-error.ts'
 import type { ClusterStartFlags } from './cluster-flags.ts'
+import { readOptions } from './cluster-options.ts'
 import { EACH_CORE, modeNamed } from './cluster-plan.ts'
 import { modeOf, type NodeFolder, portOf } from './node-folders.ts'
 
 /**
  * Checks that the options fit the cluster in the folder, which is never rewritten. Options that describe the cluster as it
- * is are accepted, so that the command that made it can start it again. Throws CLUSTER_OPTION_INVALID for all others.
+ * is are accepted, so that the command that made it can start it again. That still holds after `add-master`. Throws
+ * CLUSTER_OPTION_INVALID for all others.
  */
 export function checkFits(
   dir: string,
   nodes: readonly NodeFolder[],
   flags: ClusterStartFlags,
 ): void {
+  const wrong = differences(nodes, flags)
+  if (wrong.length === 0) return
+  let earlier = nodes
+  for (const { brokerName } of readOptions(dir).addedMasters?.toReversed() ?? []) {
+    earlier = earlier.filter((node) => node.kind !== 'broker' || node.brokerName !== brokerName)
+    if (differences(earlier, flags).length === 0) return
+  }
+  throw new ClusterError(
+    'CLUSTER_OPTION_INVALID',
+    `${dir} already contains a cluster: ${wrong.join('; ')}`,
+    {
+      hint: 'use --dir to choose another directory',
+    },
+  )
+}
+
+function differences(nodes: readonly NodeFolder[], flags: ClusterStartFlags): string[] {
   const { basePort, mode, set } = flags
   const brokers = nodes.filter((node) => node.kind === 'broker')
   const copies = brokers.filter(({ isWitness }) => !isWitness).length
@@ -47,14 +66,7 @@ export function checkFits(
     if (other === undefined) continue
     wrong.push(`--set ${key}=${value} only applies to new clusters: edit ${key} in ${other.conf}`)
   }
-  if (wrong.length === 0) return
-  throw new ClusterError(
-    'CLUSTER_OPTION_INVALID',
-    `${dir} already contains a cluster: ${wrong.join('; ')}`,
-    {
-      hint: 'use --dir to choose another directory',
-    },
-  )
+  return wrong
 }
 
 /** Port of the first NameServer, which is what `--base-port` sets. */

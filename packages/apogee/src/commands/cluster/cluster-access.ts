@@ -6,9 +6,12 @@ import { type BrokerSettings, brokerSettings } from '../../config/broker-setting
 import { readConfFile } from '../../config/conf-file.ts'
 import { type AccessNotice, accessNotice } from '../../process/access-notice.ts'
 import type { Started } from '../../process/banner.ts'
+import { keepContextTls } from '../../secure/keep-context.ts'
 import { type Secured, secureFiles } from '../../secure/secure-files.ts'
 import { loginNotes } from '../../secure/start-context.ts'
 import { ClusterError } from './cluster-error.ts'
+import { readOptions } from './cluster-options.ts'
+import { contextTls } from './cluster-tls.ts'
 import { nodeEnvironment } from './node-environment.ts'
 import { type NodeFolder, serverConfs } from './node-folders.ts'
 import type { NodeProcess } from './node-process.ts'
@@ -56,6 +59,20 @@ export function clusterLogin(
   nodes: readonly NodeFolder[],
 ): Started['notes'] {
   return loginNotes(io.environment, join(dir, 'secrets'), firstBroker(nodes))
+}
+
+/** Gives the cluster's context its TLS options. Those that the user has put there stay until the cluster's change. */
+export function clusterContextTls(io: CliIo, dir: string, isChanged: boolean, log: Logger): void {
+  const place = join(dir, 'secrets')
+  try {
+    const tls = contextTls(readOptions(dir))
+    if (tls !== null) keepContextTls(io.environment, place, tls, isChanged)
+  } catch (err) {
+    log.warn(
+      { event: 'context_not_saved', place, err },
+      'The TLS options could not be saved in the CLI context',
+    )
+  }
 }
 
 function firstBroker(nodes: readonly NodeFolder[]): BrokerSettings {

@@ -7,12 +7,15 @@ import { ProgressLine } from '../../cli/output/progress-line.ts'
 import { writeOutput } from '../../cli/output/write-output.ts'
 import { runnable } from '../../cli/runnable.ts'
 import { announce } from '../../process/banner.ts'
+import { lastLines } from '../../process/log-files.ts'
 import { ProcessLog } from '../../process/logging.ts'
 import type { Secured } from '../../secure/secure-files.ts'
 import { startContext } from '../../secure/start-context.ts'
+import { changedOptions } from './change-options.ts'
 import { checkFits } from './check-fits.ts'
 import { ClusterError } from './cluster-error.ts'
-import type { ClusterFlags, ClusterStartFlags } from './cluster-flags.ts'
+import type { ClusterFlags, ClusterStartFlags, RememberedFlags } from './cluster-flags.ts'
+import { readOptions, rememberedOf, saveOptions, tlsArguments } from './cluster-options.ts'
 import {
   CLUSTER_MODES,
   clusterShape,
@@ -56,10 +59,7 @@ export async function startCluster(
     )
   }
   const dir = resolve(flags.dir)
-  const there = readNodes(dir)
-  if (there.length === 0) await makeCluster(io, dir, flags)
-  else checkFits(dir, there, flags)
-  await configureProxy(dir, readNodes(dir), flags)
+  const changes = await prepareFolder(io, dir, flags)
   const nodes = readNodes(dir)
   const processes = nodes.map((node) => new NodeProcess(node))
   const secured =
@@ -82,7 +82,9 @@ export async function startCluster(
     const behind = await slavesInSync(processes, signal, progress).finally(() => line.clear())
     const output = new ProcessLog({ level: 'info', format: 'auto' }, 'cluster')
     const log = output.of()
-    await announceCluster(io, { dir, processes, secured }, log)
+    const hasNewTls = tlsArguments(changes).length > 0
+    await announceCluster(io, { dir, processes, secured, hasNewTls }, log)
+    warnOfIncompleteMaster(dir, log)
     if (flags.masters === EACH_CORE) compareWithCores(nodes, log)
     for (const node of behind) {
       output
@@ -90,7 +92,7 @@ export async function startCluster(
         .warn({ event: 'slave_not_in_sync' }, 'The slave is not in sync with its master yet')
     }
     if (!attached) return ExitCode.OK
-    await watchNodes(processes, { restarts: flags.restart === true, signal, output })
+    await watchNodes(processes, { dir, restarts: flags.restart === true, signal, output })
     log.info({ event: 'cluster_stopping' }, 'The cluster is stopping')
   } finally {
     if (attached) await stopNodes(processes)
@@ -98,6 +100,30 @@ export async function startCluster(
     else if (signal.aborted) await stopNodes(started)
   }
   return ExitCode.OK
+}
+
+/** Creates the cluster or checks that the options fit it, and saves the options that have changed. Returns those. */
+async function prepareFolder(
+  io: CliIo,
+  dir: string,
+  flags: ClusterStartFlags,
+): Promise<RememberedFlags> {
+  const nodes = readNodes(dir)
+  if (nodes.length > 0) checkFits(dir, nodes, flags)
+  const changes = await changedOptions(dir, nodes, flags)
+  if (nodes.length === 0) await makeCluster(io, dir, flags)
+  if (Object.keys(changes).length > 0) saveOptions(dir, changes)
+  await configureProxy(dir, readNodes(dir), flags)
+  return changes
+}
+
+function warnOfIncompleteMaster(dir: string, log: Logger): void {
+  const master = readOptions(dir).addedMasters?.find(({ isComplete }) => !isComplete)
+  if (master === undefined) return
+  log.warn(
+    { event: 'master_incomplete', brokerName: master.brokerName },
+    'The addition of a master was interrupted, so it may lack topics and groups',
+  )
 }
 
 /** Warns when the cluster was made for another number of cores. It keeps its masters, because each has its own queues. */
@@ -112,18 +138,26 @@ function compareWithCores(nodes: readonly NodeFolder[], log: Logger): void {
   )
 }
 
+interface StartedCluster {
+  readonly dir: string
+  readonly processes: readonly NodeProcess[]
+  readonly secured: Secured | null
+  readonly hasNewTls: boolean
+}
+
 async function announceCluster(
   io: CliIo,
-  { dir, processes, secured }: { dir: string; processes: NodeProcess[]; secured: Secured | null },
+  { dir, hasNewTls, processes, secured }: StartedCluster,
   log: Logger,
 ): Promise<void> {
-  const { clusterAccess, clusterLogin } = await import('./cluster-access.ts')
+  const { clusterAccess, clusterContextTls, clusterLogin } = await import('./cluster-access.ts')
   const nodes = processes.map(({ node }) => node)
   const addresses = await addressesOf(dir, processes)
   const nameservers = processes.flatMap(({ address, node }) =>
     node.kind === 'namesrv' ? address : [],
   )
   const notes = secured === null ? [] : startContext(io.environment, secured, nameservers, log)
+  clusterContextTls(io, dir, hasNewTls, log)
   notes.push(...clusterLogin(io, dir, nodes))
   for (const what of io.out.isTerminal ? ['status', 'stop'] : [])
     notes.push({ what, text: runnable(`\`apogee cluster ${what}\``, io) })
@@ -243,8 +277,8 @@ export async function startNode(
   signal: AbortSignal,
 ): Promise<number> {
   const { mode, masters, nameservers, slaves, host, basePort, set, witness } = flags
-  const ofProxy = [flags.proxyPort, flags.proxyAddress]
-  const shaped = [mode, masters, nameservers, slaves, host, basePort, witness, ...ofProxy].some(
+  const others = [flags.proxyPort, flags.proxyAddress, ...Object.values(rememberedOf(flags))]
+  const shaped = [mode, masters, nameservers, slaves, host, basePort, witness, ...others].some(
     (one) => one !== undefined,
   )
   if (shaped || set.length > 0 || flags.secure === true || flags.restart === true) {
@@ -297,6 +331,16 @@ export async function showStatus(io: CliIo, flags: ClusterFlags & OutputFlags): 
   return await writeOutput(io, statusTable(await clusterStatus(processes)), flags)
 }
 
+export async function showLog(
+  io: CliIo,
+  name: string,
+  flags: ClusterFlags & { readonly lines: number },
+): Promise<number> {
+  const { node } = await findRunningNode(allNodes(io, flags), name)
+  for (const line of lastLines(node.log, flags.lines)) await io.out.write(`${line}\n`)
+  return ExitCode.OK
+}
+
 export async function stopCluster(
   io: CliIo,
   name: string | null,
@@ -332,7 +376,7 @@ export async function pauseNode(
 }
 
 /** Returns all nodes of the cluster. Throws CLUSTER_FOLDER when there is none in the folder. */
-function allNodes(io: CliIo, { dir }: ClusterFlags): NodeProcess[] {
+export function allNodes(io: CliIo, { dir }: ClusterFlags): NodeProcess[] {
   const nodes = readNodes(resolve(dir))
   if (nodes.length === 0) {
     throw new ClusterError('CLUSTER_FOLDER', `there is no cluster in ${resolve(dir)}`, {

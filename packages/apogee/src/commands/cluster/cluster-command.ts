@@ -2,7 +2,14 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { examples, keyValue, port } from '../../cli/options.ts'
 import { addOutputOptions, type OutputFlags } from '../../cli/output/output-options.ts'
 import type { Session } from '../../cli/session.ts'
-import type { ClusterFlags, ClusterStartFlags } from './cluster-flags.ts'
+import { addTlsOptions } from '../../process/server-options.ts'
+import {
+  type AddMasterFlags,
+  type ClusterFlags,
+  type ClusterStartFlags,
+  LOG_FILE_MIB,
+  LOG_FILES,
+} from './cluster-flags.ts'
 import {
   CLUSTER_MODES,
   EACH_CORE,
@@ -13,12 +20,13 @@ import {
   SLAVES_MAX,
 } from './cluster-plan.ts'
 
+const LOG_LINES = { default: 100, max: 1_000_000 }
 const RUNNING_NODE =
   'node name, such as broker-a or broker-a/n1, or a role: leader, follower or witness (broker-b/leader with multiple Raft groups)'
 
 /**
- * Adds `apogee cluster start|status|stop|kill|pause|resume`, for a cluster on this machine. The other verbs of
- * `apogee cluster` ask any cluster.
+ * Adds `apogee cluster start|status|logs|stop|kill|pause|resume|add-master`, for a cluster on this machine. The other
+ * verbs of `apogee cluster` ask any cluster.
  */
 export function addClusterCommand(program: Command, session: Session): void {
   const cluster = program
@@ -41,10 +49,12 @@ configuration (which you can edit), its log and its messages.
   cluster.commandsGroup('A cluster on this machine:')
   addStart(cluster, session)
   addStatus(cluster, session)
+  addLogs(cluster, session)
   addStop(cluster, session)
   addKill(cluster, session)
   addPause(cluster, session)
   addResume(cluster, session)
+  addAddMaster(cluster, session)
 }
 
 function addStart(cluster: Command, session: Session): void {
@@ -67,6 +77,7 @@ An existing cluster in the directory starts with its current configuration.`,
     .option('--detach', 'return when the cluster is ready, and leave it running')
     .option('--restart', 'restart nodes that exit unexpectedly; not with --detach')
   addDir(start)
+  addRemembered(start)
     .addHelpText(
       'after',
       `${examples(
@@ -145,6 +156,69 @@ function addProxy(start: Command): void {
       '--proxy-address <host[:port]>',
       'address at which clients reach the proxy, if it is behind a port mapping (remotingAccessAddr)',
       hostAndOptionalPort,
+    )
+}
+
+function addRemembered(start: Command): Command {
+  start.optionsGroup('Options for all nodes, which the cluster remembers:')
+  return addTlsOptions(start)
+    .option(
+      '--log-file-size <MiB>',
+      `size at which a node's log is rotated (default: ${LOG_FILE_MIB.default})`,
+      count(1, LOG_FILE_MIB.max),
+    )
+    .option(
+      '--log-files <number>',
+      `rotated log files to keep for each node (default: ${LOG_FILES.default})`,
+      count(1, LOG_FILES.max),
+    )
+}
+
+function addLogs(cluster: Command, session: Session): void {
+  const logs = cluster
+    .command('logs')
+    .argument('<node>', RUNNING_NODE)
+    .description("Print the last lines of a node's log, including its rotated files.")
+    .summary("print the end of a node's log")
+    .option('--lines <number>', 'number of lines', count(1, LOG_LINES.max), LOG_LINES.default)
+  addDir(logs)
+    .addHelpText(
+      'after',
+      examples('apogee cluster logs leader', 'apogee cluster logs proxy --lines 1000'),
+    )
+    .action((node: string, flags: ClusterFlags & { lines: number }) =>
+      session.perform(async () => {
+        const { showLog } = await import('./cluster-actions.ts')
+        return await showLog(session.io, node, flags)
+      }),
+    )
+}
+
+function addAddMaster(cluster: Command, session: Session): void {
+  const add = cluster
+    .command('add-master')
+    .argument(
+      '[name]',
+      'brokerName of the master (default: the next one, such as broker-c)',
+      brokerName,
+    )
+    .description(
+      `Add a master with its replicas, or a Raft group, to a running or stopped
+cluster, and give it the topics, groups and users of the others. This remaps
+the keys of ordered messages. After an interruption, repeat the command.`,
+    )
+    .summary('add a master with its replicas')
+    .option('--yes', 'skip the confirmation (APOGEE_YES=1)')
+  addDir(add)
+    .addHelpText(
+      'after',
+      examples('apogee cluster add-master', 'apogee cluster add-master broker-c --yes'),
+    )
+    .action((name: string | undefined, flags: AddMasterFlags) =>
+      session.perform(async (signal) => {
+        const { addMaster } = await import('./add-master.ts')
+        return await addMaster(session.io, name, flags, signal)
+      }),
     )
 }
 
@@ -247,6 +321,13 @@ function hostAndOptionalPort(text: string): string {
   const number = Number(match?.[1] ?? 1)
   if (match !== null && number >= 1 && number <= 65_535) return text
   throw new InvalidArgumentError('must be host or host:port, with an IPv6 address in brackets')
+}
+
+function brokerName(text: string): string {
+  if (/^[a-z][\w-]{0,63}$/i.test(text) && text !== 'proxy' && text !== 'secrets') return text
+  throw new InvalidArgumentError(
+    'must be a letter and up to 63 letters, digits, - and _, other than proxy and secrets',
+  )
 }
 
 function masterCount(text: string): MasterCount {

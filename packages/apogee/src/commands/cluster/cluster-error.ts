@@ -20,6 +20,8 @@ export type ClusterErrorCode =
   | 'CLUSTER_NODE_FAILED'
   /** Ports that the plan needs are taken. */
   | 'CLUSTER_PORT_IN_USE'
+  /** A new master does not have the topics and groups yet; `add-master` must be repeated. */
+  | 'CLUSTER_MASTER_INCOMPLETE'
 
 const EXIT_CODES: Readonly<Record<ClusterErrorCode, ExitCode>> = {
   CLUSTER_MODE_UNSUPPORTED: ExitCode.CONFIG,
@@ -29,6 +31,7 @@ const EXIT_CODES: Readonly<Record<ClusterErrorCode, ExitCode>> = {
   CLUSTER_NODE_STATE: ExitCode.FAILURE,
   CLUSTER_NODE_FAILED: ExitCode.FAILURE,
   CLUSTER_PORT_IN_USE: ExitCode.FAILURE,
+  CLUSTER_MASTER_INCOMPLETE: ExitCode.FAILURE,
 }
 
 /** An error of `apogee cluster`. */

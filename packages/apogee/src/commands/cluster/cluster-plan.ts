@@ -66,6 +66,8 @@ export type PlannedNode =
       readonly isWitness?: boolean
     }
 
+export type PlannedBroker = Extract<PlannedNode, { kind: 'broker' }>
+
 /** Default numbers of masters and slaves, as in RocketMQ's own examples: 2m-noslave, 2m-2s-async, 2m-2s-sync. */
 const USUAL: Readonly<Record<ClusterMode, { masters: number; slaves: number }>> = {
   single: { masters: 1, slaves: 0 },
@@ -113,7 +115,7 @@ function wrong(message: string): ClusterError {
 export const GRPC_OFFSET = 2
 /** Ports of a broker, relative to its main port: the fast port, the main port, and those for replication and gRPC. */
 const BROKER_PORTS = [-2, 0, 1, GRPC_OFFSET] as const
-const BROKER_STEP = 10
+export const BROKER_STEP = 10
 /** HTTP port of a broker, relative to its main port. NameServers take the free ports behind it, as many as this count. */
 const HTTP_OFFSET = 3
 const FREE_IN_STEP = 4
@@ -123,7 +125,7 @@ const FREE_IN_STEP = 4
  */
 const BROKERS_AFTER = 20
 const USUAL_NAMESRV_PORT = 9876
-const USUAL_BROKER_PORT = 10_911
+export const USUAL_BROKER_PORT = 10_911
 /** Bases to try when the usual ports are taken: the first one, the distance between two, and how many there are. */
 const OTHER_BASE = 20_000
 const OTHER_STEP = 500
@@ -152,7 +154,7 @@ export function usualPortBases(): PortBase[] {
 
 /** Plans the nodes of a cluster: the NameServers, then each master followed by its slaves. */
 export function planNodes(shape: ClusterShape, base: PortBase): PlannedNode[] {
-  const { masters, mode, nameservers, slaves, witness } = shape
+  const { masters, nameservers } = shape
   const nodes: PlannedNode[] = Array.from({ length: nameservers }, (_, i) => ({
     kind: 'namesrv',
     name: `namesrv-${i + 1}`,
@@ -166,24 +168,32 @@ export function planNodes(shape: ClusterShape, base: PortBase): PlannedNode[] {
   }))
   let { broker: port } = base
   for (let master = 0; master < masters; master++) {
-    const brokerName = brokerNameOf(master)
-    for (let brokerId = 0; brokerId <= slaves + (witness ? 1 : 0); brokerId++) {
-      const name = nodeNameOf(brokerName, brokerId)
-      const brokerRole = roleOf(mode, brokerId)
-      nodes.push({
-        kind: 'broker',
-        name,
-        port,
-        httpPort: port + HTTP_OFFSET,
-        brokerName,
-        brokerId,
-        brokerRole,
-        ...(brokerId > slaves && { isWitness: true }),
-      })
-      port += BROKER_STEP
-    }
+    const brokers = planMaster(shape, brokerNameOf(master), port)
+    nodes.push(...brokers)
+    port += brokers.length * BROKER_STEP
   }
   return nodes
+}
+
+/** Plans one master followed by its slaves, or one Raft group. */
+export function planMaster(
+  { mode, slaves, witness }: Pick<ClusterShape, 'mode' | 'slaves' | 'witness'>,
+  brokerName: string,
+  firstPort: number,
+): PlannedBroker[] {
+  return Array.from({ length: slaves + (witness ? 2 : 1) }, (_, brokerId) => {
+    const port = firstPort + brokerId * BROKER_STEP
+    return {
+      kind: 'broker',
+      name: nodeNameOf(brokerName, brokerId),
+      port,
+      httpPort: port + HTTP_OFFSET,
+      brokerName,
+      brokerId,
+      brokerRole: roleOf(mode, brokerId),
+      ...(brokerId > slaves && { isWitness: true }),
+    }
+  })
 }
 
 function roleOf(mode: ClusterMode, brokerId: number): BrokerRoleName {

@@ -10,9 +10,8 @@ import {
   witnessStates,
 } from '@apogee/admin'
 import { HARuntimeInfo, KVTable, RequestCode } from '@apogee/protocol'
-import { connectionAdmin } from '../../cli/context/open-admin.ts'
-import { serverKeysIn } from '../../secure/server-keys.ts'
-import { type BrokerFolder, serverConfs } from './node-folders.ts'
+import { clusterAdmin } from './cluster-admin.ts'
+import type { BrokerFolder } from './node-folders.ts'
 import type { NodeProcess, NodeState } from './node-process.ts'
 
 /** Time limit for an answer. The nodes run on this machine, so a slower one hangs. */
@@ -73,13 +72,7 @@ export async function clusterStatus(processes: readonly NodeProcess[]): Promise<
   const running = processes.filter(({ state }) => state === 'running')
   const nameservers = running.filter(({ node }) => node.kind === 'namesrv')
   const brokers = running.filter(({ node }) => node.kind === 'broker' && !node.isWitness)
-  const namesrvAddrs = nameservers.map(({ address }) => address)
-  // The owner of the folder can read the secret of the servers, and so needs no context.
-  const credentials = serverKeysIn(serverConfs(running.map(({ node }) => node)))
-  await using admin = connectionAdmin(
-    { nameservers: namesrvAddrs, credentials, tls: null },
-    TIMEOUT_MS,
-  )
+  await using admin = await clusterAdmin(running, TIMEOUT_MS)
   const problems: Problem[] = []
   const attempt = async <T>(target: string, answer: Promise<T>): Promise<T | null> => {
     try {

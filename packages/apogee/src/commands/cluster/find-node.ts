@@ -8,7 +8,18 @@ import type { NodeProcess } from './node-process.ts'
  * Verbs of `apogee cluster`. A misspelled verb is parsed as the name of a node, so the error for an unknown node
  * suggests them.
  */
-const VERBS = ['status', 'start', 'stop', 'kill', 'pause', 'resume', 'list', 'replicas']
+const VERBS = [
+  'status',
+  'start',
+  'stop',
+  'kill',
+  'pause',
+  'resume',
+  'logs',
+  'add-master',
+  'list',
+  'replicas',
+]
 /** Matches `leader`, `follower` and `broker-b/leader`. */
 const ROLE = /^(?:(.+)\/)?(leader|follower|witness)$/
 

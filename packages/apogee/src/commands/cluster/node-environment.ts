@@ -5,6 +5,8 @@ import { hasAccessFile } from '../../config/access-file.ts'
 import { readConfFile } from '../../config/conf-file.ts'
 import { secretVariables } from '../../config/secrets.ts'
 import { environmentName } from '../../config/sources.ts'
+import { ROTATION_VARIABLE } from '../../process/log-rotation.ts'
+import { rotationOf } from './cluster-options.ts'
 import { readJsonFile } from './json-file.ts'
 import { confValues, LOOPBACK, type NodeFolder, proxyConfIn, readNodes } from './node-folders.ts'
 
@@ -30,7 +32,7 @@ export function nodeEnvironment(): NodeJS.ProcessEnv {
 export function environmentOf(node: NodeFolder): NodeJS.ProcessEnv {
   const environment = nodeEnvironment()
   for (const [key, value] of derivedSettings(node)) environment[environmentName(key)] = value
-  return environment
+  return { ...environment, [ROTATION_VARIABLE]: JSON.stringify(rotationOf(node)) }
 }
 
 function derivedSettings(node: NodeFolder): [key: string, value: string][] {

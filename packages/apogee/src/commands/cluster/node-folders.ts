@@ -1,12 +1,11 @@
-// A cluster on disk is a folder with a folder for each node. The files in these folders decide which nodes there are;
-// nothing else is stored.
+// A cluster on disk is a folder with a folder for each node. The files in these folders decide which nodes there are.
 //
 //   DIR/namesrv-1/namesrv.conf            DIR/broker-a/broker.conf      yours to edit
 //                 namesrv.log, pid, …                  broker.log, pid, ports.json, store/
-//   DIR/proxy/rmq-proxy.json              optional
-import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
+//   DIR/proxy/rmq-proxy.json              DIR/options.json              optional
+import { mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { isIPv6 } from 'node:net'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { raftMembers } from '@apogee/admin'
 import { brokerLabel } from '@apogee/base'
 import { readConfFile } from '../../config/conf-file.ts'
@@ -17,11 +16,10 @@ import {
   type BrokerRoleName,
   type ClusterMode,
   GRPC_OFFSET,
+  type PlannedBroker,
   type PlannedNode,
 } from './cluster-plan.ts'
 import { readJsonFile } from './json-file.ts'
-
-type PlannedBroker = Extract<PlannedNode, { kind: 'broker' }>
 
 interface AnyNode {
   /** Name of the node, which is also the name of its folder. */
@@ -95,16 +93,19 @@ export function isWildcard(host: string): boolean {
 }
 
 /** Returns the part before `:port` of the address at which this machine reaches a node that listens on `host`. */
-function reachedAt(host: string): string {
+export function reachedAt(host: string): string {
   if (isWildcard(host)) return WILDCARDS[host]!
   return isIPv6(host) ? `[${host}]` : host
 }
 
-/** Reads the nodes of a cluster: NameServers, then brokers by name and id, then the proxy. Throws CLUSTER_FOLDER. */
-export function readNodes(dir: string): NodeFolder[] {
+/**
+ * Reads the nodes of a cluster: NameServers, then brokers by name and id, then the proxy. Skips the folders in `known`.
+ * Throws CLUSTER_FOLDER.
+ */
+export function readNodes(dir: string, known: ReadonlySet<string> = new Set()): NodeFolder[] {
   if (!exists(dir)) return []
   const nodes = readdirSync(dir, { withFileTypes: true }).flatMap((entry) => {
-    if (!entry.isDirectory()) return []
+    if (!entry.isDirectory() || known.has(entry.name)) return []
     const folder = join(dir, entry.name)
     for (const kind of KINDS) {
       const conf = join(folder, CONFS[kind])
@@ -213,29 +214,41 @@ export function writeNodes(
     .map(({ port }) => `${reachedAt(host)}:${port}`)
     .join(';')
   for (const node of nodes) {
-    const folder = join(dir, node.name)
-    mkdirSync(folder, { recursive: true })
-    const conf = join(folder, CONFS[node.kind])
-    const text =
-      node.kind === 'namesrv'
-        ? namesrvConf(node, folder, host)
-        : brokerConf(
-            node,
-            folder,
-            [...roleLines(node, nodes, host), `namesrvAddr = ${namesrvAddr}`],
-            settings,
-            host,
-          )
-    writeOnce(conf, text)
+    if (node.kind === 'broker') {
+      const ofBrokers = [{ key: 'namesrvAddr', value: namesrvAddr }, ...settings]
+      writeBroker(dir, node, { nodes, settings: ofBrokers, host })
+    } else {
+      const folder = join(dir, node.name)
+      writeOnce(join(folder, CONFS.namesrv), namesrvConf(node, folder, host))
+    }
   }
 }
 
+interface BrokerSetup {
+  /** The planned nodes, which include the broker's replicas. */
+  readonly nodes: readonly PlannedNode[]
+  readonly settings: readonly { readonly key: string; readonly value: string }[]
+  readonly host: string
+}
+
+/** Writes the folder and the configuration file of one broker, unless the file exists already. */
+export function writeBroker(dir: string, node: PlannedBroker, setup: BrokerSetup): void {
+  const { host, nodes, settings } = setup
+  const folder = join(dir, node.name)
+  const text = brokerConf(node, folder, roleLines(node, nodes, host), settings, host)
+  writeOnce(join(folder, CONFS.broker), text)
+}
+
 function writeOnce(path: string, text: string): void {
+  if (exists(path)) return
+  mkdirSync(dirname(path), { recursive: true })
+  // An interruption must not leave a partial file, which would be kept.
+  const temporary = `${path}.${process.pid}.tmp`
   try {
     // A value of `--set` may be a secret.
-    writeFileSync(path, text, { flag: 'wx', mode: 0o600 })
+    writeFileSync(temporary, text, { mode: 0o600 })
+    renameSync(temporary, path)
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === 'EEXIST') return
     throw new ClusterError('CLUSTER_FOLDER', `cannot write ${path}: ${(cause as Error).message}`, {
       cause,
     })

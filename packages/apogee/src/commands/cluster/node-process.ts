@@ -1,18 +1,13 @@
 // The process of one node: its pid file, its log and its signals.
 import { type ChildProcess, spawn } from 'node:child_process'
-import {
-  closeSync,
-  fstatSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
-import { join } from 'node:path'
+import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { launcherPath } from '../../own-package.ts'
+import { endOfLog, endsWithNewline, type LogMark, lastLines } from '../../process/log-files.ts'
+import { rotateIdle } from '../../process/log-rotation.ts'
 import { ClusterError } from './cluster-error.ts'
+import { readOptions, rotationOf, tlsArguments } from './cluster-options.ts'
 import { environmentOf } from './node-environment.ts'
 import { type NodeFolder, nodeLabel } from './node-folders.ts'
 import { isSameProcess, runningProcess } from './process-identity.ts'
@@ -39,8 +34,8 @@ export class NodeProcess {
   readonly node: NodeFolder
   private readonly pidPath: string
   private readonly portsPath: string
-  /** Size of the log file when this object started the process: its own lines begin there. */
-  private logFrom = 0
+  /** End of the log when this object started the process: its own lines begin there. */
+  private logFrom: LogMark | undefined
 
   constructor(node: NodeFolder) {
     this.node = node
@@ -113,10 +108,14 @@ export class NodeProcess {
       'json',
       '--ports-file',
       this.portsPath,
+      ...tlsArguments(readOptions(dirname(folder))),
     ]
+    rotateIdle(rotationOf(this.node))
     const output = openSync(log, 'a')
-    this.logFrom = fstatSync(output).size
     try {
+      // A process that was killed may have left half a line.
+      if (!endsWithNewline(log)) writeFileSync(output, '\n')
+      this.logFrom = endOfLog(log)
       const child = spawn(process.execPath, args, {
         cwd: folder,
         // With a session of its own the node does not get Ctrl-C. The command gets it, and ends its nodes in order.
@@ -167,8 +166,7 @@ export class NodeProcess {
    * Returns the last error in the log of the process that was started here; when there is none, the last line of the log.
    */
   lastWords(): string {
-    const text = readFileSync(this.node.log).subarray(this.logFrom).toString().trimEnd()
-    const lines = text.split('\n').slice(-LAST_LINES)
+    const lines = lastLines(this.node.log, LAST_LINES, this.logFrom)
     const errors = lines.filter((line) => ERROR_LINE.test(line))
     // This event only ends the list of the problems, which are more useful.
     const wrong = errors.findLast((line) => !line.includes('"event":"config_invalid"'))

@@ -49,7 +49,8 @@ export async function freeBase(
   })
 }
 
-async function firstTaken(ports: readonly number[], host: string): Promise<number | null> {
+/** Returns the first port that is in use on `host` or on loopback; null when all are free. */
+export async function firstTaken(ports: readonly number[], host: string): Promise<number | null> {
   for (const address of new Set([host, LOOPBACK])) {
     for (const port of ports) if ((await freePort(port, address)) === null) return port
   }

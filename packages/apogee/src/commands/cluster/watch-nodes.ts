@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '@apogee/base'
 import type { ProcessLog } from '../../process/logging.ts'
-import type { NodeProcess } from './node-process.ts'
+import { readNodes } from './node-folders.ts'
+import { NodeProcess } from './node-process.ts'
 
 const WATCH_MS = 500
 /**
@@ -12,6 +13,7 @@ const WATCH_MS = 500
 const RESTART_DELAY_MS = 1000
 
 export interface WatchOptions {
+  readonly dir: string
   /** Whether a node that has ended without being stopped is started again. */
   readonly restarts: boolean
   readonly signal: AbortSignal
@@ -20,15 +22,19 @@ export interface WatchOptions {
 
 /**
  * Logs each change in the state of a node. Resolves when the signal is aborted, or when another command has stopped all
- * nodes.
+ * nodes. Nodes that other commands add to the folder are appended to `processes`, so that they stop with the others.
  */
 export async function watchNodes(
-  processes: readonly NodeProcess[],
-  { output, restarts, signal }: WatchOptions,
+  processes: NodeProcess[],
+  { dir, output, restarts, signal }: WatchOptions,
 ): Promise<void> {
   const watched = processes.map((one) => ({ one, state: one.state, sinceMs: performance.now() }))
   while (!signal.aborted) {
     await sleep(WATCH_MS, undefined, { signal }).catch(() => undefined)
+    for (const one of addedNodes(dir, processes, output.of())) {
+      processes.push(one)
+      watched.push({ one, state: 'stopped', sinceMs: performance.now() })
+    }
     if (signal.aborted) return
     for (const seen of watched) {
       const { label, state } = seen.one
@@ -43,6 +49,20 @@ export async function watchNodes(
       }
     }
     if (watched.every(({ state }) => state === 'stopped')) return
+  }
+}
+
+function addedNodes(dir: string, known: readonly NodeProcess[], log: Logger): NodeProcess[] {
+  try {
+    const names = new Set(known.map(({ name }) => name))
+    return readNodes(dir, names).map((node) => new NodeProcess(node))
+  } catch (err) {
+    // Somebody may be editing the file. It must not end the nodes that are running.
+    log.debug(
+      { event: 'node_unreadable', err },
+      'The configuration of a new node cannot be read yet',
+    )
+    return []
   }
 }
 
