@@ -9,7 +9,7 @@ import { type BrokerTables, readOrderConfs, readTables, type Variant } from './m
 import { throwFirst } from './plan.ts'
 import { planGroups, planTopics } from './plan-tables.ts'
 
-/** What a new master has of its cluster's metadata. */
+/** The part of a cluster's metadata that a new master has. */
 export interface Extension {
   readonly topics: readonly string[]
   readonly groups: readonly string[]

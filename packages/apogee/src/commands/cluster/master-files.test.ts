@@ -18,7 +18,7 @@ function settingsIn(dir: string): [string, string][][] {
   return readNodes(dir).map(({ conf }) =>
     [...confValues(conf)]
       .map(([key, value]): [string, string] => [key, value.replace(dir, '')])
-      .sort(),
+      .sort(([a], [b]) => a.localeCompare(b)),
   )
 }
 
