@@ -65,7 +65,12 @@ test('proxy values that cannot work are refused', async () => {
     [/proxy.service.nodePort is required/, nodePort],
     [/Set proxy.service.type=LoadBalancer/, nodePort, 'proxy.service.nodePort=30080', ranges],
     [/schema.*address/s, 'proxy.address=tcp://mq'],
-    [/schema.*remotingAccessAddr/s, 'proxy.config.remotingAccessAddr=mq'],
+    [/Set proxy.address instead/, 'proxy.address=mq', 'proxy.config.remotingAccessAddr=mq'],
+    [
+      /Use the accessControl values/,
+      'proxy.address=mq',
+      'proxy.config.authenticationEnabled=false',
+    ],
   ] as const) {
     await rejects(render(['proxy.enabled=true', ...settings]), error)
   }

@@ -31,6 +31,16 @@
 {{- define "apogee.proxyConf" -}}
 {{- $keys := dict "bindAddress" "0.0.0.0" "grpcServerPort" 8080 "remotingListenPort" 8080 "consoleMode" "OFF" -}}
 {{- $_ := set $keys "remotingAccessAddr" (include "apogee.proxyAddress" .) -}}
-{{- range $key, $value := .Values.proxy.config }}{{ if not (kindIs "invalid" $value) }}{{ $_ = set $keys $key $value }}{{ end }}{{ end -}}
+{{- $port := "Set proxy.service.port instead." -}}
+{{- $access := "Use the accessControl values instead." -}}
+{{- $managed := dict
+  "remotingAccessAddr" "Set proxy.address instead." "remotingListenPort" $port "grpcServerPort" $port "listenPort" $port
+  "authenticationEnabled" $access "authorizationEnabled" $access "initAuthenticationUser" $access
+  "innerClientAuthenticationCredentials" $access "haSharedSecret" $access
+  "namesrvAddr" "Remove it." "proxyMode" "Remove it." "httpHost" "Remove it." "httpPort" "Remove it." -}}
+{{- range $key, $value := .Values.proxy.config -}}
+{{- if hasKey $managed $key }}{{ fail (printf "proxy.config.%s is managed by the chart. %s" $key (get $managed $key)) }}{{ end -}}
+{{- if not (kindIs "invalid" $value) }}{{ $_ = set $keys $key $value }}{{ end -}}
+{{- end -}}
 {{- toJson $keys -}}
 {{- end -}}
