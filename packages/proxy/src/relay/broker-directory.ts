@@ -32,6 +32,7 @@ export class BrokerDirectory {
   private refreshing: Promise<void> | null = null
   private timer: Timer | null = null
   private isStopped = false
+  private hasListed = false
 
   constructor(deps: DirectoryDeps) {
     this.deps = deps
@@ -47,6 +48,7 @@ export class BrokerDirectory {
   stop(): void {
     this.isStopped = true
     this.timer?.cancel()
+    for (const replicaSet of this.byName.values()) replicaSet.stop()
   }
 
   get(name: string): ReplicaSet | undefined {
@@ -75,11 +77,6 @@ export class BrokerDirectory {
    */
   isAwaited(replicaSet: ReplicaSet): boolean {
     return (replicaSet.isRaft || this.byName.size === 1) && replicaSet.downMs < OUTAGE_MS
-  }
-
-  /** Pings a broker now, because a connection to it has failed. */
-  check(replicaSet: ReplicaSet): void {
-    if (!this.isStopped) replicaSet.check()
   }
 
   /** Asks a NameServer for all brokers. Never rejects. */
@@ -128,9 +125,14 @@ export class BrokerDirectory {
       if (brokerAddrTable.has(name)) continue
       replicaSet.listed(NO_ADDRESSES)
       const isRetired = knownBrokers?.get(name)?.isRetired === true
-      if (replicaSet.downMs <= (isRetired ? 0 : FORGET_MS)) continue
+      // The broker of another name would answer its pings for ever.
+      const isReplaced = [...brokerAddrTable.values()].some(({ brokerAddrs }) =>
+        [...brokerAddrs.values()].includes(replicaSet.address),
+      )
+      if (!isReplaced && replicaSet.downMs <= (isRetired ? 0 : FORGET_MS)) continue
       this.byName.delete(name)
-      replicaSet.release()
+      replicaSet.stop()
+      if (!isReplaced) replicaSet.release()
       changed(replicaSet)
     }
     for (const [name, { brokerAddrs }] of brokerAddrTable) {
@@ -141,8 +143,11 @@ export class BrokerDirectory {
       else if (addresses.size > 0) {
         const added = new ReplicaSet(name, addresses, { changed, client: remote.client, clock })
         this.byName.set(name, added)
+        // Before the first list, no client can be a member anywhere through this proxy.
+        if (this.hasListed) added.changedMs = clock.monotonicMs()
         changed(added)
       }
     }
+    this.hasListed = true
   }
 }

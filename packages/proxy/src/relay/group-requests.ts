@@ -1,7 +1,7 @@
 // The requests that name no broker: those about a client's groups.
 import { createHash } from 'node:crypto'
 import { isMalformed } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import { type Clock, sleep } from '@apogee/env'
 import {
   type BodyCodec,
   CheckClientRequestBody,
@@ -28,13 +28,19 @@ import type { Remote } from '../remote/remote.ts'
 import type { BrokerDirectory } from './broker-directory.ts'
 import { lookUpRoute } from './proxy-routes.ts'
 import type { ProxySession } from './proxy-session.ts'
-import { NO_BROKER, type Refusal, type Refusals } from './refusals.ts'
+import { isRefusal, NO_BROKER, type Refusals, refusal } from './refusals.ts'
 import type { ReplicaSet } from './replica-set.ts'
 
 /** A client sends its heartbeat once for each broker name. Within this time, only the first is passed on. */
 const REPEAT_MS = 1000
 /** No further broker is asked after this time, because the client is about to give up. */
 const ATTEMPTS_MS = 2200
+/** The part of a remark by which a broker withholds an incomplete list of members. */
+const RECONNECTING = 'are still reconnecting'
+const REJOINING = refusal(
+  'broker_unavailable',
+  `the members of the group ${RECONNECTING}: keep the current queues`,
+)
 
 export interface GroupDeps {
   clock: Clock
@@ -63,7 +69,7 @@ export function groupHandlers(deps: GroupDeps): Handler[] {
     handler({
       ...FACTS,
       code: RequestCode.GET_CONSUMER_LIST_BY_GROUP,
-      handle: (request) => askInTurn(deps, request, deps.directory.all),
+      handle: (request) => listMembers(deps, request),
     }),
     handler({
       ...FACTS,
@@ -126,6 +132,17 @@ function unregister(
   return askAll(deps, request)
 }
 
+async function listMembers(deps: GroupDeps, request: Request<unknown>): Promise<Answer> {
+  const answer = await askInTurn(deps, request, deps.directory.all)
+  const group = request.fields.get('consumerGroup')
+  if (answer === REJOINING && group !== undefined) {
+    // Otherwise Java would ask again only after 20 s.
+    const fields = new Map([['consumerGroup', group]])
+    request.connection.oneway(RequestCode.NOTIFY_CONSUMER_IDS_CHANGED, fields, null)
+  }
+  return answer
+}
+
 /** Resolves at the first success, so that a broker that is down delays nothing. */
 function askAll(deps: GroupDeps, request: Request<unknown>): Promise<Answer> {
   const { all } = deps.directory
@@ -154,15 +171,46 @@ async function askInTurn(
   const { clock } = deps
   const deadlineMs = request.connection.receivedMs + ATTEMPTS_MS
   const bytes = frameOf(request, 0)
-  const rank = ({ isDown, isMaster }: ReplicaSet): number => 2 * Number(isDown) + Number(!isMaster)
+  const needsMembers = request.code !== RequestCode.CHECK_CLIENT_CONFIG
   const failures: Answer[] = []
   for (const replicaSet of replicaSets.toSorted((a, b) => rank(a) - rank(b))) {
     if (failures.length > 0 && clock.monotonicMs() >= deadlineMs) break
-    const answer = await ask(deps, request, bytes, replicaSet)
+    const asking = (): Promise<Answer> => ask(deps, request, bytes, replicaSet)
+    const answer = await (needsMembers
+      ? afterRejoin(clock, replicaSet, deadlineMs, asking)
+      : asking())
     if (answer.code === ResponseCode.SUCCESS) return answer
+    // The next broker may lack members too, without knowing it.
+    if (answer.remark?.includes(RECONNECTING)) return failureOf(deps, [answer])
     failures.push(answer)
   }
   return failureOf(deps, failures)
+}
+
+/** Brokers with a lower rank are asked first. */
+function rank({ isDown, isMaster, rejoinsForMs }: ReplicaSet): number {
+  if (isDown) return 3
+  if (rejoinsForMs > 0) return 2
+  return isMaster ? 0 : 1
+}
+
+/** Asks a broker once it has all members again. With an incomplete list, a consumer would take the queues of others. */
+async function afterRejoin(
+  clock: Clock,
+  replicaSet: ReplicaSet,
+  deadlineMs: number,
+  asking: () => Promise<Answer>,
+): Promise<Answer> {
+  for (;;) {
+    if (replicaSet.rejoinsForMs === 0) {
+      const answer = await asking()
+      // The request may have waited for a new master.
+      if (replicaSet.rejoinsForMs === 0) return answer
+    }
+    const leftMs = deadlineMs - clock.monotonicMs()
+    if (leftMs <= 0) return REJOINING
+    await sleep(clock, Math.ceil(Math.min(leftMs, replicaSet.rejoinsForMs)))
+  }
 }
 
 /** Asks the brokers of the topic that the body names, because their settings decide the response. */
@@ -200,10 +248,6 @@ function failureOf({ refusals }: GroupDeps, failures: readonly Answer[]): Answer
   const answer = failures.find((one) => !isRefusal(one)) ?? failures[0] ?? NO_BROKER
   if (isRefusal(answer)) refusals.count(answer)
   return answer
-}
-
-function isRefusal(answer: Answer): answer is Refusal {
-  return 'reason' in answer
 }
 
 /** Encodes a request again. A signature covers only the fields and the body, so it stays valid. */

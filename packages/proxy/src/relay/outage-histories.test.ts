@@ -15,7 +15,7 @@ async function raftWorld(masters = 0): Promise<RelayWorld> {
 }
 
 for (const fault of ['kill', 'pause', 'stop'] as const) {
-  test(`a ${fault} of the Raft leader fails no send, and a pending pull continues at the new leader`, async () => {
+  test(`a ${fault} of the Raft leader fails no send, and a pending pull is told to continue`, async () => {
     const world = await raftWorld(1)
     const [producer, consumer] = [world.client(), world.client()]
     await world.call(consumer, heartbeatRequest({}))
@@ -51,11 +51,11 @@ for (const fault of ['kill', 'pause', 'stop'] as const) {
     const toIdleQueue = sendTo('group', 'wake')
     toIdleQueue.fields!.set('e', '1')
     await world.call(producer, toIdleQueue)
-    const { code, remark } = await world.settle(pull, 500)
-    ok(
-      code === ResponseCode.SUCCESS || (fault === 'stop' && code === ResponseCode.PULL_NOT_FOUND),
-      `${code} ${remark}`,
-    )
+    const { code, fields, remark } = await world.settle(pull, 500)
+    const isEnded = fault === 'stop' && code === ResponseCode.PULL_NOT_FOUND
+    ok(code === ResponseCode.PULL_RETRY_IMMEDIATELY || isEnded, `${code} ${remark}`)
+    equal(fields.get('nextBeginOffset'), '0')
+    equal(messagesOf(await world.call(consumer, idleQueue)).length, 1)
     const bodies = messagesOf(await world.call(consumer, pullFrom('group'))).map(({ body }) =>
       Number(String(body)),
     )
@@ -124,8 +124,9 @@ for (const fault of ['kill', 'pause'] as const) {
       await world.call(client, sendTo('broker-2'))
       ok(world.nowMs - startMs < 500, `${world.nowMs - startMs} ms`)
     }
-    for (const { code } of await Promise.all([...flood, pull]))
-      equal(code, ResponseCode.SERVICE_NOT_AVAILABLE)
+    for (const { code } of await Promise.all(flood)) equal(code, ResponseCode.SERVICE_NOT_AVAILABLE)
+    const { PULL_RETRY_IMMEDIATELY, SERVICE_NOT_AVAILABLE } = ResponseCode
+    equal((await pull).code, fault === 'kill' ? PULL_RETRY_IMMEDIATELY : SERVICE_NOT_AVAILABLE)
     const startMs = world.nowMs
     await world.call(client, heartbeatRequest({ subVersion: 2 }))
     deepEqual(await world.members(client), ['c1'])

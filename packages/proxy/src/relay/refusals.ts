@@ -33,6 +33,14 @@ export function refusal(reason: RefusalReason, text: string): Refusal {
   return { ...refuse(CODES[reason], `[PROXY_${reason.toUpperCase()}] ${text}`), reason }
 }
 
+export function unavailable(brokerName: string, reason: string): Refusal {
+  return refusal('broker_unavailable', `${brokerName} is unavailable: ${reason}`)
+}
+
+export function isRefusal(answer: Answer): answer is Refusal {
+  return 'reason' in answer
+}
+
 export const STOPPING: Refusal = refusal('stopping', 'the proxy is stopping: retry the request')
 export const NO_BROKER: Refusal = refusal('broker_unavailable', 'the proxy knows no running broker')
 

@@ -1,5 +1,6 @@
 import { LimitedLog, type Logger, type MetricSample, type Steps } from '@apogee/base'
 import {
+  type Clock,
   type ConnectOptions,
   type Env,
   runInSlices,
@@ -125,8 +126,12 @@ export class RemotingProxy implements SessionHost {
     )
   }
 
+  get clock(): Clock {
+    return this.deps.env.clock
+  }
+
   get nowMs(): number {
-    return this.deps.env.clock.monotonicMs()
+    return this.clock.monotonicMs()
   }
 
   /** Resolves when the brokers are known, or no NameServer has responded in time. */

@@ -1,10 +1,14 @@
 import type { Clock } from '@apogee/env'
-import { type RemotingClient, routePing } from '@apogee/remoting'
+import { type Connection, type RemotingClient, routePing } from '@apogee/remoting'
 
 /** A broker that does not respond to a ping for this long is down. Its requests then fail within a client's 3 s. */
 const PING_TIMEOUT_MS = 1500
 /** A broker that has been down for this long is no longer waited for. */
 export const OUTAGE_MS = 5000
+/** A broker that has been replaced is not waited for if its ping was this late. */
+const SILENT_MS = 500
+/** Within this time, the other proxies have found a new master too, and have registered their clients there. */
+const REJOIN_MS = 1000
 
 interface ReplicaSetDeps {
   clock: Clock
@@ -27,9 +31,19 @@ export class ReplicaSet {
   failure = ''
   /** Null while the NameServers list a master. */
   masterlessSinceMs: number | null = null
+  /** When the address has changed, or the broker has come up. */
+  changedMs: number = Number.NEGATIVE_INFINITY
+  /** Whether the broker at the previous address still responded when it was replaced. */
+  didPreviousRespond = true
   private readonly deps: ReplicaSetDeps
   /** The address to which a ping is in flight. */
   private pinged: string | null = null
+  private pingedMs = 0
+  private pingConnection: Connection | null = null
+  /** When a connection to `address` has last failed. */
+  private failedMs = Number.NEGATIVE_INFINITY
+  private joinedMs = Number.NEGATIVE_INFINITY
+  private isStopped = false
 
   /** `addresses` are by broker id, and must not be empty. */
   constructor(name: string, addresses: ReadonlyMap<number, string>, deps: ReplicaSetDeps) {
@@ -47,14 +61,29 @@ export class ReplicaSet {
 
   /** How long the broker has been down; 0 while it responds. */
   get downMs(): number {
-    return this.downSinceMs === null ? 0 : this.deps.clock.monotonicMs() - this.downSinceMs
+    return this.downSinceMs === null ? 0 : this.nowMs - this.downSinceMs
   }
 
   /** Whether a route without a master would be outdated in a moment. */
   get expectsLeader(): boolean {
     if (!this.isRaft) return false
     if (this.masterlessSinceMs === null) return true
-    return this.deps.clock.monotonicMs() - this.masterlessSinceMs < OUTAGE_MS
+    return this.nowMs - this.masterlessSinceMs < OUTAGE_MS
+  }
+
+  /** How much longer the broker may lack members of groups, because clients are still being registered after a change. */
+  get rejoinsForMs(): number {
+    const quietMs = Math.max(this.changedMs, this.joinedMs) + REJOIN_MS
+    return Math.max(0, Math.min(quietMs, this.changedMs + OUTAGE_MS) - this.nowMs)
+  }
+
+  memberJoined(): void {
+    this.joinedMs = this.nowMs
+  }
+
+  connectionFailed(): void {
+    this.failedMs = this.nowMs
+    this.check()
   }
 
   /** Takes the addresses that a NameServer lists now. A broker that responds is replaced only by a master. */
@@ -65,7 +94,8 @@ export class ReplicaSet {
       this.use(master, true)
       return
     }
-    this.masterlessSinceMs ??= this.deps.clock.monotonicMs()
+    this.masterlessSinceMs ??= this.nowMs
+    if (this.hasLostLeader && !this.isDown) this.setDown('its Raft group is electing a leader')
     if (!this.isDown || this.expectsLeader) return
     const slaves = [...addresses].sort(([a], [b]) => a - b).map(([, address]) => address)
     const next = slaves[(slaves.indexOf(this.address) + 1) % slaves.length]
@@ -75,21 +105,53 @@ export class ReplicaSet {
   /** Pings the broker, unless a ping is in flight. */
   check(): void {
     const { address } = this
-    if (this.pinged === address) return
+    if (this.pinged === address || this.isStopped) return
     this.pinged = address
+    this.pingedMs = this.nowMs
     const { code, fields = null } = routePing(address)
-    this.deps.client.connection(address).request(code, fields, null, PING_TIMEOUT_MS, (error) => {
+    // The address of a container that has ended does not refuse connections, so the ping would have to time out.
+    if (this.pingConnection?.open === false && !this.isDown)
+      this.setDown('the connection was closed')
+    this.pingConnection = this.deps.client.connection(address)
+    this.pingConnection.request(code, fields, null, PING_TIMEOUT_MS, (error) => {
       if (this.pinged === address) this.pinged = null
-      if (this.address !== address || this.isDown === (error !== null)) return
-      this.downSinceMs = error === null ? null : this.deps.clock.monotonicMs()
-      this.failure = error?.message ?? ''
-      this.deps.changed(this)
+      if (this.address !== address) return
+      if (error !== null) this.failedMs = this.nowMs
+      if (error !== null && !this.isDown) this.setDown(error.message)
+      else if (error === null && this.isDown && !this.hasLostLeader) this.setUp()
     })
+  }
+
+  /** Sends no further pings. */
+  stop(): void {
+    this.isStopped = true
   }
 
   /** Closes the connection for pings. */
   release(): void {
     this.deps.client.peek(this.address)?.close('not_in_any_route')
+  }
+
+  private get nowMs(): number {
+    return this.deps.clock.monotonicMs()
+  }
+
+  /** A leader that restarts before the election has ended responds to pings, but refuses pulls. */
+  private get hasLostLeader(): boolean {
+    if (this.masterlessSinceMs === null || !this.expectsLeader) return false
+    return this.nowMs - this.failedMs < OUTAGE_MS
+  }
+
+  private setDown(failure: string): void {
+    this.downSinceMs = this.nowMs
+    this.failure = failure
+    this.deps.changed(this)
+  }
+
+  private setUp(): void {
+    this.downSinceMs = null
+    this.changedMs = this.nowMs
+    this.deps.changed(this)
   }
 
   private use(address: string, isMaster: boolean): void {
@@ -98,10 +160,13 @@ export class ReplicaSet {
       return
     }
     const previous = this.deps.client.peek(this.address)
+    const isSilent = this.pinged === this.address && this.nowMs - this.pingedMs >= SILENT_MS
+    this.didPreviousRespond = !this.isDown && !isSilent
     this.address = address
     this.isMaster = isMaster
-    this.downSinceMs = null
+    this.failedMs = Number.NEGATIVE_INFINITY
+    this.pingConnection = null
     previous?.close('not_in_any_route')
-    this.deps.changed(this)
+    this.setUp()
   }
 }
