@@ -21,9 +21,11 @@ export const pause = (clock: Clock, ms: number): Promise<void> =>
  * the machine was killed.
  */
 export function startClient(
-  { nameservers, trace, world }: Cluster,
+  cluster: Cluster,
   clientIp: string,
+  nameservers: string[] = cluster.nameservers,
 ): { mq: RocketMQ; clock: Clock } {
+  const { trace, world } = cluster
   const env = world.host(clientIp).boot()
   const logger = trace.logger(`c${clientIp.split('.').at(-1)}`)
   const mq = new RocketMQ({ nameservers, env, clientIp, instanceName: clientIp, logger })

@@ -18,6 +18,8 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   ],
   failover: [14, 150, 175, 529, 1278, 2459, 2563, 4450],
   'failover:timed': [],
+  'failover:proxy': [],
+  'failover:proxy-timed': [],
   dedup: [],
   combinations: [],
   'combinations:pairs': [],

@@ -68,7 +68,7 @@ function cluster(shape?: Shape): Simulator {
   return planned('faults', draw, () => import('./run.ts'))
 }
 
-function failover(name: 'drawPlan' | 'drawTimedPlan'): Simulator {
+function failover(name: `draw${'' | 'Timed'}${'' | 'Proxy'}Plan`): Simulator {
   const draw = async (seed: number) => (await import('./failover/plan.ts'))[name](seed)
   return planned('steps', draw, () => import('./failover/run.ts'))
 }
@@ -105,6 +105,8 @@ export const SIMULATOR_NAMES = [
   'groups',
   'failover',
   'failover:timed',
+  'failover:proxy',
+  'failover:proxy-timed',
   'dedup',
   'combinations',
   'combinations:pairs',
@@ -129,6 +131,8 @@ const SIMULATORS: Readonly<Record<SimulatorName, Simulator>> = {
   ),
   failover: failover('drawPlan'),
   'failover:timed': failover('drawTimedPlan'),
+  'failover:proxy': failover('drawProxyPlan'),
+  'failover:proxy-timed': failover('drawTimedProxyPlan'),
   dedup: planned(
     'faults',
     async (seed: number) => (await import('./dedup/plan.ts')).drawDedupPlan(seed),

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { byForm, runCount } from '@apogee/base/testing'
 import { seedsPerArray } from '../../sim/combinations/plan.ts'
-import { TIMED_PLANS } from '../../sim/failover/plan.ts'
+import { TIMED_PLANS, TIMED_PROXY_PLANS } from '../../sim/failover/plan.ts'
 import { STEP_KINDS } from '../../sim/groups/steps.ts'
 import { describeFailure } from '../../sim/hunt.ts'
 import { addCounts } from '../../sim/outcome.ts'
@@ -51,6 +51,11 @@ const FIRST_SEEDS: Partial<Record<SimulatorName, FirstSeeds>> = {
   },
   failover: { count: runCount({ quick: 20, long: 100 }), check: eachDelivers },
   'failover:timed': { count: TIMED_PLANS, check: eachDelivers },
+  'failover:proxy': { count: runCount({ quick: 6, long: 40 }), check: eachDelivers },
+  'failover:proxy-timed': {
+    count: runCount({ quick: TIMED_PROXY_PLANS, long: 2 * TIMED_PROXY_PLANS }),
+    check: eachDelivers,
+  },
   dedup: {
     count: runCount({ quick: 2, long: 40 }),
     check: (total) => ok(total['deliveries']! > 0),

@@ -3,14 +3,16 @@ import { sleep } from '@apogee/env'
 import type { SimHost } from '@apogee/env/sim'
 import { RequestCode } from '@apogee/protocol'
 import { startClient } from '../clients.ts'
-import { type Cluster, consumerHost } from '../cluster.ts'
+import { consumerHost } from '../cluster.ts'
 import { nameOf, TOPIC } from '../names.ts'
-import { JavaClient } from './java-client.ts'
+import { type EntryPoint, JavaClient } from './java-client.ts'
 import { JavaConsumer } from './java-consumer.ts'
 import { type Client, type Ledger, queueName } from './ledger.ts'
+import type { Topology } from './topology.ts'
 
 const PAUSE_MAX_MS = 1200
 const KEYS = 5
+const PRODUCER_HOSTS = { java: '10.0.2.1', apogee: '10.0.2.2' }
 const BODY_BYTES = 600
 
 /** The producers and consumers of a run, each in its own process. */
@@ -20,31 +22,43 @@ export class Applications {
   isProducing = true
   /** The rule that a send violates if it begins now and fails; null when sends may fail. */
   sendRule: string | null = null
+  /** Whether Apogee's producer uses sharding keys, which tie a message to one master. */
+  usesKeys = true
   private readonly producer: Promise<Producer>
-  private readonly cluster: Cluster
+  private readonly cluster: Topology
   private readonly ledger: Ledger
   private count = 0
 
-  constructor(cluster: Cluster, ledger: Ledger) {
-    const { nameservers, world } = cluster
+  constructor(cluster: Topology, ledger: Ledger) {
+    const { entryPoints, world } = cluster
     this.cluster = cluster
     this.ledger = ledger
     this.consumerHosts = [0, 1].map((place) => world.host(consumerHost(place)))
     const beat = { clientID: 'java-producer', producerDataSet: [{ groupName: 'p' }] }
     const heartbeat = { code: RequestCode.HEART_BEAT, body: Buffer.from(JSON.stringify(beat)) }
-    this.java = new JavaClient(world.host('10.0.2.1').boot(), nameservers[0]!, heartbeat)
+    this.java = new JavaClient(
+      world.host(PRODUCER_HOSTS.java).boot(),
+      this.entryPoint(0),
+      heartbeat,
+    )
+    const { mq } = startClient(cluster, PRODUCER_HOSTS.apogee, entryPoints)
     // Each message of a list needs its own frame.
-    this.producer = startClient(cluster, '10.0.2.2').mq.producer({ maxBatchSize: 2 * BODY_BYTES })
+    this.producer = mq.producer({ maxBatchSize: 2 * BODY_BYTES })
   }
 
   async startConsumers(mode: 'pull' | 'pop'): Promise<void> {
     const { cluster, ledger } = this
-    void new JavaConsumer(this.consumerHosts[0]!.boot(), cluster.nameservers[1]!, ledger).run()
-    const { mq } = startClient(cluster, consumerHost(1))
+    void new JavaConsumer(this.consumerHosts[0]!.boot(), this.entryPoint(1), ledger).run()
+    const { mq } = startClient(cluster, consumerHost(1), cluster.entryPoints)
     const consumer = await mq.consumer({ group: 'apogee', subscriptions: { [TOPIC]: '*' }, mode })
     await consumer.run(({ body, queue, queueOffset }) =>
       ledger.consumed('apogee', `${queueName(queue)}@${queueOffset}`, nameOf(body)),
     )
+  }
+
+  killAll(): void {
+    for (const host of this.consumerHosts) host.kill()
+    for (const address of Object.values(PRODUCER_HOSTS)) this.cluster.world.host(address).kill()
   }
 
   async produce(client: Client): Promise<void> {
@@ -63,8 +77,11 @@ export class Applications {
       if (client === 'java') {
         const queue = await this.java.send(topic, body)
         if (topic === TOPIC) ledger.sent(body, queue)
-      } else if (topic === TOPIC) await this.sendWithKey(body)
-      else await (await this.producer).send({ topic, body })
+      } else if (topic === TOPIC && this.usesKeys) await this.sendWithKey(body)
+      else {
+        const { queue } = await (await this.producer).send({ topic, body })
+        if (topic === TOPIC) ledger.sent(body, queue)
+      }
       return null
     } catch (error) {
       const text = `${client} cannot send ${body} to ${topic}: ${(error as Error).message}`
@@ -72,6 +89,11 @@ export class Applications {
       else ledger.fail(`${sendRule}: ${text}`)
       return text
     }
+  }
+
+  private entryPoint(nameServer: number): EntryPoint {
+    const { nameservers, proxies } = this.cluster
+    return { address: proxies?.address ?? nameservers[nameServer]!, isProxy: proxies !== null }
   }
 
   private async sendWithKey(name: string): Promise<void> {

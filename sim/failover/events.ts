@@ -8,7 +8,7 @@ import type { Applications } from './applications.ts'
 import { CONSUME_GAP_MS, SEND_GAP_MS } from './gaps.ts'
 import { ROUTE_CACHE_MS } from './java-client.ts'
 import { CLIENTS, type Client, type Ledger } from './ledger.ts'
-import { pick, type Step } from './plan.ts'
+import { hitsProxy, pick, type Step } from './plan.ts'
 import { logEndOf, type Replicas, type Topology } from './topology.ts'
 
 const IN_FLIGHT_MS = 100
@@ -43,13 +43,14 @@ export class Events {
     const event = { ...step, prng, replicas, master: cluster.masterOf(replicas)! }
     const isRaft = event.master.values.enableDLegerCommitLog === true
     cluster.trace.add('STEP', `${JSON.stringify(step)} at ${event.master.name}`)
-    if (step.kind === 'add-queues') await this.addQueues(event.master)
+    if (hitsProxy(step)) await this.hitProxy(event)
+    else if (step.kind === 'add-queues') await this.addQueues(event.master)
     else if (step.kind === 'add-master') await this.addQueues(cluster.addMaster()[0]!)
     else if (step.kind === 'restore') await this.restore(event)
     else if (step.kind === 'found' && !isRaft) await this.found(event)
     else if (step.kind === 'stop') await this.stop(event, isRaft)
     else if (step.kind === 'kill-follower') await this.killFollower(event)
-    else await this.kill(event, isRaft && cluster.hasStableAddress)
+    else await this.kill(event, isRaft && (cluster.hasStableAddress || cluster.proxies !== null))
     await cluster.healthy()
     await cluster.sleep(prng.below(10_000))
   }
@@ -66,14 +67,44 @@ export class Events {
 
   private async stop(event: Event, isLeader: boolean): Promise<void> {
     if (isLeader) await this.forbidFailures('planned-stop', event)
+    else if (this.hasOtherMaster) await this.forbidFailures('other-master', event)
     await this.cluster.terminate(event.master)
     await this.outage(event)
   }
 
   private async kill(event: Event, isStable: boolean): Promise<void> {
     if (isStable) await this.forbidFailures('failover', event)
-    event.master.hold('kill')
-    await Promise.all([this.outage(event), isStable && this.checkResumption(event)])
+    else if (this.hasOtherMaster) await this.forbidFailures('other-master', event)
+    const resume = event.kind === 'hang' ? event.master.pause() : null
+    if (resume === null) event.master.hold('kill')
+    await Promise.all([this.outage(event, resume), isStable && this.checkResumption(event)])
+  }
+
+  /** Without a proxy, Java spends the whole timeout of a send on a master that does not respond. */
+  private get hasOtherMaster(): boolean {
+    return this.cluster.proxies !== null && this.cluster.replicaSets.length > 1
+  }
+
+  /** The load balancer has no health checks, so sends may fail while a proxy hangs. */
+  private async hitProxy(event: Event): Promise<void> {
+    const { applications, cluster } = this
+    const { downMs, kind, prng } = event
+    const proxy = pick(prng, cluster.proxies!.all)
+    const { host, name } = proxy
+    cluster.trace.add(name, kind)
+    if (kind === 'hang-proxy') {
+      host.pause()
+      await cluster.sleep(downMs)
+      host.resume()
+      return
+    }
+    await this.forbidFailures('other-proxy', event)
+    if (kind === 'stop-proxy') await proxy.stop()
+    else host.kill()
+    if (prng.chance(0.5)) host.boot()
+    await cluster.sleep(downMs)
+    applications.sendRule = null
+    await proxy.start()
   }
 
   private killFollower(event: Event): Promise<void> {
@@ -85,12 +116,17 @@ export class Events {
   private async forbidFailures(rule: string, { place }: Event): Promise<void> {
     if (place > 0 && !this.isTimed) await this.cluster.sleep(ROUTE_CACHE_MS)
     this.applications.sendRule = rule
+    this.applications.usesKeys = rule !== 'other-master'
   }
 
-  private async outage({ downMs, master, place, prng }: Event): Promise<void> {
+  /** `resume` ends the outage of a master that hangs. */
+  private async outage(
+    { downMs, master, place, prng }: Event,
+    resume: (() => void) | null = null,
+  ): Promise<void> {
     const { applications, cluster } = this
     // With an idle process, the machine refuses connections. Without one, they time out.
-    if (prng.chance(0.5)) master.host.boot()
+    if (resume === null && prng.chance(0.5)) master.host.boot()
     const firstSendMs = prng.below(1 + Math.min(downMs, 2000))
     await cluster.sleep(firstSendMs)
     for (const client of CLIENTS.filter(() => prng.chance(0.5))) {
@@ -99,6 +135,8 @@ export class Events {
     }
     await cluster.sleep(downMs - firstSendMs)
     applications.sendRule = null
+    applications.usesKeys = true
+    if (resume !== null) return resume()
     master.host.kill()
     master.release()
   }

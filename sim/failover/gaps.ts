@@ -4,6 +4,8 @@ import type { Topology } from './topology.ts'
 
 export const SEND_GAP_MS = 3000
 export const CONSUME_GAP_MS = 5000
+/** The limit when a broker fails behind a proxy, which spares Java its pause after a failed pull. */
+export const PROXIED_CONSUME_GAP_MS = 3000
 const POLL_MS = 50
 const SEND_PAUSE_MS = 200
 
@@ -13,6 +15,7 @@ const SEND_PAUSE_MS = 200
  */
 export async function limitGaps(
   step: Promise<void>,
+  consumeGapMs: number,
   {
     applications,
     cluster,
@@ -39,7 +42,7 @@ export async function limitGaps(
   const senders = CLIENTS.map(send)
   const watchers = CLIENTS.flatMap((client) => [
     watch(`${client} sent`, SEND_GAP_MS, () => sent[client]),
-    watch(`${client} received`, CONSUME_GAP_MS, () => ledger.receivedCount(client)),
+    watch(`${client} received`, consumeGapMs, () => ledger.receivedCount(client)),
   ])
   await step
   isWatching = false

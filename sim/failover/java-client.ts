@@ -13,6 +13,7 @@ import {
   type ClientRequest,
   HandlerRegistry,
   RemotingClient,
+  RemotingError,
   type Response,
 } from '@apogee/remoting'
 
@@ -41,6 +42,16 @@ export interface Queue {
   readonly queueId: number
 }
 
+export interface EntryPoint {
+  /** The value of namesrvAddr. */
+  readonly address: string
+  /**
+   * Java always names the broker in its requests, and closes a connection after a timeout. The model does so only for a
+   * proxy, where it matters, so that the recorded seeds without one keep their histories.
+   */
+  readonly isProxy: boolean
+}
+
 /** Models the routes, heartbeats and synchronous sends of Apache's Java client 5 on its default settings. */
 export class JavaClient {
   readonly env: Env
@@ -53,16 +64,19 @@ export class JavaClient {
   /** Addresses by broker name and id. All topics share this table. */
   private readonly brokers = new Map<string, Map<number, string>>()
   private readonly nameServer: string
+  private readonly isProxied: boolean
   private readonly heartbeat: ClientRequest
   private turn = 0
 
-  constructor(env: Env, nameServer: string, heartbeat: ClientRequest) {
+  constructor(env: Env, { address, isProxy }: EntryPoint, heartbeat: ClientRequest) {
     this.env = env
-    this.nameServer = nameServer
+    this.nameServer = address
+    this.isProxied = isProxy
     this.heartbeat = heartbeat
     const opened = ({ name }: { name: string }): void => {
       // Java compares the route's address with the connection's IP address, so a host name never matches.
-      if (name === nameServer || !/^[\d.]+:/.test(name)) return
+      const isBroker = isProxy ? name === address && this.brokers.size > 0 : name !== address
+      if (!isBroker || !/^[\d.]+:/.test(name)) return
       // The request that opened the connection precedes this heartbeat.
       env.clock.soon(() => void this.ask(name, heartbeat).then((ok) => ok && this.onConnected()))
     }
@@ -89,6 +103,13 @@ export class JavaClient {
     }
   }
 
+  /** Adds the name of the queue's broker to a request. */
+  named({ brokerName }: Queue, request: ClientRequest): ClientRequest {
+    const field = request.code === RequestCode.SEND_MESSAGE_V2 ? 'n' : 'bname'
+    if (this.isProxied) request.fields!.set(field, brokerName)
+    return request
+  }
+
   /** Resolves to null when there is no address, no connection or no response. */
   async ask(
     address: string | undefined,
@@ -96,7 +117,14 @@ export class JavaClient {
     ms: number = TIMEOUT_MS,
   ): Promise<Response | null> {
     if (address === undefined) return null
-    return await this.remoting.invoke(address, request, ms).catch(() => null)
+    const invoked = this.remoting.invoke(address, request, ms)
+    const connection = this.remoting.peek(address)
+    return await invoked.catch(({ code }: { code?: string }) => {
+      const isSynchronous = request.code !== RequestCode.PULL_MESSAGE
+      if (this.isProxied && isSynchronous && code === RemotingError.TIMEOUT)
+        connection?.close('timeout')
+      return null
+    })
   }
 
   masterOf({ brokerName }: Queue): string | undefined {
@@ -142,7 +170,7 @@ export class JavaClient {
     const failures: string[] = []
     for (let queues = all; failures.length < SEND_ATTEMPTS && clock.monotonicMs() < deadlineMs; ) {
       const queue = queues[this.turn++ % queues.length]!
-      const request = sendRequest({ topic, queueId: queue.queueId }, body)
+      const request = this.named(queue, sendRequest({ topic, queueId: queue.queueId }, body))
       const address = this.masterOf(queue)
       const response = await this.ask(address, request, deadlineMs - clock.monotonicMs())
       if (response !== null && STORED.has(response.code)) return queue

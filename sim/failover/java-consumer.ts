@@ -8,7 +8,7 @@ import { type Env, sleep } from '@apogee/env'
 import { PullSysFlag, RequestCode, ResponseCode } from '@apogee/protocol'
 import { type ClientRequest, handler, success } from '@apogee/remoting'
 import { nameOf, TOPIC } from '../names.ts'
-import { JavaClient, type Queue } from './java-client.ts'
+import { type EntryPoint, JavaClient, type Queue } from './java-client.ts'
 import { type Ledger, queueName } from './ledger.ts'
 
 const GROUP = 'java'
@@ -16,6 +16,8 @@ const CLIENT_ID = 'java@consumer'
 const COMMIT_MS = 5000
 const REBALANCE_MS = 20_000
 const RETRY_MS = 1000
+/** Java's real pause after a failed pull. Plans without a proxy keep RETRY_MS, and with it their histories. */
+const PULL_RETRY_MS = 3000
 const SUSPEND_MS = 15_000
 const { PULL_NOT_FOUND, PULL_OFFSET_MOVED, PULL_RETRY_IMMEDIATELY, SUCCESS } = ResponseCode
 const PULLED = new Set<number>([SUCCESS, PULL_NOT_FOUND, PULL_RETRY_IMMEDIATELY, PULL_OFFSET_MOVED])
@@ -30,13 +32,15 @@ export class JavaConsumer {
   private readonly ledger: Ledger
   private readonly assigned = new Map<string, Position>()
   private readonly subVersion: number
+  private readonly pullRetryMs: number
   private isRebalanceDue = true
 
-  constructor(env: Env, nameServer: string, ledger: Ledger) {
+  constructor(env: Env, entryPoint: EntryPoint, ledger: Ledger) {
+    this.pullRetryMs = entryPoint.isProxy ? PULL_RETRY_MS : RETRY_MS
     this.subVersion = env.clock.wallMs()
     const beat = { group: GROUP, clientId: CLIENT_ID, subVersion: this.subVersion }
     const consumer = { ...beat, consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET' } as const
-    this.client = new JavaClient(env, nameServer, heartbeatRequest(consumer))
+    this.client = new JavaClient(env, entryPoint, heartbeatRequest(consumer))
     this.client.registry.add(runningInfoHandler(consumer))
     this.ledger = ledger
   }
@@ -94,12 +98,12 @@ export class JavaConsumer {
   private async startOffset(queue: Queue): Promise<number | null> {
     const { client } = this
     if (client.masterOf(queue) === undefined) await client.refresh(TOPIC)
-    const query = request(RequestCode.QUERY_CONSUMER_OFFSET, queue)
+    const query = client.named(queue, request(RequestCode.QUERY_CONSUMER_OFFSET, queue))
     let response = await client.ask(client.replicaOf(queue), query)
     if (response?.code === ResponseCode.QUERY_NOT_FOUND)
       response = await client.ask(
         client.masterOf(queue),
-        request(RequestCode.GET_MAX_OFFSET, queue),
+        client.named(queue, request(RequestCode.GET_MAX_OFFSET, queue)),
       )
     return response?.code === SUCCESS ? Number(response.fields.get('offset')) : null
   }
@@ -116,11 +120,12 @@ export class JavaConsumer {
       const sysFlag = PullSysFlag.SUSPEND | (commits ? PullSysFlag.COMMIT_OFFSET : 0)
       const from = { consumerGroup: GROUP, queueId, queueOffset: offset, commitOffset: offset }
       const how = { sysFlag, subscription: null, subVersion, suspendMs: SUSPEND_MS }
-      const response = await client.ask(address, pullRequest({ ...from, ...how }), 2 * SUSPEND_MS)
+      const pull = client.named(position, pullRequest({ ...from, ...how }))
+      const response = await client.ask(address, pull, 2 * SUSPEND_MS)
       if (assigned.get(name) !== position) return
       if (response === null || !PULLED.has(response.code)) {
         ledger.trace.add(GROUP, `cannot pull ${name} from ${address}: ${response?.remark}`)
-        await sleep(client.env.clock, RETRY_MS)
+        await sleep(client.env.clock, this.pullRetryMs)
         continue
       }
       brokerId = Number(response.fields.get('suggestWhichBrokerId'))
@@ -142,7 +147,7 @@ export class JavaConsumer {
   private commit({ offset: commitOffset, ...queue }: Position): void {
     const update = request(RequestCode.UPDATE_CONSUMER_OFFSET, { ...queue, commitOffset })
     this.client.remoting
-      .oneway(this.client.replicaOf(queue)!, update)
+      .oneway(this.client.replicaOf(queue)!, this.client.named(queue, update))
       .catch((error: Error) => this.ledger.trace.add(GROUP, `cannot commit: ${error.message}`))
   }
 }

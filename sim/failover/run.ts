@@ -6,11 +6,11 @@ import { TOPIC } from '../names.ts'
 import { breachOf, countKinds, type Outcome } from '../outcome.ts'
 import { Applications } from './applications.ts'
 import { Events } from './events.ts'
-import { limitGaps } from './gaps.ts'
+import { CONSUME_GAP_MS, limitGaps, PROXIED_CONSUME_GAP_MS } from './gaps.ts'
 import { ROUTE_CACHE_MS } from './java-client.ts'
 import { request } from './java-consumer.ts'
 import { CLIENTS, Ledger } from './ledger.ts'
-import type { FailoverPlan } from './plan.ts'
+import { type FailoverPlan, hitsProxy } from './plan.ts'
 import { type Replicas, Topology } from './topology.ts'
 
 /** A few messages are enough to make a queue old. No broker setting goes below the store's default. */
@@ -20,6 +20,9 @@ const DELIVERY_MS = 180_000
 const IDLE = 'idle'
 /** The queue count of that topic, and the retry limit and the offset of that group. */
 const MARK = 3
+/** What a proxy may keep for the heartbeats of all four clients, and for the polls of both consumers in one queue. */
+const HEARTBEATS_BYTES = 4096
+const POLLS_BYTES = 1536
 
 export async function runPlan(
   plan: FailoverPlan,
@@ -43,6 +46,7 @@ async function play(plan: FailoverPlan, cluster: Topology, ledger: Ledger): Prom
   cluster.start()
   await cluster.healthy()
   await cluster.sleep(500)
+  if (cluster.proxies !== null) await cluster.proxies.start()
   const applications = new Applications(cluster, ledger)
   const events = new Events(cluster, applications, ledger, plan.isTimed === true)
   await createMetadata(cluster, applications)
@@ -56,7 +60,8 @@ async function play(plan: FailoverPlan, cluster: Topology, ledger: Ledger): Prom
       if (step.consumers === 'stopped') host.kill()
       if (step.consumers === 'paused' && step.kind !== 'restore') host.pause()
     }
-    if (plan.isTimed) await limitGaps(events.play(step), { applications, cluster, ledger })
+    const gapMs = plan.proxy && !hitsProxy(step) ? PROXIED_CONSUME_GAP_MS : CONSUME_GAP_MS
+    if (plan.isTimed) await limitGaps(events.play(step), gapMs, { applications, cluster, ledger })
     else await events.play(step)
     for (const host of applications.consumerHosts) host.resume()
     if (step.consumers === 'stopped') await applications.startConsumers(plan.mode)
@@ -82,9 +87,21 @@ async function play(plan: FailoverPlan, cluster: Topology, ledger: Ledger): Prom
   ])
     await eventually('stuck', ROUTE_CACHE_MS + 5000, () => applications.send(client, topic))
   await eventually('missing', DELIVERY_MS, () => ledger.missing())
+  const { proxies, replicaSets } = cluster
+  if (proxies === null) return
+  // Each replica set also has a retry queue.
+  const queues = applications.java.routes.get(TOPIC)!.read.length + replicaSets.length
+  await eventually('kept', 5000, () =>
+    proxies.keepsMoreThan(HEARTBEATS_BYTES + queues * POLLS_BYTES),
+  )
+  applications.killAll()
+  await eventually('kept', 5000, () => proxies.keepsMoreThan(0))
 }
 
-async function createMetadata({ admin, masters }: Topology, { java }: Applications): Promise<void> {
+async function createMetadata(
+  { admin, masters, proxies }: Topology,
+  { java }: Applications,
+): Promise<void> {
   await whole(admin.topics.create(TOPIC, { queues: 2 }))
   await whole(admin.topics.create(IDLE, { queues: MARK }))
   await whole(admin.groups.create(IDLE, { retryMaxTimes: MARK }))
@@ -92,6 +109,7 @@ async function createMetadata({ admin, masters }: Topology, { java }: Applicatio
     for (let count = 0; count < MARK; count++) await java.ask(node.address, sendRequest({}, 'old'))
     const offset = { consumerGroup: IDLE, queueId: 0, commitOffset: MARK }
     await java.ask(node.address, request(RequestCode.UPDATE_CONSUMER_OFFSET, offset))
+    if (proxies !== null) java.remoting.peek(node.address)?.close('unused')
   }
 }
 

@@ -5,6 +5,7 @@ import { Cluster, PEER_PORT } from '../cluster.ts'
 import { isRedundant } from '../witness.ts'
 import { startLoadBalancer } from './load-balancer.ts'
 import type { FailoverPlan } from './plan.ts'
+import { Proxies } from './proxies.ts'
 
 const CLIENT_PORT = 10_915
 const GRACE_MS = 10_000
@@ -20,14 +21,16 @@ export type Replicas = BrokerProcess[]
 export class Topology extends Cluster {
   readonly replicaSets: Replicas[] = []
   readonly hasStableAddress: boolean
+  readonly proxies: Proxies | null
 
-  constructor({ hasStableAddress, seed, shape }: FailoverPlan) {
+  constructor({ hasStableAddress, proxy, seed, shape }: FailoverPlan) {
     const sizes = { fileSize: 256 * 1024, messageMax: 64 * 1024 }
     const empty = { shape: 'multi-master', brokers: 0, hasNames: false, faults: [] } as const
     const servers = shape === 'witness' ? { ...empty, ...WITNESS_GROUP } : empty
     const stable = shape === 'witness' && hasStableAddress ? WITNESS_ADDRESS : {}
     super({ ...sizes, ...servers, seed }, { cleanResourceInterval: 10_000, ...stable })
     this.hasStableAddress = hasStableAddress
+    this.proxies = proxy === undefined ? null : new Proxies(this, proxy)
     if (shape === 'witness') {
       this.replicaSets.push([...this.brokers])
       const hosts = this.brokers.map(({ address }) => address)
@@ -43,6 +46,11 @@ export class Topology extends Cluster {
 
   get nowMs(): number {
     return this.world.clock.monotonicMs()
+  }
+
+  /** The NameServer addresses that applications are configured with. */
+  get entryPoints(): string[] {
+    return this.proxies === null ? this.nameservers : [this.proxies.address]
   }
 
   addMaster(brokerRole: 'SYNC_MASTER' | 'ASYNC_MASTER' = 'ASYNC_MASTER'): Replicas {
