@@ -20,7 +20,7 @@ const DELIVERY_MS = 180_000
 const IDLE = 'idle'
 /** The queue count of that topic, and the retry limit and the offset of that group. */
 const MARK = 3
-/** What a proxy may keep for the heartbeats of all four clients, and for the polls of both consumers in one queue. */
+/** The memory that a proxy may keep for the heartbeats of all clients, and for both consumers' polls in one queue. */
 const HEARTBEATS_BYTES = 4096
 const POLLS_BYTES = 1536
 

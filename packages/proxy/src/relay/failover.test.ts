@@ -1,4 +1,4 @@
-// What a change of the master must not do to consumer groups, offsets and the proxy itself.
+// The effects of a change of the master on consumer groups, offsets and the proxy itself.
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import {
