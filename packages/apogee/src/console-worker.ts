@@ -23,13 +23,15 @@ const NOTHING = new Uint8Array(0)
 let setup = workerData as ConsoleSetup
 const post = (message: FromWorker): void => parentPort!.postMessage(message)
 const { clock, net } = nodeEnv()
+/** Shared by the Admins of all sessions, and therefore updated in place. */
+const namesrvAddrs = [...setup.nameservers]
 let files =
   typeof APOGEE_CONSOLE_FILES === 'undefined' ? null : Promise.resolve(APOGEE_CONSOLE_FILES)
 
 const app = new ConsoleApp(setup.settings, {
   // With `tls`, the Admin passes on the host name of an address that it has resolved.
   admin: Admin.connect(
-    { namesrvAddrs: setup.nameservers, ...(setup.clientTls && { tls: {} }) },
+    { namesrvAddrs, ...(setup.clientTls && { tls: {} }) },
     { clock, net: withTls(net) },
   ),
   ownHosts: () =>
@@ -44,9 +46,14 @@ const open = new Map<number, { stop: AbortController; chunks?: AsyncIterator<Uin
 parentPort!.on('message', (message: ToWorker) => {
   if (message.kind === 'request') void answer(message.id, message.request)
   else if (message.kind === 'next') void answerNext(message.id)
-  else if (message.kind === 'tls') setup = message.setup
+  else if (message.kind === 'setup') renew(message.setup)
   else open.get(message.id)?.stop.abort()
 })
+
+function renew(next: ConsoleSetup): void {
+  setup = next
+  namesrvAddrs.splice(0, namesrvAddrs.length, ...next.nameservers)
+}
 
 async function answer(id: number, request: ConsoleRequest): Promise<void> {
   const stop = new AbortController()

@@ -15,7 +15,6 @@ export {
   brokerConfigTable,
   type FlushDiskType,
 } from './config/config-table.ts'
-export { nameServers } from './config/name-server-addresses.ts'
 export { isWitness, ownRaftHost, witnessIds } from './config/raft-group.ts'
 export { replicaDiskProblem } from './replication/replica-disk.ts'
 export { ScheduleMessageService } from './schedule/schedule-message-service.ts'

@@ -5,6 +5,8 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Fix the lines listed in `errors`, or the next startup will fail. The broker reloads the files automatically.',
   acl_file_note:
     'Review the reported line. `apogee config check FILE` lists all notes for a file, and the [migration guide](../operating/migrating.md#access-control) explains them.',
+  address_server_failed:
+    'Check that the URL returns status 200 with host:port entries in its first line. See [NameServer lookup by HTTP](../operating/servers.md#nameserver-lookup-by-http).',
   advertised_name_unknown:
     'Make the name resolvable on the broker and on its clients, or set `brokerIP1` to an address. Then restart the broker.',
   broker_restart:

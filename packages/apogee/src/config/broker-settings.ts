@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { brokerLabel } from '@apogee/base'
 import { BrokerConfig, brokerConfigTable, startRefusals } from '@apogee/broker'
 import { homeFolder } from '@apogee/env/node'
+import { javaAddressServer } from '../address-server/java-address-server.ts'
 import { accessFileOf, hasAccessFile } from './access-file.ts'
 import { withBrokerAccess } from './access-settings.ts'
 import { type ConfEntry, readConfFile } from './conf-file.ts'
@@ -40,7 +41,9 @@ export function brokerSettings(sources: BrokerSources): BrokerSettings {
   const defaults = [...placeDefaults(brokerConfigTable, environment), ...(sources.defaults ?? [])]
   const file = path === undefined ? null : { path, entries: rebased(readConfFile(path)) }
   const keys = brokerConfigTable.keys.map((row) => row.key)
-  const store = gather(file, environment, keys, flags, { defaults }).entries.get('storePathRootDir')
+  const given = gather(file, environment, keys, flags, { defaults }).entries
+  if (given.has('fetchNamesrvAddrByAddressServer')) defaults.push(...javaAddressServer(environment))
+  const store = given.get('storePathRootDir')
   const layer = [
     ...keysInStore(store?.trim() || `${homeFolder()}/store`),
     ...secretVariables(environment),

@@ -7,7 +7,7 @@ import type { ConsoleSetup } from './worker-messages.ts'
 
 export interface ConsoleHostDeps {
   readonly log: Logger
-  /** Null while the server starts. When anything but the certificates changes, the console restarts. */
+  /** Null while the server starts. When anything but the certificates or NameServers changes, the console restarts. */
   setup(): ConsoleSetup | null
   voucherFor(peer: string): string | null
 }
@@ -20,6 +20,8 @@ const IN_FLIGHT_MAX = 128
 const STALLED_MS = 60_000
 /** The thread samples the cluster for this long after the last visit. Then it ends, and its memory is free again. */
 const IDLE_MS = 24 * 3_600_000
+/** The thread also samples between visits, so it gets the current NameServers this often. */
+const RENEWAL_MS = 1000
 
 const FAILURES = {
   starting: { status: 503, code: 'CONSOLE_STARTING', message: 'the server is starting' },
@@ -38,10 +40,18 @@ const FAILURES = {
 
 type Failure = Parameters<typeof failureResponse>[1]
 
+interface Running {
+  readonly thread: ConsoleThread
+  /** The part of the setup that requires a restart. */
+  readonly setup: string
+  readonly idle: NodeJS.Timeout
+  readonly renewal: NodeJS.Timeout
+}
+
 /** Passes the HTTP requests for the console to its thread, which the first of them starts. */
 export class ConsoleHost {
   private readonly deps: ConsoleHostDeps
-  private running: { thread: ConsoleThread; setup: string; idle: NodeJS.Timeout } | null = null
+  private running: Running | null = null
   private lastId = 0
   private inFlight = 0
   private bodyBytes = 0
@@ -59,16 +69,17 @@ export class ConsoleHost {
     response.writeHead(status, headers).end(body)
   }
 
-  /** Passes renewed certificates to the running thread, which keeps its logins and its history. */
-  renewTls(): void {
+  /** Passes the current certificates and NameServers to the running thread, which keeps its logins and its history. */
+  renewSetup(): void {
     const setup = this.deps.setup()
-    if (setup !== null) this.running?.thread.renewTls(setup)
+    if (setup !== null) this.running?.thread.renewSetup(setup)
   }
 
   async stop(): Promise<void> {
     const { running } = this
     this.running = null
     clearTimeout(running?.idle)
+    clearInterval(running?.renewal)
     await running?.thread.stop()
   }
 
@@ -136,12 +147,13 @@ export class ConsoleHost {
     return FAILURES.ended
   }
 
-  private threadFor(setup: ConsoleSetup): NonNullable<ConsoleHost['running']> {
-    const text = JSON.stringify({ ...setup, clientTls: null, requiredTls: null })
+  private threadFor(setup: ConsoleSetup): Running {
+    const text = JSON.stringify({ ...setup, nameservers: null, clientTls: null, requiredTls: null })
     if (this.running?.setup === text && !this.running.thread.hasEnded) return this.running
     void this.stop()
     const idle = setTimeout(() => void this.stop(), IDLE_MS).unref()
-    this.running = { thread: new ConsoleThread(setup, this.deps.log), setup: text, idle }
+    const renewal = setInterval(() => this.renewSetup(), RENEWAL_MS).unref()
+    this.running = { thread: new ConsoleThread(setup, this.deps.log), setup: text, idle, renewal }
     return this.running
   }
 }

@@ -43,7 +43,7 @@ export class ConsoleThread {
   }
 
   /** Resolves to null when the thread has ended. */
-  ask(message: Exclude<ToWorker, { kind: 'abort' | 'tls' }>): Promise<WorkerAnswer | null> {
+  ask(message: Exclude<ToWorker, { kind: 'abort' | 'setup' }>): Promise<WorkerAnswer | null> {
     if (this.hasEnded) return Promise.resolve(null)
     return new Promise((resolve) => {
       this.waiting.set(message.id, resolve)
@@ -56,8 +56,8 @@ export class ConsoleThread {
     this.worker.postMessage({ id, kind: 'abort' } satisfies ToWorker)
   }
 
-  renewTls(setup: ConsoleSetup): void {
-    this.worker.postMessage({ kind: 'tls', setup } satisfies ToWorker)
+  renewSetup(setup: ConsoleSetup): void {
+    this.worker.postMessage({ kind: 'setup', setup } satisfies ToWorker)
   }
 
   async stop(): Promise<void> {

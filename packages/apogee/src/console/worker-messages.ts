@@ -1,5 +1,5 @@
 // The messages between a server's main thread and the thread of its console. The main thread asks, and gets one answer to
-// each message but `abort` and `tls`.
+// each message but `abort` and `setup`.
 import type { ConsoleRequest, ConsoleResponse, ConsoleSettings } from '@apogee/console'
 import type { TlsIdentity } from '@apogee/env'
 import type { ConnectTls } from '../tls/tls-net.ts'
@@ -21,7 +21,7 @@ export type ToWorker =
   /** Asks for the next chunk of a streamed body. */
   | { readonly id: number; readonly kind: 'next' }
   | { readonly id: number; readonly kind: 'abort' }
-  | { readonly kind: 'tls'; readonly setup: ConsoleSetup }
+  | { readonly kind: 'setup'; readonly setup: ConsoleSetup }
 
 export interface WorkerAnswer {
   readonly id: number

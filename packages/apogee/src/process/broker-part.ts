@@ -6,11 +6,11 @@ import {
   type BrokerConfigValues,
   type BrokerPorts,
   configKey,
-  nameServers,
 } from '@apogee/broker'
 import type { Env } from '@apogee/env'
 import type { NameServer } from '@apogee/namesrv'
 import type { AclFiles } from '../acl/acl-files.ts'
+import { NameServerPoller } from '../address-server/name-server-poller.ts'
 import { BrokerConfWriter, DRY_RUN } from '../config/broker-conf-writer.ts'
 import {
   type BrokerSettings,
@@ -51,6 +51,7 @@ export interface BrokerPart extends Part {
   readonly values: BrokerConfigValues
   readonly advertised: Broker['advertised']
   readonly access: AccessControl | null
+  readonly nameservers: readonly string[]
 }
 
 /**
@@ -75,7 +76,9 @@ export async function startBroker(
   const net = await withReplicationAddress(values, deps.env.net, deps.log)
   const env = { ...deps.env, net }
   const running = new RunningBroker(settings.config, file, hostAddress, { ...deps, env, acl })
+  const poller = await pollAddressServer(running, deps)
   const ports = await running.start().catch((error: unknown) => {
+    poller?.stop()
     throw withCode(error)
   })
   shutdown.onReload(reloader(() => running.broker.config, settings.entries, sources, deps))
@@ -92,7 +95,7 @@ export async function startBroker(
       return running.broker.access
     },
     get nameservers() {
-      return nameServers(running.broker.config.values.namesrvAddr)
+      return running.broker.config.nameServers
     },
     name: `broker ${values.brokerName}`,
     addresses: brokerAddresses(running.broker),
@@ -107,10 +110,24 @@ export async function startBroker(
     leave: () => void running.broker.leave(),
     handOver: () => running.broker.handOver(),
     stop: async (graceMs) => {
+      poller?.stop()
       await running.stop(graceMs)
       await file?.settled()
     },
   }
+}
+
+/** Waits for the first request, because a starting broker asks the NameServers for its replicas, rivals and users. */
+async function pollAddressServer(
+  running: RunningBroker,
+  { env: { clock }, log }: PartDeps,
+): Promise<NameServerPoller | null> {
+  const { addressServer: url, values } = running.broker.config
+  if (url === null) return null
+  const poller = new NameServerPoller(url, { clock, log }, values.fetchNamesrvAddrInterval)
+  poller.onChange = (addresses) => running.broker.config.setFetchedNameServers(addresses)
+  await poller.start()
+  return poller
 }
 
 function startLine({ advertised, config: { values } }: Broker): string {

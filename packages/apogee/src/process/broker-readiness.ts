@@ -37,6 +37,9 @@ export function brokerNotReady({ services }: Broker): string | null {
   const place = brokerId === 0 ? 'the master' : `the slave with brokerId=${brokerId}`
   if (refusedFor !== null)
     return `cannot register as ${place}: the broker at ${refusedFor} has that role`
+  if (config.hasNameServers && config.nameServers.length === 0) {
+    return `has no NameServers yet: no valid response from ${config.addressServer}`
+  }
   if (config.values.namesrvAddr !== '' && registeredCount === 0) {
     return 'not registered with any NameServer'
   }

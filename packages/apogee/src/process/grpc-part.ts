@@ -1,4 +1,3 @@
-import { nameServers } from '@apogee/broker'
 import type {
   GrpcServerOptions,
   ProxyAccess,
@@ -66,7 +65,7 @@ function remotingPort(
 ): RemotingPort {
   const { remotingAccessAddr: accessAddress, remotingListenPort } = broker.values
   const options: RemotingProxyOptions = {
-    nameServers: () => nameServers(broker.values.namesrvAddr),
+    nameServers: () => broker.nameservers,
     get accessAddress() {
       return broker.values.remotingAccessAddr
     },
@@ -102,7 +101,7 @@ function proxyOptions(broker: BrokerPart, { limits = {} }: GrpcSettings): ProxyO
   const { bodySizeMax = Number.POSITIVE_INFINITY, delayMaxMs = Number.POSITIVE_INFINITY } = limits
   return {
     ...limits,
-    nameServers: () => nameServers(broker.values.namesrvAddr),
+    nameServers: () => broker.nameservers,
     appliesNamespaces: broker.values.enableGrpcNamespace,
     get bodySizeMax() {
       return Math.min(bodySizeMax, broker.values.maxMessageSize)

@@ -94,8 +94,8 @@ interface Run {
   entries: ReadonlyMap<string, string>
   /** Whether the process serves HTTP when httpPort is not set. In the image, every process does. */
   hasHttpByDefault?: boolean
-  /** The cluster of a process that serves only the console, with the TLS of its context. */
-  cluster?: { nameservers: readonly string[]; clientTls: ConnectTls | null }
+  /** Set for a process that serves only the console, with the TLS of its context. */
+  cluster?: { clientTls: ConnectTls | null }
 }
 
 type CollectGarbage = (options: { type: string; execution: string; flavor: string }) => void
@@ -192,7 +192,7 @@ export class ServerProcess {
       log,
     )
     this.shutdown.onReload(() => void processTls.reload())
-    processTls.onRenewed = () => void this.console?.then((host) => host.renewTls())
+    processTls.onRenewed = () => void this.console?.then((host) => host.renewSetup())
     this.tls = processTls
     return processTls.ports
   }
@@ -306,11 +306,14 @@ export class ServerProcess {
       voucherFor: (peer) => this.access()?.voucherFor(peer) ?? null,
       setup: () => {
         if (!this.isStarted || this.tlsPorts === null) return null
+        const nameservers = parts.findLast((part) => part.nameservers)?.nameservers ?? []
+        // Until its address server responds, a console on its own cannot tell whether the cluster requires a login.
+        if (cluster !== undefined && nameservers.length === 0) return null
         const ofContext = cluster?.clientTls ? { clientTls: cluster.clientTls } : {}
         return consoleSetup({
           values,
           hasAccessControl: cluster === undefined ? values.authenticationEnabled : null,
-          nameservers: (cluster ?? parts.findLast((part) => part.nameservers))?.nameservers ?? [],
+          nameservers,
           ownPorts: parts.map(({ host, ports }) => ({ host, ports: Object.values(ports) })),
           tls: { ...ofContext, ...this.tlsPorts },
         })

@@ -58,7 +58,8 @@ export class ApogeeProcess {
     options: { node?: string } = {},
   ): Promise<ApogeeProcess> {
     const portsFile = join(testFolder(t), 'ports.json')
-    const common = ['--http-port', '0', '--log-format', 'json', '--ports-file', portsFile]
+    const httpPort = args[0] === 'console' ? '--port' : '--http-port'
+    const common = [httpPort, '0', '--log-format', 'json', '--ports-file', portsFile]
     const run = new ApogeeProcess([...args, ...common], options)
     t.after(async () => {
       run.child.kill('SIGKILL')

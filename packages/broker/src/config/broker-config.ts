@@ -1,5 +1,5 @@
 import { accessProblems, placeholderProblems } from '@apogee/access'
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, isAddressServerUrl } from '@apogee/base'
 import {
   type ConfigKey,
   type ConfigProblem,
@@ -8,8 +8,10 @@ import {
   parseAddress,
   shownValue,
 } from '@apogee/remoting'
+import { applyAddressServer, toleratedForAddressServer } from '../name-servers/address-server.ts'
 import { type BrokerConfigValues, brokerConfigTable } from './config-table.ts'
 import { contradictions, externalPort } from './contradictions.ts'
+import { nameServers } from './name-server-addresses.ts'
 import { followerId, ownRaftHost, raftConfigProblem } from './raft-group.ts'
 import { replicationKeys } from './replication-keys.ts'
 import { type FileSizes, SIZE_KEYS } from './volume-size.ts'
@@ -31,6 +33,9 @@ export class BrokerConfig {
   readonly values: BrokerConfigValues
   /** Number of changes at runtime, which is the counter of the data version in answers to request code 26. */
   changes = 0
+  /** The URL that namesrvAddr had at startup, or null. The process polls it, and calls `setFetchedNameServers`. */
+  addressServer: string | null
+  private fetched: readonly string[] = []
   private readonly entries: Map<string, string>
   private readonly facts: MachineFacts
   private readonly listeners: ((keys: readonly string[]) => void)[] = []
@@ -43,6 +48,24 @@ export class BrokerConfig {
     this.values = values
     this.entries = entries
     this.facts = facts
+    this.addressServer = isAddressServerUrl(values.namesrvAddr) ? values.namesrvAddr : null
+  }
+
+  /** The NameServers that namesrvAddr lists, or that its URL returned last. */
+  get nameServers(): readonly string[] {
+    const { namesrvAddr } = this.values
+    return namesrvAddr === this.addressServer ? this.fetched : nameServers(namesrvAddr)
+  }
+
+  /** Whether the broker is part of a cluster. Unlike `nameServers`, this does not depend on the address server. */
+  get hasNameServers(): boolean {
+    return this.values.namesrvAddr === this.addressServer || this.nameServers.length > 0
+  }
+
+  /** Takes a list from the address server. It is not a setting, so it is neither shown nor saved. */
+  setFetchedNameServers(addresses: readonly string[]): void {
+    this.fetched = addresses
+    for (const listener of this.listeners) listener(['namesrvAddr'])
   }
 
   /**
@@ -60,7 +83,7 @@ export class BrokerConfig {
     const kept = new Map<string, string>()
     for (const [name, text] of entries) {
       const found = brokerConfigTable.check(name, text)
-      if (found.problem !== null) problems.push(found.problem)
+      if (found.problem !== null) problems.push(toleratedForAddressServer(found.problem))
       if (found.row === null) continue
       kept.set(name, text.trim())
       if (found.row.effect === 'used') values[name] = found.value
@@ -69,6 +92,7 @@ export class BrokerConfig {
     const typed = values as unknown as BrokerConfigValues
     derive(typed, kept, facts)
     if (typed.enableDLegerCommitLog) joinRaftGroup(typed)
+    problems.push(...applyAddressServer(typed))
     problems.push(...contradictions(typed), ...accessProblems(typed, kept))
     problems.push(...placeholderProblems('haSharedSecret', typed.haSharedSecret))
     return { config: new BrokerConfig(typed, kept, facts), problems }
@@ -98,7 +122,10 @@ export class BrokerConfig {
       const isAllowed = found.row?.reloadable === true || alsoAllowed.includes(name)
       if (found.row === null) problems.push(found.problem!)
       else if (!isAllowed) problems.push(notReloadable(found.row, text))
-      else changed.push([name as keyof BrokerConfigValues, found.value, text.trim()])
+      else if (name === 'namesrvAddr' && this.isNewUrl(text.trim())) {
+        const message = 'cannot be changed to a new URL while the broker is running'
+        problems.push({ ...notReloadable(found.row, text), message })
+      } else changed.push([name as keyof BrokerConfigValues, found.value, text.trim()])
     }
     const next = { ...this.values, ...Object.fromEntries(changed) }
     const problem = externalPort(next) ?? raftConfigProblem(next)
@@ -115,6 +142,11 @@ export class BrokerConfig {
     const keys = changed.map(([key]) => key)
     for (const listener of this.listeners) listener(keys)
     return []
+  }
+
+  /** A request must not be able to make the broker fetch an arbitrary URL. */
+  private isNewUrl(text: string): boolean {
+    return isAddressServerUrl(text) && text !== this.addressServer
   }
 
   /** Sets the role that the broker's Raft group has given it. Listeners are not called. */
@@ -145,7 +177,10 @@ export class BrokerConfig {
   forRestart(listenPort: number): BrokerConfig {
     const values: Partial<BrokerConfigValues> = { ...this.values, listenPort }
     for (const key of SIZE_KEYS) if (!this.isSet(key)) delete values[key]
-    return BrokerConfig.of(values)
+    const config = BrokerConfig.of(values)
+    config.fetched = this.fetched
+    config.addressServer = this.addressServer
+    return config
   }
 
   /** Calls `listener` after each `update`, with the keys that were changed. */

@@ -209,15 +209,11 @@ export const brokerInertKeys: readonly ConfigKey[] = [
   ...inertKeys(
     'ignored',
     'A host name in namesrvAddr always expands to all of its addresses and is resolved every two seconds.',
-    [['fetchNameSrvAddrByDnsLookup', 'bool', false]],
+    [
+      ['fetchNameSrvAddrByDnsLookup', 'bool', false],
+      ['updateNameServerAddrPeriod', 'int', 120000],
+    ],
   ),
-  ...inertKeys('later', 'NameServer discovery over HTTP is not supported yet: set namesrvAddr.', [
-    ['fetchNamesrvAddrByAddressServer', 'bool', false],
-    ['updateNameServerAddrPeriod', 'int', 120000],
-    ['fetchNamesrvAddrInterval', 'long', 10000],
-    ['rmqAddressServerDomain', 'string', ''],
-    ['rmqAddressServerSubGroup', 'string', ''],
-  ]),
   ...inertKeys('later', 'Throttling by network load or consumer lag is not supported yet.', [
     ['disableConsumeIfConsumerReadSlowly', 'bool', false],
     ['consumerFallbehindThreshold', 'long', 17179869184],

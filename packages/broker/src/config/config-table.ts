@@ -8,6 +8,7 @@ import {
   usedKeys,
 } from '@apogee/remoting'
 import { aclKeys } from './acl-keys.ts'
+import { addressServerKeys } from './address-server-keys.ts'
 import { brokerInertKeys } from './broker-inert-keys.ts'
 import { clientKeys, connectionKeys, registrationKeys } from './connection-keys.ts'
 import { consentKeys, identityKeys } from './identity-keys.ts'
@@ -35,6 +36,7 @@ export type BrokerConfigValues = ConfigValuesOf<
     typeof transactionKeys &
     typeof clientKeys &
     typeof registrationKeys &
+    typeof addressServerKeys &
     typeof connectionKeys &
     typeof serverLimitKeys &
     typeof httpKeys &
@@ -65,7 +67,7 @@ export const brokerConfigTable: ConfigTable = new ConfigTable([
   ...usedKeys('Delayed messages', delayKeys),
   ...usedKeys('Transactions', transactionKeys),
   ...usedKeys('Clients and offsets', clientKeys),
-  ...usedKeys('Registration with NameServers', registrationKeys),
+  ...usedKeys('Registration with NameServers', { ...registrationKeys, ...addressServerKeys }),
   ...usedKeys('Connections and request queues', { ...connectionKeys, ...serverLimitKeys }),
   ...usedKeys('Probes and metrics', { ...httpKeys, ...exporterKeys }),
   ...usedKeys('Store files', storeKeys),

@@ -59,7 +59,7 @@ export const identityKeys = {
     form: 'addresses',
     default: '',
     reloadable: true,
-    help: 'NameServers to register with, as a semicolon-separated list of host:port. A host name expands to all of its addresses. Can also be set with the environment variable NAMESRV_ADDR.',
+    help: 'NameServers to register with, as a semicolon-separated list of host:port, or the URL of an address server that returns such a list. A host name expands to all of its addresses. A new URL requires a restart. Can also be set with the environment variable NAMESRV_ADDR.',
   },
   listenPort: {
     type: 'int',

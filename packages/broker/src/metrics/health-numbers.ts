@@ -2,7 +2,6 @@ import type { Clock } from '@apogee/env'
 import { isWriteable } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { nameServers } from '../config/name-server-addresses.ts'
 import type { ConsumerLag } from '../lag/consumer-lag.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { LastBackup } from '../persist/last-backup.ts'
@@ -32,7 +31,7 @@ export function healthNumbers(deps: HealthDeps, isServing: boolean): Map<string,
   const { config, outer, store } = deps
   const { freeBytes, usedRatio } = store.measureDisk()
   // A broker has no links before it has joined its Raft group, and after it has left.
-  const configured = outer.nameServerCount || nameServers(config.values.namesrvAddr).length
+  const configured = outer.nameServerCount || config.nameServers.length
   const numbers = new Map([
     ['apogee_broker_is_master', Number(actsAsMaster(deps))],
     ['apogee_broker_accepts_sends', Number(isServing && acceptsSends(deps))],

@@ -9,7 +9,6 @@ import {
 } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { nameServers } from '../config/name-server-addresses.ts'
 import type { TopicChange, TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { KnownMaster } from './known-master.ts'
 import { type Holder, NameServerLink } from './name-server-link.ts'
@@ -68,7 +67,7 @@ export class BrokerOuterApi {
     deps.claim.onChange = () => this.registerNow()
     config.onChange((keys) => {
       if (!this.isOpen || !keys.includes('namesrvAddr')) return
-      this.list.replace(nameServers(config.values.namesrvAddr))
+      this.list.replace(config.nameServers)
     })
   }
 
@@ -104,7 +103,7 @@ export class BrokerOuterApi {
         if (!this.isSlave) this.topicsChanged(change)
       })
     }
-    this.list.replace(nameServers(this.config.values.namesrvAddr))
+    this.list.replace(this.config.nameServers)
     this.registerLater()
   }
 
@@ -200,9 +199,10 @@ export class BrokerOuterApi {
     return this.holders.filter(({ claim }) => judgeClaim(current, claim) === 'superseded')
   }
 
-  /** A name that has no address yet counts as one NameServer. 0 after `stop`. */
+  /** A name or URL that has no address yet counts as one NameServer. 0 after `stop`. */
   get nameServerCount(): number {
-    return this.links.length + this.list.unknownCount
+    const known = this.links.length + this.list.unknownCount
+    return known === 0 && this.isOpen && this.config.hasNameServers ? 1 : known
   }
 
   /** Resolves when every NameServer that can be reached has taken all changes made so far, after `limitMs` in any case. */

@@ -124,3 +124,29 @@ test('a broker registers again when its heartbeat shows that a NameServer has lo
   await cluster.pass(1_100)
   deepEqual(await knowing(ONE), [ONE])
 })
+
+test('with a URL, a broker serves without a list, and registers with each list that it is given', async () => {
+  const url = 'http://addresses.test/list'
+  const { cluster, knowing, node } = await setUp({ namesrvAddr: url })
+  const { config } = await node.start()
+  const { outer } = node.services
+  deepEqual([config.hasNameServers, outer.nameServerCount, outer.registeredCount], [true, 1, 0])
+  for (const host of [ONE, TWO]) {
+    config.setFetchedNameServers([`${host}:9876`])
+    await cluster.pass(500)
+    deepEqual(await knowing(ONE, TWO), [host])
+  }
+  equal(config.dump().get('namesrvAddr'), url)
+  deepEqual(config.forRestart(10_911).nameServers, [`${TWO}:9876`])
+
+  const change = (text: string): string[] =>
+    config.update(new Map([['namesrvAddr', text]])).map(({ code }) => code)
+  deepEqual(change('http://other.test/list'), ['CONFIG_NOT_RELOADABLE'])
+  deepEqual(change(`${ONE}:9876`), [])
+  config.setFetchedNameServers([`${TWO}:9876`])
+  await cluster.pass(500)
+  deepEqual(await knowing(ONE, TWO), [ONE])
+  deepEqual(change(url), [])
+  await cluster.pass(500)
+  deepEqual(await knowing(ONE, TWO), [TWO])
+})

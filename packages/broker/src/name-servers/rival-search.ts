@@ -1,7 +1,6 @@
 import { CLAIMANT_ADDR, encodeClaim, NO_CLAIM, type StoreClaim } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { nameServers } from '../config/name-server-addresses.ts'
 import { askIdentity } from '../peers/peer-identity.ts'
 import { queryMembers } from '../peers/queries.ts'
 import type { Holder } from './name-server-link.ts'
@@ -74,7 +73,7 @@ export class RivalSearch {
       named.set(address, group.conflicts !== null && named.get(address) !== false)
     }
     // Names are resolved before the timeouts begin, which slow DNS would use up.
-    const servers = await client.expand(nameServers(this.config.values.namesrvAddr))
+    const servers = await client.expand(this.config.nameServers)
     await Promise.all(servers.map(ask))
     await client.expand([...named.keys()].filter((address) => address !== advertised.brokerAddr))
     return listing

@@ -9,7 +9,6 @@ import {
 } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { nameServers } from '../config/name-server-addresses.ts'
 import type { PeerClient } from '../peers/peer-client.ts'
 import { bodyOf } from '../peers/queries.ts'
 
@@ -56,9 +55,10 @@ export class StartSurvey {
 
   /** Resolves to whether a NameServer and all brokers have answered. */
   async run(): Promise<boolean> {
-    const { brokerName, namesrvAddr } = this.deps.config.values
-    const routes = nameServers(namesrvAddr).map((address) => this.route(address))
-    const brokers = routes.length === 0 ? [] : await Promise.any(routes).catch(() => null)
+    const { hasNameServers, nameServers, values } = this.deps.config
+    const { brokerName } = values
+    const routes = nameServers.map((address) => this.route(address))
+    const brokers = hasNameServers ? await Promise.any(routes).catch(() => null) : []
     this.isUnrouted = routes.length > 0 && brokers?.length === 0 && this.silent.size === 0
     for (const one of brokers?.slice(0, BROKERS_MAX) ?? []) {
       if (one.brokerName !== brokerName) this.silent.set(one.brokerName, one)

@@ -8,7 +8,6 @@ import {
 import type { RemotingClient } from '@apogee/remoting'
 import type { FetchRecord, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { nameServers } from '../config/name-server-addresses.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import { queryMembers } from '../peers/queries.ts'
 import type { RaftMember } from './raft/raft-member.ts'
@@ -107,7 +106,7 @@ export class RecordCopies {
    */
   private async slaves(): Promise<string[]> {
     const { config, deps } = this
-    for (const nameServer of nameServers(config.values.namesrvAddr)) {
+    for (const nameServer of config.nameServers) {
       const body = await queryMembers(deps.client, nameServer, config, TIMEOUT_MS)
       if (body === null) continue
       const members = [...(body.brokerMemberGroup?.brokerAddrs ?? [])]

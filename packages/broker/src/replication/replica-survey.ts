@@ -2,7 +2,6 @@ import { type Clock, within } from '@apogee/env'
 import { ClusterInfo, KVTable, RequestCode } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { nameServers } from '../config/name-server-addresses.ts'
 import { askIdentity } from '../peers/peer-identity.ts'
 import { query, queryMembers } from '../peers/queries.ts'
 import { APOGEE_HA_VERSION } from './replication-info.ts'
@@ -58,9 +57,8 @@ export async function listReplicas(
   { advertised, client, clock }: SurveyDeps,
   timeoutMs: number,
 ): Promise<{ isAnswered: boolean; replicas: ListedReplica[] }> {
-  const { namesrvAddr } = config.values
   // Names are resolved before the timeouts begin, which slow DNS would use up.
-  const servers = await client.expand(nameServers(namesrvAddr))
+  const servers = await client.expand(config.nameServers)
   const lists = await Promise.all(
     servers.map((address) =>
       within(clock, timeoutMs, membersAt(address, config, client, timeoutMs), null),

@@ -11,7 +11,6 @@ import {
 } from '@apogee/protocol'
 import type { RemotingClient, Response } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { nameServers } from '../config/name-server-addresses.ts'
 import type { PeerClient } from '../peers/peer-client.ts'
 import type { TopicConfig } from './topic-config.ts'
 import type { TopicConfigManager } from './topic-config-manager.ts'
@@ -126,8 +125,8 @@ export class TopicSpreader {
 
   /** Returns the cluster's other masters; null when no NameServer tells them. */
   private async otherMasters(): Promise<OtherMaster[] | null> {
-    const { brokerClusterName, brokerName, namesrvAddr } = this.config.values
-    for (const address of nameServers(namesrvAddr)) {
+    const { brokerClusterName, brokerName } = this.config.values
+    for (const address of this.config.nameServers) {
       const response = await this.ask(
         this.deps.client,
         address,

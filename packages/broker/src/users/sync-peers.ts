@@ -2,7 +2,6 @@ import { type Clock, within } from '@apogee/env'
 import { ClusterInfo, type ExtFields, RequestCode } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { nameServers } from '../config/name-server-addresses.ts'
 import { type Addressee, address as addressed } from '../peers/addressee.ts'
 import { query } from '../peers/queries.ts'
 
@@ -59,7 +58,7 @@ export class SyncPeers {
   }
 
   get hasNameServers(): boolean {
-    return nameServers(this.config.values.namesrvAddr).length > 0
+    return this.config.hasNameServers
   }
 
   all(): SyncPeer[] {
@@ -81,7 +80,7 @@ export class SyncPeers {
   /** Follows namesrvAddr. While a lookup is slow, the list stays as it is. */
   async findNameServers(): Promise<void> {
     const { client, clock } = this.deps
-    const expanded = client.expand(nameServers(this.config.values.namesrvAddr))
+    const expanded = client.expand(this.config.nameServers)
     const addresses = await within<string[] | null>(clock, LIST_TIMEOUT_MS, expanded, null)
     if (addresses === null) return
     for (const peer of this.nameServers()) if (!addresses.includes(peer.address)) this.forget(peer)

@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { isAddressServerUrl, isMalformed } from '@apogee/base'
 import { parseDelayLevels } from '@apogee/protocol'
 import { parseAddress } from '../host-address.ts'
 import type { TextForm } from './config-key.ts'
@@ -52,9 +52,10 @@ const FORMS: Readonly<Record<TextForm, FormRule>> = {
     expected: 'a host with an optional port from 1 to 65535, such as mq.example or mq.example:8080',
   },
   addresses: {
-    kind: 'host:port;host:port',
-    accepts: (text) => listOf(text, /[;,]/).every(isAddress),
-    expected: 'host:port entries separated by semicolons, such as 10.0.0.7:9876;10.0.0.8:9876',
+    kind: 'host:port;host:port, or a URL',
+    accepts: (text) => isAddressServerUrl(text) || listOf(text, /[;,]/).every(isAddress),
+    expected:
+      'host:port entries separated by semicolons, such as 10.0.0.7:9876;10.0.0.8:9876, or one URL with a path and without credentials, such as http://10.0.0.9:8080/rocketmq/nsaddr',
   },
   networks: {
     kind: 'addresses, networks and names',

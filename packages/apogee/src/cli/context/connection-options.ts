@@ -9,7 +9,7 @@ export function addConnectionOptions(command: Command): Command {
     .optionsGroup('Connection:')
     .option(
       '-n, --namesrvAddr <addresses>',
-      `NameServer addresses, separated by ; (default: NAMESRV_ADDR, then the context, then ${DEFAULT_NAMESERVER})`,
+      `NameServer addresses, separated by ;, or a URL that lists them (default: NAMESRV_ADDR, then the context, then ${DEFAULT_NAMESERVER})`,
     )
     .option(
       '--context <name>',

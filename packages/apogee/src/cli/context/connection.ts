@@ -1,6 +1,8 @@
 // Chooses the NameServers for a command: `-n` or `--context`, then NAMESRV_ADDR, then APOGEE_CONTEXT or the context in
-// use, then 127.0.0.1:9876.
+// use, then the address server in Java's properties, then 127.0.0.1:9876.
 import { readFileSync } from 'node:fs'
+import { addressServerUrl, DEFAULT_SUBGROUP, isAddressServerUrl } from '@apogee/base'
+import { javaAddressServer } from '../../address-server/java-address-server.ts'
 import { formatProblem } from '../../config/placed-problem.ts'
 import { KEY_PASSWORD_VARIABLE, parseCertificates, parseKey } from '../../tls/pem.ts'
 import { tlsProperties, tlsSettings } from '../../tls/tls-settings.ts'
@@ -28,7 +30,7 @@ export interface ConnectionFlags {
 }
 
 export interface Connection {
-  /** Addresses, each as `host:port`. */
+  /** Addresses, each as `host:port`, or the URL of an address server, which `withFetchedNameservers` replaces. */
   readonly nameservers: readonly string[]
   /** Source of the addresses, for messages. */
   readonly source: 'flag' | 'environment' | 'context' | 'default'
@@ -65,7 +67,9 @@ export function resolveConnection(
     load,
     flags.namesrvAddr !== undefined || fromEnvironment !== undefined,
   )
-  const chosen = chooseNameservers(flags.namesrvAddr, fromEnvironment, context, isContextAsked)
+  const chosen =
+    chooseNameservers(flags.namesrvAddr, fromEnvironment, context, isContextAsked) ??
+    fallback(environment)
   const nameservers = readNameservers(chosen.text)
   const java = context?.value.tls === undefined ? javaTls(environment) : undefined
   return {
@@ -116,25 +120,56 @@ function ownerOf(nameservers: readonly string[], load: () => Contexts): Context 
   }
 }
 
+interface Chosen {
+  readonly text: string
+  readonly source: Connection['source']
+}
+
 function chooseNameservers(
   flag: string | undefined,
   environment: string | undefined,
   context: NamedContext | null,
   isContextAsked: boolean,
-): { text: string; source: Connection['source'] } {
+): Chosen | null {
   if (flag !== undefined) return { text: flag, source: 'flag' }
   const own = context?.value.nameservers.join(';')
   if (isContextAsked && own !== undefined) return { text: own, source: 'flag' }
   if (environment !== undefined) return { text: environment, source: 'environment' }
   if (own !== undefined) return { text: own, source: 'context' }
-  return { text: DEFAULT_NAMESERVER, source: 'default' }
+  return null
+}
+
+function fallback(environment: CliIo['environment']): Chosen {
+  const java = new Map(javaAddressServer(environment).map(({ key, value }) => [key, value]))
+  const domain = java.get('rmqAddressServerDomain')
+  if (domain === undefined) return { text: DEFAULT_NAMESERVER, source: 'default' }
+  const subgroup = java.get('rmqAddressServerSubGroup') ?? DEFAULT_SUBGROUP
+  return { text: addressServerUrl(domain, subgroup), source: 'environment' }
+}
+
+/** Replaces the URL of an address server with the list that it returns now. Rejects with NAMESRV_LOOKUP_FAILED. */
+export async function withFetchedNameservers<C extends Pick<Connection, 'nameservers'>>(
+  connection: C,
+  timeoutMs?: number,
+): Promise<C> {
+  const [url = ''] = connection.nameservers
+  if (!isAddressServerUrl(url)) return connection
+  const { fetchNameServers } = await import('../../address-server/fetch-name-servers.ts')
+  return { ...connection, nameservers: await fetchNameServers(url, { timeoutMs }) }
 }
 
 /**
- * Parses NameServer addresses: `host`, `host:port` or `[v6]:port`, with `;` or `,` between them. Throws
- * CONNECTION_INVALID.
+ * Parses NameServer addresses: `host`, `host:port` or `[v6]:port`, with `;` or `,` between them, or one URL of an address
+ * server. Throws CONNECTION_INVALID.
  */
 export function readNameservers(text: string): string[] {
+  if (isAddressServerUrl(text.trim())) return [text.trim()]
+  if (text.includes('://')) {
+    const example = 'http://10.0.0.9:8080/rocketmq/nsaddr'
+    throw invalid(
+      `an address server must be one URL with a path and without credentials, such as ${example}`,
+    )
+  }
   const parts = text.split(/[;,]/).map((part) => part.trim())
   const addresses = parts.filter((part) => part !== '').map(readAddress)
   if (addresses.length === 0)

@@ -18,7 +18,7 @@ import type { CliIo } from '../io.ts'
 
 /** Settings for connecting to a cluster. */
 export interface Context {
-  /** Addresses of the NameServers, each as `host:port`. */
+  /** Addresses of the NameServers, each as `host:port`, or the URL of an address server. */
   readonly nameservers: readonly string[]
   readonly description?: string
   readonly accessKey?: string

@@ -3,7 +3,12 @@ import { nodeEnv } from '@apogee/env/node'
 import { Signer } from '@apogee/remoting'
 import type { CliIo } from '../io.ts'
 import { readSpan } from '../time-expression.ts'
-import { type Connection, type ConnectionFlags, resolveConnection } from './connection.ts'
+import {
+  type Connection,
+  type ConnectionFlags,
+  resolveConnection,
+  withFetchedNameservers,
+} from './connection.ts'
 
 /**
  * Makes an Admin from flags, environment and contexts. It connects with its first request. `otherKeys` is asked when none
@@ -17,12 +22,15 @@ export async function openAdmin(
   const connection = resolveConnection(flags, environment)
   const timeoutMs = flags.timeout === undefined ? undefined : readSpan('--timeout', flags.timeout)
   const credentials = connection.credentials ?? (await otherKeys?.()) ?? null
-  return connectionAdmin({ ...connection, credentials }, timeoutMs)
+  return connectionAdmin(
+    await withFetchedNameservers({ ...connection, credentials }, timeoutMs),
+    timeoutMs,
+  )
 }
 
 type Reach = Pick<Connection, 'nameservers' | 'credentials' | 'tls'>
 
-/** Makes an Admin for a connection that the caller has chosen. */
+/** Makes an Admin for a connection that the caller has chosen, with addresses rather than a URL. */
 export function connectionAdmin(connection: Reach, timeoutMs?: number): Admin {
   return Admin.connect(transportOptions(connection, timeoutMs), nodeEnv())
 }

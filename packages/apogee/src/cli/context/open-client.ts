@@ -1,15 +1,16 @@
 import { type ClientLogger, RocketMQ } from '@apogee/client'
 import type { CliIo } from '../io.ts'
-import { type ConnectionFlags, resolveConnection } from './connection.ts'
+import { type ConnectionFlags, resolveConnection, withFetchedNameservers } from './connection.ts'
 
 /** Makes a client from flags, environment and contexts. It connects when it is used, and logs only to `logger`. */
-export function openClient(
+export async function openClient(
   flags: ConnectionFlags,
   environment: CliIo['environment'],
   requestTimeoutMs?: number,
   logger: ClientLogger | false = false,
-): RocketMQ {
-  const { nameservers, credentials, namespace, tls } = resolveConnection(flags, environment)
+): Promise<RocketMQ> {
+  const connection = await withFetchedNameservers(resolveConnection(flags, environment))
+  const { nameservers, credentials, namespace, tls } = connection
   return new RocketMQ({
     nameservers,
     ...(credentials === null ? {} : { credentials }),

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { credentialsOf } from '@apogee/access'
-import { AdminError, AdminErrorCode, type Problem } from '@apogee/admin'
+import { AdminErrorCode, type Problem } from '@apogee/admin'
 import { ApogeeError, isMalformed } from '@apogee/base'
 import { type BrokerConfigValues, resetPassword, storedAdministrator } from '@apogee/broker'
 import { nodeEnv } from '@apogee/env/node'
@@ -11,6 +11,7 @@ import {
   type Connection,
   type ConnectionFlags,
   resolveConnection,
+  withFetchedNameservers,
 } from '../../cli/context/connection.ts'
 import { DEFAULT_NAMESERVER } from '../../cli/context/connection-options.ts'
 import type { Context } from '../../cli/context/context-file.ts'
@@ -157,14 +158,16 @@ async function connectionOfStore(store: string, candidates: Connection[]): Promi
   const credentials = storedAdministrator(store, nodeEnv())
   let reason = 'the store has no enabled Super user'
   for (const candidate of credentials === null ? [] : candidates) {
-    await using admin = connectionAdmin({ ...candidate, credentials })
     try {
+      await using admin = connectionAdmin(
+        await withFetchedNameservers({ ...candidate, credentials }),
+      )
       const { results } = await admin.access.status()
       if (results.some(({ status }) => status.digest === credentials?.digest))
         return { ...candidate, credentials }
       reason = `${candidate.nameservers.join(';')} has a different set of users`
     } catch (error) {
-      if (!(error instanceof AdminError)) throw error
+      if (!(error instanceof ApogeeError)) throw error
       reason = error.message
     }
   }
@@ -178,7 +181,7 @@ async function resetWhileRunning(
   connection: Parameters<typeof connectionAdmin>[0],
   { accessKey: user, secretKey: password }: SigningCredentials,
 ): Promise<{ isCreated: boolean; problems: readonly Problem[] }> {
-  await using admin = connectionAdmin(connection)
+  await using admin = connectionAdmin(await withFetchedNameservers(connection))
   try {
     const { problems } = await admin.users.update(user, { password, isEnabled: true })
     return { isCreated: false, problems }

@@ -13,7 +13,11 @@ import {
 import { nodeEnv } from '@apogee/env/node'
 import { parseAddress } from '@apogee/remoting'
 import { usageError } from '../../cli/cli-error.ts'
-import { type ConnectionFlags, resolveConnection } from '../../cli/context/connection.ts'
+import {
+  type ConnectionFlags,
+  resolveConnection,
+  withFetchedNameservers,
+} from '../../cli/context/connection.ts'
 import { connectionAdmin } from '../../cli/context/open-admin.ts'
 import type { CliIo } from '../../cli/io.ts'
 import { grouped } from '../../cli/output/message-progress.ts'
@@ -46,7 +50,7 @@ const STORE_KEYS = ['brokerName', 'messageDelayLevel'] as const
 export async function backup(io: CliIo, flags: BackupFlags, signal: AbortSignal): Promise<number> {
   const folder = folderOf('--to', flags.to)
   const keepMs = readSpan('--keep', flags.keep)
-  const connection = resolveConnection(flags, io.environment)
+  const connection = await withFetchedNameservers(resolveConnection(flags, io.environment))
   await using admin = connectionAdmin(connection, readSpan('--timeout', flags.timeout))
   const source = {
     locate: () => masterAddress(admin, flags.broker),

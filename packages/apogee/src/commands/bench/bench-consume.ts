@@ -22,7 +22,9 @@ export async function benchConsume(
   const options = consumerOptions(flags, io.now())
   const made = { kind: 'group', name: flags.group, isOurs: flags.group === DEFAULT_GROUP } as const
   const clean = flags.clean ? await prepareCleaning(io, flags, made) : null
-  const clients = Array.from({ length: flags.consumers }, () => openClient(flags, io.environment))
+  const clients = await Promise.all(
+    Array.from({ length: flags.consumers }, () => openClient(flags, io.environment)),
+  )
   const hideProgress = showProgress(io, run.measured, '')
   try {
     const consumers = await Promise.all(clients.map((mq) => mq.consumer(options)))

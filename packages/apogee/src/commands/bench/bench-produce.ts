@@ -25,7 +25,9 @@ export async function benchProduce(
   const run = new ProduceRun(flags, signal)
   const made = { kind: 'topic', name: flags.topic, isOurs: flags.topic === DEFAULT_TOPIC } as const
   const clean = flags.clean ? await prepareCleaning(io, flags, made) : null
-  const clients = Array.from({ length: flags.producers }, () => openClient(flags, io.environment))
+  const clients = await Promise.all(
+    Array.from({ length: flags.producers }, () => openClient(flags, io.environment)),
+  )
   const hideProgress = showProgress(io, run.measured, run.limits)
   try {
     const producers = await Promise.all(

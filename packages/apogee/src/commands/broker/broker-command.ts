@@ -31,7 +31,7 @@ export function addBrokerCommand(program: Command): void {
     .option('-c, --config <file>', "broker configuration file (RocketMQ's broker.conf)")
     .option(
       '-n, --namesrv-addr <list>',
-      'NameServers to register with: host:port, separated by ; (namesrvAddr)',
+      'NameServers to register with: host:port, separated by ;, or a URL that lists them (namesrvAddr)',
     )
     .option('--port <port>', 'port to listen on; 0 picks a free port (listenPort; 10911)', port)
     .option('--host <address>', 'address to listen on (bindAddress; 127.0.0.1)')

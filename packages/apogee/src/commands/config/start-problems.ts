@@ -1,6 +1,7 @@
 import { silentLogger } from '@apogee/base'
 import { brokerSettings } from '../../config/broker-settings.ts'
 import { type FileRole, isTlsFile } from '../../config/file-role.ts'
+import { JAVA_OPTION_VARIABLES } from '../../config/java-properties.ts'
 import { namesrvSettings } from '../../config/namesrv-settings.ts'
 import type { PlacedProblem } from '../../config/placed-problem.ts'
 import { proxySettings, proxyTlsFlags } from '../../config/proxy-settings.ts'
@@ -16,7 +17,8 @@ export async function startProblems(
   all: NodeJS.ProcessEnv = process.env,
 ): Promise<PlacedProblem[]> {
   if (isTlsFile(path)) return tlsSettings({ tlsConfig: path }, all).problems
-  const environment = Object.fromEntries(SECRET_VARIABLES.map((name) => [name, all[name]]))
+  const variables = [...SECRET_VARIABLES, ...JAVA_OPTION_VARIABLES]
+  const environment = Object.fromEntries(variables.map((name) => [name, all[name]]))
   const sources = { path, flags: [], environment }
   const proxy = role === 'proxy' ? proxySettings(sources) : null
   const { problems } = proxy ?? (role === 'broker' ? brokerSettings : namesrvSettings)(sources)

@@ -31,7 +31,7 @@ export function addConsoleCommand(program: Command): void {
     .description('serve the web console for an Apogee or Apache cluster')
     .option(
       '-n, --namesrv-addr <list>',
-      'NameServers: host:port, separated by ; (default: NAMESRV_ADDR, then the context, then 127.0.0.1:9876)',
+      'NameServers: host:port, separated by ;, or a URL that lists them (default: NAMESRV_ADDR, then the context, then 127.0.0.1:9876)',
     )
     .option(
       '--context <name>',
@@ -75,7 +75,8 @@ export function addConsoleCommand(program: Command): void {
 async function run(options: ConsoleOptions, output: ProcessLog): Promise<void> {
   const { resolveConnection } = await import('../../cli/context/connection.ts')
   const { isInContainer } = await import('../../config/sources.ts')
-  const { ServerProcess } = await import('../../process/server-process.ts')
+  const { openNameServers } = await import('../../address-server/name-server-source.ts')
+  const { NO_PART, ServerProcess } = await import('../../process/server-process.ts')
   const { context, namesrvAddr } = options
   const flags = { ...(context && { context }), ...(namesrvAddr !== undefined && { namesrvAddr }) }
   const { nameservers, tls } = resolveConnection(flags, process.env)
@@ -89,9 +90,20 @@ async function run(options: ConsoleOptions, output: ProcessLog): Promise<void> {
   const server = new ServerProcess({ ...options, strict: false }, output.of())
   server.notes.push({ what: 'namesrv', text: nameservers.join(';') })
   const entries = new Map([['httpPort', String(values.httpPort)]])
-  const cluster = { nameservers, clientTls: tls }
+  const cluster = { clientTls: tls }
   await server.run({ name: 'console', roles: ['console'], values, entries, cluster }, async () => {
     await server.partDeps(false)
+    const source = await openNameServers(nameservers, { clock: server.env.clock, log: server.log })
+    server.add({
+      ...NO_PART,
+      name: 'console',
+      host: values.httpHost,
+      get nameservers() {
+        return source.addresses
+      },
+      notReady: () => source.notReady(),
+      stop: async () => source.stop(),
+    })
     // The HTTP port of a server does not keep its process alive, and this process has no other.
     setInterval(() => {}, ALIVE_MS)
   })

@@ -1,8 +1,13 @@
 import { networkInterfaces } from 'node:os'
 import { type Check, type CheckStatus, examine } from '@apogee/admin'
-import { type ConnectionFlags, resolveConnection } from '../../cli/context/connection.ts'
+import {
+  type Connection,
+  type ConnectionFlags,
+  resolveConnection,
+  withFetchedNameservers,
+} from '../../cli/context/connection.ts'
 import { contextFilePath, isOpenToOthers } from '../../cli/context/context-file.ts'
-import { openAdmin } from '../../cli/context/open-admin.ts'
+import { connectionAdmin } from '../../cli/context/open-admin.ts'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import type { CliIo } from '../../cli/io.ts'
 import { printableLine } from '../../cli/output/printable.ts'
@@ -38,28 +43,45 @@ const OK_LINES_MAX = 40
 
 /** Runs `apogee doctor`. Returns 0, or 1 when there is a problem. */
 export async function doctor(io: CliIo, flags: DoctorFlags, signal: AbortSignal): Promise<number> {
-  const { nameservers } = resolveConnection(flags, io.environment)
+  const given = resolveConnection(flags, io.environment)
   const timeoutMs = readSpan('--timeout', flags.timeout)
-  const admin = await openAdmin(flags, io.environment)
+  const fetched = await withFetchedNameservers(given, timeoutMs).catch((error: Error) => error)
+  const isFailed = fetched instanceof Error
+  const checks = isFailed
+    ? [addressServerCheck(given, fetched)]
+    : await examineCluster(io, fetched, timeoutMs, signal)
+  throwIfInterrupted(signal)
+  const { nameservers } = isFailed ? given : fetched
+  const result = resultOf(nameservers, [...checkContextFile(io), ...checks])
+  if (flags.output === 'json') await io.out.write(`${JSON.stringify(result, null, 2)}\n`)
+  else await io.out.write(doctorText(result, io, flags.verbose === true))
+  return result.ok ? ExitCode.OK : ExitCode.FAILURE
+}
+
+async function examineCluster(
+  io: CliIo,
+  connection: Connection,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<Check[]> {
+  throwIfInterrupted(signal)
+  const { nameservers } = connection
+  const admin = connectionAdmin(connection, timeoutMs)
   const quit = (): void => void admin.close()
   signal.addEventListener('abort', quit)
-  let checks: Check[]
   try {
     const cards = Object.values(networkInterfaces()).flatMap((all) => all ?? [])
     const ownHosts = cards.map(({ address }) => address)
-    checks = [
-      ...checkContextFile(io),
-      ...(await examine({ admin, nameservers, timeoutMs, ownHosts, now: () => io.now() })),
-    ]
+    return await examine({ admin, nameservers, timeoutMs, ownHosts, now: () => io.now() })
   } finally {
     signal.removeEventListener('abort', quit)
     await admin.close()
   }
-  throwIfInterrupted(signal)
-  const result = resultOf(nameservers, checks)
-  if (flags.output === 'json') await io.out.write(`${JSON.stringify(result, null, 2)}\n`)
-  else await io.out.write(doctorText(result, io, flags.verbose === true))
-  return result.ok ? ExitCode.OK : ExitCode.FAILURE
+}
+
+function addressServerCheck({ nameservers }: Connection, { message }: Error): Check {
+  const hint = 'the URL must return host:port entries, separated by semicolons, in its first line'
+  return { id: 'nameserver', status: 'problem', target: nameservers.join(), message, hint }
 }
 
 function checkContextFile(io: CliIo): Check[] {

@@ -12,7 +12,6 @@ import {
 } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
-import { nameServers } from '../../config/name-server-addresses.ts'
 import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
 
 const TIMEOUT_MS = 3000
@@ -44,13 +43,12 @@ export class TopicQueues {
    * its own queues.
    */
   async of(topic: string): Promise<MessageQueue[] | null> {
-    const servers = nameServers(this.config.values.namesrvAddr)
-    if (servers.length === 0) return this.own(topic)
+    if (!this.config.hasNameServers) return this.own(topic)
     const nowMs = this.deps.clock.monotonicMs()
     const known = this.known.get(topic)
     if (known !== undefined && nowMs - known.atMs < FRESH_MS) return known.queues
     if (this.known.size >= TOPICS_MAX) this.known.clear()
-    const queues = this.fetch(topic, servers)
+    const queues = this.fetch(topic, this.config.nameServers)
     this.known.set(topic, { atMs: nowMs, queues })
     const found = await queues
     if (found === null) this.known.delete(topic)

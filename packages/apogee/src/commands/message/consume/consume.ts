@@ -51,7 +51,7 @@ export async function consume(
   const options = consumerOptions(topics, flags, io.now())
   const idleMs = flags.timeout === undefined ? null : readSpan('--timeout', flags.timeout)
   const run = new ConsumeRun(io, new MessageWriter(io, flags), flags.max ?? null, idleMs, signal)
-  const mq = openClient(flags, io.environment, undefined, terminalLogger(io))
+  const mq = await openClient(flags, io.environment, undefined, terminalLogger(io))
   // Keep the offsets of a broadcasting consumer in a new folder, so that each run begins at `--from`. The usual folder
   // may contain offsets of the last run, or of a service of the same group.
   const offsetStore = flags.broadcast ? mkdtempSync(join(tmpdir(), 'apogee-offsets-')) : undefined

@@ -60,7 +60,7 @@ export async function send(
       await io.err.write('apogee: there are no messages in the input\n')
       return ExitCode.OK
     }
-    const mq = openClient(flags, io.environment)
+    const mq = await openClient(flags, io.environment)
     try {
       const producer = await mq.producer({
         timeoutMs,
