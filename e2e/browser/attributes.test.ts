@@ -33,6 +33,10 @@ for (const [kind, name, attribute] of [
     await visitor.sees(/must be an integer/)
     deepEqual(await save('777777'), ['777777'])
     await visitor.sees('777777')
+    if (kind === 'topics') {
+      await visitor.sees('72 h')
+      await visitor.sees(/Retention is shorter than message\.ttl/)
+    }
     await visitor.press('Edit attributes')
     deepEqual(await save(''), [undefined])
   })

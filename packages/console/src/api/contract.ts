@@ -11,6 +11,7 @@ import type {
   NewestQuery,
   Problem,
   QueuePosition,
+  RetainedTopic,
   RightQuestion,
 } from '@apogee/admin'
 import type {
@@ -118,8 +119,8 @@ export interface Queries {
   'clients.consumers': Call<Groups, readonly ResultOf<Admin['clients']['consumers']>[]>
   /** Returns every topic. */
   'topics.list': Call<Nothing, ResultOf<Admin['topics']['list']>>
-  /** Returns the configuration of a topic at each broker. */
-  'topics.describe': Call<Topic, ResultOf<Admin['topics']['describe']>>
+  /** Returns the configuration of a topic at each broker, and that broker's retention period. */
+  'topics.describe': Call<Topic, Listed<RetainedTopic>>
   /** Returns the range of each queue of a topic. */
   'topics.stats': Call<Topic, ResultOf<Admin['topics']['stats']>>
   /** Counts the scheduled messages and open transactions of a topic. */

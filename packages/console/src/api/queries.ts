@@ -9,6 +9,7 @@ import {
   inParallel,
   lossText,
   viewable,
+  withRetention,
 } from '@apogee/admin'
 import { AUDIT_ENTRIES_MAX, dlqTopicOf } from '@apogee/protocol'
 import { brokerAt, replicaViews } from './brokers.ts'
@@ -67,7 +68,10 @@ export const queries: Handlers<Queries> = {
   },
 
   'topics.list': (context) => context.lists.topics(context),
-  'topics.describe': ({ admin }, { topic }) => admin.topics.describe(topic),
+  'topics.describe': async ({ admin }, { topic }) => {
+    const { problems, results } = await admin.topics.describe(topic)
+    return { results: await withRetention(admin.transport, results), problems }
+  },
   'topics.stats': ({ admin }, { topic }) => admin.topics.stats(topic),
   'topics.waiting': async ({ admin }, { topic }) =>
     countWaiting(admin.transport, await admin.topics.brokersOf(topic), topic),

@@ -114,3 +114,15 @@ test('settings are described with their defaults and how the caller can change t
   )
   equal(value['fileReservedTime']!['defaultValue'], '72 hours')
 })
+
+test('only a user with Get on the cluster sees the retention period, and others cause no denial', async () => {
+  for (const [roles, hours] of [
+    [{ reads: [READER] }, null],
+    [{ observes: true }, 72],
+  ] as const) {
+    const world = await visit(roles)
+    const { results } = await served(world, 'topics.describe', { topic: 'orders' })
+    deepEqual(new Set(results.map((row) => row['retentionHours'])), new Set([hours]))
+    deepEqual(await denials(world), { counted: 0, listed: 0 })
+  }
+})

@@ -385,6 +385,10 @@ export const chinese = {
   'Durations are in seconds, and rates are per broker. Clear a field to remove it.':
     '时长以秒为单位，速率按每个 Broker 计算。清空输入框即可删除该属性。',
   'Topic {topic} was updated.': '主题 {topic} 已修改。',
+  'Retention is shorter than message.ttl or reserve.time':
+    '消息保留时间短于 message.ttl 或 reserve.time',
+  'Messages on {brokers} can be deleted earlier than these attributes specify.':
+    '{brokers} 上的消息可能早于这些属性指定的时间被删除。',
   'Read queues': '读队列数',
   'Write queues': '写队列数',
   'Browse messages': '浏览消息',

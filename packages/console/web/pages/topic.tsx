@@ -7,7 +7,7 @@ import { href } from '../lib/route.ts'
 import { Attributes } from '../parts/attributes.tsx'
 import { Change, type DialogProps, Loss, Opener } from '../parts/dialog.tsx'
 import { Card, Facts, Page } from '../parts/frame.tsx'
-import { Await } from '../parts/notices.tsx'
+import { Await, Notice } from '../parts/notices.tsx'
 import { SendButton } from '../parts/send.tsx'
 import { List, Table } from '../parts/table.tsx'
 import { Figure, GroupLink, Lag, Time } from '../parts/values.tsx'
@@ -154,14 +154,36 @@ function Settings({ topic }: { topic: string }) {
                   title: t('Permission'),
                   cell: ({ value }) => <span class="nowrap">{permissionText(value.perm)}</span>,
                 },
+                {
+                  title: t('Retention'),
+                  kind: 'number',
+                  cell: ({ retentionHours: n }) => (
+                    <span class="nowrap">{n === null ? '–' : t('{n} h', { n })}</span>
+                  ),
+                },
                 mayChange && { title: t('Actions'), kind: 'control', cell: change },
               ]}
             />
+            <RetentionNotice brokers={results} />
             <Attributes type="Topic" name={topic} brokers={results} />
           </>
         )}
       </Await>
     </Card>
+  )
+}
+
+function RetentionNotice({ brokers }: { brokers: readonly Row<'topics.describe'>[] }) {
+  const names = brokers.filter((one) => one.exceedsRetention).map(({ broker }) => broker.brokerName)
+  if (names.length === 0) return null
+  return (
+    <Notice tone="warning" title={t('Retention is shorter than message.ttl or reserve.time')}>
+      <p>
+        {t('Messages on {brokers} can be deleted earlier than these attributes specify.', {
+          brokers: names.join(', '),
+        })}
+      </p>
+    </Notice>
   )
 }
 

@@ -10,6 +10,7 @@ import {
 import type { Admin } from '../../admin.ts'
 import { changeOf, type TopicSpec } from '../../operations/topic/topic-change.ts'
 import { lossText, mayLose, type TopicLoss } from '../../operations/topic/topic-loss.ts'
+import { retentionWarnings } from '../../operations/topic/topic-retention.ts'
 import { fileError } from '../shared/files.ts'
 import { ORDER_NAMESPACE } from '../topic/update-order-conf.ts'
 import type { BrokerNames } from './broker-names.ts'
@@ -30,7 +31,7 @@ const BATCH_MAX = 1_000
 
 type Kind = 'topic' | 'group'
 
-/** Plans the topics of all brokers. Only a change that may hide messages costs requests here. Throws ADMIN_FILE. */
+/** Plans the topics of all brokers. Only a change that may hide messages or has a TTL costs requests here. Throws ADMIN_FILE. */
 export async function planTopics(
   admin: Admin,
   tables: readonly BrokerTables[],
@@ -40,11 +41,13 @@ export async function planTopics(
   const steps: Step[] = []
   const left: Change[] = []
   const losses: TopicLoss[] = []
+  const warnings: string[] = []
   for (const { broker, systemTopics, topics } of tables) {
     const [at, where] = [nameOf(broker), { brokerAddr: broker.address }]
     const wanted = wantedOn(at)
     const pending: [Change, TopicSpec][] = []
     const doubtful: TopicSpec[] = []
+    const changed: TopicSpec[] = []
     for (const [name, { entry, place }] of wanted) {
       if (systemTopics.has(name))
         throw fileError(`${place}: ${at} has a system topic with this name`)
@@ -57,16 +60,19 @@ export async function planTopics(
       checkAttributes(TOPIC_ATTRIBUTES, before, planned.attributeChanges, place)
       const change = changeLine('topic', name, at, topicForm, before, planned.after)
       if (change !== null) pending.push([change, spec])
+      if (change !== null) changed.push(planned.after)
       if (mayLose(planned)) doubtful.push(spec)
       left.push(...leftParts('topic', name, at, 'attribute', before?.attributes, entry.attributes))
     }
     for (const name of lacking(topics, wanted)) left.push(leftLine('topic', name, at))
     const preview = doubtful.length > 0 ? await admin.topics.previewMany(doubtful, where) : null
     for (const loss of preview?.losses ?? []) losses.push(loss)
+    warnings.push(...(await retentionWarnings(admin.transport, [{ broker, value: changed }])))
     steps.push(...inBatches(at, pending, (specs) => admin.topics.createMany(specs, where)))
   }
   const byTopic = Map.groupBy(losses, ({ topic }) => topic)
-  return { steps, left, losses: [...byTopic.values()].flatMap((same) => lossText(same) ?? []) }
+  const hidden = [...byTopic.values()].flatMap((same) => lossText(same) ?? [])
+  return { steps, left, losses: [...hidden, ...warnings.map((text) => `${text}.`)] }
 }
 
 /** Plans the groups of one broker. `hasTopic` tells whether the broker has a topic after the apply. Throws ADMIN_FILE. */

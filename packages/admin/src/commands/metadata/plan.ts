@@ -26,7 +26,7 @@ export interface Step {
 export interface Plan {
   readonly steps: readonly Step[]
   readonly left: readonly Change[]
-  /** Sentences about the messages that the changes hide. */
+  /** Sentences about the messages that the changes hide, or that retention deletes earlier than they specify. */
   readonly losses: readonly string[]
 }
 

@@ -1,4 +1,5 @@
 // Commands that show one topic: its settings, its brokers and its queues.
+import { exceededText, withRetention } from '../../operations/topic/topic-retention.ts'
 import { typeNotes } from '../../operations/topic/topic-settings.ts'
 import { type AdminCommand, command } from '../command.ts'
 import {
@@ -16,18 +17,33 @@ interface TopicOptions {
   readonly topic: string
 }
 
-/** Shows the configuration of a topic at each broker. Codes 106, 351. */
+const DESCRIBE_COLUMNS = TOPIC_COLUMNS.toSpliced(
+  -1,
+  0,
+  numbers('retentionHours', 'RETENTION', {
+    format: (hours) => (typeof hours === 'number' ? `${hours} h` : '-'),
+  }),
+)
+
+/** Shows the configuration of a topic at each broker. Codes 26, 106, 351. */
 export const topicDescribe: AdminCommand = command<TopicOptions & WhereOptions>({
   name: null,
   path: ['topic', 'describe'],
-  summary: 'Show the settings of a topic on each broker',
+  summary: 'Show the settings and retention of a topic on each broker',
   options: [TOPIC, BROKER_ADDR, CLUSTER_NAME],
   arguments: [TOPIC_ARGUMENT],
   examples: ['topic describe orders'],
   async run({ admin }, { topic, ...where }) {
     const { results, problems } = await admin.topics.describe(topic, where)
     const notes = typeNotes(results[0]?.value)
-    return table(TOPIC_COLUMNS, results.map(topicRow), { notes, problems })
+    const retained = await withRetention(admin.transport, results)
+    const rows = retained.map((one) => ({ ...topicRow(one), retentionHours: one.retentionHours }))
+    const warnings = retained
+      .filter(({ exceedsRetention }) => exceedsRetention)
+      .map(({ broker, retentionHours }) =>
+        exceededText(broker.brokerName || broker.address, retentionHours!, [topic]),
+      )
+    return table(DESCRIBE_COLUMNS, rows, { notes, problems, warnings })
   },
 })
 

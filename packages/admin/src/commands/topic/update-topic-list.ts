@@ -1,6 +1,7 @@
 import { TopicConfig } from '@apogee/protocol'
 import type { TopicSpec } from '../../operations/topic/topic-change.ts'
 import { lossText } from '../../operations/topic/topic-loss.ts'
+import { retentionWarnings } from '../../operations/topic/topic-retention.ts'
 import { kindOf } from '../../operations/topic/topic-settings.ts'
 import { type AdminCommand, type CommandContext, command } from '../command.ts'
 import { fileError, readJson } from '../shared/files.ts'
@@ -39,6 +40,8 @@ export const updateTopicList: AdminCommand = command<Options>({
     const targets = await context.admin.cluster.targets(where)
     const { notes, warnings, specs } = await readTopicList(context, filename, targets.length)
     const answers = await context.admin.topics.createMany(specs, where)
+    const placed = answers.results.map(({ broker }) => ({ broker, value: specs }))
+    warnings.push(...(await retentionWarnings(context.admin.transport, placed)))
     const columns = [numbers('topics', 'TOPICS')]
     return brokerTable(answers, columns, (topics) => ({ topics }), { notes, warnings })
   },
@@ -47,7 +50,17 @@ export const updateTopicList: AdminCommand = command<Options>({
 /** Names of settings in the output of `topic list -o json` and `topic describe -o json`, where they differ. */
 const ALIASES = { topic: 'topicName', readQueues: 'readQueueNums', writeQueues: 'writeQueueNums' }
 /** Members of those outputs that are no settings. */
-const OTHERS = ['address', 'broker', 'brokers', 'clusters', 'kind', 'mappingDetail', 'messageType']
+const OTHERS = [
+  'address',
+  'broker',
+  'brokers',
+  'clusters',
+  'kind',
+  'lifetimeHours',
+  'mappingDetail',
+  'messageType',
+  'retentionHours',
+]
 
 /** Reads the topics that a file lists. `targets` is the number of brokers that will get them. Throws ADMIN_FILE. */
 async function readTopicList(

@@ -3,6 +3,7 @@ import { usageError } from '../../admin-error.ts'
 import type { OfBroker } from '../../operations/broker-operations.ts'
 import type { ChangedTopic } from '../../operations/topic/topic-changer.ts'
 import { lossText } from '../../operations/topic/topic-loss.ts'
+import { retentionWarnings } from '../../operations/topic/topic-retention.ts'
 import {
   MESSAGE_TYPES,
   type MessageType,
@@ -12,6 +13,7 @@ import {
 import {
   type AdminCommand,
   type Column,
+  type CommandContext,
   type CommandOutput,
   command,
   type Row,
@@ -119,18 +121,27 @@ export const updateTopic: AdminCommand = command<Options>({
     if (options.dryRun === true) {
       const { losses, problems, results } = await admin.topics.preview(topic, settings, options)
       const notes = [...changeNotes(results), lossText(losses), 'nothing was changed']
-      return changedTable(results, { notes: notes.filter((note) => note !== null), problems })
+      return changedTable(context, results, {
+        notes: notes.filter((note) => note !== null),
+        problems,
+      })
     }
     const { problems, results } = await admin.topics.create(topic, settings, options)
     const notes = changeNotes(results)
-    return changedTable(results, { notes, problems })
+    return changedTable(context, results, { notes, problems })
   },
 })
 
-function changedTable(changed: readonly ChangedTopic[], extras: Extras): CommandOutput {
+async function changedTable(
+  { admin }: CommandContext,
+  changed: readonly ChangedTopic[],
+  extras: Extras,
+): Promise<CommandOutput> {
+  const placed = changed.map(({ broker, value }) => ({ broker, value: [value] }))
+  const warnings = await retentionWarnings(admin.transport, placed)
   const retyped = changed.find(({ before, value }) => typeOf(before) !== typeOf(value))
   const notes = [...(extras.notes ?? []), ...typeNotes(retyped?.value)]
-  return table(TOPIC_COLUMNS, changed.map(topicRow), { ...extras, notes })
+  return table(TOPIC_COLUMNS, changed.map(topicRow), { ...extras, notes, warnings })
 }
 
 function typeOf(topic: TopicConfig | null): string | undefined {

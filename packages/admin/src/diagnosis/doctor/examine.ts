@@ -1,6 +1,7 @@
 // The checks of `apogee doctor`. A server that fails becomes a result of its check, and rejects none.
 
 import { shellWord } from '@apogee/base'
+import { inSlices } from '@apogee/env'
 import {
   ClusterInfo,
   GetBrokerMemberGroupRequestHeader,
@@ -16,6 +17,7 @@ import type { Admin } from '../../admin.ts'
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import { tryEach } from '../../operations/answers.ts'
 import { softwareOf } from '../../operations/broker-identity.ts'
+import { firstNames, NAMED_MAX } from '../../operations/first-names.ts'
 import { ROSTER_REQUEST } from '../../operations/missing-brokers.ts'
 import { type ReplicaStatus, replicaStatuses } from '../../operations/replica-status.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
@@ -33,6 +35,7 @@ import { brokerTarget, type Check, ok, problem, skipped, warning } from './check
 import { checkClientIds } from './client-checks.ts'
 import { checkReplicaSets, conflictCheck, conflictsOf } from './identity-checks.ts'
 import { checkAbsent, checkSlaveCounts } from './missing-checks.ts'
+import { type ConfiguredBroker, checkPeriods } from './period-checks.ts'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 import { checkRetention } from './retention-checks.ts'
 import {
@@ -44,8 +47,6 @@ import {
 } from './runtime-checks.ts'
 import { examineStableAddresses } from './stable-address-checks.ts'
 
-/** Most names that one check lists. */
-const NAMED_MAX = 20
 const START_NAMESERVER =
   'start one with `apogee start` or `apogee namesrv`, or specify another with -n'
 
@@ -104,7 +105,7 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
     ),
     ...checkGroups(statuses),
   )
-  checks.push(...checkReplicaSets(statuses), ...(await examineTopics(deps, brokers)))
+  checks.push(...checkReplicaSets(statuses), ...(await examineTopics(deps, members)))
   return withNames([...checks, ...access], replicas)
 }
 
@@ -161,12 +162,6 @@ export function checkAgreement(
   const hint =
     "each broker's namesrvAddr must list all NameServers; if it does, the broker's log shows why it cannot register, such as a firewall, TLS or credentials"
   return problem('nameservers-agree', 'NameServers', firstNames(missing, '; '), hint)
-}
-
-/** Joins the first items of a list, and counts the others. */
-function firstNames(names: readonly string[], separator: string): string {
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : ''
-  return `${names.slice(0, NAMED_MAX).join(separator)}${more}`
 }
 
 function addressesOf(info: ClusterInfo): string[] {
@@ -322,10 +317,10 @@ async function runtimeOf(
   return (await admin.transport.callBody(address, request, KVTable)).table
 }
 
-/** Checks the queues of topics, and the write permission of brokers at the NameServer, where wipeWritePerm removes it. */
+/** Checks the queues and retention of topics, and the write permission of brokers, which wipeWritePerm removes. */
 async function examineTopics(
   deps: ExamineDeps,
-  brokers: readonly BrokerTarget[],
+  brokers: readonly ConfiguredBroker[],
 ): Promise<Check[]> {
   const { admin } = deps
   try {
@@ -340,6 +335,7 @@ async function examineTopics(
         users.length,
         bad.map(({ topic }) => topic),
       ),
+      ...(await inSlices(admin.transport.clock, checkPeriods(brokers, users))),
     ]
     const masters = brokers.filter(({ brokerId }) => brokerId === 0)
     const sample = results.find(({ perm }) => isWriteable(perm))

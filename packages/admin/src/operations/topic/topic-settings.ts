@@ -19,6 +19,8 @@ export interface TopicSummary {
   readonly order: boolean
   /** The attribute `message.type`; null when there is none. */
   readonly messageType: string | null
+  /** The longest `message.ttl` or `reserve.time` on any broker, in hours. Absent if neither is set. */
+  readonly lifetimeHours?: number
 }
 
 /**
@@ -85,6 +87,7 @@ export function summaryOf(
 ): TopicSummary {
   const names = new Set(places.flatMap(([broker]) => [broker.brokerName, broker.clusterName]))
   const configs = places.map(([, config]) => config)
+  const longest = Math.max(...configs.map(({ attributes }) => lifetimeHours(attributes)))
   return {
     topic,
     kind: kindOf(topic, names),
@@ -96,7 +99,19 @@ export function summaryOf(
     order: configs.some(({ order }) => order),
     messageType:
       configs.map(({ attributes }) => attributes.get('message.type')).find(Boolean) ?? null,
+    ...(longest > 0 && { lifetimeHours: longest }),
   }
+}
+
+/**
+ * Returns the longer of `message.ttl` (seconds) and `reserve.time` (hours) in hours, or 0 if neither is set. Also accepts
+ * the `+name` form of a change.
+ */
+export function lifetimeHours(attributes: ReadonlyMap<string, string> | undefined): number {
+  if (attributes === undefined || attributes.size === 0) return 0
+  const read = (name: string): number =>
+    Number(attributes.get(name) ?? attributes.get(`+${name}`)) || 0
+  return Math.max(0, read('message.ttl') / 3600, read('reserve.time'))
 }
 
 /** Formats changes of attributes as the header and the command line have them: `+a=b,-c`. Null when there are none. */

@@ -263,7 +263,8 @@ test('attributes survive updates that omit them, and an empty value removes them
   const file = (value: string): string =>
     `version: 1\ntopics:\n  t: {queues: 1, attributes: {message.ttl: ${value}, max.send.tps: ${value}}}\ngroups:\n  g: {attributes: {max.receive.tps: ${value}}}\n`
   match((await operator.apply(file('0'), '--yes')).err, /must be an integer from 1/)
-  await operator.mustApply(file('77'))
+  match((await operator.mustApply(file('777777'))).err, /retains messages for only 72 h .* of t\./)
+  doesNotMatch((await operator.mustApply(file('77'))).err, /retains/)
   await operator.mustApply(
     'version: 1\ntopics:\n  t: {queues: 2}\ngroups:\n  g: {retryMaxTimes: 1}\n',
   )
