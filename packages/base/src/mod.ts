@@ -1,4 +1,4 @@
-export { addressServerUrl, DEFAULT_SUBGROUP, isAddressServerUrl } from './address-server-url.ts'
+export { addressServerUrl, isAddressServerUrl } from './address-server-url.ts'
 export { AssertionError, assert, unreachable } from './assert.ts'
 export { brokerLabel } from './broker-label.ts'
 export {

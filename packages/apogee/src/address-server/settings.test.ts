@@ -3,6 +3,7 @@ import { deepEqual, equal, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { resolveConnection } from '../cli/context/connection.ts'
 import { brokerSettings } from '../config/broker-settings.ts'
+import { proxySettings } from '../config/proxy-settings.ts'
 
 type Settings = Record<string, string>
 
@@ -54,6 +55,19 @@ test('servers and tools accept one URL with a path and without credentials', () 
     deepEqual(ofBroker({ namesrvAddr }), ['', 'error namesrvAddr'])
     throws(() => resolveConnection({ namesrvAddr }, {}), { code: 'CONNECTION_INVALID' })
   }
+})
+
+test('a proxy in cluster mode uses namesrvDomain, unless namesrvAddr is set', () => {
+  const ofProxy = (settings: Settings): string => {
+    const flags = Object.entries(settings).map(([key, value]) => ({ key, value, flag: '--set' }))
+    return proxySettings({ path: undefined, flags, environment: {} }).config.namesrvAddr
+  }
+  const named = { namesrvDomain: 'as.test' }
+  equal(ofProxy(named), 'http://as.test:8080/rocketmq/nsaddr')
+  equal(ofProxy({ ...named, namesrvDomainSubgroup: 'eu' }), 'http://as.test:8080/rocketmq/eu')
+  equal(ofProxy({ ...named, namesrvAddr: 'ns:9876' }), 'ns:9876')
+  equal(ofProxy({ ...named, proxyMode: 'local' }), '')
+  equal(ofProxy({}), '')
 })
 
 test('a tool uses the Java properties only when nothing else names NameServers', () => {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { CREDENTIAL_KEYS } from '@apogee/access'
-import { ApogeeError, asksForProtection, decodeText } from '@apogee/base'
+import { ApogeeError, addressServerUrl, asksForProtection, decodeText } from '@apogee/base'
 import { isFilterEntry } from '@apogee/ha/peer-filter'
 import { type ProxyConfig, proxyConfigTable } from '@apogee/proxy/config'
 import { exporterKeys, httpKeys, shownValue } from '@apogee/remoting'
@@ -68,6 +68,9 @@ export function proxySettings({ environment, flags, path }: ProxySources): Proxy
   // Every key of the table has its default, or a value of the row's own type.
   const typed = config as unknown as ProxyConfig
   const isLocal = typed.proxyMode.toUpperCase() === 'LOCAL'
+  if (!isLocal && typed.namesrvAddr === '') {
+    config['namesrvAddr'] = addressServerUrl(typed.namesrvDomain, typed.namesrvDomainSubgroup) ?? ''
+  }
   // In the local mode the broker gets these keys, and checks them.
   if (!isLocal) problems.push(...exporterProblems(typed, origins))
   const all = withServerAccess(problems, typed, sourced, 'proxy')

@@ -36,13 +36,22 @@ test('servers start without a list, become ready with one, and follow it; tools 
   const conf = join(folder, 'broker.conf')
   const lookup = `fetchNamesrvAddrByAddressServer=true\nrmqAddressServerDomain=${server.domain}\n`
   writeFileSync(conf, `${lookup}fetchNamesrvAddrInterval=100\ngrpcServerPort=-1\n`)
-  const [[oldRun, oldAddress], [, newAddress], broker, web] = await Promise.all([
+  const [[oldRun, oldAddress], [, newAddress], broker, web, proxy] = await Promise.all([
     startNameServer(t),
     startNameServer(t),
     ApogeeProcess.serve(t, ['broker', '-c', conf, '--port', '0', '--store', join(folder, 'store')]),
     ApogeeProcess.serve(t, ['console', '-n', server.url]),
+    ApogeeProcess.serve(t, [
+      'proxy',
+      '-n',
+      server.url,
+      '--port',
+      '0',
+      '--set',
+      'remotingListenPort=0',
+    ]),
   ])
-  const servers = [broker, web]
+  const servers = [broker, web, proxy]
   for (const run of servers) match(await readiness(run), /^503 .*has no NameServers yet/)
   match(await consoleTopics(web), /CONSOLE_STARTING/)
 
@@ -63,7 +72,11 @@ test('servers start without a list, become ready with one, and follow it; tools 
   await untilMatch(() => apogee('send', 'orders', 'hello'), /^0 /)
   match(await apogee('admin', 'topicList', '-n', server.url), /^0 .*orders/s)
   match(await apogee('doctor'), new RegExp(`ok +${newAddress}: responds`))
-  await web.event('name_servers_fetched', 2)
+  for (const run of servers) await run.event('name_servers_fetched', 2)
+  match(
+    await apogee('send', 'orders', 'relayed', '-n', `127.0.0.1:${proxy.ports.grpcSecond}`),
+    /^0 /,
+  )
   for (const run of servers) await untilMatch(() => consoleTopics(run), /"orders"/)
 
   match(

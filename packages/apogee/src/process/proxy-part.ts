@@ -1,6 +1,8 @@
 import { accessMetrics } from '@apogee/access'
+import { isAddressServerUrl } from '@apogee/base'
 import type { FetchedAccess, ServedGrpc } from '@apogee/proxy'
 import { proxyLimitsOf } from '@apogee/proxy/config'
+import { type NameServerSource, openNameServers } from '../address-server/name-server-source.ts'
 import type { ProxySettings } from '../config/proxy-settings.ts'
 import { type RemotingPort, startGrpcPort } from './grpc-port.ts'
 import type { Part, PartDeps } from './server-process.ts'
@@ -8,9 +10,11 @@ import type { Part, PartDeps } from './server-process.ts'
 /** Starts a proxy without a broker. Rejects with GRPC_BIND_FAILED or PROXY_BIND_FAILED. */
 export async function startProxy({ config }: ProxySettings, deps: PartDeps): Promise<Part> {
   const { bindAddress: host, grpcMaxInboundMessageSize, grpcServerPort: port, namesrvAddr } = config
-  const nameServers = namesrvAddr.split(/[;,\s]+/).filter((address) => address !== '')
+  const listed = namesrvAddr.split(/[;,\s]+/).filter((address) => address !== '')
+  const configured = isAddressServerUrl(namesrvAddr) ? [namesrvAddr] : listed
+  const source = await openNameServers(configured, { clock: deps.env.clock, log: deps.log })
   const appliesNamespaces = config.enableGrpcNamespace
-  const proxy = { nameServers: () => nameServers, appliesNamespaces, ...proxyLimitsOf(config) }
+  const proxy = { nameServers: () => source.addresses, appliesNamespaces, ...proxyLimitsOf(config) }
   const { connectionMemoryMax, connectionsMax, connectionsPerAddressMax } = config
   const limits = { connectionMemoryMax, connectionsMax, connectionsPerAddressMax }
   const server = { ...limits, messageBytesMax: grpcMaxInboundMessageSize }
@@ -35,17 +39,21 @@ export async function startProxy({ config }: ProxySettings, deps: PartDeps): Pro
   }
   const listening = { host, port, remoting, isPortAsked: true, balancers }
   const part = await startGrpcPort(listening, deps, load)
-  return withAccess({ ...part!, nameservers: nameServers }, access)
+  return proxyPart(part!, source, access)
 }
 
-function withAccess(port: Part, access: FetchedAccess | undefined): Part {
+function proxyPart(port: Part, source: NameServerSource, access: FetchedAccess | undefined): Part {
   const control = access?.copy ?? null
   return {
     ...port,
     access: control,
-    notReady: () => access?.notReady() ?? null,
+    get nameservers() {
+      return source.addresses
+    },
+    notReady: () => source.notReady() ?? access?.notReady() ?? null,
     metrics: () => [...port.metrics(), ...accessMetrics(control)],
     async stop(graceMs) {
+      source.stop()
       await port.stop(graceMs)
       await access?.stop()
     },

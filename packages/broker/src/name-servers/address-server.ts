@@ -1,4 +1,4 @@
-import { addressServerUrl, isAddressServerUrl } from '@apogee/base'
+import { addressServerUrl } from '@apogee/base'
 import type { ConfigProblem, ConfigValuesOf } from '@apogee/remoting'
 import { addressServerKeys } from '../config/address-server-keys.ts'
 
@@ -16,7 +16,7 @@ export function applyAddressServer(values: Values): ConfigProblem[] {
   if (!values.fetchNamesrvAddrByAddressServer || values.namesrvAddr !== '') return []
   const domain = values.rmqAddressServerDomain
   const url = addressServerUrl(domain, values.rmqAddressServerSubGroup)
-  if (domain !== '' && !domain.includes('://') && isAddressServerUrl(url)) {
+  if (url !== null) {
     values.namesrvAddr = url
     return []
   }

@@ -2,10 +2,6 @@ import { type ConfigKey, inertKeys } from '@apogee/remoting'
 
 /** Keys of Apache's ProxyConfig that have no effect here, grouped by the reason. */
 export const proxyInertKeys: readonly ConfigKey[] = [
-  ...inertKeys('later', 'NameServer discovery over HTTP is not supported yet.', [
-    ['namesrvDomain', 'string', ''],
-    ['namesrvDomainSubgroup', 'string', ''],
-  ]),
   ...inertKeys(
     'ignored',
     'One event loop handles all requests, so there are no thread pools to configure.',

@@ -24,7 +24,17 @@ export const addressKeys = {
     type: 'string',
     form: 'addresses',
     default: '',
-    help: 'NameServers used to discover brokers, as a semicolon-separated list of host:port. Can also be set with the environment variable NAMESRV_ADDR.',
+    help: 'NameServers used to discover brokers, as a semicolon-separated list of host:port, or the URL of an address server that returns such a list. Can also be set with the environment variable NAMESRV_ADDR.',
+  },
+  namesrvDomain: {
+    type: 'string',
+    default: '',
+    help: "Host or host:port of an address server; the default port is 8080. If namesrvAddr is empty, a proxy in cluster mode fetches the NameServers from http://namesrvDomain/rocketmq/namesrvDomainSubgroup. In local mode, the broker's settings apply.",
+  },
+  namesrvDomainSubgroup: {
+    type: 'string',
+    default: '',
+    help: "Last segment of the address server's URL. If empty, it is nsaddr.",
   },
   proxyMode: {
     type: 'enum',

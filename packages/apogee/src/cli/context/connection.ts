@@ -1,7 +1,7 @@
 // Chooses the NameServers for a command: `-n` or `--context`, then NAMESRV_ADDR, then APOGEE_CONTEXT or the context in
 // use, then the address server in Java's properties, then 127.0.0.1:9876.
 import { readFileSync } from 'node:fs'
-import { addressServerUrl, DEFAULT_SUBGROUP, isAddressServerUrl } from '@apogee/base'
+import { addressServerUrl, isAddressServerUrl } from '@apogee/base'
 import { javaAddressServer } from '../../address-server/java-address-server.ts'
 import { formatProblem } from '../../config/placed-problem.ts'
 import { KEY_PASSWORD_VARIABLE, parseCertificates, parseKey } from '../../tls/pem.ts'
@@ -143,8 +143,9 @@ function fallback(environment: CliIo['environment']): Chosen {
   const java = new Map(javaAddressServer(environment).map(({ key, value }) => [key, value]))
   const domain = java.get('rmqAddressServerDomain')
   if (domain === undefined) return { text: DEFAULT_NAMESERVER, source: 'default' }
-  const subgroup = java.get('rmqAddressServerSubGroup') ?? DEFAULT_SUBGROUP
-  return { text: addressServerUrl(domain, subgroup), source: 'environment' }
+  const url = addressServerUrl(domain, java.get('rmqAddressServerSubGroup'))
+  if (url === null) throw invalid(`rocketmq.namesrv.domain=${domain} must be a host or host:port`)
+  return { text: url, source: 'environment' }
 }
 
 /** Replaces the URL of an address server with the list that it returns now. Rejects with NAMESRV_LOOKUP_FAILED. */

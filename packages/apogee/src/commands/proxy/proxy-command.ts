@@ -31,7 +31,7 @@ export function addProxyCommand(program: Command): void {
     .description('run a proxy that gives gRPC and remoting clients one address for all brokers')
     .option(
       '-n, --namesrv-addr <list>',
-      'NameServers of the brokers: host:port, separated by ; (namesrvAddr)',
+      'NameServers of the brokers: host:port, separated by ;, or a URL that lists them (namesrvAddr)',
     )
     .option('--pc, --proxy-config-path <file>', "configuration file (RocketMQ's rmq-proxy.json)")
     .option(
@@ -109,7 +109,8 @@ async function runCluster(
 /** Without NameServers, every call would fail. */
 function missingNameServers({ config }: ProxySettings): PlacedProblem[] {
   if (config.namesrvAddr !== '') return []
-  const text = "must list the brokers' NameServers, as in -n 127.0.0.1:9876"
+  const text =
+    "must list the brokers' NameServers, as in -n 127.0.0.1:9876, unless namesrvDomain is a valid host or host:port"
   return [badValue('namesrvAddr', '', null, text)]
 }
 
