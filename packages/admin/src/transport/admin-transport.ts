@@ -31,6 +31,7 @@ import { Detours } from './detours.ts'
 import { answerError, requestError } from './error-mapping.ts'
 import { HangWatch, PROBE } from './hang-watch.ts'
 import { OperationScope } from './operation-scope.ts'
+import { ProxyRefusal } from './proxy-refusal.ts'
 
 export interface AdminTransportOptions {
   /** NameServers, "host:port" each. */
@@ -249,7 +250,9 @@ export class AdminTransport {
     )
     if (response.code === ResponseCode.SUCCESS) return response
     const error = answerError(response, address)
-    throw error.code === AdminErrorCode.NOT_SUPPORTED ? maybeNoNamesrv(error) : error
+    const isUnknown =
+      error.code === AdminErrorCode.NOT_SUPPORTED && !(error instanceof ProxyRefusal)
+    throw isUnknown ? maybeNoNamesrv(error) : error
   }
 
   async askNamesrvBody<T extends HeaderTable, B>(

@@ -1,7 +1,8 @@
 import { ApogeeError } from '@apogee/base'
 import { ResponseCode, requestCodeName, responseCodeName } from '@apogee/protocol'
-import { RemotingError, type Response } from '@apogee/remoting'
+import { RemotingError } from '@apogee/remoting'
 import { AdminError, AdminErrorCode, type AdminErrorDetails } from '../admin-error.ts'
+import { ProxyRefusal } from './proxy-refusal.ts'
 
 /** A gRPC port, and a server with tls.server.mode=enforcing, close plain remoting connections without an answer. */
 const CLOSED_HINT =
@@ -107,9 +108,11 @@ function meaningOfRemark(remark: string | null): Meaning | null {
 
 /** Converts an answer other than SUCCESS to an AdminError. */
 export function answerError(
-  response: Pick<Response, 'code' | 'remark'>,
+  response: Parameters<typeof ProxyRefusal.of>[0],
   address: string,
 ): AdminError {
+  const refusal = ProxyRefusal.of(response, address)
+  if (refusal !== null) return refusal
   // ACL 1 answers SYSTEM_ERROR. Only the exception in its remark tells that the permission is missing.
   const isDenied = response.remark?.includes('AclException') === true
   const known = isDenied ? ResponseCode.NO_PERMISSION : response.code

@@ -21,6 +21,7 @@ const CHECK_TITLES: Readonly<Record<string, Text>> = {
   'external-address': 'Address',
   'internal-address': 'Address',
   'stable-address': 'Address',
+  'proxy-address': 'Address',
   'fast-port': 'Address',
   clock: 'Clock',
   disk: 'Disk',

@@ -1,3 +1,10 @@
+import type { BrokerTarget } from '../../operations/where.ts'
+
+export interface ConfiguredBroker extends BrokerTarget {
+  /** Empty if the broker did not return its settings. */
+  readonly config: ReadonlyMap<string, string>
+}
+
 /** Result of a check. `skipped`: the data for it could not be obtained. */
 export type CheckStatus = 'ok' | 'warning' | 'problem' | 'skipped'
 
@@ -25,6 +32,7 @@ type CheckId =
   | 'external-address'
   | 'internal-address'
   | 'stable-address'
+  | 'proxy-address'
   | 'fast-port'
   | 'clock'
   | 'disk'

@@ -21,6 +21,7 @@ import { firstNames, NAMED_MAX } from '../../operations/first-names.ts'
 import { ROSTER_REQUEST } from '../../operations/missing-brokers.ts'
 import { type ReplicaStatus, replicaStatuses } from '../../operations/replica-status.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
+import { ProxyRefusal } from '../../transport/proxy-refusal.ts'
 import { examineAccess, keysCheck } from './access-checks.ts'
 import {
   type AddressDeps,
@@ -31,11 +32,20 @@ import {
   withAddresses,
 } from './address-checks.ts'
 import { unreachableHint } from './advertised-address.ts'
-import { brokerTarget, type Check, ok, problem, skipped, warning } from './check.ts'
+import {
+  brokerTarget,
+  type Check,
+  type ConfiguredBroker,
+  ok,
+  problem,
+  skipped,
+  warning,
+} from './check.ts'
 import { checkClientIds } from './client-checks.ts'
 import { checkReplicaSets, conflictCheck, conflictsOf } from './identity-checks.ts'
 import { checkAbsent, checkSlaveCounts } from './missing-checks.ts'
-import { type ConfiguredBroker, checkPeriods } from './period-checks.ts'
+import { checkPeriods } from './period-checks.ts'
+import { clusterBehindProxy, examineBrokerProxies, examineProxy } from './proxy-checks.ts'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 import { checkRetention } from './retention-checks.ts'
 import {
@@ -60,6 +70,7 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
   const nameservers = await deps.admin.transport.allNamesrvs(deps.nameservers)
   const answers = await Promise.all(nameservers.map((address) => askNameserver(deps, address)))
   const checks = answers.map(({ check }) => check)
+  if (checks.some(({ id }) => id === 'proxy-address')) return [...checks, clusterBehindProxy()]
   const infos = answers.flatMap(({ address, info }) => (info === null ? [] : [{ address, info }]))
   const agree = checkAgreement(infos)
   if (agree !== null) checks.push(agree)
@@ -91,7 +102,8 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
     config: seen[i]!.config ?? new Map(),
   }))
   const reachable = { ...deps, nameservers: infos.map(({ address }) => address) }
-  checks.push(...(await examineStableAddresses(reachable, members)))
+  const shared = [examineStableAddresses(reachable, members), examineBrokerProxies(deps, members)]
+  checks.push(...(await Promise.all(shared)).flat())
   const versions = replicas.flatMap(({ name }, i) => {
     const software = softwareOf(seen[i]!.runtime)
     return software === null ? [] : [[name, software] as const]
@@ -124,10 +136,8 @@ interface NameserverAnswer {
   readonly check: Check
 }
 
-async function askNameserver(
-  { admin, timeoutMs, now }: ExamineDeps,
-  address: string,
-): Promise<NameserverAnswer> {
+async function askNameserver(deps: ExamineDeps, address: string): Promise<NameserverAnswer> {
+  const { admin, timeoutMs, now } = deps
   const beganMs = now()
   try {
     const request = { ...ROSTER_REQUEST, timeoutMs }
@@ -139,6 +149,9 @@ async function askNameserver(
     const text = `responds in ${now() - beganMs} ms, lists ${count} broker${count === 1 ? '' : 's'}`
     return { address, info, check: ok('nameserver', address, text) }
   } catch (error) {
+    if (error instanceof ProxyRefusal) {
+      return { address, info: null, check: await examineProxy(deps, address, error.proxyAddress) }
+    }
     const hint = error instanceof AdminError ? error.hint : null
     const check = problem('nameserver', address, reasonOf(error), hint ?? START_NAMESERVER)
     return { address, info: null, check }

@@ -3,13 +3,7 @@ import { forEachSteps, insert, type Steps } from '@apogee/base'
 import { firstNames } from '../../operations/first-names.ts'
 import { exceededText, retentionHoursOf } from '../../operations/topic/topic-retention.ts'
 import type { TopicSummary } from '../../operations/topic/topic-settings.ts'
-import type { BrokerTarget } from '../../operations/where.ts'
-import { type Check, warning } from './check.ts'
-
-export interface ConfiguredBroker extends BrokerTarget {
-  /** Empty if the broker did not return its settings. */
-  readonly config: ReadonlyMap<string, string>
-}
+import { type Check, type ConfiguredBroker, warning } from './check.ts'
 
 const RECIPE = 'see "Retention by topic" in docs/operating/servers.md'
 
