@@ -8,7 +8,7 @@ import {
   parseAddress,
   shownValue,
 } from '@apogee/remoting'
-import { applyAddressServer, toleratedForAddressServer } from '../name-servers/address-server.ts'
+import { applyAddressServer, toleratedForAddressServer } from './address-server.ts'
 import { type BrokerConfigValues, brokerConfigTable } from './config-table.ts'
 import { contradictions, externalPort } from './contradictions.ts'
 import { nameServers } from './name-server-addresses.ts'

@@ -23,7 +23,9 @@ test('a key that is said to be used is used', () => {
   // The program itself opens the port for gRPC clients, and reads the files of ACL 1.0.
   const program = join(import.meta.dirname, '..', '..', '..', 'apogee', 'src')
   const folders = [join(import.meta.dirname, '..'), join(program, 'process'), join(program, 'acl')]
-  const text = folders.map(source).join()
+  // These settings take effect through namesrvAddr.
+  const derived = readFileSync(join(import.meta.dirname, 'address-server.ts'), 'utf8')
+  const text = [...folders.map(source), derived].join()
   const { keys } = brokerConfigTable
   const named = new Set(keys.map(({ refusedUnless }) => refusedUnless))
   const used = keys.filter(

@@ -31,7 +31,7 @@ const BATCH_MAX = 1_000
 
 type Kind = 'topic' | 'group'
 
-/** Plans the topics of all brokers. Only a change that may hide messages or has a TTL costs requests here. Throws ADMIN_FILE. */
+/** Plans the topics of all brokers. Only changes that may hide messages or have a TTL cost requests. Throws ADMIN_FILE. */
 export async function planTopics(
   admin: Admin,
   tables: readonly BrokerTables[],

@@ -2,7 +2,7 @@
 // use, then the address server in Java's properties, then 127.0.0.1:9876.
 import { readFileSync } from 'node:fs'
 import { addressServerUrl, isAddressServerUrl } from '@apogee/base'
-import { javaAddressServer } from '../../address-server/java-address-server.ts'
+import { javaAddressServer } from '../../config/java-address-server.ts'
 import { formatProblem } from '../../config/placed-problem.ts'
 import { KEY_PASSWORD_VARIABLE, parseCertificates, parseKey } from '../../tls/pem.ts'
 import { tlsProperties, tlsSettings } from '../../tls/tls-settings.ts'

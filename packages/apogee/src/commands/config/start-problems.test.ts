@@ -16,7 +16,7 @@ import { startProblems } from './start-problems.ts'
 const WITHOUT_NOTE = {
   'follows bindAddress': 'brokerIP1',
   'has its own error or warning':
-    'tlsCertPath tlsKeyPath aclFile aclWhiteListsSkipAuthentication startWithout startWithoutActingMaster',
+    'tlsCertPath tlsKeyPath aclFile aclWhiteListsSkipAuthentication startWithout startWithoutActingMaster rmqAddressServerDomain',
   'behaves as Apache does': `advertisedPort externalAddress externalListenPort enableGrpcNamespace accessControlDryRun
     startWithoutAccessControl haSharedSecret haSharedSecretPrevious haPeerProtocol haDivergedTailMax configStorePath
     dLegerClientAddress dLegerExternalClientAddress dLegerClientPort dLegerWitnesses dedupEntriesMax`,

@@ -1,6 +1,6 @@
 import { addressServerUrl } from '@apogee/base'
 import type { ConfigProblem, ConfigValuesOf } from '@apogee/remoting'
-import { addressServerKeys } from '../config/address-server-keys.ts'
+import { addressServerKeys } from './address-server-keys.ts'
 
 type Values = ConfigValuesOf<typeof addressServerKeys> & { namesrvAddr: string }
 

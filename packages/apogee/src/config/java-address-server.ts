@@ -1,5 +1,5 @@
-import { javaProperties } from '../config/java-properties.ts'
-import type { Flag } from '../config/sources.ts'
+import { javaProperties } from './java-properties.ts'
+import type { Flag } from './sources.ts'
 
 const KEYS = [
   ['rocketmq.namesrv.domain', 'rmqAddressServerDomain'],
