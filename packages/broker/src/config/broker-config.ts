@@ -178,6 +178,7 @@ export class BrokerConfig {
     const values: Partial<BrokerConfigValues> = { ...this.values, listenPort }
     for (const key of SIZE_KEYS) if (!this.isSet(key)) delete values[key]
     const config = BrokerConfig.of(values)
+    config.values.namesrvAddr = this.values.namesrvAddr
     config.fetched = this.fetched
     config.addressServer = this.addressServer
     return config

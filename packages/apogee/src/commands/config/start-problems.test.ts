@@ -19,7 +19,7 @@ const WITHOUT_NOTE = {
     'tlsCertPath tlsKeyPath aclFile aclWhiteListsSkipAuthentication startWithout startWithoutActingMaster rmqAddressServerDomain',
   'behaves as Apache does': `advertisedPort externalAddress externalListenPort enableGrpcNamespace accessControlDryRun
     startWithoutAccessControl haSharedSecret haSharedSecretPrevious haPeerProtocol haDivergedTailMax configStorePath
-    dLegerClientAddress dLegerExternalClientAddress dLegerClientPort dLegerWitnesses dedupEntriesMax`,
+    dLegerClientAddress dLegerExternalClientAddress dLegerClientPort dLegerWitnesses dedupEntriesMax remotingAccessAddr`,
   'only adds a capability': `grpcServerPort autoCreateTopicOnAllMasters recallMessageEnable maxDelayTimeMills slaveReadEnable
     haTransferFromLastFile httpPort httpHost consoleMode consoleHosts`,
   'changes only timing or batching': `maxTransferCountOnMessageInMemory maxTransferBytesOnMessageInDisk
