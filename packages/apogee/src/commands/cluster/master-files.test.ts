@@ -9,6 +9,8 @@ import { clusterShape, planNodes, portBase } from './cluster-plan.ts'
 import { chooseMaster, writeMaster } from './master-files.ts'
 import { confValues, readNodes, writeNodes } from './node-folders.ts'
 
+/** The search for free ports opens them briefly, so it must stay above the ports of other tests. */
+const BASE_PORT = 62_000
 const SETTINGS = [
   { key: 'fileReservedTime', value: '12' },
   { key: 'haSharedSecret', value: 'back\\slash #hash' },
@@ -33,11 +35,11 @@ test('an added master has the configuration that it would have had from the begi
   for (const [mode, counts] of shapes) {
     const [grown, whole] = [1, 2].map((masters) => {
       const dir = testFolder(t)
-      const nodes = planNodes(clusterShape(mode, { ...counts, masters }), portBase(30_000))
+      const nodes = planNodes(clusterShape(mode, { ...counts, masters }), portBase(BASE_PORT))
       writeNodes(dir, nodes, SETTINGS, '0.0.0.0')
       return dir
     }) as [string, string]
-    const port = 30_020 + 10 * (readNodes(grown).length - 1)
+    const port = BASE_PORT + 20 + 10 * (readNodes(grown).length - 1)
     const master = { ...(await chooseMaster(grown, readNodes(grown), undefined)), port }
     deepEqual(writeMaster(grown, readNodes(grown), master), [])
     deepEqual(settingsIn(grown), settingsIn(whole), mode)
@@ -50,7 +52,7 @@ test('an added master has the configuration that it would have had from the begi
 
 test("one broker's paths and addresses are not copied, and the original command still fits", async (t) => {
   const dir = testFolder(t)
-  writeNodes(dir, planNodes(clusterShape('single', {}), portBase(30_000)), [])
+  writeNodes(dir, planNodes(clusterShape('single', {}), portBase(BASE_PORT)), [])
   appendFileSync(
     join(dir, 'broker-a', 'broker.conf'),
     'storePathCommitLog=/log\nadvertisedPort=1\n',
