@@ -33,7 +33,9 @@ test('one port serves remoting and gRPC for a Raft group, and stays the same acr
   const items = await status()
   deepEqual(schemaProblems('cluster', { items }), [])
   deepEqual([seen(items).at(-1), items.at(-1)?.address], ['proxy PROXY running', address])
-  equal(await send({ nameservers: address }), 'SEND_OK')
+  const isServed = async (): Promise<boolean> =>
+    (await send({ nameservers: address })) === 'SEND_OK'
+  await until('the group accepts a message', WAIT_LIMIT_MS, isServed)
   using grpc = new GrpcClient(address)
   equal((await grpc.call('/grpc.health.v1.Health/Check', [framed(Buffer.alloc(0))])).status, '0')
 
@@ -42,7 +44,7 @@ test('one port serves remoting and gRPC for a Raft group, and stays the same acr
   equal((await run('start', 'proxy')).text, `proxy serves at ${address}\n`)
   match((await run('stop')).text, /^stopped: .*, proxy$/m)
   equal(bannerOf(await run(...shape))['proxy'], address)
-  equal(await send({ nameservers: address }), 'SEND_OK')
+  await until('the restarted group accepts a message', WAIT_LIMIT_MS, isServed)
 })
 
 test('a proxy that is added to a secured cluster requires credentials', async (t) => {
