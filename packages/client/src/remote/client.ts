@@ -125,15 +125,17 @@ export class ClientInstance implements Client {
   }
 
   private createMembers(options: RocketMQOptions): MemberTable {
-    const { clientId, env, log, remote, routes, nameServers } = this
+    const { clientId, env, log, remote, routes } = this
     const heartbeatIntervalMs = options.heartbeatBrokerIntervalMs ?? 30_000
-    // A proxy is both the NameServer and every broker.
-    const isNameServer = (address: string): boolean =>
-      nameServers.has(address) && routes.brokerNameOf(address) === null
     return new MemberTable(
       { clientId, heartbeatIntervalMs, timeoutMs: this.requestTimeoutMs },
-      { env, log, remote, routes, isNameServer },
+      { env, log, remote, routes, isNameServer: (address) => this.isOnlyNameServer(address) },
     )
+  }
+
+  /** A proxy is both the NameServer and every broker. */
+  private isOnlyNameServer(address: string): boolean {
+    return this.nameServers.has(address) && this.routes.brokerNameOf(address) === null
   }
 
   private listen(): void {
@@ -155,7 +157,7 @@ export class ClientInstance implements Client {
    * which changes nothing there. NameServers get a request with a short answer.
    */
   private ping(address: string): ClientRequest {
-    if (this.nameServers.has(address)) return routePing(address)
+    if (this.isOnlyNameServer(address)) return routePing(address)
     const body = encodeBody(HeartbeatData, {
       clientID: this.clientId,
       producerDataSet: [],
