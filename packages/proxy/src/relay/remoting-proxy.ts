@@ -3,6 +3,7 @@ import {
   type Clock,
   type ConnectOptions,
   type Env,
+  inSlices,
   runInSlices,
   type Socket,
   type SocketEvents,
@@ -154,15 +155,12 @@ export class RemotingProxy implements SessionHost {
     const drainedMs = this.nowMs + Math.min(graceMs, DRAIN_MS)
     const closedMs = this.nowMs + Math.min(graceMs, DRAIN_MS + CLOSE_MS)
     do {
-      const isLate = this.nowMs >= drainedMs
-      for (const session of this.sessions.values()) {
-        if (session.client.open && (isLate || !session.isBusy)) session.close()
-      }
+      await inSlices(clock, this.closeSessions(this.nowMs >= drainedMs))
       await sleep(clock, ADVANCE_MS)
     } while (this.sessions.size > 0 && this.nowMs < closedMs)
+    await inSlices(clock, this.closeSessions(true))
     this.isClosed = true
     this.directory.stop()
-    for (const session of this.sessions.values()) session.close()
     // These links hold one-way requests of clients that have disconnected.
     for (const link of this.dueLinks) link.close(STOPPING)
     await Promise.all([this.server.stop(0), this.brokers.close(), this.remote.close()])
@@ -216,6 +214,13 @@ export class RemotingProxy implements SessionHost {
     const memberships = new Memberships(this.deps.env.clock, memory)
     this.sessions.set(client, new ProxySession({ client, memberships, memory }, this))
     client.onClose(() => this.sessions.delete(client))
+  }
+
+  private *closeSessions(isLate: boolean): Steps {
+    for (const session of this.sessions.values()) {
+      if (session.client.open && (isLate || !session.isBusy)) session.close()
+      yield
+    }
   }
 
   private scheduleAdvance(): void {
