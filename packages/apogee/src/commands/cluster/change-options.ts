@@ -2,6 +2,7 @@
 import { ClusterError } from './cluster-error.ts'
 import type { ClusterStartFlags, RememberedFlags } from './cluster-flags.ts'
 import { readOptions, rememberedOf, tlsArguments } from './cluster-options.ts'
+import { checkTls } from './cluster-tls.ts'
 import { nodeEnvironment } from './node-environment.ts'
 import { LOOPBACK, type NodeFolder, reachedAt } from './node-folders.ts'
 import { NodeProcess } from './node-process.ts'
@@ -31,7 +32,6 @@ export async function changedOptions(
     )
   }
   if (tlsArguments(changes).length > 0) {
-    const { checkTls } = await import('./cluster-tls.ts')
     await checkTls({ ...saved, ...changes }, await hostsOf(nodes, flags))
   }
   return changes
