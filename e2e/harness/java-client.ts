@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { classSharingFlags } from './apache.ts'
 import { type ClientVersion, javaProgram, rocketmqVersions } from './builds.ts'
-import { ClientProgram, requestTimeout } from './client-program.ts'
+import { ClientProgram, type CommandArguments, requestTimeout } from './client-program.ts'
 import { javaArguments } from './java.ts'
 import { RunningProcess } from './processes.ts'
 
@@ -21,6 +21,8 @@ interface JavaClientOptions {
   logConfiguration?: string
   /** A command that runs the JVM, for example in another network namespace. */
   inside?: readonly string[]
+  /** Arguments that every command gets. */
+  args?: CommandArguments
 }
 
 export async function startJavaClient(options: JavaClientOptions): Promise<ClientProgram> {
@@ -52,7 +54,8 @@ export async function startJavaClient(options: JavaClientOptions): Promise<Clien
     logFile: join(home, 'client.out'),
   })
   await running.waitForLine(/"ready":true/, READY_TIMEOUT_MS)
-  return new ClientProgram(running, { namesrv: options.namesrvAddr, ...requestTimeout })
+  const defaults = { namesrv: options.namesrvAddr, ...requestTimeout, ...options.args }
+  return new ClientProgram(running, defaults)
 }
 
 /**

@@ -2,7 +2,7 @@ import type { ClientProgram } from '../harness/client-program.ts'
 import type { Target } from '../harness/target.ts'
 
 export interface ScenarioContext {
-  client: ClientProgram
+  client: Pick<ClientProgram, 'run'>
   target: Target
   /** A name that no other scenario uses. */
   topic: string

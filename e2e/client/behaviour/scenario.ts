@@ -21,11 +21,14 @@ export class BehaviourContext {
   readonly target: Target
   readonly topic: string
   readonly group: string
+  /** The broker's address in routes. */
+  readonly routedAddr: string
   private readonly opened: RocketMQ[] = []
   private sharedClient: RocketMQ | null = null
 
-  constructor(target: Target, name: string) {
+  constructor(target: Target, name: string, routedAddr: string = target.brokerAddr) {
     this.target = target
+    this.routedAddr = routedAddr
     this.topic = name
     this.group = `${name}_group`
   }

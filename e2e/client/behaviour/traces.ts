@@ -90,7 +90,7 @@ function assertPub(
   ok(Math.abs(Number(timestamp) - Date.now()) < 60_000)
   deepEqual([region, group, topic], ['DefaultRegion', senders, context.topic])
   deepEqual([messageId, tag, keys], [sent.messageId, 'red', 'k1 k2'])
-  equal(storeHost, context.target.brokerAddr)
+  equal(storeHost, context.routedAddr)
   equal(bodyLength, '5')
   ok(Number(costMs) >= 0)
   assertBound(Number(costMs) < 10_000, `took ${costMs} ms`)
