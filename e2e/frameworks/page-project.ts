@@ -40,12 +40,12 @@ export class Section {
   }
 }
 
-/** An empty project directory with its own server. End the processes with `endAllProcesses`. */
+/** An empty project directory, for which `start` runs a server. End the processes with `endAllProcesses`. */
 export class PageProject {
   private readonly folder = temporaryFolder('page-project')
   private readonly nameserver: string
 
-  private constructor(nameserver: string) {
+  constructor(nameserver: string) {
     this.nameserver = nameserver
   }
 

@@ -1,7 +1,9 @@
 // Builds and runs the programs of docs/guide/quick-start.md and docs/guide/idempotent-consumers.md.
 import { match, ok } from 'node:assert/strict'
 import { afterEach, test } from 'node:test'
-import { endAllProcesses } from '../harness/processes.ts'
+import { Cluster } from '../harness/cluster.ts'
+import { endAllProcesses, temporaryFolder } from '../harness/processes.ts'
+import { Proxies } from '../harness/proxies.ts'
 import { until } from '../harness/until.ts'
 import { OUTPUT_LIMIT_MS, PageProject, Section } from './page-project.ts'
 
@@ -61,6 +63,18 @@ for (const { heading, language, file, place } of EXAMPLES) {
     await project.launch(section.block('sh'), { MQ_SECRET: password })
   })
 }
+
+test('Spring Boot: sends and consumes through proxies in front of two masters', async () => {
+  const dir = temporaryFolder('spring-proxies')
+  const cluster = await Cluster.start({ dir, topology: 'masters', masters: 2 })
+  const proxies = await Proxies.start({ dir, namesrvAddr: cluster.namesrvAddr })
+  await cluster.createTopic('orders', 4)
+  const section = quickStart('Spring Boot')
+  const project = new PageProject(proxies.address)
+  project.save(section.files())
+  await project.launch(section.block('sh'))
+  await proxies.assertNothingRefused()
+})
 
 test('the idempotent consumer applies a duplicate once, and retries a failed update', async () => {
   const section = new Section('idempotent-consumers.md', 'Example')
