@@ -95,6 +95,11 @@ export class ClientUser {
   /** Stops sending, and measures the outage since a wall-clock time. Call `catchUp` first, so that every gap has ended. */
   async outageSince(sinceMs: number): Promise<Outage> {
     await this.traffic.stop()
+    return await this.outageSoFar(sinceMs)
+  }
+
+  /** Like `outageSince`, but the sends continue. */
+  async outageSoFar(sinceMs: number): Promise<Outage> {
     const { acknowledged, failures } = this.traffic
     const byBody = Map.groupBy(await this.driver.received(0), ({ body }) => body)
     const firsts = [...byBody.values()].map((copies) => copies[0]!)
