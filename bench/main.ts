@@ -20,6 +20,7 @@ import { latency } from './scenarios/latency.ts'
 import { memory } from './scenarios/memory.ts'
 import { pop } from './scenarios/pop.ts'
 import { production } from './scenarios/production.ts'
+import { proxy } from './scenarios/proxy.ts'
 import { queues } from './scenarios/queues.ts'
 import { raftCatchUp } from './scenarios/raft-catch-up.ts'
 import { raftOutage } from './scenarios/raft-outage.ts'
@@ -44,6 +45,7 @@ const scenarios: readonly Scenario[] = [
   production,
   security,
   dedup,
+  proxy,
   grpc,
   grpcIdle,
   grpcTransport,

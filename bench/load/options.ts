@@ -21,6 +21,7 @@ const DEFAULTS = {
   consumers: '1',
   receivers: '0',
   broker: BROKER_NAME as string,
+  'name-broker': '0',
   bytes: '0',
   'pull-port': '0',
   'due-at': '0',
@@ -59,6 +60,8 @@ export interface LoadOptions {
   receivers: number
   /** Name of the broker to receive from. */
   brokerName: string
+  /** Whether sends name that broker, as a proxy requires. */
+  namesBroker: boolean
   /** Stops after this many bytes instead of after `seconds`; 0 stops by time. */
   bytes: number
   /** The port to pull from, for example that of a slave; 0 pulls from the port that gets the sends. */
@@ -118,6 +121,7 @@ export function loadOptions(): LoadOptions {
     consumers: number('consumers'),
     receivers: number('receivers'),
     brokerName: values.broker,
+    namesBroker: number('name-broker') > 0,
     bytes: number('bytes'),
     pullPort: number('pull-port') || number('port'),
     dueAtMs: number('due-at'),

@@ -13,6 +13,8 @@ interface TemplateOptions {
   dueOverMs?: number
   user?: string
   keys?: number
+  brokerName?: string
+  namesBroker?: boolean
   /** Whether the body is a batch. */
   isBatch?: boolean
 }
@@ -63,7 +65,7 @@ function templatesWith(
   properties: string,
   ownKey?: number,
 ): SendTemplate[] {
-  const { bodySize, user = '' } = options
+  const { bodySize, brokerName = '', user = '' } = options
   const templates: SendTemplate[] = []
   for (let topic = 0; topic < options.topics; topic++) {
     const name = topicName(options.topicPrefix, options.topics, topic)
@@ -74,6 +76,7 @@ function templatesWith(
           : String(ownKey * options.queues + queue).padStart(KEY_MARK.length, '0')
       const plain = sendFields(name, queue, options.queues, key, properties)
       if (options.isBatch === true) plain['m'] = 'true'
+      if (options.namesBroker === true) plain['n'] = brokerName
       const fields = user === '' ? plain : signFields(plain, sendBody(bodySize), user)
       const { bytes, opaqueAt } = encodeFrame({
         code: RequestCode.SEND_MESSAGE_V2,
