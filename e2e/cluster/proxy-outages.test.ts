@@ -1,7 +1,6 @@
 // Java clients on their default settings know only the address of two proxies, while brokers and proxies fail.
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { isTimingRun } from '@apogee/base/testing'
 import { Cluster, type ClusterOptions } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { Proxies } from '../harness/proxies.ts'
@@ -10,30 +9,17 @@ import { assertOutage, type ClientUser, type Outage, startDefaultUser } from './
 const KINDS = ['java5', 'java4'] as const
 const KILLS = 3
 const TARGET: Outage = { sendGapMs: 3000, consumeGapMs: 3000, failedSends: 0 }
-/**
- * Java waits up to 3 s before it repeats a pull that has failed. Java 4 fails the sends that it begins just before the
- * connection closes, so their number depends on the machine's speed.
- */
-const PROXY_STOP: Limits = {
-  java5: { ...TARGET, consumeGapMs: 5000 },
-  java4: {
-    sendGapMs: 4000,
-    consumeGapMs: 5000,
-    failedSends: isTimingRun() ? 1 : Number.POSITIVE_INFINITY,
-  },
-}
+/** Java waits up to 3 s before it repeats a pull that has failed. */
+const PROXY_STOP: Outage = { ...TARGET, consumeGapMs: 5000 }
 /** These take longer than the 5 s after which a proxy closes its connections to a broker that hangs. */
 const SENDS_DURING_HANG = 250
-
-/** By client, the limits that differ from TARGET. */
-type Limits = Readonly<Record<string, Outage>>
 
 interface Site {
   cluster: Cluster
   proxies: Proxies
   users: readonly ClientUser[]
   /** Causes a fault, waits until the clients have caught up, and checks their pauses. */
-  observe(name: string, fault: () => Promise<unknown>, limits?: Limits): Promise<void>
+  observe(name: string, fault: () => Promise<unknown>, limits?: Outage): Promise<void>
   /** Checks that every acknowledged message was consumed. */
   judge(): Promise<unknown>
 }
@@ -55,7 +41,7 @@ async function startSite(t: TestContext, topology: Omit<ClusterOptions, 'dir'>):
     cluster,
     proxies,
     users,
-    async observe(name, fault, limits = {}) {
+    async observe(name, fault, limits = TARGET) {
       const sinceMs = Date.now()
       await fault()
       await catchUp()
@@ -63,7 +49,7 @@ async function startSite(t: TestContext, topology: Omit<ClusterOptions, 'dir'>):
       for (const [i, user] of users.entries())
         t.diagnostic(`${name}, ${user.name}: ${JSON.stringify(outages[i])}`)
       for (const [i, user] of users.entries())
-        assertOutage(`${user.name} (${name})`, outages[i]!, limits[user.name] ?? TARGET)
+        assertOutage(`${user.name} (${name})`, outages[i]!, limits)
     },
     judge: () => Promise.all(users.map((user) => user.judge(t, 'in all'))),
   }
