@@ -156,7 +156,8 @@ export class Leadership {
     const peer = this.peers.get(from)
     if (peer === undefined) return
     // A leader that has a majority only with nodes that do not count gives up. When all elect it anew, these nodes count.
-    if (answer.sentMs !== NEVER_MS) peer.lastHeardMs = nowMs
+    peer.countsForQuorum = answer.sentMs !== NEVER_MS
+    if (peer.countsForQuorum && !this.isIgnoredWitness(from)) peer.lastHeardMs = nowMs
     peer.hasAnswered = true
     peer.answeredMs = Math.max(peer.answeredMs, answer.sentMs)
     if (answer.isAccepted) {
@@ -166,6 +167,18 @@ export class Leadership {
     } else peer.handleRejected(answer.from, this.findConflictByTerm(answer))
     this.advance(nowMs)
     this.changeMembers(nowMs)
+  }
+
+  /**
+   * Whether a node is a witness that must not keep this leader in office. A leader that may not commit with witnesses needs
+   * the data members. One that does not count waits for a commit in this term, so only a new election ends the deadlock.
+   */
+  private isIgnoredWitness(id: NodeId): boolean {
+    const { mayUseWitnesses, members, witnesses } = this.state
+    if (mayUseWitnesses || !witnesses.has(id)) return false
+    return members.current.voters.some(
+      (voter) => !witnesses.has(voter) && this.peers.get(voter)?.countsForQuorum === false,
+    )
   }
 
   /** Whether another node could lead. A node that cannot would let a transfer fail, which ends this leader's term. */

@@ -18,6 +18,8 @@ export class Progress {
   /** Whether the node could lead, as far as it has told. */
   isFit = true
   hasAnswered = false
+  /** See RaftState.countsForQuorum, as far as the node has told. */
+  countsForQuorum = true
   /** For a witness: the last mark that was sent. */
   sentMark = 0
   lastHeardMs: number

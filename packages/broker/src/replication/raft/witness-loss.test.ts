@@ -101,6 +101,44 @@ test('a backup that is newer than the stale store leads once that store is empti
   deepEqual(await group.cluster.allTexts(stale, 'orders'), ['a', 'b', 'c'])
 })
 
+test('a restored member that is re-elected without the emptied member still recovers [full]', async () => {
+  const { follower: emptied, group, leader: restored } = await WitnessGroup.running(12)
+  const { cluster } = group
+  emptied.kill()
+  await group.send(restored, 'b')
+  const machine = new BackupMachine(cluster, () => restored.address)
+  await machine.backUp()
+  await group.send(restored, 'lost')
+  restored.kill()
+  await machine.restoreTo(restored)
+  emptied.simHost.replaceDisk()
+  for (const node of group.nodes) await node.start()
+  await group.untilStale(restored)
+
+  // The emptied member fails after it has acknowledged the first record of the term, and before it hears of the commit.
+  const { node } = restored.services.ha.raft!
+  const killAtCommit = (): void => {
+    if (node.role === 'leader' && !node.isDoubtful) emptied.kill()
+    else cluster.world.clock.after(1, killAtCommit)
+  }
+  killAtCommit()
+  await group.acceptLoss(restored)
+  await group.until(() => !emptied.simHost.isRunning)
+  await group.pass(1000)
+  const { term } = node
+  restored.simHost.pause()
+  await group.pass(1500)
+  restored.simHost.resume()
+  await group.until(() => node.role === 'leader' && node.term > term)
+  await emptied.start()
+  ok(node.tables.isFounder && emptied.services.ha.raft!.node.isDoubtful)
+
+  await cluster.until(() => !emptied.services.ha.raft!.node.isDoubtful, 5000)
+  await group.send(await group.leader(), 'c')
+  await group.untilWhole()
+  deepEqual(await cluster.allTexts(emptied, 'orders'), ['a', 'b', 'c'])
+})
+
 test('an offset from the lost part skips no later message [full]', async () => {
   const { group, stale } = await bothDown(3)
   await stale.start()
