@@ -1,5 +1,6 @@
 // Steps of the witness tests: HTTP probes, operator commands, and single sends.
-import { equal, match, ok } from 'node:assert/strict'
+import { equal, ok } from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import type { TestContext } from 'node:test'
 import { runCli } from 'apogee/testing'
 import type { BrokerNode } from '../harness/broker-node.ts'
@@ -53,11 +54,26 @@ export function get({ conf }: BrokerNode, path: string): Promise<Response> {
 }
 
 export async function untilAnswers(node: BrokerNode, path: string, text: RegExp): Promise<void> {
-  await until(`${path} of ${node.name}`, WAIT_MS, async () => {
+  let answer = ''
+  const isAnswered = async (): Promise<boolean> => {
     const response = await get(node, path)
-    match(`${response.status} ${await response.text()}`, text)
-    return true
-  })
+    answer = `${response.status} ${await response.text()}`
+    return text.test(answer)
+  }
+  const state = (): string => `last response: ${excerpt(answer)}\n${logTail(node)}`
+  await until(`${path} of ${node.name} matches ${text}`, WAIT_MS, isAnswered, { state })
+}
+
+/** The first line of a response, and its Raft metrics. */
+function excerpt(answer: string): string {
+  const [first, ...rest] = answer.split('\n')
+  return [first, ...rest.filter((line) => line.startsWith('apogee_raft_'))].join('\n')
+}
+
+/** The log is deleted with the folder of the test, so a failure quotes its end. */
+function logTail({ name, outputFile }: BrokerNode): string {
+  const lines = readFileSync(outputFile, 'utf8').trimEnd().split('\n').slice(-20)
+  return [`the log of ${name} ends with:`, ...lines.map((line) => line.slice(0, 300))].join('\n')
 }
 
 export async function send({ address }: BrokerNode, body: string): Promise<void> {

@@ -13,18 +13,20 @@ import { type Cluster, peersOf } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { createTopic } from '../harness/raw-client.ts'
 import type { BrokerConf } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
 import { sendWhole } from './one-send.ts'
 import {
   bodies,
+  get,
   type Members,
   prepareGroup,
-  run,
   send,
   startGroup,
   TOPIC,
   untilAnswers,
   untilLeads,
   untilShown,
+  WAIT_MS,
 } from './witness-steps.ts'
 
 const ACCEPT = 'broker accept-loss -b broker-a'
@@ -46,6 +48,17 @@ async function running(t: TestContext, conf: BrokerConf = {}) {
   const roles = await startGroup(group)
   await fill(roles.leader)
   return { group, witness: group.nodes[2]!, ...roles }
+}
+
+/** Starts the members that are down. Returns the leader, which may have changed, once it commits with two copies. */
+async function restoreCopies(group: Cluster): Promise<BrokerNode> {
+  let { leader } = await startGroup(group)
+  await until('the leader reports two copies', WAIT_MS, async () => {
+    leader = await group.leader(group.nodes.slice(0, 2))
+    const response = await get(leader, '/metrics')
+    return singleCopy(0).test(await response.text())
+  })
+  return leader
 }
 
 /** Kills the leader, and checks that the other data member has what `fill` has written. */
@@ -87,8 +100,7 @@ for (const role of ['leader', 'follower'] as const) {
     await stale.start()
     await untilAnswers(stale, '/readyz', /^503.*RAFT_MEMBER_STALE/)
     deepEqual(await bodies(stale), ['a'])
-    await startGroup(group)
-    await untilAnswers(survivor, '/metrics', singleCopy(0))
+    await restoreCopies(group)
     await survivor.stop()
     await untilLeads(group, stale)
     deepEqual(await bodies(stale), ['a', 'b'])
@@ -106,12 +118,11 @@ test('the loss of both data members can be accepted [full]', async (t) => {
 test('minInSyncReplicas=2 refuses sends with one copy, but serves consumers [full]', async (t) => {
   const { follower, group, leader } = await running(t, { minInSyncReplicas: 2 })
   await follower.kill()
+  await untilLeads(group, leader)
   await commitOffset(leader.address, 'billing', TOPIC, 0, 0)
   match((await sendWhole(leader.address, TOPIC, 'refused')).remark, /minInSyncReplicas=2/)
   deepEqual([await bodies(leader), await offsetAt(leader)], [['a'], 0])
-  await startGroup(group)
-  await untilAnswers(leader, '/metrics', singleCopy(0))
-  await send(leader, 'b')
+  await send(await restoreCopies(group), 'b')
 })
 
 /** The last release without witnesses. A shallow clone does not have it. */
@@ -149,11 +160,13 @@ test('a witness stays a learner until all members are upgraded [full]', { skip }
   }
   await untilLeads(group, leader)
   await witness.start()
-  await run(group, `broker add-member n2 -p ${witness.haAddress}`)
+  // The command fails during an election.
+  const add = `broker add-member n2 -p ${witness.haAddress}`
+  await untilShown(group, add, /joins as a learner|is already a member/)
   await untilShown(group, 'broker members', /n2 +witness +joining/)
   await fill(leader)
   await untilAnswers(witness, '/readyz', /^503.*RAFT_VERSION_MISMATCH/)
-  match(await run(group, 'doctor'), /n2.*cannot vote yet/)
+  await untilShown(group, 'doctor', /n2.*cannot vote yet/)
   await old.stop()
   await untilAnswers(leader, '/readyz', /^503/)
   old.command = [apogeeBin, 'broker']
