@@ -65,15 +65,17 @@ test('a follower closes its connections to a hung leader after the election', as
 test('a leadership transfer closes busy connections without losing or duplicating a send', async () => {
   const { cluster, connect, followers, group } = await portScene(SEED + 3)
   const senders = group.nodes.map(async (node, queueId) => {
-    const { begin } = connect(node)
+    const { begin, connection } = connect(node)
     const sent: string[] = []
-    for (;;) {
+    // The close can arrive together with a response. `begin` would then reconnect, and never fail.
+    while (connection.open) {
       const text = `m${sent.length}`
       const response = await begin(sendRequest({ queueId }, text)).catch(() => null)
-      if (response === null) return sent
+      if (response === null) break
       equal(response.code, SUCCESS)
       sent.push(text)
     }
+    return sent
   })
   await cluster.pass(50)
   await group.lead(followers[0])
