@@ -105,7 +105,6 @@ export const identityKeys = {
     type: 'string',
     form: 'endpoint',
     default: '',
-    reloadable: true,
     own: true,
     why: "Apache configures this in the proxy's rmq-proxy.json; an Apogee broker can be a proxy itself.",
     help: 'The host or host:port at which clients reach remotingListenPort. Its routes give this address for every broker. If empty, they give the address at which the connection arrived, which is wrong behind a port mapping or load balancer. A change made with updateBrokerConfig lasts until the process exits.',
