@@ -6,6 +6,7 @@ import { liteQueueOf, popRetryTopicOf, popRetryTopicV2Of } from '@apogee/protoco
 import { type Connection, UNCHECKED_CALLER } from '@apogee/remoting'
 import type { BrokerServices } from './broker-services.ts'
 import { register } from './clients/client-manage.ts'
+import { StartSurvey } from './position/start-survey.ts'
 import { BrokerWorld } from './testing/broker-world.ts'
 import { FakeConnection } from './testing/fake-connection.ts'
 import { largeGroup, largeTopic, writeLargeTables } from './testing/large-tables.ts'
@@ -172,4 +173,16 @@ test('a repeated offset does not cause a save, and log breaks are saved in slice
   logBreaks.onChange()
   await assertShortTurns([world.host], () => world.pass(100))
   equal(JSON.parse(logBreaks.encode()).readers.length, 20_000)
+})
+
+test('a new master surveys fewer topics while clients connect', async (t) => {
+  const site = await Site.start(300)
+  const surveys = t.mock.method(StartSurvey.prototype, 'run').mock
+  const { clock } = site.world.env!
+  clock.isAccepting = () => true
+  await site.world.pass(6000)
+  ok(surveys.callCount() > 0 && surveys.callCount() < 100, `${surveys.callCount()} surveys`)
+  clock.isAccepting = () => false
+  await site.world.pass(1000)
+  equal(surveys.callCount(), 300)
 })

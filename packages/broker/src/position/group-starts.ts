@@ -29,6 +29,8 @@ const REGISTRATION_MS = 50
 const SURVEYS_AT_ONCE = 16
 /** A new master begins the surveys of this many topics in each interval. */
 const START_TOPICS = 100
+/** After a restart or failover, the reconnecting clients come first. */
+const START_TOPICS_WHILE_ACCEPTING = 5
 const START_INTERVAL_MS = 100
 const NOT_STARTED: Moment = { position: Number.POSITIVE_INFINITY, atMs: Number.POSITIVE_INFINITY }
 
@@ -100,7 +102,8 @@ export class GroupStarts {
   private surveyExisting(topics: Iterator<TopicConfig>, count: number, delayMs: number): void {
     this.startTimer?.cancel()
     this.startTimer = this.deps.clock.after(delayMs, () => {
-      const batch = this.due.size < START_TOPICS ? Math.min(count, START_TOPICS) : 0
+      const most = this.deps.clock.isAccepting?.() ? START_TOPICS_WHILE_ACCEPTING : START_TOPICS
+      const batch = this.due.size < START_TOPICS ? Math.min(count, most) : 0
       for (let i = 0; i < batch; i++) {
         const next = topics.next()
         if (next.done !== true) this.addTopic(next.value.topicName, false)
