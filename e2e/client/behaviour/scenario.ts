@@ -1,5 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Consumer, type ReceivedMessage, RocketMQ, type RocketMQOptions } from '@apogee/client'
+import {
+  type Consumer,
+  type Producer,
+  type ProducerOptions,
+  type ReceivedMessage,
+  RocketMQ,
+  type RocketMQOptions,
+} from '@apogee/client'
+import { requestTimeout } from '../../harness/client-program.ts'
 import type { Frame } from '../../harness/frames.ts'
 import { createTopic, type Fields, RawClient, waitForRoute } from '../../harness/raw-client.ts'
 import type { Target } from '../../harness/target.ts'
@@ -15,6 +23,18 @@ export interface Behaviour {
 
 export const WAIT_LIMIT_MS = 60_000
 export const POLLING: UntilOptions = { pollMs: 20, failFast: true }
+
+/** A client with the e2e suites' request timeout, which is the default of 3 s only in the timing run. */
+class ScenarioClient extends RocketMQ {
+  constructor(options: RocketMQOptions) {
+    super({ ...requestTimeout, ...options })
+  }
+
+  override producer(options: ProducerOptions = {}): Promise<Producer> {
+    const timeoutMs = requestTimeout['requestTimeoutMs']
+    return super.producer(typeof timeoutMs === 'number' ? { timeoutMs, ...options } : options)
+  }
+}
 
 /** The resources of one scenario: a topic, a group, and the clients that are closed at its end. */
 export class BehaviourContext {
@@ -41,7 +61,7 @@ export class BehaviourContext {
 
   /** Creates another client, which shares nothing with the first one. */
   client(options: RocketMQOptions = {}): RocketMQ {
-    const mq = new RocketMQ({ nameservers: this.target.namesrvAddr, ...options })
+    const mq = new ScenarioClient({ nameservers: this.target.namesrvAddr, ...options })
     this.opened.push(mq)
     return mq
   }
