@@ -34,7 +34,7 @@ const SLOW = [
   'packages/broker/src/clients/many-clients.test.ts',
   'packages/broker/src/{limits/limits,metrics/series-limits,name-servers/master-admission}.test.ts',
   'packages/broker/src/{pop/leases,pop/promotion,position/position-guard,position/start-matrix}.test.ts',
-  'packages/broker/src/{pull/pull-results,transaction/transaction-limits}.test.ts',
+  'packages/broker/src/{pull/pull-results,send/bursts,transaction/transaction-limits}.test.ts',
   'packages/client/src/{producer/masters,consumer/replication,consumer/slaves}.test.ts',
   'packages/console/src/{console-app,api/restricted-users}.test.ts',
   'packages/ha/src/master-slave/pressure.test.ts',

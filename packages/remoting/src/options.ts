@@ -93,7 +93,7 @@ const connectionLimits: ConnectionLimits = {
   unansweredMax: 200_000,
   sliceMs: 2,
   laneAgeLimitMs: {
-    send: 200,
+    send: 2_000,
     pull: 5_000,
     ack: 3_000,
     heartbeat: 31_000,

@@ -197,6 +197,11 @@ export class MessageStore {
     return this.openParts.log.isBusy(size)
   }
 
+  /** Whether producers must be slowed down, so that `isBusy` does not refuse their next messages. */
+  isNearlyBusy(): boolean {
+    return this.isBusy(this.options.pendingBytesMax / 4)
+  }
+
   /**
    * Like `isBusy`, for the copy of a stored message that can wait. Such copies leave half of pendingBytesMax to producers,
    * whose sends would otherwise be refused when many large messages come due at once.

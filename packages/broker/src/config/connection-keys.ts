@@ -159,11 +159,13 @@ export const connectionKeys = {
   },
   waitTimeMillsInSendQueue: {
     type: 'long',
-    default: 200,
+    default: 2000,
     min: 1,
     unit: 'ms',
     reloadable: true,
-    help: 'Maximum time that a send request can be queued.',
+    apache: 200,
+    why: 'A burst is absorbed by TCP backpressure, and only a send that would soon time out is rejected.',
+    help: 'Maximum time that a send request can be queued. Keep it below the send timeout of the producers, which is 3 s by default.',
   },
   waitTimeMillsInPullQueue: {
     type: 'long',

@@ -103,6 +103,7 @@ class Sender implements SendPath {
     this.caller = caller
     const isAccepted = this.accept(frame, connection, connection)
     this.caller = null
+    if (isAccepted && this.deps.store.isNearlyBusy()) connection.waitForAnswers()
     // Other sends are counted when they are acknowledged.
     if (isAccepted && frame.isOneway) this.count(frame, connection, ResponseCode.SUCCESS)
   }

@@ -80,6 +80,11 @@ export const Pause = {
 /** During these pauses, frames that were read already are not handled either. */
 const PAUSES_HANDLING = Pause.OUTPUT | Pause.UNANSWERED
 
+/** A connection that has waited this long for its unanswered requests is stalled, not merely busy. */
+const STALLED_MS = 1000
+/** The multiple of unansweredPerConnectionMax that a stalled connection may have. */
+const STALLED_LOAD = 1.5
+
 /** Pending output of a connection at which the one that is piped to it is paused. */
 export const PIPE_BYTES: number = 2 * 1024 * 1024
 
@@ -140,6 +145,9 @@ export class Connection extends ConnectionMemory {
   /** See ConnectionChecks. */
   isWatched = false
   closeReason = ''
+  /** When the last `Pause.UNANSWERED` began. */
+  private waitingSinceMs = 0
+  private isStalled = false
   private takenBytes = 0
   private readonly host: ConnectionHost
   private readonly serializeType: SerializeType
@@ -377,10 +385,27 @@ export class Connection extends ConnectionMemory {
   requestParked(): void {
     this.unanswered++
     this.host.unanswered++
-    const { unansweredPerConnectionMax } = this.host.limits
-    if (this.unanswered >= unansweredPerConnectionMax && this.host.pausesPeers) {
-      this.pause(Pause.UNANSWERED)
-    }
+    const limit = this.host.limits.unansweredPerConnectionMax * (this.isStalled ? STALLED_LOAD : 1)
+    if (this.unanswered >= limit) this.waitForAnswers()
+  }
+
+  /** Applies backpressure: further requests wait until a parked one has finished. Does nothing if none is parked. */
+  waitForAnswers(): void {
+    if (this.unanswered === 0 || !this.host.pausesPeers) return
+    if ((this.pauses & Pause.UNANSWERED) !== 0) return
+    this.waitingSinceMs = this.host.clock.monotonicMs()
+    this.pause(Pause.UNANSWERED)
+  }
+
+  /**
+   * Ends the backpressure if the parked requests make no progress, as with a stalled disk. The sends that wait in the socket
+   * then reach their handler, which can refuse them, and no longer block the reads behind them.
+   */
+  resumeIfStalled(nowMs: number): void {
+    if (nowMs - this.waitingSinceMs <= STALLED_MS) return
+    if (this.unanswered >= this.host.limits.unansweredPerConnectionMax * STALLED_LOAD) return
+    this.isStalled = true
+    this.resume(Pause.UNANSWERED)
   }
 
   /** Ends what `requestParked` began. To be called exactly once for each parked request, even if the connection is gone. */
@@ -388,9 +413,9 @@ export class Connection extends ConnectionMemory {
     assert(this.unanswered > 0, 'request finished that was not parked', this.id)
     this.unanswered--
     this.host.unanswered--
-    if ((this.pauses & Pause.UNANSWERED) === 0) return
-    const { unansweredPerConnectionMax } = this.host.limits
-    if (this.unanswered <= unansweredPerConnectionMax * 0.75) this.resume(Pause.UNANSWERED)
+    if (this.unanswered > this.host.limits.unansweredPerConnectionMax * 0.75) return
+    this.isStalled = false
+    this.resume(Pause.UNANSWERED)
   }
 
   pause(reason: number): void {

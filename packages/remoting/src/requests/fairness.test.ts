@@ -16,6 +16,7 @@ import {
 const SEND = RequestCode.SEND_MESSAGE_V2
 const HEARTBEAT = RequestCode.HEART_BEAT
 const KIB = 1024
+const laneAgeLimitMs = { ...noAgeLimits, send: 200 }
 
 test('too many unanswered requests pause a connection; it goes on as they are answered', () => {
   const { send, finish, parked } = parking()
@@ -45,6 +46,7 @@ test('a request that waits behind unanswered requests is refused once it is too 
   const { send, parked, finish } = parking()
   const { net, clock, shed } = serve([send, hotHandler(HEARTBEAT, 'heartbeat', 0)], {
     unansweredPerConnectionMax: 4,
+    laneAgeLimitMs,
   })
   const socket = net.open()
   socket.deliver(Buffer.concat([frames(10), frames(1, HEARTBEAT), frames(3)]))
@@ -133,10 +135,10 @@ test('a flood on one connection delays others by a slice, and is read no faster 
 })
 
 test('under a flood sends are refused by age, while heartbeats on the same connection are served', () => {
-  const { net, clock, shed } = serve([
-    hotHandler(SEND, 'send', 0, () => (clock.nowMs += 5)),
-    hotHandler(HEARTBEAT, 'heartbeat', 0),
-  ])
+  const { net, clock, shed } = serve(
+    [hotHandler(SEND, 'send', 0, () => (clock.nowMs += 5)), hotHandler(HEARTBEAT, 'heartbeat', 0)],
+    { laneAgeLimitMs },
+  )
   const socket = net.open()
   for (let i = 0; i < 5; i++) {
     socket.deliver(Buffer.concat([frames(100), frames(1, HEARTBEAT)]))
@@ -233,7 +235,7 @@ test('single bytes that wait are counted for more than a byte', () => {
 
 test('a connection whose waiting requests were all refused for their age is read again', () => {
   const { send, finish } = parking()
-  const limits = { unansweredPerConnectionMax: 1, inputPauseBytes: KIB }
+  const limits = { unansweredPerConnectionMax: 1, inputPauseBytes: KIB, laneAgeLimitMs }
   const { net, clock } = serve([send], limits)
   const socket = net.open()
   for (let i = 0; i < 20; i++) socket.deliver(frames(1))

@@ -16,6 +16,9 @@ const WAITING_PER_SLICE = 8
 /** The queue is served for this many slices. Then the event loop gets its turn, for other sockets and for the disk. */
 const SLICES_PER_TURN = 4
 
+/** After this time, a request other than a send passes the unanswered requests of its connection. */
+const PASS_MS = 200
+
 /**
  * Takes frames out of connections and hands them to the dispatcher.
  *
@@ -99,7 +102,7 @@ export class Inbound {
 
   /**
    * Refuses requests that have waited too long on a connection that is paused because earlier requests are unanswered.
-   * Their callers get an answer before they time out. Requests other than sends are served after the shortest age limit,
+   * Their callers get an answer before they time out. Requests other than sends are served after PASS_MS,
    * up to twice the limit of unanswered requests, so that sends to a stalled disk do not block reads.
    */
   sweep(connection: Connection, nowMs: number): void {
@@ -109,6 +112,7 @@ export class Inbound {
       (connection.pauses & Pause.OUTPUT) === 0 &&
       this.sweepOne(connection, nowMs)
     ) {}
+    connection.resumeIfStalled(nowMs)
     this.easeInput(connection)
   }
 
@@ -125,7 +129,7 @@ export class Inbound {
     const hasRoom =
       connection.unanswered < 2 * this.host.limits.unansweredPerConnectionMax &&
       (connection.pauses & Pause.TOTAL) === 0
-    const mayPass = hasRoom && ageMs > this.ageLimitMinMs && !this.dispatcher.isSend(frame)
+    const mayPass = hasRoom && ageMs > PASS_MS && !this.dispatcher.isSend(frame)
     if (ageMs <= limitMs && !mayPass) {
       input.held = frame
       return false
