@@ -149,3 +149,20 @@ test('a list of changes that is too long for one request is applied in batches',
     [3200, 3200],
   )
 })
+
+test('creating a group waits for a save that takes longer than the default timeout', async () => {
+  const world = await large(59_020, { topics: 1, groups: 1 })
+  world
+    .machine('10.0.0.1')
+    .disk.faults.failWhen(
+      ({ kind, path }) => kind === 'write' && path.includes('subscriptionGroup'),
+      { stallMs: 8000 },
+      1,
+    )
+  await world.settle(world.admin.groups.create('late'))
+  ok(
+    (await world.settle(world.admin.groups.configs(BROKER_1))).some(
+      (one) => one.groupName === 'late',
+    ),
+  )
+})

@@ -53,6 +53,16 @@ export interface AdminRequest<T extends HeaderTable> {
 }
 
 const DEFAULT_TIMEOUT_MS = 5_000
+/** A broker saves a whole table before it acknowledges these requests, which takes seconds with 100,000 rows. */
+const TABLE_CHANGES: ReadonlySet<number> = new Set([
+  RequestCode.UPDATE_AND_CREATE_TOPIC,
+  RequestCode.UPDATE_AND_CREATE_TOPIC_LIST,
+  RequestCode.DELETE_TOPIC_IN_BROKER,
+  RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
+  RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST,
+  RequestCode.DELETE_SUBSCRIPTIONGROUP,
+])
+const TABLE_CHANGE_TIMEOUT_MS = 30_000
 /** Time for each request of the search for a detour, which delays the error of a broker that is down. */
 const DETOUR_TIMEOUT_MS = 1_000
 /** The limits of a `sparing` transport. A hung NameServer and a hung broker together take less than 3 s. */
@@ -305,8 +315,10 @@ export class AdminTransport {
     return transport
   }
 
-  private limitOf({ timeoutMs }: { readonly timeoutMs?: number }): number {
-    return this.isLimitGiven ? this.timeoutMs : (timeoutMs ?? this.timeoutMs)
+  private limitOf({ code, timeoutMs }: Pick<AdminRequest<never>, 'code' | 'timeoutMs'>): number {
+    if (this.isLimitGiven) return this.timeoutMs
+    if (timeoutMs !== undefined) return timeoutMs
+    return Math.max(this.timeoutMs, TABLE_CHANGES.has(code) ? TABLE_CHANGE_TIMEOUT_MS : 0)
   }
 
   private withSignature(request: ClientRequest): ClientRequest {
