@@ -24,6 +24,11 @@ const HELD_BYTES_MAX = 64 * 1024 * 1024
 const LEADER_SILENT_MS = 1500
 /** A member without a leader for this long stops listening, so that load balancers choose other members. */
 const LEADERLESS_MS = 5000
+/**
+ * Relays that may wait for the leader to accept them. With thousands in its backlog, the leader would spend its time on
+ * those that have already timed out.
+ */
+export const HANDSHAKES_MAX = 128
 const LISTEN_RETRY_MS = 1000
 /** How long a stop waits for clients to close their side. */
 const CLOSE_MS = 1000
@@ -56,6 +61,7 @@ export class ClientPort implements SessionHost {
   private readonly client: RemotingClient
   private readonly sessions = new Set<ClientSession>()
   private readonly scheduled = new Set<ClientSession>()
+  private readonly handshakes = new Set<Connection>()
   private heldBytes = 0
   private isLeaderSilent = false
   private isListening = false
@@ -91,6 +97,7 @@ export class ClientPort implements SessionHost {
     if (leader === this.leader || this.isStopping) return
     this.leader = leader
     this.isLeaderSilent = false
+    this.handshakes.clear()
     this.timer?.cancel()
     if (leader === null) this.awaitLeader()
     else if (!this.isListening) this.listenAgain()
@@ -121,15 +128,25 @@ export class ClientPort implements SessionHost {
     return this.deps.registry.get(code)?.lane === 'pull'
   }
 
+  mayConnect(code: number): boolean {
+    return this.handshakes.size < HANDSHAKES_MAX || this.deps.registry.get(code)?.lane === 'send'
+  }
+
   relay(client: Connection, changed: () => void): Relay | null {
     const { clientOptions, isLeader, own } = this.deps
     if (isLeader()) return null
     const tls =
       clientOptions.tls ?? (client.socket.encrypted ? unverifiedTls(this.deps.tls?.()) : undefined)
     const fields = address(forwardFields(client.remoteAddress), anyReplica(own))
-    return new Relay(client, this.client.dial(this.leader!, tls), {
+    const leader = this.client.dial(this.leader!, tls)
+    this.handshakes.add(leader)
+    leader.onClose(() => this.handshakes.delete(leader))
+    return new Relay(client, leader, {
       handshake: { code: ApogeeRequestCode.RELAY_CONNECTION, fields },
-      changed,
+      changed: () => {
+        this.handshakes.delete(leader)
+        changed()
+      },
       isWrongPeer: (refusal) => isMisdirected(refusal.fields),
     })
   }

@@ -37,6 +37,8 @@ export interface SessionHost {
   /** Whether the connections of this leader must end. */
   isReplaced(leader: string): boolean
   isPoll(code: number): boolean
+  /** False while a connection that holds a request with this code must let earlier ones reach the leader first. */
+  mayConnect(code: number): boolean
   /** Connects to the leader. Returns null when that is this broker. */
   relay(client: Connection, changed: () => void): Relay | null
   /** Takes memory for a held request, or returns it when `bytes` is negative. False: there is none left. */
@@ -156,6 +158,10 @@ export class ClientSession {
       this.detach()
     } else if (this.leader !== leader) this.detach()
     if (this.leader !== null || leader === null || nowMs < this.connectAtMs) return
+    if (!this.host.mayConnect(this.held.at(-1)!.code)) {
+      this.failure = 'too many connections are waiting for the leader'
+      return
+    }
     this.leader = leader
     this.relay = this.host.relay(this.client, () => this.advance())
   }
