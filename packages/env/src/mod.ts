@@ -27,4 +27,5 @@ export type {
 } from './ports.ts'
 export { isHostName, LOOKUP_TIMEOUT_MS } from './resolver.ts'
 export { inSlices, runInSlices, TimeSlices } from './time-slices.ts'
+export { TurnQueue } from './turn-queue.ts'
 export { asPromise, sleep, within } from './waits.ts'

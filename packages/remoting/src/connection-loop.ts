@@ -1,5 +1,5 @@
 import { assert, LimitedLog, type Logger } from '@apogee/base'
-import type { Clock, Env, Socket, Timer } from '@apogee/env'
+import { type Clock, type Env, type Socket, type Timer, TurnQueue } from '@apogee/env'
 import type { Frame, SerializeType } from '@apogee/protocol'
 import { afterReads } from './after-reads.ts'
 import { Connection, type ConnectionHost, Pause } from './connection/connection.ts'
@@ -13,7 +13,6 @@ import type { HandlerRegistry } from './requests/handler.ts'
 import { Inbound } from './requests/inbound.ts'
 import type { UnsupportedCodes } from './requests/unsupported-codes.ts'
 import type { ServerSigner } from './signer.ts'
-import { TurnQueue } from './turn-queue.ts'
 
 /** Part of inFlightBytesMax that the waiting input of all connections together may take. */
 const INPUT_PART = 0.5

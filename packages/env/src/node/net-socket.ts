@@ -4,6 +4,7 @@ import { deliverLent } from '../lent-bytes.ts'
 import type { Socket, SocketEvents } from '../ports.ts'
 import { writeDirectly } from './direct-write.ts'
 import type { LentReads } from './lent-reads.ts'
+import { paceEnd } from './paced-ends.ts'
 import type { ProxyHeader } from './proxy-header.ts'
 import type { TlsReads } from './tls-reads.ts'
 
@@ -182,6 +183,7 @@ export class NodeSocket implements Socket {
     this.stream = stream
     stream.on('data', (bytes) => this.events.data(bytes as Buffer))
     stream.on('drain', () => this.drained())
+    stream.on('end', paceEnd)
     if (this.paused) stream.pause()
     for (const { bytes, sent } of this.held) stream.write(bytes, sent)
     if (this.ended) stream.end()

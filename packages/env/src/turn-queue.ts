@@ -1,5 +1,5 @@
 import { RingQueue } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import type { Clock } from './ports.ts'
 
 /**
  * Spreads tasks over turns. The event loop reports all sockets that are ready at once, which can be thousands when a load
