@@ -11,6 +11,11 @@ const TEXT_SIZE_MAX = 256
 export class InternedText {
   private names: string[] = new Array<string>(SLOTS_MIN).fill('')
   private misses = 0
+  private readonly slotsMax: number
+
+  constructor(slotsMax: number = SLOTS_MAX) {
+    this.slotsMax = slotsMax
+  }
 
   /** Returns the text in [start, end). Fast for ASCII, and names are always ASCII: TopicValidator allows nothing else. */
   at(buffer: Buffer, start: number, end: number): string {
@@ -20,8 +25,8 @@ export class InternedText {
     const known = this.names[slot]!
     if (same(known, buffer, start, end)) return known
     const name = buffer.toString('utf8', start, end)
-    if (end - start <= TEXT_SIZE_MAX) this.names[slot] = name
-    if (this.names.length < SLOTS_MAX && ++this.misses > this.names.length) {
+    if (name.length === end - start && name.length <= TEXT_SIZE_MAX) this.names[slot] = name
+    if (this.names.length < this.slotsMax && ++this.misses > this.names.length) {
       this.names = new Array<string>(this.names.length * 4).fill('')
       this.misses = 0
     }

@@ -1,4 +1,4 @@
-import { type Decoded, Malformed, type Steps } from '@apogee/base'
+import { type Decoded, InternedText, Malformed, type Steps } from '@apogee/base'
 import { unescapeJson } from '../text/json-text.ts'
 import { JsonMap, type JsonValue } from './json-value.ts'
 
@@ -27,6 +27,9 @@ const OPEN = 0x7b
 const CLOSE = 0x7d
 const OPEN_LIST = 0x5b
 const CLOSE_LIST = 0x5d
+
+/** The rows of a table repeat their keys, literals and most numbers. Other text, which may be secret, is not kept. */
+const WORDS = new InternedText(1024)
 
 /**
  * Reads JSON, and the extensions of fastjson 1.x: unquoted keys (`{0:"a"}`, `{name:"b"}`), objects as keys
@@ -249,13 +252,13 @@ export class JsonReader {
   private key(): string {
     if (--this.valuesLeft < 0) return this.fail('JSON_TOO_LARGE') ?? ''
     const byte = this.space()
-    if (byte === QUOTE || byte === APOSTROPHE) return this.string(byte) ?? ''
+    if (byte === QUOTE || byte === APOSTROPHE) return this.string(byte, true) ?? ''
     const word = this.word()
     if (word === '') this.fail('JSON_INVALID')
     return word
   }
 
-  private string(quote: number): string | null {
+  private string(quote: number, isKey = false): string | null {
     const bytes = this.bytes
     const start = this.at + 1
     let escaped = false
@@ -269,7 +272,7 @@ export class JsonReader {
     }
     if (end >= bytes.length) return this.fail('JSON_INVALID')
     this.at = end + 1
-    if (!escaped) return bytes.toString('utf8', start, end)
+    if (!escaped) return isKey ? WORDS.at(bytes, start, end) : bytes.toString('utf8', start, end)
     const text = Buffer.allocUnsafe(end - start)
     const size = unescapeJson(bytes, start, end, text, 0)
     return size < 0 ? this.fail('JSON_INVALID') : text.toString('utf8', 0, size)
@@ -287,7 +290,7 @@ export class JsonReader {
       if (!letter && !digit && !sign) break
       this.at++
     }
-    return bytes.toString('latin1', start, this.at)
+    return WORDS.at(bytes, start, this.at)
   }
 
   private bare(): JsonValue {
