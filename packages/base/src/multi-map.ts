@@ -9,6 +9,10 @@ export class MultiMap<V> {
     return known instanceof Set ? [...known] : [known]
   }
 
+  has(key: string): boolean {
+    return this.entries.has(key)
+  }
+
   add(key: string, value: V): void {
     const known = this.entries.get(key)
     if (known === undefined) this.entries.set(key, value)

@@ -19,6 +19,7 @@ export async function prometheusText(
 ): Promise<Buffer[]> {
   const slices = new TimeSlices(clock)
   const texts = new Map<MetricFamily, { chunks: Buffer[]; rest: string }>()
+  let last: { labels: Labels; text: string } | undefined
   for (const { labels, name, type, value } of samples) {
     const family = FAMILY_OF_SAMPLE.get(name)
     assert(family?.type === type, 'a metric that is missing from the catalog', name)
@@ -28,7 +29,8 @@ export async function prometheusText(
       text = { chunks: [], rest }
       texts.set(family, text)
     }
-    text.rest += `${name}${labelText(labels, added)} ${value}\n`
+    if (labels !== last?.labels) last = { labels, text: labelText(labels, added) }
+    text.rest += `${name}${last.text} ${value}\n`
     if (text.rest.length >= CHUNK_SIZE) {
       text.chunks.push(Buffer.from(text.rest))
       text.rest = ''
@@ -39,13 +41,14 @@ export async function prometheusText(
 }
 
 function labelText(labels: Labels, added: Labels): string {
-  let text = ''
-  for (const name in labels) text += `${text === '' ? '{' : ','}${name}="${escaped(labels[name]!)}"`
+  // Unlike `+=`, `join` gives a flat string, which is quick to copy into several lines.
+  const pairs: string[] = []
+  for (const name in labels) pairs.push(`${name}="${escaped(labels[name]!)}"`)
   for (const name in added) {
     if (Object.hasOwn(labels, name)) continue
-    text += `${text === '' ? '{' : ','}${name}="${escaped(added[name]!)}"`
+    pairs.push(`${name}="${escaped(added[name]!)}"`)
   }
-  return text === '' ? '' : `${text}}`
+  return pairs.length === 0 ? '' : `{${pairs.join(',')}}`
 }
 
 const SPECIAL = /[\\"\n]/

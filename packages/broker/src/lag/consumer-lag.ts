@@ -81,6 +81,12 @@ export interface Reading {
   readonly topic: string
 }
 
+/** What all queues of a reading have in common. It is looked up once, because a list can cover a million queues. */
+interface ReadingState extends Reading {
+  readonly unknown: LagUnknown | null
+  readonly isPulled: boolean
+}
+
 interface Place {
   readonly minOffset: number
   readonly maxOffset: number
@@ -195,11 +201,14 @@ export class ConsumerLag {
   queuesOf(group: string, topic: string): QueueLag[] {
     const { offsets, topics } = this.deps
     const count = topics.select(topic)?.readQueueNums
-    const queueIds =
-      count === undefined
-        ? Array.from(offsets.queryOffsets(group, topic)?.entries() ?? [], ([queueId]) => queueId)
-        : Array.from({ length: count }, (_, queueId) => queueId)
-    return queueIds.map((queueId) => this.queueOf(group, topic, queueId))
+    const reading = this.readingOf(group, topic)
+    if (count === undefined) {
+      const committed = offsets.queryOffsets(group, topic)?.entries() ?? []
+      return committed.map(([queueId]) => this.queueOf(reading, queueId))
+    }
+    const queues: QueueLag[] = []
+    for (let queueId = 0; queueId < count; queueId++) queues.push(this.queueOf(reading, queueId))
+    return queues
   }
 
   /** Returns the store time of the oldest unfinished message of a queue: Infinity when there is none, −1 when not known. */
@@ -258,8 +267,9 @@ export class ConsumerLag {
     { queueId, queueOffset, topic }: { topic: string; queueId: number; queueOffset: number },
   ): { state: MessageState; untilMs: number | null } | null {
     const { clock } = this.deps
-    if (this.unknownOf(group, topic) !== null) return null
-    const { next, popQueue, pulled } = this.placeOf(group, topic, queueId)
+    const reading = this.readingOf(group, topic)
+    if (reading.unknown !== null) return null
+    const { next, popQueue, pulled } = this.placeOf(reading, queueId)
     if (queueOffset >= next && queueOffset < pulled) return { state: 'in-flight', untilMs: null }
     const nowMs = clock.monotonicMs()
     const { state, untilMs } = heldState(popQueue, next, queueOffset, nowMs)
@@ -275,7 +285,11 @@ export class ConsumerLag {
       if (expiry.ttlMsOf(topic) === 0 || !this.exists(group) || !this.isRead(group, topic)) continue
       for (const { committed, lag, queueId } of this.queuesOf(group, topic)) {
         if (lag > 0) await expiry.firstLive(topic, queueId, Math.max(0, committed))
-        const { maxOffset, ready, unknown } = this.queueOf(group, topic, queueId, -1)
+        const { maxOffset, ready, unknown } = this.queueOf(
+          this.readingOf(group, topic),
+          queueId,
+          -1,
+        )
         if (unknown !== null) continue
         const end = expiry.floorOf(topic, queueId)
         stats.group(topic, group).countExpired(queueId, maxOffset - ready, end, clock.monotonicMs())
@@ -286,7 +300,10 @@ export class ConsumerLag {
 
   /** A group gets its first offset in a retry topic only when it reads there. */
   private unreadRetryTopics(group: string, origin: string | null): string[] {
-    const { offsets, retryOwners } = this.deps
+    const { offsets, retryOwners, topics } = this.deps
+    // The common cases need no search for owners.
+    if (origin !== null && !topics.retryNames.byGroup.has(group)) return []
+    if (origin === null && offsets.queryOffsets(group, retryTopicOf(group))) return []
     const hasLag = ({ lag, unknown }: QueueLag): boolean => lag > 0 || unknown === 'loading'
     return retryOwners
       .of(group, origin)
@@ -296,11 +313,17 @@ export class ConsumerLag {
       )
   }
 
-  private queueOf(group: string, topic: string, queueId: number, floor?: number): QueueLag {
+  private readingOf(group: string, topic: string): ReadingState {
+    const unknown = this.unknownOf(group, topic)
+    return { group, topic, unknown, isPulled: this.isPulled(group, topic) }
+  }
+
+  private queueOf(reading: ReadingState, queueId: number, floor?: number): QueueLag {
+    const { group, topic } = reading
+    let { unknown } = reading
     let place = NOWHERE
-    let unknown = this.unknownOf(group, topic)
     try {
-      place = this.placeOf(group, topic, queueId, floor ?? this.deps.expiry.floorOf(topic, queueId))
+      place = this.placeOf(reading, queueId, floor ?? this.deps.expiry.floorOf(topic, queueId))
     } catch {
       // The queue cannot be loaded from disk. The figures of all other queues are still good.
       unknown = 'unreadable'
@@ -337,20 +360,21 @@ export class ConsumerLag {
     if (this.isMaster && pop.ready === null) return 'loading'
     if (!isRetryTopic(topic) && offsets.queryOffsets(group, topic) === undefined) return 'no-offset'
     if (!this.isMaster) return 'not-master'
-    return topic === retryTopicOf(group) && !schedule.knowsRetries ? 'loading' : null
+    return !schedule.knowsRetries && topic === retryTopicOf(group) ? 'loading' : null
   }
 
   /** The messages below `floor` have expired. Throws when the queue cannot be loaded. */
-  private placeOf(group: string, topic: string, queueId: number, floor = -1): Place {
+  private placeOf(reading: ReadingState, queueId: number, floor = -1): Place {
     const { offsets, pop, store } = this.deps
-    const minOffset = store.minOffset(topic, queueId)
+    const { group, topic } = reading
     const maxOffset = store.maxOffset(topic, queueId)
+    const minOffset = maxOffset === 0 ? 0 : store.minOffset(topic, queueId)
     const committed = offsets.queryOffset(group, topic, queueId)
     const popQueue = pop.ready?.inFlight.findQueue(topic, group, queueId)
     // The offset moves only when a check point is stored, but its messages are in flight from its append on.
     const asked = popQueue !== undefined && popQueue.storing > 0 ? popQueue.next : committed
     const next = Math.min(maxOffset, Math.max(minOffset, asked, floor))
-    const isPulled = this.isPulled(group, topic) && !offsets.hasOffsetReset(topic, group, queueId)
+    const isPulled = reading.isPulled && !offsets.hasOffsetReset(topic, group, queueId)
     const pulledTo = isPulled ? offsets.queryPullOffset(group, topic, queueId) : next
     const pulled = Math.min(maxOffset, Math.max(next, pulledTo))
     return { minOffset, maxOffset, committed, next, pulled, popQueue }
@@ -358,9 +382,9 @@ export class ConsumerLag {
 
   /** Whether a consumer can still have the messages of its last pulls. */
   private isPulled(group: string, topic: string): boolean {
+    if (!this.deps.consumers.get(group)?.channels.size) return false
     const counters = this.deps.stats.findGroup(topic, group)
-    const hasMembers = (this.deps.consumers.get(group)?.channels.size ?? 0) > 0
-    return hasMembers && counters !== undefined && counters.pulledMs > counters.poppedMs
+    return counters !== undefined && counters.pulledMs > counters.poppedMs
   }
 
   /** Counts the messages that consumers have sent back, and that are not in the retry topic yet. Queue 0 stands for all. */

@@ -73,6 +73,8 @@ const SYNC_BOUNDS_S = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 
 export class BrokerMetrics {
   private readonly deps: BrokerMetricsDeps
   private readonly common: Labels
+  /** Consecutive samples with the same labels share one object, which is then formatted only once. */
+  private last: { labels: Labels; all: Labels } = { labels: {}, all: {} }
   private readonly lag: LagNumbers
   private readonly limits: SeriesLimits
   private readonly syncs = new LatencyHistogram(SYNC_BOUNDS_S)
@@ -420,7 +422,8 @@ export class BrokerMetrics {
     labels: Labels,
     value: number,
   ): MetricSample {
-    return { name, type, labels: { ...this.common, ...labels }, value }
+    if (labels !== this.last.labels) this.last = { labels, all: { ...this.common, ...labels } }
+    return { name, type, labels: this.last.all, value }
   }
 }
 
