@@ -67,6 +67,11 @@ export class ClientUser {
     return `Of_${this.name}`
   }
 
+  /** The number of acknowledged sends, and the reasons for failed ones. */
+  get summary(): string {
+    return this.traffic.summary()
+  }
+
   async start(): Promise<void> {
     await this.driver.consume(this.topic, `group_${this.name}`)
     this.addSender()

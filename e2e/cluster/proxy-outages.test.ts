@@ -47,7 +47,7 @@ async function startSite(t: TestContext, topology: Omit<ClusterOptions, 'dir'>):
       await catchUp()
       const outages = await Promise.all(users.map((user) => user.outageSoFar(sinceMs)))
       for (const [i, user] of users.entries())
-        t.diagnostic(`${name}, ${user.name}: ${JSON.stringify(outages[i])}`)
+        t.diagnostic(`${name}, ${user.name}: ${JSON.stringify(outages[i])}; ${user.summary}`)
       for (const [i, user] of users.entries())
         assertOutage(`${user.name} (${name})`, outages[i]!, limits)
     },

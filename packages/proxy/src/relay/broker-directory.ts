@@ -76,7 +76,12 @@ export class BrokerDirectory {
    * broker. Clients retry without a pause, so a refusal would use up their attempts.
    */
   isAwaited(replicaSet: ReplicaSet): boolean {
-    return (replicaSet.isRaft || this.byName.size === 1) && replicaSet.downMs < OUTAGE_MS
+    if (replicaSet.downMs >= OUTAGE_MS) return false
+    if (replicaSet.isRaft) return true
+    for (const other of this.byName.values()) {
+      if (other !== replicaSet && other.isMaster && !other.isDown) return false
+    }
+    return true
   }
 
   /** Asks a NameServer for all brokers. Never rejects. */

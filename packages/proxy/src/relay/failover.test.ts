@@ -232,3 +232,16 @@ test('idle clients reconnect ever more slowly to a broker that refuses the proxy
   await world.call(client, sendTo('broker-1'))
   deepEqual(world.membersAt(world.nodes[0]!), ['c1'])
 })
+
+test('a send waits for a slow master while the other master is down', async () => {
+  const world = await new RelayWorld().start(2)
+  const client = world.client()
+  await world.call(client, sendTo('broker-2'))
+  for (const { simHost } of world.nodes) simHost.pause()
+  await world.pass(3000)
+  ok(world.proxy.directory.all.every(({ isDown }) => isDown))
+  const send = client.invoke(PROXY, sendTo('broker-2'), 3000)
+  await world.pass(300)
+  world.nodes[1]!.simHost.resume()
+  equal((await world.settle(send)).code, ResponseCode.SUCCESS)
+})
