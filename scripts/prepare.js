@@ -6,17 +6,28 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { pinnedNode } from '../packages/apogee/bin/pinned-node.js'
 
+const SCRIPT_TIMEOUT_MS = 600_000
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 
 if (isPacked()) {
-  const args = [join(root, 'scripts', 'build.ts'), '--folder-only', 'apogee']
-  const options = { cwd: root, stdio: 'inherit' }
-  const { status, error } = spawnSync(pinnedNode() ?? process.execPath, args, options)
-  if (error !== undefined) throw error
-  process.exitCode = status ?? 1
+  process.exitCode = run('./build.ts', '--folder-only', 'apogee')
 } else if (process.env._PACOTE_NO_PREPARE_ === undefined) {
   // npm sets this variable while it installs the development tools of a git dependency. Nobody starts the sources then.
-  await import('../packages/apogee/bin/warm.js')
+  // A failure here only makes `npm start` slower, so it does not fail the installation.
+  if (run('./start/build.js') !== 0)
+    console.warn('Bundling failed; `npm start` will run the sources.')
+  run('./start/warm.js', 'scripts/start.js')
+  // Other commands and the tests run the sources.
+  run('./start/warm.js', 'packages/apogee/bin/apogee.js')
+}
+
+/** Runs a script of this folder, and returns its exit code. */
+function run(script, ...args) {
+  const words = [join(root, 'scripts', script), ...args]
+  const options = { cwd: root, stdio: 'inherit', timeout: SCRIPT_TIMEOUT_MS }
+  const { status, error } = spawnSync(pinnedNode() ?? process.execPath, words, options)
+  if (error !== undefined) console.error(`${script}: ${error.message}`)
+  return status ?? 1
 }
 
 /**

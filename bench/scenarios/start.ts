@@ -1,7 +1,7 @@
 // Measures a start: the time until the ready line, and until the first message is consumed.
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { RunningProcess } from '../../e2e/harness/processes.ts'
+import { mustRun, RunningProcess } from '../../e2e/harness/processes.ts'
 import { publishedEntry } from '../clients/published-entry.ts'
 import { pause } from '../load/measured-window.ts'
 import { PullConnection } from '../load/pull-connection.ts'
@@ -13,10 +13,11 @@ import { type BenchOptions, ONLY_APOGEE, type Outcome, type Scenario } from './s
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const TOPIC = 'FirstMessage'
+const PREPARE_TIMEOUT_MS = 300_000
 const BOOT_TIMEOUT_MS = 30_000
 const MESSAGE_TIMEOUT_MS = 10_000
 
-/** The two ways that the README describes: from the sources of a checkout, and from the installed package. */
+/** The two ways that the README describes: from a checkout, and from the installed package. */
 async function commands(): Promise<{ shape: string; command: string; args: string[] }[]> {
   const launcher = join(await publishedEntry('apogee'), '../../bin/apogee.js')
   return [
@@ -29,6 +30,13 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   if (!options.candidates.includes('apogee')) {
     return ONLY_APOGEE
   }
+  // This puts the checkout into its state after `npm ci`, so round 0 is a user's first start.
+  await mustRun({
+    command: 'npm',
+    args: ['run', 'prepare'],
+    cwd: ROOT,
+    timeoutMs: PREPARE_TIMEOUT_MS,
+  })
   const ways = await commands()
   for (let round = 0; round < options.rounds; round++) {
     for (const { shape, command, args } of ways) {
@@ -39,7 +47,9 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   }
   const rows = ways.flatMap(({ shape }) => {
     const goal = { unit: 's', better: 'lower' } as const
-    const ready: Goal = { ...goal, measure: `${shape} to ready`, atLeast: 0.5, aim: 0.25 }
+    // npm needs some time of its own.
+    const atLeast = shape === 'npm start' ? 1 : 0.5
+    const ready: Goal = { ...goal, measure: `${shape} to ready`, atLeast, aim: atLeast / 2 }
     const first: Goal = { ...goal, measure: `${shape} to first message`, atLeast: 1, aim: 0.4 }
     return [
       rowOf(ready, samples.median('apogee', shape, 'readySeconds'), 'limit'),

@@ -1,15 +1,14 @@
-// Starts the program once and ends it; `npm ci` calls this. Node keeps the code that it compiles, so that the first
+// Starts the given launcher once and ends it; `npm ci` calls this. Node keeps the code that it compiles, so that the first
 // real start is as fast as later ones. Never fails, because without it only the first start is slower.
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 
 const LIMIT_MS = 15_000
 
 const folder = mkdtempSync(join(tmpdir(), 'apogee-warm-'))
-const launcher = join(dirname(fileURLToPath(import.meta.url)), 'apogee.js')
+const launcher = process.argv[2]
 const ports = ['--port', '0', '--namesrv-port', '0', '--http-port', '0', '--log-format', 'json']
 const args = [launcher, 'start', ...ports, '--store', join(folder, 'store')]
 const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
