@@ -3,6 +3,7 @@ import './candidates/use-built-package.ts'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { endAllProcesses } from '../e2e/harness/processes.ts'
 import { candidateNames } from './candidates/candidate.ts'
 import { CEILING } from './ceilings/experiment.ts'
 import { hotFunctions, printHotFunctions, readProfiles } from './measure/cpu-profile.ts'
@@ -14,9 +15,9 @@ import { batches } from './scenarios/batches.ts'
 import { catchUp } from './scenarios/catch-up.ts'
 import { convert } from './scenarios/convert.ts'
 import { dedup } from './scenarios/dedup.ts'
-import { grpc, grpcIdle } from './scenarios/grpc.ts'
+import { fixedRateScenarios } from './scenarios/fixed-rate.ts'
+import { grpcIdle } from './scenarios/grpc-idle.ts'
 import { grpcTransport } from './scenarios/grpc-transport.ts'
-import { latency } from './scenarios/latency.ts'
 import { memory } from './scenarios/memory.ts'
 import { pop } from './scenarios/pop.ts'
 import { production } from './scenarios/production.ts'
@@ -34,7 +35,6 @@ import type { BenchOptions, Scenario } from './scenarios/scenario.ts'
 import { security } from './scenarios/security.ts'
 import { sendAsync, sendSync } from './scenarios/send.ts'
 import { start } from './scenarios/start.ts'
-import { timers } from './scenarios/timers.ts'
 import { witness } from './scenarios/witness.ts'
 
 const scenarios: readonly Scenario[] = [
@@ -46,15 +46,13 @@ const scenarios: readonly Scenario[] = [
   security,
   dedup,
   proxy,
-  grpc,
   grpcIdle,
   grpcTransport,
-  latency,
+  ...fixedRateScenarios,
   catchUp,
   pop,
   queues,
   scale,
-  timers,
   start,
   restart,
   convert,
@@ -81,15 +79,16 @@ Options:
   --rounds N          rounds of A B A B (5)
   --seconds S         measured time of one candidate in one round (5)
   --turn S            length of a turn, where candidates alternate within a round (1)
-  --warmup S          unmeasured load before a run (2), or before the first turn (15)
-  --jvm-warmup S      load that a JVM gets before the first round; with turns, the limit (40)
-  --shapes LIST       which loads of the send and scale scenarios to measure, such as 1x64,16x4 (all)
+  --warmup S          unmeasured load before a run (2), or one warm-up step with turns or Java clients (15)
+  --jvm-warmup S      load that a JVM gets before the first round; with turns or Java clients, the limit (40)
+  --shapes LIST       which loads of the send, queues and scale scenarios to measure, such as 1x64,16x4 (all)
   --phases LIST       which phases of the scale scenario follow the first connect, such as reconnect,idle (all)
   --ceilings          also measure Apogee without some required work (see bench/README.md)
   --pin               server on core 0, load on core 1 (needs taskset)
   --minutes M         length of the memory scenario (10)
-  --sizes LIST        sizes of the restart and convert scenarios in GB (2,10)
-  --cold              drop the page cache before a catch-up read (needs root)
+  --sizes LIST        sizes of the restart and convert scenarios in GB; catch-up uses the first (2,10)
+  --rate N            messages per second of the Java application; skips the peak (half of the peak)
+  --topics N          topics of 100 queues in the queues scenario (100)
   --folder DIR        where the stores go (.cache/bench)
   --profile           profile Apogee and list its hottest functions (implies --no-write)
   --results DIR       where the results go (.cache/bench-results)
@@ -116,7 +115,8 @@ const { values, positionals } = parseArgs({
     pin: { type: 'boolean', default: false },
     minutes: { type: 'string', default: '10' },
     sizes: { type: 'string', default: '2,10' },
-    cold: { type: 'boolean', default: false },
+    rate: { type: 'string' },
+    topics: { type: 'string', default: '100' },
     folder: { type: 'string', default: join(import.meta.dirname, '..', '.cache', 'bench') },
     profile: { type: 'boolean', default: false },
     write: { type: 'boolean', default: true },
@@ -152,7 +152,8 @@ function benchOptions(): BenchOptions {
     folder: values.folder,
     minutes: positive(values.minutes, 'minutes'),
     sizesGb: values.sizes.split(',').map((size) => positive(size, 'sizes')),
-    cold: values.cold,
+    rate: values.rate === undefined ? null : positive(values.rate, 'rate'),
+    topics: positive(values.topics, 'topics'),
   }
 }
 
@@ -160,6 +161,7 @@ async function runScenario(scenario: Scenario, options: BenchOptions): Promise<v
   const startedAt = new Date().toISOString()
   const folder = join(options.folder, `${scenario.name}-${process.pid}`)
   mkdirSync(folder, { recursive: true })
+  if (options.profileFolder !== null) mkdirSync(options.profileFolder, { recursive: true })
   const samples = new Samples()
   const steal = watchSteal()
   try {
@@ -179,13 +181,17 @@ async function runScenario(scenario: Scenario, options: BenchOptions): Promise<v
         sizesGb: sizesGb.join(','),
       },
       samples: samples.all,
+      failed: [...samples.failed],
       rows: rows.filter((row) => row !== null),
       notes: [...notes, `steal time: ${(steal() * 100).toFixed(1)} % of the wanted CPU time`],
     }
     printResult(result)
+    if (samples.failed.size > 0) process.exitCode = 1
     if (profileFolder !== null) printProfiles(profileFolder)
     else if (values.write) writeResult(result, values.results)
   } finally {
+    // A server that failed to start can still be running.
+    await endAllProcesses()
     rmSync(folder, { recursive: true, force: true })
   }
 }

@@ -16,7 +16,7 @@ export interface CandidateOptions {
   pin: boolean
   /** Folder into which Node writes a CPU profile when Apogee ends; null for no profile. */
   profileFolder: string | null
-  /** Further keys of broker.conf. */
+  /** Further settings for broker.conf, Kafka's server.properties or the NATS stream. */
   conf?: BrokerConf
 }
 
@@ -55,11 +55,11 @@ export class Candidate {
 
   /** Suspends the whole process, so that it takes no CPU time from the candidate that is being measured. */
   suspend(): void {
-    process.kill(this.pid, 'SIGSTOP')
+    if (this.running.running) process.kill(this.pid, 'SIGSTOP')
   }
 
   resume(): void {
-    process.kill(this.pid, 'SIGCONT')
+    if (this.running.running) process.kill(this.pid, 'SIGCONT')
   }
 
   /** Kills the process and waits for its end. */
@@ -69,7 +69,7 @@ export class Candidate {
   }
 
   async stop(): Promise<void> {
-    if (this.running.running) this.resume()
+    this.resume()
     await this.running.stop()
   }
 }

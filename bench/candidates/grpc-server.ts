@@ -36,6 +36,11 @@ export class GrpcServer extends Candidate {
 
   override async stop(): Promise<void> {
     await super.stop()
+    await this.kill()
+  }
+
+  override async kill(): Promise<void> {
+    await super.kill()
     this.namesrv.kill()
     await this.namesrv.exited
   }

@@ -4,14 +4,14 @@ import { join } from 'node:path'
 import { freePorts, mustRun, RunningProcess } from '../../e2e/harness/processes.ts'
 import { writeConf } from '../../e2e/harness/target.ts'
 import { Candidate, type CandidateOptions } from './candidate.ts'
-import { kafkaClassPath } from './peer-builds.ts'
+import { javaClassPath } from './peer-builds.ts'
 import { untilListening } from './until-listening.ts'
 
 const FORMAT_TIMEOUT_MS = 120_000
 /** The heap that Kafka's own start script takes. It is fixed, so that it does not grow during a measurement. */
 const HEAP = ['-Xms1g', '-Xmx1g']
 
-export async function startKafka({ folder, flush }: CandidateOptions): Promise<Candidate> {
+export async function startKafka({ folder, flush, conf }: CandidateOptions): Promise<Candidate> {
   if (flush === 'sync') throw new Error('Kafka is measured only with asynchronous flush')
   const port = await freePorts(2)
   const controller = `127.0.0.1:${port + 1}`
@@ -30,8 +30,9 @@ export async function startKafka({ folder, flush }: CandidateOptions): Promise<C
     'socket.receive.buffer.bytes': -1,
     // The controller must not fence the broker after the process has been suspended.
     'broker.session.timeout.ms': 3_600_000,
+    ...conf,
   })
-  const classPath = ['-cp', await kafkaClassPath()]
+  const classPath = ['-cp', await javaClassPath('kafka')]
   const clusterId = `--cluster-id=${randomBytes(16).toString('base64url')}`
   const format = ['kafka.tools.StorageTool', 'format', clusterId, '--config', file]
   const args = ['-XX:TieredStopAtLevel=1', ...classPath, ...format]

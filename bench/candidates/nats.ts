@@ -24,9 +24,9 @@ interface NatsOptions extends Pick<CandidateOptions, 'folder' | 'flush'> {
   secure: boolean
 }
 
-export async function startNats({ folder, flush }: CandidateOptions): Promise<Candidate> {
+export async function startNats({ folder, flush, conf }: CandidateOptions): Promise<Candidate> {
   const server = await launch(folder, flush, {})
-  await createStream(endpointOf(server, false), 1)
+  await createStream(endpointOf(server, false), 1, conf)
   return server
 }
 
@@ -109,12 +109,17 @@ async function launch(folder: string, flush: FlushMode, settings: object): Promi
 }
 
 /** Repeats the request until it succeeds, because a cluster has to elect a leader first. */
-async function createStream(endpoint: Endpoint, replicas: number): Promise<void> {
+async function createStream(
+  endpoint: Endpoint,
+  replicas: number,
+  settings: object = {},
+): Promise<void> {
   const config = {
     name: NATS_STREAM,
     subjects: [NATS_STREAM],
     storage: 'file',
     num_replicas: replicas,
+    ...settings,
   }
   await until('NATS creates the stream', READY_MS, () =>
     jetStreamRequest(endpoint, `STREAM.CREATE.${NATS_STREAM}`, config).then(() => true),

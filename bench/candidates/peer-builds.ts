@@ -1,13 +1,31 @@
 // Builds NATS, Kafka and the client programs of bench/peers below .cache/peers.
+import { globSync } from 'node:fs'
 import { join } from 'node:path'
-import { buildGo, cached, cacheFolder, compileJava, copyJars } from '../../e2e/harness/builds.ts'
+import {
+  buildGo,
+  cached,
+  cacheFolder,
+  compileJava,
+  copyJars,
+  rocketmqVersions,
+  rootFolder,
+} from '../../e2e/harness/builds.ts'
 import { mustRun } from '../../e2e/harness/processes.ts'
 
 const NATS_VERSION = '2.14.0'
 const INSTALL_TIMEOUT_MS = 600_000
 const SOURCES = join(import.meta.dirname, '..', 'peers')
 const BUILDS = join(cacheFolder, 'peers')
-const KAFKA_POM = join(SOURCES, 'kafka', 'pom.xml')
+
+type Library = 'remoting' | 'grpc' | 'kafka' | 'nats'
+
+/** The Maven project of each client library, and the folder of its jars. The end-to-end tests share the first two. */
+const LIBRARIES: Record<Library, { project: string; folder: string }> = {
+  remoting: { project: 'e2e/java', folder: `peers/${rocketmqVersions.current}` },
+  grpc: { project: 'e2e/grpc/java', folder: 'grpc/java-jars' },
+  kafka: { project: 'bench/peers/kafka', folder: 'peers/kafka' },
+  nats: { project: 'bench/peers/nats', folder: 'peers/nats-java' },
+}
 
 /** Returns the path of the NATS server. */
 export async function natsServer(): Promise<string> {
@@ -26,12 +44,14 @@ export async function natsClient(): Promise<string> {
   return join(await cached(join(BUILDS, 'nats-client'), inputs, build), 'client')
 }
 
-/** Returns the class path of Kafka's broker, its client and the program `KafkaLoad`. */
-export async function kafkaClassPath(): Promise<string> {
-  const jars = join(BUILDS, 'kafka')
-  await cached(jars, [KAFKA_POM], (target) => copyJars(KAFKA_POM, target))
-  const source = join(SOURCES, 'kafka', 'KafkaLoad.java')
-  const classes = join(BUILDS, 'kafka-client')
-  await cached(classes, [KAFKA_POM, source], (target) => compileJava(jars, [source], target))
+/** Returns the class path of a client library and its programs in bench/peers. Kafka's includes the broker. */
+export async function javaClassPath(library: Library): Promise<string> {
+  const { project, folder } = LIBRARIES[library]
+  const pom = join(rootFolder, project, 'pom.xml')
+  const jars = await cached(join(cacheFolder, folder), [pom], (target) => copyJars(pom, target))
+  const names = globSync(`{java,${library}}/*.java`, { cwd: SOURCES })
+  const sources = names.toSorted().map((name) => join(SOURCES, name))
+  const classes = join(BUILDS, `${library}-classes`)
+  await cached(classes, [pom, ...sources], (target) => compileJava(jars, sources, target))
   return `${classes}:${join(jars, '*')}`
 }

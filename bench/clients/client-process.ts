@@ -89,13 +89,13 @@ export class ClientProcess {
 
   /** Suspends the client and its server. */
   suspend(): void {
-    process.kill(this.running.pid, 'SIGSTOP')
+    if (this.running.running) process.kill(this.running.pid, 'SIGSTOP')
     this.server.suspend()
   }
 
   resume(): void {
     this.server.resume()
-    process.kill(this.running.pid, 'SIGCONT')
+    if (this.running.running) process.kill(this.running.pid, 'SIGCONT')
   }
 
   async kill(): Promise<void> {

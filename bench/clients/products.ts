@@ -6,7 +6,7 @@ import { startApogeeNamesrv } from '../../e2e/harness/apogee.ts'
 import { createTopic, waitForRoute } from '../../e2e/harness/raw-client.ts'
 import { createBenchUser } from '../candidates/bench-user.ts'
 import type { Candidate, CandidateOptions } from '../candidates/candidate.ts'
-import { kafkaClassPath, natsClient } from '../candidates/peer-builds.ts'
+import { javaClassPath, natsClient } from '../candidates/peer-builds.ts'
 import { startCandidate } from '../candidates/start-candidate.ts'
 import { type Experiment, withExperiment } from '../ceilings/experiment.ts'
 import { BENCH_PASSWORD, BENCH_USER } from '../load/frames.ts'
@@ -72,7 +72,7 @@ export class Products {
 
   async kafka(): Promise<ClientProcess> {
     const server = await this.server('kafka')
-    const java = ['java', ...KAFKA_CLIENT_HEAP, '-cp', await kafkaClassPath()]
+    const java = ['java', ...KAFKA_CLIENT_HEAP, '-cp', await javaClassPath('kafka')]
     const client = this.client(server, [...java, 'KafkaLoad', server.address, PRODUCT_TOPIC])
     await client.run('create', PRODUCT_QUEUES)
     return client

@@ -1,16 +1,8 @@
-// Sends messages over gRPC, or receives and acknowledges them, as fast as the server answers.
-//   node bench/load/grpc-load.ts --port 8081 --inflight 64 --topic BenchTopic [--receivers 8 --broker broker-a]
+// Sends messages over gRPC as fast as the server answers.
+//   node bench/load/grpc-load.ts --port 8081 --inflight 64 --topic BenchTopic
 // The last line of the output is a JSON object, GrpcReport.
 import { GrpcConnection } from './grpc-connection.ts'
-import {
-  ackRequest,
-  consumerSettings,
-  eachField,
-  patchId,
-  receiveRequest,
-  sendRequest,
-  statusCode,
-} from './grpc-messages.ts'
+import { eachField, patchId, sendRequest, statusCode } from './grpc-messages.ts'
 import { Histogram, type LatencySummary } from './histogram.ts'
 import { MeasuredWindow, pause, type WindowReport } from './measured-window.ts'
 import { type LoadOptions, loadOptions } from './options.ts'
@@ -25,9 +17,6 @@ export interface GrpcReport extends WindowReport {
 
 const SERVICE = '/apache.rocketmq.v2.MessagingService'
 const OK = 20_000
-/** Time until the next call when there was no message. */
-const EMPTY_PAUSE_MS = 10
-const NOT_FOUND = 40_401
 /** The deadline is longer than any run. Apache's proxy fails when a call has none. */
 const HEADERS = {
   'grpc-timeout': '5M',
@@ -50,8 +39,7 @@ class GrpcLoad {
   }
 
   async run(): Promise<GrpcReport> {
-    const { connections, inFlight, port, receivers, seconds, serverPid, warmupSeconds } =
-      this.options
+    const { connections, inFlight, port, seconds, serverPid, warmupSeconds } = this.options
     const open = async (): Promise<GrpcConnection> => {
       const connection = new GrpcConnection(HEADERS)
       await connection.open(port)
@@ -59,10 +47,7 @@ class GrpcLoad {
     }
     const all = await Promise.all(Array.from({ length: connections }, open))
     for (const connection of all) {
-      if (receivers > 0) {
-        this.subscribe(connection)
-        for (let count = 0; count < receivers; count++) this.receive(connection)
-      } else for (let count = 0; count < inFlight; count++) this.send(connection)
+      for (let count = 0; count < inFlight; count++) this.send(connection)
       connection.flush()
     }
     await pause(warmupSeconds)
@@ -87,7 +72,7 @@ class GrpcLoad {
       code = answerCode(bytes)
     }
     const ended = (): void => {
-      this.answered(code, 1, performance.now() - sentMs)
+      this.answered(code, performance.now() - sentMs)
       again()
     }
     const again = (): void => {
@@ -100,74 +85,13 @@ class GrpcLoad {
     again()
   }
 
-  /** Sends the settings of a consumer, and leaves the stream open: without it, Apache's proxy gives no messages. */
-  private subscribe(connection: GrpcConnection): void {
-    const { topic } = this.options
-    const answer = { message: () => {}, ended: () => {} }
-    const settings = consumerSettings(groupOf(topic), topic)
-    connection.call(`${SERVICE}/Telemetry`, [settings], answer, true)
-  }
-
-  private receive(connection: GrpcConnection): void {
-    const { brokerName, topic } = this.options
-    const group = groupOf(topic)
-    const request = receiveRequest(group, topic, brokerName)
-    let entries: [Buffer, Buffer][] = []
-    let sentMs = 0
-    let status = 0
-    const message = (bytes: Buffer): void => {
-      const entry = receiptOf(bytes)
-      if (entry !== null) entries.push(entry)
-      else status ||= answerCode(bytes)
-    }
-    // The SDKs acknowledge each message with a call of its own.
-    const acknowledge = (): void => {
-      let left = entries.length
-      let code = OK
-      const done = (): void => {
-        if (--left > 0) return
-        this.answered(code, entries.length, performance.now() - sentMs)
-        receive()
-      }
-      const answered = (bytes: Buffer): void => {
-        const own = answerCode(bytes)
-        if (own !== OK) code = own
-      }
-      for (const entry of entries) {
-        const ack = ackRequest(group, topic, entry)
-        connection.call(`${SERVICE}/AckMessage`, [ack], { message: answered, ended: done })
-      }
-    }
-    const ended = (): void => {
-      if (entries.length > 0) {
-        acknowledge()
-        return
-      }
-      if (status !== OK && status !== NOT_FOUND) this.answered(status, 0, 0)
-      setTimeout(receive, EMPTY_PAUSE_MS)
-    }
-    const receive = (): void => {
-      if (!this.running) return
-      entries = []
-      status = 0
-      sentMs = performance.now()
-      connection.call(`${SERVICE}/ReceiveMessage`, [request], { message, ended })
-      connection.flush()
-    }
-    receive()
-  }
-
-  private answered(code: number, messages: number, durationMs: number): void {
+  private answered(code: number, durationMs: number): void {
     if (!this.counting) return
     if (code === OK) {
-      this.count += messages
+      this.count++
       this.latency.recordMs(durationMs)
     } else this.failed[code] = (this.failed[code] ?? 0) + 1
   }
-}
-
-function groupOf(topic: string): string {
-  return `${topic}-group`
 }
 
 /** Returns the code of the Status that is the first field of an answer. */
@@ -177,23 +101,6 @@ function answerCode(answer: Buffer): number {
     if (number === 1) code = statusCode(bytes)
   })
   return code
-}
-
-/** Returns the id and the receipt handle of a received message; null when the answer is something else. */
-function receiptOf(answer: Buffer): [Buffer, Buffer] | null {
-  let id: Buffer | null = null
-  let handle: Buffer | null = null
-  eachField(answer, (kind, _, message) => {
-    if (kind !== 2) return
-    eachField(message, (part, __, system) => {
-      if (part !== 3) return
-      eachField(system, (number, ___, bytes) => {
-        if (number === 3) id = Buffer.from(bytes)
-        if (number === 12) handle = Buffer.from(bytes)
-      })
-    })
-  })
-  return id === null || handle === null ? null : [id, handle]
 }
 
 console.log(JSON.stringify(await new GrpcLoad(loadOptions()).run()))

@@ -6,12 +6,10 @@
 import { RawClient } from '../../e2e/harness/raw-client.ts'
 import { Histogram, type LatencySummary } from './histogram.ts'
 import { MeasuredWindow, pause, type WindowReport } from './measured-window.ts'
-import { consumeStream } from './nats-connections.ts'
 import { type LoadOptions, loadOptions } from './options.ts'
 import { Pacer } from './pacer.ts'
 import { PullConnection, RECORD_BODY_AT } from './pull-connection.ts'
-import { isStored, type Sender } from './send-connection.ts'
-import { senders } from './senders.ts'
+import { isStored, type Sender, sendConnections } from './send-connection.ts'
 
 export interface LatencyReport extends WindowReport {
   /** Number of messages sent during the measured time, and how many of them were received. */
@@ -83,9 +81,6 @@ class LatencyLoad {
   }
 
   private async consume(): Promise<{ close(): void }[]> {
-    if (this.options.protocol === 'nats') {
-      return [await consumeStream(this.options, (buffer, at) => this.receivedBody(buffer, at))]
-    }
     const { host, pullPort: port, topic, queues, consumers: count } = this.options
     const client = await RawClient.connect(`${host}:${port}`)
     const ends: { queueId: number; offset: number }[] = []
@@ -118,7 +113,7 @@ class LatencyLoad {
         if (this.running) throw new Error('the server closed a connection of the producer')
       },
     }
-    const connections = senders(this.options, listener, { stampBodies: true })
+    const connections = sendConnections(this.options, listener, { stampBodies: true })
     await Promise.all(connections.map((connection) => connection.open()))
     let turn = 0
     const pacer = new Pacer(rate, (stampMs) => {

@@ -1,6 +1,6 @@
-// The raw producer and the raw consumer of a JetStream stream.
+// The raw producer of a JetStream stream.
 import { ResponseCode } from './frames.ts'
-import { jetStreamRequest, NATS_STREAM, type NatsListener, NatsSocket } from './nats-socket.ts'
+import { NATS_STREAM, type NatsListener, NatsSocket } from './nats-socket.ts'
 import type { LoadOptions } from './options.ts'
 import type { Sender, SendListener } from './send-connection.ts'
 import { sendBody } from './send-templates.ts'
@@ -17,28 +17,24 @@ export class NatsSender implements Sender, NatsListener {
   onAnswers: (count: number) => void = () => {}
   private readonly options: LoadOptions
   private readonly listener: SendListener
-  private readonly stampBodies: boolean
   private readonly socket = new NatsSocket(this)
   /** Complete frames, one for each slot. A slot is used again only after its frame has been acknowledged. */
   private readonly ring: Buffer
   private readonly stamps: Float64Array
   private readonly frameSize: number
-  private readonly bodyAt: number
   private sent = 0
   private answered = 0
   private reported = 0
 
-  constructor(options: LoadOptions, listener: SendListener, stampBodies: boolean) {
+  constructor(options: LoadOptions, listener: SendListener) {
     this.options = options
     this.listener = listener
-    this.stampBodies = stampBodies
     const head = Buffer.from(`PUB ${NATS_STREAM} ${this.socket.inbox} ${options.bodySize}\r\n`)
     const frame = Buffer.concat([head, sendBody(options.bodySize), Buffer.from('\r\n')])
     // The ring is as long as that of SendConnection, so that both split a write equally often.
     this.stamps = new Float64Array(2 * options.inFlight + 2)
     this.ring = Buffer.alloc(frame.length * this.stamps.length, frame)
     this.frameSize = frame.length
-    this.bodyAt = head.length
   }
 
   open(): Promise<void> {
@@ -54,10 +50,7 @@ export class NatsSender implements Sender, NatsListener {
     for (let left = count; left > 0; ) {
       const first = this.sent % stamps.length
       const end = Math.min(first + left, stamps.length)
-      for (let slot = first; slot < end; slot++) {
-        stamps[slot] = stampMs
-        if (this.stampBodies) ring.writeDoubleBE(stampMs, slot * frameSize + this.bodyAt)
-      }
+      stamps.fill(stampMs, first, end)
       this.socket.write(ring.subarray(first * frameSize, end * frameSize))
       this.sent += end - first
       left -= end - first
@@ -81,31 +74,4 @@ export class NatsSender implements Sender, NatsListener {
   closed(error: Error | null): void {
     this.listener.closed(error)
   }
-}
-
-/**
- * Creates a push consumer that gets each new message of the stream after the stream has stored it. The consumer
- * acknowledges nothing, because the raw consumer of the other candidates commits no offsets.
- */
-export async function consumeStream(
-  options: LoadOptions,
-  onBody: (buffer: Buffer, at: number) => void,
-): Promise<NatsSocket> {
-  const socket = new NatsSocket({
-    message: onBody,
-    closed: (error) => {
-      throw error ?? new Error('the server closed the connection of the consumer')
-    },
-  })
-  await socket.open(options)
-  await jetStreamRequest(options, `CONSUMER.CREATE.${NATS_STREAM}`, {
-    stream_name: NATS_STREAM,
-    config: {
-      deliver_subject: socket.inbox,
-      deliver_policy: 'new',
-      ack_policy: 'none',
-      mem_storage: true,
-    },
-  })
-  return socket
 }

@@ -19,13 +19,10 @@ const DEFAULTS = {
   protocol: 'remoting',
   'server-pid': '0',
   consumers: '1',
-  receivers: '0',
   broker: BROKER_NAME as string,
   'name-broker': '0',
   bytes: '0',
   'pull-port': '0',
-  'due-at': '0',
-  'due-over': '0',
   batch: '0',
   user: '',
   keys: '0',
@@ -51,27 +48,18 @@ export interface LoadOptions {
   /** Messages per second over all connections; 0 sends as fast as the server answers. */
   rate: number
   form: HeaderForm
-  /** With `nats`, send-load and latency-load use one JetStream stream in place of topics and queues. */
+  /** With `nats`, a load uses one JetStream stream in place of topics and queues. */
   protocol: 'remoting' | 'nats'
   /** Id of the process whose CPU time and memory are measured; 0 for none. */
   serverPid: number
   consumers: number
-  /** Calls of ReceiveMessage at a time, for grpc-load; 0 sends. */
-  receivers: number
-  /** Name of the broker to receive from. */
   brokerName: string
-  /** Whether sends name that broker, as a proxy requires. */
+  /** Whether sends name the broker, as a proxy requires. */
   namesBroker: boolean
   /** Stops after this many bytes instead of after `seconds`; 0 stops by time. */
   bytes: number
   /** The port to pull from, for example that of a slave; 0 pulls from the port that gets the sends. */
   pullPort: number
-  /**
-   * Messages with a time of delivery: spread over `dueOverMs` from this time on, ms since 1970. 0 sends messages without
-   * one.
-   */
-  dueAtMs: number
-  dueOverMs: number
   /** Whether one request acknowledges several messages. */
   batch: boolean
   /** The user as which sends are signed, with BENCH_PASSWORD; empty for unsigned sends. It needs `keys`. */
@@ -119,13 +107,10 @@ export function loadOptions(): LoadOptions {
     protocol: values.protocol,
     serverPid: number('server-pid'),
     consumers: number('consumers'),
-    receivers: number('receivers'),
     brokerName: values.broker,
     namesBroker: number('name-broker') > 0,
     bytes: number('bytes'),
     pullPort: number('pull-port') || number('port'),
-    dueAtMs: number('due-at'),
-    dueOverMs: number('due-over'),
     batch: number('batch') > 0,
     user: values.user,
     keys: number('keys'),

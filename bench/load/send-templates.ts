@@ -9,8 +9,6 @@ interface TemplateOptions {
   bodySize: number
   form: HeaderForm
   /** See LoadOptions. */
-  dueAtMs?: number
-  dueOverMs?: number
   user?: string
   keys?: number
   brokerName?: string
@@ -33,14 +31,10 @@ export interface SendTemplate {
 }
 
 const KEY_MARK = 'KKKKKKKK'
-/** How many different times of delivery there are. */
-const DUE_TIMES = 1000
-/** Adjacent messages get times that lie far apart: this number and DUE_TIMES have no common factor. */
-const DUE_STEP = 387
 const HEX = Buffer.from('0123456789ABCDEF')
 
 /** Returns the name of a topic. A single topic has the name `prefix`; several topics get a number after it. */
-export function topicName(prefix: string, topics: number, index: number): string {
+function topicName(prefix: string, topics: number, index: number): string {
   return topics === 1 ? prefix : `${prefix}_${index}`
 }
 
@@ -49,22 +43,12 @@ export function sendBody(size: number): Buffer {
 }
 
 export function sendTemplates(options: TemplateOptions): SendTemplate[] {
-  const { dueAtMs = 0, dueOverMs = 0, keys = 0 } = options
-  if (keys > 0)
-    return Array.from({ length: keys }, (_, key) => templatesWith(options, '', key)).flat()
-  if (dueAtMs === 0) return templatesWith(options, '')
-  return Array.from({ length: DUE_TIMES }, (_, index) => {
-    const share = ((index * DUE_STEP) % DUE_TIMES) / DUE_TIMES
-    const deliverMs = Math.round(dueAtMs + share * dueOverMs)
-    return templatesWith(options, `TIMER_DELIVER_MS\u0001${deliverMs}\u0002`)
-  }).flat()
+  const { keys = 0 } = options
+  if (keys === 0) return templatesWith(options)
+  return Array.from({ length: keys }, (_, key) => templatesWith(options, key)).flat()
 }
 
-function templatesWith(
-  options: TemplateOptions,
-  properties: string,
-  ownKey?: number,
-): SendTemplate[] {
+function templatesWith(options: TemplateOptions, ownKey?: number): SendTemplate[] {
   const { bodySize, brokerName = '', user = '' } = options
   const templates: SendTemplate[] = []
   for (let topic = 0; topic < options.topics; topic++) {
@@ -74,7 +58,7 @@ function templatesWith(
         ownKey === undefined
           ? KEY_MARK
           : String(ownKey * options.queues + queue).padStart(KEY_MARK.length, '0')
-      const plain = sendFields(name, queue, options.queues, key, properties)
+      const plain = sendFields(name, queue, options.queues, key)
       if (options.isBatch === true) plain['m'] = 'true'
       if (options.namesBroker === true) plain['n'] = brokerName
       const fields = user === '' ? plain : signFields(plain, sendBody(bodySize), user)
@@ -96,7 +80,6 @@ function sendFields(
   queueId: number,
   queues: number,
   key: string,
-  properties: string,
 ): Record<string, string> {
   const bornTimestamp = String(Date.now())
   const uniqKey = `7F0000010B0C0D0E0F0A0B0C${key}`
@@ -109,7 +92,7 @@ function sendFields(
     f: '0',
     g: bornTimestamp,
     h: '0',
-    i: `WAIT\u0001true\u0002TAGS\u0001TagA\u0002UNIQ_KEY\u0001${uniqKey}\u0002${properties}`,
+    i: `WAIT\u0001true\u0002TAGS\u0001TagA\u0002UNIQ_KEY\u0001${uniqKey}\u0002`,
     j: '0',
     k: 'false',
     m: 'false',

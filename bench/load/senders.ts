@@ -3,14 +3,7 @@ import type { LoadOptions } from './options.ts'
 import { type Sender, type SendListener, sendConnections } from './send-connection.ts'
 
 /** Returns the connections of a producer in the protocol of the options, not opened yet. */
-export function senders(
-  options: LoadOptions,
-  listener: SendListener,
-  { stampBodies = false }: { stampBodies?: boolean } = {},
-): Sender[] {
-  if (options.protocol === 'remoting') return sendConnections(options, listener, { stampBodies })
-  return Array.from(
-    { length: options.connections },
-    () => new NatsSender(options, listener, stampBodies),
-  )
+export function senders(options: LoadOptions, listener: SendListener): Sender[] {
+  if (options.protocol === 'remoting') return sendConnections(options, listener)
+  return Array.from({ length: options.connections }, () => new NatsSender(options, listener))
 }

@@ -44,7 +44,8 @@ export function machineFacts(storeFolder: string): Machine {
     disk: diskOf(storeFolder),
     commit: said('git', ['rev-parse', '--short', 'HEAD']) ?? 'unknown',
     dirty:
-      (said('git', ['status', '--porcelain', 'packages', 'bench', ':!bench/results']) ?? '') !== '',
+      (said('git', ['status', '--porcelain', 'packages', 'bench', ':!bench/results', ':!*.md']) ??
+        '') !== '',
   }
 }
 

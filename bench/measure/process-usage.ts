@@ -23,6 +23,12 @@ export function peakMemoryMiB(pid: number): number {
   return Math.round(Number(/^VmHWM:\s+(\d+) kB/m.exec(status)?.[1]) / 1024)
 }
 
+/** Returns how much the process has read from disk, excluding reads from the page cache. */
+export function diskReadMiB(pid: number): number {
+  const io = readFileSync(`/proc/${pid}/io`, 'utf8')
+  return Number(/^read_bytes: (\d+)/m.exec(io)?.[1]) / 2 ** 20
+}
+
 /** Returns the CPU time of a JVM's compiler threads; 0 for other programs. */
 export function jvmCompilerSeconds(pid: number): number {
   let seconds = 0

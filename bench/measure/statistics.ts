@@ -13,3 +13,7 @@ export function median(values: readonly number[]): number {
 export function spread(values: readonly number[]): number {
   return Math.max(...values) / Math.min(...values)
 }
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}

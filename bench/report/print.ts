@@ -1,7 +1,10 @@
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { median, spread } from '../measure/statistics.ts'
+import { median, spread, sum } from '../measure/statistics.ts'
 import type { Row, Sample, ScenarioResult } from './result.ts'
+
+/** These values are added up, because a median would hide the losses of a single round. */
+const COUNTS = new Set(['failed', 'missing', 'duplicates'])
 
 function number(value: number): string {
   if (Math.abs(value) >= 100) return Math.round(value).toLocaleString('en')
@@ -48,8 +51,9 @@ function sampleLines(samples: readonly Sample[]): string[][] {
   }
   return [...groups.values()].map(({ numbers, key }) => [
     ...key,
-    number(median(numbers)),
-    number(spread(numbers)),
+    ...(COUNTS.has(key[2]!)
+      ? [`total ${sum(numbers)}`, '']
+      : [number(median(numbers)), number(spread(numbers))]),
     String(numbers.length),
   ])
 }
@@ -68,6 +72,7 @@ export function printResult(result: ScenarioResult): void {
     )
   }
   for (const note of result.notes) console.log(`  note: ${note}`)
+  for (const name of result.failed ?? []) console.log(`  FAILED: ${name}`)
 }
 
 /** Writes the result to `<folder>/<scenario>.json` atomically, and prints the path. */

@@ -41,3 +41,13 @@ test('the median of a sample is taken over its rounds alone', () => {
   equal(samples.median('apogee', '1x1', 'perSecond'), null)
   equal(samples.median('apogee', '1x64', 'other'), null)
 })
+
+test('an attempt replaces the samples of its candidate, and its failure keeps all others', async (t) => {
+  t.mock.method(console, 'error', () => {})
+  const samples = new Samples()
+  for (const name of ['a', 'b']) samples.add(name, 'fixed', 0, { rate: 1 })
+  await samples.attempt('b', () => Promise.reject(new Error('no server')))
+  equal(samples.median('a', 'fixed', 'rate'), 1)
+  equal(samples.median('b', 'fixed', 'rate'), null)
+  deepEqual([...samples.failed], ['b'])
+})

@@ -29,10 +29,12 @@ export interface ScenarioResult {
   scenario: string
   startedAt: string
   machine: Machine
-  options: Readonly<Record<string, string | number | boolean>>
+  options: Readonly<Record<string, string | number | boolean | null>>
   samples: readonly Sample[]
   rows: readonly Row[]
   notes: readonly string[]
+  /** The candidates whose measurement ended with an error. */
+  failed?: readonly string[]
 }
 
 export interface Goal {
@@ -45,7 +47,20 @@ export interface Goal {
 
 /** Collects the samples of one scenario. */
 export class Samples {
-  readonly all: Sample[] = []
+  readonly failed: Set<string> = new Set()
+  all: Sample[] = []
+
+  /** Measures one candidate, replacing its earlier samples. Records a failure, so that the other candidates still run. */
+  async attempt(candidate: string, measure: () => Promise<void>): Promise<void> {
+    this.all = this.all.filter((sample) => sample.candidate !== candidate)
+    this.failed.delete(candidate)
+    await measure().catch((error: unknown) => this.fail(candidate, error))
+  }
+
+  fail(candidate: string, error: unknown): void {
+    console.error(`${candidate} failed:`, error)
+    this.failed.add(candidate)
+  }
 
   add(candidate: string, shape: string, round: number, values: Record<string, number>): void {
     this.all.push({ candidate, shape, round, values })

@@ -11,7 +11,7 @@ const MESSAGES_PER_SECOND = 400_000
 const MESSAGES_MAX = 2_000_000
 /** The messages before the measured part, as a share of that part. They cover the start of the consumer. */
 const SKIPPED_SHARE = 0.2
-const LIMITS = { kafka: { atLeast: 0.8, aim: 1.2 }, nats: { atLeast: 1.5, aim: 3 } } as const
+const LIMITS = { kafka: { atLeast: 0.6, aim: 1 }, nats: { atLeast: 1.5, aim: 3 } } as const
 
 async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   const count = Math.min(Math.ceil(options.seconds * MESSAGES_PER_SECOND), MESSAGES_MAX)
@@ -26,18 +26,30 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
   try {
     for (const [name, start] of Object.entries(starts)) {
       if (!options.candidates.some((one) => one === name)) continue
-      const client = await start()
-      await fill(client, skipped + count, options)
-      const untilMs = performance.now() + (name === 'kafka' ? options.jvmWarmupSeconds * 1000 : 0)
-      for (let read = 0; read === 0 || performance.now() < untilMs; read++) {
-        await client.run('consume', `warm_${read}`, skipped, count)
-      }
-      client.suspend()
-      clients.push(client)
+      await samples.attempt(name, async () => {
+        const client = await start()
+        await fill(client, skipped + count, options)
+        const untilMs = performance.now() + (name === 'kafka' ? options.jvmWarmupSeconds * 1000 : 0)
+        for (let read = 0; read === 0 || performance.now() < untilMs; read++) {
+          await client.run('consume', `warm_${read}`, skipped, count)
+        }
+        client.suspend()
+        clients.push(client)
+      })
     }
     const consume = async (client: ClientProcess, round: number): Promise<void> => {
-      const values = await client.run('consume', `round_${round}`, skipped, count)
-      samples.add(client.server.name, SHAPE, round, values)
+      const { name } = client.server
+      if (samples.failed.has(name)) return
+      try {
+        samples.add(
+          name,
+          SHAPE,
+          round,
+          await client.run('consume', `round_${round}`, skipped, count),
+        )
+      } catch (error) {
+        samples.fail(name, error)
+      }
     }
     await interleave(clients, options.rounds, consume, 0)
   } finally {

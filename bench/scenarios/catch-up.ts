@@ -1,63 +1,71 @@
-// Reads 1 GB that a consumer is behind, first without and then with sends at the same time.
-import { spawnSync } from 'node:child_process'
-import { createTopics } from '../../e2e/harness/raw-client.ts'
-import type { CatchUpReport } from '../load/catch-up-load.ts'
-import { rowOf, type Samples } from '../report/result.ts'
-import {
-  type BenchOptions,
-  interleave,
-  type Outcome,
-  runLoad,
-  type Scenario,
-  startAll,
-  stopAll,
-  warmUp,
-} from './scenario.ts'
+// Measures the send latency of a Java application while another consumer group reads a backlog from disk.
+import { join } from 'node:path'
+import { until } from '../../e2e/harness/until.ts'
+import { JavaLoad } from '../applications/java-load.ts'
+import { lossRow, ONE_TOPIC, type Trial, withTrial } from '../applications/trial.ts'
+import { evictFromPageCache } from '../measure/page-cache.ts'
+import { diskReadMiB } from '../measure/process-usage.ts'
+import { type Goal, rowOf, type Samples } from '../report/result.ts'
+import { type BenchOptions, ONLY_APOGEE, type Outcome, runLoad, type Scenario } from './scenario.ts'
 
-const QUEUES = 8
-const BYTES = 1e9
-const SHAPE = '1 GB behind'
+const TOPIC = 'Backlog'
+const BACKLOG = { ...ONE_TOPIC, topics: [TOPIC] }
+const BODY_BYTES = 1024
+const READ_TIMEOUT_MS = 300_000
 
-async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
-  const candidates = await startAll(['apogee', 'apache'], options, 'async')
-  try {
-    const load = { queues: QUEUES, connections: 1, inflight: 64 }
-    for (const candidate of candidates) await warmUp(candidate, options, load)
-    await interleave(candidates, options.rounds, async (candidate, round) => {
-      const topic = `CatchUp${round}`
-      await createTopics(candidate.address, [topic], QUEUES)
-      if (options.cold) spawnSync('sh', ['-c', 'sync; echo 3 > /proc/sys/vm/drop_caches'])
-      const { seconds, warmupSeconds: warmup } = options
-      const args = { ...load, topic, bytes: BYTES, seconds, warmup }
-      const report = await runLoad<CatchUpReport>('catch-up-load', candidate, args, options)
-      samples.add(candidate.name, SHAPE, round, {
-        readAloneMiBs: report.readAloneMiBs,
-        readWithSendsMiBs: report.readWithSendsMiBs,
-        sendsAlone: report.sendsAlonePerSecond,
-        sendsWithRead: report.sendsWithReadPerSecond,
-        sendsKept: report.sendsWithReadPerSecond / report.sendsAlonePerSecond,
-      })
-    })
-  } finally {
-    await stopAll(candidates)
-  }
-  const read = (name: string): number | null => samples.median(name, SHAPE, 'readAloneMiBs')
-  const speed = { measure: 'catch-up read of 1 GB, against apache', unit: 'MiB/s' }
-  const kept = { measure: 'sends kept during a catch-up read, of sends alone', unit: '' }
-  const notes = [
-    'sends are not paced: 64 in flight on one connection, as fast as they are answered',
-  ]
-  return {
-    rows: [
-      rowOf({ ...speed, atLeast: 2, aim: 4, better: 'higher' }, read('apogee'), read('apache')),
-      rowOf(
-        { ...kept, atLeast: 0.7, aim: 0.85, better: 'higher' },
-        samples.median('apogee', SHAPE, 'sendsKept'),
-        'limit',
-      ),
-    ],
-    notes,
+async function startReading(reader: JavaLoad, group: string, count: number): Promise<void> {
+  await reader.open({ ...BACKLOG, group })
+  const hasRead = async (): Promise<boolean> => (await reader.received()) >= count
+  await until(`${group} reads ${count} messages`, READ_TIMEOUT_MS, hasRead, { failFast: true })
+}
+
+async function measure(trial: Trial, samples: Samples, notes: string[]): Promise<void> {
+  const { deployment, name, options } = trial
+  const broker = deployment.brokers[0]!
+  const bytes = options.sizesGb[0]! * 1e9
+  const count = bytes / BODY_BYTES
+  await deployment.create?.(BACKLOG)
+  const fill = { topic: TOPIC, queues: BACKLOG.queues, size: BODY_BYTES, bytes, warmup: 0 }
+  await runLoad('send-load', broker, fill, options)
+  // The reader has its own JVM, so that its garbage collections do not pause the producer.
+  await using reader = await JavaLoad.start(deployment.driver, deployment.address, options)
+  await startReading(reader, 'warm_up', count / 2)
+  await reader.close()
+  const peak = await trial.warmUp(options.rate ?? 'peak', samples)
+  const rate = options.rate ?? Math.ceil(peak / 2)
+  await trial.settle(rate, samples)
+  for (let round = 0; round < options.rounds; round++) {
+    evictFromPageCache(join(options.folder, 'store'))
+    samples.add(name, 'alone', round, { rate, ...(await trial.measure(rate, options.seconds)) })
+    await startReading(reader, `reader_${round}`, 1)
+    const before = { read: await reader.received(), diskMiB: diskReadMiB(broker.pid) }
+    const startedMs = performance.now()
+    const figures = await trial.measure(rate, options.seconds)
+    const read = await reader.received()
+    const readPerSecond = ((read - before.read) * 1000) / (performance.now() - startedMs)
+    const diskMiB = diskReadMiB(broker.pid) - before.diskMiB
+    samples.add(name, 'with reader', round, { rate, ...figures, readPerSecond, diskMiB })
+    if (read >= count) notes.push(`the backlog ended during round ${round}; increase --sizes`)
+    await reader.close()
   }
 }
 
-export const catchUp: Scenario = { name: 'catch-up', summary: 'a consumer 1 GB behind', run }
+async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
+  if (!options.candidates.includes('apogee')) return ONLY_APOGEE
+  const notes: string[] = []
+  const setup = { driver: 'RemotingDriver' } as const
+  await samples.attempt('apogee', () =>
+    withTrial('apogee', setup, options, (trial) => measure(trial, samples, notes)),
+  )
+  const title = 'Java, send p99 while a backlog is read from disk, against without'
+  const goal: Goal = { measure: title, unit: 'ms', atLeast: 2, aim: 1.2, better: 'lower' }
+  const p99 = (shape: string): number | null => samples.median('apogee', shape, 'sendP99Ms')
+  const rows = [rowOf(goal, p99('with reader'), p99('alone')), lossRow('catch-up', samples)]
+  return { rows, notes }
+}
+
+export const catchUp: Scenario = {
+  name: 'catch-up',
+  summary: 'Java: send latency while another group reads a backlog from disk',
+  run,
+}

@@ -38,10 +38,12 @@ export interface BenchOptions {
   folder: string
   /** Length of the memory scenario. */
   minutes: number
-  /** Sizes of the restart and convert scenarios in GB. */
+  /** Sizes of the restart, convert and catch-up scenarios in GB. */
   sizesGb: readonly number[]
-  /** Drops the page cache before reads. Works only for root. */
-  cold: boolean
+  /** Messages per second of the Java application; null for half of the measured peak. */
+  rate: number | null
+  /** Number of topics in the queues scenario. */
+  topics: number
 }
 
 export interface Outcome {
@@ -58,13 +60,7 @@ export interface Scenario {
   run(options: BenchOptions, samples: Samples): Promise<Outcome>
 }
 
-type LoadProgram =
-  | 'send-load'
-  | 'turn-load'
-  | 'latency-load'
-  | 'catch-up-load'
-  | 'pop-load'
-  | 'grpc-load'
+type LoadProgram = 'send-load' | 'turn-load' | 'latency-load' | 'pop-load' | 'grpc-load'
 export type LoadArguments = Partial<Record<LoadOptionName, string | number>>
 
 /** The server that gets a load. Its name selects the protocol. */

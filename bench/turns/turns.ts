@@ -37,7 +37,7 @@ export type TurnOptions = Pick<
 }
 
 /** A JVM is warm when its compilers use less than this share of a core. */
-const WARM_COMPILER_CORES = 0.04
+export const WARM_COMPILER_CORES = 0.04
 /** A turn may write this much faster than the warm-up did. */
 const WRITE_RATE_MARGIN = 2
 
