@@ -2,10 +2,14 @@
 // stays down: on Apogee with and without a stable address, and on Apache's DLedger.
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startDefaultClient } from '../../e2e/cluster/client-drivers.ts'
+import type { ClientDriver } from '../../e2e/cluster/client-drivers.ts'
 import { ClientUser, type Outage } from '../../e2e/cluster/client-user.ts'
 import { LoadBalancer } from '../../e2e/cluster/load-balancer.ts'
+import { rocketmqVersions } from '../../e2e/harness/builds.ts'
+import type { ClientProgram } from '../../e2e/harness/client-program.ts'
+import { startJavaClient } from '../../e2e/harness/java-client.ts'
 import { createTopic, waitForRoute } from '../../e2e/harness/raw-client.ts'
+import { requireSendOk } from '../../e2e/harness/traffic.ts'
 import { ReplicaSet } from '../candidates/pair.ts'
 import { type Row, rowOf, type Samples } from '../report/result.ts'
 import type { BenchOptions, Outcome, Scenario } from './scenario.ts'
@@ -18,6 +22,7 @@ const SETUPS = [
 const FAULTS = ['killed', 'hung'] as const
 /** Java refreshes its routes at this interval, counted from its start. */
 const ROUTE_REFRESH_MS = 30_000
+const RECEIVE_WAIT_MS = 2000
 
 type Setup = (typeof SETUPS)[number]
 
@@ -29,7 +34,26 @@ interface Trial {
   users: ClientUser[]
 }
 
-/** Starts a new group, and the processes of its clients. */
+/** Returns a client with its own instance name, and therefore its own connections and route timer, in a shared JVM. */
+function clientIn(program: ClientProgram, name: string): ClientDriver {
+  const own = { defaults: true, name, instance: name, producerGroup: name }
+  return {
+    consume: async (topic, group) => {
+      await program.run('start-consumer', { ...own, group, topic })
+    },
+    send: async (topic, prefix) => {
+      const { sent } = await program.run('send', { ...own, topic, count: 1, prefix })
+      return requireSendOk(sent[0])
+    },
+    received: async (expected) => {
+      const wanted = { name, expected, timeoutMs: RECEIVE_WAIT_MS, settleMs: 0 }
+      return (await program.run('await-consumer', wanted)).received
+    },
+    kill: () => program.kill(),
+  }
+}
+
+/** Starts a new group, and the JVM of its clients. */
 async function prepare(
   setup: Setup,
   fault: Trial['fault'],
@@ -45,10 +69,12 @@ async function prepare(
   const group = await ReplicaSet.start(setup.product, { ...shape, ...common, memberConfs })
   cleanup.defer(() => group.end())
   const leader = await group.leader()
+  const java = { version: rocketmqVersions.current, namesrvAddr: group.namesrvAddr, dir: folder }
+  const program = await startJavaClient(java)
   const users: ClientUser[] = []
   for (let round = 0; round < options.rounds; round++) {
     const name = `java${round}`
-    const driver = await startDefaultClient('java5', group.namesrvAddr, join(folder, name))
+    const driver = clientIn(program, name)
     const user = cleanup.adopt(new ClientUser(name, driver), (one) => one.kill())
     users.push(user)
     // DLedger copies topics to its followers only periodically, so each member gets the topic directly.
@@ -57,6 +83,8 @@ async function prepare(
     }
     await waitForRoute(group.namesrvAddr, user.topic, 2 * ROUTE_REFRESH_MS)
   }
+  // Class loading would otherwise delay the route timer of the first client.
+  await program.run('send', { topic: 'LeaderProbe', count: 1, prefix: 'warm' })
   return { fault, group, balancer, users }
 }
 
@@ -66,12 +94,15 @@ async function fail({ fault, group, balancer, users }: Trial): Promise<Outage[]>
   // The outage depends on the time until the next route refresh, so the starts of the clients divide that interval evenly.
   const stepMs = ROUTE_REFRESH_MS / users.length
   const warmUp = async (): Promise<void> => {
+    const startedMs = performance.now()
     const starts = users.map(async (user, index) => {
       await sleep(index * stepMs)
       await user.start()
-      await Promise.all([sleep(stepMs / 2), user.catchUp()])
+      await user.catchUp()
     })
     await Promise.all(starts)
+    // The fault comes halfway between the refreshes of two clients.
+    await sleep(stepMs - ((performance.now() - startedMs + stepMs / 2) % stepMs))
   }
   await (balancer?.through(group.masters.indexOf(leader), warmUp) ?? warmUp())
   if ((await group.leader()) !== leader) throw new Error('the leader changed before the fault')
@@ -105,10 +136,13 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
     // Trials mostly wait, but an idle DLedger group needs too much CPU time to run beside another.
     for (const faults of setup.product === 'apache' ? FAULTS.map((one) => [one]) : [FAULTS]) {
       // On a busy machine, a client with its default timeouts can fail to start.
-      await measure(setup, faults, options, samples).catch((error: unknown) => {
-        notes.push(`${setup.label} was repeated after ${String(error)}`)
-        return measure(setup, faults, options, samples)
-      })
+      await measure(setup, faults, options, samples)
+        .catch((error: unknown) => {
+          console.warn(`${setup.label}: ${String(error)}`)
+          notes.push(`${setup.label} was repeated after an error`)
+          return measure(setup, faults, options, samples)
+        })
+        .catch((error: unknown) => samples.fail(setup.label, error))
     }
   }
   const row = (
