@@ -1,15 +1,15 @@
 // `npm run bench:publish` measures every published scenario on the current commit, and generates the published figures.
-//   SCENARIO ...  measures these again, even if this commit already has results for them
+//   SCENARIO ...  measures only these, and keeps the results of the others
 //   --pages       only generates the figures from bench/results
-//   --check       only verifies that bench/results is one run, and that the figures match it
+//   --check       only verifies that the figures match bench/results
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual, parseArgs } from 'node:util'
 import { freeGiB, machineFacts } from './measure/machine.ts'
-import { outdatedPages } from './publishing/pages.ts'
+import { outdatedPages, PAGE_PATHS } from './publishing/pages.ts'
 import { argumentsOf, PUBLISHED } from './publishing/plan.ts'
-import { problemsOf, readResults } from './publishing/results.ts'
+import { hasResult, problemsOf, readResults } from './publishing/results.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const RESULTS = join(ROOT, 'bench', 'results')
@@ -24,11 +24,12 @@ function fail(...lines: readonly string[]): never {
   process.exit(1)
 }
 
-/** Returns the current commit. Exits if the working tree differs from it. */
+/** Returns the current commit. Exits if the working tree differs from it in more than this command's output. */
 function cleanCommit(): string {
   const git = (...args: string[]): string =>
     execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).trimEnd()
-  const changes = git('status', '--porcelain')
+  const excluded = ['bench/results', ...PAGE_PATHS].map((path) => `:!${path}`)
+  const changes = git('status', '--porcelain', '--', ...excluded)
   if (changes !== '')
     fail('Results must come from a commit. Commit or discard these changes:', changes)
   return git('rev-parse', 'HEAD')
@@ -46,38 +47,38 @@ function measure(scenario: string, folder: string): void {
       timeout: SCENARIO_TIMEOUT_MS,
     })
   } catch (error) {
-    // The other scenarios still run. The missing result fails the command at its end.
+    // The other scenarios still run.
+    process.exitCode = 1
     console.error(`${scenario} failed: ${String(error)}`)
   }
   rmSync(STORES, { recursive: true, force: true })
   console.log(`  ${scenario} took ${Math.round((performance.now() - startedMs) / 1000)} s`)
 }
 
-/** Collects results outside the working tree, which therefore stays clean until the run is complete. */
-function measureAll(again: readonly string[]): void {
+/** Returns the scenarios that have no complete result for this commit and machine. */
+function outdatedScenarios(): string[] {
+  const current = machineFacts(WORK)
+  const complete = readResults(RESULTS).filter(
+    ({ machine, failed = [] }) => failed.length === 0 && isDeepStrictEqual(machine, current),
+  )
+  return PUBLISHED.filter((name) => !hasResult(complete, name))
+}
+
+function measureAll(named: readonly string[]): void {
   if (process.env['APOGEE_BIN'] !== undefined)
     fail('Unset APOGEE_BIN: results must come from this commit.')
-  const unknown = again.find((name) => !PUBLISHED.includes(name))
+  const unknown = named.find((name) => !PUBLISHED.includes(name))
   if (unknown !== undefined) fail(`${unknown} must be one of: ${PUBLISHED.join(', ')}`)
   const commit = cleanCommit()
   const folder = join(WORK, commit)
   mkdirSync(folder, { recursive: true })
-  const machine = machineFacts(WORK)
-  const done = readResults(folder).filter((one) => isDeepStrictEqual(one.machine, machine))
-  for (const scenario of PUBLISHED) {
-    if (done.some((one) => one.scenario === scenario) && !again.includes(scenario)) continue
-    rmSync(join(folder, `${scenario}.json`), { force: true })
+  for (const scenario of named.length > 0 ? named : outdatedScenarios()) {
+    const file = join(folder, `${scenario}.json`)
+    rmSync(file, { force: true })
     measure(scenario, folder)
     if (cleanCommit() !== commit) fail('The commit changed during the run.')
+    if (existsSync(file)) cpSync(file, join(RESULTS, `${scenario}.json`))
   }
-  requireOneRun(folder)
-  rmSync(RESULTS, { recursive: true, force: true })
-  cpSync(folder, RESULTS, { recursive: true })
-}
-
-function requireOneRun(folder: string): void {
-  const problems = problemsOf(readResults(folder), PUBLISHED)
-  if (problems.length > 0) fail(`${folder}:`, ...problems, 'Run `npm run bench:publish`.')
 }
 
 const { values, positionals } = parseArgs({
@@ -88,8 +89,10 @@ const { values, positionals } = parseArgs({
   },
 })
 if (!values.check && !values.pages) measureAll(positionals)
-requireOneRun(RESULTS)
-for (const [path, text] of outdatedPages(ROOT, readResults(RESULTS))) {
+const results = readResults(RESULTS)
+const problems = problemsOf(results, PUBLISHED)
+if (problems.length > 0) fail(`${RESULTS}:`, ...problems)
+for (const [path, text] of outdatedPages(ROOT, results)) {
   if (values.check)
     fail(`${path} disagrees with bench/results. Run \`npm run bench:publish -- --pages\`.`)
   writeFileSync(join(ROOT, path), text)

@@ -2,7 +2,7 @@
 import { CEILING } from '../ceilings/experiment.ts'
 import type { ScenarioResult } from '../report/result.ts'
 import { rounded, table, withSpread } from './markdown.ts'
-import { figureOf, type Source } from './results.ts'
+import { figureOf, hasResult, type Source } from './results.ts'
 
 const NO_SYNC = 'No `fdatasync`'
 const NO_CHECKS = 'No checksum or key index'
@@ -41,7 +41,8 @@ const LINES: readonly (readonly [title: string, change: string, reference: strin
 ]
 
 export function ceilings(results: readonly ScenarioResult[]): string {
-  const rows = LINES.map(([title, change, reference, ...source]) => {
+  const measured = LINES.filter(([, , , scenario]) => hasResult(results, scenario))
+  const rows = measured.map(([title, change, reference, ...source]) => {
     const figure = figureOf(results, source, CEILING)
     const ratio = figure.median / figureOf(results, source, reference).median
     return [title, change, withSpread(figure), `${rounded(ratio)} ×`]

@@ -1,22 +1,12 @@
-// Draws the headline workloads as bars. The chart has its own background, because the theme of a page that embeds it can
-// differ from the color scheme that the image sees.
+// Draws the headline workloads as bars.
 import type { ScenarioResult } from '../report/result.ts'
 import { rounded } from './markdown.ts'
-import { type Figure, figureOf } from './results.ts'
+import { type Figure, figureOf, hasFailed, hasResult } from './results.ts'
+import { LINE, MARGIN, svg } from './svg.ts'
 import { HEADLINES, PRODUCTS, type Product, productNames } from './workloads.ts'
 
-const WIDTH = 760
-const MARGIN = 16
-const LINE = 22
 const BAR_X = 160
 const BAR_WIDTH = 500
-const STYLE = `<style>
-svg { font: 13px system-ui, sans-serif; fill: #1f2328 }
-.page { fill: #fff } .ours { fill: #4493f8 } .peer { fill: #afb8c1 } path { stroke: #1f2328 }
-@media (prefers-color-scheme: dark) {
-  svg { fill: #e6edf3 } .page { fill: #0d1117 } .ours { fill: #1f6feb } .peer { fill: #59636e } path { stroke: #e6edf3 }
-}
-</style>`
 
 function bar(product: Product, { median, min, max }: Figure, scale: number, y: number): string {
   const x = (value: number): number => BAR_X + Math.round(value * scale)
@@ -35,11 +25,13 @@ export function chart(results: readonly ScenarioResult[]): string {
     'Messages per second: median, lowest and highest round. Each workload has its own scale.'
   const parts = [`<text x="${MARGIN}" y="${y}">${caption}</text>`]
   for (const { en, source, candidates } of HEADLINES) {
+    if (!hasResult(results, source[0])) continue
     y += LINE + MARGIN
     parts.push(`<text x="${MARGIN}" y="${y}" font-weight="bold">${en}</text>`)
     const bars = productNames.flatMap((product) => {
       const candidate = candidates[product]
-      return candidate === undefined ? [] : [{ product, ...figureOf(results, source, candidate) }]
+      if (candidate === undefined || hasFailed(results, source[0], candidate)) return []
+      return [{ product, ...figureOf(results, source, candidate) }]
     })
     const scale = BAR_WIDTH / Math.max(1, ...bars.map(({ max }) => max))
     for (const one of bars) {
@@ -47,12 +39,5 @@ export function chart(results: readonly ScenarioResult[]): string {
       parts.push(bar(one.product, one, scale, y))
     }
   }
-  return [
-    `<svg xmlns="http://www.w3.org/2000/svg" role="img" width="${WIDTH}" height="${y + LINE}" viewBox="0 0 ${WIDTH} ${y + LINE}">`,
-    '<title>Throughput by workload</title>',
-    STYLE,
-    '<rect class="page" width="100%" height="100%" rx="6"/>',
-    ...parts,
-    '</svg>\n',
-  ].join('\n')
+  return svg('Throughput by workload', y + LINE, parts)
 }

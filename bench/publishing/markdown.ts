@@ -13,6 +13,7 @@ export function withSpread({ median, min, max }: Figure): string {
 }
 
 export function table(titles: readonly string[], rows: readonly (readonly string[])[]): string {
+  if (rows.length === 0) return ''
   const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`
   return [line(titles), `|${'---|'.repeat(titles.length)}`, ...rows.map(line)].join('\n')
 }
@@ -26,8 +27,7 @@ export function fillBlocks(page: string, blocks: Readonly<Record<string, string>
   const wanted = Object.keys(blocks).sort().join(', ')
   if (found !== wanted)
     throw new Error(`a page must have the blocks [${wanted}], but has [${found}]`)
-  return page.replace(
-    BLOCK,
-    (_, open: string, name: string, close: string) => `${open}\n${blocks[name]}\n\n${close}`,
+  return page.replace(BLOCK, (_, open: string, name: string, close: string) =>
+    blocks[name] === '' ? `${open}${close}` : `${open}\n${blocks[name]}\n\n${close}`,
   )
 }

@@ -1,8 +1,19 @@
-// The published scenarios, with their options for `npm run bench`. Together they take about an hour on two cores.
+// The published scenarios, with their options for `npm run bench`. Together they take about 100 minutes on two cores.
 
 const COMMON = '--rounds 5 --seconds 4'
+/** A round includes one retention check and two writes of the offset table. */
+const JAVA = '--rounds 3 --seconds 10 --warmup 10 --jvm-warmup 30'
 
 const PLAN: Readonly<Record<string, string>> = {
+  latency: `${JAVA} --jvm-warmup 40`,
+  // At DLedger's rate, a log file takes longer to fill.
+  'raft-latency': `${JAVA} --seconds 15 --jvm-warmup 40`,
+  'peer-latency': JAVA,
+  grpc: `${JAVA} --jvm-warmup 40`,
+  transactions: JAVA,
+  timers: JAVA,
+  queues: `${JAVA} --seconds 5`,
+  'catch-up': `${JAVA} --sizes 2`,
   production: '--ceilings --warmup 30',
   'send-async': '--ceilings --candidates apogee,apache,nats --jvm-warmup 120',
   'send-sync': '--candidates apogee,apache,nats --shapes 1x64 --seconds 2 --jvm-warmup 120',
@@ -12,7 +23,9 @@ const PLAN: Readonly<Record<string, string>> = {
   // A longer run would need more disk space.
   batches: '--ceilings --warmup 10 --seconds 2',
   backlog: '--seconds 1.5 --jvm-warmup 20 --rounds 3',
-  'raft-outage': '--rounds 3',
+  proxy: '--shapes 1x64 --warmup 10 --jvm-warmup 60 --seconds 3',
+  // Each round is one client.
+  'raft-outage': '--rounds 10',
   start: '',
   memory: '--minutes 0.25',
   witness: '--shapes 1x64',

@@ -18,16 +18,16 @@ function result(scenario: string, changes: Partial<Machine> = {}): ScenarioResul
   return { scenario, startedAt: '', machine, options: {}, samples, rows: [], notes: [] }
 }
 
-test('results must be one complete run of a clean commit on one machine', () => {
+test('results may be missing or come from different commits, but each commit must be clean', () => {
   const problems = (...more: ScenarioResult[]): string[] =>
     problemsOf([result('a'), ...more], ['a', 'b'])
   deepEqual(problems(result('b')), [])
-  deepEqual(problems(), ['b must have exactly one result'])
-  deepEqual(problems(result('b'), result('b')), ['b must have exactly one result'])
+  deepEqual(problems(), [])
+  deepEqual(problems(result('b'), result('b')), ['b has more than one result'])
   deepEqual(problems(result('b'), result('c')), ['c is not a published scenario'])
   deepEqual(problems(result('b', { dirty: true })), ['b was measured with uncommitted changes'])
-  deepEqual(problems(result('b', { commit: 'd' })), ['b and a were measured on different commits'])
-  deepEqual(problems(result('b', { cores: 4 })), ['b and a were measured on different machines'])
+  deepEqual(problems(result('b', { commit: 'd' })), [])
+  deepEqual(problems(result('b', { cores: 4 })), [])
 })
 
 test('a figure shows its median and spread, and a missing figure is an error', () => {

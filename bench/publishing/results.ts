@@ -1,9 +1,8 @@
-// The stored results of one published run.
+// The stored results of the published scenarios.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { isDeepStrictEqual } from 'node:util'
 import { median } from '../measure/statistics.ts'
-import type { ScenarioResult } from '../report/result.ts'
+import type { Sample, ScenarioResult } from '../report/result.ts'
 
 /** A value over the rounds. */
 export interface Figure {
@@ -22,25 +21,42 @@ export function readResults(folder: string): ScenarioResult[] {
     .map((name) => JSON.parse(readFileSync(join(folder, name), 'utf8')) as ScenarioResult)
 }
 
-/** Returns the reasons why the results are not one run of exactly these scenarios. */
+/** Returns the reasons why the results cannot be published. */
 export function problemsOf(
   results: readonly ScenarioResult[],
   scenarios: readonly string[],
 ): string[] {
   const problems = scenarios
-    .filter((name) => results.filter(({ scenario }) => scenario === name).length !== 1)
-    .map((name) => `${name} must have exactly one result`)
+    .filter((name) => results.filter(({ scenario }) => scenario === name).length > 1)
+    .map((name) => `${name} has more than one result`)
   for (const { scenario, machine } of results) {
-    const first = results[0]!
     if (!scenarios.includes(scenario)) problems.push(`${scenario} is not a published scenario`)
     else if (machine.dirty) problems.push(`${scenario} was measured with uncommitted changes`)
-    else if (machine.commit !== first.machine.commit) {
-      problems.push(`${scenario} and ${first.scenario} were measured on different commits`)
-    } else if (!isDeepStrictEqual(machine, { ...first.machine, dirty: false })) {
-      problems.push(`${scenario} and ${first.scenario} were measured on different machines`)
-    }
   }
   return problems
+}
+
+export function hasResult(results: readonly ScenarioResult[], scenario: string): boolean {
+  return results.some((one) => one.scenario === scenario)
+}
+
+export function hasFailed(
+  results: readonly ScenarioResult[],
+  scenario: string,
+  candidate: string,
+): boolean {
+  return results.some(
+    (one) => one.scenario === scenario && one.failed?.includes(candidate) === true,
+  )
+}
+
+export function samplesOf(
+  results: readonly ScenarioResult[],
+  scenario: string,
+  candidate: string,
+): Sample[] {
+  const samples = results.find((one) => one.scenario === scenario)?.samples ?? []
+  return samples.filter((sample) => sample.candidate === candidate)
 }
 
 /** Throws if the value was not measured, so that a page never omits a row silently. */
@@ -49,8 +65,8 @@ export function figureOf(
   [scenario, shape, value]: Source,
   candidate: string,
 ): Figure {
-  const values = (results.find((one) => one.scenario === scenario)?.samples ?? [])
-    .filter((sample) => sample.candidate === candidate && sample.shape === shape)
+  const values = samplesOf(results, scenario, candidate)
+    .filter((sample) => sample.shape === shape)
     .map((sample) => sample.values[value] ?? Number.NaN)
   if (values.length === 0 || !values.every(Number.isFinite)) {
     throw new Error(`${scenario} has no ${value} for ${candidate} (${shape})`)

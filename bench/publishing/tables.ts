@@ -1,8 +1,11 @@
-// The generated blocks of the performance page and the READMEs.
+// The generated blocks of the performance page, the goals page and the READMEs.
 import type { ScenarioResult } from '../report/result.ts'
 import { ceilings } from './ceilings.ts'
+import { latencyChart } from './latency-chart.ts'
 import { rounded, table, withSpread } from './markdown.ts'
-import { type Figure, figureOf, type Source } from './results.ts'
+import { provenance } from './provenance.ts'
+import { type Figure, figureOf, hasFailed, hasResult, type Source, samplesOf } from './results.ts'
+import { APPLICATIONS, PROXY, sections } from './sections.ts'
 import {
   HEADLINES,
   PRODUCTION,
@@ -17,7 +20,6 @@ import {
 type Results = readonly ScenarioResult[]
 type Line = readonly [title: string, candidate: string, ...Source]
 
-const STEAL_PERCENT_MAX = 5
 const STABLE = 'apogee, stable address'
 const MEMORY: Workload = {
   en: 'Resident memory of a single server under load, MiB',
@@ -69,7 +71,7 @@ const OUTAGES: readonly Workload[] = [
 ]
 const STARTUP: readonly Line[] = [
   ['`apogee start` until ready, s', 'apogee', 'start', 'apogee start', 'readySeconds'],
-  ['`npm start` from source until ready, s', 'apogee', 'start', 'npm start', 'readySeconds'],
+  ['`npm start` in a clone until ready, s', 'apogee', 'start', 'npm start', 'readySeconds'],
   ['Resident memory, idle, MiB', 'apogee', 'memory', 'idle', 'rssMiB'],
   ['Resident memory at full load, MiB', 'apogee', 'memory', 'loaded', 'rssMiB'],
 ]
@@ -93,12 +95,18 @@ function cells(
 ): string[] {
   return productNames.map((product) => {
     const candidate = candidates[product]
-    return candidate === undefined ? '' : format(figureOf(results, source, candidate))
+    if (candidate === undefined) return ''
+    if (hasFailed(results, source[0], candidate)) return 'run failed'
+    return format(figureOf(results, source, candidate))
   })
 }
 
+function measured(results: Results, workloads: readonly Workload[]): Workload[] {
+  return workloads.filter(({ source }) => hasResult(results, source[0]))
+}
+
 function comparison(results: Results, title: string, workloads: readonly Workload[]): string {
-  const rows = workloads.map((one) => [
+  const rows = measured(results, workloads).map((one) => [
     one.en,
     ...cells(results, one, withSpread),
     `\`${one.source[0]}\``,
@@ -107,7 +115,8 @@ function comparison(results: Results, title: string, workloads: readonly Workloa
 }
 
 function list(results: Results, lines: readonly Line[]): string {
-  const rows = lines.map(([title, candidate, ...source]) => [
+  const present = lines.filter(([, , scenario]) => hasResult(results, scenario))
+  const rows = present.map(([title, candidate, ...source]) => [
     title,
     withSpread(figureOf(results, source, candidate)),
     `\`${source[0]}\``,
@@ -116,6 +125,7 @@ function list(results: Results, lines: readonly Line[]): string {
 }
 
 function security(results: Results): string {
+  if (!hasResult(results, 'security')) return ''
   const setups = { plain: 'Plain', signed: 'Signed', tls: 'TLS', 'signed-tls': 'Signed and TLS' }
   const of = (name: string, value: string): Figure =>
     figureOf(results, ['security', '1x64', value], name)
@@ -133,15 +143,22 @@ function security(results: Results): string {
 }
 
 function outages(results: Results): string {
+  if (!hasResult(results, 'raft-outage')) return ''
   const setups = { [STABLE]: 'Apogee, stable address', apogee: 'Apogee', apache: 'Apache DLedger' }
   const rows = ['killed', 'hung'].flatMap((fault) =>
     Object.entries(setups).map(([name, title]) => {
+      const clients = samplesOf(results, 'raft-outage', name).filter(({ shape }) => shape === fault)
+      if (clients.length === 0) return [fault, `${title} (run failed)`, '', '', '', '']
       const cell = (value: string): string =>
         withSpread(figureOf(results, ['raft-outage', fault, value], name))
-      return [fault, title, cell('sendGapMs'), cell('consumeGapMs'), cell('failedSends')]
+      const figures = ['sendGapMs', 'consumeGapMs', 'failedSends'].map(cell)
+      return [fault, title, String(clients.length), ...figures]
     }),
   )
-  return table(['Leader', 'Group', 'Send gap, ms', 'Consumption gap, ms', 'Failed sends'], rows)
+  return table(
+    ['Leader', 'Group', 'Clients', 'Send gap, ms', 'Consumption gap, ms', 'Failed sends'],
+    rows,
+  )
 }
 
 function goals(results: Results): string {
@@ -155,45 +172,30 @@ function goals(results: Results): string {
   return table(['Measurement', 'Result', 'Goal', 'Aim', 'Status'], rows)
 }
 
-/** Names the scenarios that other guests of the host slowed down. */
-function disturbances(results: Results): string[] {
-  const named = results.flatMap(({ scenario, notes }) => {
-    const percent = Number(/steal time: ([\d.]+) %/.exec(notes.join())?.[1])
-    return percent > STEAL_PERCENT_MAX ? [`\`${scenario}\` (${percent} %)`] : []
-  })
-  return named.length === 0
-    ? []
-    : [`High CPU steal time makes these scenarios less reliable: ${named.join(', ')}.`]
-}
-
-function machine(results: Results): string {
-  const { commit, cores, cpuModel, memoryGiB, disk, kernel, node, java } = results[0]!.machine
-  return [
-    `Measured on ${results[0]!.startedAt.slice(0, 10)} at commit \`${commit}\`, on ${cores} cores (${cpuModel}) with ${memoryGiB} GiB of memory,`,
-    `${disk}, ${kernel}, Node.js ${node} and ${java}.`,
-    ...disturbances(results),
-  ].join('\n')
+export function goalBlocks(results: Results): Record<string, string> {
+  return { goals: goals(results), ceilings: ceilings(results) }
 }
 
 export function performanceBlocks(results: Results): Record<string, string> {
   return {
     chart: '![Throughput by workload; the tables below have the same figures](performance.svg)',
-    machine: machine(results),
+    'latency-chart': latencyChart(results) === '' ? '' : '![Latency by send rate](latency.svg)',
+    machine: provenance(results),
+    applications: sections(results, APPLICATIONS),
+    proxy: sections(results, [PROXY]),
     throughput: comparison(results, 'Messages per second', WORKLOADS),
     costs: comparison(results, 'Lower is better', COSTS),
     security: security(results),
     outages: outages(results),
     startup: list(results, STARTUP),
     features: list(results, FEATURES),
-    goals: goals(results),
-    ceilings: ceilings(results),
   }
 }
 
 export function readmeBlocks(results: Results, language: 'en' | 'zh'): Record<string, string> {
-  const { cores } = results[0]!.machine
+  const cores = [...new Set(results.map(({ machine }) => machine.cores))].join('/')
   const title = { en: `Workload, on ${cores} cores`, zh: `负载（${cores} 核）` }[language]
-  const rows = [...HEADLINES, ...OUTAGES, MEMORY].map((one) => [
+  const rows = measured(results, [...HEADLINES, ...OUTAGES, MEMORY]).map((one) => [
     one[language] ?? one.en,
     ...cells(results, one, ({ median }) => rounded(median)),
   ])

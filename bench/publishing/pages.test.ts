@@ -1,0 +1,61 @@
+import { doesNotMatch, equal, match } from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import type { Sample, ScenarioResult } from '../report/result.ts'
+import { latencyChart } from './latency-chart.ts'
+import { outdatedPages } from './pages.ts'
+import { provenance } from './provenance.ts'
+import { readResults } from './results.ts'
+import { APPLICATIONS, sections } from './sections.ts'
+
+const ROOT = join(import.meta.dirname, '..', '..')
+const stored = readResults(join(ROOT, 'bench', 'results'))
+
+function sample(shape: string, changes: Record<string, number> = {}): Sample {
+  const values = { perSecond: 200, rate: 100, p50Ms: 1, p99Ms: 2, p999Ms: 3, failed: 0, missing: 0 }
+  return { candidate: 'apogee', shape, round: 0, values: { ...values, ...changes } }
+}
+
+const latency: ScenarioResult = {
+  ...stored[0]!,
+  scenario: 'latency',
+  machine: { ...stored[0]!.machine, commit: 'abc', cores: 64 },
+  samples: [
+    sample('peak'),
+    sample('fixed'),
+    sample('fixed'),
+    sample('fixed', { failed: 7, missing: 5 }),
+    sample('fixed x1.6', { rate: 160, p99Ms: 30 }),
+  ],
+  failed: ['apache'],
+}
+
+test('a scenario without a result renders nothing', () => {
+  equal(sections([], APPLICATIONS), '')
+  equal(latencyChart([]), '')
+  for (const [, text] of outdatedPages(ROOT, [latency])) doesNotMatch(text, /`send-async` \||NaN/)
+})
+
+test('a table shows the losses of a single round, and a failed candidate', () => {
+  const text = sections([latency], APPLICATIONS)
+  match(text, /Apogee \| 200 \| 100 \| 1 \| 2 \| 3 \| 7 \| 5 \|/)
+  match(text, /Apache RocketMQ \(run failed\)/)
+})
+
+test('the latency chart has a point for each rate, and marks those with losses', () => {
+  const chart = latencyChart([latency])
+  equal(chart.match(/<circle/g)?.length, 2)
+  equal(chart.match(/<circle.*class="page"/g)?.length, 1)
+})
+
+test('the method groups the scenarios by commit and machine', () => {
+  const text = provenance([latency, stored[0]!, { ...latency, scenario: 'grpc' }])
+  match(text, /\| `latency`, `grpc` \| [\d-]+ \| `abc` \| 64 cores/)
+})
+
+test('the method names a run whose JVM was still compiling after the warm-up', () => {
+  const text = (shape: string): string =>
+    provenance([{ ...latency, samples: [sample(shape, { compilerCores: 0.3 })] }])
+  match(text('fixed'), /still compiling.*`latency` \(apogee\)/)
+  doesNotMatch(text('warm-up'), /still compiling/)
+})

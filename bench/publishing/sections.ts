@@ -1,0 +1,136 @@
+// The sections of the performance page that have one row per product. A section without results is omitted.
+import { sum } from '../measure/statistics.ts'
+import type { ScenarioResult } from '../report/result.ts'
+import { table, withSpread } from './markdown.ts'
+import { figureOf, hasFailed, samplesOf } from './results.ts'
+import { PRODUCTS } from './workloads.ts'
+
+type Results = readonly ScenarioResult[]
+
+interface Section {
+  heading: string
+  text: string
+  workloads: readonly (readonly [title: string, scenario: string, shape: string])[]
+  /** A column with its own shape overrides that of the workload. */
+  columns: readonly (readonly [title: string, value: string, shape?: string])[]
+  /** The titles of the candidates. The default is PRODUCTS. */
+  candidates?: Readonly<Record<string, string>>
+}
+
+const RATES = [
+  ['Peak, messages/s', 'perSecond', 'peak'],
+  ['Rate, messages/s', 'rate'],
+] as const
+/** These columns show the total of all rounds. */
+const LOSSES = [
+  ['Failed', 'failed'],
+  ['Missing', 'missing'],
+] as const
+
+export const APPLICATIONS: readonly Section[] = [
+  {
+    heading: 'End-to-end latency',
+    text: `A Java producer sends at a fixed rate, and latency is the time from the intended send to the consumer's handler.
+Kafka's latency includes its producer's default \`linger.ms\` of 5 ms. Apogee's Raft group syncs to disk before it delivers, and Apache's does not.`,
+    workloads: [
+      ['Single master', 'latency', 'fixed'],
+      ['Raft group', 'raft-latency', 'fixed'],
+      ['Single server', 'peer-latency', 'fixed'],
+    ],
+    columns: [
+      ...RATES,
+      ['p50, ms', 'p50Ms'],
+      ['p99, ms', 'p99Ms'],
+      ['p99.9, ms', 'p999Ms'],
+      ...LOSSES,
+    ],
+  },
+  {
+    heading: 'gRPC, transactions and timers',
+    text: `A Java application sends and consumes at a fixed rate. CPU time is per delivered message, and includes background work.
+For gRPC, Apache runs its proxy in the broker's process.`,
+    workloads: [
+      ['gRPC SDK', 'grpc', 'fixed'],
+      ['Transactions', 'transactions', 'fixed'],
+      ['Timers of 2 s', 'timers', 'fixed'],
+    ],
+    columns: [RATES[1], ['Server CPU, µs', 'serverMicrosPerMessage'], ...LOSSES],
+  },
+  {
+    heading: 'Many queues',
+    text: 'A Java producer sends as fast as a consumer of all queues can follow. CPU time is per message.',
+    workloads: [
+      ['16 queues', 'queues', 'few'],
+      ['10,000 queues', 'queues', 'many'],
+    ],
+    columns: [
+      ['Messages/s', 'perSecond'],
+      ['Server CPU, µs', 'serverMicrosPerMessage'],
+      ['Client CPU, µs', 'clientMicrosPerMessage'],
+      ...LOSSES,
+    ],
+  },
+  {
+    heading: 'Sending while a backlog is read',
+    text: `A Java application sends and consumes at a fixed rate, while another group reads a backlog from disk at full speed.
+The reader also competes with the broker for the machine's cores.`,
+    workloads: [
+      ['Without the reader', 'catch-up', 'alone'],
+      ['With the reader', 'catch-up', 'with reader'],
+    ],
+    columns: [RATES[1], ['Send p99, ms', 'sendP99Ms'], ['End-to-end p99, ms', 'p99Ms'], ...LOSSES],
+  },
+]
+
+export const PROXY: Section = {
+  heading: 'Remoting through a proxy',
+  text: `The load sends to one Apogee master: directly, through Apogee's [proxy](addresses.md#one-address), and through Apache's in cluster mode.
+CPU time per message and memory are those of the server in the second column.`,
+  workloads: [['1x64', 'proxy', '1x64']],
+  columns: [
+    ['Messages/s', 'perSecond'],
+    ['CPU, µs', 'cpuMicrosPerMessage'],
+    ['Memory, MiB', 'rssMiB'],
+  ],
+  candidates: {
+    direct: 'The broker, directly',
+    apogee: "Apogee's proxy",
+    apache: "Apache's proxy",
+  },
+}
+
+function rowsOf(
+  results: Results,
+  { workloads, columns, candidates = PRODUCTS }: Section,
+): string[][] {
+  const rows: string[][] = []
+  for (const [title, scenario, ownShape] of workloads) {
+    for (const [name, server] of Object.entries(candidates)) {
+      const samples = samplesOf(results, scenario, name).filter(({ shape }) => shape === ownShape)
+      const failed = hasFailed(results, scenario, name)
+      if (samples.length === 0 && !failed) continue
+      const cells = columns.map(([, value, shape = ownShape]) => {
+        if (samples.length === 0) return ''
+        if (LOSSES.some(([, loss]) => loss === value)) {
+          return sum(samples.map(({ values }) => values[value]!)).toLocaleString('en')
+        }
+        return withSpread(figureOf(results, [scenario, shape, value], name))
+      })
+      rows.push([
+        `${title} (\`${scenario}\`)`,
+        failed ? `${server} (run failed)` : server,
+        ...cells,
+      ])
+    }
+  }
+  return rows
+}
+
+export function sections(results: Results, wanted: readonly Section[]): string {
+  const paragraphs = wanted.flatMap((section) => {
+    const rows = rowsOf(results, section)
+    const titles = ['Workload', 'Server', ...section.columns.map(([title]) => title)]
+    return rows.length === 0 ? [] : [`## ${section.heading}`, section.text, table(titles, rows)]
+  })
+  return paragraphs.join('\n\n')
+}
