@@ -65,7 +65,7 @@ export function brokerStatsHandlers(deps: BrokerStatsAdminDeps): Handler[] {
         })
         return success(
           encodeBody(BrokerStatsData, {
-            statsMinute: item('minute'),
+            statsMinute: { ...item('minute'), tps: deps.stats.perSecond(counter) },
             statsHour: item('hour'),
             statsDay: item('day'),
           }),

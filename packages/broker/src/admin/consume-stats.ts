@@ -231,7 +231,7 @@ async function topicStats(deps: ConsumeStatsDeps, topic: string): Promise<Answer
       value: { minOffset, maxOffset, lastUpdateTimestamp },
     })
   }
-  const topicPutTps = config.counters.putNums.tps(deps.stats.tick)
+  const topicPutTps = deps.stats.perSecond(config.counters.putNums)
   return await encodedAnswer(
     deps.clock,
     encodeBodySteps(TopicStatsTable, { offsetTable, topicPutTps }),

@@ -16,6 +16,7 @@ import {
 import { Action, type Caller, CLUSTER_GET, type Handler, handler } from '@apogee/remoting'
 import { deadLettersOf, progressOf, sumsOf } from '../lag/group-sums.ts'
 import { lagOfTopics } from '../lag/lag-answers.ts'
+import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { WindowCounter } from '../stats/window-counter.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
 import { connectionsOf } from './client-admin.ts'
@@ -106,7 +107,7 @@ async function* trafficRows(deps: ListDeps): AsyncGenerator<TopicTraffic | null>
   for (const config of topics.all()) {
     const topic = config.topicName
     const stored = storedIn(deps, config)
-    const sent = rateOf(config.counters.putNums, stats.tick)
+    const sent = rateOf(config.counters.putNums, stats)
     let groups: GroupTraffic[] = []
     for (const group of groupsOf(deps, topic)) {
       if (slices.isOver()) await slices.next()
@@ -115,7 +116,7 @@ async function* trafficRows(deps: ListDeps): AsyncGenerator<TopicTraffic | null>
         yield { topic, stored, ...sent, groups }
         groups = []
       }
-      groups.push({ group, ...rateOf(stats.findGroup(topic, group)?.getNums, stats.tick) })
+      groups.push({ group, ...rateOf(stats.findGroup(topic, group)?.getNums, stats) })
     }
     const isUnused = stored === 0 && sent.today === 0 && groups.length === 0
     yield isUnused ? null : { topic, stored, ...sent, groups }
@@ -136,7 +137,7 @@ function storedIn({ store }: ListDeps, config: TopicConfig): number {
   return stored
 }
 
-function rateOf(counter: WindowCounter | undefined, tick: number): MessageRate {
+function rateOf(counter: WindowCounter | undefined, stats: BrokerStats): MessageRate {
   if (counter === undefined) return { tps: 0, today: 0 }
-  return { tps: counter.tps(tick), today: counter.window('day', tick).sum }
+  return { tps: stats.perSecond(counter), today: counter.window('day', stats.tick).sum }
 }

@@ -16,7 +16,7 @@ export function sumsOf(
     topic,
     lag: begun.reduce((sum, { lag }) => sum + lag, 0),
     inflight: begun.reduce((sum, { inflight }) => sum + inflight, 0),
-    consumeTps: stats.findGroup(topic, group)?.getNums.tps(stats.tick) ?? 0,
+    consumeTps: stats.perSecond(stats.findGroup(topic, group)?.getNums),
     hasOffsets: begun.length > 0,
     // An empty queue has no lag, wherever the group will begin.
     isExact: queues.every(

@@ -103,7 +103,7 @@ export async function consumeStatsOf(
   const counters = deps.stats.findGroup(topic, group)
   return {
     offsetTable: rows.map(({ queueId, value }) => ({ key: { topic, brokerName, queueId }, value })),
-    consumeTps: counters?.getNums.tps(deps.stats.tick) ?? 0,
+    consumeTps: deps.stats.perSecond(counters?.getNums),
   }
 }
 

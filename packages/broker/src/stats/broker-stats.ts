@@ -1,8 +1,9 @@
 import { GroupTable, type Steps } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
+import { RatePeriod } from './rate-period.ts'
 import { RateRing } from './rate-ring.ts'
 import { GroupCounters, type TopicCounters } from './topic-counters.ts'
-import { TICK_SECONDS, WindowCounter } from './window-counter.ts'
+import { MINUTE_TICKS, TICK_SECONDS, WindowCounter } from './window-counter.ts'
 
 const ORIGINALS_MAX = 10_000
 
@@ -58,6 +59,9 @@ export class BrokerStats {
   private readonly overflow = new GroupCounters()
   private queueCount = 0
   private day: number
+  private period: RatePeriod | null = null
+  /** Each period begins with a tick of its own, which separates its counts from earlier ones. */
+  private extraTicks = 0
   private timer: Timer | null = null
 
   constructor(options: BrokerStatsOptions, deps: { clock: Clock }) {
@@ -76,6 +80,22 @@ export class BrokerStats {
   stop(): void {
     this.timer?.cancel()
     this.timer = null
+  }
+
+  /** Excludes the past from all rates. The time as a follower would otherwise lower the rates of a new leader. */
+  restartRates(): void {
+    this.extraTicks++
+    this.tick++
+    this.period = new RatePeriod(this.clock, this.tick)
+    for (const ring of this.rings()) ring.restart(this.period)
+  }
+
+  /** Returns a counter's rate over the last minute, or since `restartRates` if that is more recent. */
+  perSecond(counter: WindowCounter | undefined): number {
+    if (counter === undefined) return 0
+    const { period, tick } = this
+    if (period === null || tick - period.firstTick > MINUTE_TICKS) return counter.tps(tick)
+    return period.perSecond(counter.sumSince(period.firstTick, tick))
   }
 
   duplicateDropped({ counters }: CountedTopic, originalOffset: number): void {
@@ -179,13 +199,15 @@ export class BrokerStats {
     this.queueCount -= counters.getLatency.size
   }
 
+  private rings(): RateRing[] {
+    const { found, miss, put, timersDelivered, timersStored, transferred } = this
+    return [put, transferred, found, miss, timersStored, timersDelivered]
+  }
+
   private sample(): void {
     const nowMs = this.clock.monotonicMs()
     this.tick = this.currentTick()
-    const { found, miss, put, timersDelivered, timersStored, transferred } = this
-    for (const ring of [put, transferred, found, miss, timersStored, timersDelivered]) {
-      ring.sample(nowMs)
-    }
+    for (const ring of this.rings()) ring.sample(nowMs)
     const day = this.dayOf(this.clock.wallMs())
     if (day !== this.day) {
       this.day = day
@@ -196,7 +218,7 @@ export class BrokerStats {
   }
 
   private currentTick(): number {
-    return Math.floor(this.clock.monotonicMs() / (TICK_SECONDS * 1000))
+    return this.extraTicks + Math.floor(this.clock.monotonicMs() / (TICK_SECONDS * 1000))
   }
 }
 

@@ -1,3 +1,5 @@
+import type { RatePeriod } from './rate-period.ts'
+
 /** Ticks in the longest window (600 s). */
 const TICKS = 60
 
@@ -11,6 +13,13 @@ export class RateRing {
   private readonly samples = new Float64Array(TICKS + 1)
   private readonly times = new Float64Array(TICKS + 1)
   private taken = 0
+  private restarted: { period: RatePeriod; total: number } | null = null
+
+  /** Discards the samples. Until a window is full again, its rate is the average over `period`. */
+  restart(period: RatePeriod): void {
+    this.taken = 0
+    this.restarted = { period, total: this.total }
+  }
 
   /** Takes a sample of `total`. `nowMs` is monotonic time. */
   sample(nowMs: number): void {
@@ -22,6 +31,10 @@ export class RateRing {
 
   /** Returns the rate per second over the last `ticks` full ticks, or over all if there are fewer. 0 before two samples. */
   rate(ticks: number): number {
+    const { restarted } = this
+    if (restarted !== null && this.taken <= ticks) {
+      return restarted.period.perSecond(this.total - restarted.total)
+    }
     const span = Math.min(ticks, this.taken - 1)
     if (span < 1) return 0
     const size = this.samples.length

@@ -1,7 +1,7 @@
 /** Length of a tick, which is the finest step of a window, in seconds. */
 export const TICK_SECONDS = 10
 
-const MINUTE_TICKS = 6
+export const MINUTE_TICKS = 6
 const HOUR_TICKS = 360
 const TEN_MINUTE_TICKS = 60
 const DAY_HOURS = 24
@@ -50,6 +50,12 @@ export class WindowCounter {
   /** Returns the sum per second over the last full minute. */
   tps(tick: number): number {
     return this.window('minute', tick).tps
+  }
+
+  /** Returns the sum from the start of tick `first` until now. `first` must be at most MINUTE_TICKS before `tick`. */
+  sumSince(first: number, tick: number): number {
+    if (tick !== this.tick) this.roll(tick)
+    return this.pendingSum + (this.rings?.minute.sumSince(first) ?? 0)
   }
 
   private roll(tick: number): void {
@@ -116,6 +122,13 @@ class Ring {
       this.times[i % size] = 0
     }
     this.newest = step
+  }
+
+  sumSince(firstStep: number): number {
+    let sum = 0
+    for (let step = firstStep; step <= this.newest; step++)
+      sum += this.sums[step % this.sums.length]!
+    return sum
   }
 
   snapshot(seconds: number, openSum = 0, openTimes = 0): WindowSnapshot {

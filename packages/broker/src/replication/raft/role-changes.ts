@@ -27,6 +27,7 @@ interface RoleServices extends Omit<TopicRecoveryDeps, 'clock' | 'log'> {
   outer: BrokerOuterApi
   claim: { readonly hasMessages: boolean }
   masterServices: MasterServices
+  stats: { restartRates(): void }
   fenceLog: { catchUpWithLog(isOver: () => boolean): Promise<void> }
 }
 
@@ -144,6 +145,7 @@ export class RoleChanges {
     topics.dataVersion.stateVersion = Math.max(topics.dataVersion.stateVersion, term)
     topics.dataVersion.next()
     member.tables.beginTerm()
+    services.stats.restartRates()
     masterServices.start()
     this.hasBegun = true
     this.serve()
@@ -156,6 +158,7 @@ export class RoleChanges {
     const { config, masterServices } = services
     member.tables.endTerm()
     masterServices.stepDown()
+    services.stats.restartRates()
     config.setRaftRole('SLAVE', followerId(config.values.dLegerSelfId))
   }
 
