@@ -84,6 +84,17 @@ export function slaveName({ address, identity }: HaPeerStatus): string {
   return identity === null ? address : String(identity.brokerId)
 }
 
+/** Returns `raftContact_n1` = `AGO_MS CLIENT_ADDRESS` for each member that has answered since this broker started. */
+function contactInfo(node: RaftMember['node']): [string, string][] {
+  const entries: [string, string][] = []
+  for (const { id } of [...node.peers, ...node.witnesses]) {
+    const lastContact = node.lastContact(id)
+    if (lastContact === null) continue
+    entries.push([`raftContact_${id}`, `${lastContact.agoMs} ${lastContact.address}`])
+  }
+  return entries
+}
+
 function raftInfo({ clientAddresses, node, problems }: RaftMember): [string, string][] {
   const { addresses = {}, goal, learners } = node.membership
   const stored = [...node.peers, ...node.witnesses].filter(
@@ -102,6 +113,7 @@ function raftInfo({ clientAddresses, node, problems }: RaftMember): [string, str
     ['raftLeader', node.leader ?? ''],
     ['raftCommitOffset', String(node.commit)],
     ...witnessInfo(node),
+    ...contactInfo(node),
     ...problems.map(({ code, message }, place): [string, string] => [
       `raftProblem_${place}`,
       `${code}: ${message}`,

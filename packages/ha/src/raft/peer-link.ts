@@ -46,6 +46,12 @@ export interface Endpoint {
   readonly port: number
 }
 
+export interface PeerContact {
+  /** host:port for clients, from the node's last greeting. */
+  readonly address: string
+  readonly agoMs: number
+}
+
 /** This node's greeting on a connection, and the version of its log at that time. */
 interface Sent {
   readonly greeting: NodeGreeting
@@ -109,6 +115,13 @@ export class PeerLink {
     this.endpoints = endpoints
     this.host = host
     this.throttle = new FrameThrottle(host.env.clock, () => this.pump())
+  }
+
+  /** When the other node last answered. Null if it has not since this node started. */
+  get lastContact(): PeerContact | null {
+    if (this.welcome === null) return null
+    const agoMs = Math.round(this.host.env.clock.monotonicMs() - this.heardMs)
+    return { address: this.welcome.clientAddress, agoMs }
   }
 
   connect(): void {

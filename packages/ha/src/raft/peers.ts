@@ -2,7 +2,7 @@ import type { Addresses, Members, NodeId, RaftMessage, Refusal } from '@apogee/r
 import { isFilterEntry, PeerFilter } from '../peer-filter.ts'
 import { type NodeGreeting, WITNESS_REVISION } from './greeting.ts'
 import type { NodeHost } from './node-host.ts'
-import { type Endpoint, PeerLink } from './peer-link.ts'
+import { type Endpoint, type PeerContact, PeerLink } from './peer-link.ts'
 import { PeerPort } from './peer-port.ts'
 
 /**
@@ -204,6 +204,10 @@ export class Peers {
       stored: matches.get(id) ?? 0,
       controlRevision: this.revisions.get(id) ?? null,
     }))
+  }
+
+  lastContact(id: NodeId): PeerContact | null {
+    return this.links.get(id)?.lastContact ?? null
   }
 
   send(to: NodeId, message: RaftMessage): void {

@@ -23,6 +23,7 @@ import { LogComparison } from './log-comparison.ts'
 import { MemberEdits } from './member-edits.ts'
 import type { NodeHost } from './node-host.ts'
 import type { RaftNodeDeps, RaftNodeOptions } from './node-options.ts'
+import type { PeerContact } from './peer-link.ts'
 import { type PeerStatus, Peers } from './peers.ts'
 import { RaftRecords } from './raft-records.ts'
 import { restoreCore } from './restore-core.ts'
@@ -235,6 +236,10 @@ export class RaftNode implements NodeHost {
     return this.others
       .status(this.core.matches)
       .filter(({ id }) => this.admission.witnesses.has(id))
+  }
+
+  lastContact(id: NodeId): PeerContact | null {
+    return this.others.lastContact(id)
   }
 
   /** The members of the group, and those that it is to have. */
