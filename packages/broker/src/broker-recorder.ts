@@ -1,5 +1,5 @@
 import type { EventLog } from '@apogee/access'
-import type { Steps } from '@apogee/base'
+import { brokerLabel, type Steps } from '@apogee/base'
 import { type Clock, inSlices, type Timer, TimeSlices } from '@apogee/env'
 import { ApogeeRequestCode, isSystemGroup, SamplesHeader, TOOLS_GROUP } from '@apogee/protocol'
 import { CLUSTER_GET, type Handler, handler, success } from '@apogee/remoting'
@@ -36,8 +36,10 @@ export class Recorder {
   }
 
   start(): void {
-    const { config, crashed, events } = this.deps
-    events.open(`${config.values.storePathRootDir}/audit/events`, crashed)
+    const { config, crashed, events, ha } = this.deps
+    const { brokerId, brokerName, dLegerSelfId } = config.values
+    const name = brokerLabel(brokerName, brokerId, ha.raft === null ? null : dLegerSelfId)
+    events.open(name, `${config.values.storePathRootDir}/audit/events`, crashed)
     this.schedule()
   }
 

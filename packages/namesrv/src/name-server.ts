@@ -244,7 +244,7 @@ export class NameServer {
       throw error
     }
     const stem = stemOf(this.config.kvConfigPath)
-    if (this.deps.keepsHistory && stem !== '') this.events.open(`${stem}.events`)
+    if (this.deps.keepsHistory && stem !== '') this.events.open('The NameServer', `${stem}.events`)
     this.startedMs = this.deps.env.clock.monotonicMs()
     this.scanAfter(FIRST_SCAN_MS)
     return { port }

@@ -8,7 +8,7 @@ test('a flood of refused sends stays within its own two files', async () => {
   const world = new SimWorld(43_102)
   const env = world.host('10.0.0.1').boot()
   const events = new EventLog({ env, log: silentLogger })
-  events.open('/data/events')
+  events.open('broker-a', '/data/events')
   for (let i = 0; i < 2000; i++) {
     events.add({ event: 'sends_refused' }, 'x'.repeat(5000))
     if (i % 50 === 0) await world.clock.runForAsync(1000, drainPromises)

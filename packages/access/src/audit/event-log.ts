@@ -3,6 +3,7 @@ import { type Env, within } from '@apogee/env'
 import { ApogeeRequestCode, decodeBody, ServerEvent } from '@apogee/protocol'
 import { CLUSTER_GET, type Handler, handler, success } from '@apogee/remoting'
 import { AuditFile } from './audit-file.ts'
+import { eventSummary } from './event-summary.ts'
 
 const FILE_BYTES = 256 * 1024
 const EVENTS_MAX = 1000
@@ -24,6 +25,7 @@ export class EventLog {
     handle: () => success(Buffer.from(JSON.stringify(this.files.flatMap(latest)))),
   })
   private readonly env: Env
+  private server = ''
   private files: [] | [general: AuditFile, refusals: AuditFile] = []
 
   constructor({ env, log }: { env: Env; log: Logger }) {
@@ -37,8 +39,12 @@ export class EventLog {
     this.log = { debug: tap('debug'), info: tap('info'), warn: tap('warn'), error: tap('error') }
   }
 
-  /** Starts recording in `<base>.log` and `<base>-refused.log`. Without `crashed`, a missing stop event means a crash. */
-  open(base: string, crashed?: boolean): void {
+  /**
+   * Starts recording in `<base>.log` and `<base>-refused.log`. Summaries begin with the name `server`. Without `crashed`, a
+   * missing stop event means a crash.
+   */
+  open(server: string, base: string, crashed?: boolean): void {
+    this.server = server
     const failed = (err: unknown): void =>
       this.log.warn({ event: 'event_list_failed', err }, 'The event list could not be accessed')
     const file = (path: string): AuditFile => new AuditFile(path, this.env.disk, failed, FILE_BYTES)
@@ -56,7 +62,8 @@ export class EventLog {
   add({ event, ...details }: Record<string, unknown>, sentence: string): void {
     const pairs = Object.entries(details).map(([name, value]) => `${name}=${String(value)}`)
     const message = [`${sentence}.`, ...pairs].join(' ').slice(0, MESSAGE_LENGTH_MAX)
-    const line = JSON.stringify({ timeMs: this.env.clock.wallMs(), event, message })
+    const summary = eventSummary(this.server, event, details)?.slice(0, MESSAGE_LENGTH_MAX)
+    const line = JSON.stringify({ timeMs: this.env.clock.wallMs(), event, message, summary })
     this.files[event === 'sends_refused' ? 1 : 0]?.append(line)
   }
 
