@@ -12,6 +12,7 @@ import {
   softwareOf,
   witnessStates,
 } from '@apogee/admin'
+import { lastContactOf } from './last-contact.ts'
 import type { ReplicaView } from './views.ts'
 
 /** Selects a broker by its address. The console connects to no address that the NameServer does not know. */
@@ -59,7 +60,14 @@ export async function replicaViews(
       if (!byName.has(key)) byName.set(key, { ...member, ...witness })
     }
   }
-  return { results: [...byName.values()], problems: statuses.problems }
+  const results = [...byName.values()].map((view) => withLastContact(view, statuses.results))
+  return { results, problems: statuses.problems }
+}
+
+function withLastContact(view: ReplicaView, all: readonly BrokerStatus[]): ReplicaView {
+  if (view.isUp || view.memberId === null) return view
+  const group = all.filter(({ brokerName }) => brokerName === view.brokerName)
+  return { ...view, lastContact: lastContactOf(view.memberId, group) }
 }
 
 /** Describes a member of a Raft group that has left the NameServer. */

@@ -52,6 +52,18 @@ export interface ReplicaView extends Omit<ReplicaStatus, 'raftRole'> {
   readonly diskUsed: number | null
   /** Messages a second in the last ten seconds. */
   readonly sendTps: number | null
+  /** Present for a Raft member that is down. */
+  readonly lastContact?: LastContact
+}
+
+/** What the running members of a Raft group know about one that is down. */
+export interface LastContact {
+  /** The time since it answered any of them; null if it has not since they started. */
+  readonly agoMs: number | null
+  /** The address that it had for clients at that time. */
+  readonly address: string | null
+  /** Its address in dLegerPeers. */
+  readonly raftAddress: string | null
 }
 
 /** Figures are null when a broker has not answered. */

@@ -155,6 +155,7 @@ function Node({
 }) {
   const { address, brokerId, diskUsed, isUp, name, problem, raftRole, sendTps, software, term } =
     replica
+  const { lastContact } = replica
   const role = !isUp
     ? 'Unreachable'
     : raftRole !== null
@@ -171,7 +172,7 @@ function Node({
         <h3>{name}</h3>
         <Badge tone={tone}>{t(role)}</Badge>
       </div>
-      <p class="muted">{[address, software].filter(Boolean).join(' · ')}</p>
+      <p class="muted">{[address || lastContact?.address, software].filter(Boolean).join(' · ')}</p>
       {raftRole === 'witness' && <p>{t('A witness votes, but stores no messages.')}</p>}
       {isServing && (
         <Facts
@@ -185,6 +186,7 @@ function Node({
           ]}
         />
       )}
+      {lastContact && <LastContact contact={lastContact} />}
       <Sentence text={problem} />
       {isServing && (
         <div class="actions">
@@ -195,6 +197,18 @@ function Node({
         </div>
       )}
     </div>
+  )
+}
+
+function LastContact({ contact }: { contact: NonNullable<Replica['lastContact']> }) {
+  const ago = (ms: number): string => t('{span} ago', { span: formatSpan(ms) })
+  return (
+    <Facts
+      facts={[
+        [t('Last contact'), <Figure key="contact" value={contact.agoMs} format={ago} />],
+        [t('Raft address'), contact.raftAddress ?? t('unknown')],
+      ]}
+    />
   )
 }
 

@@ -1,12 +1,14 @@
 import { useCall } from '../lib/hooks.ts'
 import { t } from '../lib/i18n.ts'
-import { Badge, Card, Page } from '../parts/frame.tsx'
+import { param, setParams } from '../lib/route.ts'
+import { Badge, Card, Check, Page } from '../parts/frame.tsx'
 import { Await } from '../parts/notices.tsx'
 import { List } from '../parts/table.tsx'
 import { Time } from '../parts/values.tsx'
 import { ClusterTabs } from './cluster.tsx'
 
 export function EventsPage() {
+  const hasLogLines = Boolean(param('log'))
   return (
     <Page title={t('Cluster')}>
       <ClusterTabs />
@@ -17,13 +19,30 @@ export function EventsPage() {
               label={t('Events')}
               rows={results.map((event, place) => ({ ...event, place })).reverse()}
               keyOf={({ place }) => String(place)}
-              textOf={({ event, message, server }) => `${server} ${event} ${message}`}
+              textOf={({ event, message, server, summary = '' }) =>
+                `${server} ${event} ${summary} ${message}`
+              }
               empty={t('No events have been recorded.')}
+              tools={
+                <Check
+                  label={t('Show log lines')}
+                  checked={hasLogLines}
+                  onInput={(is) => setParams({ log: is ? 1 : null })}
+                />
+              }
               columns={[
                 { title: t('Time'), cell: ({ timeMs }) => <Time ms={timeMs} /> },
-                { title: t('Server'), cell: ({ server }) => <span class="nowrap">{server}</span> },
+                {
+                  title: t('Event'),
+                  cell: ({ message, summary = message }) => (
+                    <span lang="en">{hasLogLines ? message : summary}</span>
+                  ),
+                },
+                {
+                  title: t('Reported by'),
+                  cell: ({ server }) => <span class="nowrap">{server}</span>,
+                },
                 { title: t('Type'), cell: ({ event }) => <Badge>{event}</Badge> },
-                { title: t('Details'), cell: ({ message }) => message },
               ]}
             />
           )}

@@ -2,6 +2,7 @@ import type { Output, Row } from '../lib/api.ts'
 import { type Loaded, useCall } from '../lib/hooks.ts'
 import { type Text, t } from '../lib/i18n.ts'
 import { href } from '../lib/route.ts'
+import { asSentence, checkSentence } from '../lib/sentence.ts'
 import { state } from '../lib/state.ts'
 import { Chart } from '../parts/chart.tsx'
 import { Card, Facts, Page } from '../parts/frame.tsx'
@@ -25,6 +26,7 @@ const CHECK_TITLES: Readonly<Record<string, Text>> = {
   'fast-port': 'Address',
   clock: 'Clock',
   disk: 'Disk',
+  damage: 'Disk',
   retention: 'Retention',
   'write-permission': 'Permission',
   'client-ids': 'Client IDs',
@@ -123,8 +125,8 @@ function Checks(props: { checks: readonly Row<'doctor.examine'>[]; areGroupsWell
         tone={tone}
         title={`${t(CHECK_TITLES[id] ?? 'Access control')}: ${name ?? target}`}
       >
-        <Sentence text={message} />
-        <Sentence text={hint} />
+        <Sentence text={checkSentence(name ?? target, message)} />
+        <Sentence text={hint && asSentence(hint)} />
       </Notice>
     ))
   const skipped = having('skipped').length

@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact'
 import type { CallError, Problem } from '../lib/api.ts'
 import type { Loaded } from '../lib/hooks.ts'
 import { type Text, t } from '../lib/i18n.ts'
+import { problemSentence } from '../lib/sentence.ts'
 import { state } from '../lib/state.ts'
 import type { Tone } from './frame.tsx'
 
@@ -90,7 +91,7 @@ function Reasons({ messages, title }: { messages: readonly string[]; title: Text
   return (
     <Notice tone="warning" title={t(title)}>
       {messages.slice(0, PROBLEMS_MAX).map((message) => (
-        <Sentence key={message} text={message} />
+        <Sentence key={message} text={problemSentence(message)} />
       ))}
       {messages.length > PROBLEMS_MAX && (
         <p>{t('and {n} more', { n: messages.length - PROBLEMS_MAX })}</p>

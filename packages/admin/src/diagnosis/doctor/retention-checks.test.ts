@@ -25,7 +25,7 @@ test('a deletion that is near and one that has happened are warnings, with the c
   deepEqual(
     checks.map(({ message, status }) => `${status}: ${message}`),
     [
-      'warning: orders has messages that a|b has not read, which retention will delete in 3 h, because of their age',
+      'warning: topic orders has messages that a|b has not read, which retention will delete in 3 h, because of their age',
       'warning: retention deleted 12 messages in orders that a|b had not read',
       'warning: 3 more groups are affected',
     ],

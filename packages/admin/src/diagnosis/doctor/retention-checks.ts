@@ -29,7 +29,7 @@ function checksOf(broker: BrokerTarget, { deleted, expiry, group, topic }: Unrea
   const why = `run \`apogee group why ${name}\` to see why it is behind, or \`apogee group delete ${name}\` if it is unused`
   const checks: Check[] = []
   if (expiry !== undefined) {
-    const text = `${topic} has messages that ${group} has not read, which retention will delete ${expiryText(expiry)}`
+    const text = `topic ${topic} has messages that ${group} has not read, which retention will delete ${expiryText(expiry)}`
     const hint = `${expiryRemedy(expiry, broker.clusterName)}; ${why}`
     checks.push(warning('retention', target, text, hint))
   }
