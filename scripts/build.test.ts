@@ -19,6 +19,7 @@ import { writeDeclarations } from './build/declarations.ts'
 import { importEntry, requireEntry } from './build/entries.ts'
 import { entryFields, manifestOf } from './build/manifest.ts'
 import type { PublishedPackage } from './build/published.ts'
+import { unlinkUnshipped } from './build/unshipped-links.ts'
 
 const root = join(import.meta.dirname, '..')
 const published: PublishedPackage = {
@@ -203,5 +204,25 @@ test('the Helm chart has current copies of the files in deploy/monitoring', () =
     const read = (folder: string): string =>
       readFileSync(join(root, 'deploy', folder, name), 'utf8')
     equal(read('helm/apogee/files'), read('monitoring'), `copy ${name} into the chart`)
+  }
+})
+
+test('links to files that are not shipped become text', (t) => {
+  const kept =
+    '[a](../README.md#top) [b](../docs/) [c](#c) [d](https://example.com)\n```js\nall[0](x)\n```\n'
+  const files = {
+    'README.md': '',
+    'src/a.ts': '',
+    'docs/page.md': `${kept}[the\ncode](../src/a.ts#L1)`,
+  }
+  const folder = join(folderWith(t, files), 'packages')
+  unlinkUnshipped(folder, ['/*.md', 'docs'])
+  const page = readFileSync(join(folder, 'docs/page.md'), 'utf8')
+  equal(page, `${kept}the\ncode (\`src/a.ts\` in the repository)`)
+})
+
+test('the examples import no workspace package other than apogee', () => {
+  for (const path of globSync('examples/*/*.ts', { cwd: root })) {
+    doesNotMatch(readFileSync(join(root, path), 'utf8'), /from '@apogee\//, path)
   }
 })

@@ -1,10 +1,14 @@
 // Builds the packages that users install. `npm run build` writes them to dist/packages/ and packs them into
 // dist/tarballs/. With `--folder-only apogee` only that package is built, and not packed.
-import { rmSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildPackages, pack } from './build/build-packages.ts'
 import { PUBLISHED } from './build/published.ts'
+import { unlinkUnshipped } from './build/unshipped-links.ts'
+
+/** Matches the temporary clone that npm packs for a git URL. No other checkout may have its pages rewritten. */
+const NPM_CLONE = /[\\/]_cacache[\\/]tmp[\\/]git-clone[^\\/]*$/
 
 const { values } = parseArgs({ options: { 'folder-only': { type: 'string' } } })
 const only = values['folder-only']
@@ -14,6 +18,11 @@ const published = PUBLISHED.filter(({ name }) => only === undefined || name === 
 if (published.length === 0) throw new Error(`${only}: no published package has this name`)
 
 const built = await buildPackages(root, join(root, 'dist', 'packages'), published)
+if (NPM_CLONE.test(root)) {
+  const manifest = readFileSync(join(root, 'package.json'), 'utf8')
+  const { files } = JSON.parse(manifest) as { files: string[] }
+  unlinkUnshipped(root, [...files, 'LICENSE', 'package.json'])
+}
 if (only === undefined) {
   const tarballs = join(root, 'dist', 'tarballs')
   rmSync(tarballs, { recursive: true, force: true })

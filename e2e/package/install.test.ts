@@ -1,10 +1,11 @@
 // Tests what users do with the installed package: from both sources, in both module systems, and on every supported
 // Node. The gate installs only the tarballs, on the lowest supported Node.
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
-import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { cpSync, existsSync, globSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { describe, test } from 'node:test'
 import { isFullRun } from '@apogee/base/testing'
+import { problemOf, runProgram } from '../../scripts/snippets/run.ts'
 import { openConsole } from '../harness/console.ts'
 import { type CommandResult, mustRun, runCommand, temporaryFolder } from '../harness/processes.ts'
 import { builtCommit, builtPackage, project, projectWith, type Source, sources } from './built.ts'
@@ -111,10 +112,14 @@ function lowestNodeTests(source: Source): void {
     match(await user.says('npx', 'mqadmin', '--help'), /topicList/)
   })
 
-  test('every link of the README leads to an installed file', async () => {
+  test('every link of every page leads to an installed file', async () => {
     const installed = join(await project(source), 'node_modules', 'apogee')
-    const readme = readFileSync(join(installed, 'README.md'), 'utf8')
-    const paths = [...readme.matchAll(/\]\((?!https?:)([^)#]+)/g)].map(([, path]) => path!)
+    const pages = globSync('**/*.md', { cwd: installed, exclude: ['node_modules'] })
+    const paths = pages.flatMap((page) => {
+      const prose = readFileSync(join(installed, page), 'utf8').replaceAll(/^```.*?^```/gms, '')
+      const links = [...prose.matchAll(/\]\((?!https?:)([^)#\s]+)/g)]
+      return links.map(([, link]) => join(dirname(page), link!))
+    })
     ok(paths.length > 0)
     deepEqual(
       paths.filter((path) => !existsSync(join(installed, path))),
@@ -165,6 +170,22 @@ test('errors are of the same classes in apogee and in @apogee/client beside it',
 })
 
 if (isFullRun()) {
+  test('the shipped examples run with only apogee installed', async () => {
+    const folder = await project('git URL')
+    const examples = join(folder, 'examples')
+    cpSync(join(folder, 'node_modules', 'apogee', 'examples'), examples, { recursive: true })
+    await using server = await startInstalled(LOWEST, folder)
+    const env = { ...(await nodeEnvironment(nodeVersions[1])), NAMESRV_ADDR: server.nameserver }
+    const lastLines = { orders: '2 orders shipped', workflow: 'D: created', worker: 'stopped' }
+    // Only the worker prints this text, and only it runs until it is stopped.
+    const signal = { name: 'SIGTERM', after: ['busy.example.com (attempt 2)'] } as const
+    for (const [name, line] of Object.entries(lastLines)) {
+      const command = ['node', join(examples, name, 'main.ts')] as const
+      const result = await runProgram({ command, env, limitMs: LIMIT_MS, signal })
+      equal(problemOf(result, [line], { mayWarn: true }), null)
+    }
+  })
+
   test('the client brings nothing else', async () => {
     const { packed } = await builtPackage('@apogee/client')
     const folder = await projectWith('client', [packed.file])

@@ -1,6 +1,6 @@
 // An order and the message about it commit together, or neither does.
 import { randomUUID } from 'node:crypto'
-import { json, RocketMQ } from '@apogee/client'
+import { json, RocketMQ } from 'apogee'
 
 interface Order {
   id: string

@@ -1,6 +1,6 @@
 // A service that works through jobs until it is told to stop.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { json, RetryLater, RocketMQ, Unrecoverable } from '@apogee/client'
+import { json, RetryLater, RocketMQ, Unrecoverable } from 'apogee'
 
 interface Job {
   url: string

@@ -1,5 +1,5 @@
 // The steps of each order arrive in their order, while the orders go on beside one another.
-import { json, RocketMQ } from '@apogee/client'
+import { json, RocketMQ } from 'apogee'
 
 const STEPS = ['created', 'paid', 'packed', 'shipped'] as const
 type Step = (typeof STEPS)[number]

@@ -8,6 +8,7 @@ import { writeDeclarations } from './declarations.ts'
 import { IMPORT_TYPES, importEntry, requireEntry, requireTypes } from './entries.ts'
 import { manifestOf } from './manifest.ts'
 import type { PublishedPackage } from './published.ts'
+import { unlinkUnshipped } from './unshipped-links.ts'
 import { readWorkspaceManifest, workspaceExports } from './workspace-exports.ts'
 
 const TEXTS = ['LICENSE', 'CHANGELOG.md']
@@ -50,6 +51,7 @@ export async function writePackage(
     chmodSync(join(target, launcher), 0o755)
   }
   for (const name of TEXTS) cpSync(join(root, name), join(target, name))
+  unlinkUnshipped(target, TEXTS)
   const readme = readFileSync(join(root, 'scripts', 'build', published.readme), 'utf8')
   writeFileSync(join(target, 'README.md'), readme)
   const copied = [...Object.values(bins), ...published.copied].map((path) => path.split('/')[0]!)
