@@ -56,7 +56,7 @@ export interface ReplicaView extends Omit<ReplicaStatus, 'raftRole'> {
   readonly lastContact?: LastContact
 }
 
-/** What the running members of a Raft group know about one that is down. */
+/** The last contact of the running members of a Raft group with one that is down. */
 export interface LastContact {
   /** The time since it answered any of them; null if it has not since they started. */
   readonly agoMs: number | null
