@@ -61,8 +61,8 @@ export class Host {
   }
 
   /** Runs shell commands in `folder`, and returns their output. `docker` is podman there, and $IMAGE Apogee's image. */
-  run(script: string): Promise<string> {
-    return mustRun({ ...this.shell(script), timeoutMs: TIMEOUT_MS })
+  run(script: string, timeoutMs: number = TIMEOUT_MS): Promise<string> {
+    return mustRun({ ...this.shell(script), timeoutMs })
   }
 
   /** Like `run`, for commands that may fail. */
