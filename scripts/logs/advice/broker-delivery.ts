@@ -94,7 +94,7 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
   transaction_decided_twice:
     'Make sure that producers in `group` return the same outcome from the local transaction and the transaction check. Compare `first` with their database.',
   transaction_discarded:
-    'Find out why producers in `group` do not resolve [transaction checks](../guide/nodejs/transactions.md). If the transaction was committed in their database, resend its message.',
+    'Find out why producers in `group` do not resolve [transaction checks](../guide/transactions.md). If the transaction was committed in their database, resend its message.',
   transaction_offset_corrected:
     "Expected after a power failure or restore. If `lost` is greater than 0, reconcile the producers' recent transactions with the delivered messages.",
   transaction_op_read_failed: `${DAMAGE} If a transaction is committed again, consumers receive a duplicate.`,

@@ -7,7 +7,7 @@ export const CLIENT_ADVICE: Readonly<Record<string, string>> = {
     'Expect these messages to be redelivered. Check the broker identified in `err`. A longer `invisibleMs` allows more time to acknowledge.',
   consumer_not_started: 'Fix the cause in `err`. The message iterator throws the same error.',
   dead_letter:
-    'Fix the cause in the `handler_failed` lines, then resend the [dead letter](../guide/nodejs/retries.md#dead-letters) with `apogee dlq resend`.',
+    'Fix the cause in the `handler_failed` lines, then resend the [dead letter](../guide/retries.md#dead-letters) with `apogee dlq resend`.',
   drain_timed_out:
     'Expect these messages to be redelivered. Raise `drainTimeoutMs`, or make handlers finish sooner. See [Graceful shutdown](../guide/nodejs/graceful-shutdown.md).',
   consumer_refused:
@@ -15,7 +15,7 @@ export const CLIENT_ADVICE: Readonly<Record<string, string>> = {
   group_not_registered:
     'Create the group with `apogee group create`, or set `autoCreateSubscriptionGroup=true` on the brokers.',
   handler_failed:
-    "Check the handler's exception in `err`. The message is [retried](../guide/nodejs/retries.md), except in broadcast mode.",
+    "Check the handler's exception in `err`. The message is [retried](../guide/retries.md), except in broadcast mode.",
   handler_slow:
     "Find out what is blocking the handler. The queue's committed offset cannot advance past this message until it finishes.",
   handler_timed_out:
@@ -48,7 +48,7 @@ export const CLIENT_ADVICE: Readonly<Record<string, string>> = {
   route_listener_failed: BUG,
   send_back_failed: UNREACHABLE,
   sharded_queues_missing:
-    'Restart the brokers listed in `brokers`, or remap their sharding keys with `apogee broker drain`. See [Ordered messages](../guide/nodejs/ordered.md#broker-failures-and-scaling).',
+    'Restart the brokers listed in `brokers`, or remap their sharding keys with `apogee broker drain`. See [Ordered messages](../guide/ordered.md#broker-failures-and-scaling).',
   start_waiting:
     'Start the servers, or correct their addresses. Startup fails after `startTimeoutMs`.',
   topic_not_found:

@@ -293,4 +293,4 @@ groups:
         annotations:
           summary: "Messages on {{ $labels.node_id }} were moved to a dead-letter queue."
           description: "Inspect them with `apogee dlq list GROUP`. Fix the consumer, then run `apogee dlq resend GROUP`."
-          runbook: docs/guide/nodejs/retries.md#resending-and-resolving
+          runbook: docs/guide/retries.md#resending-and-resolving
