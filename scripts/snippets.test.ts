@@ -59,6 +59,16 @@ test('a page is the programs and commands that readers see, in their order', () 
   ])
 })
 
+test('each client gets its own programs and the shared commands, without Java fragments', () => {
+  const java = '```java\nclass A { static void main() {} }\n```\n```java\nsend();\n```\n'
+  const kindsFor = (client: 'node' | 'java'): string[] => {
+    const steps = readPage('page.md', java + PAGE, client)
+    return steps.map((step) => (step.kind === 'program' ? step.extension : step.kind))
+  }
+  deepEqual(kindsFor('java'), ['java', 'commands'])
+  deepEqual(kindsFor('node'), ['mjs', 'commands'])
+})
+
 test('the README is accepted with its generated table', () => {
   const text = readFileSync(new URL('../README.md', import.meta.url), 'utf8')
   equal(

@@ -11,7 +11,7 @@ const MODULES = [
 ]
 
 /** Programs in tests live for seconds. These options shorten their start. */
-const QUICK_START = [
+export const QUICK_START: readonly string[] = [
   '-XX:+UseSerialGC',
   '-XX:-UsePerfData',
   '-XX:+UnlockDiagnosticVMOptions',

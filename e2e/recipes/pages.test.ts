@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { type Cluster, startCluster } from 'apogee'
 import { type Program, readPage } from '../../scripts/snippets/extract.ts'
+import { MESSAGE_PAGES } from '../../scripts/snippets/message-pages.ts'
 import { type Mutant, mutantsOf } from '../../scripts/snippets/mutants.ts'
 import { programFile, type Reader, runPageProgram, runStep } from '../../scripts/snippets/page.ts'
 import { programFolder, typeErrors } from '../../scripts/snippets/place.ts'
@@ -15,6 +16,8 @@ const guide = join(root, 'docs/guide/nodejs')
 const PAGES = [
   'README.md',
   ...readdirSync(guide).map((name) => join('docs/guide/nodejs', name)),
+  ...MESSAGE_PAGES,
+  'docs/guide/topologies.md',
   'docs/guide/testing.md',
   'scripts/build/readme/apogee.md',
   'scripts/build/readme/client.md',

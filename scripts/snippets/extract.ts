@@ -2,6 +2,7 @@
 //
 //   ```js      a whole program, as a plain ES module: run unchanged
 //   ```ts      a whole program that shows types: compiled, then run
+//   ```java    with a `main` method, a whole program: run from source, in place of the Node.js programs of the page
 //   ```sh      commands: `npx apogee …` is run; for commands that start servers only the options are checked
 //
 // `// → text` in a program and `# → text` among commands show what is printed. The output must contain these texts in
@@ -15,7 +16,7 @@ export interface Program {
   readonly page: string
   /** Line number of the first line in the block. */
   readonly line: number
-  readonly extension: 'mjs' | 'ts'
+  readonly extension: 'mjs' | 'ts' | 'java'
   readonly code: string
 }
 
@@ -31,12 +32,19 @@ export interface Command {
   readonly prints: readonly string[]
 }
 
-const OTHERS: ReadonlySet<string> = new Set(['text', 'json', 'java', 'ini'])
+const OTHERS: ReadonlySet<string> = new Set(['text', 'json', 'java', 'ini', 'mermaid'])
 /** The markers around a table of `npm run bench:publish`. */
 const GENERATED_TABLE = /^<!-- (?:bench:[\w-]+|\/bench) -->$/
 
-/** Returns the steps of a page. Throws when the page has a block or a comment of another kind. */
-export function readPage(page: string, text: string): Step[] {
+/** Returns the steps for a user of one client. Throws when the page has a block or a comment of another kind. */
+export function readPage(page: string, text: string, client: 'node' | 'java' = 'node'): Step[] {
+  return allSteps(page, text).filter((step) => {
+    if (step.kind === 'commands') return true
+    return client === (step.extension === 'java' ? 'java' : 'node')
+  })
+}
+
+function allSteps(page: string, text: string): Step[] {
   const lines = text.split('\n')
   const steps: Step[] = []
   let isRecipe = false
@@ -63,6 +71,9 @@ function stepsOf(language: string, block: { page: string; line: number; code: st
   const { page, line, code } = block
   if (language === 'js') return [{ kind: 'program', extension: 'mjs', ...block }]
   if (language === 'ts') return [{ kind: 'program', extension: 'ts', ...block }]
+  if (language === 'java' && code.includes('static void main(')) {
+    return [{ kind: 'program', extension: 'java', ...block }]
+  }
   if (language === 'sh') return [{ kind: 'commands', page, line, commands: commandsOf(code) }]
   if (OTHERS.has(language)) return []
   throw new Error(`${page}:${line - 1}: a block of "${language}": js, ts and sh are run`)

@@ -11,13 +11,15 @@ const SHOWN_NAMESERVER = /127\.0\.0\.1:9876/g
  * checked.
  */
 const NOT_RUN = /^npx apogee (?:start|namesrv|broker -|cluster start|bench)\b| broker\.conf\b/
-const CONSUMES = /\.run(?:Batch|Ordered)?\(/
+const CONSUMES = /\.run(?:Batch|Ordered)?\(|\.registerMessageListener\(/
 const CLOSES = /^await \w+\.close\(\)/m
 const ON_SIGNAL = /^process\.(?:once|on)\('(SIG\w+)'/m
 
 export interface Reader {
   /** Path of the Node executable that runs everything. */
   readonly node: string
+  /** Options of the `java` command, including the class path. */
+  readonly javaOptions?: readonly string[]
   /** Path of the program behind the `apogee` command. */
   readonly apogee: string
   /** The folder of the programs. Their imports find `apogee` from there. */
@@ -57,8 +59,7 @@ export async function runPageProgram(
   mkdirSync(dirname(file))
   writeFileSync(file, code.replace(SHOWN_NAMESERVER, reader.nameserver))
   const prints = printsOf(step.code)
-  const command = [reader.node, file] as const
-  const options: RunOptions = { ...placeOf(reader), command: [...command] }
+  const options: RunOptions = { ...placeOf(reader), command: commandOf(reader, file) }
   const handler = ON_SIGNAL.exec(step.code)
   if (handler !== null) {
     // Send the signal after the first printed text, while the program still works. It must finish what it has begun and
@@ -75,6 +76,12 @@ export async function runPageProgram(
   const result = await runProgram({ ...options, signal })
   if (result.code === 0) return 'ended by itself, although its consumer runs'
   return problemOf(result, prints, { endedBy: 'SIGINT' })
+}
+
+function commandOf({ node, javaOptions = [] }: Reader, file: string): RunOptions['command'] {
+  if (!file.endsWith('.java')) return [node, file]
+  // With -Xrs, SIGINT terminates the JVM as it does Node.js, instead of causing an exit code.
+  return ['java', '-Xrs', ...javaOptions, file]
 }
 
 async function runCommand(reader: Reader, { text, prints }: Command): Promise<string | null> {
