@@ -93,6 +93,7 @@ for (const [line, error] of [
 
 for (const [path, expected] of [
   ['bench/main.ts', []],
+  ['site/.vitepress/config.ts', ['site']],
   ['sim/run.ts', ['simulator', 'real-time']],
   ['deploy/helm/apogee/values.yaml', ['cli', 'kubernetes', 'monitoring', 'package']],
   ['e2e/transport/h2spec/go.mod', ['transport']],

@@ -3,6 +3,7 @@ import { deepEqual } from 'node:assert/strict'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { anchorOf } from './site/markdown.ts'
 
 const root = join(import.meta.dirname, '..')
 // The build checks the links of published pages, at the place where they are published.
@@ -25,12 +26,7 @@ function linksOf(page: string): { path: string; anchor: string }[] {
 
 /** Returns the anchors that GitHub gives to the headings of a page. */
 function anchorsOf(page: string): string[] {
-  return [...prose(page).matchAll(/^#+ (.*)$/gm)].map(([, title = '']) =>
-    title
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
-      .replaceAll(' ', '-'),
-  )
+  return [...prose(page).matchAll(/^#+ (.*)$/gm)].map(([, title = '']) => anchorOf(title))
 }
 
 test('links of the pages lead to files and headings that are there', () => {

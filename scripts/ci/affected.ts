@@ -17,11 +17,15 @@ const RULES: readonly { readonly paths: readonly string[]; readonly suites: read
   [
     { paths: ['packages/**/*.test.ts', 'packages/**/simulator/**', 'sim/**'], suites: LONG },
     { paths: ['bench/**', 'scripts/**/*.test.ts', '.github/**'], suites: [] },
+    {
+      paths: ['site/{*,.*}', 'site/.vitepress/**', 'scripts/site.ts', 'scripts/site/**'],
+      suites: ['site'],
+    },
     { paths: ['deploy/helm/**'], suites: ['cli', 'kubernetes', 'monitoring', 'package'] },
     { paths: ['deploy/**', 'Dockerfile'], suites: ['cluster', 'monitoring', ...PACKAGED] },
     {
       paths: ['**/*.md', 'docs/**', 'examples/**'],
-      suites: ['bridges', 'cli', 'cluster', 'grpc', 'monitoring', ...PACKAGED],
+      suites: ['bridges', 'cli', 'cluster', 'grpc', 'monitoring', 'site', ...PACKAGED],
     },
     { paths: ['packages/console/**'], suites: ['browser', 'cli', 'cluster', ...PACKAGED] },
   ]

@@ -109,6 +109,7 @@ export const SUITES: readonly Suite[] = [
   e2e('operations', { needsRoot: true, tools: [IP] }, 'e2e/cluster/network/*.test.ts'),
   e2e('kill', { concurrency: 1, gateFile: 'e2e/kill/kill.test.ts' }),
   e2e('frameworks', { concurrency: 1 }),
+  e2e('site', { concurrency: 1, tools: ['chromium'] }),
   { name: 'real-time', kind: 'long', files: longRealTimeTests },
   e2e('transport', { isOneProcess: true }),
 ]

@@ -1,0 +1,26 @@
+// Builds the manual as a static site in site/dist. `--base /manual/` builds it for hosting below that path.
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { deadLinks } from './site/dead-links.ts'
+import { installGenerator } from './site/install.ts'
+import { stagePages } from './site/stage.ts'
+import { mustRun } from './test/must-run.ts'
+
+const root = join(import.meta.dirname, '..')
+const site = join(root, 'site')
+const { base } = parseArgs({ options: { base: { type: 'string', default: '/' } } }).values
+if (!base.startsWith('/') || !base.endsWith('/')) {
+  console.error(`--base must start and end with a slash, got ${base}`)
+  process.exit(2)
+}
+
+stagePages(root, join(site, 'pages'))
+const generator = installGenerator(site)
+mustRun([process.execPath, generator, 'build', site], { ...process.env, APOGEE_SITE_BASE: base })
+
+const dead = deadLinks(join(site, 'dist'), base)
+if (dead.length > 0) {
+  console.error(`The site has dead links:\n${dead.join('\n')}`)
+  process.exit(1)
+}
+console.log('Built site/dist. View it with `npm run site:preview`.')
