@@ -3,7 +3,9 @@ import { RawClient } from '../../e2e/harness/raw-client.ts'
 import type { BrokerConf } from '../../e2e/harness/target.ts'
 import type { PairName } from '../candidates/pair.ts'
 
-const FILE_BYTES = 64 << 20
+/** Apogee and Apache delete no files for this long after their start. */
+export const FIRST_DELETION_MS = 60_000
+export const FILE_BYTES: number = 64 << 20
 const UPDATE_BROKER_CONFIG = 25
 const ALL_HOURS = Array.from({ length: 24 }, (_, hour) => String(hour).padStart(2, '0'))
 const DELETE_FULL_FILES = {

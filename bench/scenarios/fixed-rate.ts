@@ -2,7 +2,7 @@
 import { logRange } from '../../e2e/harness/broker-facts.ts'
 import { atCommonRate } from '../applications/common-rate.ts'
 import type { ProductName, Setup } from '../applications/deployment.ts'
-import { deleteFullFiles } from '../applications/retention.ts'
+import { deleteFullFiles, FILE_BYTES, FIRST_DELETION_MS } from '../applications/retention.ts'
 import { lossRow, type Trial, withTrial } from '../applications/trial.ts'
 import { type Row, rowOf, type Samples } from '../report/result.ts'
 import type { BenchOptions, Outcome, Scenario } from './scenario.ts'
@@ -36,6 +36,7 @@ async function measure(
 ): Promise<void> {
   const { name, options } = trial
   const { brokers } = trial.deployment
+  const deletionsBeginMs = performance.now() + FIRST_DELETION_MS
   const peak = await trial.warmUp(options.rate ?? 'peak', samples)
   if (options.rate === null) samples.add(name, 'peak', 0, { perSecond: peak })
   const rate = options.rate ?? rateFor(peak)
@@ -44,6 +45,10 @@ async function measure(
   await trial.settle(rate, samples)
   const logStartMiB = async (): Promise<number> =>
     (await logRange(brokers[0]!.address)).min / 2 ** 20
+  // The deletion of everything that the warm-up wrote must not fall into a round.
+  if (deletes && (await logRange(brokers[0]!.address)).max > FILE_BYTES) {
+    while (performance.now() < deletionsBeginMs) await trial.settle(rate, samples)
+  }
   const beforeMiB = deletes ? await logStartMiB() : 0
   for (let round = 0; round < options.rounds; round++) {
     samples.add(name, 'fixed', round, { rate, ...(await trial.measure(rate, options.seconds)) })
