@@ -16,8 +16,8 @@ const SUSPEND_FLAG = 2
 const HEARTBEAT_MS = 30_000
 const SUSPEND_MS = 15_000
 const RETRY_MS = 3000
-/** Keeps each source address below connectionsPerAddressMax. */
-const SOURCES = 4
+/** Keeps each source address below connectionsPerAddressMax, and its search for a free port short. */
+const SOURCES = 200
 
 const count = Number(process.argv[2])
 const addresses = process.argv.slice(3)
