@@ -5,6 +5,8 @@
 export class QueueOffsets {
   /** By queue: the monotonic time of the last commit that changed the offset. */
   movedMs: QueueOffsets | null = null
+  /** The text of these offsets in the last save; null if they have changed since. */
+  savedText: string | null = null
   private dense: Float64Array = new Float64Array(8).fill(-1)
   private sparse: Map<number, number> | null = null
   private count = 0
@@ -22,6 +24,7 @@ export class QueueOffsets {
 
   /** Sets an offset. Returns true when the queue had none before. */
   set(queueId: number, offset: number): boolean {
+    if (this.get(queueId) !== offset) this.savedText = null
     if (queueId < 0 || queueId >= DENSE_MAX) return this.setSparse(queueId, offset)
     if (queueId >= this.dense.length) this.grow(queueId)
     const isNew = this.dense[queueId] === -1
@@ -32,6 +35,7 @@ export class QueueOffsets {
 
   delete(queueId: number): boolean {
     if (this.get(queueId) === -1) return false
+    this.savedText = null
     if (queueId >= 0 && queueId < this.dense.length) this.dense[queueId] = -1
     else this.sparse?.delete(queueId)
     this.count--

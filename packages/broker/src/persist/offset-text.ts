@@ -27,7 +27,13 @@ export function writeOffsetLines(
 ): Steps {
   const head = empty.slice(0, empty.indexOf(TABLE) + TABLE.length)
   const tailOf = (isEmpty: boolean): string => (isEmpty ? '}\n}' : '\n\t}\n}')
-  return writeRows(head, lazyMap(entries, linesOf), tailOf, emit)
+  return writeRows(head, lazyMap(entries, cachedLinesOf), tailOf, emit)
+}
+
+/** Most rows of a large table do not change between two saves. */
+function cachedLinesOf(entry: GroupTopicOffsets): string {
+  entry.offsets.savedText ??= linesOf(entry)
+  return entry.offsets.savedText
 }
 
 function linesOf({ group, offsets, topic }: GroupTopicOffsets): string {
@@ -36,7 +42,8 @@ function linesOf({ group, offsets, topic }: GroupTopicOffsets): string {
     lines += `${lines === '' ? '' : ','}\n\t\t\t${queueId}:${offset}`
   }
   const key = JSON.stringify(`${topic}@${group}`)
-  return lines === '' ? `\n\t\t${key}:{}` : `\n\t\t${key}:{${lines}\n\t\t}`
+  // Unlike concatenation, a join gives a flat string, which takes less memory.
+  return ['\n\t\t', key, ':{', lines, lines === '' ? '}' : '\n\t\t}'].join('')
 }
 
 /**
