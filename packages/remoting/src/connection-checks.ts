@@ -1,12 +1,10 @@
 import type { Connection } from './connection/connection.ts'
 
-/** Up to so many connections are all checked in every tick. */
-const FEW_CONNECTIONS = 256
-/** At the default tick, a round over the quiet connections takes about three seconds. */
-const TICKS_PER_ROUND = 64
+/** At the default tick, a round over 16,000 quiet connections takes about three seconds. */
+const QUIET_PER_TICK = 256
 
 /**
- * Selects the connections that a tick checks, so that thousands of quiet ones cost little. These only
+ * Selects the connections that a tick checks, so that its cost does not grow with the number of quiet ones. These only
  * have timeouts of many seconds, and take turns. All others are checked in every tick.
  */
 export class ConnectionChecks {
@@ -34,7 +32,7 @@ export class ConnectionChecks {
   }
 
   tick(check: (connection: Connection) => void): void {
-    if (this.all.size <= FEW_CONNECTIONS) {
+    if (this.all.size <= QUIET_PER_TICK) {
       for (const connection of this.all) check(connection)
       return
     }
@@ -48,7 +46,7 @@ export class ConnectionChecks {
   }
 
   private continueRound(check: (connection: Connection) => void): void {
-    for (let count = 0; count < this.all.size / TICKS_PER_ROUND; count++) {
+    for (let count = 0; count < QUIET_PER_TICK; count++) {
       const connection = this.round.next().value
       if (connection === undefined) this.round = this.all.values()
       else if (!connection.isWatched) check(connection)
