@@ -81,7 +81,7 @@ export interface Reading {
   readonly topic: string
 }
 
-/** What all queues of a reading have in common. It is looked up once, because a list can cover a million queues. */
+/** The state that all queues of a reading share. It is looked up once, because a list can cover a million queues. */
 interface ReadingState extends Reading {
   readonly unknown: LagUnknown | null
   readonly isPulled: boolean

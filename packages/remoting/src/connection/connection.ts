@@ -398,7 +398,7 @@ export class Connection extends ConnectionMemory {
   }
 
   /**
-   * Ends the backpressure if the parked requests make no progress, as with a stalled disk. The sends that wait in the socket
+   * Ends the backpressure if the parked requests make no progress, as with a stalled disk. The sends in the socket
    * then reach their handler, which can refuse them, and no longer block the reads behind them.
    */
   resumeIfStalled(nowMs: number): void {
