@@ -22,7 +22,7 @@ const WITHOUT_NOTE = {
     dLegerClientAddress dLegerExternalClientAddress dLegerClientPort dLegerWitnesses dedupEntriesMax remotingAccessAddr`,
   'only adds a capability': `grpcServerPort autoCreateTopicOnAllMasters recallMessageEnable maxDelayTimeMills slaveReadEnable
     haTransferFromLastFile httpPort httpHost consoleMode consoleHosts`,
-  'changes only timing or batching': `maxTransferCountOnMessageInMemory maxTransferBytesOnMessageInDisk
+  'changes only timing or batching': `waitTimeMillsInSendQueue maxTransferCountOnMessageInMemory maxTransferBytesOnMessageInDisk
     maxTransferCountOnMessageInDisk popCkStayBufferTime filterCacheMax scheduleInFlightMax transactionChecksPerRoundMax
     drainLingerMillis haHousekeepingInterval haTakeBackTimeout haMetadataIntervalMs dLegerStopForwardMillis grpcClientExpiredMillis`,
   'limits load, which a file does not show': `topicsMax queuesMax groupsMax parkedPullsMax parkedPullsPerConnectionMax
