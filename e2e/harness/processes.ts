@@ -280,7 +280,7 @@ export async function freePorts(
  * Binds the UDP port of the same number as a lock between test files that run concurrently. The TCP port cannot be that
  * lock: it is free before its server starts, and whenever a test has killed the server.
  */
-async function reserve(port: number): Promise<Socket | null> {
+export async function reserve(port: number): Promise<Socket | null> {
   return await new Promise((resolve) => {
     const lock = createSocket('udp4').unref()
     lock.once('error', () => lock.close(() => resolve(null)))
@@ -288,7 +288,7 @@ async function reserve(port: number): Promise<Socket | null> {
   })
 }
 
-async function isFree(port: number, host: string): Promise<boolean> {
+export async function isFree(port: number, host: string): Promise<boolean> {
   return await new Promise((resolve) => {
     const server = createServer()
     server.once('error', () => resolve(false))

@@ -1,10 +1,8 @@
 // For the tests in e2e/. These names are not part of the public API.
 
-export { portBase } from '../commands/cluster/cluster-plan.ts'
 export type { NodeStatus } from '../commands/cluster/cluster-status.ts'
 export { readNodes } from '../commands/cluster/node-folders.ts'
 export { NodeProcess } from '../commands/cluster/node-process.ts'
-export { freeBase } from '../commands/cluster/port-search.ts'
 export { startGrpcPort } from '../process/grpc-port.ts'
 export { selfSignedIdentity } from '../tls/self-signed.ts'
 export { startAddressServer } from './address-server.ts'
