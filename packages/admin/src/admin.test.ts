@@ -1,12 +1,14 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
+import { RequestCode, ResponseCode } from '@apogee/protocol'
 import { RemotingClient } from '@apogee/remoting'
 import { Admin } from './admin.ts'
 import { connectAdmin } from './connect-admin.ts'
 import { AdminWorld, BROKER_1, BROKER_2, CLUSTER, NAMESRV } from './testing/admin-world.ts'
 import { ScriptedServer } from './testing/scripted-server.ts'
 import { AdminTransport } from './transport/admin-transport.ts'
+import type { AdminConnections } from './transport/connections.ts'
 
 test('topics are made, listed, looked at and deleted from code', async () => {
   const world = await AdminWorld.start(1, 2)
@@ -221,4 +223,24 @@ test('a request to each NameServer reaches all addresses of a name', async () =>
     results.map(({ namesrvAddr }) => namesrvAddr),
     ['10.0.1.1:9876', '10.0.1.2:9876'],
   )
+})
+
+test("a table change keeps the user's timeout on a derived transport", async () => {
+  const env = new AdminWorld(10).machine('10.0.2.9').boot()
+  const timeouts: number[] = []
+  const connections: AdminConnections = {
+    invoke: async (_address, _request, timeoutMs) => {
+      timeouts.push(timeoutMs)
+      return { code: ResponseCode.SUCCESS, remark: null, fields: new Map(), body: Buffer.alloc(0) }
+    },
+    expand: async (addresses) => [...addresses],
+    close: async () => undefined,
+  }
+  const change = { code: RequestCode.DELETE_TOPIC_IN_BROKER, header: {}, values: {} }
+  for (const options of [{}, { timeoutMs: 700 }]) {
+    const transport = new AdminTransport({ namesrvAddrs: [NAMESRV], ...options }, env, connections)
+    await transport.signingWith({ accessKey: 'user', secretKey: 'secret' }).call(BROKER_1, change)
+    await transport.sparing(transport.timeoutMs).call(BROKER_1, change)
+  }
+  deepEqual(timeouts, [30_000, 30_000, 700, 700])
 })

@@ -85,6 +85,7 @@ export class AdminTransport {
   private watch: HangWatch | null = null
   /** Whether the user has set `timeoutMs`. It then counts for requests with a time limit of their own, too. */
   private readonly isLimitGiven: boolean
+  private tableChangeTimeoutMs: number
   private readonly env: Pick<Env, 'clock' | 'net'>
   private readonly connections: AdminConnections
   private readonly options: AdminTransportOptions
@@ -102,6 +103,7 @@ export class AdminTransport {
     this.failover = new NameServerFailover(env.clock)
     this.timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
     this.isLimitGiven = options.timeoutMs !== undefined && connections === undefined
+    this.tableChangeTimeoutMs = options.timeoutMs ?? TABLE_CHANGE_TIMEOUT_MS
     this.options = options
     this.usesTls = options.tls !== undefined
     const tls = options.tls === undefined ? {} : { tls: options.tls }
@@ -312,13 +314,14 @@ export class AdminTransport {
     const transport = new AdminTransport({ ...this.options, ...added }, this.env, this.connections)
     transport.scope = this.scope
     transport.watch = watch
+    transport.tableChangeTimeoutMs = this.tableChangeTimeoutMs
     return transport
   }
 
   private limitOf({ code, timeoutMs }: Pick<AdminRequest<never>, 'code' | 'timeoutMs'>): number {
     if (this.isLimitGiven) return this.timeoutMs
     if (timeoutMs !== undefined) return timeoutMs
-    return Math.max(this.timeoutMs, TABLE_CHANGES.has(code) ? TABLE_CHANGE_TIMEOUT_MS : 0)
+    return TABLE_CHANGES.has(code) ? this.tableChangeTimeoutMs : this.timeoutMs
   }
 
   private withSignature(request: ClientRequest): ClientRequest {
