@@ -158,7 +158,7 @@ export class ClientSession {
       this.detach()
     } else if (this.leader !== leader) this.detach()
     if (this.leader !== null || leader === null || nowMs < this.connectAtMs) return
-    if (!this.host.mayConnect(this.held.at(-1)!.code)) {
+    if (!this.held.some(({ code }) => this.host.mayConnect(code))) {
       this.failure = 'too many connections are waiting for the leader'
       return
     }

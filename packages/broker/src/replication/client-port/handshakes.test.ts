@@ -18,6 +18,11 @@ test('a follower limits its pending connections to a busy leader, except for pro
   requests.push(connect(follower).begin(sendRequest({}, 'a')))
   await cluster.pass(50)
   equal(dials.callCount(), HANDSHAKES_MAX + 1)
+  const mixed = connect(follower)
+  const heartbeat = heartbeatRequest({ group: 'mixed' })
+  for (const one of [heartbeat, sendRequest({}, 'b'), heartbeat]) requests.push(mixed.begin(one))
+  await cluster.pass(100)
+  equal(dials.callCount(), HANDSHAKES_MAX + 2)
 
   leader.simHost.resume()
   const responses = await cluster.settle(Promise.all(requests))
