@@ -25,6 +25,8 @@ export interface RaftNodeOptions extends AdmissionOptions, TrustOptions {
   readonly storeRole: StoreRole
   /** minInSyncReplicas, which matters only with a witness. It may change at any time. */
   readonly copiesMin: number
+  /** Returns the time that is added to the election timeout. See RaftOptions. */
+  readonly graceMs?: () => number
   /** host:port where clients find this node. */
   readonly clientAddress: string
 }

@@ -22,6 +22,7 @@ interface CoreOptions {
   readonly folder: string
   readonly firstTerm: number
   readonly storeRole: StoreRole
+  readonly graceMs?: () => number
 }
 
 /**
@@ -29,7 +30,7 @@ interface CoreOptions {
  * say so from here on, however often the node starts again. Throws a DiskError.
  */
 export function restoreCore(
-  { firstTerm, folder, id, peers, preferredLeaders, storeRole }: CoreOptions,
+  { firstTerm, folder, graceMs, id, peers, preferredLeaders, storeRole }: CoreOptions,
   { clock, disk, random }: Env,
   raftLog: Pick<RaftLog, 'isDoubtful'> & {
     readonly replication: Pick<LogReplication, 'appended' | 'minOffset'>
@@ -56,6 +57,7 @@ export function restoreCore(
     {
       id,
       electionMs: ELECTION_MS,
+      graceMs,
       heartbeatMs: HEARTBEAT_MS,
       noticeMs: NOTICE_MS,
       driftMs: DRIFT_MS,

@@ -63,7 +63,8 @@ export class Leadership {
 
   /** Time at which this leader gives up, unless it hears from a majority before. */
   get checkQuorumAtMs(): number {
-    return this.quorumValue((peer) => peer.lastHeardMs) + this.state.options.electionMs
+    const { electionMs, graceMs } = this.state.options
+    return this.quorumValue((peer) => peer.lastHeardMs) + electionMs + (graceMs?.() ?? 0)
   }
 
   get nextDeadlineMs(): number {

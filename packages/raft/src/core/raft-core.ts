@@ -513,9 +513,9 @@ export class RaftCore {
       )
       return
     }
-    this.resetElectionTimer(nowMs)
     state.dropIncompleteRecord()
     state.leader = null
+    this.resetElectionTimer(nowMs)
     if (!isPre) state.save(state.term + 1, state.options.id)
     this.candidacy = new Candidacy(state, isPre, isTransfer)
     this.emitRole(
@@ -557,8 +557,9 @@ export class RaftCore {
   }
 
   private resetElectionTimer(nowMs: number): void {
-    const { electionMs } = this.state.options
+    const { electionMs, graceMs } = this.state.options
     this.electionAtMs = nowMs + electionMs * (1 + this.random())
+    if (this.state.leader !== null) this.electionAtMs += graceMs?.() ?? 0
   }
 
   private emitRole(reason: string): void {

@@ -9,6 +9,11 @@ export interface RaftOptions {
    * A leader that has heard no majority for this long gives up.
    */
   readonly electionMs: number
+  /**
+   * Additional time for which a follower waits for its leader, and a leader for a majority. It does not extend the lease,
+   * so it may differ between nodes and change at any time.
+   */
+  readonly graceMs?: (() => number) | undefined
   /** A leader sends something to each node at least this often. Must be well below electionMs. */
   readonly heartbeatMs: number
   /**

@@ -9,8 +9,15 @@ import {
   witnessIds,
 } from '../../config/raft-group.ts'
 
+/**
+ * A full garbage collection takes time in proportion to the tables, and cannot run in slices. The election timeout
+ * therefore grows between these numbers of topics and groups.
+ */
+const GRACE = { fromRows: 50_000, toRows: 200_000, maxMs: 900 }
+
 interface NodeFacts {
   trust: PeerTrust
+  tables?: { readonly rowCount: number }
   advertised?: { readonly brokerAddr: string }
   firstTerm?: number
   storeRole?: StoreRole
@@ -19,7 +26,7 @@ interface NodeFacts {
 /** Returns the options of a Raft node. A witness has only `trust` of the facts. */
 export function nodeOptions(
   values: BrokerConfigValues,
-  { advertised, firstTerm = 0, storeRole = 'empty', trust }: NodeFacts,
+  { advertised, firstTerm = 0, storeRole = 'empty', tables, trust }: NodeFacts,
 ): ConstructorParameters<typeof RaftNode>[0] {
   const { brokerName, dLegerPeers, dLegerSelfId } = values
   return {
@@ -38,6 +45,7 @@ export function nodeOptions(
     folder: raftFolder(values.storePathRootDir),
     firstTerm,
     storeRole,
+    graceMs: () => graceMs(tables?.rowCount ?? 0),
     get witnesses() {
       return witnessIds(values)
     },
@@ -48,4 +56,10 @@ export function nodeOptions(
       return advertised?.brokerAddr ?? ''
     },
   }
+}
+
+function graceMs(rowCount: number): number {
+  const { fromRows, maxMs, toRows } = GRACE
+  if (rowCount <= fromRows) return 0
+  return Math.round(maxMs * Math.min(1, (rowCount - fromRows) / (toRows - fromRows)))
 }

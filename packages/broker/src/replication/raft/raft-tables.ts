@@ -149,6 +149,11 @@ export class RaftTables {
     this.log = log
   }
 
+  /** The number of topics and groups. */
+  get rowCount(): number {
+    return this.memory.topics.size + this.memory.groups.size
+  }
+
   /** Called when the store is open and the table files are loaded. */
   open(deps: RaftTablesDeps): void {
     const { clock, memory } = this
