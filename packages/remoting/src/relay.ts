@@ -125,9 +125,9 @@ export class Relay<T extends OpenRequest = OpenRequest> {
     const request = frame.isResponse ? this.unanswered.get(frame.opaque) : undefined
     if (request !== undefined) this.unanswered.delete(frame.opaque)
     const { options } = this
-    if (options.passes === undefined || options.passes(frame, request)) {
-      this.broker.pipeFrame(frame, this.client)
-    }
+    if (options.passes?.(frame, request) === false) return true
+    if (frame.isResponse && this.client.withheld.drops(frame.opaque, frame.code)) return true
+    this.broker.pipeFrame(frame, this.client)
     return true
   }
 }

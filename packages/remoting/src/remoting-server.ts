@@ -125,6 +125,7 @@ export class RemotingServer {
     this.attributed.set(connection, host)
     connection.setRemote(host, port)
     connection.isIndirect = true
+    connection.isRelayed = true
     return true
   }
 

@@ -43,6 +43,7 @@ export function proxyConnectionHandler({ config, env, server }: ProxyConnectionD
         )
       }
       connection.isIndirect = true
+      connection.isRelayed = true
       connection.isProxied = true
       return { code: ResponseCode.SUCCESS, fields }
     },

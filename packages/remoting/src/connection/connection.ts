@@ -22,6 +22,7 @@ import {
   type RequestSink,
   RequestsInFlight,
 } from './requests-in-flight.ts'
+import { WithheldFailures } from './withheld-failures.ts'
 
 /** The part of `ConnectionLoop` that is used by its connections, by `Inbound` and by `Dispatcher`. */
 export interface ConnectionHost {
@@ -129,6 +130,9 @@ export class Connection extends ConnectionMemory {
   isIndirect = false
   /** Whether the peer is behind a proxy, which keeps its connection and its requests during a failover. */
   isProxied = false
+  /** Whether the socket's peer is a relay, which needs every response and withholds failures from its client itself. */
+  isRelayed = false
+  readonly withheld: WithheldFailures = new WithheldFailures()
   /** Sees each frame first. When it returns true, the frame is not dispatched. */
   intercept: ((frame: Frame) => boolean) | null = null
 
@@ -207,7 +211,7 @@ export class Connection extends ConnectionMemory {
 
   /** Answers a request. `serializeType` must be that of the request, because the client expects the same header format. */
   answer(opaque: number, serializeType: number, answer: Answer): void {
-    if (!this.isOpen) return
+    if (!this.isOpen || this.withheld.drops(opaque, answer.code)) return
     const { language, limits } = this.host
     const { frameSizeMax } = limits
     const content = responseContent(opaque, language, serializeType, answer)

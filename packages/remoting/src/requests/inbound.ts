@@ -198,6 +198,7 @@ export class Inbound {
 
   private handle(frame: Frame, connection: Connection, nowMs: number): number {
     connection.hasSent ||= this.dispatcher.isSend(frame)
+    if (!connection.isRelayed) connection.withheld.received(frame)
     const ageMs = nowMs - connection.input.arrivedMs
     if (ageMs > this.ageLimitMinMs) {
       const limitMs = this.dispatcher.ageLimitMs(frame)

@@ -88,11 +88,11 @@ export class RelayWorld extends ServerWorld {
   }
 
   /** Adds three brokers named `group`. */
-  async addRaftGroup(): Promise<void> {
+  async addRaftGroup(values: Partial<BrokerConfigValues> = {}): Promise<void> {
     const ids = [1, 2, 3].map((place) => this.nodes.length + place)
     const dLegerPeers = ids.map((id) => `n${id}-${brokerHost(id)}:40911`).join(';')
     const group = { brokerName: 'group', enableDLegerCommitLog: true, dLegerPeers }
-    for (const id of ids) await this.addBroker({ ...group, dLegerSelfId: `n${id}` })
+    for (const id of ids) await this.addBroker({ ...group, ...values, dLegerSelfId: `n${id}` })
     await this.until(() => this.nodes.some(isLeader))
     await this.pass(1000)
   }
