@@ -90,7 +90,8 @@ class ImageChecker {
     this.how.sabotage?.(disk)
     const it = new TestStore({ seed: 0, clock, disk, prng: this.prng.fork() }, this.options)
     const report = it.store.open()
-    demand(report.damaged.length === 0, 'damage reported', report.damaged)
+    // A garbled sector can also hold synced records.
+    demand(report.damaged.length === 0 || this.crash.garbled, 'damage reported', report.damaged)
     return it
   }
 
