@@ -7,7 +7,8 @@ import { BUGS } from '../../sim/bugs/catalogue.ts'
 import { findBug } from '../../sim/bugs/find-bug.ts'
 import type { Detector } from '../../sim/bugs/planted-bug.ts'
 
-const DETECTOR_TIMEOUT_MS = 600_000
+/** In the regression run, this suite has a low priority, and can get almost no CPU time for over an hour. */
+const DETECTOR_TIMEOUT_MS = 3 * 3_600_000
 
 /** Runs the long form of one test, and returns its report. Asserts that the test fails if and only if a bug is planted. */
 function runDetector({ file, name }: Detector, bug?: string): string {
