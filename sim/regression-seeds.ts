@@ -20,7 +20,7 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   'failover:timed': [],
   'failover:proxy': [],
   'failover:proxy-timed': [],
-  dedup: [],
+  dedup: [11],
   combinations: [],
   'combinations:pairs': [],
   raft: [46298, 63628],

@@ -12,6 +12,14 @@ const TOPIC_SIZE_MAX = 255
 /** This many zeros at the edge of a sector count as a lost write. Fewer may be part of the text. */
 const ZEROS_MIN = 8
 const DOT = 0x2e
+/** For the first three bytes of a magic: the value in a record, and in the blank end of a file. */
+const MAGIC_BYTES = [
+  [0xda, 0xcb],
+  [0xa3, 0xd4],
+  [0x20, 0x31],
+]
+const MAGIC_AT = 4
+export const NOISE_BYTES: number = MAGIC_AT + MAGIC_BYTES.length
 
 /**
  * Whether topic, queue, offset and times can be those of a message. Recovery creates folders and files from them, and the
@@ -70,6 +78,17 @@ export function lacksSector(buffer: Uint8Array, view: RecordView, position: numb
     if (buffer.subarray(edge, edge + SECTOR).every((byte) => byte === 0)) return true
   }
   return false
+}
+
+/**
+ * Whether the bytes behind a record share its last sector, and cannot come from a whole, torn or lost write of the next
+ * record. `position` is their place in the file.
+ */
+export function isNoise(behind: Uint8Array, position: number): boolean {
+  const inSector = position % SECTOR
+  if (inSector === 0 || inSector + NOISE_BYTES > SECTOR) return false
+  const magic = behind.subarray(MAGIC_AT, NOISE_BYTES)
+  return magic.some((byte, index) => byte !== 0 && !MAGIC_BYTES[index]!.includes(byte))
 }
 
 /** Returns where the record's text ends. Empty properties are left out, because their length field is two zeros. */

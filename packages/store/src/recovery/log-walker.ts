@@ -12,8 +12,10 @@ import type { LogFiles } from '../commit-log/log-files.ts'
 import {
   endsInZeros,
   hasPlace,
+  isNoise,
   isTorn,
   lacksSector,
+  NOISE_BYTES,
   RECORD_SIZE_MAX,
 } from '../commit-log/plausible-record.ts'
 import { UnreadablePieces } from './unreadable-pieces.ts'
@@ -157,6 +159,7 @@ export class LogWalker {
    * then always counts as lost.
    */
   private isIntact(offset: number): boolean {
+    if (!this.ending.onlyKilled && this.endsGarbled(offset)) return false
     const { buffer, ending, view } = this
     const position = offset % this.files.fileSize
     const { onlyKilled, isSynced } = ending
@@ -165,6 +168,24 @@ export class LogWalker {
     const goesOn = this.goesOnAt(offset + view.totalSize)
     this.inspect(offset)
     return goesOn
+  }
+
+  /**
+   * Whether the write of the next record has garbled the last sector of this one's properties. Invalid UTF-8 alone does
+   * not prove that, because a client may have sent it.
+   */
+  private endsGarbled(offset: number): boolean {
+    const { files, view } = this
+    const properties = this.buffer.toString('utf8', view.propertiesStart, view.propertiesEnd)
+    if (!properties.includes('\ufffd')) return false
+    const end = offset + view.totalSize
+    const position = end - files.startOf(offset)
+    if (position + NOISE_BYTES > files.fileSize) return false
+    this.window(end, NOISE_BYTES)
+    const behind = this.buffer.subarray(end - this.windowStart, this.windowLength)
+    const isGarbled = isNoise(behind, position)
+    this.inspect(offset)
+    return isGarbled
   }
 
   /** Whether a valid record, or the blank end of the file, stands at `offset`. Changes `view`. */

@@ -81,3 +81,22 @@ test('the abort file names the boot behind the process id; without it a power cu
   deepEqual(again.store.open().damaged, [])
   deepEqual(again.bodies(), ['kept'])
 })
+
+for (const [title, behind, isKept] of [
+  ['are dropped if their sector continues with noise', 'f1e2d3c4b5a69788', false],
+  ['are kept at the end of the log', '0000000000000000', true],
+  ['are kept before a torn record', '00000100daa30000', true],
+] as const) {
+  test(`after a power cut, properties with invalid UTF-8 ${title}`, () => {
+    const it = openNew(7, SYNC)
+    it.sendAndWait({ body: 'first' })
+    const last = it.sendAndWait({ body: 'last', properties: 'name\x01Smith\x02' })
+    const file = it.world.disk.open(LOG)
+    file.writeNow(Buffer.from(`fffe${behind}`, 'hex'), last.physicalOffset + last.size - 2)
+    file.syncNow()
+    file.close()
+    const again = new TestStore(afterPowerCut(it.world), SYNC)
+    again.store.open()
+    deepEqual(again.bodies(), isKept ? ['first', 'last'] : ['first'])
+  })
+}
