@@ -14,7 +14,7 @@ export interface Clock {
   soon(task: () => void): void
   /** Runs `task` after the event that is being handled now, and never later than a `soon` task set at the same time. */
   endOfEvent(task: () => void): void
-  /** Whether more connections may be waiting to be accepted, which takes one turn each. */
+  /** Whether connections have recently had to wait to be accepted. */
   isAccepting?(): boolean
 }
 

@@ -63,13 +63,3 @@ test('an exception in a later slice rejects the promise', async () => {
   for (const task of clock.tasks) task()
   await rejects(result, /step failed/)
 })
-
-test('slices are shorter while connections are being accepted', () => {
-  const stepsOfSlice = (isAccepting: boolean): number => {
-    const clock = { ...fakeClock(), isAccepting: () => isAccepting }
-    const steps = repeat(100, () => (clock.nowMs += 1 / 16))
-    runInSlices(clock, steps, () => {})
-    return clock.nowMs * 16
-  }
-  deepEqual([stepsOfSlice(false), stepsOfSlice(true)], [32, 2])
-})

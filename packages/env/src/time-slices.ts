@@ -3,8 +3,6 @@ import type { Clock } from './ports.ts'
 
 /** A request needs several turns of the event loop, and may wait for one slice in each. */
 const SLICE_MS = 2
-/** See `Clock.isAccepting`. */
-const ACCEPTING_SLICE_MS = 0.1
 /** A slice also ends after so many steps, because a simulated clock stands still while code runs. */
 const SLICE_STEPS = 1000
 
@@ -12,7 +10,6 @@ const SLICE_STEPS = 1000
 export class TimeSlices {
   private readonly clock: Clock
   private startMs: number
-  private sliceMs = SLICE_MS
   private steps = 0
 
   constructor(clock: Clock) {
@@ -23,7 +20,7 @@ export class TimeSlices {
   /** Counts steps, and returns whether the caller must await `next` before another one. */
   isOver(steps = 1): boolean {
     this.steps += steps
-    return this.steps >= SLICE_STEPS || this.clock.monotonicMs() - this.startMs >= this.sliceMs
+    return this.steps >= SLICE_STEPS || this.clock.monotonicMs() - this.startMs >= SLICE_MS
   }
 
   /** Resolves in a later turn of the event loop. */
@@ -44,7 +41,6 @@ export class TimeSlices {
 
   private begin(): void {
     this.startMs = this.clock.monotonicMs()
-    this.sliceMs = this.clock.isAccepting?.() ? ACCEPTING_SLICE_MS : SLICE_MS
     this.steps = 0
   }
 }

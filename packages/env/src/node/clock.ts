@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../ports.ts'
-import { hasAcceptedRecently } from './accepts.ts'
+import { afterAccepts, hasBacklog } from './accepts.ts'
 
 /** The longest delay setTimeout accepts; with a longer one it fires at once. */
 const TIMEOUT_MAX_MS = 0x7fff_ffff
@@ -19,7 +19,7 @@ export class NodeClock implements Clock {
   }
 
   soon(task: () => void): void {
-    setImmediate(task)
+    afterAccepts(task)
   }
 
   endOfEvent(task: () => void): void {
@@ -27,7 +27,7 @@ export class NodeClock implements Clock {
   }
 
   isAccepting(): boolean {
-    return hasAcceptedRecently()
+    return hasBacklog()
   }
 }
 
