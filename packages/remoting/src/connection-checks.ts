@@ -1,7 +1,9 @@
 import type { Connection } from './connection/connection.ts'
 
-/** At the default tick, a round over 16,000 quiet connections takes about three seconds. */
-const QUIET_PER_TICK = 256
+/** Up to this number of connections, every tick checks all of them. */
+const FEW_CONNECTIONS = 256
+/** At the default tick, a round over 16,000 quiet connections takes 12.5 s. */
+const QUIET_PER_TICK = 64
 
 /**
  * Selects the connections that a tick checks, so that its cost does not grow with the number of quiet ones. These only
@@ -32,7 +34,7 @@ export class ConnectionChecks {
   }
 
   tick(check: (connection: Connection) => void): void {
-    if (this.all.size <= QUIET_PER_TICK) {
+    if (this.all.size <= FEW_CONNECTIONS) {
       for (const connection of this.all) check(connection)
       return
     }

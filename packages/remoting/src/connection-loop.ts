@@ -27,8 +27,8 @@ const FEW_CONNECTIONS = 256
 const CLOSES_PER_TURN = 32
 /** The first request is usually a heartbeat, which joins groups and may create retry topics. */
 const FIRST_REQUESTS_PER_TURN = 16
-/** Long turns would delay sends, and Node.js accepts only one connection in each. */
-const READS_PER_TURN = 64
+/** Long turns would delay sends and new connections. */
+const READS_PER_TURN = 96
 
 interface ConnectionLoopDeps {
   env: Pick<Env, 'clock'>
@@ -295,6 +295,7 @@ export class ConnectionLoop implements ConnectionHost {
       if (input.partialSinceMs >= 0) input.partialSinceMs = nowMs
       return null
     }
+    if (this.deferred.has(connection)) return null
     if (input.frames === 0 && nowMs - openedMs > this.options.firstFrameMs) return 'no_first_frame'
     const partial = input.partialSinceMs >= 0 && nowMs - input.partialSinceMs > frameAssemblyMs
     return partial ? 'frame_incomplete' : null

@@ -24,9 +24,9 @@ test('simultaneous requests of many consumers take turns, and do not delay a pro
   const { clock, consumers, handled, producer } = manyConsumers()
   for (const socket of consumers) socket.deliver(frameOf({ code: PULL, opaque: 1 }))
   producer.deliver(frameOf({ code: SEND, opaque: 1 }))
-  deepEqual(handled, { pulls: 64, sends: 1 })
+  deepEqual(handled, { pulls: 96, sends: 1 })
   clock.turn()
-  equal(handled.pulls, 128)
+  equal(handled.pulls, 192)
   clock.settle()
   equal(consumers.filter((socket) => framesIn(socket.output()).length === 2).length, CONSUMERS)
 })
@@ -49,4 +49,14 @@ test('a stopping server closes many connections over several turns', async () =>
   for (const socket of [producer, ...consumers]) socket.peerCloses()
   clock.settle()
   await stopped
+})
+
+test('a first request that waits for its turn does not count as missing', () => {
+  const { clock, net, server } = serve([hotHandler(PULL, 'heartbeat', 0)], { firstFrameMs: 1000 })
+  const sockets = Array.from({ length: CONSUMERS }, () => net.open())
+  clock.soon = (task) => void clock.after(100, task)
+  for (const socket of sockets.slice(1)) socket.deliver(frameOf({ code: PULL, opaque: 1 }))
+  clock.advance(20_000)
+  equal(server.closings.get('no_first_frame'), 1)
+  equal(sockets.filter((socket) => framesIn(socket.output()).length === 1).length, CONSUMERS - 1)
 })

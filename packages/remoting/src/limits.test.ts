@@ -206,7 +206,7 @@ test('a tick checks few of the quiet connections, and all timeouts still apply',
   clock.advance(1_000)
   const checks = t.mock.method(Connection.prototype, 'observeOutput')
   clock.advance(50)
-  ok(checks.mock.callCount() <= 256, `${checks.mock.callCount()} checks`)
+  ok(checks.mock.callCount() <= 64, `${checks.mock.callCount()} checks`)
   checks.mock.restore()
   const stalled = sockets.slice(0, 1_000)
   for (const socket of stalled) {
