@@ -15,6 +15,7 @@ import { bindFailure } from '../../config/bind-failure.ts'
 import { address, anyReplica, isMisdirected, type OwnIdentity } from '../../peers/addressee.ts'
 import { forwardFields } from '../raft/forwarded-request.ts'
 import { ClientSession, type SessionHost } from './client-session.ts'
+import { Handshakes } from './handshakes.ts'
 import type { PollRestarts } from './poll-restarts.ts'
 
 const POLL_MS = 10
@@ -24,11 +25,6 @@ const HELD_BYTES_MAX = 64 * 1024 * 1024
 const LEADER_SILENT_MS = 1500
 /** A member without a leader for this long stops listening, so that load balancers choose other members. */
 const LEADERLESS_MS = 5000
-/**
- * Relays that may wait for the leader to accept them. With thousands in its backlog, the leader would spend its time on
- * those that have already timed out.
- */
-export const HANDSHAKES_MAX = 128
 const LISTEN_RETRY_MS = 1000
 /** How long a stop waits for clients to close their side. */
 const CLOSE_MS = 1000
@@ -61,7 +57,7 @@ export class ClientPort implements SessionHost {
   private readonly client: RemotingClient
   private readonly sessions = new Set<ClientSession>()
   private readonly scheduled = new Set<ClientSession>()
-  private readonly handshakes = new Set<Connection>()
+  private readonly handshakes: Handshakes
   private heldBytes = 0
   private isLeaderSilent = false
   private isListening = false
@@ -70,6 +66,7 @@ export class ClientPort implements SessionHost {
   constructor(deps: ClientPortDeps) {
     this.deps = deps
     this.log = new LimitedLog(deps.log, () => this.nowMs)
+    this.handshakes = new Handshakes(deps.env.clock, (session) => this.schedule(session))
     // Pings would take opaques that belong to the client. Raft finds a dead leader, and the leader an idle client.
     const { liveness: _, ...options } = deps.clientOptions
     const { env, log, signer } = deps
@@ -107,6 +104,7 @@ export class ClientPort implements SessionHost {
   /** Stops listening, and closes each connection once its requests are answered, within `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     this.isStopping = true
+    this.handshakes.clear()
     this.timer?.cancel()
     this.deps.restarts.stop()
     this.deps.server.closeListener()
@@ -129,7 +127,11 @@ export class ClientPort implements SessionHost {
   }
 
   mayConnect(code: number): boolean {
-    return this.handshakes.size < HANDSHAKES_MAX || this.deps.registry.get(code)?.lane === 'send'
+    return this.handshakes.hasRoom || this.deps.registry.get(code)?.lane === 'send'
+  }
+
+  waitToConnect(session: ClientSession, timeoutMs: number): void {
+    this.handshakes.wait(session, timeoutMs)
   }
 
   relay(client: Connection, changed: () => void): Relay | null {
@@ -139,13 +141,12 @@ export class ClientPort implements SessionHost {
       clientOptions.tls ?? (client.socket.encrypted ? unverifiedTls(this.deps.tls?.()) : undefined)
     const fields = address(forwardFields(client.remoteAddress), anyReplica(own))
     const leader = this.client.dial(this.leader!, tls)
-    this.handshakes.add(leader)
-    leader.onClose(() => this.handshakes.delete(leader))
+    this.handshakes.begin(leader)
     return new Relay(client, leader, {
       handshake: { code: ApogeeRequestCode.RELAY_CONNECTION, fields },
       changed: () => {
-        this.handshakes.delete(leader)
         changed()
+        this.handshakes.end(leader)
       },
       isWrongPeer: (refusal) => isMisdirected(refusal.fields),
     })

@@ -37,8 +37,10 @@ export interface SessionHost {
   /** Whether the connections of this leader must end. */
   isReplaced(leader: string): boolean
   isPoll(code: number): boolean
-  /** False while a connection that holds a request with this code must let earlier ones reach the leader first. */
+  /** False while a connection that holds a request with this code must let others reach the leader first. */
   mayConnect(code: number): boolean
+  /** Calls `advance` when the session may connect, or after `timeoutMs`. */
+  waitToConnect(session: ClientSession, timeoutMs: number): void
   /** Connects to the leader. Returns null when that is this broker. */
   relay(client: Connection, changed: () => void): Relay | null
   /** Takes memory for a held request, or returns it when `bytes` is negative. False: there is none left. */
@@ -116,9 +118,10 @@ export class ClientSession {
     const copy = new Frame()
     readRequest(Buffer.from(frame.buffer.subarray(frame.start, frame.end)), copy)
     this.version = frame.version
-    if (this.held.push(copy) > 1) return
-    this.heldSinceMs = this.host.nowMs
-    this.advance()
+    if (this.held.push(copy) === 1) {
+      this.heldSinceMs = this.host.nowMs
+      this.advance()
+    } else if (this.host.mayConnect(frame.code)) this.host.schedule(this)
   }
 
   private takeHeld(): Frame[] {
@@ -133,11 +136,12 @@ export class ClientSession {
     if (host.isStopping) return this.close()
     // A health check sends nothing, and needs no connection to the leader.
     if (this.held.length === 0) return
-    if (host.nowMs >= this.heldSinceMs + WAIT_MS) {
+    const leftMs = this.heldSinceMs + WAIT_MS - host.nowMs
+    if (leftMs <= 0) {
       host.unreachable(this.failure)
       return this.close()
     }
-    this.connect()
+    if (!this.connect()) return host.waitToConnect(this, leftMs)
     if (this.leader === null || this.relay?.state === 'connecting') return host.schedule(this)
     if (this.relay?.state === 'unsupported') {
       // As on the main port, this follower serves pulls and forwards sends.
@@ -150,20 +154,22 @@ export class ClientSession {
     if (!this.client.open) this.detach()
   }
 
-  private connect(): void {
+  /** Returns false when too many other connections are waiting for the leader. */
+  private connect(): boolean {
     const { leader, nowMs } = this.host
     if (this.relay?.state === 'closed') {
       this.failure = this.relay.failure
       this.connectAtMs = nowMs + RECONNECT_MS
       this.detach()
     } else if (this.leader !== leader) this.detach()
-    if (this.leader !== null || leader === null || nowMs < this.connectAtMs) return
+    if (this.leader !== null || leader === null || nowMs < this.connectAtMs) return true
     if (!this.held.some(({ code }) => this.host.mayConnect(code))) {
       this.failure = 'too many connections are waiting for the leader'
-      return
+      return false
     }
     this.leader = leader
     this.relay = this.host.relay(this.client, () => this.advance())
+    return true
   }
 
   /** Lets the old leader answer what it has received, so that a planned change duplicates no message. */
