@@ -4,6 +4,7 @@ import type { Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from './config/broker-config.ts'
+import { offsetSaveDelayMs } from './offset/save-delay.ts'
 import type { LastBackup } from './persist/last-backup.ts'
 import { type Ready, TableFile } from './persist/table-file.ts'
 import {
@@ -59,8 +60,8 @@ interface Table<Owner> {
   readonly format: (owner: Owner) => PersistedTable
   /** Makes the owner call `changed` after each change. */
   readonly watch: (owner: Owner, changed: () => void) => void
-  /** The key that says how long a change may stay unsaved. Without one, each change is saved at once. */
-  readonly delayKey?: 'flushConsumerOffsetInterval' | 'flushDelayOffsetInterval'
+  /** How long a change may stay unsaved. By default, each change is saved at once. */
+  readonly delayMs?: (config: BrokerConfig, owner: Owner) => number
   /**
    * The state that the log must reach before the table is saved. `durable` is for progress: a power cut must not leave it
    * ahead of the messages that it counts. `committed` is for changes that a Raft group replicates.
@@ -75,8 +76,14 @@ const byProperty = (owner: { onChange: () => void }, changed: () => void): void 
   owner.onChange = changed
 }
 
-const OFFSETS = { watch: byProperty, delayKey: 'flushConsumerOffsetInterval' } as const
-const DELAYS = { watch: byProperty, delayKey: 'flushDelayOffsetInterval' } as const
+const OFFSETS = {
+  watch: byProperty,
+  delayMs: ({ values }: BrokerConfig) => values.flushConsumerOffsetInterval,
+}
+const DELAYS = {
+  watch: byProperty,
+  delayMs: ({ values }: BrokerConfig) => values.flushDelayOffsetInterval,
+}
 
 /**
  * All tables, in the order in which a stopping broker writes them. Topics come last: when a crash interrupts the writing, a
@@ -86,7 +93,12 @@ const TABLES: { readonly [Name in keyof AllOwners]: Table<AllOwners[Name]> } = {
   schedule: { format: delayTable, ...DELAYS, after: 'durable' },
   timers: { format: timerTable, ...DELAYS, after: 'durable' },
   slaveOffsets: { format: slaveOffsetTable, ...OFFSETS },
-  offsets: { format: offsetTable, ...OFFSETS, after: 'durable' },
+  offsets: {
+    format: offsetTable,
+    watch: byProperty,
+    delayMs: ({ values }, { size }) => offsetSaveDelayMs(values, size),
+    after: 'durable',
+  },
   lockOwners: { format: lockOwnerTable, ...OFFSETS },
   offsetResets: { format: offsetResetTable, ...OFFSETS },
   lastBackup: { format: (table) => table, watch: byProperty },
@@ -117,7 +129,7 @@ export function loadTable<Name extends keyof AllOwners>(
   owner: AllOwners[Name],
   { clock, committed, config, log, store }: TableDeps,
 ): TableFile {
-  const { after, delayKey, format, watch } = TABLES[name]
+  const { after, delayMs, format, watch } = TABLES[name]
   const table = format(owner)
   const file = store.configFile(table.name, (error) => {
     log.error(
@@ -127,8 +139,8 @@ export function loadTable<Name extends keyof AllOwners>(
   })
   const durable: Ready = (done) => store.whenDurable(done)
   const ready = after && { ready: { committed, durable }[after] }
-  const delayMs = (): number => (delayKey === undefined ? 0 : config.values[delayKey])
-  const tableFile = new TableFile(table, file, delayMs, { clock, log, ...ready })
+  const currentDelayMs = (): number => delayMs?.(config, owner) ?? 0
+  const tableFile = new TableFile(table, file, currentDelayMs, { clock, log, ...ready })
   tableFile.load()
   watch(owner, tableFile.changed)
   return tableFile

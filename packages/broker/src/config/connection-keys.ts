@@ -32,7 +32,7 @@ export const clientKeys = {
     min: 100,
     unit: 'ms',
     reloadable: true,
-    help: 'Interval at which consumer offsets are flushed to disk.',
+    help: 'Interval at which consumer offsets are flushed to disk. A Raft member also has them in its log, and waits up to 30 s if it has very many.',
   },
   consumerOffsetUpdateVersionStep: {
     type: 'long',

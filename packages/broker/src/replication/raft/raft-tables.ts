@@ -5,6 +5,7 @@ import type { MessageStore } from '@apogee/store'
 import type { RebalanceLockManager } from '../../clients/rebalance-lock-manager.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { ConsumerOffsetManager } from '../../offset/consumer-offset-manager.ts'
+import { offsetSaveDelayMs } from '../../offset/save-delay.ts'
 import type { LogBreaks } from '../../position/log-breaks.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { MessageRequestModes } from '../../subscription/message-request-modes.ts'
@@ -375,7 +376,7 @@ export class RaftTables {
 
   private saveLater(): void {
     if (this.saveTimer !== null) return
-    const delayMs = this.memory.config.values.flushConsumerOffsetInterval
+    const delayMs = offsetSaveDelayMs(this.memory.config.values, this.memory.offsets.size)
     this.saveTimer = this.clock.after(delayMs, () => void this.save())
   }
 
