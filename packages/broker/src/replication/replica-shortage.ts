@@ -15,9 +15,13 @@ export interface ReplicaShortage {
  * In a Raft group, another broker probably takes messages: after SERVICE_NOT_AVAILABLE, clients look for it. Java:
  * PutMessageStatus.IN_SYNC_REPLICAS_NOT_ENOUGH, which clients get as SYSTEM_ERROR.
  */
-export function replicaShortage({ values }: BrokerConfig, ha: HaServices): ReplicaShortage | null {
+export function replicaShortage(
+  { values }: BrokerConfig,
+  ha: HaServices,
+  isSend = false,
+): ReplicaShortage | null {
   if (ha.raft !== null) {
-    const remark = ha.raft.refusal()
+    const remark = ha.raft.node.refusal(isSend)
     if (remark !== null) return { code: ResponseCode.SERVICE_NOT_AVAILABLE, remark }
     if (values.minInSyncReplicas <= 1) return null
     return shortageOf(ha.raft.node.admission.witnesses.reducedCopies, values.minInSyncReplicas)

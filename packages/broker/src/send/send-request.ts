@@ -44,7 +44,7 @@ export function sendStop({
   config,
   ha,
 }: Pick<SendServices, 'clock' | 'config' | 'ha'>): ReplicaShortage | null {
-  const shortage = replicaShortage(config, ha)
+  const shortage = replicaShortage(config, ha, true)
   if (shortage !== null) return shortage
   const untilMs = config.values.startAcceptSendRequestTimeStamp
   if (untilMs === 0 || clock.wallMs() >= untilMs) return null

@@ -261,12 +261,12 @@ export class RaftNode implements NodeHost {
     return refusal
   }
 
-  /** Returns why this node takes no messages at the moment; null when it does. */
-  refusal(): string | null {
+  /** Returns why this node cannot act as the leader, or null. A send awaits a quorum anyway, so it may outlast the lease. */
+  refusal(isSend = false): string | null {
     if (!this.isLeading) return 'this broker is not the leader of its Raft group'
     if (this.core.isTransferring) return 'a leadership transfer is in progress'
-    if (this.nowMs >= this.leaseUntilMs) return 'a quorum of the Raft group is unreachable'
-    return null
+    const untilMs = this.leaseUntilMs + (isSend ? (this.options.graceMs?.() ?? 0) : 0)
+    return this.nowMs < untilMs ? null : 'a quorum of the Raft group is unreachable'
   }
 
   /** Whether a node with this IP address may be a member of the group. */

@@ -1,4 +1,4 @@
-import { equal, notEqual, ok } from 'node:assert/strict'
+import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResponseCode } from '@apogee/protocol'
 import type { BrokerNode } from '../../testing/server-world.ts'
@@ -44,12 +44,24 @@ test('the longer election timeout does not extend the lease', async () => {
   const { followers, leader, stores } = await groupWith(100_000)
   for (const { simHost } of followers) simHost.pause()
   await stores.pass(700)
-  const end = leader.services.store.maxPhysicalOffset
-  notEqual((await stores.cluster.send(leader, 'orders', 'late')).code, ResponseCode.SUCCESS)
-  equal(leader.services.store.maxPhysicalOffset, end)
+  equal(leader.services.locks.refusal(), 'a quorum of the Raft group is unreachable')
   ok(leader.services.ha.raft!.node.isLeading)
   stores.end()
 })
+
+for (const resumes of [true, false]) {
+  test(`a send after the lease ${resumes ? 'waits for paused followers' : 'fails without a quorum'}`, async () => {
+    const { followers, leader, stores } = await groupWith(100_000)
+    for (const { simHost } of followers) {
+      simHost.pause()
+      if (resumes) stores.cluster.world.clock.after(1100, () => simHost.resume())
+    }
+    await stores.pass(700)
+    const { code } = await stores.cluster.send(leader, 'orders', 'late')
+    equal(code, resumes ? ResponseCode.SUCCESS : ResponseCode.SERVICE_NOT_AVAILABLE)
+    stores.end()
+  })
+}
 
 test('a group replaces a dead leader within 2.5 s, however large its tables are', async () => {
   const { followers, leader, stores } = await groupWith(1_000_000)
