@@ -34,14 +34,14 @@ test('a follower limits its pending connections to a busy leader, except for pro
 /** Returns a follower whose handshakes wait, as in a leader's full backlog, and three more clients that cannot begin one. */
 async function fullBacklog(t: TestContext) {
   const { cluster, connect, followers } = await portScene(1)
-  const { request } = Connection.prototype
+  const request = Reflect.get(Connection.prototype, 'request')
   const handshakes: { client: string; send: () => void }[] = []
   t.mock.method(
     Connection.prototype,
     'request',
     function (this: Connection, ...args: Parameters<typeof request>) {
       const [code, fields] = args
-      const send = (): void => void request.apply(this, args)
+      const send = (): void => request.apply(this, args)
       if (code !== ApogeeRequestCode.RELAY_CONNECTION) send()
       else handshakes.push({ client: fields!.get('client')!.split(':')[0]!, send })
     },
