@@ -103,8 +103,8 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 31,
     what: 'a leader that was replaced still takes messages',
     file: `${RAFT_DRIVER}/raft-node.ts`,
-    find: "if (this.nowMs >= this.leaseUntilMs) return 'a quorum of the Raft group is unreachable'",
-    replace: '',
+    find: 'this.nowMs < untilMs ? null',
+    replace: 'true ? null',
   },
   {
     name: 'terms-not-stored',

@@ -261,7 +261,7 @@ export class RaftNode implements NodeHost {
     return refusal
   }
 
-  /** Returns why this node cannot act as the leader, or null. A send awaits a quorum anyway, so it may outlast the lease. */
+  /** Returns why this node cannot act as the leader, or null. A send awaits a quorum, so it may outlast the lease. */
   refusal(isSend = false): string | null {
     if (!this.isLeading) return 'this broker is not the leader of its Raft group'
     if (this.core.isTransferring) return 'a leadership transfer is in progress'

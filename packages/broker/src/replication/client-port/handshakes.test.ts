@@ -31,7 +31,7 @@ test('a follower limits its pending connections to a busy leader, except for pro
   for (const { code } of responses) equal(code, ResponseCode.SUCCESS)
 })
 
-/** Returns a follower whose handshakes wait, as in a leader's full backlog, and three more clients that cannot begin one. */
+/** Returns a follower whose handshakes wait, as in a full backlog, and three more clients that cannot begin one. */
 async function fullBacklog(t: TestContext) {
   const { cluster, connect, followers } = await portScene(1)
   const request = Reflect.get(Connection.prototype, 'request')
