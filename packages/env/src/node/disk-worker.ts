@@ -1,10 +1,10 @@
 // The worker thread behind `Disk.writeMany`. It receives a batch of pieces (a trip), writes them with synchronous calls
-// and sends back the result.
+// and sends back the result. It also syncs long lists of folders for `Disk.apply`.
 
 import { parentPort } from 'node:worker_threads'
 import { DiskFailure } from '../failures.ts'
 import type { DiskPiece } from '../ports.ts'
-import { writePiecesNow } from './write-pieces.ts'
+import { syncFolderNow, writePiecesNow } from './write-pieces.ts'
 
 /** One message to the worker. It has few parts, and they are flat or transferable, so that sending it is cheap. */
 export interface Trip {
@@ -16,16 +16,21 @@ export interface Trip {
   bytes: Uint8Array
 }
 
+export interface FolderTrip {
+  folders: string[]
+}
+
 /** `null` on success, otherwise the error of the call that failed. */
 export type TripResult = { code: string; call: string; path: string } | null
 
-parentPort?.on('message', (trip: Trip) => {
+parentPort?.on('message', (trip: Trip | FolderTrip) => {
   parentPort?.postMessage(runTrip(trip))
 })
 
-function runTrip(trip: Trip): TripResult {
+function runTrip(trip: Trip | FolderTrip): TripResult {
   try {
-    writePiecesNow(unpack(trip), trip.sync)
+    if ('folders' in trip) for (const folder of trip.folders) syncFolderNow(folder)
+    else writePiecesNow(unpack(trip), trip.sync)
     return null
   } catch (error) {
     if (!(error instanceof DiskFailure)) throw error

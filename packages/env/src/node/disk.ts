@@ -1,9 +1,7 @@
 import {
   closeSync,
-  constants,
   existsSync,
   fstatSync,
-  fsyncSync,
   ftruncateSync,
   openSync,
   readdirSync,
@@ -31,6 +29,7 @@ import { NodeDiskFile } from './disk-file.ts'
 import { takeLock } from './disk-lock.ts'
 import { isErrno, makeFolders, openFile } from './open-file.ts'
 import { ManyWriter, type WriteManyOptions } from './write-many.ts'
+import { syncFolderNow } from './write-pieces.ts'
 
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
@@ -112,16 +111,7 @@ export class NodeDisk implements Disk {
   }
 
   syncDirectory(folder: string): void {
-    // Windows cannot sync a folder: the call fails with EPERM.
-    if (process.platform === 'win32') return
-    attempt('fsync', folder, () => {
-      const fd = openSync(folder, constants.O_RDONLY | (constants.O_DIRECTORY ?? 0))
-      try {
-        fsyncSync(fd)
-      } finally {
-        closeSync(fd)
-      }
-    })
+    syncFolderNow(folder)
   }
 
   space(path: string): { total: number; free: number } {
@@ -133,11 +123,17 @@ export class NodeDisk implements Disk {
   }
 
   writeMany(pieces: readonly DiskPiece[], options: { sync: boolean }, done: Done): void {
-    this.many.submit(pieces, options.sync, done)
+    this.many.submit({ pieces, sync: options.sync, done })
   }
 
   apply(changes: readonly DiskChange[], done: Done, isUrgent = false): void {
-    void applyChanges(changes, done, isUrgent)
+    // Otherwise each folder takes three turns of the event loop, which are long under load.
+    const isForWorker =
+      !isUrgent &&
+      changes.length > this.many.smallCallPiecesMax &&
+      changes.every(({ kind }) => kind === 'syncDirectory')
+    if (isForWorker) this.many.submit({ folders: changes.map(({ path }) => path), done })
+    else void applyChanges(changes, done, isUrgent)
   }
 
   /** Ends the worker thread, if large `writeMany` calls have started one. Later calls start a new one. */

@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from 'node:assert/strict'
+import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { DiskError, DiskPiece } from '../ports.ts'
+import { inBackground } from './background-writes.ts'
 import { NodeDisk } from './disk.ts'
 
 async function inFolder(run: (folder: string) => Promise<void>): Promise<void> {
@@ -34,6 +35,26 @@ test('a call larger than a trip makes several', async () => {
       const content = readFileSync(path).subarray(position, position + bytes.length)
       ok(content.equals(bytes))
     }
+  })
+})
+
+test('many folders are synced without the thread pool, up to the first failure', {
+  timeout: 20_000,
+}, async (t) => {
+  const blocked = Promise.withResolvers<void>()
+  void inBackground(() => blocked.promise)
+  t.after(() => blocked.resolve())
+  await inFolder(async (folder) => {
+    const disk = new NodeDisk()
+    const sync = (paths: string[]): Promise<DiskError | null> => {
+      const changes = paths.map((path) => ({ kind: 'syncDirectory', path }) as const)
+      return new Promise((resolve) => disk.apply(changes, resolve))
+    }
+    const folders = Array.from({ length: 20 }, () => mkdtempSync(join(folder, 'queue')))
+    const error = await sync([...folders, join(folder, 'first'), join(folder, 'second')])
+    equal(error?.code, 'ENOENT')
+    match(error.message, /first/)
+    equal(await sync(folders), null)
   })
 })
 

@@ -3,7 +3,7 @@ import { RingQueue } from '@apogee/base'
 import { DiskFailure, diskFailure } from '../failures.ts'
 import type { DiskPiece, Done } from '../ports.ts'
 import { inBackground, writeWhole } from './background-writes.ts'
-import type { Trip, TripResult } from './disk-worker.ts'
+import type { FolderTrip, Trip, TripResult } from './disk-worker.ts'
 import { openOrCreate } from './open-file.ts'
 
 export interface WriteManyOptions {
@@ -21,15 +21,19 @@ interface Call {
   done: Done
 }
 
+interface FolderCall extends FolderTrip {
+  done: Done
+}
+
 /**
  * Runs `Disk.writeMany` calls one after the other. Large calls go to a worker thread, which the first of them starts:
  * with thousands of files, the callbacks of asynchronous open, write and close calls would keep the event loop busy.
  */
 export class ManyWriter {
-  private readonly smallCallPiecesMax: number
+  readonly smallCallPiecesMax: number
   private readonly tripBytesMax: number
   private readonly waitingCallsMax: number
-  private readonly waiting = new RingQueue<Call>()
+  private readonly waiting = new RingQueue<Call | FolderCall>()
   private running = false
   private worker: Worker | null = null
   /** Receives the worker's answer to the current message. */
@@ -41,12 +45,13 @@ export class ManyWriter {
     this.waitingCallsMax = options.waitingCallsMax ?? 1024
   }
 
-  submit(pieces: readonly DiskPiece[], sync: boolean, done: Done): void {
+  submit(call: Call | FolderCall): void {
     if (this.waiting.size >= this.waitingCallsMax) {
-      setImmediate(done, new DiskFailure('EAGAIN', 'writeMany', pieces[0]?.path ?? ''))
+      const path = 'folders' in call ? call.folders[0] : call.pieces[0]?.path
+      setImmediate(call.done, new DiskFailure('EAGAIN', 'writeMany', path ?? ''))
       return
     }
-    this.waiting.push({ pieces, sync, done })
+    this.waiting.push(call)
     if (!this.running) {
       this.running = true
       setImmediate(() => this.next())
@@ -69,33 +74,34 @@ export class ManyWriter {
       setImmediate(() => this.next())
       call.done(error)
     }
-    if (call.pieces.length > this.smallCallPiecesMax) this.runTrips(call, 0, finish)
+    if ('folders' in call) this.send({ folders: call.folders }, [], finish)
+    else if (call.pieces.length > this.smallCallPiecesMax) this.runTrips(call, 0, finish)
     else writeFew(call.pieces, call.sync, finish)
   }
 
   private runTrips(call: Call, start: number, finish: (error: DiskFailure | null) => void): void {
-    if (start === call.pieces.length) {
-      this.worker?.unref()
-      finish(null)
-      return
-    }
     const end = tripEnd(call.pieces, start, this.tripBytesMax)
     const trip = pack(call.pieces, start, end, call.sync)
+    const transferred = [trip.numbers.buffer as ArrayBuffer, trip.bytes.buffer as ArrayBuffer]
+    this.send(trip, transferred, (error) => {
+      if (error !== null || end === call.pieces.length) finish(error)
+      else this.runTrips(call, end, finish)
+    })
+  }
+
+  private send(
+    trip: Trip | FolderTrip,
+    transferred: ArrayBuffer[],
+    done: (error: DiskFailure | null) => void,
+  ): void {
     this.answer = (result) => {
       this.answer = null
-      if (result === null) {
-        this.runTrips(call, end, finish)
-        return
-      }
       this.worker?.unref()
-      finish(new DiskFailure(result.code, result.call, result.path))
+      done(result === null ? null : new DiskFailure(result.code, result.call, result.path))
     }
     this.worker ??= this.start()
     this.worker.ref()
-    this.worker.postMessage(trip, [
-      trip.numbers.buffer as ArrayBuffer,
-      trip.bytes.buffer as ArrayBuffer,
-    ])
+    this.worker.postMessage(trip, transferred)
   }
 
   private start(): Worker {

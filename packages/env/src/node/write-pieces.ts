@@ -1,4 +1,13 @@
-import { closeSync, fdatasyncSync, fstatSync, ftruncateSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  constants,
+  fdatasyncSync,
+  fstatSync,
+  fsyncSync,
+  ftruncateSync,
+  openSync,
+  writeSync,
+} from 'node:fs'
 import { DiskFailure, diskFailure } from '../failures.ts'
 import type { DiskPiece } from '../ports.ts'
 import { openFile } from './open-file.ts'
@@ -10,6 +19,21 @@ import { openFile } from './open-file.ts'
 export function writePiecesNow(pieces: readonly DiskPiece[], sync: boolean): void {
   let index = 0
   while (index < pieces.length) index = writeRun(pieces, index, sync)
+}
+
+/** Syncs a folder in this thread. Throws a DiskFailure. */
+export function syncFolderNow(folder: string): void {
+  // Windows cannot sync a folder: the call fails with EPERM.
+  if (process.platform === 'win32') return
+  let fd = -1
+  try {
+    fd = openSync(folder, constants.O_RDONLY | (constants.O_DIRECTORY ?? 0))
+    fsyncSync(fd)
+  } catch (error) {
+    throw diskFailure(error, 'fsync', folder)
+  } finally {
+    if (fd !== -1) closeSync(fd)
+  }
 }
 
 /**
