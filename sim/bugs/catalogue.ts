@@ -103,7 +103,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 31,
     what: 'a leader that was replaced still takes messages',
     file: `${RAFT_DRIVER}/raft-node.ts`,
-    find: 'this.nowMs < untilMs ? null',
+    find: 'isInTime ? null',
     replace: 'true ? null',
   },
   {

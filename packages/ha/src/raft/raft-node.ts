@@ -265,8 +265,9 @@ export class RaftNode implements NodeHost {
   refusal(isSend = false): string | null {
     if (!this.isLeading) return 'this broker is not the leader of its Raft group'
     if (this.core.isTransferring) return 'a leadership transfer is in progress'
-    const untilMs = this.leaseUntilMs + (isSend ? (this.options.graceMs?.() ?? 0) : 0)
-    return this.nowMs < untilMs ? null : 'a quorum of the Raft group is unreachable'
+    const lateMs = this.nowMs - this.leaseUntilMs
+    const isInTime = lateMs < 0 || (isSend && lateMs < (this.options.graceMs?.() ?? 0))
+    return isInTime ? null : 'a quorum of the Raft group is unreachable'
   }
 
   /** Whether a node with this IP address may be a member of the group. */
