@@ -1,4 +1,4 @@
-import type { RecordView } from '@apogee/protocol'
+import { RECORD_MAGIC_BLANK, RECORD_MAGIC_V1, type RecordView } from '@apogee/protocol'
 
 // A record has a checksum for its body, but none for its topic and properties. A crash can still be seen there: a sector
 // that never reached the disk reads as zeros, because recovery and cuts erase everything behind the end of the log.
@@ -13,11 +13,9 @@ const TOPIC_SIZE_MAX = 255
 const ZEROS_MIN = 8
 const DOT = 0x2e
 /** For the first three bytes of a magic: the value in a record, and in the blank end of a file. */
-const MAGIC_BYTES = [
-  [0xda, 0xcb],
-  [0xa3, 0xd4],
-  [0x20, 0x31],
-]
+const MAGIC_BYTES = [24, 16, 8].map((shift) =>
+  [RECORD_MAGIC_V1, RECORD_MAGIC_BLANK].map((magic) => (magic >>> shift) & 0xff),
+)
 const MAGIC_AT = 4
 export const NOISE_BYTES: number = MAGIC_AT + MAGIC_BYTES.length
 
