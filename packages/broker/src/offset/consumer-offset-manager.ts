@@ -48,7 +48,7 @@ export interface OffsetReplicas {
 }
 
 /**
- * How far each group has consumed each queue. A commit is in memory at once and on disk within flushConsumerOffsetInterval;
+ * How far each group has consumed each queue. A commit is in memory at once and on disk within `offsetSaveDelayMs`;
  * a clean stop writes all offsets. Offsets may go back, since clients reset them. Limit: offsetsMax. Java:
  * ConsumerOffsetManager.
  */
