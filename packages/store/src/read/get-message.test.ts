@@ -209,6 +209,35 @@ test('readers at many places at once get the right bytes from few blocks', () =>
   deepEqual(it.bodies().map((body) => Number.parseInt(body, 10)).length, 150)
 })
 
+test('concurrent reads of scattered records load no more than the cache and the records', () => {
+  const it = openNew(13, { tailBytes: 1024, tailChunkSize: 512, readBlockSize: 2048 })
+  for (let i = 0; i < 40; i++) {
+    it.sendAndWait({ queueId: i % 2, body: `${i}:` })
+    it.sendAndWait({ topic: 'other', body: 'x'.repeat(2000) })
+  }
+  let loadedBytes = 0
+  const count = (call: DiskCall): boolean => {
+    if (isLogRead(call)) loadedBytes += call.length
+    return false
+  }
+  it.world.disk.faults.failWhen(count, { code: 'EIO' })
+  const bodies: Buffer[] = []
+  const limits = { maxCount: 20, maxBytes: 1e6, diskMaxCount: 20, diskMaxBytes: 1e6 }
+  for (const queueId of [0, 1]) {
+    const query = { topic: 'T', queueId, offset: 0, filter: null, ...limits }
+    it.store.getMessage(query, ({ body }) => void bodies.push(body!))
+  }
+  it.runUntil(() => bodies.length === 2)
+  const records = Buffer.concat(bodies)
+  const numbers = new Set<number>()
+  for (let at = 0; at < records.length; at += records.readInt32BE(at)) {
+    numbers.add(bodyNumber(records.subarray(at + 88, at + 92)))
+  }
+  deepEqual(numbers, new Set(Array.from({ length: 40 }, (_, i) => i)))
+  const { readBlockSize, readBlocksMax } = it.store.options
+  ok(loadedBytes <= readBlocksMax * readBlockSize + records.length, `${loadedBytes} bytes`)
+})
+
 test('records that leave the tail while others of the same get are on their way are read too', () => {
   const it = openNew(7, { tailBytes: 1024, tailChunkSize: 512, pendingBytesMax: 1 << 20 })
   for (let i = 0; i < 40; i++) it.sendAndWait({ body: `${i}:`.padEnd(100, 'q') })

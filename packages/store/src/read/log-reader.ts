@@ -20,15 +20,15 @@ export class LogBlock {
   readonly waiting: ((error: DiskError | null) => void)[] = []
   readonly buffer: Buffer
 
-  constructor(size: number) {
-    this.buffer = Buffer.allocUnsafeSlow(size)
+  constructor(buffer: Buffer) {
+    this.buffer = buffer
   }
 }
 
 interface LogReaderOptions {
   /** Bytes of one block. The last block of a file may be shorter. */
   blockSize: number
-  /** Number of blocks kept. More exist only while that many are pinned. */
+  /** Number of blocks kept. */
   blocksMax: number
 }
 
@@ -121,10 +121,10 @@ export class LogReader {
         at = chunk.end
         continue
       }
+      const from = at
       const start = this.blockStart(at)
       at = Math.min(start + blockSize, this.files.startOf(start) + this.files.fileSize)
-      const block = this.block(start, Math.min(end, at, chunk?.start ?? end))
-      block.pins++
+      const block = this.pin(from, Math.min(end, at, chunk?.start ?? end))
       pins.push(block)
       if (!block.loading) continue
       missing++
@@ -225,36 +225,46 @@ export class LogReader {
     return offset - (inFile % this.options.blockSize)
   }
 
-  /** Returns the block at `start`. It is valid up to `needed`, or still loading. */
-  private block(start: number, needed: number): LogBlock {
+  /**
+   * Returns a pinned block that has [from, to), or is still loading. While all cached blocks are in use, only that range
+   * is read: with many queues, each record of each pull can lie in another block.
+   */
+  private pin(from: number, to: number): LogBlock {
+    const start = this.blockStart(from)
     const known = this.blocks.get(start)
-    if (known !== undefined && (known.loading || start + known.valid >= needed)) {
+    if (known !== undefined && (known.loading || start + known.valid >= to)) {
       this.blocks.delete(start)
       this.blocks.set(start, known)
+      known.pins++
       return known
     }
-    const block = this.readBlock(start)
-    // Two consecutive blocks were requested in order: read the next one ahead.
-    const next = start + this.options.blockSize
-    const sequential = this.lastLoaded === start - this.options.blockSize
-    this.lastLoaded = start
-    if (
-      sequential &&
-      next % this.files.fileSize !== 0 &&
-      next + this.options.blockSize <= this.written()
-    ) {
-      if (!this.blocks.has(next)) {
-        this.readBlock(next)
-        this.lastLoaded = start
-      }
-    }
+    const block =
+      this.readCached(start) ?? this.readBlock(new LogBlock(Buffer.allocUnsafe(to - from)), from)
+    block.pins++
+    this.readAhead(start)
     return block
   }
 
-  private readBlock(start: number): LogBlock {
+  /** Reads the block after `start`, if two consecutive blocks were requested in order. */
+  private readAhead(start: number): void {
+    const { blockSize } = this.options
+    const next = start + blockSize
+    const isSequential = this.lastLoaded === start - blockSize
+    this.lastLoaded = start
+    const isWhole = next % this.files.fileSize !== 0 && next + blockSize <= this.written()
+    if (isSequential && isWhole && !this.blocks.has(next)) this.readCached(next)
+  }
+
+  /** Returns `null` when all cached blocks are in use. */
+  private readCached(start: number): LogBlock | null {
     const block = this.free()
+    if (block === null) return null
     this.blocks.delete(start)
     this.blocks.set(start, block)
+    return this.readBlock(block, start)
+  }
+
+  private readBlock(block: LogBlock, start: number): LogBlock {
     block.start = start
     block.valid = 0
     block.loading = true
@@ -272,7 +282,7 @@ export class LogReader {
     const fileStart = this.files.startOf(start)
     const file = this.files.readable(start)
     const fileEnd = fileStart + this.files.fileSize
-    const length = Math.min(this.options.blockSize, this.written() - start, fileEnd - start)
+    const length = Math.min(block.buffer.length, this.written() - start, fileEnd - start)
     if (file === null || length <= 0) return this.loaded(block, notInLog(start))
     this.blocksRead++
     block.end = start + length
@@ -288,17 +298,16 @@ export class LogReader {
     for (const waiter of block.waiting.splice(0)) waiter(error)
   }
 
-  private free(): LogBlock {
-    let free: LogBlock | null = null
-    // Drops several blocks when more than `blocksMax` exist, because all were pinned at some time.
-    for (const [start, block] of this.blocks) {
-      if (this.blocks.size < this.options.blocksMax) break
+  private free(): LogBlock | null {
+    const { blockSize, blocksMax } = this.options
+    if (this.blocks.size < blocksMax) return new LogBlock(Buffer.allocUnsafeSlow(blockSize))
+    for (const block of this.blocks.values()) {
       if (block.pins > 0 || block.loading) continue
-      this.blocks.delete(start)
+      this.blocks.delete(block.start)
       assert(block.waiting.length === 0, 'waiters on a loaded block')
-      free = block
+      return block
     }
-    return free ?? new LogBlock(this.options.blockSize)
+    return null
   }
 }
 
