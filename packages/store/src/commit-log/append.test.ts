@@ -224,6 +224,21 @@ test('messages that wait longer than osPageCacheBusyTimeOutMills make new ones w
   equal(it.send().status, APPEND_OK)
 })
 
+test('a pause of the process does not count as waiting for the disk', async () => {
+  const it = openNew(11, { pendingAgeMaxMs: 1000 })
+  it.world.disk.faults.failWhen((call) => call.kind === 'write', { stallMs: 3000 }, 1)
+  it.send()
+  await it.runFor(10)
+  const { clock } = it.world
+  const simulatedMs = clock.monotonicMs.bind(clock)
+  clock.monotonicMs = () => simulatedMs() + 1500
+  equal(it.send().status, APPEND_OK)
+  await it.runFor(500)
+  equal(it.send().status, APPEND_OK)
+  await it.runFor(700)
+  equal(it.send().status, APPEND_BUSY)
+})
+
 test('the tail is used again, never under a record that is not written or not dispatched', async () => {
   const it = openNew(12, { tailBytes: 2048, tailChunkSize: 512, pendingBytesMax: 1 << 20 })
   for (let round = 0; round < 40; round++) {

@@ -31,6 +31,8 @@ const GROUP_BODIES = 2
  * smaller files, a batch that is larger than a quarter of the file may still be written in two parts.
  */
 const GROUP_FILE_SHARE = 4
+/** Such a gap between two ticks is a pause of the process, for example a garbage collection. */
+const PAUSE_MS = 400
 
 /**
  * The log of a broker that takes messages: appends one record after the other from `draft`. On a slave `append` refuses,
@@ -38,6 +40,9 @@ const GROUP_FILE_SHARE = 4
  */
 export class CommitLog extends LogPipeline {
   readonly draft: RecordDraft = new RecordDraft()
+  private tickMs = 0
+  /** The end of the last pause of this process. The time before it does not count as waiting for the disk. */
+  private resumedMs = 0
 
   /**
    * Appends `draft`. `sink.stored(token, …)` follows; see AckSink. This is a hot path: it allocates nothing but one view
@@ -130,7 +135,15 @@ export class CommitLog extends LogPipeline {
     const oldest = this.gate.oldestUnstored()
     if (oldest < 0) return false
     const now = this.inEvent ? this.eventMs : this.deps.clock.monotonicMs()
-    return now - oldest > this.options.pendingAgeMaxMs
+    const waitedMs = now - Math.max(oldest, this.resumedMs)
+    return waitedMs > this.options.pendingAgeMaxMs && now - this.tickMs < PAUSE_MS
+  }
+
+  /** Call this well within every PAUSE_MS, so that `isBusy` can tell a slow disk from a paused process. */
+  tick(): void {
+    const now = this.deps.clock.monotonicMs()
+    if (now - this.tickMs >= PAUSE_MS) this.resumedMs = now
+    this.tickMs = now
   }
 
   /**

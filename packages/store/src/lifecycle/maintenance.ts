@@ -84,8 +84,10 @@ export class Maintenance {
   start(): void {
     const { options } = this.deps
     this.loadAges()
+    this.deps.commitLog.tick()
     this.every(SAVE_AGES_MS, () => this.saveAges())
     this.every(ACK_TICK_MS, () => {
+      this.deps.commitLog.tick()
       this.deps.commitLog.expireAcks(options.syncFlushTimeoutMs)
       this.room.checkIfGrown()
     })
