@@ -12,7 +12,8 @@ const PLAN: Readonly<Record<string, string>> = {
   grpc: `${JAVA} --jvm-warmup 40`,
   transactions: JAVA,
   timers: JAVA,
-  queues: `${JAVA} --seconds 5`,
+  // Together, the rounds on many queues include one checkpoint.
+  queues: `${JAVA} --seconds 12`,
   'catch-up': `${JAVA} --sizes 2`,
   production: '--ceilings --warmup 30',
   'send-async': '--ceilings --candidates apogee,apache,nats --jvm-warmup 120',

@@ -24,6 +24,9 @@ const EVICT_MS = 60_000
 const FIRST_CLEAN_MS = 60_000
 /** Pause before a deletion is tried again that a referenced file has held up. */
 const REFERENCED_MS = 2000
+/** A checkpoint syncs one file for each queue with new entries. The pause after it limits the rate of these syncs. */
+const CHECKPOINT_PAUSE_MS_PER_QUEUE = 3
+const CHECKPOINT_PAUSE_MS_MAX = 30_000
 const EXPIRING_SHARE = 0.9
 /** Interval at which the ages of the log files are saved. After a crash, files count as younger by this much at most. */
 const SAVE_AGES_MS = 600_000
@@ -311,17 +314,21 @@ export class Maintenance {
   }
 
   /**
-   * Writes a checkpoint at every interval. If one takes long, because there are many queues, the next pause is longer:
+   * Writes a checkpoint at every interval. If one takes long or syncs many queues, the next pause is longer:
    * checkpoints never take more than a third of the time.
    */
   private runCheckpoint(): void {
-    const { clock, options } = this.deps
+    const { clock, options, queues } = this.deps
     const started = clock.monotonicMs()
+    const pauseMs = Math.min(
+      queues.dirtyQueues * CHECKPOINT_PAUSE_MS_PER_QUEUE,
+      CHECKPOINT_PAUSE_MS_MAX,
+    )
     this.deps.checkpoint(() => {
       this.checkpointMs = clock.monotonicMs() - started
       // The checkpoint may have written units of queues that were full, so replication can continue.
       this.deps.progress()
-      this.later(Math.max(options.checkpointIntervalMs, this.checkpointMs * 2), () =>
+      this.later(Math.max(options.checkpointIntervalMs, this.checkpointMs * 2, pauseMs), () =>
         this.runCheckpoint(),
       )
     })
