@@ -161,13 +161,17 @@ export class IndexFlush {
     slots.bytes.copy(this.staging, at, from, to)
     slots.markClean(page)
     this.written.push(page)
+    if (slots.highest[page]! < limit) return
     const words = wordsOf(slots.bytes)
+    let highest = 0
     for (let position = from === 0 ? HEADER_SIZE : from; position < to; position += 4) {
       const entry = words.getInt32(position)
+      if (entry > highest) highest = entry
       if (entry < limit) continue
       const kept = this.file.recent!.newestBelow(limit, entry)
       writeInt32(this.staging, at + position - from, kept)
       slots.markDirty(page)
     }
+    slots.highest[page] = highest
   }
 }

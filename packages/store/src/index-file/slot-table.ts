@@ -4,6 +4,7 @@ import { type IndexSizes, slotPosition } from './layout.ts'
 export const PAGE_SIZE = 4096
 const LOADED = 1
 const DIRTY = 2
+const ENTRY_MAX = 0x7fffffff
 
 /**
  * The slots of the file being written, in memory in their disk form. Byte p here is byte p of the file, so the first 40
@@ -13,6 +14,8 @@ const DIRTY = 2
 export class SlotTable {
   readonly bytes: Buffer
   readonly pageCount: number
+  /** For each page, an upper bound of the entries in its slots. */
+  readonly highest: Int32Array
   private readonly pages: Uint8Array
   private unloaded: number
 
@@ -20,6 +23,7 @@ export class SlotTable {
     this.bytes = Buffer.alloc(slotPosition(sizes.slots))
     this.pageCount = Math.ceil(this.bytes.length / PAGE_SIZE)
     this.pages = new Uint8Array(this.pageCount)
+    this.highest = new Int32Array(this.pageCount).fill(isNew ? 0 : ENTRY_MAX)
     if (isNew) this.pages.fill(LOADED)
     this.unloaded = isNew ? 0 : this.pageCount
   }
@@ -62,7 +66,9 @@ export class SlotTable {
   set(slot: number, entry: number): void {
     const position = slotPosition(slot)
     writeInt32(this.bytes, position, entry)
-    this.pages[Math.floor(position / PAGE_SIZE)]! |= DIRTY
+    const page = Math.floor(position / PAGE_SIZE)
+    this.pages[page]! |= DIRTY
+    if (entry > this.highest[page]!) this.highest[page] = entry
   }
 
   markDirty(page: number): void {
