@@ -48,17 +48,19 @@ Kafka's latency includes its producer's default \`linger.ms\` of 5 ms. Apogee's 
   {
     heading: 'gRPC, transactions and timers',
     text: `A Java application sends and consumes at a fixed rate. CPU time is per delivered message, and includes background work.
+At these rates, few requests are batched, so a message costs much more than at peak throughput.
 For gRPC, Apache runs its proxy in the broker's process.`,
     workloads: [
       ['gRPC SDK', 'grpc', 'fixed'],
       ['Transactions', 'transactions', 'fixed'],
       ['Timers of 2 s', 'timers', 'fixed'],
     ],
-    columns: [RATES[1], ['Server CPU, µs', 'serverMicrosPerMessage'], ...LOSSES],
+    columns: [...RATES, ['Server CPU, µs', 'serverMicrosPerMessage'], ...LOSSES],
   },
   {
     heading: 'Many queues',
-    text: 'A Java producer sends as fast as a consumer of all queues can follow. CPU time is per message.',
+    text: `A Java producer sends as fast as a consumer of all queues can follow. CPU time is per message.
+A RocketMQ consumer pulls each queue separately, so on many queues it needs about one pull per message.`,
     workloads: [
       ['16 queues', 'queues', 'few'],
       ['10,000 queues', 'queues', 'many'],
