@@ -5,6 +5,7 @@ import { Bootstrap } from './bootstrap.ts'
 import { ElectionDeferral } from './election-deferral.ts'
 import type { NodeGreeting } from './greeting.ts'
 import { KnownStores } from './known-stores.ts'
+import { mayLackCommits } from './majority-loss.ts'
 import type { PeerView } from './peer-view.ts'
 import { RaftProblems } from './raft-problems.ts'
 import { ReplicaSet, type ReplicaSetIdentity } from './replica-set.ts'
@@ -117,9 +118,7 @@ export class Admission {
       return
     }
     this.replicaSet.lead()
-    // In a group of one or two, a single doubtful node leaves no majority, although the other node has everything.
-    const mayHaveLost = core.terms.length > 0 && core.members.voters.length > 2
-    if (!core.wasElectedInDoubt || !mayHaveLost) return
+    if (!mayLackCommits(core)) return
     const about = { code: 'RAFT_MAJORITY_LOST', end: core.end }
     log.warn({ event: 'raft_elected_in_doubt', ...about }, ELECTED_IN_DOUBT)
   }

@@ -465,7 +465,7 @@ export class RaftNode implements NodeHost {
         break
       case 'lead':
         this.ledEnd = this.replication.appended
-        this.records.appendTerm(action.term, this.options.id, this.nowMs)
+        this.records.appendTerm(action.term, this.options.id, this.nowMs, this.env.clock.wallMs())
         break
       case 'change':
         this.records.appendMembers(action.members)

@@ -2,6 +2,7 @@ import { ApogeeError } from '@apogee/base'
 import type { Done } from '@apogee/env'
 import type { Members, MembersAt, NodeId, RaftAction, RaftCore, TermStart } from '@apogee/raft'
 import type { RaftLog } from '@apogee/store'
+import { mayLackCommits } from './majority-loss.ts'
 import type { PersistentState } from './state-files.ts'
 
 interface RaftRecordsDeps {
@@ -98,9 +99,11 @@ export class RaftRecords {
   }
 
   /** Begins a term of this node as the leader. Once the record is committed, so is everything before it. */
-  appendTerm(term: number, leader: NodeId, nowMs: number): void {
+  appendTerm(term: number, leader: NodeId, nowMs: number, wallMs: number): void {
     const { core, raftLog } = this.deps
-    const about = JSON.stringify({ term, leader, voters: core.members.voters })
+    // The commit of this record ends the members' doubt, so a later leader could not tell that there was a loss.
+    const loss = mayLackCommits(core) ? { lossAtMs: wallMs } : {}
+    const about = JSON.stringify({ term, leader, voters: core.members.voters, ...loss })
     if (raftLog.append(Buffer.from(`term\n${about}`))) return
     core.setFit(false, nowMs, 'the commit log of this member is not writable')
   }

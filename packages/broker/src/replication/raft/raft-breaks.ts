@@ -1,11 +1,18 @@
 import { inBatches } from '@apogee/base'
 import type { LogBreak, LogBreaks, ReaderRow } from '../../position/log-breaks.ts'
 import { type LostOffsetsDeps, lowerLostOffsets } from '../../position/lost-offsets.ts'
-import { type ControlLog, type ReplicatedTable, ROWS_MAX, recordsOf } from './control-log.ts'
+import {
+  type ControlLog,
+  forAll,
+  type ReplicatedTable,
+  ROWS_MAX,
+  recordsOf,
+} from './control-log.ts'
 
 /**
- * Replicates the log breaks of a restored Raft group, so that every member can check positions: see PositionGuard.
+ * Replicates the log breaks of a Raft group, so that every member can check positions: see PositionGuard.
  *
+ *     term             from the Raft node; with `lossAtMs`, a majority of the stores was lost, and the record is a break
  *     breaks           the leader's breaks, in the form of logBreaks.json
  *     breaks-passed    readers that were at a valid position after a break, and that the next leader must not rewind
  */
@@ -25,6 +32,12 @@ export function raftBreaks(
   const isCurrent = (end: number): boolean => end > (breaks.all.at(-1)?.position ?? 0)
   return {
     kinds: {
+      term: forAll(({ end, json }) => {
+        const { lossAtMs } = JSON.parse(json.toString()) as { lossAtMs?: number }
+        if (lossAtMs === undefined || !isCurrent(end)) return
+        lowerLostOffsets(deps, [...slaveOffsets.all()], end)
+        breaks.addLoss(end, lossAtMs)
+      }),
       breaks: {
         apply: ({ end, json }) => {
           if (!isCurrent(end)) return

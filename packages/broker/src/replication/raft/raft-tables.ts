@@ -88,7 +88,7 @@ interface Control {
  *
  * A control record is the name of its kind, a line feed, and JSON. Each table describes its kinds. These belong to none:
  *
- *     term, members       about the Raft group, from its node: nothing to apply here
+ *     members             about the Raft group, from its node: nothing to apply here
  *     whole, whole-end    the beginning and the end of a snapshot
  *
  * A broker ignores kinds that it does not know. So `whole` names those kinds of which earlier versions write nothing. When
