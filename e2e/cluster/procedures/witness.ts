@@ -1,6 +1,6 @@
 // The procedures for a Raft group with a witness.
 import { match, rejects } from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { committedOffset } from '../../harness/broker-facts.ts'
@@ -181,8 +181,12 @@ export async function securedWitness(t: TestContext, jvm: ClientProgram): Promis
     await site.apogee('access enforce --yes')
     cluster.set({ accessControlDryRun: false })
     await restartInTurn(witness)
-    const rotated = await site.apogee('access rotate apogee-server -o json')
-    const secret = clusterSecret(/"password": "(.+?)"/.exec(rotated)![1]!)
+    // The command is repeated after USERS_NOT_CONFIRMED, which works only with the same password.
+    const password = 'the-rotated-cluster-secret'
+    const passwordFile = join(cluster.options.dir, 'rotated-password')
+    writeFileSync(passwordFile, password, { mode: 0o600 })
+    await site.apogee(`access rotate apogee-server --password-file ${passwordFile}`)
+    const secret = clusterSecret(password)
     cluster.set(secret)
     cluster.setNamesrvs({ ...secret, accessControlDryRun: false })
     await cluster.namesrv.stop()
