@@ -1,6 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
-import { storeAddress, storeOptions } from './broker-options.ts'
+import { runtimeStoreOptions, storeAddress, storeOptions } from './broker-options.ts'
 import { BrokerConfig } from './config/broker-config.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 
@@ -19,9 +19,15 @@ test('a new group begins with what Apache would have in memory, and with no less
     const config = BrokerConfig.of({ accessMessageInMemoryMaxRatio: ratio })
     const levels = ScheduleMessageService.levelsOf(config)
     const machine = memoryGib === undefined ? {} : { memoryBytes: memoryGib * 2 ** 30 }
-    return storeOptions(config.values, levels, 10911, machine).recentBytes / 2 ** 30
+    return storeOptions(config, levels, 10911, machine).recentBytes / 2 ** 30
   }
   equal(recent(undefined), 1)
   equal(recent(2), 1)
   equal(recent(64, 50), 32)
+})
+
+test('only the default flushIntervalConsumeQueue grows with the number of queues', () => {
+  const configured = BrokerConfig.of({ flushIntervalConsumeQueue: 1000 })
+  equal(runtimeStoreOptions(BrokerConfig.of({})).scalesCheckpointInterval, true)
+  equal(runtimeStoreOptions(configured).scalesCheckpointInterval, false)
 })

@@ -11,6 +11,7 @@ import {
   messageStoreDefaults,
   type RetentionOptions,
 } from '@apogee/store'
+import type { BrokerConfig } from './config/broker-config.ts'
 import type { BrokerConfigValues } from './config/config-table.ts'
 import { storeBuffers } from './store-buffers.ts'
 
@@ -49,11 +50,12 @@ function recentBytes(values: BrokerConfigValues, { memoryBytes = 0 }: BrokerMach
 
 /** The store's options. `storePort` is the advertised port. */
 export function storeOptions(
-  values: BrokerConfigValues,
+  config: BrokerConfig,
   levels: DelayLevels,
   storePort: number,
   machine: BrokerMachine,
 ): MessageStoreOptions {
+  const { values } = config
   const zoneOffsetMs = machine.zoneOffsetMs ?? 0
   const delays = Array.from({ length: levels.maxLevel }, (_, i) => levels.delayMs(i + 1))
   return {
@@ -76,23 +78,29 @@ export function storeOptions(
     indexEntries: values.maxIndexNum,
     flushIntervalMs: values.flushIntervalCommitLog,
     cleanIntervalMs: values.cleanResourceInterval,
-    ...runtimeStoreOptions(values),
+    ...runtimeStoreOptions(config),
     hourOf: (wallMs) => Math.floor((wallMs + zoneOffsetMs) / HOUR_MS) % 24,
   }
 }
 
 /** The store's options that can change at runtime. */
 export function runtimeStoreOptions(
-  values: BrokerConfigValues,
+  config: BrokerConfig,
 ): Pick<
   MessageStoreOptions,
-  'retention' | 'syncFlushTimeoutMs' | 'flushThoroughMs' | 'checkpointIntervalMs'
+  | 'retention'
+  | 'syncFlushTimeoutMs'
+  | 'flushThoroughMs'
+  | 'checkpointIntervalMs'
+  | 'scalesCheckpointInterval'
 > {
+  const { values } = config
   return {
     retention: retentionOptions(values),
     syncFlushTimeoutMs: values.syncFlushTimeout,
     flushThoroughMs: values.flushCommitLogThoroughInterval,
     checkpointIntervalMs: values.flushIntervalConsumeQueue,
+    scalesCheckpointInterval: !config.isSet('flushIntervalConsumeQueue'),
   }
 }
 

@@ -52,7 +52,7 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
   const { clock, disk } = env
   // Check the delay levels before the store is touched: this throws when they are illegal.
   const levels = ScheduleMessageService.levelsOf(config)
-  const options = storeOptions(config.values, levels, memory.advertised.port, machine)
+  const options = storeOptions(config, levels, memory.advertised.port, machine)
   const isRaft = config.values.enableDLegerCommitLog
   const raftTables = isRaft ? new RaftTables(memory, { clock, log }) : null
   const snapshot = new SnapshotPlace()

@@ -355,7 +355,7 @@ export class Broker {
       this.failed(err)
     })
     this.config.onChange((keys) => {
-      Object.assign(services.store.options, runtimeStoreOptions(this.config.values))
+      Object.assign(services.store.options, runtimeStoreOptions(this.config))
       for (const server of this.servers) server.update(runtimeServerOptions(this.config.values))
       // NameServers get the permission with the topics: register again.
       if (keys.includes('brokerPermission')) services.topics.touch()

@@ -27,7 +27,7 @@ export function stoppedLog(
 ): StoppedLog {
   loadFileSizes(config, { clock, disk, log })
   const levels = ScheduleMessageService.levelsOf(config)
-  const options = storeOptions(config.values, levels, 0, {})
+  const options = storeOptions(config, levels, 0, {})
   const range = closedLogRange(options, { clock, disk, log })
   const folder = raftFolder(config.values.storePathRootDir)
   return { ...range, ...lastPartOf(folder, disk, range.end) }

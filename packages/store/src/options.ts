@@ -62,6 +62,8 @@ export interface MessageStoreOptions {
    * later.
    */
   checkpointIntervalMs: number
+  /** Whether that interval grows with the number of queues that a checkpoint syncs. */
+  scalesCheckpointInterval: boolean
   /** cleanResourceInterval, ms. */
   cleanIntervalMs: number
   retention: RetentionOptions
@@ -101,6 +103,7 @@ export const messageStoreDefaults: Omit<MessageStoreOptions, 'root' | 'storeHost
   flushThoroughMs: 10_000,
   syncFlushTimeoutMs: 5000,
   checkpointIntervalMs: 1000,
+  scalesCheckpointInterval: true,
   cleanIntervalMs: 10_000,
   retention: {
     deleteWhen: [4],

@@ -320,10 +320,9 @@ export class Maintenance {
   private runCheckpoint(): void {
     const { clock, options, queues } = this.deps
     const started = clock.monotonicMs()
-    const pauseMs = Math.min(
-      queues.dirtyQueues * CHECKPOINT_PAUSE_MS_PER_QUEUE,
-      CHECKPOINT_PAUSE_MS_MAX,
-    )
+    const pauseMs = options.scalesCheckpointInterval
+      ? Math.min(queues.dirtyQueues * CHECKPOINT_PAUSE_MS_PER_QUEUE, CHECKPOINT_PAUSE_MS_MAX)
+      : 0
     this.deps.checkpoint(() => {
       this.checkpointMs = clock.monotonicMs() - started
       // The checkpoint may have written units of queues that were full, so replication can continue.

@@ -38,7 +38,7 @@ export async function convert(
     throw new ApogeeError('CONVERT_SOURCE_RUNNING', `a broker has not closed ${root}: ${advice}`)
   }
   const levels = ScheduleMessageService.levelsOf(config)
-  const job = { source, target: { ...storeOptions(config.values, levels, 0, {}), root: store } }
+  const job = { source, target: { ...storeOptions(config, levels, 0, {}), root: store } }
   const result = await withProgress(io, flags, signal, (work) => convertStore({ ...work, ...job }))
   const warnings: string[] = []
   if (result.lostMessages > 0) warnings.push('the log lost its end in a crash: try another member')
