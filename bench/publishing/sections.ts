@@ -48,7 +48,7 @@ Kafka's latency includes its producer's default \`linger.ms\` of 5 ms. Apogee's 
   {
     heading: 'gRPC, transactions and timers',
     text: `A Java application sends and consumes at a fixed rate. CPU time is per delivered message, and includes background work.
-At these rates, few requests are batched, so a message costs much more than at peak throughput.
+The CPU time per message depends on the rate, so it is not comparable with that at peak throughput.
 For gRPC, Apache runs its proxy in the broker's process.`,
     workloads: [
       ['gRPC SDK', 'grpc', 'fixed'],
