@@ -10,6 +10,8 @@ import { ConsumeQueues } from './consume-queues.ts'
 import { silent, type World, wait } from './queues.fixture.ts'
 
 const COUNT = 80_000
+/** An entry in the set of topic names, when that set is half full. */
+const TOPIC_BYTES = 40
 
 /** A disk that takes everything and keeps nothing: the heap then holds the queues alone. */
 function nullDisk(clock: SimClock): { disk: Disk; pieces: number; trips: number } {
@@ -78,7 +80,7 @@ for (const queuesPerTopic of [1, 8]) {
     }
     equal(seen.pieces, COUNT * 3)
     ok(seen.trips < COUNT / 100, `${seen.trips} trips`)
-    const perQueue = ((await usedBytes()) - before) / COUNT
+    const perQueue = ((await usedBytes()) - before - topics.length * TOPIC_BYTES) / COUNT
     equal(queues.loadedQueues, COUNT)
     assertBound(perQueue < 300, `${perQueue.toFixed(0)} bytes per queue`)
   })
