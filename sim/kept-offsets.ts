@@ -49,9 +49,14 @@ export class KeptOffsets {
     this.samples = []
   }
 
-  observe({ offsets, store }: BrokerServices, { commit, term }: RaftNode, atMs: number): void {
+  observe(
+    { logBreaks, offsets, store }: BrokerServices,
+    { commit, term }: RaftNode,
+    atMs: number,
+  ): void {
     const committed = offsets.queryOffset(COMMITTER, TOPIC, 0)
-    if (committed < this.answered) {
+    // COMMITTER reads nothing, so after a majority loss its commits count as positions in the lost log, and are lowered.
+    if (committed < this.answered && logBreaks.all.length === 0) {
       throw new Breach(`the answered commit of offset ${this.answered} went back to ${committed}`)
     }
     const last = this.samples.at(-1)
