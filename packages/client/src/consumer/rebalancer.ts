@@ -1,5 +1,5 @@
 import type { Timer } from '@apogee/env'
-import { withoutNamespace } from '@apogee/protocol'
+import { retryTopicOf, withoutNamespace } from '@apogee/protocol'
 import { ErrorCode, RocketMQError } from '../api/errors.ts'
 import type { MessageQueue } from '../api/message.ts'
 import { MASTER_ID, type ReadAddress } from '../core/pull-source.ts'
@@ -200,8 +200,23 @@ export class Rebalancer<T> {
       subscriptions.renew(topic, client.env.clock.wallMs())
       this.report(topic)
     }
-    const isComplete = started && plan.wait.length === 0
+    const isPartial = this.rounds <= IMPATIENT_ROUNDS && this.lacksRetryQueues(topic)
+    if (isPartial) void client.routes.refresh(topic)
+    const isComplete = started && plan.wait.length === 0 && !isPartial
     return { outcome: isComplete ? 'complete' : 'incomplete', changed }
+  }
+
+  /** Each master registers the retry topic on its own, so the first route of that topic can lack some of them. */
+  private lacksRetryQueues(topic: string): boolean {
+    const { client, group, subscriptions } = this.context
+    if (topic !== retryTopicOf(group)) return false
+    const brokersOf = (name: string): string[] =>
+      client.routes.peek(name)?.data.queueDatas.map(({ brokerName }) => brokerName) ?? []
+    const registered = new Set(brokersOf(topic))
+    return subscriptions
+      .topics()
+      .flatMap(brokersOf)
+      .some((name) => !registered.has(name))
   }
 
   private allocate(route: TopicRoute | null, clientIds: string[] | null): Allocation {

@@ -244,3 +244,18 @@ test('no broker refuses a new group, whose subscription is newer with each rebal
   world.world.network.heal()
   await world.settle(running)
 })
+
+test('a retry queue that a master registers late is read before the next route poll', async () => {
+  const world = new ConsumerWorld(SEED + 50)
+  await world.start(2)
+  await world.makeTopic('T', 1)
+  const { network } = world.world
+  network.partition([brokerHost(2)], [nameServerHost(1)])
+  const { consumer } = await run(world, {})
+  const retryQueues = (): number => consumer.queues().filter(({ topic }) => topic !== 'T').length
+  await world.pass(2_000)
+  equal(retryQueues(), 1)
+  network.heal()
+  await world.pass(10_000)
+  equal(retryQueues(), 2)
+})
