@@ -91,7 +91,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'acknowledged-before-the-sync',
     simulator: 'cluster:dledger',
-    seed: 6,
+    seed: 13,
     what: 'a follower answers from its page cache (DLedger)',
     file: `${RAFT_DRIVER}/follower-log.ts`,
     find: 'core.stored(replication.stored, nowMs)',
@@ -169,7 +169,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'shown-before-committed',
     simulator: 'cluster:dledger',
-    seed: 38,
+    seed: 44,
     what: 'consumers see what no majority has (rocketmq#8239)',
     file: `${STORE}/commit-log/ack-gate.ts`,
     find: 'this.confirmed = Math.max(before, Math.min(local, this.replicated))',
@@ -223,7 +223,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'checkpoint-runs-ahead',
     simulator: 'cluster:multi-master',
-    seed: 168,
+    seed: 181,
     what: 'a checkpoint speaks of queues that are not on the disk (rocketmq#678)',
     file: `${STORE}/lifecycle/checkpointing.ts`,
     find: 'dispatchedThrough: this.dispatchedThrough()',
@@ -283,8 +283,10 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'shown-before-it-is-known',
-    simulator: 'cluster:dledger',
-    seed: 257,
+    test: {
+      file: `${BROKER}/replication/raft/uncommitted-tail.test.ts`,
+      name: 'a restarted member does not serve a message that was never committed',
+    },
     what: 'a node that starts shows what may not be committed',
     file: `${RAFT_DRIVER}/raft-node.ts`,
     find: 'return this.fitness.isRepairOver(this.nowMs, isKnown) && isKnown',
@@ -361,7 +363,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'retry-forgotten',
     simulator: 'cluster:dledger',
-    seed: 23,
+    seed: 30,
     what: 'a message whose handler failed is gone when the broker does not take it back at once',
     file: 'packages/client/src/consumer/send-back.ts',
     find: 'await this.sendToRetryTopic(message, fields)',

@@ -43,8 +43,10 @@ export const DELIVERY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'offset-before-the-check-point',
-    simulator: 'cluster:dledger',
-    seed: 73,
+    test: {
+      file: `${POP}/full-disk.test.ts`,
+      name: 'a message is delivered later when its checkpoint finds a full disk',
+    },
     what: 'the offset of a POP group moves before the check point of the messages is stored',
     file: `${POP}/receive/pop-task.ts`,
     find: 'const status = reviveLog.appendPoint(point, this, this.pieces.length)',

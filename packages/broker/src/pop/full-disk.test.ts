@@ -57,3 +57,14 @@ test('a message in order keeps its invisible time when a full disk refuses the n
   deepEqual(await consumer.texts(ORDER), ['a'])
   await world.stop()
 })
+
+test('a message is delivered later when its checkpoint finds a full disk', async () => {
+  const { consumer, fail, world } = await fullScene()
+  const ask = { maxMsgNums: 1, invisibleTime: 60_000 }
+  deepEqual(await consumer.texts(ask), ['a'])
+  fail({ code: 'ENOSPC' })
+  deepEqual(await consumer.texts(ask), [])
+  await world.pass(3000)
+  deepEqual(await consumer.texts(ask), ['b'])
+  await world.stop()
+})
