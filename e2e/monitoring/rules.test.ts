@@ -224,7 +224,8 @@ async function runPromtool(tests: readonly object[], rules = RULES): Promise<voi
     command: 'promtool',
     args: ['test', 'rules', 'tests.json'],
     cwd,
-    timeoutMs: 240_000,
+    // Each case is CPU-bound, and takes several seconds beside another suite.
+    timeoutMs: Math.max(240_000, tests.length * 15_000),
   })
 }
 
