@@ -225,12 +225,19 @@ export class MessageStore {
    * `size` is the record's size as its queue states it, or 0 when unknown. With a size, a damaged record is logged, and
    * repaired from a copy if there is one, unless `isRepaired` is false. Rejects with a DiskError when the record cannot be
    * read now.
+   *
+   * A producer can name its record between the acknowledgement and the dispatch. The result then waits for that dispatch,
+   * so that the caller also finds the record in its queue.
    */
   async readRecord(physicalOffset: number, size = 0, isRepaired = true): Promise<Buffer | null> {
     const { log, readDeps } = this.openParts
     if (physicalOffset < 0 || physicalOffset >= log.confirmed) return null
     const source = isRepaired ? readDeps : { ...readDeps, damaged: { report: () => null } }
-    return recordAt(source, physicalOffset, size)
+    const record = recordAt(source, physicalOffset, size)
+    if (physicalOffset < log.dispatched) return record
+    const dispatch = new Promise<void>((resolve) => this.deps.clock.soon(resolve))
+    const [bytes] = await Promise.all([record, dispatch])
+    return bytes
   }
 
   /** Reads many records, as `readRecord` with a size does; see recordsAt. */

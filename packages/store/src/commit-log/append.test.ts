@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { javaHash } from '@apogee/base'
-import { type DiskCall, powerCut } from '@apogee/env/sim'
+import { type DiskCall, drainPromises, powerCut } from '@apogee/env/sim'
 import { killed, nextWorld, openNew, type Sent, TestStore } from '../testing/store-fixture.ts'
 import {
   isStored,
@@ -472,4 +472,16 @@ test('the rest of the log is written after a cut, though nothing more is appende
   group.truncate(physicalOffset, () => {})
   it.runUntil(() => it.store.watermarks.flushed === physicalOffset)
   equal(it.store.watermarks.appended, physicalOffset)
+})
+
+test('a record that is read between its acknowledgement and its dispatch is returned with its queue entry in place', async () => {
+  const it = openNew(1)
+  const { store } = it
+  const { physicalOffset } = it.send()
+  while (it.acks.length === 0) ok(it.world.clock.step())
+  equal(store.maxOffset('T', 0), 0, 'the record must not be dispatched yet')
+  const position = store.readRecord(physicalOffset).then(() => store.positionOf('T', 0, 0))
+  // Completes a read from memory while the simulated clock stands still.
+  await drainPromises()
+  equal(await it.resolve(position), physicalOffset)
 })
