@@ -91,6 +91,8 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
     'Fix the cause in `remark` on the master at `address`, then create the topic with `apogee topic create`.',
   transaction_check_failed:
     'On a broker, check `err` and the disk. In a client, fix the `check` function that threw.',
+  transaction_decision_rejected:
+    'See `reason`. If the half message exists, the next transaction check asks a producer in `group` again.',
   transaction_decided_twice:
     'Make sure that producers in `group` return the same outcome from the local transaction and the transaction check. Compare `first` with their database.',
   transaction_discarded:
