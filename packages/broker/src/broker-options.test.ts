@@ -31,3 +31,11 @@ test('only the default flushIntervalConsumeQueue grows with the number of queues
   equal(runtimeStoreOptions(BrokerConfig.of({})).scalesCheckpointInterval, true)
   equal(runtimeStoreOptions(configured).scalesCheckpointInterval, false)
 })
+
+test('a restart in place preserves whether flushIntervalConsumeQueue was set', () => {
+  const config = BrokerConfig.of({})
+  equal(runtimeStoreOptions(config.forRestart(10911)).scalesCheckpointInterval, true)
+  config.update(new Map([['flushIntervalConsumeQueue', '1000']]))
+  equal(runtimeStoreOptions(config).scalesCheckpointInterval, false)
+  equal(runtimeStoreOptions(config.forRestart(10911)).scalesCheckpointInterval, false)
+})

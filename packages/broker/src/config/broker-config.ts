@@ -173,10 +173,12 @@ export class BrokerConfig {
     }
   }
 
-  /** Returns the current values for a restart in place. File sizes that are not configured come from the store again. */
+  /** Returns the current values for a restart in place. Unset keys with an adaptive default stay unset. */
   forRestart(listenPort: number): BrokerConfig {
     const values: Partial<BrokerConfigValues> = { ...this.values, listenPort }
-    for (const key of SIZE_KEYS) if (!this.isSet(key)) delete values[key]
+    for (const key of [...SIZE_KEYS, 'flushIntervalConsumeQueue'] as const) {
+      if (!this.isSet(key)) delete values[key]
+    }
     const config = BrokerConfig.of(values)
     config.values.namesrvAddr = this.values.namesrvAddr
     config.fetched = this.fetched
