@@ -19,7 +19,7 @@ import {
   readOn,
   readTopic,
 } from './facts.ts'
-import { startGroup, stopGroup } from './raft-group.ts'
+import { loseMajority, startGroup, stopGroup } from './raft-group.ts'
 import {
   command,
   confText,
@@ -239,7 +239,7 @@ async function operated(): Promise<void> {
 
 /**
  * Writes the folders of a Raft group that had two masters one after the other. It has a group in the middle of a topic. All
- * brokers have all messages.
+ * brokers have all messages, although two of them lost their stores.
  */
 async function group(): Promise<void> {
   const dir = join(work, 'group')
@@ -264,6 +264,7 @@ async function group(): Promise<void> {
   }
   await mq.close()
   await running.waitUntilInSync()
+  await loseMajority(running)
   await stopGroup(running)
   // Only the stores are kept. The other files contain the paths and ports of this run.
   rmSync(join(dir, running.namesrv.name), { recursive: true })

@@ -1,4 +1,6 @@
 // The Raft group of the fixture `group`, whose members are n0, n1 and n2 in one folder.
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { Cluster } from '../harness/cluster.ts'
 import { KEEP, programOf } from './stores.ts'
 
@@ -14,6 +16,17 @@ export async function startGroup(project: string, dir: string): Promise<Cluster>
   await group.startNodes()
   await group.leader()
   return group
+}
+
+/** Deletes the stores of both followers, and waits until they have copied the leader's. */
+export async function loseMajority(group: Cluster): Promise<void> {
+  const leader = await group.leader()
+  const followers = group.nodes.filter((node) => node !== leader)
+  for (const node of [...followers, leader]) await node.stop()
+  for (const node of followers) rmSync(join(node.dir, 'store'), { recursive: true })
+  await Promise.all(group.nodes.map((node) => node.start()))
+  await group.waitForLeader('AfterLoss')
+  await group.waitUntilInSync()
 }
 
 /** Stops all processes of the group as an operator does, the master last. */

@@ -30,6 +30,7 @@ export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   '421effd': ['waiting'],
   '42b300d': ['backup', 'witness'],
   '4498463': ['retries'],
+  '59bcc0e': ['group'],
   '685d4bf': ['group'],
   '7ef1592': ['group', 'waiting'],
   '9d76c82': ['cluster', 'embedded', 'killed', 'single'],
