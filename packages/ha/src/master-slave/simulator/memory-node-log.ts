@@ -26,6 +26,10 @@ export class MemoryNodeLog implements NodeLog {
     return this.current !== null && !this.current.isClosed
   }
 
+  get isFull(): boolean {
+    return this.platter.full
+  }
+
   open(env: Env): void {
     const prng = this.prng.fork()
     this.current = new MemoryLog(this.platter, this.options, { clock: env.clock, prng })

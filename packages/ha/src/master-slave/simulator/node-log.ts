@@ -18,6 +18,8 @@ export interface NodeLog {
   /** The replication of the running process. */
   readonly replication: LogReplication
   readonly isOpen: boolean
+  /** Whether the log rejects records for lack of space. A store notices freed space only at its next probe. */
+  readonly isFull: boolean
   open(env: Env): void
   close(): Promise<void>
   /** Resolves once everything that was appended is on the disk for good. */

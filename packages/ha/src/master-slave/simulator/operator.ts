@@ -25,6 +25,7 @@ export class Operator {
     const { truth, master } = this.world
     if (!master.isServing || !this.world.isSettled) return false
     for (const slave of truth.slaves) this.help(slave)
+    if (this.world.nodes.some(({ log }) => log.isFull)) return false
     return truth.slaves.every((slave) => this.isInStep(slave)) && this.countsAreRight()
   }
 
@@ -34,6 +35,7 @@ export class Operator {
       status: slave.slave?.status ?? null,
       held: range(slave),
       isEqual: slave.isEqualTo(master),
+      isFull: slave.log.isFull,
     }))
     const { peers = [], inSyncReplicas = 0 } = master.master ?? {}
     return { master: range(master), slaves, peers, inSyncReplicas }

@@ -72,6 +72,10 @@ class StoreNodeLog implements NodeLog {
     return !this.isClosed
   }
 
+  get isFull(): boolean {
+    return this.isOpen && this.store!.commitLog.deviceFull
+  }
+
   open(env: Env): void {
     this.env = env
     this.store = new MessageStore(this.options, { clock: env.clock, disk: env.disk, log: NO_LOG })
