@@ -12,6 +12,7 @@ import { until } from '../harness/until.ts'
 import { History } from '../kill/history.ts'
 import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { assertSameLogs } from './compare-logs.ts'
+import { readMember } from './read-member.ts'
 import { USERS_TOPIC, Users } from './users.ts'
 
 const SEED = randomSeed()
@@ -66,7 +67,6 @@ async function kills(t: TestContext): Promise<void> {
     latest = new Load(history, sizes, latest?.nextId ?? 0, positions)
     return latest
   }
-  let stored = 0
   for (let round = 0; round < KILLS; round++) {
     const { leader, load } = await loadLeader(nextLoad, ENOUGH + random.below(MESSAGES_SPREAD))
     await leader.kill()
@@ -74,7 +74,6 @@ async function kills(t: TestContext): Promise<void> {
     await load.stop()
     const { acknowledged, consumed } = load.counts
     const shown = await readAll(next.address)
-    stored = shown.length
     const report = `${acknowledged} SEND_OK, ${consumed} consumed, ${shown.length} on the next`
     t.diagnostic(`round ${round}: ${report}, writable after ${Math.round(tookMs)} ms`)
     deepEqual(history.judge(shown), [], `seed ${SEED}`)
@@ -82,11 +81,7 @@ async function kills(t: TestContext): Promise<void> {
     await group.waitUntilInSync()
   }
   for (const server of group.nodes) {
-    // A follower serves a message only after it has learned that the message is committed.
-    await until(`${server.name} serves all messages`, WAIT_MS, async () => {
-      return (await countMessages(server.address, topic, queues)) >= stored
-    })
-    deepEqual(history.judge(await readAll(server.address)), [], `seed ${SEED}`)
+    deepEqual(history.judge(await readMember(group, server.address)), [], `seed ${SEED}`)
   }
   const [first, ...others] = group.nodes
   for (const other of others) assertSameLogs(first!.storeDir, other.storeDir)

@@ -13,6 +13,7 @@ import { until } from '../harness/until.ts'
 import { History } from '../kill/history.ts'
 import { Load, queues, readAll, topic } from '../kill/load.ts'
 import { sendOnce } from './one-send.ts'
+import { readMember } from './read-member.ts'
 import { assertSteady, longestPauseMs } from './steady-sends.ts'
 
 const SEED = randomSeed()
@@ -96,7 +97,7 @@ async function followerFails(t: TestContext): Promise<void> {
   })
   await load.stop()
   await group.waitUntilInSync()
-  const problems = history.judge(await readAll(server.address))
+  const problems = history.judge(await readMember(group, server.address))
   deepEqual(problems.slice(0, 5), [], `on the follower, seed ${SEED}`)
   assertSteady(t, pauseMs)
 }

@@ -6,10 +6,11 @@ import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
 import { randomSeed, runCount } from '@apogee/base/testing'
+import { readMember } from '../cluster/read-member.ts'
 import { Cluster } from '../harness/cluster.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { History } from '../kill/history.ts'
-import { Load, queues, readAll, topic } from '../kill/load.ts'
+import { Load, queues, topic } from '../kill/load.ts'
 import { requireTools } from './tools.ts'
 import { LoopVolume, nameAnotherBoot } from './volume.ts'
 
@@ -55,7 +56,7 @@ describe(`a Raft group that loses power, seed ${SEED}`, () => {
       await group.waitForLeader('AfterPowerCut')
       await group.waitUntilInSync()
       for (const { address, name } of group.nodes) {
-        const problems = history.judge(await readAll(address))
+        const problems = history.judge(await readMember(group, address))
         deepEqual(problems.slice(0, 5), [], `${name}, cut ${cut}, seed ${SEED}`)
       }
     }

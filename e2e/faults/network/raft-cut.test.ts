@@ -7,12 +7,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Prng } from '@apogee/base'
 import { randomSeed } from '@apogee/base/testing'
 import { sendOnce } from '../../cluster/one-send.ts'
+import { readMember } from '../../cluster/read-member.ts'
 import { assertSteady, longestPauseMs } from '../../cluster/steady-sends.ts'
 import type { BrokerNode } from '../../harness/broker-node.ts'
 import { Cluster } from '../../harness/cluster.ts'
 import { temporaryFolder } from '../../harness/processes.ts'
 import { History } from '../../kill/history.ts'
-import { Load, queues, readAll, topic } from '../../kill/load.ts'
+import { Load, queues, topic } from '../../kill/load.ts'
 import { type Place, SwitchedNetwork } from './switched-network.ts'
 
 const SEED = randomSeed()
@@ -69,7 +70,7 @@ async function underLoad<T>(
   await group.waitForLeader(SINGLES)
   await group.waitUntilInSync()
   for (const { address, name } of group.nodes) {
-    const problems = history.judge(await readAll(address))
+    const problems = history.judge(await readMember(group, address))
     deepEqual(problems.slice(0, 5), [], `on ${name}, seed ${SEED}`)
   }
   // After SERVICE_NOT_AVAILABLE (14), every client sends the message again to the next leader.
