@@ -1,6 +1,4 @@
 // The Raft group of the fixture `group`, whose members are n0, n1 and n2 in one folder.
-import { rmSync } from 'node:fs'
-import { join } from 'node:path'
 import { Cluster } from '../harness/cluster.ts'
 import { KEEP, programOf } from './stores.ts'
 
@@ -23,7 +21,7 @@ export async function loseMajority(group: Cluster): Promise<void> {
   const leader = await group.leader()
   const followers = group.nodes.filter((node) => node !== leader)
   for (const node of [...followers, leader]) await node.stop()
-  for (const node of followers) rmSync(join(node.dir, 'store'), { recursive: true })
+  for (const node of followers) await node.loseDisk()
   await Promise.all(group.nodes.map((node) => node.start()))
   await group.waitForLeader('AfterLoss')
   await group.waitUntilInSync()
