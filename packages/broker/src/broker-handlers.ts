@@ -77,7 +77,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     }),
     ...sendBackHandlers({ ...services, clock, delayLevelMax: services.schedule.levels.maxLevel }),
     ...deadLetterHandlers({ ...services, clock, liteTopics: services.pop.lite.topics }),
-    ...endTransactionHandlers(services),
+    ...endTransactionHandlers({ ...services, clock, log }),
     ...sendReplyHandlers({
       ...services,
       producers: services.recentProducers,

@@ -92,7 +92,7 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
   transaction_check_failed:
     'On a broker, check `err` and the disk. In a client, fix the `check` function that threw.',
   transaction_decision_rejected:
-    'See `reason`. If the half message exists, the next transaction check asks a producer in `group` again.',
+    'See `reason`. If the transaction is still open, the next transaction check asks a producer in `group` again.',
   transaction_decided_twice:
     'Make sure that producers in `group` return the same outcome from the local transaction and the transaction check. Compare `first` with their database.',
   transaction_discarded:

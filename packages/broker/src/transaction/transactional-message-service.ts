@@ -1,4 +1,3 @@
-import { LimitedLog } from '@apogee/base'
 import {
   type EndTransactionRequestHeader,
   type Host,
@@ -86,7 +85,6 @@ export class TransactionalMessageService {
   }
   private readonly config: BrokerConfig
   private readonly deps: TransactionDeps
-  private readonly limited: LimitedLog
   private parts: TransactionParts
   private isOver = false
 
@@ -94,7 +92,6 @@ export class TransactionalMessageService {
   constructor(config: BrokerConfig, deps: TransactionDeps) {
     this.config = config
     this.deps = deps
-    this.limited = new LimitedLog(deps.log, () => deps.clock.monotonicMs())
     this.counters = new TransactionCounters(() => config.values.topicsMax)
     this.parts = this.makeParts()
   }
@@ -193,17 +190,17 @@ export class TransactionalMessageService {
     const message = readMessage(await this.deps.store.readRecord(header.commitLogOffset))
     const half = message === null ? null : readHalf(message)
     if (message === null || half === null) {
-      return this.rejected(header, refuse(ResponseCode.SYSTEM_ERROR, NOT_FOUND))
+      return refuse(ResponseCode.SYSTEM_ERROR, NOT_FOUND)
     }
     const refusal = refusalOfStored(this.deps.store, caller, message, Action.Pub)
-    if (refusal !== null) return this.rejected(header, refusal)
+    if (refusal !== null) return refusal
     if (!header.fromTransactionCheck && this.isTooLate(half, message)) {
       const remark =
         'the check immunity time of the message has expired: a transaction check will resolve it'
-      return this.rejected(header, refuse(ResponseCode.ILLEGAL_OPERATION, remark))
+      return refuse(ResponseCode.ILLEGAL_OPERATION, remark)
     }
     const mismatch = mismatchOf(header, half, message)
-    if (mismatch !== null) return this.rejected(header, refuse(ResponseCode.SYSTEM_ERROR, mismatch))
+    if (mismatch !== null) return refuse(ResponseCode.SYSTEM_ERROR, mismatch)
     const decision = isCommit ? 'commit' : 'rollback'
     const hasLeft = await this.hasLeftLedger(half)
     const { turns } = this.parts
@@ -283,17 +280,6 @@ export class TransactionalMessageService {
     await checks.scan()
     const isPassed = half.offset < ledger.progress && ledger.scanned >= end
     return isPassed && ledger.find(half.identity) === undefined
-  }
-
-  /** Logs why a decision is invalid, because remoting clients send it one-way and never see the refusal. */
-  private rejected(header: EndTransactionRequestHeader, refusal: Answer): Answer {
-    const { commitLogOffset: physicalOffset, producerGroup: group } = header
-    this.limited.warn(
-      'transaction_decision_rejected',
-      { group, physicalOffset, reason: refusal.remark },
-      'A commit or rollback was rejected and has no effect',
-    )
-    return refusal
   }
 
   /** Answers a decision about a transaction that has ended. `first`: how it has; null when the broker cannot tell. */
