@@ -1,6 +1,6 @@
 // Kills the leader of a Raft group of three brokers under full load, and checks that every acknowledged message stays.
 
-import { deepEqual } from 'node:assert/strict'
+import { deepEqual, ok } from 'node:assert/strict'
 import { afterEach, describe, type TestContext, test } from 'node:test'
 import { Prng } from '@apogee/base'
 import { isFullRun, randomSeed, runCount } from '@apogee/base/testing'
@@ -67,6 +67,7 @@ async function kills(t: TestContext): Promise<void> {
     latest = new Load(history, sizes, latest?.nextId ?? 0, positions)
     return latest
   }
+  let stored = 0
   for (let round = 0; round < KILLS; round++) {
     const { leader, load } = await loadLeader(nextLoad, ENOUGH + random.below(MESSAGES_SPREAD))
     await leader.kill()
@@ -74,6 +75,7 @@ async function kills(t: TestContext): Promise<void> {
     await load.stop()
     const { acknowledged, consumed } = load.counts
     const shown = await readAll(next.address)
+    stored = shown.length
     const report = `${acknowledged} SEND_OK, ${consumed} consumed, ${shown.length} on the next`
     t.diagnostic(`round ${round}: ${report}, writable after ${Math.round(tookMs)} ms`)
     deepEqual(history.judge(shown), [], `seed ${SEED}`)
@@ -81,7 +83,9 @@ async function kills(t: TestContext): Promise<void> {
     await group.waitUntilInSync()
   }
   for (const server of group.nodes) {
-    deepEqual(history.judge(await readMember(group, server.address)), [], `seed ${SEED}`)
+    const served = await readMember(group, server.address)
+    ok(served.length >= stored, `${server.name} serves ${served.length} of ${stored} messages`)
+    deepEqual(history.judge(served), [], `seed ${SEED}`)
   }
   const [first, ...others] = group.nodes
   for (const other of others) assertSameLogs(first!.storeDir, other.storeDir)
