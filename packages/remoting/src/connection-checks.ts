@@ -12,11 +12,11 @@ const QUIET_PER_TICK = 64
 export class ConnectionChecks {
   private readonly all: ReadonlySet<Connection>
   private readonly watched = new Set<Connection>()
-  private round: Iterator<Connection, undefined>
+  /** Null unless it advances in every tick: V8 retains a set's deleted entries for an iterator that stands still. */
+  private round: Iterator<Connection, undefined> | null = null
 
   constructor(all: ReadonlySet<Connection>) {
     this.all = all
-    this.round = all.values()
   }
 
   /** Must be called before a connection that is not watched gets input or output. */
@@ -35,6 +35,7 @@ export class ConnectionChecks {
 
   tick(check: (connection: Connection) => void): void {
     if (this.all.size <= FEW_CONNECTIONS) {
+      this.round = null
       for (const connection of this.all) check(connection)
       return
     }
@@ -49,7 +50,7 @@ export class ConnectionChecks {
 
   private continueRound(check: (connection: Connection) => void): void {
     for (let count = 0; count < QUIET_PER_TICK; count++) {
-      const connection = this.round.next().value
+      const connection = this.round?.next().value
       if (connection === undefined) this.round = this.all.values()
       else if (!connection.isWatched) check(connection)
     }
