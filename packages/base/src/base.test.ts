@@ -1,5 +1,6 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { insertBounded } from './maps.ts'
 import {
   InternedText,
   javaHash,
@@ -98,4 +99,21 @@ test('interned texts stay right while their table grows, and thousands of names 
     for (const [i, text] of texts.entries()) equal(names.at(text, 0, text.length), `topic_${i}`)
   }
   equal(decoded < texts.length / 4, true, `${decoded} texts were decoded again`)
+})
+
+test('InternedText does not accumulate names that come and go', () => {
+  const names = new InternedText()
+  const texts = Array.from({ length: 30_000 }, (_, i) => Buffer.from(`topic_${i}`))
+  for (const text of texts) names.at(text, 0, text.length)
+  const kept = texts.toReversed().filter((text) => {
+    text.toString = (): string => ''
+    return names.at(text, 0, text.length) !== ''
+  })
+  equal(kept.length <= 1024, true, `${kept.length} names were kept`)
+})
+
+test('insertBounded evicts the oldest entry', () => {
+  const map = new Map<string, number>()
+  for (const key of ['a', 'b', 'b', 'c']) equal(insertBounded(map, key, 1, 2), 1)
+  equal([...map.keys()].join(), 'b,c')
 })

@@ -20,7 +20,7 @@ export { type IpNetwork, networkContains, parseIpAddress, parseIpNetwork } from 
 export { javaHash, javaHashAscii } from './java-hash.ts'
 export { LimitedLog } from './limited-log.ts'
 export { type Logger, silentLogger, type UserLogger } from './logger.ts'
-export { insert } from './maps.ts'
+export { evictRarest, insert, insertBounded } from './maps.ts'
 export type { MetricSample } from './metric-sample.ts'
 export { MultiMap } from './multi-map.ts'
 export { Prng } from './prng.ts'

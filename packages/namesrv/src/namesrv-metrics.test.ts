@@ -51,9 +51,11 @@ test('a dead or stopped broker has no master until it is retired', async () => {
 
 test('peers cannot make the table of requests grow without a limit', () => {
   const counts = new RequestCounts()
-  for (let code = 0; code < 5000; code++) counts.requestDone(code, 0)
   counts.requestDone(RequestCode.GET_ROUTEINFO_BY_TOPIC, 0)
+  for (let code = 0; code < 5000; code++) counts.requestDone(code, 0)
+  counts.requestDone(RequestCode.GET_BROKER_CLUSTER_INFO, 1)
   const samples = [...counts.samples()]
   equal(samples.length, 1024)
+  equal(samples.at(-1)?.labels['request_code'], 'get_broker_cluster_info')
   equal(samples.find(({ labels }) => labels['request_code'] === 'get_routeinfo_by_topic')?.value, 2)
 })

@@ -1,4 +1,4 @@
-import type { MetricSample } from '@apogee/base'
+import { evictRarest, type MetricSample } from '@apogee/base'
 import { requestCodeName, responseCodeName } from '@apogee/protocol'
 import type { RequestObserver } from '@apogee/remoting'
 import { brokerDataOf, hasMaster } from './core/broker-table.ts'
@@ -17,7 +17,10 @@ export class RequestCounts implements RequestObserver {
     const key = code * RESPONSE_CODES + responseCode
     const kind = this.kinds.get(key)
     if (kind !== undefined) kind.count++
-    else if (this.kinds.size < KINDS_MAX) this.kinds.set(key, { code, responseCode, count: 1 })
+    else {
+      if (this.kinds.size >= KINDS_MAX) evictRarest(this.kinds, ({ count }) => count)
+      this.kinds.set(key, { code, responseCode, count: 1 })
+    }
   }
 
   shed(lane: string, reason: string): void {

@@ -19,8 +19,6 @@ import { USED_SIGN } from '../redelivery/used-options.ts'
 import type { Fences } from '../subscription/fences.ts'
 import { isDeletedSince, type OwnTopicDeps, ownTopicOf } from '../topic/own-topic.ts'
 
-/** How many topic names are kept in UTF-8, because most messages go to the same few topics. */
-const TOPIC_BYTES_MAX = 4096
 /** Records have four bytes for the id of a queue. */
 const QUEUE_ID_MAX = 0x7fff_ffff
 
@@ -47,7 +45,6 @@ export class DueMessage {
   private readonly spans = new PropertySpans()
   private readonly properties = new PropertyBytesLookup()
   private readonly bytes = Buffer.allocUnsafeSlow(PROPERTIES_MAX_SIZE + 1)
-  private readonly topicBytes = new Map<string, Uint8Array>()
 
   constructor(deps: DueMessageDeps) {
     this.deps = deps
@@ -83,7 +80,7 @@ export class DueMessage {
     // When the topic is missing and there are too many already, the next start makes it from this queue.
     const config = known ?? ownTopicOf(deps, topic, queueId, view.physicalOffset)
     draft.topic = topic
-    draft.topicBytes = this.bytesOf(topic)
+    draft.topicBytes = config?.topicBytes ?? new Uint8Array(Buffer.from(topic))
     draft.queueId = config?.queueFor(queueId) ?? queueId
     draft.flag = view.flag
     draft.sysFlag = view.sysFlag
@@ -130,13 +127,5 @@ export class DueMessage {
   private valueOf(record: Buffer, slot: PropertySlot): string | null {
     if (!this.spans.has(slot)) return null
     return record.toString('utf8', this.spans.start(slot), this.spans.end(slot))
-  }
-
-  private bytesOf(topic: string): Uint8Array {
-    const known = this.topicBytes.get(topic)
-    if (known !== undefined) return known
-    const bytes = new Uint8Array(Buffer.from(topic, 'utf8'))
-    if (this.topicBytes.size < TOPIC_BYTES_MAX) this.topicBytes.set(topic, bytes)
-    return bytes
   }
 }

@@ -28,13 +28,18 @@ test('requests are told apart by code, answer and whether they waited', () => {
   equal(metrics.pullTimeMax, 0.5)
 })
 
-test('codes that peers make up have no histograms without end', () => {
+test('a full table of histograms evicts the rarest codes', () => {
   const metrics = new RequestMetrics()
-  for (let code = 0; code < 5000; code++) metrics.requestDone(code, code % 7, 1000)
-  for (let code = 0; code < 5000; code++) metrics.requestDone(code, code % 7, 1000)
+  for (let i = 0; i < 2; i++) metrics.requestDone(310, 0, 1000)
+  for (let code = 1000; code < 6000; code++) metrics.requestDone(code, code % 7, 1000)
+  for (let i = 0; i < 2; i++) metrics.requestDone(11, 0, 1000)
   const counted = [...metrics.latencies()]
   equal(counted.length, 1024)
-  for (const { histogram } of counted) equal(histogram.count, 2)
+  const repeated = counted.filter(({ histogram }) => histogram.count === 2)
+  deepEqual(
+    repeated.map(({ requestCode }) => requestCode),
+    [310, 11],
+  )
 })
 
 test('one look at the clock serves all answers of an event', () => {

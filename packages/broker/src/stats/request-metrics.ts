@@ -1,3 +1,4 @@
+import { evictRarest } from '@apogee/base'
 import { RequestCode, responseCodeName } from '@apogee/protocol'
 import type { Lane, RequestObserver } from '@apogee/remoting'
 import { LatencyHistogram } from './latency-histogram.ts'
@@ -43,6 +44,8 @@ export class RequestLatency {
   }
 }
 
+const NONE = new RequestLatency(-1, -1, false)
+
 /** Measures how long requests take, and counts those that are shed. All ports of a broker share one. */
 export class RequestMetrics implements RequestObserver {
   /** Times from the frame of a send to its acknowledgement, ms. */
@@ -52,7 +55,7 @@ export class RequestMetrics implements RequestObserver {
   private readonly recent: RequestLatency[]
 
   constructor() {
-    this.recent = new Array(RECENT).fill(new RequestLatency(-1, -1, false))
+    this.recent = new Array(RECENT).fill(NONE)
   }
 
   /** The longest time of a pull that did not wait for a message, ms. */
@@ -72,14 +75,13 @@ export class RequestMetrics implements RequestObserver {
     isLongPolling = false,
   ): void {
     const place = (requestCode + responseCode * 7 + (isLongPolling ? 31 : 0)) & (RECENT - 1)
-    let latency: RequestLatency | null = this.recent[place]!
+    let latency = this.recent[place]!
     if (
       latency.requestCode !== requestCode ||
       latency.responseCode !== responseCode ||
       latency.isLongPolling !== isLongPolling
     ) {
       latency = this.latencyOf(requestCode, responseCode, isLongPolling)
-      if (latency === null) return
       this.recent[place] = latency
     }
     const ms = micros / 1000
@@ -111,13 +113,18 @@ export class RequestMetrics implements RequestObserver {
     requestCode: number,
     responseCode: number,
     isLongPolling: boolean,
-  ): RequestLatency | null {
+  ): RequestLatency {
     const kind = requestCode * 2 + Number(isLongPolling)
     const key = kind * RESPONSE_CODES + (responseCode & 0xffff)
     const known = this.byCodes.get(key)
     if (known !== undefined) return known
-    if (this.byCodes.size >= KINDS_MAX) return null
     const latency = new RequestLatency(requestCode, responseCode, isLongPolling)
+    if (this.byCodes.size >= KINDS_MAX) {
+      const place = this.recent.indexOf(
+        evictRarest(this.byCodes, ({ histogram }) => histogram.count),
+      )
+      if (place >= 0) this.recent[place] = NONE
+    }
     this.byCodes.set(key, latency)
     return latency
   }

@@ -1,7 +1,8 @@
+import { insertBounded } from '@apogee/base'
 import { findProperty, PropertySpan } from '../message/property-bytes.ts'
 import type { PropertyLookup } from './sql/evaluate.ts'
 
-/** Number of property names whose bytes are cached. Further names are encoded at each lookup. */
+/** Number of property names whose bytes are cached. */
 const MAX_CACHED_NAMES = 256
 
 /** Finds properties in the bytes of a stored record. One object is reused: call `reset` for each record. */
@@ -29,7 +30,6 @@ export class PropertyBytesLookup implements PropertyLookup {
     const known = this.names.get(name)
     if (known !== undefined) return known
     const bytes = new Uint8Array(Buffer.from(name, 'utf8'))
-    if (this.names.size < MAX_CACHED_NAMES) this.names.set(name, bytes)
-    return bytes
+    return insertBounded(this.names, name, bytes, MAX_CACHED_NAMES)
   }
 }
