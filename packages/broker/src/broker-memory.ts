@@ -21,6 +21,7 @@ import { peerTrust } from './replication/peer-trust.ts'
 import { LockOwners } from './replication/raft/lock-owners.ts'
 import { OffsetResets } from './replication/raft/offset-resets.ts'
 import { ReplicaState } from './replication/replica-state.ts'
+import { LoggedDeletions } from './replication/slave/logged-deletions.ts'
 import { SlaveOffsets } from './replication/slave/slave-offsets.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
 import { RequestMetrics } from './stats/request-metrics.ts'
@@ -42,6 +43,7 @@ export interface MemoryServices extends TableOwners {
   trust: PeerTrust
   retryOwners: RetryOwners
   fences: Fences
+  loggedDeletions: LoggedDeletions
   consumers: ConsumerManager
   producers: ProducerManager
   recentProducers: RecentProducers
@@ -95,6 +97,7 @@ export function memoryServices(
     fences,
     groups,
     deletedGroups,
+    loggedDeletions: new LoggedDeletions(config, { deleted, deletedGroups }),
     modes: new MessageRequestModes(config, common),
     offsets,
     slaveOffsets: new SlaveOffsets(),

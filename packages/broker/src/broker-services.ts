@@ -2,6 +2,7 @@ import { leaveRaftGroup } from '@apogee/ha'
 import { FenceLog } from './admin/fence/fence-log.ts'
 import { GroupChanges } from './admin/fence/group-changes.ts'
 import type { StartDeps } from './broker-deps.ts'
+import { expireWithLog } from './broker-expiry.ts'
 import { settleFileSizes } from './broker-file-sizes.ts'
 import type { MemoryServices } from './broker-memory.ts'
 import {
@@ -84,7 +85,9 @@ export async function storeServices(
     users = new BrokerUsers(base, deps)
     // The users come first, because a tail recovery serves requests and registers this broker.
     await users.start()
-    return await servicesOf({ ...base, users }, opened, deps)
+    const services = await servicesOf({ ...base, users }, opened, deps)
+    expireWithLog(services, deps.env.clock)
+    return services
   } catch (error) {
     await users?.stop()
     // A tail recovery has connected to other servers, and may have registered this broker.

@@ -83,7 +83,9 @@ export async function takeSnapshot(
     return 'the broker is no longer the leader'
   }
   // The tables would give the offsets of a deleted topic to a new one of its name.
-  return deleted.changes === deletions ? { origin, min, end, tables } : 'a topic was deleted'
+  return deleted.changes === deletions
+    ? { origin, min, end, tables }
+    : 'a topic was deleted, or the record of a deletion has expired'
 }
 
 function originOf(deps: SnapshotDeps): BackupOrigin {

@@ -87,6 +87,11 @@ export class PositionGuard {
     })
   }
 
+  /** Forgets the topics whose deletion is no longer recent. */
+  expire(): void {
+    this.recreated.expire()
+  }
+
   /** Whether an offset is valid without `check`. This is the path of nearly every pull, and allocates nothing. */
   isKnown(group: string, topic: string, queueId: number, offset: number): boolean {
     if (this.deps.firstPulls.isTracked(group, topic, queueId)) return false

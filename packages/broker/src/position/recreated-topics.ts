@@ -18,9 +18,13 @@ export class RecreatedTopics {
   }
 
   topicDeleted(topic: string): void {
-    const nowMs = this.clock.monotonicMs()
     this.recent.delete(topic)
-    this.recent.set(topic, nowMs)
+    this.recent.set(topic, this.clock.monotonicMs())
+    this.expire()
+  }
+
+  expire(): void {
+    const nowMs = this.clock.monotonicMs()
     for (const [name, atMs] of this.recent) {
       if (nowMs - atMs < RECENT_MS && this.recent.size <= RECENT_MAX) break
       this.recent.delete(name)

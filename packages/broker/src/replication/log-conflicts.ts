@@ -110,7 +110,11 @@ export class LogConflicts {
     reseed: ({ replicaSetId }) => {
       const { identity, replicaState, store } = this.deps
       const isCopy = replicaState.origin === 'copied' && identity.replicaSetId === replicaSetId
+      this.discardTables()
       this.truncateAndRestart(reseedOf(store.replication, isCopy ? 'nothing' : 'for-good'))
+    },
+    skipsLog: (master) => {
+      if (this.ofSlave.mayReseed(master)) this.discardTables()
     },
     describe: async (kind, from) => {
       const { agreesAfterRepair, store } = this.deps
@@ -153,8 +157,7 @@ export class LogConflicts {
 
   private truncate({ hasCommonPart, slaveId }: HaDivergence, at: number, isSlave: boolean): void {
     if (this.isRestarting) return
-    const { deleted, deletedGroups, groups, offsets, replicaState, slaveOffsets, store, topics } =
-      this.deps
+    const { deleted, deletedGroups, replicaState, slaveOffsets, store } = this.deps
     const { appended: end, minOffset } = store.replication
     // A topic that only this side has deleted has lost its queues, also those in the common part.
     const hasDeleted = [...deleted.entries()].some(([, logEnd]) => logEnd >= at)
@@ -164,13 +167,22 @@ export class LogConflicts {
     if (isSlave) {
       // These offsets count messages of this side, and must not reach the master.
       slaveOffsets.clear()
-      offsets.replaceAll([], null)
-      for (const { groupName } of groups.all()) groups.delete(groupName)
-      const names = [...topics.all()].map(({ topicName }) => topicName)
-      topics.delete(names.filter((name) => !topics.isSystemTopic(name)))
+      this.discardTables()
       replicaState.compared('unproven')
     } else replicaState.beginTailRecovery({ brokerId: slaveId, isChosen: true })
     this.truncateAndRestart({ at: Math.max(at, minOffset), end, isReseed, keeps: 'for-good' })
+  }
+
+  /**
+   * Makes a slave start over with the tables of its master. A slave that skips a part of the log must do so, because the
+   * records of the deletions in that part have expired with it.
+   */
+  private discardTables(): void {
+    const { groups, offsets, topics } = this.deps
+    offsets.replaceAll([], null)
+    for (const { groupName } of groups.all()) groups.delete(groupName)
+    const names = [...topics.all()].map(({ topicName }) => topicName)
+    topics.delete(names.filter((name) => !topics.isSystemTopic(name)))
   }
 
   private async onSlaveVerdict(

@@ -26,9 +26,10 @@ export interface SlaveTables {
  * - `equal`: the logs were equal. Only the versions of the tables can show that the master is older.
  * - `lost-end`: a power cut took the end of the log. Offsets and progress may be older, but topics and groups were synced.
  * - `older`: the master's store is a backup, or is empty.
+ * - `expired`: like `older`, and retention has deleted the log in between, with the records of its deletions.
  * - `replaced`: an operator has chosen the slave's side.
  */
-export type TableStanding = 'equal' | 'lost-end' | 'older' | 'replaced'
+export type TableStanding = 'equal' | 'lost-end' | 'older' | 'expired' | 'replaced'
 
 /**
  * Gives a starting master what the tables of a slave have and its own lack. The master's log must equal the slave's, since
@@ -44,9 +45,11 @@ export async function recoverTablesFromSlave(
   const records = hasDeletionRecords ? await slave.deletionRecords() : null
   const topics = (await slave.topics(''))!
   const groups = (await slave.groups(''))!
-  const isReplaced = standing === 'replaced'
   // A former master that is a slave now may have a longer log, but the tables of its successor are the later ones.
-  const isOlder = standing === 'older' && topics.version.stateVersion >= loaded.stateVersion
+  const isCurrent = topics.version.stateVersion >= loaded.stateVersion
+  const isOlder = (standing === 'older' || standing === 'expired') && isCurrent
+  const isReplaced =
+    standing === 'replaced' || (standing === 'expired' && !isNewer(loaded, topics.version))
   const slaveWins = isReplaced || isOlder || isNewer(topics.version, loaded)
   if (slaveWins || isNewer(groups.version, owners.groups.dataVersion)) {
     mergeGroups(owners, groups, records?.groups ?? new Map(), isReplaced)

@@ -259,8 +259,12 @@ export class TailRecovery {
 
   private standingTo({ store }: TableSource): TableStanding {
     const { endMissing, identity } = this.deps
-    if (this.pending !== null) return this.pending.isChosen ? 'replaced' : 'older'
+    if (this.pending?.isChosen) return 'replaced'
     const { replicaSetId } = identity
+    const hasSkippedLog = this.startEnd < this.deps.store.minPhysicalOffset
+    if (hasSkippedLog && replicaSetId !== null && store?.replicaSetId === replicaSetId)
+      return 'expired'
+    if (this.pending !== null) return 'older'
     if ((store?.replicaSetId ?? replicaSetId) !== replicaSetId) return 'older'
     if (!this.hasCopied) return 'equal'
     return endMissing ? 'lost-end' : 'older'

@@ -1,3 +1,5 @@
+import type { Steps } from '@apogee/base'
+
 /** The times of the last deletion of a group, and of the last one that also removed its offsets; 0 for never. */
 export type GroupDeletion = readonly [groupMs: number, offsetsMs: number]
 
@@ -11,6 +13,8 @@ export class DeletedGroups {
   onChange: () => void = () => {}
   /** Counts the changes since the start. */
   changes = 0
+  /** On a slave: the records that its master listed last. They must stay, or the next listing would apply them again. */
+  atMaster: ReadonlyMap<string, GroupDeletion> | null = null
   private readonly entriesMax: () => number
   private readonly wallMs: () => number
   private readonly deletions = new Map<string, GroupDeletion>()
@@ -26,6 +30,11 @@ export class DeletedGroups {
 
   has(group: string): boolean {
     return this.deletions.has(group)
+  }
+
+  /** Whether this deletion or a later one is recorded. */
+  includes(group: string, deletion: GroupDeletion): boolean {
+    return deletion[0] <= (this.deletions.get(group) ?? NEVER)[0]
   }
 
   /** Wall time at which the group was last deleted with its offsets; 0 for never. */
@@ -54,6 +63,18 @@ export class DeletedGroups {
     this.changes++
     this.onChange()
     return news
+  }
+
+  /** Drops the deletions that neither the commit log nor the master has any longer. */
+  *expire(isInLog: (group: string) => boolean): Steps {
+    for (const group of this.deletions.keys()) {
+      if (!isInLog(group) && !this.atMaster?.has(group)) {
+        this.deletions.delete(group)
+        this.changes++
+        this.onChange()
+      }
+      yield
+    }
   }
 
   /** Forgets all deletions, because an operator has chosen the tables of another broker. */

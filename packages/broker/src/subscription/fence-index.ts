@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import type { Fence } from './fence-record.ts'
 
 /** The last reset of a group in one queue. */
@@ -62,12 +63,13 @@ export function indexFence(groups: Map<string, GroupFences>, fence: Fence, posit
 }
 
 /** Removes the fences below `logStart`. The log has no record left that they concern. */
-export function dropFencesBelow(groups: Map<string, GroupFences>, logStart: number): void {
+export function* dropFencesBelow(groups: Map<string, GroupFences>, logStart: number): Steps {
   for (const [name, { last, topics }] of groups) {
     if (last < logStart) groups.delete(name)
     for (const [topic, { position, queues }] of topics) {
       for (const [queueId, reset] of queues) if (reset.position < logStart) queues.delete(queueId)
       if (queues.size === 0 && position < logStart) topics.delete(topic)
     }
+    yield
   }
 }

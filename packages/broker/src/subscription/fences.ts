@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import {
   inspectRecord,
   MessageConst,
@@ -55,8 +56,8 @@ export class Fences {
     for (const { fence, position } of fences) indexFence(this.appended, fence, position)
   }
 
-  dropBelow(logStart: number): void {
-    dropFencesBelow(this.logged, logStart)
+  dropBelow(logStart: number): Steps {
+    return dropFencesBelow(this.logged, logStart)
   }
 
   /** Whether any fence or deleted topic can make a record of the group at this log offset void. */

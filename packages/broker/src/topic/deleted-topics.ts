@@ -1,3 +1,5 @@
+import type { Steps } from '@apogee/base'
+
 /**
  * Remembers where the log ended when a topic was deleted.
  *
@@ -8,7 +10,7 @@
 export class DeletedTopics {
   /** Called after each change, because config/deletedTopics.json must then be written. */
   onChange: () => void = () => {}
-  /** Counts the deletions since the start. */
+  /** Counts the added and expired entries since the start. */
   changes = 0
   /** No record from this log offset on belongs to a deleted topic. */
   lastEnd = -1
@@ -81,6 +83,18 @@ export class DeletedTopics {
       isChanged = true
     }
     if (isChanged) this.onChange()
+  }
+
+  /** Drops the deletions before the start of the log, unless they are still needed. */
+  *expire(logStart: number, isNeeded: (topic: string) => boolean): Steps {
+    for (const [topic, end] of this.ends) {
+      if (end < logStart && !isNeeded(topic)) {
+        this.ends.delete(topic)
+        this.changes++
+        this.onChange()
+      }
+      yield
+    }
   }
 
   load(entries: Iterable<readonly [string, number]>): void {

@@ -18,6 +18,8 @@ export interface SlaveConflicts {
   mayReseed(master: HaStoreNote): boolean
   /** Called at most once, after the slave has stopped. The owner closes the store, empties the log, and starts again. */
   reseed(master: HaStoreNote): void
+  /** Called before an empty log starts at an offset above 0, so that it never gets the records below. */
+  skipsLog?(master: HaStoreNote): void
   /**
    * Describes this log from `from` on. Resolves to null when the difference was damage, which is repaired now. Must not
    * reject.
@@ -169,6 +171,7 @@ export class HaSlave {
         this.session?.open(action.offset)
         break
       case 'start-at':
+        if (this.core.masterStore !== null) this.deps.conflicts?.skipsLog?.(this.core.masterStore)
         this.startedAt = action.offset
         this.hasReceived = false
         this.deps.replication.replica.startAt(action.offset)

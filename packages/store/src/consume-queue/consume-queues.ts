@@ -276,14 +276,18 @@ export class ConsumeQueues {
    */
   deleteTopic(topic: string, logEnd = 0): void {
     checkTopic(topic)
-    for (const [other, end] of this.deletedEnds) {
-      if (end <= this.context.dispatchedOffset) this.deletedEnds.delete(other)
-    }
+    this.forgetDeletions(this.context.dispatchedOffset)
     this.deletedEnds.set(topic, logEnd)
     this.names.delete(topic)
+    this.absent.forget(topic)
     for (const queue of this.table.removeTopic(topic)) this.discard(queue)
     const folder = `${this.context.options.folder}/${topic}`
     if (this.run !== null || this.context.disk.exists(folder)) this.context.remove(folder)
+  }
+
+  /** Forgets the topic deletions up to a log offset below which no record will be dispatched. */
+  forgetDeletions(offset: number): void {
+    for (const [topic, end] of this.deletedEnds) if (end <= offset) this.deletedEnds.delete(topic)
   }
 
   /**

@@ -111,6 +111,7 @@ export class Maintenance {
   /** Stops all timers. Resolves when nothing runs any more. */
   async stop(): Promise<void> {
     this.stopped = true
+    this.watch.isStopped = true
     for (const timer of this.timers) timer.cancel()
     this.timers.clear()
     const { agesFile, files } = this.deps
@@ -160,7 +161,10 @@ export class Maintenance {
     }
     if (this.removals.pending.size > 0 && !this.removals.isRunning)
       this.removals.run(() => this.afterRemoval())
-    if (files.minOffset === before) return 0
+    if (files.minOffset === before) {
+      if (this.removals.pending.size === 0) this.reportPass()
+      return 0
+    }
     reader.forget(files.minOffset)
     queues.setLogRange(files.minOffset, commitLog.confirmed)
     this.isCounting = true
@@ -178,6 +182,13 @@ export class Maintenance {
     if (!this.isCounting) this.cleanDerived()
     this.room.check()
     this.deps.progress()
+    this.reportPass()
+  }
+
+  private reportPass(): void {
+    const { files, queues } = this.deps
+    queues.forgetDeletions(files.minOffset)
+    for (const listener of this.watch.passListeners) listener(files.minOffset)
   }
 
   private cleanupFailed(err: unknown): void {

@@ -30,6 +30,10 @@ export class RetentionWatch {
    * deletes nothing more.
    */
   onDeleted: (range: DeletedRange, done: () => void) => void = (_range, done) => done()
+  /** Called after each retention pass with the start of the log. No file below it can reappear after a crash. */
+  readonly passListeners: ((logStart: number) => void)[] = []
+  /** Set when the store begins to close. */
+  isStopped = false
   private readonly deps: RetentionWatchDeps
   private readonly ages: FileAges
   private measured: { state: ForecastState; atMs: number } | null = null

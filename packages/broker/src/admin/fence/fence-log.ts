@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/base'
+import type { Logger, Steps } from '@apogee/base'
 import { type Clock, sleep } from '@apogee/env'
 import { PermName, SystemTopic } from '@apogee/protocol'
 import {
@@ -17,6 +17,7 @@ import type { LongPolling, QueueWatcher } from '../../pull/long-polling.ts'
 import { appendedTo, awaitAppendOutcome } from '../../redelivery/late-record.ts'
 import { draftNew } from '../../redelivery/message-drafts.ts'
 import { StoredPromise } from '../../redelivery/stored-appends.ts'
+import type { LoggedDeletions } from '../../replication/slave/logged-deletions.ts'
 import { type Fence, readFence } from '../../subscription/fence-record.ts'
 import type { Fences } from '../../subscription/fences.ts'
 import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
@@ -33,6 +34,7 @@ export interface FenceLogDeps {
   topics: TopicConfigManager
   offsets: ConsumerOffsetManager
   fences: Fences
+  loggedDeletions: LoggedDeletions
   longPolling: LongPolling
   /** This broker's address, as records hold it. */
   host: { address: Uint8Array; port: number }
@@ -65,7 +67,6 @@ export class FenceLog implements QueueWatcher {
   private queue: ConsumeQueue | null = null
   /** Queue offset of the next record to read. */
   private next = 0
-  private logStart = 0
   private reading: Promise<void> | null = null
   /** Fences of this master that were not read back yet. */
   private appended: PlacedFence[] = []
@@ -141,6 +142,12 @@ export class FenceLog implements QueueWatcher {
     return { position: placed.position, isStored: this.awaitCommit(placed, ack) }
   }
 
+  /** Drops the fences that retention has deleted from the log. */
+  expire(logStart: number): Steps {
+    this.recent = this.unapplied
+    return this.deps.fences.dropBelow(logStart)
+  }
+
   /** Forgets the fences that the log may lose, because another broker is the master now. */
   stepDown(): void {
     this.term++
@@ -211,6 +218,7 @@ export class FenceLog implements QueueWatcher {
           const fence = readFence(text)
           if (fence === null) return
           fences.add(fence, position)
+          this.deps.loggedDeletions.add(fence, position)
           this.recent.push({ fence, position, queueOffset })
         },
         passed: (end) => (this.next = end),
@@ -219,9 +227,6 @@ export class FenceLog implements QueueWatcher {
     await reader.read(this.next, () => this.isClosed)
     if (this.isClosed || this.recent.length === 0) return
     this.recent = this.unapplied
-    if (store.minPhysicalOffset === this.logStart) return
-    this.logStart = store.minPhysicalOffset
-    fences.dropBelow(this.logStart)
   }
 
   /** The store replaces a queue that it has emptied, and the new one may begin at a lower offset. */

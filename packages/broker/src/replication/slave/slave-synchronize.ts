@@ -14,6 +14,7 @@ import { MasterTables } from './master-tables.ts'
 import { copyOffsets } from './offset-copy.ts'
 import { OffsetReporter } from './offset-reporter.ts'
 import { QueueCleaning } from './queue-cleaning.ts'
+import { checkReseededOffsets } from './reseeded-offsets.ts'
 import { SlaveOnlyOffsets } from './slave-only-offsets.ts'
 import { TableCopy, type TableCopyDeps } from './table-copy.ts'
 
@@ -227,6 +228,7 @@ export class SlaveSynchronize {
     const { committed, offsets, replication } = this.deps
     const { copy, slaveOnly, session, tables } = sync
     sync.progress.applyCaughtUp()
+    if (committed.size > 0) await checkReseededOffsets(this.deps, tables)
     const fetched = await tables.offsets(committed.size > 0 || copy.hasStaleOffsets)
     if (fetched === null) return
     copy.hasStaleOffsets = false

@@ -9,10 +9,12 @@ import type { MessageStore } from '@apogee/store'
 import type { TableFile } from '../../persist/table-file.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
 import type { GroupDeletion } from '../../subscription/deleted-groups.ts'
+import type { RetryOwners } from '../../topic/retry-owners.ts'
 import { holdsFrom } from '../../topic/topic-recovery.ts'
 import { versionText } from '../../versions/table-version.ts'
 import type { MetadataOwners } from '../replica-owners.ts'
 import { ListedNames } from './core/listed-names.ts'
+import type { LoggedDeletions } from './logged-deletions.ts'
 import type { MasterSession } from './master-session.ts'
 import type { FetchedTable, MasterTables } from './master-tables.ts'
 import type { QueueCleaning } from './queue-cleaning.ts'
@@ -26,6 +28,8 @@ export interface TableCopyDeps extends MetadataOwners {
   log: Logger
   store: MessageStore
   stats: BrokerStats
+  loggedDeletions: LoggedDeletions
+  retryOwners: RetryOwners
   /** Offsets that clients committed here and that the master does not have yet. */
   committed: SlaveOffsets
   files: { readonly offsets: Pick<TableFile, 'saveSoon'> }
@@ -51,6 +55,8 @@ export class TableCopy {
   /** Recorded deletions that wait for the next table, which tells whether their names are in use again. */
   private readonly topicRecords = new Map<string, number>()
   private readonly groupRecords = new Map<string, GroupDeletion>()
+  /** The retry topics of groups whose deletion is in the log. Those that the master still lists may have other owners. */
+  private readonly retryRecords = new Map<string, number>()
   /** Topics that the master has dropped without telling where its log ended. More of their records may arrive. */
   private readonly unbounded = new Set<string>()
   /** The names that the log has reported last, by table. */
@@ -70,18 +76,41 @@ export class TableCopy {
 
   /** Must run before the tables are fetched: a name that is recorded and then listed was created again. */
   async fetchDeletions(): Promise<void> {
-    const records = this.session.hasDeletionRecords ? await this.tables.deletionRecords() : null
+    if (!this.session.hasDeletionRecords) return
+    await this.tables.busy(this.takeLogged())
+    const records = await this.tables.deletionRecords()
     if (records === null) return
+    this.deps.deletedGroups.atMaster = records.groups
     const { groupRecords, tables, topicRecords } = this
     await tables.busy(forEachSteps(records.topics, (entry) => topicRecords.set(...entry)))
     await tables.busy(forEachSteps(records.groups, (entry) => groupRecords.set(...entry)))
   }
 
+  /** Treats the deletions in the slave's own log like records of the master, until the tables have them. */
+  private *takeLogged(): Steps {
+    const { groupRecords, retryRecords, topicRecords } = this
+    const { deleted, deletedGroups, loggedDeletions: logged, retryOwners } = this.deps
+    for (const [topic, end] of logged.topics) {
+      if (end <= deleted.voidsBelow(topic)) logged.topics.delete(topic)
+      else if (!topicRecords.has(topic)) topicRecords.set(topic, end)
+      yield
+    }
+    for (const [group, { deletion, position }] of logged.groups) {
+      if (deletedGroups.includes(group, deletion)) logged.groups.delete(group)
+      else if (!groupRecords.has(group)) {
+        groupRecords.set(group, deletion)
+        for (const { config } of retryOwners.ofGroup(group))
+          retryRecords.set(config.topicName, position)
+      }
+      yield
+    }
+  }
+
   async copyTopics(): Promise<void> {
-    const { cleaning, listedTopics, tables, topicRecords } = this
-    const { deleted, replication, topics } = this.deps
+    const { cleaning, listedTopics, retryRecords, tables, topicRecords } = this
+    const { deleted, loggedDeletions, replication, topics } = this.deps
     const heardEnd = replication.status.masterOffset
-    const isWanted = listedTopics.isFirst || topicRecords.size > 0
+    const isWanted = listedTopics.isFirst || topicRecords.size > 0 || retryRecords.size > 0
     const fetched = await tables.topics(isWanted ? '' : versionText(topics.dataVersion))
     if (fetched === null) return await cleaning.again()
     const { deletions, logEnd, rows, version } = fetched
@@ -91,9 +120,13 @@ export class TableCopy {
     )
     const dropped = await tables.busy(listedTopics.next(rows, version))
     const unlisted = await tables.busy(unlistedIn(topics.all(), 'topicName', rows))
-    const gone = await this.recordedAsGone(ends, rows)
+    const gone = await this.recordedAsGone(new Map([...retryRecords, ...ends]), rows)
     if (this.session.isOver) return
+    for (const [topic, end] of topicRecords) {
+      if (loggedDeletions.topics.get(topic) === end) loggedDeletions.topics.delete(topic)
+    }
     topicRecords.clear()
+    retryRecords.clear()
     for (const topic of dropped) {
       if (topics.isSystemTopic(topic)) continue
       gone.set(topic, logEnd ?? heardEnd)
