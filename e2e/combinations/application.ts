@@ -4,7 +4,8 @@
 //   publish           Sends `count` messages to `topic` in one request, or forwards the message object of a `delivery`.
 //   subscribe         Starts a consumer of `group`. Its handler prints each delivery as a line of JSON, and then waits.
 //   settle            Lets the handler of a `delivery` return with an `outcome`.
-//   unsubscribe       Stops the consumer of `group` (Java and Go).
+//   unsubscribe       Stops the consumer of `group`.
+//   stop-publisher    Stops the producer that `publish` and `start-publisher` have named with `publisher`.
 //
 // A producer answers a transaction check with the user property `outcome` of the message.
 import { join } from 'node:path'

@@ -33,6 +33,7 @@ var commands = map[string]func(options) (result, error){
 	"default-pull":       pull,
 	"shutdown-producers": shutdownProducers,
 	"publish":            publish,
+	"stop-publisher":     stopPublisher,
 	"subscribe":          subscribe,
 	"unsubscribe":        unsubscribe,
 	"settle":             settle,

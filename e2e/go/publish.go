@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -27,7 +28,7 @@ type publisher struct {
 	running sync.Map
 }
 
-var startedPublisher *publisher
+var publishers sync.Map // By name.
 var publisherLock sync.Mutex
 
 func (p *publisher) ExecuteLocalTransaction(m *primitive.Message) primitive.LocalTransactionState {
@@ -42,20 +43,23 @@ func (p *publisher) CheckLocalTransaction(m *primitive.MessageExt) primitive.Loc
 func findPublisher(given options) (*publisher, error) {
 	publisherLock.Lock()
 	defer publisherLock.Unlock()
-	if startedPublisher != nil {
-		return startedPublisher, nil
+	name := given.text("publisher", "go")
+	if known, found := publishers.Load(name); found {
+		return known.(*publisher), nil
 	}
 	made := &publisher{}
 	resolver := producer.WithNsResolver(primitive.NewPassthroughResolver(given.namesrv()))
+	credentials := producer.WithCredentials(given.credentials())
 	var err error
-	made.plain, err = rocketmq.NewProducer(resolver, producer.WithGroupName("go_publisher"),
+	made.plain, err = rocketmq.NewProducer(resolver, credentials,
+		producer.WithGroupName(name+"_publisher"), producer.WithInstanceName(name+"_publisher"),
 		producer.WithQueueSelector(shardSelector{producer.NewRoundRobinQueueSelector()}))
 	if err != nil {
 		return nil, err
 	}
 	// Only the first client of an instance receives transaction checks.
-	made.transactional, err = rocketmq.NewTransactionProducer(made, resolver, producer.WithGroupName("go_transactions"),
-		producer.WithInstanceName("transactions"))
+	made.transactional, err = rocketmq.NewTransactionProducer(made, resolver, credentials,
+		producer.WithGroupName(name+"_transactions"), producer.WithInstanceName(name+"_transactions"))
 	if err != nil {
 		return nil, err
 	}
@@ -65,8 +69,14 @@ func findPublisher(given options) (*publisher, error) {
 	if err := made.transactional.Start(); err != nil {
 		return nil, err
 	}
-	startedPublisher = made
+	publishers.Store(name, made)
 	return made, nil
+}
+
+func stopPublisher(given options) (result, error) {
+	found, _ := publishers.LoadAndDelete(given["publisher"])
+	client := found.(*publisher)
+	return result{}, errors.Join(client.plain.Shutdown(), client.transactional.Shutdown())
 }
 
 func publish(given options) (result, error) {
@@ -86,6 +96,9 @@ func publish(given options) (result, error) {
 	schedule(last, given)
 	if list, found := given["decisions"]; found {
 		return result{}, client.sendInTransactions(last, strings.Split(list, ","))
+	}
+	if given["oneway"] == "true" {
+		return result{}, client.plain.SendOneWay(context.Background(), last)
 	}
 	for i := 0; i < given.number("times", 1); i++ {
 		sent, err := client.plain.SendSync(context.Background(), messages...)

@@ -35,6 +35,7 @@ func subscribe(given options) (result, error) {
 	settings := []consumer.Option{
 		consumer.WithGroupName(group),
 		consumer.WithInstance(given["instance"]),
+		consumer.WithCredentials(given.credentials()),
 		consumer.WithNsResolver(primitive.NewPassthroughResolver(given.namesrv())),
 		consumer.WithConsumeFromWhere(starts[given["from"]]),
 		// The client reads this time as UTC.

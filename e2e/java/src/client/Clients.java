@@ -20,6 +20,7 @@ final class Clients {
         client.setNamesrvAddr(options.text("namesrv"));
         client.setClientIP("127.0.0.1");
         client.setInstanceName(options.text("instance", "e2e"));
+        client.setUseTLS(options.flag("tls"));
         if (options.flag("defaults")) {
             client.setMqClientApiTimeout(options.number("sendTimeoutMs", client.getMqClientApiTimeout()));
             client.setPollNameServerInterval(options.number("pollMs", client.getPollNameServerInterval()));
@@ -29,7 +30,6 @@ final class Clients {
         client.setHeartbeatBrokerInterval(2000);
         client.setPersistConsumerOffsetInterval(500);
         client.setMqClientApiTimeout(options.number("requestTimeoutMs", client.getMqClientApiTimeout()));
-        client.setUseTLS(options.flag("tls"));
         if (options.flag("tls")) {
             // The first request of a connection includes the handshake, which can exceed the default 3 s on a busy machine.
             client.setMqClientApiTimeout(30_000);

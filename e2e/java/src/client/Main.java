@@ -106,6 +106,8 @@ public final class Main {
                 return Pulls.plain(options);
             case "publish":
                 return Publisher.publish(options);
+            case "stop-publisher":
+                return Publisher.stop(options);
             case "subscribe":
                 return Subscribers.subscribe(options);
             case "unsubscribe":

@@ -3,6 +3,7 @@ package client;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import org.apache.rocketmq.client.producer.LocalTransactionState;
 import org.apache.rocketmq.client.producer.SendResult;
 import org.apache.rocketmq.client.producer.SendStatus;
@@ -21,7 +22,7 @@ final class Publisher implements TransactionListener {
         "commit", LocalTransactionState.COMMIT_MESSAGE,
         "rollback", LocalTransactionState.ROLLBACK_MESSAGE,
         "unknown", LocalTransactionState.UNKNOW);
-    private static TransactionMQProducer started;
+    private static final Map<String, TransactionMQProducer> STARTED = new ConcurrentHashMap<>();
 
     private Publisher() {
     }
@@ -53,6 +54,11 @@ final class Publisher implements TransactionListener {
         } else {
             send(producer, last, options);
         }
+        return Json.object();
+    }
+
+    static Map<String, Object> stop(Options options) {
+        STARTED.remove(options.text("publisher")).shutdown();
         return Json.object();
     }
 
@@ -89,6 +95,8 @@ final class Publisher implements TransactionListener {
             for (String decision : options.text("decisions").split(",")) {
                 check(producer.sendMessageInTransaction(message, decision));
             }
+        } else if (options.flag("oneway")) {
+            producer.sendOneway(message);
         } else if (options.has("shardingKey")) {
             check(producer.send(message, new SelectMessageQueueByHash(), options.text("shardingKey")));
         } else {
@@ -105,14 +113,15 @@ final class Publisher implements TransactionListener {
     }
 
     private static synchronized TransactionMQProducer producer(Options options) throws Exception {
-        if (started == null) {
-            TransactionMQProducer producer = new TransactionMQProducer("java_publisher");
+        String name = options.text("publisher", "java");
+        if (!STARTED.containsKey(name)) {
+            TransactionMQProducer producer = new TransactionMQProducer(name + "_publisher", Clients.signer(options));
             Clients.prepare(producer, options);
             producer.setSendMsgTimeout(options.number("sendTimeoutMs", producer.getSendMsgTimeout()));
             producer.setTransactionListener(new Publisher());
             producer.start();
-            started = producer;
+            STARTED.put(name, producer);
         }
-        return started;
+        return STARTED.get(name);
     }
 }

@@ -41,7 +41,7 @@ final class Subscribers {
 
     private static AutoCloseable startPush(Options options) throws Exception {
         String group = options.text("group");
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);
+        DefaultMQPushConsumer consumer = PushConsumers.create(options);
         Clients.prepare(consumer, options);
         consumer.setConsumeFromWhere(STARTS.get(options.text("from")));
         consumer.setConsumeTimestamp(timestamp(options));
@@ -58,6 +58,8 @@ final class Subscribers {
         }
         if (options.text("consumer").equals("pop")) {
             Compat.letBrokerAssign(consumer);
+        } else if (options.text("consumer").equals("broadcast")) {
+            Compat.setMessageModel(consumer, "BROADCASTING");
         }
         consumer.start();
         return consumer::shutdown;
@@ -65,7 +67,7 @@ final class Subscribers {
 
     private static AutoCloseable startLitePull(Options options) throws Exception {
         String group = options.text("group");
-        DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(group);
+        DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(group, Clients.signer(options));
         Clients.prepare(consumer, options);
         consumer.setConsumeFromWhere(STARTS.get(options.text("from")));
         consumer.setConsumeTimestamp(timestamp(options));

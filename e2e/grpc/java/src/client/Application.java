@@ -3,6 +3,7 @@ package client;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.locks.LockSupport;
@@ -12,6 +13,8 @@ import org.apache.rocketmq.client.apis.ClientException;
 import org.apache.rocketmq.client.apis.consumer.ConsumeResult;
 import org.apache.rocketmq.client.apis.consumer.FilterExpression;
 import org.apache.rocketmq.client.apis.consumer.FilterExpressionType;
+import org.apache.rocketmq.client.apis.consumer.LitePushConsumer;
+import org.apache.rocketmq.client.apis.consumer.MessageListener;
 import org.apache.rocketmq.client.apis.consumer.SimpleConsumer;
 import org.apache.rocketmq.client.apis.message.Message;
 import org.apache.rocketmq.client.apis.message.MessageBuilder;
@@ -29,22 +32,30 @@ final class Application {
     private static final Duration PAUSE_AFTER_ERROR = Duration.ofMillis(500);
     private static final int RECEIVE_MAX = 16;
     private static final int SETTLE_ATTEMPTS_MAX = 20;
-    private static volatile Producer producer;
+    private static final Map<String, Producer> PUBLISHERS = new ConcurrentHashMap<>();
+    private static final Map<String, AutoCloseable> CONSUMERS = new ConcurrentHashMap<>();
 
     private Application() {
     }
 
     /** The server checks transactions only with a producer that has named their topic at its start. */
     static Map<String, Object> startPublisher(Options options) throws ClientException {
-        producer = Producers.PROVIDER.newProducerBuilder().setClientConfiguration(configuration(options))
+        Producer producer = Producers.PROVIDER.newProducerBuilder().setClientConfiguration(configuration(options))
             .setTopics(options.text("topics").split(","))
             .setTransactionChecker(message -> "commit".equals(message.getProperties().get("outcome"))
                 ? TransactionResolution.COMMIT : TransactionResolution.ROLLBACK)
             .build();
+        PUBLISHERS.put(options.text("publisher", "grpc"), producer);
+        return Json.object();
+    }
+
+    static Map<String, Object> stopPublisher(Options options) throws Exception {
+        PUBLISHERS.remove(options.text("publisher")).close();
         return Json.object();
     }
 
     static Map<String, Object> publish(Options options) throws Exception {
+        Producer producer = PUBLISHERS.get(options.text("publisher", "grpc"));
         MessageBuilder builder = options.has("delivery") ? copy(DELIVERIES.message(options)) : build(options.item(0));
         builder.setTopic(options.text("topic"));
         if (options.has("deliverAtMs")) {
@@ -53,11 +64,19 @@ final class Application {
         if (options.has("shardingKey")) {
             builder.setMessageGroup(options.text("shardingKey"));
         }
+        if (options.has("lite")) {
+            builder.setLiteTopic(options.text("lite"));
+        }
+        if (options.has("priority")) {
+            builder.setPriority(options.number("priority", 0));
+        }
         Message message = builder.build();
         if (options.has("decisions")) {
             for (String decision : options.text("decisions").split(",")) {
-                sendInTransaction(message, decision);
+                sendInTransaction(producer, message, decision);
             }
+        } else if (options.flag("recall")) {
+            producer.recallMessage(message.getTopic(), producer.send(message).getRecallHandle());
         } else {
             for (int i = 0; i < options.number("times", 1); i++) {
                 producer.send(message);
@@ -82,7 +101,7 @@ final class Application {
         return builder;
     }
 
-    private static void sendInTransaction(Message message, String decision) throws ClientException {
+    private static void sendInTransaction(Producer producer, Message message, String decision) throws ClientException {
         Transaction transaction = producer.beginTransaction();
         producer.send(message, transaction);
         if (decision.equals("commit")) {
@@ -92,28 +111,44 @@ final class Application {
         }
     }
 
-    static Map<String, Object> subscribe(Options options) throws ClientException {
+    static Map<String, Object> subscribe(Options options) throws Exception {
         String group = options.text("group");
         Map<String, FilterExpression> filters = Map.of(options.text("topic"),
             new FilterExpression(options.text("expression"), FilterExpressionType.valueOf(options.text("type"))));
+        MessageListener listener = message -> handle(group, message) ? ConsumeResult.SUCCESS : ConsumeResult.FAILURE;
         if (options.text("consumer").equals("simple")) {
             SimpleConsumer consumer = Producers.PROVIDER.newSimpleConsumerBuilder()
                 .setClientConfiguration(configuration(options)).setConsumerGroup(group).setAwaitDuration(AWAIT)
                 .setSubscriptionExpressions(filters).build();
             Duration retryDelay = Duration.ofMillis(options.longNumber("retryMs", 0));
+            CONSUMERS.put(group, consumer);
             THREADS.execute(() -> receive(consumer, retryDelay));
+        } else if (options.text("consumer").equals("lite")) {
+            LitePushConsumer consumer = Producers.PROVIDER.newLitePushConsumerBuilder()
+                .setClientConfiguration(configuration(options)).setConsumerGroup(group).bindTopic(options.text("topic"))
+                .setMessageListener(listener).build();
+            try {
+                consumer.subscribeLite(options.text("lite"));
+            } catch (ClientException | RuntimeException error) {
+                consumer.close();
+                throw error;
+            }
+            CONSUMERS.put(group, consumer);
         } else {
-            Producers.PROVIDER.newPushConsumerBuilder().setClientConfiguration(configuration(options))
-                .setConsumerGroup(group).setSubscriptionExpressions(filters)
-                .setMessageListener(message -> handle(group, message) ? ConsumeResult.SUCCESS : ConsumeResult.FAILURE)
-                .build();
+            CONSUMERS.put(group, Producers.PROVIDER.newPushConsumerBuilder().setClientConfiguration(configuration(options))
+                .setConsumerGroup(group).setSubscriptionExpressions(filters).setMessageListener(listener).build());
         }
         return Json.object();
     }
 
-    /** Runs until the process ends. Calls fail while the broker is down. */
+    static Map<String, Object> unsubscribe(Options options) throws Exception {
+        CONSUMERS.remove(options.text("group")).close();
+        return Json.object();
+    }
+
+    /** Runs until `unsubscribe`. Calls fail while the broker is down. */
     private static void receive(SimpleConsumer consumer, Duration retryDelay) {
-        while (true) {
+        while (CONSUMERS.get(consumer.getConsumerGroup()) == consumer) {
             try {
                 for (MessageView message : consumer.receive(RECEIVE_MAX, INVISIBLE)) {
                     THREADS.execute(() -> process(consumer, message, retryDelay));
@@ -159,7 +194,7 @@ final class Application {
     }
 
     private static ClientConfiguration configuration(Options options) {
-        ClientConfigurationBuilder builder = ClientConfiguration.newBuilder().setEndpoints(options.text("endpoints"));
+        ClientConfigurationBuilder builder = Producers.configuring(options);
         if (options.has("requestTimeoutMs")) {
             builder.setRequestTimeout(Duration.ofMillis(options.longNumber("requestTimeoutMs", 0)));
         }

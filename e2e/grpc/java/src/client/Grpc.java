@@ -31,6 +31,8 @@ public final class Grpc {
         Map.entry("start-publisher", Application::startPublisher),
         Map.entry("publish", Application::publish),
         Map.entry("subscribe", Application::subscribe),
+        Map.entry("stop-publisher", Application::stopPublisher),
+        Map.entry("unsubscribe", Application::unsubscribe),
         Map.entry("settle", Application.DELIVERIES::settle));
 
     private Grpc() {

@@ -30,7 +30,7 @@ final class Producers {
         return configuring(options).build();
     }
 
-    private static ClientConfigurationBuilder configuring(Options options) {
+    static ClientConfigurationBuilder configuring(Options options) {
         ClientConfigurationBuilder builder = ClientConfiguration.newBuilder().setEndpoints(options.text("endpoints"));
         if (options.has("accessKey")) {
             builder.setCredentialProvider(
