@@ -76,6 +76,7 @@ export const SUITES: readonly Suite[] = [
     gateFile: 'e2e/grpc/sdks.test.ts',
   }),
   e2e('combinations', { concurrency: 2, build: '../../e2e/combinations/build.ts' }),
+  e2e('endurance', { concurrency: 1, build: '../../e2e/combinations/build.ts' }),
   e2e('interop', { concurrency: 3, gateFile: 'e2e/interop/java.test.ts' }),
   e2e('containers', {
     concurrency: 1,
