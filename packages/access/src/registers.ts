@@ -30,6 +30,11 @@ export function deletion(user: string, generation: number): Register {
   return { user, generation, key: 'deleted', stamp: generation, value: true }
 }
 
+/** Whether the register only records history: a deletion, a removed rule or a mark. */
+export function isTombstone({ key, value }: Register): boolean {
+  return key === 'deleted' || (key.includes(' ') && (value as readonly Rule[]).length === 0)
+}
+
 /** Returns the value of a register as it is stored and sent. The key has the policy and the resource of rules. */
 export function storedValue({ key, value }: Register): unknown {
   if (!key.includes(' ')) return value

@@ -12,7 +12,7 @@ import {
 import type { RemotingClient } from '@apogee/remoting'
 import type { AccessControl } from '../access-control.ts'
 import type { Rule, User } from '../model.ts'
-import type { Register } from '../registers.ts'
+import { isTombstone, type Register } from '../registers.ts'
 import { UserTable } from '../user-table.ts'
 import { flagsOfUserInfo, rulesOfAclInfo, userOfSubject } from '../wire-forms.ts'
 import { differing, SYNC_TIMEOUT_MS, SYNC_UNSUPPORTED, UserExchange } from './user-exchange.ts'
@@ -136,7 +136,8 @@ export class UserFetcher {
     const buckets = differing(seen.bucketDigests, reply.bucketDigests)
     if (buckets.length > 0) {
       const pages: Register[][] = []
-      await exchange.pull(buckets, (registers) => pages.push(registers))
+      // A proxy replaces whole buckets and never merges, so it needs no tombstones.
+      await exchange.pull(buckets, (page) => pages.push(page.filter((one) => !isTombstone(one))))
       const outdated = new Set(buckets)
       const names = [...control.table.names()].filter((name) => outdated.has(bucketOf(name)))
       control.table.replace(names, pages.flat())

@@ -191,6 +191,30 @@ test('a table of several pages reaches a new broker and a proxy, and an idle clu
   ok(syncs() - before <= 5, `${syncs() - before} requests`)
 })
 
+test('a proxy keeps nothing of deleted users and removed rules', async () => {
+  const world = new UserWorld(9, { nameServers: [] })
+  const [a] = (await world.start({})) as Nodes
+  const control = a.services.access!
+  const { clock } = world.world.host('10.0.7.1').boot()
+  const deps = { clock, log: silentLogger, clusterNames: () => [] }
+  const proxy = new AccessControl(BrokerConfig.of(SECURED).values, deps)
+  const client = signedClient(world, '10.0.7.2', 'server')
+  const fetcher = new UserFetcher(proxy, { client, brokers: async () => [a.address] })
+  for (const name of ['job', 'reused', 'shop']) addUser(control, name, 'Topic:orders=Pub')
+  await world.settle(fetcher.refresh())
+  for (const name of ['admin', 'job', 'reused']) control.table.delete(name)
+  addUser(control, 'reused', 'Topic:other=Sub')
+  control.table.removeRules('shop', null)
+  await world.settle(fetcher.refresh())
+  fetcher.stop()
+  deepEqual(proxy.users(), control.users())
+  deepEqual([...proxy.table.names()].sort(), ['reused', 'shop'])
+  deepEqual(
+    proxy.table.registersOf('shop').map(({ key }) => key),
+    ['created', 'isEnabled', 'isSuper', 'passwords'],
+  )
+})
+
 test('a proxy lists the users of a broker that does not know SYNC_USERS', async () => {
   const world = new UserWorld(9, { nameServers: [] })
   const [a] = (await world.start({})) as Nodes
