@@ -3,13 +3,17 @@ import { ALL_ACTIONS, type PolicyType, type Rule, type User } from './model.ts'
 import {
   deletion,
   generationOf,
+  isTombstone,
   type Register,
   type Registers,
   supersedes,
   type Values,
 } from './registers.ts'
+import { decodeDeletedUser, encodeRecord } from './table/user-document.ts'
 import { resolveConflicts } from './user-conflicts.ts'
 import { ALL_RULES, type Restrictions, UserHistory } from './user-history.ts'
+
+const NO_RULES: readonly Rule[] = []
 
 /** The attributes that a change sets. */
 export type UserChange = Partial<Pick<User, 'passwords' | 'isSuper' | 'isEnabled'>>
@@ -26,7 +30,8 @@ export class UserTable {
   /** Identifies this copy among those that accept changes. It has no spaces, and is the same after a restart. */
   writer = 'local'
   private readonly wallMs: () => number
-  private readonly registers = new Map<string, Registers>()
+  /** Deleted users never expire (ADR 14), so they are kept as their encoded records, which UserRecords shares. */
+  private readonly registers = new Map<string, Registers | string>()
   private readonly users = new Map<string, User>()
   private readonly listeners: ((names: ReadonlySet<string>) => void)[] = []
 
@@ -60,13 +65,19 @@ export class UserTable {
 
   /** Returns the registers of a name, sorted by key. All have one generation. */
   registersOf(name: string): Register[] {
-    const registers = [...(this.registers.get(name)?.values() ?? [])]
+    const registers = [...this.unpacked(name).values()]
     return registers.sort((a, b) => compareText(a.key, b.key))
+  }
+
+  /** Returns the encoded record of a deleted user; null for any other name. */
+  deletedRecordOf(name: string): string | null {
+    const held = this.registers.get(name)
+    return typeof held === 'string' ? held : null
   }
 
   /** Yields the whole state, with the registers of deleted users. */
   *allRegisters(): Generator<Register> {
-    for (const ofUser of this.registers.values()) yield* ofUser.values()
+    for (const name of this.names()) yield* this.unpacked(name).values()
   }
 
   /** Calls `listener` with the names whose registers a change or a merge has replaced. */
@@ -168,8 +179,14 @@ export class UserTable {
   /** Forgets all registers of `names`, and then merges. This is for copies that only mirror a file or another server. */
   replace(names: Iterable<string>, registers: Iterable<Register>): ReadonlySet<string> {
     const changed = new Set([...names].filter((name) => this.registers.delete(name)))
-    for (const register of registers) if (this.adopt(register)) changed.add(register.user)
-    for (const name of changed) this.rebuild(name)
+    for (const name of changed) this.users.delete(name)
+    for (const [name, offered] of Map.groupBy(registers, ({ user }) => user)) {
+      const ofUser = this.unpacked(name)
+      const adopted = offered.filter((register) => this.adopt(ofUser, register))
+      if (adopted.length === 0) continue
+      changed.add(name)
+      this.rebuild(name, ofUser)
+    }
     if (changed.size > 0) for (const listener of this.listeners) listener(changed)
     return changed
   }
@@ -179,19 +196,25 @@ export class UserTable {
   }
 
   private historyOf(name: string): UserHistory {
-    return new UserHistory(name, this.registers.get(name) ?? new Map())
+    return new UserHistory(name, this.unpacked(name))
   }
 
-  private adopt(register: Register): boolean {
-    const { generation, key, user } = register
-    const ofUser: Registers = this.registers.get(user) ?? new Map()
-    this.registers.set(user, ofUser)
+  private unpacked(name: string): Registers {
+    const held = this.registers.get(name)
+    if (typeof held !== 'string') return held ?? new Map()
+    return new Map(decodeDeletedUser(held).map((one) => [one.key, one]))
+  }
+
+  private adopt(ofUser: Registers, register: Register): boolean {
+    const { generation, key, stamp, user } = register
     const known = generationOf(ofUser)
     if (generation > known) {
       ofUser.clear()
       ofUser.set('deleted', deletion(user, generation))
     } else if (generation < known || !supersedes(register, ofUser.get(key))) return false
-    ofUser.set(key, register)
+    // The copy omits the parsed fields of a mark.
+    const value = key !== 'deleted' && isTombstone(register) ? NO_RULES : register.value
+    ofUser.set(key, { user, generation, key, stamp, value })
     return true
   }
 
@@ -211,11 +234,13 @@ export class UserTable {
     return Math.max(Math.floor(this.wallMs()), last + 1)
   }
 
-  private rebuild(name: string): void {
-    const ofUser = this.registers.get(name)
-    const created = ofUser?.get('created')
-    if (ofUser === undefined || created === undefined) {
+  private rebuild(name: string, ofUser: Registers): void {
+    this.registers.set(name, ofUser)
+    const created = ofUser.get('created')
+    if (created === undefined) {
       this.users.delete(name)
+      if (ofUser.has('deleted') && [...ofUser.values()].every(isTombstone))
+        this.registers.set(name, encodeRecord(this.registersOf(name)))
       return
     }
     // The rules of a seed count only when this seed has created the user.

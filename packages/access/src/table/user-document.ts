@@ -13,8 +13,11 @@ import { deletion, type Register, storedValue } from '../registers.ts'
 
 const FORMAT = 1
 const RULE_KEY = /^(Custom|Default) (\*|(?:Topic|Group|Cluster|Namespace):.*)$/s
-const SEPARATOR = Buffer.from(',\n')
-const END = Buffer.from('\n]}\n')
+const SEPARATOR = ',\n'
+const END = '\n]}\n'
+
+/** The record of a deleted user is a string, because a small Buffer is larger and retains the pool that it was cut from. */
+export type UserRecord = Buffer | string
 
 export interface UserDocument {
   /** The members beside the users. They are not checked. */
@@ -23,18 +26,35 @@ export interface UserDocument {
 }
 
 /** Returns the record of all registers of one name. */
-export function encodeRecord(registers: readonly Register[]): Buffer {
+export function encodeRecord(registers: readonly Register[]): string {
   const { generation, user } = registers[0]!
   const stored = registers
     .filter(({ key }) => key !== 'deleted')
     .map((register) => [register.key, register.stamp, storedValue(register)])
-  return Buffer.from(JSON.stringify([user, generation, stored]))
+  return JSON.stringify([user, generation, stored])
 }
 
-export function encodeDocument(head: object, records: readonly Buffer[]): Buffer {
+/** Reverses `encodeRecord` for a deleted user, all of whose registers are tombstones. */
+export function decodeDeletedUser(record: string): Register[] {
+  type Stored = [key: Register['key'], stamp: number, value: []]
+  const [user, generation, stored] = JSON.parse(record) as [string, number, Stored[]]
+  const marks = stored.map(([key, stamp, value]) => ({ user, generation, key, stamp, value }))
+  return [deletion(user, generation), ...marks]
+}
+
+export function encodeDocument(head: object, records: readonly UserRecord[]): Buffer {
   const start = `${JSON.stringify({ format: FORMAT, ...head }).slice(0, -1)},"users":[\n`
-  const parts = records.flatMap((record, i) => (i === 0 ? [record] : [SEPARATOR, record]))
-  return Buffer.concat([Buffer.from(start), ...parts, END])
+  const parts: UserRecord[] = [start]
+  for (const record of records) {
+    if (parts.length > 1) parts.push(SEPARATOR)
+    parts.push(record)
+  }
+  parts.push(END)
+  const document = Buffer.alloc(parts.reduce((sum, part) => sum + Buffer.byteLength(part), 0))
+  let at = 0
+  for (const part of parts)
+    at += typeof part === 'string' ? document.write(part, at) : part.copy(document, at)
+  return document
 }
 
 /** Reads and checks a document. Malformed: USERS_MALFORMED, USERS_FORMAT_UNKNOWN. No detail quotes the text. */

@@ -8,7 +8,7 @@ import type { RemotingClient } from '@apogee/remoting'
 import type { Register } from '../registers.ts'
 import type { UserTable } from '../user-table.ts'
 import { answerContext, REQUEST_CONTEXT, seal, unseal } from './sealed-body.ts'
-import { decodeDocument, encodeDocument } from './user-document.ts'
+import { decodeDocument, encodeDocument, type UserRecord } from './user-document.ts'
 import { BUCKETS, type UserRecords } from './user-records.ts'
 
 /** The code of the error when a server has no access control, or is Apache's or an earlier version. */
@@ -68,7 +68,7 @@ export class UserExchange {
   /** Sends one request. When it resolves, the other server has the records on its disk. */
   async ask(
     question: SyncQuestion,
-    records: readonly Buffer[] = [],
+    records: readonly UserRecord[] = [],
   ): Promise<SyncReply & { registers: Register[] }> {
     const { client, clock, password } = this.deps
     // The times make each request differ from earlier ones, so that an old answer does not fit it.

@@ -1,7 +1,7 @@
 import { createHash, hash } from 'node:crypto'
 import { compareText, javaHash } from '@apogee/base'
 import type { UserTable } from '../user-table.ts'
-import { encodeRecord } from './user-document.ts'
+import { encodeRecord, type UserRecord } from './user-document.ts'
 
 /** The names are spread over this many buckets. Two servers send each other only the buckets whose digests differ. */
 export const BUCKETS = 256
@@ -10,14 +10,9 @@ const PAGE_BYTES: number = 1024 * 1024
 /** Length of the digest of a record or a bucket, in hexadecimal digits. */
 const DIGEST_DIGITS = 24
 
-interface UserRecord {
-  readonly bytes: Buffer
-  readonly digest: bigint
-}
-
 /** Records in the order of their names. */
 export interface Page {
-  readonly records: Buffer[]
+  readonly records: UserRecord[]
   /** The name behind which the next page begins; null on the last page. */
   readonly next: string | null
 }
@@ -65,10 +60,7 @@ export class UserRecords {
     if (this.shown !== null) return this.shown
     const sum = createHash('sha256')
     for (const name of [...this.table.names()].sort(compareText)) {
-      const registers = this.table.registersOf(name)
-      sum.update(
-        encodeRecord(registers.map((it) => (it.key === 'passwords' ? { ...it, value: [] } : it))),
-      )
+      sum.update(this.table.deletedRecordOf(name) ?? this.withoutPasswords(name))
     }
     this.shown = sum.digest('hex').slice(0, 16)
     return this.shown
@@ -82,12 +74,13 @@ export class UserRecords {
   /** Returns the record of a name; null when the table knows nothing of it. */
   recordOf(name: string): Buffer | null {
     this.update()
-    return this.records.get(name)?.bytes ?? null
+    const record = this.records.get(name) ?? null
+    return typeof record === 'string' ? Buffer.from(record) : record
   }
 
-  all(): Buffer[] {
+  all(): UserRecord[] {
     this.update()
-    return [...this.records.values()].map(({ bytes }) => bytes)
+    return [...this.records.values()]
   }
 
   /** Returns the first records of these buckets whose names come behind `after`. A user is never split between pages. */
@@ -97,29 +90,38 @@ export class UserRecords {
     const names = [...this.records.keys()]
       .filter((name) => wanted.has(bucketOf(name)) && compareText(name, after) > 0)
       .sort(compareText)
-    const records: Buffer[] = []
+    const records: UserRecord[] = []
     for (let size = 0; size < PAGE_BYTES && records.length < names.length; ) {
-      const { bytes } = this.records.get(names[records.length]!)!
-      records.push(bytes)
-      size += bytes.length
+      const record = this.records.get(names[records.length]!)!
+      records.push(record)
+      size += Buffer.byteLength(record)
     }
     return { records, next: records.length < names.length ? names[records.length - 1]! : null }
+  }
+
+  private encode(name: string): Buffer | undefined {
+    const registers = this.table.registersOf(name)
+    return registers.length === 0 ? undefined : Buffer.from(encodeRecord(registers))
+  }
+
+  private withoutPasswords(name: string): string {
+    const registers = this.table.registersOf(name)
+    return encodeRecord(registers.map((it) => (it.key === 'passwords' ? { ...it, value: [] } : it)))
   }
 
   private update(): void {
     for (const name of this.stale) {
       const old = this.records.get(name)
-      const registers = this.table.registersOf(name)
-      const fresh = registers.length === 0 ? undefined : withDigest(encodeRecord(registers))
+      const fresh = this.table.deletedRecordOf(name) ?? this.encode(name)
       if (fresh === undefined) this.records.delete(name)
       else this.records.set(name, fresh)
-      this.buckets[bucketOf(name)]! ^= (old?.digest ?? 0n) ^ (fresh?.digest ?? 0n)
-      this.bytes += (fresh?.bytes.length ?? 0) - (old?.bytes.length ?? 0)
+      this.buckets[bucketOf(name)]! ^= digestOf(old) ^ digestOf(fresh)
+      this.bytes += Buffer.byteLength(fresh ?? '') - Buffer.byteLength(old ?? '')
     }
     this.stale.clear()
   }
 }
 
-function withDigest(bytes: Buffer): UserRecord {
-  return { bytes, digest: BigInt(`0x${hash('sha256', bytes).slice(0, DIGEST_DIGITS)}`) }
+function digestOf(record: UserRecord | undefined): bigint {
+  return record === undefined ? 0n : BigInt(`0x${hash('sha256', record).slice(0, DIGEST_DIGITS)}`)
 }

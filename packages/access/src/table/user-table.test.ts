@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { queryObjects } from 'node:v8'
 import { isMalformed, Prng } from '@apogee/base'
 import { seeds } from '@apogee/base/testing'
 import type { Rule, User } from '../model.ts'
@@ -86,6 +87,39 @@ test('copies converge, and nothing from before a deletion comes back, whatever t
       ok(rules.every(({ resource }) => resource.startsWith(`Topic:${made}`)))
     }
   }))
+
+test('a deleted user retains no objects, also after a merge that changes nothing', () => {
+  const [own, other] = [new Copy(1000), new Copy(1000)]
+  const before = queryObjects(Object, { format: 'count' })
+  for (let i = 0; i < 1000; i++) {
+    own.table.seedUser({ ...user('p', rule('Topic:a')), name: `job-${i}` })
+    own.table.delete(`job-${i}`)
+  }
+  other.pull(own)
+  equal(own.table.merge(other.table.allRegisters()).size, 0)
+  equal(other.records.digest, own.records.digest)
+  const retained = queryObjects(Object, { format: 'count' }) - before
+  ok(retained < 500, `${retained} objects`)
+  deepEqual([own.table.nameCount, other.table.nameCount], [1000, 1000])
+})
+
+test('deleted users have the size and digests that they have in 0.7.0', () => {
+  const [own, other] = [new Copy(1000), new Copy(1000)]
+  for (const name of ['作业', 'live', 'job']) {
+    own.table.seedUser({ ...user('p', rule('Topic:a')), name })
+    own.table.removeRules(name, null)
+    other.pull(own)
+    if (name !== 'live') own.table.delete(name)
+  }
+  other.pull(own)
+  for (const { records } of [own, other]) {
+    const { digest, shownDigest, totalBytes } = records
+    deepEqual(
+      [totalBytes, digest.slice(0, 16), shownDigest],
+      [503, '021b8f44baaf589f', 'd17070069682b286'],
+    )
+  }
+})
 
 test('the first seed wins over a later one, and a change wins over a clock that is ahead', () => {
   const [early, late] = [new Copy(1000), new Copy(9e12)]
