@@ -3,14 +3,16 @@ import type { Disk, DiskError, DiskFile } from '@apogee/env'
 
 /** A block of a queue file as it was when it was read. `units` of its units were on disk then. */
 export interface Block {
+  readonly place: BlockPlace
   readonly bytes: Uint8Array
   units: number
 }
 
 /** Position of a block on disk. */
 export interface BlockPlace {
-  /** Key that is unique over all queues and blocks. */
-  key: number
+  /** The serial number of the queue, and the queue offset of the block's first unit. */
+  serial: number
+  start: number
   path: string
   position: number
   length: number
@@ -35,8 +37,8 @@ export class BlockCache {
   private readonly blockBytes: number
   private readonly blocksMax: number
   private readonly readsMax: number
-  private readonly blocks = new Map<number, Block>()
-  private readonly underWay = new Map<number, Waiting>()
+  private readonly blocks = new Map<string, Block>()
+  private readonly underWay = new Map<string, Waiting>()
   private readonly line = new RingQueue<Waiting>()
   private reads = 0
 
@@ -48,7 +50,8 @@ export class BlockCache {
   }
 
   /** Returns the cached block if it has at least `units` units, otherwise null. */
-  find(key: number, units: number): Block | null {
+  find(serial: number, start: number, units: number): Block | null {
+    const key = keyOf(serial, start)
     const block = this.blocks.get(key)
     if (block === undefined || block.units < units) return null
     this.blocks.delete(key)
@@ -58,37 +61,37 @@ export class BlockCache {
 
   /** Reads a block from disk without blocking the loop. */
   read(place: BlockPlace, done: BlockDone): void {
-    const before = this.underWay.get(place.key)
+    const key = keyOf(place.serial, place.start)
+    const before = this.underWay.get(key)
     if (before !== undefined && before.place.units >= place.units) {
       before.readers.push(done)
       return
     }
     const waiting: Waiting = { place, readers: [done] }
-    this.underWay.set(place.key, waiting)
+    this.underWay.set(key, waiting)
     if (this.reads >= this.readsMax) this.line.push(waiting)
     else this.start(waiting)
   }
 
   /** Reads a block from disk synchronously. Throws a DiskError. */
   readNow(place: BlockPlace): Block {
-    const block = this.take()
+    const block = this.take(place)
     const file = this.disk.open(place.path)
     try {
       this.finishLoad(block, place, file.readNow(block.bytes, 0, place.length, place.position))
     } finally {
       file.close()
     }
-    this.store(place.key, block)
+    this.store(keyOf(place.serial, place.start), block)
     return block
   }
 
-  /** Drops the blocks with keys in [from, to), because their units were overwritten. */
-  forget(from: number, to: number): void {
-    for (const key of this.blocks.keys()) {
-      if (key >= from && key < to) this.blocks.delete(key)
-    }
-    for (const key of this.underWay.keys()) {
-      if (key >= from && key < to) this.underWay.delete(key)
+  /** Drops the blocks of a queue that start at or after `from`, because their units were overwritten. */
+  forget(serial: number, from: number): void {
+    for (const table of [this.blocks, this.underWay]) {
+      for (const { place } of table.values()) {
+        if (place.serial === serial && place.start >= from) table.delete(keyOf(serial, place.start))
+      }
     }
   }
 
@@ -102,7 +105,7 @@ export class BlockCache {
       return
     }
     this.reads++
-    const block = this.take()
+    const block = this.take(place)
     file.read(block.bytes, 0, place.length, place.position, (error, bytesRead) => {
       file.close()
       this.reads--
@@ -114,7 +117,7 @@ export class BlockCache {
   }
 
   private finish(waiting: Waiting, error: DiskError | null, block: Block | null): void {
-    const key = waiting.place.key
+    const key = keyOf(waiting.place.serial, waiting.place.start)
     // If the block was dropped, or requested again with more units, this read is out of date. Its readers asked before
     // that, so they may use it, but it must not be cached.
     if (this.underWay.get(key) === waiting) {
@@ -133,7 +136,7 @@ export class BlockCache {
     block.units = place.units
   }
 
-  private store(key: number, block: Block): void {
+  private store(key: string, block: Block): void {
     this.blocks.delete(key)
     this.blocks.set(key, block)
     for (const oldest of this.blocks.keys()) {
@@ -142,7 +145,12 @@ export class BlockCache {
     }
   }
 
-  private take(): Block {
-    return { bytes: new Uint8Array(this.blockBytes), units: 0 }
+  private take(place: BlockPlace): Block {
+    return { place, bytes: new Uint8Array(this.blockBytes), units: 0 }
   }
+}
+
+/** Both numbers grow without limit, so they do not fit in one numeric key. */
+function keyOf(serial: number, start: number): string {
+  return `${serial}/${start}`
 }

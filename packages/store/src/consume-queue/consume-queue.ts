@@ -173,9 +173,8 @@ export class ConsumeQueue {
     }
     if (offset >= this.written) return false
     const start = this.context.blockStart(offset)
-    const key = this.context.blockKey(this.serial, offset)
     const block =
-      this.context.blocks.find(key, offset - start + 1) ??
+      this.context.blocks.find(this.serial, start, offset - start + 1) ??
       this.context.blocks.readNow(this.blockPlace(start))
     this.context.unit.take(block.bytes, (offset - start) * UNIT_SIZE)
     return true
@@ -220,6 +219,12 @@ export class ConsumeQueue {
   expireAll(): void {
     this.min = this.end
     this.openedEnd = this.end
+  }
+
+  /** @internal Makes `minOffset` search the whole queue again. */
+  forgetMin(): void {
+    this.min = 0
+    this.minVersion = -1
   }
 
   /** @internal Removes units from `offset` on, in memory only. */
@@ -320,8 +325,7 @@ export class ConsumeQueue {
       if (at >= this.written) break
       const start = this.context.blockStart(at)
       const stop = Math.min(to, this.context.blockEnd(start), this.written)
-      const key = this.context.blockKey(this.serial, at)
-      const block = this.context.blocks.find(key, stop - start)
+      const block = this.context.blocks.find(this.serial, start, stop - start)
       if (block === null) {
         this.fillFromDisk(start, to, into, done)
         return
@@ -359,7 +363,8 @@ export class ConsumeQueue {
     const file = this.context.fileOf(start)
     const stop = Math.min(this.context.blockEnd(start), this.written)
     return {
-      key: this.context.blockKey(this.serial, start),
+      serial: this.serial,
+      start,
       path: this.context.pathOf(this.topic, this.queueId, file),
       position: (start - file * this.context.unitsPerFile) * UNIT_SIZE,
       length: (stop - start) * UNIT_SIZE,

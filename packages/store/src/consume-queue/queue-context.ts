@@ -81,8 +81,6 @@ interface PlacingRules<Queue> {
 
 /** Units in one block of the cache. A file of Apache's default size has 375 blocks. */
 const BLOCK_UNITS = 800
-/** Largest number of blocks in one queue: the distance between the cache keys of two queues. */
-const BLOCKS_PER_QUEUE = 2 ** 26
 const TICK_MS = 100
 
 /** State that all queues of a store share. Files and folders are handled without knowing what a `Queue` is. */
@@ -222,15 +220,9 @@ export class QueueContext<Queue = unknown> {
     return Math.min(blockStart + BLOCK_UNITS, fileEnd)
   }
 
-  blockKey(serial: number, offset: number): number {
-    const perFile = Math.ceil(this.unitsPerFile / BLOCK_UNITS)
-    const inFile = Math.floor((offset % this.unitsPerFile) / BLOCK_UNITS)
-    return serial * BLOCKS_PER_QUEUE + this.fileOf(offset) * perFile + inFile
-  }
-
   /** Drops the cached blocks of a queue, from the one that contains `offset` on. */
   forgetBlocks(serial: number, offset: number): void {
-    this.blocks.forget(this.blockKey(serial, offset), (serial + 1) * BLOCKS_PER_QUEUE)
+    this.blocks.forget(serial, this.blockStart(offset))
   }
 }
 
