@@ -1,10 +1,11 @@
 import { writeInt32, writeInt64 } from '@apogee/base'
 import type { ConsumeQueue } from './consume-queue.ts'
+import { extendBack } from './extend-back.ts'
 import { FILLER_SIZE, UNIT_SIZE } from './layout.ts'
 
 /**
- * Adds the unit of a repaired record. The record was damaged during recovery, which put a filler in its place. Throws a
- * DiskError.
+ * Adds the unit of a repaired record. The record was damaged during recovery, which put a filler in its place, or
+ * started the queue after it. Throws a DiskError or CONSUME_QUEUE_BUSY.
  */
 export function fillHole(
   queue: ConsumeQueue,
@@ -12,8 +13,16 @@ export function fillHole(
   { physicalOffset, size, tagsCode }: { physicalOffset: number; size: number; tagsCode: number },
 ): void {
   const { context } = queue
-  // The record was the last one of its queue, so there is no filler.
-  if (queueOffset === queue.end) return queue.put(queueOffset, physicalOffset, size, tagsCode)
+  // The record was the last one of its queue, so there is no filler. If it was the only one that retention has left, a
+  // rebuilt queue does not know its end.
+  const isLast =
+    queueOffset === queue.end ||
+    (queueOffset > queue.end && queue.nextOffset === 0 && context.logMin > 0)
+  if (isLast) return queue.put(queueOffset, physicalOffset, size, tagsCode)
+  const missing = queue.minOffset() - queueOffset
+  if (missing > 0 && missing <= context.options.holeUnitsMax && physicalOffset >= context.logMin) {
+    extendBack(queue, queueOffset, physicalOffset)
+  }
   if (!queue.unitNow(queueOffset) || context.unit.size !== FILLER_SIZE) return
   const bytes = Buffer.alloc(UNIT_SIZE)
   writeInt64(bytes, 0, physicalOffset)
