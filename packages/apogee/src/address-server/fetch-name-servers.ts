@@ -3,6 +3,8 @@ import { ApogeeError } from '@apogee/base'
 
 export const LOOKUP_FAILED = 'NAMESRV_LOOKUP_FAILED'
 const TIMEOUT_MS = 3000
+/** The longest delay of a Node.js timer. */
+const TIMEOUT_MAX_MS = 2 ** 31 - 1
 const BODY_BYTES_MAX = 64 * 1024
 const NAME_SERVERS_MAX = 64
 const ADDRESS = /^(?:\[[\da-f:.]+\]|[\w.-]{1,253}):(\d{1,5})$/i
@@ -19,7 +21,7 @@ export interface FetchOptions {
  */
 export async function fetchNameServers(url: string, options: FetchOptions = {}): Promise<string[]> {
   const { timeoutMs = TIMEOUT_MS } = options
-  const timeout = AbortSignal.timeout(Math.ceil(timeoutMs))
+  const timeout = AbortSignal.timeout(Math.min(Math.ceil(timeoutMs), TIMEOUT_MAX_MS))
   const signal = options.signal === undefined ? timeout : AbortSignal.any([timeout, options.signal])
   try {
     return parseList(await download(url, signal))

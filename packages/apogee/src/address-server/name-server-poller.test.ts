@@ -100,3 +100,8 @@ test('the poller retries until it has a list, keeps it after failures, and logs 
   poller.stop()
   equal(isCancelled, true)
 })
+
+test('the timeout can exceed 2^32 ms', async (t) => {
+  const { url } = await startAddressServer(t, 'a:1')
+  deepEqual(await fetchNameServers(url, { timeoutMs: 2 ** 33 }), ['a:1'])
+})

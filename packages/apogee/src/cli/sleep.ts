@@ -1,3 +1,5 @@
+import { longTimeout } from './long-timeout.ts'
+
 /** Waits for `ms`, or until the signal is aborted. Keeps the process alive meanwhile. Never rejects. */
 export function sleep(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
@@ -6,11 +8,11 @@ export function sleep(ms: number, signal: AbortSignal): Promise<void> {
       return
     }
     const done = (): void => {
-      clearTimeout(timer)
+      timer.cancel()
       signal.removeEventListener('abort', done)
       resolve()
     }
-    const timer = setTimeout(done, ms)
+    const timer = longTimeout(done, ms)
     signal.addEventListener('abort', done)
   })
 }

@@ -3,6 +3,7 @@ import type { Message, Producer } from '@apogee/client'
 import { openClient } from '../../cli/context/open-client.ts'
 import { ExitCode } from '../../cli/exit-codes.ts'
 import type { CliIo } from '../../cli/io.ts'
+import { longTimeout } from '../../cli/long-timeout.ts'
 import { sleep } from '../../cli/sleep.ts'
 import { readSpan } from '../../cli/time-expression.ts'
 import type { ProduceFlags } from './bench-flags.ts'
@@ -117,8 +118,10 @@ class ProduceRun {
     const { rate, batch, inFlight } = this.flags
     const pace = rate === undefined ? null : new Pace(rate / batch, startMs)
     const timers = [
-      setTimeout(() => this.measured.start(performance.now()), this.warmupMs),
-      this.durationMs === null ? undefined : setTimeout(this.quit, this.warmupMs + this.durationMs),
+      longTimeout(() => this.measured.start(performance.now()), this.warmupMs),
+      this.durationMs === null
+        ? undefined
+        : longTimeout(this.quit, this.warmupMs + this.durationMs),
     ]
     if (this.warmupMs === 0) this.measured.start(startMs)
     try {
@@ -127,7 +130,7 @@ class ProduceRun {
       )
       await Promise.all(lanes)
     } finally {
-      for (const timer of timers) clearTimeout(timer)
+      for (const timer of timers) timer?.cancel()
     }
   }
 

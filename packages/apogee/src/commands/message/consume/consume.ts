@@ -10,11 +10,13 @@ import {
   type RocketMQ,
   type Subscription,
 } from '@apogee/client'
+import type { Timer } from '@apogee/env'
 import { CliError, CliErrorCode, usageError } from '../../../cli/cli-error.ts'
 import type { ConnectionFlags } from '../../../cli/context/connection.ts'
 import { openClient } from '../../../cli/context/open-client.ts'
 import { ExitCode } from '../../../cli/exit-codes.ts'
 import type { CliIo } from '../../../cli/io.ts'
+import { longTimeout } from '../../../cli/long-timeout.ts'
 import { printableLine } from '../../../cli/output/printable.ts'
 import { refusalHint } from '../../../cli/refusal-hint.ts'
 import { runnable } from '../../../cli/runnable.ts'
@@ -107,7 +109,7 @@ class ConsumeRun {
   private readonly end = new AbortController()
   private readonly quit: () => void
   private readonly signal: AbortSignal
-  private idleTimer: NodeJS.Timeout | undefined
+  private idleTimer: Timer | undefined
   private shown = 0
   private isLate = false
 
@@ -153,7 +155,7 @@ class ConsumeRun {
 
   stop(): void {
     this.writer.close()
-    clearTimeout(this.idleTimer)
+    this.idleTimer?.cancel()
     this.signal.removeEventListener('abort', this.quit)
   }
 
@@ -185,9 +187,9 @@ class ConsumeRun {
   }
 
   private waitAgain(): void {
-    clearTimeout(this.idleTimer)
+    this.idleTimer?.cancel()
     if (this.idleMs === null) return
-    this.idleTimer = setTimeout(() => {
+    this.idleTimer = longTimeout(() => {
       this.isLate = true
       this.end.abort()
     }, this.idleMs)

@@ -1,9 +1,11 @@
 import { type Admin, type Problem, type PullFilter, type QueueAt, splitLabel } from '@apogee/admin'
+import type { Timer } from '@apogee/env'
 import { CliError, CliErrorCode, usageError } from '../../../cli/cli-error.ts'
 import { type ConnectionFlags, resolveConnection } from '../../../cli/context/connection.ts'
 import { openAdmin } from '../../../cli/context/open-admin.ts'
 import { ExitCode } from '../../../cli/exit-codes.ts'
 import type { CliIo } from '../../../cli/io.ts'
+import { longTimeout } from '../../../cli/long-timeout.ts'
 import { withMeantName } from '../../../cli/meant-name.ts'
 import { writeError } from '../../../cli/output/write-error.ts'
 import { readPointInTime, readStartPoint, type StartPoint } from '../../../cli/time-expression.ts'
@@ -73,7 +75,7 @@ export async function tail(
       const from: StartPoint = start.kind === 'first' ? start : { kind: 'time', timeMs: beganMs }
       const open = (queue: QueueAt): StartedQueue => new StartedQueue(admin, queue, from, filter)
       await follow(sources, { shower, end, trouble, route, open })
-      if (timer !== null) clearTimeout(timer)
+      timer?.cancel()
       return ExitCode.OK
     }
     return trouble.isAny && !signal.aborted ? ExitCode.PARTIAL : ExitCode.OK
@@ -170,8 +172,8 @@ interface Following {
   readonly open: (queue: QueueAt) => StartedQueue
 }
 
-function endAt(afterMs: number, end: AbortController): NodeJS.Timeout {
-  return setTimeout(() => end.abort(), afterMs + UNTIL_SLACK_MS)
+function endAt(afterMs: number, end: AbortController): Timer {
+  return longTimeout(() => end.abort(), afterMs + UNTIL_SLACK_MS)
 }
 
 async function follow(
