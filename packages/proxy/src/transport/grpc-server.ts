@@ -145,7 +145,7 @@ export class GrpcServer implements Http2Host, CallHost {
 
   /** Asks the clients to make their next calls on other connections. */
   leave(): void {
-    for (const connection of this.connections) connection.drain()
+    for (const connection of this.connections) connection.drain('the server is stopping')
   }
 
   /**

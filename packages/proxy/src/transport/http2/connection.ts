@@ -45,6 +45,11 @@ const NO_TABLE = Buffer.from([0x20])
 const TURN_MS = 10
 /** A change of the window of this many streams costs about as much as one control frame. */
 const STREAMS_PER_FRAME = 16
+/**
+ * Stream IDs end at 2^31 − 1. A Node.js client then keeps its connection and fails every call, so a peer beyond this ID
+ * is asked to reconnect. Eight million calls remain for the time until it does.
+ */
+const RECONNECT_STREAM_ID = 2 ** 31 - 2 ** 24
 
 /** The server's side of a connection of HTTP/2 (RFC 9113). */
 export class Http2Connection implements StreamHost, ReaderHost, RequestHost {
@@ -75,6 +80,7 @@ export class Http2Connection implements StreamHost, ReaderHost, RequestHost {
   /** Time that the input has taken since the connection last gave way to the others. */
   private busyMs = 0
   private hasUnreadOutput = false
+  private isDraining = false
   private closeReason = ''
   private remote = ''
   private local = ''
@@ -184,9 +190,10 @@ export class Http2Connection implements StreamHost, ReaderHost, RequestHost {
   }
 
   /** Asks the peer to make its next requests on another connection. Requests that it has sent are served. */
-  drain(): void {
+  drain(reason: string): void {
     if (!(this.hasSpoken && this.reads)) return
-    writeGoAway(this.output, WINDOW_MAX, ErrorCode.NO_ERROR, 'the server is stopping')
+    this.isDraining = true
+    writeGoAway(this.output, WINDOW_MAX, ErrorCode.NO_ERROR, reason)
     this.outputWaits()
   }
 
@@ -194,6 +201,8 @@ export class Http2Connection implements StreamHost, ReaderHost, RequestHost {
   sweep(nowMs: number): void {
     this.budget.refill()
     this.requests.sweep()
+    if (this.requests.lastId > RECONNECT_STREAM_ID && !this.isDraining)
+      this.drain('stream IDs are nearly exhausted')
     const { blocked, pendingBytes } = this.output
     const finding = this.liveness.check(nowMs, blocked || this.waitingBytes > 0, pendingBytes)
     if (finding === null) return
