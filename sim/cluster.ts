@@ -1,6 +1,7 @@
 import { Admin } from '@apogee/admin'
 import type { BrokerConfigValues } from '@apogee/broker'
 import { brokerHost, NAMESRV_PORT, nameServerHost, ServerWorld } from '@apogee/broker/testing'
+import type { Aged, Aging } from './aging.ts'
 import { BrokerProcess } from './broker-process.ts'
 import type { Plan } from './plan.ts'
 import { Trace } from './trace.ts'
@@ -22,7 +23,8 @@ const VALUES: Partial<BrokerConfigValues> = {
 type Servers = Pick<
   Plan,
   'brokers' | 'faults' | 'fileSize' | 'hasNames' | 'hasWitness' | 'messageMax' | 'seed' | 'shape'
->
+> &
+  Aged
 
 /** The servers of one plan. Their processes are started again when they end. */
 export class Cluster extends ServerWorld {
@@ -36,6 +38,7 @@ export class Cluster extends ServerWorld {
   readonly group: Readonly<Record<string, string>>
   /** The present address of each NameServer's machine. */
   readonly nameServerAddresses: string[] = [nameServerHost(1), nameServerHost(2)]
+  readonly aging: Aging | undefined
   private readonly hasNames: boolean
   /** How often a machine has got a new address. */
   private moves = 0
@@ -50,6 +53,8 @@ export class Cluster extends ServerWorld {
     super(plan.seed, { nameServers: [nameServerHost(1), nameServerHost(2)], values })
     this.hasNames = plan.hasNames
     const { clock } = this.world
+    this.aging = plan.aging
+    if (this.aging !== undefined) clock.runFor(this.aging.uptimeMs)
     const trace = new Trace(() => clock.monotonicMs())
     this.trace = trace
     this.wallClocks = new WallClocks(clock)
@@ -80,9 +85,14 @@ export class Cluster extends ServerWorld {
     return this.witness === null ? this.brokers : [...this.brokers, this.witness]
   }
 
-  start(): void {
+  /** Starts all servers. In an aged cluster, the system queues and those of `agedTopics` begin at large offsets. */
+  start(agedTopics: readonly string[] = []): void {
     for (const host of this.nameServerAddresses) void this.bootNameServer(host)
-    for (const broker of this.members) broker.start()
+    const startBrokers = (): void => {
+      for (const broker of this.members) broker.start()
+    }
+    if (this.aging === undefined) startBrokers()
+    else void this.aging.writeStores(this.brokers, agedTopics).then(startBrokers)
   }
 
   /** Adds a broker on a new machine, without starting it. */

@@ -5,6 +5,7 @@ import { NAMESRV_PORT, pullRequest } from '@apogee/broker/testing'
 import type { HaSlaveStatus } from '@apogee/ha'
 import { decodeRecords, RequestCode, ResponseCode } from '@apogee/protocol'
 import { RemotingClient } from '@apogee/remoting'
+import { topicsOfGroups } from './aging.ts'
 import type { BrokerProcess } from './broker-process.ts'
 import { produce } from './clients.ts'
 import { Cluster } from './cluster.ts'
@@ -79,7 +80,7 @@ class Run {
 
   async play(): Promise<void> {
     const { cluster, plan } = this
-    cluster.start()
+    cluster.start([TOPIC, ...topicsOfGroups(groupsOf(plan), [TOPIC])])
     const masters = plan.shape === 'multi-master' ? plan.brokers : 1
     await this.expect(() => cluster.masters.length === masters, START_MS, 'no master')
     await this.createTopic()

@@ -1,6 +1,7 @@
 // Every simulator, by its name on the command line. Each loads the product only when it runs, so that a bug can be planted
 // before that, and so that a process which only distributes seeds starts quickly.
 import { createHash } from 'node:crypto'
+import type { Aging } from './aging.ts'
 import { describeError, type Outcome } from './outcome.ts'
 import type { Shape } from './plan.ts'
 
@@ -21,7 +22,7 @@ export interface Result extends Outcome {
   readonly parts: readonly string[]
 }
 
-type Simulator = (job: Job, onLine?: OnLine) => Promise<Result>
+type Simulator = (job: Job, onLine?: OnLine, aging?: Aging) => Promise<Result>
 
 const textOf = (value: object): string => JSON.stringify(value).replaceAll('"', '')
 
@@ -31,13 +32,13 @@ function planned<Key extends string, Plan extends Record<Key, readonly object[]>
   draw: (seed: number) => Promise<Plan>,
   load: () => Promise<{ runPlan: (plan: NoInfer<Plan>, onLine?: OnLine) => Promise<Outcome> }>,
 ): Simulator {
-  return async ({ only, seed }, onLine) => {
+  return async ({ only, seed }, onLine, aging) => {
     const plan = await draw(seed)
     const parts = plan[key].filter((_, index) => only?.includes(index) ?? true)
     const { runPlan } = await load()
     // Begin in a new turn of the event loop, so that the order of promises and ticks does not depend on the caller.
     await new Promise(setImmediate)
-    const outcome = await runPlan({ ...plan, [key]: parts }, onLine)
+    const outcome = await runPlan({ ...plan, [key]: parts, aging }, onLine)
     return { ...outcome, settings: textOf({ ...plan, [key]: undefined }), parts: parts.map(textOf) }
   }
 }
@@ -95,6 +96,28 @@ function replication(name: 'runInMemory' | 'runWithStores'): Simulator {
   return unplanned(async () => (await import('@apogee/ha/testing/simulator'))[name])
 }
 
+/** Their number and that of the ages have no common factor, so that consecutive seeds cover every pair. */
+const AGED: readonly SimulatorName[] = [
+  'cluster:dledger',
+  'cluster:sync-replica',
+  'cluster',
+  'cluster:witness',
+  'groups',
+  'failover',
+  'failover:proxy',
+  'dedup',
+]
+
+/** Runs a plan of another simulator on a cluster with large counters. */
+async function aged(job: Job, onLine?: OnLine): Promise<Result> {
+  const simulator = AGED[job.seed % AGED.length]!
+  const seed = Math.floor(job.seed / AGED.length)
+  using aging = new (await import('./aging.ts')).Aging(job.seed)
+  const result = await SIMULATORS[simulator]({ ...job, seed }, onLine, aging)
+  const settings = `${simulator} ${textOf(aging.limits)} ${result.settings}`
+  return { ...result, settings, counts: { ...result.counts, ...aging.crossings() } }
+}
+
 export const SIMULATOR_NAMES = [
   'cluster',
   'cluster:dledger',
@@ -110,6 +133,7 @@ export const SIMULATOR_NAMES = [
   'dedup',
   'combinations',
   'combinations:pairs',
+  'aged',
   'raft',
   'raft:witness',
   'replication',
@@ -140,6 +164,7 @@ const SIMULATORS: Readonly<Record<SimulatorName, Simulator>> = {
   ),
   combinations: combinations(3),
   'combinations:pairs': combinations(2),
+  aged,
   raft: raft(false),
   'raft:witness': raft(true),
   replication: replication('runInMemory'),

@@ -60,6 +60,13 @@ const FIRST_SEEDS: Partial<Record<SimulatorName, FirstSeeds>> = {
     count: runCount({ quick: 2, long: 40 }),
     check: (total) => ok(total['deliveries']! > 0),
   },
+  aged: {
+    count: runCount({ quick: 8, long: 96 }),
+    check(total) {
+      for (const name of ['request IDs', 'uptime', 'log', 'orders'])
+        ok(total[`crossed ${name}`]! > 0, name)
+    },
+  },
   // The triples include the pairs.
   [IS_LONG ? 'combinations' : 'combinations:pairs']: {
     count: seedsPerArray(IS_LONG ? 3 : 2),

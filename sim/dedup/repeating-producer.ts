@@ -20,8 +20,9 @@ export class RepeatingProducer {
   private readonly cluster: Cluster
   private readonly prng: Prng
   private readonly client: RemotingClient
-  private readonly requests: TopicRequests
+  readonly requests: TopicRequests
   private readonly recreatesTopic: boolean
+  private firstOffset: number
   private sent: { request: ClientRequest; result: string }[] = []
   /** How often each body must be stored; null: at least once, because a crash can repeat a deferred delivery. */
   private readonly expected = new Map<string, number | null>()
@@ -34,6 +35,7 @@ export class RepeatingProducer {
     this.client = new RemotingClient({}, { env, log: silentLogger })
     this.requests = new TopicRequests(`topic${place}`)
     this.recreatesTopic = place === 3
+    this.firstOffset = cluster.aging?.queueOffset ?? 0
   }
 
   async createTopic(): Promise<void> {
@@ -45,6 +47,7 @@ export class RepeatingProducer {
     if (this.recreatesTopic && prng.chance(0.05)) {
       await this.ask(requests.delete())
       await this.createTopic()
+      this.firstOffset = 0
       this.sent = []
       this.expected.clear()
       this.count = 0
@@ -60,7 +63,10 @@ export class RepeatingProducer {
     const bodies: string[] = []
     const countOf = (body: string): number => bodies.filter((one) => one === body).length
     for (const endMs = clock.monotonicMs() + WAIT_MAX_MS; ; ) {
-      const pull = pullRequest({ topic: this.requests.topic, queueOffset: bodies.length })
+      const pull = pullRequest({
+        topic: this.requests.topic,
+        queueOffset: this.firstOffset + bodies.length,
+      })
       const messages = messagesOf(await this.ask(pull, ResponseCode.PULL_NOT_FOUND))
       bodies.push(...messages.map(({ body }) => Buffer.from(body).toString()))
       if (messages.length > 0) continue

@@ -17,7 +17,7 @@ export async function runPlan(plan: Plan, onLine?: (line: string) => void): Prom
   const producers = [1, 2, 3].map((place) => new RepeatingProducer(cluster, place, prng.fork()))
   let deliveries = 0
   const play = async (): Promise<void> => {
-    cluster.start()
+    cluster.start(producers.map(({ requests }) => requests.topic))
     for (const producer of producers) await producer.createTopic()
     for (const one of plan.faults)
       clock.after(one.atMs, () => clock.after(one.forMs, faults.begin(one)))

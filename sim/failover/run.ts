@@ -43,7 +43,7 @@ export async function runPlan(
 }
 
 async function play(plan: FailoverPlan, cluster: Topology, ledger: Ledger): Promise<void> {
-  cluster.start()
+  cluster.start([TOPIC])
   await cluster.healthy()
   await cluster.sleep(500)
   if (cluster.proxies !== null) await cluster.proxies.start()

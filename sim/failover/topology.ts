@@ -1,5 +1,6 @@
 import { Breach } from '@apogee/base/testing/breach'
 import { sleep } from '@apogee/env'
+import type { Aged } from '../aging.ts'
 import type { BrokerProcess } from '../broker-process.ts'
 import { Cluster, PEER_PORT } from '../cluster.ts'
 import { isRedundant } from '../witness.ts'
@@ -23,12 +24,12 @@ export class Topology extends Cluster {
   readonly hasStableAddress: boolean
   readonly proxies: Proxies | null
 
-  constructor({ hasStableAddress, proxy, seed, shape }: FailoverPlan) {
+  constructor({ aging, hasStableAddress, proxy, seed, shape }: FailoverPlan & Aged) {
     const sizes = { fileSize: 256 * 1024, messageMax: 64 * 1024 }
     const empty = { shape: 'multi-master', brokers: 0, hasNames: false, faults: [] } as const
     const servers = shape === 'witness' ? { ...empty, ...WITNESS_GROUP } : empty
     const stable = shape === 'witness' && hasStableAddress ? WITNESS_ADDRESS : {}
-    super({ ...sizes, ...servers, seed }, { cleanResourceInterval: 10_000, ...stable })
+    super({ ...sizes, ...servers, aging, seed }, { cleanResourceInterval: 10_000, ...stable })
     this.hasStableAddress = hasStableAddress
     this.proxies = proxy === undefined ? null : new Proxies(this, proxy)
     if (shape === 'witness') {

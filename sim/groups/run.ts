@@ -1,4 +1,5 @@
 import { Breach } from '@apogee/base/testing/breach'
+import { topicsOfGroups } from '../aging.ts'
 import { breachOf, countKinds, type Outcome } from '../outcome.ts'
 import { Consumers } from './consumers.ts'
 import { Figures } from './figures.ts'
@@ -45,7 +46,9 @@ class Run {
   async play(): Promise<void> {
     const { operator, scene } = this
     const { cluster, model, plan } = scene
-    cluster.start()
+    const groups = plan.groups.map(({ name }) => name)
+    // TOPICS stay new, because the model starts each group at the first message, which holds only in a new queue.
+    cluster.start(topicsOfGroups(groups, TOPICS))
     await scene.serving()
     for (const topic of TOPICS) await operator.createTopic(topic)
     for (const { name, settings, topics } of plan.groups) {

@@ -1,6 +1,7 @@
 import { Breach } from '@apogee/base/testing/breach'
 import { BROKER_PORT } from '@apogee/broker/testing'
 import { sleep } from '@apogee/env'
+import type { Aged } from '../aging.ts'
 import type { BrokerProcess } from '../broker-process.ts'
 import { Cluster } from '../cluster.ts'
 import { GrpcClients } from './grpc-clients.ts'
@@ -44,13 +45,14 @@ export class Scene {
   grpc!: GrpcClients
   remoting!: RemotingClients
 
-  constructor(plan: GroupPlan) {
+  constructor(plan: GroupPlan & Aged) {
     this.plan = plan
     const sizes = { fileSize: 4 * 1024 * 1024, messageMax: 1024 * 1024 }
     const servers = {
       ...SERVERS[plan.shape],
       ...sizes,
       seed: plan.seed,
+      aging: plan.aging,
       hasNames: false,
       faults: [],
     }

@@ -191,3 +191,15 @@ test('a message is let go when it is done or dropped', () => {
     [item(3)],
   )
 })
+
+test('the ring grows and finds its messages while its positions pass 2^31 and 2^32', () => {
+  for (const first of [2 ** 31 - 5, 2 ** 32 - 5]) {
+    const processQueue = start()
+    processQueue['head'] = processQueue['cursor'] = processQueue['tail'] = first
+    const offsets = Array.from({ length: 300 }, (_, index) => first + 2 * index)
+    processQueue.put(items(...offsets), first + 600, 0)
+    deepEqual(takeAll(processQueue), offsets)
+    for (const offset of offsets.slice(1).reverse()) equal(processQueue.done(offset, 0), first)
+    equal(processQueue.done(first, 0), first + 600)
+  }
+})

@@ -55,6 +55,11 @@ export class SimClock implements Clock {
     this.wallOffsetMs += byMs
   }
 
+  /** Advances time without handling events, as if all machines were suspended. The events that fall due run late. */
+  skip(durationMs: number): void {
+    this.nowMs += durationMs
+  }
+
   /** Number of events handled since the start. Two runs of the same seed must agree on it. */
   get eventCount(): number {
     return this.handled
