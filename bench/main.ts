@@ -10,6 +10,7 @@ import { hotFunctions, printHotFunctions, readProfiles } from './measure/cpu-pro
 import { machineFacts, watchSteal } from './measure/machine.ts'
 import { printResult, writeResult } from './report/print.ts'
 import { Samples, type ScenarioResult } from './report/result.ts'
+import { aged } from './scenarios/aged.ts'
 import { backlog } from './scenarios/backlog.ts'
 import { batches } from './scenarios/batches.ts'
 import { catchUp } from './scenarios/catch-up.ts'
@@ -45,6 +46,7 @@ const scenarios: readonly Scenario[] = [
   production,
   security,
   dedup,
+  aged,
   proxy,
   grpcIdle,
   grpcTransport,
