@@ -23,7 +23,7 @@ export const REGRESSION_SEEDS: Readonly<Record<SimulatorName, readonly number[]>
   dedup: [11],
   combinations: [],
   'combinations:pairs': [],
-  aged: [32],
+  aged: [32, 171],
   raft: [46298, 63628],
   'raft:witness': [807, 5638, 20909],
   replication: [186093, 186656, 194021, 204564, 237147],

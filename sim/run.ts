@@ -253,6 +253,8 @@ class Run {
 
   private async judge(): Promise<void> {
     const { brokers } = this.cluster
+    // A power cut can have left the connection of `replaceWitness` half open.
+    for (const { node } of brokers) this.client.peek(node.address)?.close('unused')
     if (this.truth.divergence.isPossible) {
       // One side was given up. Both brokers must show the other one.
       this.truth.replacePlaces(await this.shown(brokers.slice(0, 1)))
