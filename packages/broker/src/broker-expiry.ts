@@ -1,14 +1,16 @@
-// Drops the records of deletions and resets once retention has deleted the part of the commit log that they apply to.
+// Drops the records of deletions, resets and log breaks once retention has deleted their part of the commit log.
 // A replica that was down does not depend on them: see "Expiry of deletion records" in the README.
 
 import type { Steps } from '@apogee/base'
 import { type Clock, runInSlices } from '@apogee/env'
 import type { FenceLog } from './admin/fence/fence-log.ts'
 import type { BaseServices } from './broker-store.ts'
+import type { OffsetLookups } from './position/offset-lookups.ts'
 import type { PositionGuard } from './position/position-guard.ts'
 
 interface ExpiryDeps extends BaseServices {
   fenceLog: FenceLog
+  lookups: OffsetLookups
   positions: PositionGuard
 }
 
@@ -22,17 +24,25 @@ export function expireWithLog(deps: ExpiryDeps, clock: Clock): void {
     const { atMaster } = deletedGroups
     const isSame = logStart === last.logStart && atMaster === last.atMaster
     if (isRunning || isSame || logStart === 0) return
+    const steps =
+      logStart === last.logStart ? expireDeletions(deps, logStart) : expireAll(deps, logStart)
     last = { logStart, atMaster }
     isRunning = true
-    const steps = untilStopped(expire(deps, logStart), store.retention)
-    runInSlices(clock, steps, () => (isRunning = false))
+    runInSlices(clock, untilStopped(steps, store.retention), () => (isRunning = false))
   })
 }
 
-function* expire(deps: ExpiryDeps, logStart: number): Steps {
-  const { config, deleted, deletedGroups, fenceLog, fences, store, topics } = deps
+function* expireAll(deps: ExpiryDeps, logStart: number): Steps {
+  yield* deps.fenceLog.expire(logStart)
+  yield* deps.positions.expireBreaks(logStart)
+  yield* deps.lookups.expire(logStart)
+  yield* deps.timers.forgetDeletedTopics()
+  yield* expireDeletions(deps, logStart)
+}
+
+function* expireDeletions(deps: ExpiryDeps, logStart: number): Steps {
+  const { config, deleted, deletedGroups, fences, store, topics } = deps
   const isSlave = config.values.brokerRole === 'SLAVE' && !config.values.enableDLegerCommitLog
-  yield* fenceLog.expire(logStart)
   // A slave removes the queues some time after it records the deletion.
   const hasLeftovers = (topic: string): boolean =>
     isSlave && topics.select(topic) === undefined && store.topicNames().has(topic)

@@ -205,7 +205,7 @@ function positionServices(
   { env: { clock }, log }: StartDeps,
 ): Pick<BrokerServices, 'firstPulls' | 'lookups' | 'positions' | 'returning'> {
   const { copies, ha, replicaState } = parts
-  const lookups = new OffsetLookups()
+  const lookups = new OffsetLookups(() => parts.store.maxPhysicalOffset)
   const firstPulls = new FirstPulls({ ...parts, groupStarts, lookups })
   const replication = {
     replicas: replicasOf(parts),

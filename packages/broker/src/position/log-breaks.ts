@@ -95,11 +95,28 @@ export class LogBreaks implements PersistedTable {
   /** Takes over the breaks of a Raft leader, whose ids may mean other breaks than they did here. */
   replace(all: LogBreak[]): void {
     if (JSON.stringify(all) === JSON.stringify(this.all)) return
+    // Members expire older breaks at different times.
+    const isSameHistory = JSON.stringify(all.at(-1)) === JSON.stringify(this.all.at(-1))
     this.all = all
+    if (isSameHistory) return this.onChange()
     for (const readers of this.readers.topics.values()) {
       for (const queues of readers.values()) for (const one of queues.values()) one.passed = 0
     }
     this.onChange()
+  }
+
+  /**
+   * Drops the breaks before the start of the log, except for the newest of each kind. They all rewind to the start of a
+   * queue now, and a consumer can return with a lost position at any time.
+   */
+  expire(logStart: number): void {
+    const kindOf = ({ isFork, isRestore, kind, position }: LogBreak): string =>
+      `${kind} ${isFork} ${isRestore} ${position === 0}`
+    const expired = this.all.filter(({ position }) => position < logStart)
+    const newest = new Map(expired.map((one) => [kindOf(one), one]))
+    this.all = this.all.filter(
+      (one) => one.position >= logStart || one === this.current || newest.get(kindOf(one)) === one,
+    )
   }
 
   private get storedId(): number {

@@ -1,4 +1,4 @@
-import { LimitedLog, type Logger } from '@apogee/base'
+import { LimitedLog, type Logger, type Steps } from '@apogee/base'
 import { type Clock, within } from '@apogee/env'
 import {
   encodeHeader,
@@ -8,6 +8,7 @@ import {
   RequestCode,
   ResponseCode,
   TOOLS_GROUP,
+  topicOfLiteQueue,
 } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
@@ -34,6 +35,8 @@ export interface PositionGuardDeps {
   store: MessageStore
   offsets: ConsumerOffsetManager
   consumers: ConsumerManager
+  topics: { select(topic: string): unknown }
+  groups: { select(group: string): unknown }
   deleted: DeletedTopics
   logBreaks: LogBreaks
   lookups: OffsetLookups
@@ -90,6 +93,29 @@ export class PositionGuard {
   /** Forgets the topics whose deletion is no longer recent. */
   expire(): void {
     this.recreated.expire()
+  }
+
+  /** Drops expired breaks, and the readers of topics, groups and broadcast hosts that are no longer in use. */
+  *expireBreaks(logStart: number): Steps {
+    const { consumers, groups, logBreaks, offsets, topics } = this.deps
+    logBreaks.expire(logStart)
+    const hasLoss = logBreaks.all.some(
+      ({ kind, position }) => kind === 'loss' && position >= logStart,
+    )
+    const isInUse = (topic: string, reader: string): boolean => {
+      if (reader.includes('@')) return hasLoss
+      if (offsets.queryOffsets(reader, topic) !== undefined) return true
+      if (topics.select(topicOfLiteQueue(topic)) === undefined) return false
+      return groups.select(reader) !== undefined || consumers.get(reader) !== undefined
+    }
+    for (const [topic, readers] of logBreaks.readers.topics) {
+      for (const reader of readers.keys()) {
+        if (!isInUse(topic, reader)) logBreaks.readers.delete(topic, reader)
+        yield
+      }
+    }
+    // The file also has the readers that were deleted with their offsets since it was last saved.
+    logBreaks.onChange()
   }
 
   /** Whether an offset is valid without `check`. This is the path of nearly every pull, and allocates nothing. */
@@ -290,10 +316,12 @@ export class PositionGuard {
       .some((one) => offsets.queryOffset(one, topic, queueId) === offset)
   }
 
-  /** Each broadcast consumer has its own position, in a file on its host. */
+  /** Each broadcast consumer has its own position, in a file on its host. Hosts are tracked until the break expires. */
   private isByHost(group: string): boolean {
-    const { consumers, logBreaks } = this.deps
-    return logBreaks.current?.kind === 'loss' && consumers.get(group)?.isBroadcasting === true
+    const { consumers, logBreaks, store } = this.deps
+    const { current } = logBreaks
+    if (current?.kind !== 'loss' || current.position < store.minPhysicalOffset) return false
+    return consumers.get(group)?.isBroadcasting === true
   }
 
   /** A returning consumer can pull and commit before its first heartbeat. Tools wait for the response to a commit. */

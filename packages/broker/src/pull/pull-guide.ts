@@ -4,6 +4,8 @@ import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts
 import type { HaServices } from '../replication/ha-services.ts'
 import type { MasterWatch } from '../replication/master-watch.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
+import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
+import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import { advise, PullAdvice, PullSituation } from './core/pull-advice.ts'
 import { ReturnToMaster } from './return-to-master.ts'
 
@@ -11,6 +13,8 @@ export interface PullGuideDeps {
   config: BrokerConfig
   store: MessageStore
   offsets: ConsumerOffsetManager
+  topics: TopicConfigManager
+  groups: SubscriptionGroupManager
   ha: HaServices
   masterWatch: MasterWatch
   /** Physical memory, bytes. Infinity when it is unknown; then no consumer is sent to a slave for being far behind. */
@@ -26,6 +30,12 @@ export class PullGuide {
 
   constructor(deps: PullGuideDeps) {
     this.deps = deps
+    deps.topics.onChange(({ deleted }) => {
+      for (const topic of deleted) this.returnToMaster.forget(topic, null)
+    })
+    deps.groups.onChange(({ deleted = [] }) => {
+      for (const group of deleted) this.returnToMaster.forget(null, group)
+    })
   }
 
   /** Returns where the consumer that got `result` for `query` reads next. The object is valid until the next call. */

@@ -24,3 +24,14 @@ test('a reader whose offset was set forward or back is called once for it', () =
   deepEqual(seen, script)
   deepEqual(returnToMaster.decide('g', 'orders', 1, 7, 8), false)
 })
+
+test('the lower offset of a recreated topic is not taken for a reset', () => {
+  const returnToMaster = new ReturnToMaster()
+  const topics = ['recreated', 'reset']
+  for (const topic of topics) returnToMaster.decide('g', topic, 0, 10, 10)
+  returnToMaster.forget('recreated', null)
+  deepEqual(
+    topics.map((topic) => returnToMaster.decide('g', topic, 0, 1, 1)),
+    [false, true],
+  )
+})

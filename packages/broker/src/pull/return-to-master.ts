@@ -1,5 +1,7 @@
-/** How many queues of consumer groups are remembered. When there are more, all are forgotten and learnt again. */
-const QUEUES_MAX = 100_000
+import { GroupTable, insert } from '@apogee/base'
+
+/** How many pairs of a topic and a group are remembered. When there are more, all are forgotten and learnt again. */
+const PAIRS_MAX = 100_000
 
 /** The committed offset of a group in one queue, and whether the consumer was sent to the master because of it. */
 interface Seen {
@@ -18,7 +20,7 @@ interface Seen {
  * the master reads on from the slave.
  */
 export class ReturnToMaster {
-  private readonly seen = new Map<string, Seen>()
+  private readonly seen = new GroupTable<Map<number, Seen>>()
 
   /**
    * Whether the consumer should pull from the master. `committed`: the offset that the master has for the group, −1 for
@@ -32,7 +34,8 @@ export class ReturnToMaster {
     offset: number,
   ): boolean {
     if (committed < 0) return false
-    const seen = this.seenOf(`${topic}@${group}@${queueId}`, committed)
+    const queues = this.queuesOf(topic, group)
+    const seen = queues.get(queueId) ?? insert(queues, queueId, { committed, isSent: false })
     const isBack = committed < seen.committed
     if (committed !== seen.committed) {
       seen.committed = committed
@@ -43,12 +46,15 @@ export class ReturnToMaster {
     return true
   }
 
-  private seenOf(key: string, committed: number): Seen {
-    const found = this.seen.get(key)
+  /** Forgets a deleted topic or group. Null matches every name. */
+  forget(topic: string | null, group: string | null): void {
+    this.seen.delete(topic, group)
+  }
+
+  private queuesOf(topic: string, group: string): Map<number, Seen> {
+    const found = this.seen.get(topic, group)
     if (found !== undefined) return found
-    if (this.seen.size >= QUEUES_MAX) this.seen.clear()
-    const seen = { committed, isSent: false }
-    this.seen.set(key, seen)
-    return seen
+    if (this.seen.size >= PAIRS_MAX) this.forget(null, null)
+    return this.seen.set(topic, group, new Map())
   }
 }

@@ -59,15 +59,20 @@ async function expire(
   await cluster.pass(6000)
 }
 
+function textOf({ simHost }: BrokerNode, path: string): string {
+  const file = simHost.disk.open(`/store/${path}`)
+  const bytes = Buffer.alloc(file.size())
+  file.readNow(bytes, 0, bytes.length, 0)
+  file.close()
+  return bytes.toString()
+}
+
 /** Returns the files in config/, and the other places, that still have one of the two names. */
-function tracesAt({ services, simHost: { disk } }: BrokerNode): string[] {
-  const traces = disk.list('/store/config').filter((name) => {
-    const file = disk.open(`/store/config/${name}`)
-    const bytes = Buffer.alloc(file.size())
-    file.readNow(bytes, 0, bytes.length, 0)
-    file.close()
-    return name.endsWith('.json') && bytes.includes('doomed')
-  })
+function tracesAt(node: BrokerNode): string[] {
+  const { services, simHost } = node
+  const traces = simHost.disk
+    .list('/store/config')
+    .filter((name) => name.endsWith('.json') && textOf(node, `config/${name}`).includes('doomed'))
   const { fences, loggedDeletions, store } = services
   if (fences.deletedAt(GROUP) >= 0) traces.push('fences')
   if (loggedDeletions.topics.size + loggedDeletions.groups.size > 0) traces.push('logged')
@@ -187,7 +192,15 @@ test('Raft members drop the records, and one that was down restores nothing as t
   const running = nodes.filter((node) => node !== down)
   await cluster.createTopic(leader, 'orders')
   await create(cluster, leader)
+  cluster.world.network.partition(
+    [down.host],
+    running.map(({ host }) => host),
+  )
+  await cluster.pass(3000)
+  for (const topic of [TOPIC, 'orders']) await cluster.commit(down, GROUP, topic, 3)
+  equal(down.services.slaveOffsets.size, 2)
   await down.stop()
+  cluster.world.network.heal()
   await remove(cluster, leader)
   await expire(cluster, running, await fill(cluster, leader))
   deepEqual(running.map(tracesAt), [[], []])
@@ -198,4 +211,98 @@ test('Raft members drop the records, and one that was down restores nothing as t
   await group.lead(down)
   await cluster.pass(8000)
   deepEqual(nodes.map(tracesAt), [[], [], []])
+})
+
+test('Raft members drop expired terms, and omit them from the next saved state', async () => {
+  const group = await new RaftBrokers(SEED + 7, 3, SMALL_FILES).start()
+  const { cluster, nodes } = group
+  const restartLeader = async (): Promise<void> => {
+    const node = await group.leader()
+    await node.stop()
+    await node.start()
+    await group.leader()
+    await group.untilSame()
+  }
+  for (let i = 0; i < 5; i++) await restartLeader()
+  const leader = await group.leader()
+  await cluster.createTopic(leader, 'orders')
+  ok(leader.services.ha.raft!.node.terms.length >= 6)
+  await expire(cluster, nodes, await fill(cluster, leader))
+  for (const { services } of nodes) equal(services.ha.raft!.node.terms.length, 1)
+  for (let i = 0; i < 2; i++) await restartLeader()
+  for (const node of nodes) {
+    for (const path of ['raft/state-0', 'raft/state-1'])
+      ok(JSON.parse(textOf(node, path).split('\n')[0]!).state.terms.length <= 3)
+  }
+})
+
+test('expired log breaks are reduced to the newest, and keep only the readers that exist', async () => {
+  const pair = await startPair(SEED + 8)
+  const { cluster, master } = pair
+  const { logBreaks, positions, store } = master.services
+  await create(cluster, master)
+  for (const atMs of [1, 2, 3]) logBreaks.addLoss(store.maxPhysicalOffset, atMs)
+  for (const consumerGroup of ['g', GROUP]) await pair.pull(master, 0, 0, { consumerGroup })
+  for (const reader of ['g@doomed-host', 'doomed-while-connected'])
+    positions.served(reader, 'orders', 0, 0, 1)
+  await remove(cluster, master)
+  const end = await fill(cluster, master)
+  logBreaks.addLoss(store.maxPhysicalOffset, 4)
+  await expire(cluster, [master], end)
+  deepEqual(
+    logBreaks.all.map(({ atMs }) => atMs),
+    [3, 4],
+  )
+  await expire(cluster, [master], await fill(cluster, master))
+  const { breaks, readers } = JSON.parse(textOf(master, 'config/logBreaks.json'))
+  equal(breaks.length, 1)
+  deepEqual(readers, [['orders', 'g', [[0, breaks[0].id - 1]]]])
+})
+
+test('log holes and file ages expire with their files', async () => {
+  const pair = new ReplicaPair(SEED + 9, SMALL_FILES, SMALL_FILES)
+  const { cluster, master, slave } = pair
+  await pair.startMaster()
+  await fill(cluster, master)
+  const damaged = master.services.store.positionOf('orders', 0, 1)
+  await master.stop()
+  const file = master.simHost.disk.open(`/store/commitlog/${'0'.repeat(20)}`)
+  file.writeNow(Buffer.alloc(200), damaged)
+  file.close()
+  await master.start()
+  await slave.start()
+  await pair.untilSame()
+  equal(JSON.parse(textOf(master, 'config/logHoles.json')).length, 1)
+  ok('0' in JSON.parse(textOf(master, 'config/fileAges.json')))
+  await expire(cluster, [master, slave], damaged)
+  equal(textOf(master, 'config/logHoles.json'), '[]')
+  await cluster.until(
+    () => [master, slave].every(({ services }) => !services.store.lacksRecords),
+    120_000,
+    1000,
+  )
+  await slave.stop()
+  await cluster.pass(600_000)
+  equal(textOf(master, 'config/fileAges.json'), '{}')
+})
+
+test('offset lookups and the timer counts of deleted topics expire', async () => {
+  const pair = await startPair(SEED + 10)
+  const { cluster, master } = pair
+  const { lookups, timers } = master.services
+  await create(cluster, master)
+  for (const topic of [TOPIC, 'orders'])
+    await pair.send('later', { topic, properties: 'TIMER_DELAY_MS\u00011000\u0002' })
+  await cluster.pass(3000)
+  equal(timers.topics.size, 2)
+  lookups.record('old:1', 'orders', 0, { offset: 1, timestamp: null })
+  await remove(cluster, master)
+  const end = await fill(cluster, master)
+  lookups.record('new:1', 'orders', 0, { offset: 2, timestamp: null })
+  await expire(cluster, [master], end)
+  deepEqual(
+    ['old:1', 'new:1'].map((client) => lookups.highest(client, 'orders', 0)),
+    [-1, 2],
+  )
+  deepEqual([...timers.topics.keys()], ['orders'])
 })

@@ -1,3 +1,4 @@
+import type { Steps } from '@apogee/base'
 import { readInt64 } from '@apogee/base'
 import type { Disk } from '@apogee/env'
 import { RECORD_PHYSICAL_OFFSET, SystemTopic } from '@apogee/protocol'
@@ -94,6 +95,16 @@ export class TimerMessageService {
       if (known !== undefined && known.count > 0) known.count--
     })
     return counts
+  }
+
+  /** Drops the counts of deleted topics that have no pending messages. */
+  *forgetDeletedTopics(): Steps {
+    if (this.delivery === null) return
+    const { counts } = this.delivery.topics
+    for (const [topic, { count }] of counts) {
+      if (count === 0 && this.deps.topics.select(topic) === undefined) counts.delete(topic)
+      yield
+    }
   }
 
   /** How many messages wait for a topic whose messages cannot be recalled, such as a retry topic. */

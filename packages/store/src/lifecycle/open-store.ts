@@ -47,9 +47,10 @@ export async function closeStore(parts: OpenStore): Promise<void> {
   parts.dispatchLoop.stop()
   parts.catchUp.stop()
   parts.skippedRanges.stop()
-  parts.holes.stop()
+  const holesSaved = parts.holes.stop()
   parts.damaged.repairFrom(null)
   await parts.maintenance.stop()
+  await holesSaved
   await parts.checkpointing.whenWritten()
   try {
     await new Promise<void>((resolve) => parts.log.close(resolve))

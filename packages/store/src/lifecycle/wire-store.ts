@@ -91,6 +91,7 @@ export function wireStore(
 
   const checkpointing = new Checkpointing(stored, log, tailDispatcher, catchUp, skippedRanges)
   const maintenance = wireMaintenance(stored, log, reader, checkpointing, progress)
+  maintenance.watch.passListeners.push((logStart) => holes.expire(logStart))
   const parts = { tail, log, damaged, holes, tailDispatcher, maintenance }
   const replication = wireReplication(stored, parts, listeners)
   const others = { report, reader, readDeps, catchUp, dispatchLoop, skippedRanges, checkpointing }

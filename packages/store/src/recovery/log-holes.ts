@@ -43,6 +43,9 @@ interface LogHolesDeps {
 export class LogHoles {
   private readonly deps: LogHolesDeps
   private holes: Hole[]
+  /** The end of the first hole in the file, which can also list repaired ones. */
+  private firstSavedEnd: number
+  private expiring: Promise<void> = Promise.resolve()
   /** The file that was searched last, when its holes were first found, and when it may be searched again. */
   private last = { start: -1, foundMs: 0, againMs: 0 }
   private isChecking = false
@@ -54,6 +57,7 @@ export class LogHoles {
   constructor(deps: LogHolesDeps) {
     this.deps = deps
     const saved = deps.file.load((text) => [...(JSON.parse(text) as Hole[])]) ?? []
+    this.firstSavedEnd = saved[0]?.to ?? Infinity
     this.holes = saved.filter((hole) => this.unrepaired(hole) !== null)
   }
 
@@ -62,8 +66,20 @@ export class LogHoles {
     return this.holes.at(-1)?.to ?? 0
   }
 
-  stop(): void {
+  /** Resolves when the file is no longer being written. */
+  stop(): Promise<void> {
     this.isStopped = true
+    return this.expiring
+  }
+
+  /** Drops the holes that retention has deleted. */
+  expire(logStart: number): void {
+    const { file } = this.deps
+    // A search may be saving a longer list.
+    if (this.isChecking || this.isStopped || this.firstSavedEnd > logStart) return
+    this.holes = this.holes.filter(({ to }) => to > logStart)
+    this.firstSavedEnd = this.holes[0]?.to ?? Infinity
+    this.expiring = new Promise((resolve) => file.save(JSON.stringify(this.holes), () => resolve()))
   }
 
   /** Returns the first hole that ends above `offset`; null when there is none. */
@@ -156,6 +172,7 @@ export class LogHoles {
     // A failing disk may not take the list, which `file` logs. The replica needs the log all the more then.
     await new Promise((resolve) => file.save(JSON.stringify(holes), resolve))
     this.holes = holes
+    this.firstSavedEnd = holes[0]!.to
     for (const { from, to } of added)
       log.error({ event: 'log_hole', code: 'LOG_HOLE', from, to }, SKIPPED)
   }

@@ -17,7 +17,7 @@ import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
 const TIMEOUT_MS = 3000
 /** Queues are asked for again after this time; clients look for changes about as often. */
 const FRESH_MS = 10_000
-/** How many topics are remembered. When there are more, all are forgotten and asked for again. */
+/** Beyond this many topics, the oldest is evicted even if it is fresh. */
 const TOPICS_MAX = 10_000
 
 /** Finds the queues of topics on all brokers, which the NameServers know. Java: TopicRouteInfoManager. */
@@ -47,7 +47,10 @@ export class TopicQueues {
     const nowMs = this.deps.clock.monotonicMs()
     const known = this.known.get(topic)
     if (known !== undefined && nowMs - known.atMs < FRESH_MS) return known.queues
-    if (this.known.size >= TOPICS_MAX) this.known.clear()
+    for (const [oldest, { atMs }] of this.known) {
+      if (nowMs - atMs < FRESH_MS && this.known.size < TOPICS_MAX) break
+      this.known.delete(oldest)
+    }
     const queues = this.fetch(topic, this.config.nameServers)
     this.known.set(topic, { atMs: nowMs, queues })
     const found = await queues
