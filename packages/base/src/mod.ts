@@ -1,4 +1,5 @@
 export { addressServerUrl, isAddressServerUrl } from './address-server-url.ts'
+export { AgingCache } from './aging-cache.ts'
 export { AssertionError, assert, unreachable } from './assert.ts'
 export { brokerLabel } from './broker-label.ts'
 export {
