@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@apogee/env'
+import { type Clock, IdleCache, type Timer } from '@apogee/env'
 import { type ConsumerData, LanguageCode, Version } from '@apogee/protocol'
 import type { Right } from '@apogee/remoting'
 import { SharedSlots } from '../calls/shared-slots.ts'
@@ -71,13 +71,14 @@ export class ClientTable {
   private readonly slots = new SharedSlots()
   private readonly producers = new Map<string, Set<Client>>()
   /** The clients that have terminated, the oldest first, with the monotonic times until which they are remembered. */
-  private readonly ended = new Map<string, number>()
+  private readonly ended: IdleCache<string, number>
   /** Topics that clients publish or subscribe to, each counted once for each of its clients. */
   private topicCount = 0
   private timer: Timer | null = null
 
   constructor(options: ClientTableOptions, clock: Clock) {
     this.options = options
+    this.ended = new IdleCache(clock, () => options.clientsMax, ENDED_MS)
     this.clock = clock
   }
 
@@ -101,11 +102,6 @@ export class ClientTable {
     const nowMs = this.clock.monotonicMs()
     this.clients.get(id)?.terminated?.()
     this.remove(id)
-    this.ended.delete(id)
-    for (const [oldest, untilMs] of this.ended) {
-      if (untilMs > nowMs && this.ended.size < this.options.clientsMax) break
-      this.ended.delete(oldest)
-    }
     this.ended.set(id, nowMs + ENDED_MS)
   }
 

@@ -1,5 +1,5 @@
 import type { Logger } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import { type Clock, IdleCache } from '@apogee/env'
 import { CallError } from '../calls/status.ts'
 import { Code } from '../proto/mod.ts'
 
@@ -27,7 +27,7 @@ interface CachedTableOptions {
 }
 
 interface CachedTableDeps<T> {
-  clock: Pick<Clock, 'monotonicMs'>
+  clock: Pick<Clock, 'after' | 'monotonicMs'>
   log: Logger
   /** Asks for the value. TOPIC_NOT_FOUND says that there is none; after any other error the old value stays in use. */
   load(key: string): Promise<T>
@@ -35,13 +35,14 @@ interface CachedTableDeps<T> {
 
 /** Values that brokers and NameServers know, by name: routes of topics, and configurations of groups. */
 export class CachedTable<T> {
-  private readonly entries = new Map<string, Entry<T>>()
+  private readonly entries: IdleCache<string, Entry<T>>
   private readonly options: CachedTableOptions
   private readonly deps: CachedTableDeps<T>
 
   constructor(options: CachedTableOptions, deps: CachedTableDeps<T>) {
     this.options = options
     this.deps = deps
+    this.entries = new IdleCache(deps.clock, () => options.sizeMax)
   }
 
   /** Returns the value if it is known, without waiting. */
@@ -93,12 +94,6 @@ export class CachedTable<T> {
     if (entry === undefined) {
       entry = { value: undefined, askedMs: 0, unknownMs: Number.POSITIVE_INFINITY, loading: null }
       this.entries.set(key, entry)
-      if (this.entries.size > this.options.sizeMax) {
-        for (const oldest of this.entries.keys()) {
-          this.entries.delete(oldest)
-          break
-        }
-      }
     }
     return entry
   }

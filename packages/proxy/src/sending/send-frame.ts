@@ -1,4 +1,5 @@
 import { insert } from '@apogee/base'
+import { type Clock, IdleCache } from '@apogee/env'
 import {
   LanguageCode,
   RequestCode,
@@ -12,7 +13,6 @@ import type { Sender } from '../grpc-call.ts'
 import { withSender } from '../remote/sender-fields.ts'
 import type { WriteQueue } from '../routes/topic-route.ts'
 
-/** All signed templates are made anew when there are more than this. */
 const SIGNED_TEMPLATES_MAX = 16_384
 const NO_BODY: Uint8Array = Buffer.alloc(0)
 /** One object serves all messages. */
@@ -38,9 +38,10 @@ export function sharedFields(topic: string, queue: WriteQueue, batch: boolean): 
 export class SendTemplates {
   private readonly signer: ServerSigner | null
   private readonly unsigned = new WeakMap<WriteQueue, SendTemplate>()
-  private readonly signed = new Map<string, SendTemplate>()
+  private readonly signed: IdleCache<string, SendTemplate>
 
-  constructor(signer: ServerSigner | null) {
+  constructor(signer: ServerSigner | null, clock: Clock) {
+    this.signed = new IdleCache(clock, () => SIGNED_TEMPLATES_MAX)
     this.signer = signer
   }
 
@@ -71,7 +72,6 @@ export class SendTemplates {
         sharedFields(topic, queue, false),
         signerFor(signer, sender),
       )
-      if (this.signed.size >= SIGNED_TEMPLATES_MAX) this.signed.clear()
       this.signed.set(key, template)
     }
     return template

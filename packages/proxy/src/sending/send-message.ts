@@ -58,7 +58,7 @@ export class Sending {
 
   constructor(deps: SendDeps) {
     this.deps = deps
-    this.templates = new SendTemplates(deps.remote.signer)
+    this.templates = new SendTemplates(deps.remote.signer, deps.clock)
     this.turn = deps.random.below(1_024)
   }
 
