@@ -76,6 +76,13 @@ export class ConsumeStats {
     }
   }
 
+  /** Drops the statistics of topics that are no longer subscribed. */
+  retain(isSubscribed: (topic: string) => boolean): void {
+    for (const topic of this.byTopic.keys()) if (!isSubscribed(topic)) this.byTopic.delete(topic)
+    this.last = null
+    this.lastTopic = ''
+  }
+
   statuses(nowMs: number): Map<string, ConsumeStatus> {
     const statuses = new Map<string, ConsumeStatus>()
     for (const [topic, stats] of this.byTopic) statuses.set(topic, statusOf(stats, nowMs))

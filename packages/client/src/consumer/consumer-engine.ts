@@ -142,7 +142,11 @@ export class ConsumerEngine<T> implements ConsumerMember {
   private tick(): void {
     const nowMs = this.context.client.env.clock.monotonicMs()
     this.mode.tick(nowMs)
-    this.context.stats.sample(nowMs)
+    const { stats, subscriptions, troubles } = this.context
+    const isSubscribed = (topic: string): boolean => subscriptions.get(topic) !== null
+    troubles.retain(isSubscribed)
+    stats.retain(isSubscribed)
+    stats.sample(nowMs)
     this.intake.tick(nowMs)
   }
 }

@@ -12,7 +12,7 @@ export class ReadTroubles {
   private readonly client: Client
   private readonly group: string
   /** Maps a topic, or the key of a queue, to the cause that was reported last. */
-  private readonly told = new Map<string, string>()
+  private readonly told = new Map<string, { topic: string; cause: string }>()
   /** The refusals of this consumer's last heartbeats, by the address of the broker. */
   private readonly refusals = new Map<string, RocketMQError>()
 
@@ -55,12 +55,17 @@ export class ReadTroubles {
   failed(topic: string, queue: MessageQueue | null, error: RocketMQError): void {
     const key = queue === null ? topic : queueKey(queue)
     const cause = `${error.code} ${error.responseCode}`
-    if (this.told.get(key) === cause) return
-    this.told.set(key, cause)
+    if (this.told.get(key)?.cause === cause) return
+    this.told.set(key, { topic, cause })
     const { namespace, status } = this.client
     const group = withoutNamespace(namespace, this.group)
     const name = withoutNamespace(namespace, topic)
     status.emit({ type: 'read-failed', group, topic: name, queue, error })
+  }
+
+  /** Forgets the failures of topics that are no longer subscribed. */
+  retain(isSubscribed: (topic: string) => boolean): void {
+    for (const [key, { topic }] of this.told) if (!isSubscribed(topic)) this.told.delete(key)
   }
 
   mended(topic: string, queue: MessageQueue | null): void {

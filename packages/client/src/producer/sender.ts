@@ -1,3 +1,4 @@
+import type { Timer } from '@apogee/env'
 import { withNamespace } from '@apogee/protocol'
 import { ErrorCode, RocketMQError } from '../api/errors.ts'
 import type { Client } from '../remote/contract.ts'
@@ -9,6 +10,7 @@ import { TopicTarget } from './topic-target.ts'
 
 /** Number of topics that a producer remembers. Beyond it, the topic that was not used for the longest time is forgotten. */
 const TOPICS_MAX = 10_000
+const SCAN_MS = 30_000
 
 /** Sends the frames of one producer. Keeps its topics, and counts the sends under way. */
 export class Sender {
@@ -16,6 +18,7 @@ export class Sender {
   readonly settings: ProducerSettings
   readonly masters: Masters
   private readonly topics = new Map<string, TopicTarget>()
+  private scanTimer: Timer | null = null
   private inFlight = 0
   /** Number of messages that are held and not sent yet, see `hold`. */
   private held = 0
@@ -39,12 +42,12 @@ export class Sender {
 
   /** Returns a topic by the name that users know. Throws RMQ_INVALID_ARGUMENT. */
   topic(name: string): TopicTarget {
-    return this.topics.get(name) ?? this.addTopic(name, withNamespace(this.client.namespace, name))
+    return this.use(name) ?? this.addTopic(name, withNamespace(this.client.namespace, name))
   }
 
   /** Returns a topic whose name is the same for users and servers, even when the client has a namespace. */
   topicOfNoNamespace(name: string): TopicTarget {
-    return this.topics.get(name) ?? this.addTopic(name, name)
+    return this.use(name) ?? this.addTopic(name, name)
   }
 
   /**
@@ -67,7 +70,6 @@ export class Sender {
     }
     const { sends = 1 } = work
     this.inFlight += sends
-    work.topic.usedMs = this.masters.nowMs
     const job = new SendJob(this.masters, work, (error, stored) => {
       this.inFlight -= sends
       if (this.isEmpty && this.emptyListeners.length > 0) this.tellEmpty()
@@ -128,6 +130,7 @@ export class Sender {
     }
     for (const topic of this.topics.values()) topic.close()
     this.topics.clear()
+    this.scanTimer?.cancel()
   }
 
   private get isEmpty(): boolean {
@@ -138,7 +141,26 @@ export class Sender {
     const topic = new TopicTarget(name, wireName, this.client, this.settings, this.masters)
     if (this.topics.size >= TOPICS_MAX) this.forgetOne()
     this.topics.set(name, topic)
+    this.scanLater()
     return topic
+  }
+
+  private use(name: string): TopicTarget | undefined {
+    const topic = this.topics.get(name)
+    if (topic !== undefined) topic.idleMs = 0
+    return topic
+  }
+
+  private scanLater(): void {
+    if (this.isClosed) return
+    this.scanTimer ??= this.client.env.clock.after(SCAN_MS, () => {
+      this.scanTimer = null
+      for (const topic of this.topics.values()) {
+        topic.idleMs += SCAN_MS
+        if (topic.isAbandoned) this.forget(topic)
+      }
+      if (this.topics.size > 0) this.scanLater()
+    })
   }
 
   private tellEmpty(): void {
@@ -150,10 +172,13 @@ export class Sender {
   private forgetOne(): void {
     let oldest: TopicTarget | null = null
     for (const topic of this.topics.values()) {
-      if (oldest === null || topic.usedMs < oldest.usedMs) oldest = topic
+      if (oldest === null || topic.idleMs > oldest.idleMs) oldest = topic
     }
-    if (oldest === null) return
-    oldest.close()
-    this.topics.delete(oldest.name)
+    if (oldest !== null) this.forget(oldest)
+  }
+
+  private forget(topic: TopicTarget): void {
+    topic.close()
+    this.topics.delete(topic.name)
   }
 }

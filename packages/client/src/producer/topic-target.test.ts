@@ -59,3 +59,22 @@ test('one-way sends recover with the next poll of the routes', async () => {
   await world.pass(1_000)
   equal((await messagesIn(world, client, 'orders')).length, 1)
 })
+
+for (const [kind, options] of Object.entries(SENDS)) {
+  const isKept = options.shardingKey !== undefined
+  test(`ten minutes after a send ${kind}, a producer ${isKept ? 'still polls' : 'no longer polls'} a missing route`, async () => {
+    const world = new ClientWorld(SEED)
+    await world.start()
+    const client = world.client(1)
+    await world.createTopic(client, MESSAGE.topic)
+    const producer = await world.settle(startProducer(client, {}))
+    await world.settle(producer.send(MESSAGE, options))
+    world.brokerMachine(1).kill()
+    await world.startNameServers()
+    await world.pass(600_000)
+    await world.startBroker(1)
+    await world.pass(40_000)
+    equal(client.routes.peek(MESSAGE.topic) !== null, isKept)
+    equal((await world.settle(producer.send(MESSAGE, options))).status, 'SEND_OK')
+  })
+}

@@ -30,6 +30,11 @@ const RING_USED_MS = 1_000
 /** Time that the other masters get to create a topic after the first one has created it automatically. */
 const TOPIC_SPREAD_MS = 5_000
 
+/** Time without sends after which a producer stops polling the route of a topic that no NameServer knows. */
+const ABANDONED_MS = 120_000
+/** The same for a topic with sharding keys. They must keep their queues during a long outage of all its brokers. */
+const RING_ABANDONED_MS = 24 * 3_600_000
+
 /** A queue to send to, with the header fields that all messages to it share. */
 export class QueueTarget {
   readonly shared: SharedSendFields
@@ -78,7 +83,8 @@ export class TopicTarget {
   readonly wireName: string
   readonly client: Client
   readonly settings: ProducerSettings
-  usedMs = 0
+  /** Time since the last send, in steps of the sender's scan interval. */
+  idleMs = 0
   /** The queues that sharding keys are spread over. */
   readonly ring: ShardRing = new ShardRing()
   private ringUsedMs = Number.NEGATIVE_INFINITY
@@ -128,6 +134,13 @@ export class TopicTarget {
   /** Whether the route of the topic is known. Without it, call `load` first. */
   get isReady(): boolean {
     return this.queues !== null
+  }
+
+  /** Whether the topic appears to be deleted, and the application has stopped sending to it. */
+  get isAbandoned(): boolean {
+    const hasKeys = this.ringUsedMs !== Number.NEGATIVE_INFINITY
+    if (this.idleMs <= (hasKeys ? RING_ABANDONED_MS : ABANDONED_MS)) return false
+    return this.client.routes.peek(this.wireName) === null
   }
 
   /** Queues that can be written to at the moment. */

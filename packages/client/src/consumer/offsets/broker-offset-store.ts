@@ -38,8 +38,8 @@ export class BrokerOffsetStore implements OffsetStore {
   private readonly group: string
   private readonly requests: BrokerRequests
   private readonly options: BrokerOffsetOptions
-  /** Brokers and topics for which `persistNow` has sent an offset. */
-  private readonly begun = new Set<string>()
+  /** Brokers and topics for which the last `persistNow` has sent an offset. */
+  private begun = new Set<string>()
 
   constructor(client: Client, group: string, options: BrokerOffsetOptions) {
     this.client = client
@@ -107,9 +107,11 @@ export class BrokerOffsetStore implements OffsetStore {
   private byBeginning(offsets: readonly OffsetOf[]): { first: OffsetOf[]; rest: OffsetOf[] } {
     const first: OffsetOf[] = []
     const rest: OffsetOf[] = []
+    const earlier = this.begun
+    this.begun = new Set()
     for (const one of offsets) {
       const key = `${one.queue.brokerName} ${one.queue.topic}`
-      if (this.begun.has(key)) rest.push(one)
+      if (earlier.has(key) || this.begun.has(key)) rest.push(one)
       else first.push(one)
       this.begun.add(key)
     }
