@@ -108,7 +108,7 @@ const routeKeys = {
     type: 'bool',
     default: false,
     reloadable: true,
-    help: "Removes a broker from a topic's route when its registration omits the topic. Apache brokers then need enableSingleTopicRegister=true.",
+    help: "Removes a broker from a topic's route when its registration omits the topic. Apache brokers then need enableSingleTopicRegister=true. The POP retry topics of Apogee brokers are always removed.",
   },
   enableAllTopicList: {
     type: 'bool',

@@ -1,5 +1,11 @@
 import { lazyMap, type Steps } from '@apogee/base'
-import { NO_CLAIM, type StoreClaim, WRITES_PAUSED } from '@apogee/protocol'
+import {
+  NO_CLAIM,
+  PopTopicKind,
+  popTopicKindOf,
+  type StoreClaim,
+  WRITES_PAUSED,
+} from '@apogee/protocol'
 import {
   type BrokerMember,
   memberAt,
@@ -171,13 +177,16 @@ function* mergeTopics(
 ): Steps {
   const { brokerName, dataVersion } = registration
   const hasMappings = registration.topicQueueMappings.length > 0
-  if (table.options.deleteTopicWithBrokerRegistration && !hasMappings) {
-    yield* deleteMissingTopics(table, registration)
-  }
   const isChanged =
     previous === null ||
     previous.claim.storeId !== claimIn(registration).storeId ||
     !sameDataVersion(previous.dataVersion, dataVersion)
+  if (table.options.deleteTopicWithBrokerRegistration && !hasMappings) {
+    yield* deleteMissingTopics(table, registration, () => true)
+  } else if (isChanged && claimIn(registration).storeId !== null) {
+    // Only Apogee's brokers have a store ID. Apache's register single topics without saying so.
+    yield* deleteMissingTopics(table, registration, isPopRetryTopic)
+  }
   for (const topic of registration.topics) {
     yield
     if (!isChanged && table.topics.has(topic.topicName, brokerName)) continue
@@ -189,15 +198,24 @@ function* mergeTopics(
   }
 }
 
-function* deleteMissingTopics(table: RouteTable, registration: BrokerRegistration): Steps {
+/** A broker deletes these with their topic or group, and no tool deletes their routes. */
+function isPopRetryTopic(topic: string): boolean {
+  return popTopicKindOf(topic) === PopTopicKind.RETRY_V2
+}
+
+function* deleteMissingTopics(
+  table: RouteTable,
+  registration: BrokerRegistration,
+  isDeletable: (topic: string) => boolean,
+): Steps {
   const { brokerName, deletedTopics, topics } = registration
   const named = new Set<string>()
   for (const topic of topics) {
-    named.add(topic.topicName)
+    if (isDeletable(topic.topicName)) named.add(topic.topicName)
     yield
   }
   for (const topic of deletedTopics ?? table.topics.ofBroker(brokerName)) {
-    if (!named.has(topic)) table.topics.remove(topic, brokerName)
+    if (isDeletable(topic) && !named.has(topic)) table.topics.remove(topic, brokerName)
     yield
   }
 }
