@@ -385,7 +385,7 @@ export class TransactionChecks implements QueueWaiter {
     const { checkTimes, group, identity, topic: realTopic } = half
     log.warn(
       { event: 'transaction_discarded', topic: realTopic, group, identity, checkTimes },
-      'A transaction stayed undecided for too long; its message was moved to TRANS_CHECK_MAX_TIME_TOPIC and is not delivered',
+      'A transaction stayed undecided for too long, or its topic was deleted; its message was moved to TRANS_CHECK_MAX_TIME_TOPIC and is not delivered',
     )
     this.ledger.forget(half)
     return true

@@ -298,3 +298,15 @@ function runModel(seed: number): void {
     model.check()
   }
 }
+
+test('a decision is remembered until retention has deleted every copy of its half message', () => {
+  const one = ledger()
+  const ops = { min: 0, max: 0 }
+  one.decided(0, 7, 'rollback')
+  for (const min of [0, 1, 7]) {
+    one.fit({ min, max: 8 }, ops)
+    ok(one.isEnded(0, 0))
+  }
+  one.fit({ min: 8, max: 9 }, ops)
+  equal(one.decisionOf(0), null)
+})

@@ -1,4 +1,4 @@
-import { assert } from '@apogee/base'
+import { AgingCache, assert } from '@apogee/base'
 import { actionFor, type Half, type HalfAction, type HalfPolicy } from './half.ts'
 
 /** State of a half queue offset from `progress` on: neither read yet, nor named by an op message. */
@@ -49,7 +49,9 @@ export class HalfLedger {
   /** For each op message from opFirst to opRead, the highest half queue offset that it names. */
   private opNames: number[] = []
   /** Identities of decided transactions, oldest decision first. An op message does not tell which decision it was. */
-  private readonly ended = new Map<number, Decision | null>()
+  private readonly ended = new AgingCache<number, Decision | null>(() => this.limits.endedMax)
+  /** The end of the half queue when `ended` last aged. All copies of its older transactions are below this offset. */
+  private agedAt = 0
 
   constructor(start: { progress: number; opProgress: number }, limits: LedgerLimits) {
     this.limits = limits
@@ -126,6 +128,10 @@ export class HalfLedger {
       this.opFirst = clamp(this.opFirst, op)
       this.opRead = this.opFirst
       this.opNames = []
+    }
+    if (half.min >= this.agedAt) {
+      this.ended.age()
+      this.agedAt = half.max
     }
     return before - this.pending.size
   }
@@ -269,10 +275,6 @@ export class HalfLedger {
 
   private remember(identity: number, decision: Decision | null): void {
     this.ended.set(identity, decision ?? this.decisionOf(identity))
-    for (const oldest of this.ended.keys()) {
-      if (this.ended.size <= this.limits.endedMax) break
-      this.ended.delete(oldest)
-    }
   }
 
   private grow(): void {
