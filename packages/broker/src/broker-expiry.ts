@@ -4,11 +4,12 @@
 import type { Steps } from '@apogee/base'
 import { type Clock, runInSlices } from '@apogee/env'
 import type { FenceLog } from './admin/fence/fence-log.ts'
+import { dropOrphans, type OrphanDeps } from './broker-orphans.ts'
 import type { BaseServices } from './broker-store.ts'
 import type { OffsetLookups } from './position/offset-lookups.ts'
 import type { PositionGuard } from './position/position-guard.ts'
 
-interface ExpiryDeps extends BaseServices {
+interface ExpiryDeps extends BaseServices, OrphanDeps {
   fenceLog: FenceLog
   lookups: OffsetLookups
   positions: PositionGuard
@@ -34,6 +35,7 @@ export function expireWithLog(deps: ExpiryDeps, clock: Clock): void {
 
 function* expireAll(deps: ExpiryDeps, logStart: number): Steps {
   yield* deps.fenceLog.expire(logStart)
+  yield* dropOrphans(deps, logStart)
   yield* deps.positions.expireBreaks(logStart)
   yield* deps.lookups.expire(logStart)
   yield* deps.timers.forgetDeletedTopics()

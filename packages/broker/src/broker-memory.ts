@@ -63,7 +63,7 @@ export function memoryServices(
   const { clock } = env
   const common = { clock, log }
   const stats = new BrokerStats({ dayOf: dayOf(machine ?? {}) }, { clock })
-  const compiler = new FilterCompiler(config)
+  const compiler = new FilterCompiler(config, clock)
   const groups = new SubscriptionGroupManager(config, common)
   const consumers = new ConsumerManager(config, { ...common, compiler, stats })
   const producers = new ProducerManager(config, common)

@@ -1,5 +1,5 @@
 import type { Steps } from '@apogee/base'
-import { type Clock, inSlices, TimeSlices } from '@apogee/env'
+import { type Clock, IdleCache, inSlices, TimeSlices } from '@apogee/env'
 import { FIRST_PAGE, NEXT_PAGE_FIELD, PAGE_FIELD, ResponseCode } from '@apogee/protocol'
 import {
   type Answer,
@@ -41,11 +41,13 @@ interface Cursor<T> {
 /** Serves the responses of one request code in time slices: in pages (see PAGE_FIELD), or whole while they fit a frame. */
 export class Listings<T> {
   private readonly clock: Clock
-  private readonly cursors = new Map<string, Cursor<T>>()
+  /** An abandoned cursor must expire, because its iterator retains every row that is deleted later. */
+  private readonly cursors: IdleCache<string, Cursor<T>>
   private serial = 0
 
   constructor(clock: Clock) {
     this.clock = clock
+    this.cursors = new IdleCache(clock, () => LISTINGS_MAX)
   }
 
   async answer(request: Asker, listing: Listing<T>): Promise<Answer> {
@@ -83,7 +85,6 @@ export class Listings<T> {
   private suspend(rows: Rows<T>, { caller, connection }: Asker): string {
     const token = String(++this.serial)
     this.cursors.set(token, { rows, user: caller.user, connection: new WeakRef(connection) })
-    if (this.cursors.size > LISTINGS_MAX) this.cursors.delete(this.cursors.keys().next().value!)
     return token
   }
 

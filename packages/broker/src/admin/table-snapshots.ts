@@ -3,7 +3,7 @@
 // names, so that it finishes although the table keeps changing.
 
 import { isMalformed, mapSteps, type Steps } from '@apogee/base'
-import { type Clock, inSlices } from '@apogee/env'
+import { type Clock, IdleCache, inSlices } from '@apogee/env'
 import { DataVersion, decodeBody, NameList, ONLY_LISTED_FIELD } from '@apogee/protocol'
 import { type Answer, type Request, success } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -55,12 +55,13 @@ export class TableSnapshots<T> {
   private readonly format: TableFormat<T>
   private readonly deps: SnapshotDeps
   /** By version, in the order of their last use. */
-  private readonly snapshots = new Map<string, Promise<Snapshot<T>>>()
+  private readonly snapshots: IdleCache<string, Promise<Snapshot<T>>>
 
   constructor(table: Table<T>, format: TableFormat<T>, deps: SnapshotDeps) {
     this.table = table
     this.format = format
     this.deps = deps
+    this.snapshots = new IdleCache(deps.clock, () => SNAPSHOTS_MAX)
   }
 
   async answer({ body, fields }: Request<unknown>, page: PageRequest): Promise<Answer> {
@@ -102,10 +103,7 @@ export class TableSnapshots<T> {
   private snapshotOf(version: string): Promise<Snapshot<T>> {
     const { snapshots } = this
     const snapshot = snapshots.get(version) ?? inSlices(this.deps.clock, this.copy())
-    snapshots.delete(version)
-    snapshots.set(version, snapshot)
-    if (snapshots.size > SNAPSHOTS_MAX) snapshots.delete(snapshots.keys().next().value!)
-    return snapshot
+    return snapshots.set(version, snapshot)
   }
 
   /**

@@ -23,7 +23,7 @@ function setUp(values: Partial<BrokerConfigValues> = {}): Setup {
   const clock = new ManualClock()
   const config = BrokerConfig.of(values)
   const stats = new BrokerStats({}, { clock })
-  const compiler = new FilterCompiler(config)
+  const compiler = new FilterCompiler(config, clock)
   const log = silentLogger
   return {
     clock,

@@ -1,4 +1,5 @@
 import { type Decoded, isMalformed, Malformed } from '@apogee/base'
+import { type Clock, IdleCache } from '@apogee/env'
 import {
   type buildSubscription,
   compileSql,
@@ -62,18 +63,19 @@ class SqlMessageFilter implements MessageFilter {
 }
 
 /**
- * Compiles the filters of subscriptions. Compiled expressions are kept and shared, up to filterCacheMax; beyond that the
+ * Compiles the filters of subscriptions. Recently used expressions are shared, up to filterCacheMax; beyond that the
  * oldest is dropped. An expression has at most filterExpressionSizeMax characters. Java: FilterFactory,
  * ConsumerFilterManager.
  */
 export class FilterCompiler {
   private readonly config: BrokerConfig
-  private readonly compiled = new Map<string, MessageFilter>()
+  private readonly compiled: IdleCache<string, MessageFilter>
   private readonly view = new RecordView()
   private readonly lookup = new PropertyBytesLookup()
 
-  constructor(config: BrokerConfig) {
+  constructor(config: BrokerConfig, clock: Clock) {
     this.config = config
+    this.compiled = new IdleCache(clock, () => config.values.filterCacheMax)
   }
 
   /** The filter of a subscription; `null` = every message passes. Errors: SUBSCRIPTION_TYPE_UNKNOWN, SQL_…. */
@@ -92,15 +94,9 @@ export class FilterCompiler {
   private sqlFilter(expression: string): Decoded<MessageFilter> {
     const known = this.compiled.get(expression)
     if (known !== undefined) return known
-    const { filterExpressionSizeMax, filterCacheMax } = this.config.values
+    const { filterExpressionSizeMax } = this.config.values
     const sql = compileSql(expression, { maxLength: filterExpressionSizeMax })
     if (isMalformed(sql)) return sql
-    const filter = new SqlMessageFilter(sql, this.view, this.lookup)
-    if (this.compiled.size >= filterCacheMax) {
-      const [oldest] = this.compiled.keys()
-      if (oldest !== undefined) this.compiled.delete(oldest)
-    }
-    this.compiled.set(expression, filter)
-    return filter
+    return this.compiled.set(expression, new SqlMessageFilter(sql, this.view, this.lookup))
   }
 }

@@ -120,6 +120,8 @@ export class RegistrationPlan<Topic> {
     this.wantsAll = true
     this.epoch = null
     this.pass = null
+    // While the NameServer is down, the iterator of the last pass would retain every deleted topic.
+    if (this.last !== null) this.last.pass = null
     this.changed.clear()
   }
 

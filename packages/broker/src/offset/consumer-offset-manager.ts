@@ -202,6 +202,17 @@ export class ConsumerOffsetManager {
     if (offsets.set(queueId, offset)) this.pulledCount++
   }
 
+  /** By topic and group. */
+  get allPulled(): ReadonlyMap<string, ReadonlyMap<string, unknown>> {
+    return this.pulled.topics
+  }
+
+  /** Drops what the broker remembers about the reads of a group that has no offsets on the topic. */
+  forgetPulls(topic: string, group: string): void {
+    this.removePulled(topic, group)
+    for (const listener of this.deletionListeners) listener(topic, group)
+  }
+
   /** The offset after the last pull of the queue, else `queryOffset`. */
   queryPullOffset(group: string, topic: string, queueId: number): number {
     const offset = this.pulled.get(topic, group)?.get(queueId) ?? -1

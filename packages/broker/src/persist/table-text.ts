@@ -118,8 +118,10 @@ class CachedText<Row> {
 
   *encodeInSteps(): Steps<ConfigText> {
     const { table } = this
-    if (table.size() <= CHUNK_ROWS_MAX)
+    if (table.size() <= CHUNK_ROWS_MAX) {
+      this.chunks.clear()
       return yield* streamedText(() => this.whole()).encodeInSteps()
+    }
     const empty = yield* bytesOfJson(table.content([]))
     const chunks = new Map<Row, Chunk<Row>>()
     let rows: Row[] = []

@@ -102,6 +102,8 @@ export class GroupStarts {
   private surveyExisting(topics: Iterator<TopicConfig>, count: number, delayMs: number): void {
     this.startTimer?.cancel()
     this.startTimer = this.deps.clock.after(delayMs, () => {
+      // The timer holds the iterator, for which V8 would retain every topic that is deleted later.
+      this.startTimer = null
       const most = this.deps.clock.isAccepting?.() ? START_TOPICS_WHILE_ACCEPTING : START_TOPICS
       const batch = this.due.size < START_TOPICS ? Math.min(count, most) : 0
       for (let i = 0; i < batch; i++) {
@@ -117,7 +119,18 @@ export class GroupStarts {
     this.timer?.cancel()
     this.timer = null
     this.startTimer?.cancel()
+    this.startTimer = null
     for (const table of [this.pending, this.due]) table.clear()
+  }
+
+  /** By topic and group. */
+  get all(): ReadonlyMap<string, ReadonlyMap<string, unknown>> {
+    return this.starts.topics
+  }
+
+  /** Whether the group's first start on the topic was at or after this log offset. */
+  hasStartedSince(group: string, topic: string, position: number): boolean {
+    return (this.startOf(group, topic)?.position ?? -1) >= position
   }
 
   now(): Moment {

@@ -194,6 +194,12 @@ export class BrokerStats {
     this.groups.delete(null, group)
   }
 
+  forgetGroupOnTopic(topic: string, group: string): void {
+    const counters = this.groups.get(topic, group)
+    if (counters !== undefined) this.forget(counters)
+    this.groups.delete(topic, group)
+  }
+
   private forget(counters: GroupCounters): void {
     counters.isForgotten = true
     this.queueCount -= counters.getLatency.size

@@ -325,6 +325,7 @@ export class ConsumeQueues {
    */
   deleteExpired(logMin: number): number {
     this.setLogRange(logMin, Number.MAX_SAFE_INTEGER)
+    this.absent.forgetTopicsWithoutFolder()
     return this.expiry.start(this.topicNames().all.values())
   }
 
