@@ -25,6 +25,7 @@ interface PortsFile {
   ha?: number
   http?: number
   grpc?: number
+  grpcSecond?: number
 }
 
 export interface ApogeeProcess {

@@ -1,4 +1,5 @@
 // The kinds of run, and the files that each takes from a suite. CONTRIBUTING.md describes them.
+import { globSync } from 'node:fs'
 import { testsUsing } from './imports.ts'
 import type { Suite } from './suites.ts'
 
@@ -11,7 +12,7 @@ const NEW_SEED =
 
 export function filesOf(suite: Suite, run: Run): string[] {
   if (run === 'gate' && suite.kind !== 'unit') {
-    return suite.gateFile === undefined ? [] : [suite.gateFile]
+    return suite.gateFile === undefined ? [] : globSync(suite.gateFile).sort()
   }
   const files = suite.files().sort()
   if (run === 'timing') return testsUsing(files, BOUND)

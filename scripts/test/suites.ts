@@ -19,7 +19,7 @@ export interface Suite {
   readonly needsRoot?: boolean
   /** Whether the suite claims so much CPU time that it would starve the servers of another one. */
   readonly isExclusive?: boolean
-  /** The part of a `long` or `e2e` suite that the gate runs. */
+  /** The part of a `long` or `e2e` suite that the gate runs. It can be a pattern. */
   readonly gateFile?: string
 }
 
@@ -112,5 +112,6 @@ export const SUITES: readonly Suite[] = [
   e2e('frameworks', { concurrency: 1 }),
   e2e('site', { concurrency: 1, tools: ['chromium'] }),
   { name: 'real-time', kind: 'long', files: longRealTimeTests },
+  e2e('aging', { concurrency: 2, gateFile: 'e2e/aging/*.test.ts' }),
   e2e('transport', { isOneProcess: true }),
 ]
