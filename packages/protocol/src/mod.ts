@@ -38,6 +38,7 @@ export * from './body/subscription-group.ts'
 export * from './body/topic-config.ts'
 export * from './body/topic-traffic.ts'
 export * from './body/unread.ts'
+export { type ClientTraits, clientTraits } from './code/client-traits.ts'
 export { LanguageCode, languageCode, languageName } from './code/language-code.ts'
 export {
   ApogeeRequestCode,

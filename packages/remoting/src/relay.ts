@@ -1,11 +1,5 @@
 import type { TlsIdentity } from '@apogee/env'
-import {
-  type ExtFields,
-  type Frame,
-  LanguageCode,
-  ResponseCode,
-  VersionGate,
-} from '@apogee/protocol'
+import { clientTraits, type ExtFields, type Frame, ResponseCode } from '@apogee/protocol'
 import {
   type Connection,
   type FrameBytes,
@@ -145,7 +139,7 @@ export function unverifiedTls(
  * which would make it waste an attempt on the closing connection.
  */
 export function retriesAfterClose(client: Connection, version: number): boolean {
-  return client.peerLanguage === LanguageCode.JAVA && version >= VersionGate.CLOSES_ON_BAD_FRAME
+  return clientTraits(client.peerLanguage, version).closesOnBadFrame
 }
 
 /** Closes a client's connection in a way that fails its pending requests at once, if the client allows that. */

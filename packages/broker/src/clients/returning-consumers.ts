@@ -1,12 +1,13 @@
 import { insert, isMalformed } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
+  type ClientTraits,
   ConsumerDescription,
+  clientTraits,
   decodeBody,
   encodeHeader,
   GetConsumerRunningInfoRequestHeader,
   isSystemGroup,
-  LanguageCode,
   RequestCode,
   ResponseCode,
   TOOLS_GROUP,
@@ -61,14 +62,15 @@ export class ReturningConsumers {
   }
 
   /** Whether the sender of a pull is not a member, and may be able to describe itself. Allocates nothing. */
-  shouldAsk(connection: ClientConnection, language: number, group: string): boolean {
-    return language === LanguageCode.JAVA && !this.isMember(connection, group)
+  shouldAsk(connection: ClientConnection, traits: ClientTraits, group: string): boolean {
+    return traits.describesItself && !this.isMember(connection, group)
   }
 
   /** Registers the sender of a pull with its current subscriptions. Returns null when it cannot be asked. Never rejects. */
   register(requester: Requester, group: string): Promise<void> | null {
-    const { connection, language } = requester
-    if (language !== LanguageCode.JAVA || group === TOOLS_GROUP || isSystemGroup(group)) return null
+    const { connection, language, version } = requester
+    if (!clientTraits(language, version).describesItself) return null
+    if (group === TOOLS_GROUP || isSystemGroup(group)) return null
     const inquiry = this.inquiryOf(connection, group)
     if (inquiry === null) return null
     if (inquiry.pending !== null) return inquiry.pending

@@ -1,5 +1,5 @@
 import {
-  LanguageCode,
+  clientTraits,
   QueryConsumerOffsetRequestHeader,
   QueryConsumerOffsetResponseHeader,
   RequestCode,
@@ -130,7 +130,7 @@ function commit(
 
 function query(
   deps: ConsumerOffsetDeps,
-  { connection, fields, header, language }: Request<QueryConsumerOffsetRequestHeader>,
+  { connection, fields, header, language, version }: Request<QueryConsumerOffsetRequestHeader>,
 ): Answer | Promise<Answer> {
   const { consumerGroup: group, queueId, topic } = header
   if (fields.has(SERVED_FIELD)) {
@@ -147,7 +147,7 @@ function query(
     queueId,
     arrival: deps.groupStarts.now(),
     isExact: header.setZeroIfNotFound === false,
-    isNodeClient: language === LanguageCode.NODE_JS,
+    isNodeClient: clientTraits(language, version).usesApogeeStartRules,
   }
   const local = (): Answer | Promise<Answer> => queryOffset(deps, asked)
   const { replicas } = deps.offsets

@@ -1,4 +1,4 @@
-import { type Frame, PullSysFlag, ResponseCode } from '@apogee/protocol'
+import { clientTraits, type Frame, PullSysFlag, ResponseCode } from '@apogee/protocol'
 import type { Caller, Connection } from '@apogee/remoting'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { ReturningConsumers } from '../clients/returning-consumers.ts'
@@ -33,7 +33,7 @@ export class PullRegistration {
     // Other pulls that bring their subscription can come from tools and proxies, which never become members.
     const flags = fields.sysFlag & (PullSysFlag.SUBSCRIPTION | PullSysFlag.LITE_PULL)
     if (flags === PullSysFlag.SUBSCRIPTION) return
-    if (!returning.shouldAsk(connection, language, group.groupName)) return
+    if (!returning.shouldAsk(connection, clientTraits(language, version), group.groupName)) return
     void returning.register({ connection, caller, language, version }, group.groupName)
   }
 

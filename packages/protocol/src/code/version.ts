@@ -28,16 +28,12 @@ export const VersionGate = {
   REGISTER_BODY: 37,
   /** The client decides maxReconsumeTimes of a retried message. */
   MAX_RECONSUME_TIMES: 121,
-  /** Java's client closes a connection after an undecodable frame. Ports of it to other languages claim older versions. */
-  CLOSES_ON_BAD_FRAME: 232,
   /** The client expects standard JSON in routes. */
   STANDARD_JSON_ROUTE: 401,
   /** The broker's compressed registration ends with queue mappings. */
   REGISTER_QUEUE_MAPPINGS: 413,
   /** The client understands receipts of POP that name a retry topic `%RETRY%group+topic`. */
   POP_RETRY_TOPIC_V2: 453,
-  /** Java's client fails its pending requests as soon as the server closes their connection. */
-  FAILS_REQUESTS_ON_CLOSE: 453,
   /** Only versions above this one understand GO_AWAY. */
   GO_AWAY_AFTER: 475,
 } as const

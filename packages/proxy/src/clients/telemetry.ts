@@ -1,6 +1,6 @@
 import { isMalformed, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
-import { LanguageCode } from '@apogee/protocol'
+import { clientTraits } from '@apogee/protocol'
 import type { Right } from '@apogee/remoting'
 import type { Names } from '../calls/names.ts'
 import { CallError, OK, statusOf } from '../calls/status.ts'
@@ -92,8 +92,8 @@ class TelemetryStream implements GrpcReceiver {
       if (!this.call.open) return
       client.telemetry = this.call
       const topics = settings.publishing?.topics ?? settings.subscription?.subscriptions ?? []
-      const isNode = client.origin.language === LanguageCode.NODE_JS
-      this.repeat(merged, isNode && topics.length > 1 ? AGAIN_MS : [])
+      const { grpcMissesSettings } = clientTraits(client.origin.language, client.origin.version)
+      this.repeat(merged, grpcMissesSettings && topics.length > 1 ? AGAIN_MS : [])
     } catch (error) {
       logUnexpected(this.deps.log, error)
       const { code, message } = statusOf(error)

@@ -2,9 +2,9 @@ import { hash } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
 import { type Decoded, isMalformed, Malformed } from '@apogee/base'
 import {
+  type ClientTraits,
   formatAddress,
   formatHost,
-  LanguageCode,
   MessageConst,
   MessageSysFlag,
   plainBody,
@@ -31,13 +31,6 @@ const PLAIN_BODY_MAX_SIZE = 64 * 1024 * 1024
  * sum.
  */
 const ANSWER_SIZE_MAX = 4 * 1024 * 1024
-/** The SDKs that keep this default. Node.js calls itself HTTP until it has sent its settings. */
-const WITH_LIMIT: ReadonlySet<number> = new Set([
-  LanguageCode.NODE_JS,
-  LanguageCode.HTTP,
-  LanguageCode.DOTNET,
-  LanguageCode.RUST,
-])
 
 /** The facts about a message that are not in its record. */
 interface Delivery {
@@ -96,18 +89,17 @@ export function clientMessage(
  * Encodes a message for the answer to ReceiveMessage. An SDK fails the whole call when one message is too large for it, so
  * such a body is compressed with gzip. Errors: MESSAGE_TOO_LARGE, when that does not help.
  */
-export function answerWith(message: Message, language: number): Decoded<readonly Uint8Array[]> {
+export function answerWith(message: Message, traits: ClientTraits): Decoded<readonly Uint8Array[]> {
   const pieces = encodeReceiveMessageResponse({ message })
-  if (!WITH_LIMIT.has(language) || sizeOf(pieces) <= ANSWER_SIZE_MAX) return pieces
+  if (!traits.grpcLimitsMessageSize || sizeOf(pieces) <= ANSWER_SIZE_MAX) return pieces
   const system = message.systemProperties!
-  // Rust's SDK would give the compressed bytes to its user.
-  if (system.bodyEncoding === Encoding.GZIP || language === LanguageCode.RUST) {
+  if (system.bodyEncoding === Encoding.GZIP || !traits.grpcDecompressesGzip) {
     const detail = `${sizeOf(pieces)} bytes; the consumer's SDK accepts at most ${ANSWER_SIZE_MAX}`
     return new Malformed('MESSAGE_TOO_LARGE', detail)
   }
   const body = gzipSync(message.body, { level: 1 })
   const systemProperties = { ...system, bodyEncoding: Encoding.GZIP, bodyDigest: digestOf(body) }
-  return answerWith({ ...message, systemProperties, body }, language)
+  return answerWith({ ...message, systemProperties, body }, traits)
 }
 
 function sizeOf(pieces: readonly Uint8Array[]): number {

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { deflateSync, gunzipSync } from 'node:zlib'
 import { isMalformed, Prng } from '@apogee/base'
-import { LanguageCode, MessageSysFlag, RequestCode } from '@apogee/protocol'
+import { clientTraits, LanguageCode, MessageSysFlag, RequestCode } from '@apogee/protocol'
 import {
   ClientType,
   Code,
@@ -119,8 +119,8 @@ test('a body of 4 MiB that gzip cannot shrink is refused for an SDK with that li
   const block = Buffer.from(Array.from({ length: MIB / 16 }, () => random.below(256)))
   const message = new ProxyWorld(6).message('orders')
   const sized = (size: number) => ({ ...message, body: Buffer.alloc(size, block) })
-  ok(Array.isArray(answerWith(sized(4 * MIB - 200), LanguageCode.NODE_JS)))
-  const refused = answerWith(sized(4 * MIB), LanguageCode.NODE_JS)
+  ok(Array.isArray(answerWith(sized(4 * MIB - 200), clientTraits(LanguageCode.NODE_JS, 0))))
+  const refused = answerWith(sized(4 * MIB), clientTraits(LanguageCode.NODE_JS, 0))
   equal(isMalformed(refused) && refused.code, 'MESSAGE_TOO_LARGE')
 })
 

@@ -1,5 +1,6 @@
 import { isMalformed } from '@apogee/base'
 import { type Random, sleep } from '@apogee/env'
+import { clientTraits } from '@apogee/protocol'
 import type { Right } from '@apogee/remoting'
 import type { CallGate } from '../calls/call-gate.ts'
 import type { Names } from '../calls/names.ts'
@@ -270,7 +271,8 @@ class ReceiveCall extends OneMessageCall {
     const namespace = names.namespace(resource, this.call)
     const delivery = { topic: resource, namespace, receiptHandle, invisibleMs, reconsumeTimes }
     const content = clientMessage(bytes, record, properties, delivery)
-    const pieces = isMalformed(content) ? content : answerWith(content, client.origin.language)
+    const traits = clientTraits(client.origin.language, client.origin.version)
+    const pieces = isMalformed(content) ? content : answerWith(content, traits)
     if (isMalformed(pieces)) {
       pops.undeliverable(message, poll, pieces)
       return true

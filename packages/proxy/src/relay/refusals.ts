@@ -1,4 +1,4 @@
-import { type Frame, LanguageCode, RequestCode, ResponseCode, Version } from '@apogee/protocol'
+import { clientTraits, type Frame, RequestCode, ResponseCode } from '@apogee/protocol'
 import { type Answer, type Connection, refuse } from '@apogee/remoting'
 
 /** Why the proxy has not relayed a request. It is a label of a metric, and in upper case the code in the remark. */
@@ -68,5 +68,5 @@ export class Refusals {
  */
 function mistakesRefusal(client: Connection, { code, version }: RefusedRequest): boolean {
   if (code !== RequestCode.QUERY_CONSUMER_OFFSET) return false
-  return client.peerLanguage === LanguageCode.JAVA && version < Version.V5_0_0
+  return clientTraits(client.peerLanguage, version).mistakesOffsetErrors
 }

@@ -1,7 +1,9 @@
 import { ApogeeError, assert } from '@apogee/base'
 import type { Clock, Socket } from '@apogee/env'
 import {
+  type ClientTraits,
   CURRENT_VERSION,
+  clientTraits,
   type ExtFields,
   type Frame,
   type FrameContent,
@@ -121,8 +123,9 @@ export class Connection extends ConnectionMemory {
   /** Requests that a handler has parked and not answered yet. */
   unanswered = 0
   readonly openedMs: number
-  /** The LanguageCode of the peer's last request, and the last code that a FrameHandler has served; initially −1. */
+  /** The language and version of the peer's last request, and the last code that a FrameHandler served; initially −1. */
   peerLanguage = -1
+  peerVersion = -1
   lastHotCode = -1
   /** Whether the peer has sent a message over this connection. */
   hasSent = false
@@ -186,6 +189,11 @@ export class Connection extends ConnectionMemory {
       drained: () => this.drained(),
       closed: (error) => host.socketClosed(this, () => this.finish(error)),
     }
+  }
+
+  /** The traits of the peer, according to its last request. */
+  get peerTraits(): ClientTraits {
+    return clientTraits(this.peerLanguage, this.peerVersion)
   }
 
   get open(): boolean {

@@ -1,4 +1,4 @@
-import { type Frame, LanguageCode, RequestCode, ResponseCode } from '@apogee/protocol'
+import { clientTraits, type Frame, RequestCode, ResponseCode } from '@apogee/protocol'
 
 /**
  * The pending requests of one client that must get no response if they fail. The Go client takes every response to
@@ -10,7 +10,8 @@ export class WithheldFailures {
 
   received(frame: Frame): void {
     if (frame.code !== RequestCode.CONSUMER_SEND_MSG_BACK) return
-    if (frame.language !== LanguageCode.GO || frame.isResponse || frame.isOneway) return
+    if (frame.isResponse || frame.isOneway) return
+    if (!clientTraits(frame.language, frame.version).ignoresSendBackErrors) return
     this.opaques ??= new Set()
     this.opaques.add(frame.opaque)
   }

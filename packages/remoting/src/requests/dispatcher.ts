@@ -56,7 +56,10 @@ export class Dispatcher implements TypedRequestOwner {
 
   /** Handles a frame; never throws. Returns its estimated cost in units of a hot frame, for the time slices. */
   dispatch(frame: Frame, connection: Connection): number {
-    if (!frame.isResponse) connection.peerLanguage = frame.language
+    if (!frame.isResponse) {
+      connection.peerLanguage = frame.language
+      connection.peerVersion = frame.version
+    }
     if (connection.intercept?.(frame)) return 1
     if (frame.isResponse) {
       this.complete(frame, connection)

@@ -2,10 +2,10 @@ import { sleep } from '@apogee/env'
 import {
   type BodyEntry,
   type CountUnfinishedRequestHeader,
+  clientTraits,
   encodeBody,
   encodeHeader,
   isLiteQueue,
-  LanguageCode,
   type MessageQueue,
   RequestCode,
   ResetOffsetBody,
@@ -132,7 +132,8 @@ export async function resetAtClients(
   const offsetTable = entries(deps, topic, targets)
   const fields = encodeHeader(ResetOffsetRequestHeader, { topic, group, timestamp })
   const body = encodeBody(ResetOffsetBody, { offsetTable })
-  const forClients = request.language === LanguageCode.CPP ? forC(offsetTable) : body
+  const { expectsResetOffsetList } = clientTraits(request.language, request.version)
+  const forClients = expectsResetOffsetList ? forC(offsetTable) : body
   for (const { connection } of channels) {
     connection.oneway(RequestCode.RESET_CONSUMER_CLIENT_OFFSET, fields, forClients)
   }

@@ -1,4 +1,4 @@
-import { Frame, LanguageCode, ResponseCode } from '@apogee/protocol'
+import { Frame, ResponseCode } from '@apogee/protocol'
 import {
   type Connection,
   closeForRetry,
@@ -193,7 +193,7 @@ export class ClientSession {
     this.host.refusePolls(this.client)
     for (const request of this.relay?.unanswered.values() ?? []) this.interrupt(request)
     this.detach()
-    if (this.client.peerLanguage === LanguageCode.GO) this.attach()
+    if (this.client.peerTraits.writesToClosingConnection) this.attach()
     else this.close()
   }
 

@@ -2,11 +2,10 @@ import type { Steps } from '@apogee/base'
 import { type Clock, runInSlices, type Timer } from '@apogee/env'
 import type { RaftNode } from '@apogee/ha'
 import {
+  clientTraits,
   encodeBody,
   GetConsumerListByGroupResponseBody,
-  LanguageCode,
   RequestCode,
-  VersionGate,
 } from '@apogee/protocol'
 import { type Answer, type Connection, type Handler, type Request, success } from '@apogee/remoting'
 import type { ConsumerManager } from '../../clients/consumer-manager.ts'
@@ -89,7 +88,8 @@ export class PollRestarts {
   private *notifyAll(): Steps {
     for (const [group, info] of this.deps.consumers.all()) {
       for (const channel of info.directChannels()) {
-        if (missesClose(channel)) askToRebalance(channel.connection, group)
+        if (!clientTraits(channel.language, channel.version).noticesClose)
+          askToRebalance(channel.connection, group)
         yield
       }
     }
@@ -122,7 +122,7 @@ export class PollRestarts {
     list: () => Answer | Promise<Answer>,
   ): Answer | Promise<Answer> {
     const { consumers, returning } = this.deps
-    const { connection, fields, language } = request
+    const { connection, fields, language, version } = request
     const counts = this.countsOf(request)
     if (counts === null) return list()
     const group = fields.get('consumerGroup')!
@@ -130,14 +130,15 @@ export class PollRestarts {
       mayRevoke && this.revoke(connection, group, counts) ? NO_SHARE : list()
     const member = consumers.get(group)?.channels.get(connection)
     const isListed = member !== undefined && !member.isAnonymous
-    if (isListed || language !== LanguageCode.JAVA) return answer(true)
+    if (isListed || !clientTraits(language, version).describesItself) return answer(true)
     return returning.canRetakeQueues(connection, group).then(answer)
   }
 
   /** Returns null unless the sender may still wait for pulls on a connection that was lost. */
   private countsOf(request: Request<unknown>): Map<string, number> | null {
     const { connection } = request
-    if (!connection.isIndirect || connection.isProxied || !missesClose(request)) return null
+    if (!connection.isIndirect || connection.isProxied) return null
+    if (clientTraits(request.language, request.version).noticesClose) return null
     this.detectLoss()
     const sinceMs = Math.min(this.lostMs, connection.openedMs)
     if (this.deps.clock.monotonicMs() - sinceMs > REVOKE_MS) return null
@@ -158,9 +159,4 @@ export class PollRestarts {
     })
     return true
   }
-}
-
-function missesClose({ language, version }: { language: number; version: number }): boolean {
-  if (language === LanguageCode.JAVA) return version < VersionGate.FAILS_REQUESTS_ON_CLOSE
-  return language === LanguageCode.GO
 }

@@ -1,6 +1,6 @@
 import { type Clock, sleep } from '@apogee/env'
 import { LocalSocket } from '@apogee/env/local'
-import { ApogeeRequestCode, LanguageCode } from '@apogee/protocol'
+import { ApogeeRequestCode } from '@apogee/protocol'
 import type { Connection, RemotingServer } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { RaftMember } from './raft-member.ts'
@@ -61,8 +61,8 @@ export class StaleRoutes {
   /** Apogee's client asks for a new route when a broker fails, and the proxy of this process stops with it. */
   private keepsRoute(connection: Connection): boolean {
     const { consumers, producers } = this.deps
-    const { isIndirect, lastHotCode, peerLanguage, socket } = connection
-    if (isIndirect || peerLanguage === LanguageCode.NODE_JS || socket instanceof LocalSocket)
+    const { isIndirect, lastHotCode, peerTraits, socket } = connection
+    if (isIndirect || peerTraits.refreshesRouteOnFailure || socket instanceof LocalSocket)
       return false
     const hasTraffic = lastHotCode >= 0 && lastHotCode !== ApogeeRequestCode.FORWARD_REQUEST
     return hasTraffic || producers.hasMember(connection) || consumers.hasMember(connection)

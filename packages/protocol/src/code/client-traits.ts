@@ -1,0 +1,96 @@
+import { LanguageCode } from './language-code.ts'
+import { Version } from './version.ts'
+
+/** The traits of a client that no row of the table describes. */
+const DEFAULTS = {
+  /** Fails its pending requests as soon as the server closes their connection. */
+  noticesClose: true,
+  /** Closes its connection after an undecodable frame, which fails its pending requests at once. */
+  closesOnBadFrame: false,
+  /** Keeps writing requests to a closing connection, and waits for the timeout of each. */
+  writesToClosingConnection: false,
+  /** Fetches a new route as soon as a broker fails. */
+  refreshesRouteOnFailure: false,
+
+  /** Treats every response to CONSUMER_SEND_MSG_BACK as a success, and commits past the message. */
+  ignoresSendBackErrors: false,
+  /** Reports its subscriptions and consumer type in response to GET_CONSUMER_RUNNING_INFO. */
+  describesItself: false,
+
+  /** Treats every error from QUERY_CONSUMER_OFFSET as "the group has no offset". */
+  mistakesOffsetErrors: false,
+  /** Follows the starting-position rules of Apogee's client; see the broker's FirstPulls. */
+  usesApogeeStartRules: false,
+  /** Expects the offsets of RESET_CONSUMER_CLIENT_OFFSET as a list instead of a map. */
+  expectsResetOffsetList: false,
+
+  /** The gRPC SDK keeps its library's default limit on the size of a received message. */
+  grpcLimitsMessageSize: false,
+  /** The gRPC SDK decompresses gzip bodies. */
+  grpcDecompressesGzip: true,
+  /** The gRPC SDK can miss its settings when it starts with several topics. */
+  grpcMissesSettings: false,
+}
+
+/** The behavior of a client that a server must adapt to. */
+export type ClientTraits = Readonly<typeof DEFAULTS>
+
+type Row = readonly [language: LanguageCode, fromVersion: number, traits: Partial<ClientTraits>]
+
+/** The lowest version that a frame can contain. */
+const ANY = -(2 ** 31)
+
+/**
+ * Each row changes the traits of a language from a version onward. To limit a trait to some versions, set it in one row
+ * and reset it in another. Behavior that depends only on the version is in VersionGate.
+ */
+const TABLE: readonly Row[] = [
+  [
+    LanguageCode.JAVA,
+    ANY,
+    { noticesClose: false, describesItself: true, mistakesOffsetErrors: true },
+  ],
+  // Ports of the Java client to other languages claim to be Java, with older versions.
+  [LanguageCode.JAVA, Version.V4_1_0_SNAPSHOT, { closesOnBadFrame: true }],
+  [LanguageCode.JAVA, Version.V5_0_0, { mistakesOffsetErrors: false }],
+  [LanguageCode.JAVA, Version.V5_2_0, { noticesClose: true }],
+
+  [LanguageCode.GO, ANY, { noticesClose: false, writesToClosingConnection: true }],
+  [LanguageCode.GO, ANY, { ignoresSendBackErrors: true }],
+
+  [LanguageCode.CPP, ANY, { expectsResetOffsetList: true }],
+
+  // Over remoting, this is Apogee's client.
+  [LanguageCode.NODE_JS, ANY, { refreshesRouteOnFailure: true, usesApogeeStartRules: true }],
+  [LanguageCode.NODE_JS, ANY, { grpcLimitsMessageSize: true, grpcMissesSettings: true }],
+  // The Node.js gRPC SDK identifies itself as HTTP until it has sent its settings.
+  [LanguageCode.HTTP, ANY, { grpcLimitsMessageSize: true }],
+  [LanguageCode.DOTNET, ANY, { grpcLimitsMessageSize: true }],
+  [LanguageCode.RUST, ANY, { grpcLimitsMessageSize: true, grpcDecompressesGzip: false }],
+]
+
+interface VersionRange {
+  readonly fromVersion: number
+  readonly traits: ClientTraits
+  readonly older: VersionRange | null
+}
+
+const UNKNOWN: VersionRange = { fromVersion: ANY, traits: Object.freeze(DEFAULTS), older: null }
+
+function newestRange(language: LanguageCode): VersionRange {
+  const rows = TABLE.filter((row) => row[0] === language).sort((a, b) => a[1] - b[1])
+  let range = UNKNOWN
+  for (const [, fromVersion, changes] of rows) {
+    range = { fromVersion, traits: Object.freeze({ ...range.traits, ...changes }), older: range }
+  }
+  return range
+}
+
+const BY_LANGUAGE: readonly VersionRange[] = Object.values(LanguageCode).map(newestRange)
+
+/** Returns the traits of the client that sends this language and version in its frames. Allocates nothing. */
+export function clientTraits(language: number, version: number): ClientTraits {
+  let range = BY_LANGUAGE[language] ?? UNKNOWN
+  while (range.older !== null && version < range.fromVersion) range = range.older
+  return range.traits
+}
