@@ -6,8 +6,9 @@ import {
   type BodyCodec,
   CheckClientRequestBody,
   decodeBody,
-  encodeFrame,
+  encodeBody,
   FrameFlag,
+  GetConsumerListByGroupResponseBody,
   type HeaderOf,
   HeartbeatData,
   QueryAssignmentRequestBody,
@@ -17,7 +18,6 @@ import {
 } from '@apogee/protocol'
 import {
   type Answer,
-  type Connection,
   type Handler,
   handler,
   type Request,
@@ -25,10 +25,9 @@ import {
   success,
 } from '@apogee/remoting'
 import type { Remote } from '../remote/remote.ts'
-import type { BrokerDirectory } from './broker-directory.ts'
+import { type AskDeps, ask, failureOf, frameOf } from './ask-broker.ts'
 import { lookUpRoute } from './proxy-routes.ts'
-import type { ProxySession } from './proxy-session.ts'
-import { isRefusal, NO_BROKER, type Refusals, refusal } from './refusals.ts'
+import { isRefusal, refusal } from './refusals.ts'
 import type { ReplicaSet } from './replica-set.ts'
 
 /** A client sends its heartbeat once for each broker name. Within this time, only the first is passed on. */
@@ -42,12 +41,9 @@ const REJOINING = refusal(
   `the members of the group ${RECONNECTING}: keep the current queues`,
 )
 
-export interface GroupDeps {
+export interface GroupDeps extends AskDeps {
   clock: Clock
   remote: Remote
-  directory: BrokerDirectory
-  refusals: Refusals
-  sessionOf(client: Connection): ProxySession
 }
 
 /** Each broker checks the client's own signature, so the proxy needs no permission for these. */
@@ -133,7 +129,7 @@ function unregister(
 }
 
 async function listMembers(deps: GroupDeps, request: Request<unknown>): Promise<Answer> {
-  const answer = await askInTurn(deps, request, deps.directory.all)
+  const answer = await membersOfAll(deps, request)
   const group = request.fields.get('consumerGroup')
   if (answer === REJOINING && group !== undefined) {
     // Otherwise Java would ask again only after 20 s.
@@ -141,6 +137,34 @@ async function listMembers(deps: GroupDeps, request: Request<unknown>): Promise<
     request.connection.oneway(RequestCode.NOTIFY_CONSUMER_IDS_CHANGED, fields, null)
   }
   return answer
+}
+
+/**
+ * Merges the member lists of all brokers. A member that connects directly registers only at the brokers of its topics,
+ * and the request does not name a topic.
+ */
+async function membersOfAll(deps: GroupDeps, request: Request<unknown>): Promise<Answer> {
+  const { clock, directory } = deps
+  const deadlineMs = request.connection.receivedMs + ATTEMPTS_MS
+  const bytes = frameOf(request, 0)
+  const membersAt = async (replicaSet: ReplicaSet): Promise<Answer> => {
+    const asking = (): Promise<Answer> => ask(deps, request, bytes, replicaSet)
+    const answer = await afterRejoin(clock, replicaSet, deadlineMs, asking)
+    const isReturning = isRefusal(answer) && replicaSet.isDown && directory.isAwaited(replicaSet)
+    return isReturning ? REJOINING : answer
+  }
+  const answers = await Promise.all(directory.all.map(membersAt))
+  const withheld = answers.filter(({ remark }) => remark?.includes(RECONNECTING))
+  if (withheld.length > 0) return failureOf(deps, withheld)
+  const members = new Set<string>()
+  for (const { body, code } of answers) {
+    if (code !== ResponseCode.SUCCESS) continue
+    const list = decodeBody(GetConsumerListByGroupResponseBody, body!)
+    if (isMalformed(list)) return refuse(ResponseCode.SYSTEM_ERROR, `${list.code}: ${list.detail}`)
+    for (const clientId of list.consumerIdList) members.add(clientId)
+  }
+  if (members.size === 0) return failureOf(deps, answers)
+  return success(encodeBody(GetConsumerListByGroupResponseBody, { consumerIdList: [...members] }))
 }
 
 /** Resolves at the first success, so that a broker that is down delays nothing. */
@@ -229,29 +253,4 @@ async function askAboutTopic<T>(
   )
   const ofTopic = all.filter(({ name }) => names.has(name))
   return askInTurn(deps, request, ofTopic.length > 0 ? ofTopic : all)
-}
-
-function ask(
-  deps: GroupDeps,
-  request: Request<unknown>,
-  bytes: Buffer,
-  to: ReplicaSet,
-): Promise<Answer> {
-  const { code, connection, opaque, serializeType, version } = request
-  if (!connection.open) return Promise.resolve(NO_BROKER)
-  const facts = { code, isOneway: false, opaque, serializeType, version }
-  return deps.sessionOf(connection).linkTo(to).ask(facts, bytes)
-}
-
-/** Prefers a broker's own response, which says more than an outage of another. */
-function failureOf({ refusals }: GroupDeps, failures: readonly Answer[]): Answer {
-  const answer = failures.find((one) => !isRefusal(one)) ?? failures[0] ?? NO_BROKER
-  if (isRefusal(answer)) refusals.count(answer)
-  return answer
-}
-
-/** Encodes a request again. A signature covers only the fields and the body, so it stays valid. */
-function frameOf(request: Request<unknown>, flag: number): Buffer {
-  const { body, code, fields, language, opaque, serializeType, version } = request
-  return encodeFrame({ body, code, fields, flag, language, opaque, serializeType, version })
 }

@@ -141,6 +141,20 @@ test('clients of two proxies get the same members, also when only the second bro
     deepEqual(await world.members(client, address), ['c0', 'c1'])
 })
 
+test('a direct member that knows only one broker is listed for the members behind the proxy', async () => {
+  const world = await new RelayWorld().start(3)
+  const [direct, proxied] = [world.client(), world.client()]
+  const { address } = world.nodes[1]!
+  await world.call(direct, heartbeatRequest({ clientId: 'direct' }), address)
+  await world.call(proxied, heartbeatRequest({ clientId: 'proxied' }))
+  deepEqual(await world.members(proxied), ['direct', 'proxied'])
+  deepEqual(await world.members(direct, address), ['direct', 'proxied'])
+  world.nodes[2]!.simHost.pause()
+  deepEqual(await world.members(proxied), ['direct', 'proxied'])
+  await world.call(direct, unregister('direct', 'g'), address)
+  deepEqual(await world.members(proxied), ['proxied'])
+})
+
 test('requests of two brokers with the same opaque each get their own response', async () => {
   const world = await new RelayWorld().start(2)
   const code = RequestCode.CONSUME_MESSAGE_DIRECTLY
