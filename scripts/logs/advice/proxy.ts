@@ -22,6 +22,8 @@ export const PROXY_ADVICE: Readonly<Record<string, string>> = {
     'Check `namesrvAddr` and the NameServers. Until one responds, the proxy misses new brokers and new Raft leaders.',
   proxy_relay_not_admitted:
     'Give the proxy `authenticationEnabled` and the `innerClientAuthenticationCredentials` of a Super user. With access control, the broker must also be an Apogee broker that knows PROXY_CONNECTION: upgrade it.',
+  proxy_store_host_unknown:
+    'Set `remotingAccessAddr` to an IPv4 address, or to a name that the proxy resolves as its clients do. Java 5.3.1 and later do not need this.',
   proxy_not_admitted:
     'Give the proxy `authenticationEnabled=true` and the `innerClientAuthenticationCredentials` of the broker at `address`.',
   proxy_receive_failed:

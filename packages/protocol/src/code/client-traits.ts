@@ -14,6 +14,8 @@ const DEFAULTS = {
 
   /** Treats every response to CONSUMER_SEND_MSG_BACK as a success, and commits past the message. */
   ignoresSendBackErrors: false,
+  /** Can send CONSUMER_SEND_MSG_BACK to the store host in the record instead of an address from the route. */
+  sendsBackToStoreHost: true,
   /** Reports its subscriptions and consumer type in response to GET_CONSUMER_RUNNING_INFO. */
   describesItself: false,
 
@@ -54,6 +56,7 @@ const TABLE: readonly Row[] = [
   [LanguageCode.JAVA, Version.V4_1_0_SNAPSHOT, { closesOnBadFrame: true }],
   [LanguageCode.JAVA, Version.V5_0_0, { mistakesOffsetErrors: false }],
   [LanguageCode.JAVA, Version.V5_2_0, { noticesClose: true }],
+  [LanguageCode.JAVA, Version.V5_3_1, { sendsBackToStoreHost: false }],
 
   [LanguageCode.GO, ANY, { noticesClose: false, writesToClosingConnection: true }],
   [LanguageCode.GO, ANY, { ignoresSendBackErrors: true }],
@@ -62,6 +65,7 @@ const TABLE: readonly Row[] = [
 
   // Over remoting, this is Apogee's client.
   [LanguageCode.NODE_JS, ANY, { refreshesRouteOnFailure: true, usesApogeeStartRules: true }],
+  [LanguageCode.NODE_JS, ANY, { sendsBackToStoreHost: false }],
   [LanguageCode.NODE_JS, ANY, { grpcLimitsMessageSize: true, grpcMissesSettings: true }],
   // The Node.js gRPC SDK identifies itself as HTTP until it has sent its settings.
   [LanguageCode.HTTP, ANY, { grpcLimitsMessageSize: true }],

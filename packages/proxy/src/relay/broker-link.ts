@@ -21,6 +21,7 @@ import {
 import type { ReplicaSet } from './replica-set.ts'
 import { lastingCopy, type RequestMemory } from './request-memory.ts'
 import { READ, type RequestKind } from './request-targets.ts'
+import type { StoreHosts } from './store-hosts.ts'
 
 /** How long a request waits for a broker. Clients give up after 3 s, and Java then closes its only connection. */
 const WAIT_MS = 2500
@@ -44,6 +45,7 @@ const MASTER_RESPONSES: ReadonlySet<number> = new Set([
 export interface LinkHost extends ConnectionHost {
   readonly directory: BrokerDirectory
   readonly refusals: Refusals
+  readonly storeHosts: StoreHosts
   /** The number of requests that were sent again after a broker had failed. */
   resent: number
   /** Calls `advance` in a moment. */
@@ -181,6 +183,9 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
       return false
     }
     this.release(request)
+    const { client } = this.owner
+    if (request.isPoll && client.peerTraits.sendsBackToStoreHost)
+      this.host.storeHosts.replace(frame, client, this.host.directory.only !== undefined)
     if (request.done === null) return true
     request.done(answerOf(frame))
     return false

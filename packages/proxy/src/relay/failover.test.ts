@@ -99,6 +99,7 @@ test('a restarted master is not asked for the members while it may lack some', a
   world.nodes[0]!.kill()
   await world.pass(300)
   await world.nodes[0]!.start()
+  await world.until(() => !world.proxy.directory.all[0]!.isDown)
   await world.pass(3000)
   deepEqual([...new Set(lists)], ['c1,c2'])
 })

@@ -16,14 +16,7 @@ import {
   ResponseCode,
   UnregisterClientRequestHeader,
 } from '@apogee/protocol'
-import {
-  type Answer,
-  type Handler,
-  handler,
-  type Request,
-  refuse,
-  success,
-} from '@apogee/remoting'
+import { type Answer, type Handler, handler, type Request, refuse, success } from '@apogee/remoting'
 import type { Remote } from '../remote/remote.ts'
 import { type AskDeps, ask, failureOf, frameOf } from './ask-broker.ts'
 import { lookUpRoute } from './proxy-routes.ts'

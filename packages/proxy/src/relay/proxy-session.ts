@@ -99,6 +99,7 @@ export class ProxySession implements LinkOwner {
     const name = brokerNameOf(frame)
     const replicaSet = name === '' ? host.directory.only : host.directory.get(name)
     if (replicaSet !== undefined) this.linkTo(replicaSet).submit(frame, kind)
+    else if (name === '' && host.handles(frame.code)) return false
     else host.refusals.send(client, frame, name === '' ? this.notNamed() : unknownBroker(name))
     return true
   }
@@ -115,7 +116,7 @@ export class ProxySession implements LinkOwner {
     const shown = names.slice(0, NAMES_SHOWN).join(', ') + (names.length > NAMES_SHOWN ? ', …' : '')
     return refusal(
       'broker_not_named',
-      `this client does not name the broker in its requests, so it can use a proxy only in a cluster with one broker name, not ${names.length} (${shown}). Use a gRPC SDK or Java 4.9.5 or later, or connect to the NameServers and give each broker an externalAddress`,
+      `this client does not name the broker in this request, so a proxy can serve it only in a cluster with one broker name, not ${names.length} (${shown}). Use Java 4.9.5 to 4.9.8, Java 5.1.0 or later (Spring starter 2.3.0 or later) or a gRPC SDK, or connect to the NameServers and give each broker an externalAddress`,
     )
   }
 }

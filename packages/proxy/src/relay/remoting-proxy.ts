@@ -31,9 +31,11 @@ import { groupHandlers } from './group-requests.ts'
 import { Memberships } from './memberships.ts'
 import { routeHandler } from './proxy-routes.ts'
 import { ProxySession, type SessionHost } from './proxy-session.ts'
+import { recordHandlers } from './record-requests.ts'
 import { Refusals, STOPPING } from './refusals.ts'
 import type { ReplicaSet } from './replica-set.ts'
 import { type MemoryTotal, RequestMemory } from './request-memory.ts'
+import { StoreHosts } from './store-hosts.ts'
 
 const ADVANCE_MS = 20
 /** How long a stop waits for responses of brokers, and then for clients to close their side. */
@@ -67,6 +69,7 @@ export interface RemotingProxyDeps {
 export class RemotingProxy implements SessionHost {
   readonly directory: BrokerDirectory
   readonly refusals: Refusals = new Refusals()
+  readonly storeHosts: StoreHosts
   readonly needsHandshake: boolean
   isStopping = false
   requests = 0
@@ -120,11 +123,12 @@ export class RemotingProxy implements SessionHost {
     // A link lasts as long as its client, and pings would take opaques that belong to the client.
     const linkLimits = { ...limits, idleMs: Number.POSITIVE_INFINITY }
     this.brokers = new RemotingClient(linkLimits, { env, log, memory, signer })
-    const shared = { clock, directory: this.directory, refusals, remote }
-    registry.add(
-      routeHandler({ ...shared, accessAddress: (client) => this.accessAddress(client) }),
-      ...groupHandlers({ ...shared, sessionOf: (client) => this.sessions.get(client)! }),
-    )
+    const accessAddress = (client: Connection): string => this.accessAddress(client)
+    const sessionOf = (client: Connection): ProxySession => this.sessions.get(client)!
+    this.storeHosts = new StoreHosts({ accessAddress, env, log: this.log })
+    const { directory } = this
+    const shared = { accessAddress, clock, directory, refusals, remote, sessionOf, signer }
+    registry.add(routeHandler(shared), ...groupHandlers(shared), ...recordHandlers(shared))
   }
 
   get clock(): Clock {
@@ -213,6 +217,7 @@ export class RemotingProxy implements SessionHost {
     const memory = new RequestMemory(this.copies)
     const memberships = new Memberships(this.deps.env.clock, memory)
     this.sessions.set(client, new ProxySession({ client, memberships, memory }, this))
+    this.storeHosts.prepare(client)
     client.onClose(() => this.sessions.delete(client))
   }
 

@@ -82,7 +82,8 @@ test('a request without a broker name is served only in a cluster with one, even
   const client = world.client()
   await world.call(client, sendRequest({}, 'x'))
   const second = await world.addBroker({ brokerName: 'broker-2' })
-  const refusal = /^\[PROXY_BROKER_NOT_NAMED\] .*\(broker-1, broker-2\).* externalAddress/
+  const refusal =
+    /^\[PROXY_BROKER_NOT_NAMED\] .*\(broker-1, broker-2\).* 4\.9\.8, Java 5\.1\.0 .* externalAddress/
   match((await world.ask(client, sendRequest({}, 'x'))).remark!, refusal)
   await second.stop()
   await world.startProxy({}, 2)
