@@ -24,6 +24,7 @@ import { ReplicaState } from './replication/replica-state.ts'
 import { SlaveOffsets } from './replication/slave/slave-offsets.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
 import { RequestMetrics } from './stats/request-metrics.ts'
+import { SilentFailures } from './stats/silent-failures.ts'
 import { DeletedGroups } from './subscription/deleted-groups.ts'
 import { Fences } from './subscription/fences.ts'
 import { MessageRequestModes } from './subscription/message-request-modes.ts'
@@ -52,6 +53,7 @@ export interface MemoryServices extends TableOwners {
   longPolling: LongPolling
   stats: BrokerStats
   requests: RequestMetrics
+  silentFailures: SilentFailures
 }
 
 export function memoryServices(
@@ -61,6 +63,7 @@ export function memoryServices(
   const { clock } = env
   const common = { clock, log }
   const stats = new BrokerStats({ dayOf: dayOf(machine ?? {}) }, { clock })
+  const silentFailures = new SilentFailures(common)
   const compiler = new FilterCompiler(config)
   const groups = new SubscriptionGroupManager(config, common)
   const consumers = new ConsumerManager(config, { ...common, compiler, stats })
@@ -113,6 +116,7 @@ export function memoryServices(
     locks: new RebalanceLockManager({}, { clock }),
     longPolling,
     stats,
+    silentFailures,
     requests: new RequestMetrics(),
   }
 }

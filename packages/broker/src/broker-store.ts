@@ -8,6 +8,7 @@ import type { MemoryServices } from './broker-memory.ts'
 import { clientOptions, storeOptions } from './broker-options.ts'
 import { STARTING } from './broker-retention.ts'
 import { loadTable, loadTables, type TableDeps, type TableFiles } from './broker-tables.ts'
+import { DecodeGuard } from './delivery/decode-guard.ts'
 import { MessageExpiry } from './limits/message-expiry.ts'
 import { type DeliveryLimits, ReceiveLimits } from './limits/receive-limits.ts'
 import { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
@@ -28,6 +29,7 @@ export interface BaseServices extends MemoryServices, DeliveryLimits {
   /** For requests to NameServers. Requests to other brokers go through `peers`. */
   client: RemotingClient
   peers: PeerClient
+  decodeGuard: DecodeGuard
   claim: OwnClaim
   outer: BrokerOuterApi
 }
@@ -94,6 +96,7 @@ export function baseServices(
   const claim = new OwnClaim({ ...memory, clock, store })
   const outer = new BrokerOuterApi(config, { claim, client, clock, log, topics })
   const expiry = new MessageExpiry({ ...memory, store, clock })
-  const limits = { expiry, receiveLimits: new ReceiveLimits(memory.groups, clock) }
+  const decodeGuard = new DecodeGuard({ ...memory, store, clock, log })
+  const limits = { decodeGuard, expiry, receiveLimits: new ReceiveLimits(memory.groups, clock) }
   return { ...memory, ...limits, store, schedule, timers, files, client, peers, claim, outer }
 }

@@ -5,6 +5,7 @@ export * from './backup/requests.ts'
 export { type BodySource, decodeBodySteps, encodeBodySteps, sourceJson } from './body/body-steps.ts'
 export { type BodyCodec, type BodyEntry, decodeBody, encodeBody } from './body/codec.ts'
 export * from './body/connection.ts'
+export { deflateSteps } from './body/deflate-steps.ts'
 export * from './body/group-sums.ts'
 export * from './body/ha-runtime-info.ts'
 export * from './body/heartbeat.ts'
@@ -225,6 +226,7 @@ export {
   PermName,
 } from './message/perm-name.ts'
 export * from './message/pop-extra-info.ts'
+export { AS_STORED_FIELD } from './message/pop-extra-info.ts'
 export { formatProperties, parseProperties, propertyFits } from './message/properties.ts'
 export {
   copyProperties,
@@ -262,10 +264,14 @@ export {
   RECORD_SYS_FLAG,
   RECORD_TOTAL_SIZE,
   RECORD_V1_TOPIC_MAX_SIZE,
+  RecordFields,
   RecordView,
   recordCrcHolds,
+  recordSize,
   storeHostSize,
   storeTimestampOffset,
+  writeRecordFields,
+  writeRecordTopic,
 } from './message/record.ts'
 export {
   decodeRecord,
@@ -278,6 +284,7 @@ export * from './message/retry-owner.ts'
 export { compareQueues, shareAveragely, shareByCircle } from './message/share-queues.ts'
 export {
   CompressionType,
+  compressionTypeOf,
   MessageSysFlag,
   PullSysFlag,
   transactionValueOf,
@@ -303,5 +310,6 @@ export {
   validateTopic,
 } from './message/topic.ts'
 export * from './message/waiting.ts'
+export { zstdFrameEnd } from './message/zstd-frame.ts'
 export { FieldKeys } from './text/field-keys.ts'
 export { unescapeJson } from './text/json-text.ts'

@@ -91,6 +91,10 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
     'Fix the cause in `remark` on the master at `address`, then create the topic with `apogee topic create`.',
   transaction_check_failed:
     'On a broker, check `err` and the disk. In a client, fix the `check` function that threw.',
+  message_undecodable:
+    'Fix the producer that sets a wrong compression flag or sends corrupt data. `detail` has the offset, and `apogee dlq list` shows the dead letter.',
+  message_check_failed:
+    'Check that the broker has enough memory. Otherwise this is a bug; report it with `err`.',
   transaction_decision_rejected:
     'See `reason`. If the transaction is still open, the next transaction check asks a producer in `group` again.',
   transaction_decided_twice:

@@ -39,6 +39,10 @@ const STATE: MetricSection = {
         rocketmq_rpc_latency_milliseconds: 'Request latency, from receipt to response.',
       },
     ),
+    ...families('counter', ['kind', 'reason'], {
+      apogee_silent_failures_total:
+        'Failures that clients do not report to their applications: undecodable messages, and refused requests such as one-way sends.',
+    }),
     ...families('counter', ['lane', 'reason'], {
       apogee_requests_shed_total:
         'Requests rejected by load shedding; reason is age or overload. NameServers also report this metric.',

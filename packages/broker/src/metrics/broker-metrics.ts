@@ -18,6 +18,7 @@ import type { LongPolling } from '../pull/long-polling.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { LatencyHistogram } from '../stats/latency-histogram.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
+import type { SilentFailures } from '../stats/silent-failures.ts'
 import { MESSAGE_SIZE_BOUNDS } from '../stats/topic-counters.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
@@ -45,6 +46,7 @@ export interface BrokerMetricsDeps extends HealthDeps {
   longPolling: LongPolling
   stats: BrokerStats
   requests: RequestMetrics
+  silentFailures: SilentFailures
   transactions: TransactionalMessageService
   pop: PopService
   recentSends: { readonly table: { readonly evictedMs: number } }
@@ -199,6 +201,10 @@ export class BrokerMetrics {
     for (const [key, count] of requests.shedCounts) {
       const [lane = '', reason = ''] = key.split(' ')
       yield this.one('apogee_requests_shed_total', 'counter', { lane, reason }, count)
+    }
+    for (const [key, count] of this.deps.silentFailures.counts) {
+      const [kind = '', reason = ''] = key.split(' ')
+      yield this.one('apogee_silent_failures_total', 'counter', { kind, reason }, count)
     }
   }
 

@@ -4,6 +4,7 @@ import { type Answer, refuse } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { DecodeGuard } from '../delivery/decode-guard.ts'
 import type { DeliveryLimits } from '../limits/receive-limits.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { GroupStarts } from '../position/group-starts.ts'
@@ -50,6 +51,7 @@ export interface PopServiceDeps
   groups: SubscriptionGroupManager
   offsets: ConsumerOffsetManager
   groupStarts: GroupStarts
+  decodeGuard: DecodeGuard
   subscriptions: PullSubscriptions
   longPolling: LongPolling
 }

@@ -1,10 +1,18 @@
 import { assert } from '@apogee/base'
-import type { Frame, SerializeType } from '@apogee/protocol'
+import {
+  type ClientTraits,
+  clientTraits,
+  type Frame,
+  LanguageCode,
+  type SerializeType,
+} from '@apogee/protocol'
 import { type Answer, type Caller, type Connection, UNCHECKED_CALLER } from '@apogee/remoting'
-import type { GetQuery, GetResult } from '@apogee/store'
+import type { GetQuery } from '@apogee/store'
 import type { SubscriptionFields } from '../clients/filter-compiler.ts'
 import type { Subscription } from '../clients/subscription.ts'
+import type { DecodeGuard } from '../delivery/decode-guard.ts'
 import type { Reading, Recipient } from '../delivery/delivery-rules.ts'
+import type { ReadResult } from '../delivery/read-result.ts'
 import type { ReadDone } from '../limits/message-expiry.ts'
 import type { ReceiveLimit } from '../limits/receive-limits.ts'
 import type { LogBreak } from '../position/log-breaks.ts'
@@ -15,7 +23,7 @@ import type { SubscriptionGroupConfig } from '../subscription/subscription-group
  * Each state has one owner, and only the owner may continue or answer the pull:
  *
  *     checking   the handler, or the one promise that it awaits    → reading, waiting, answered
- *     reading    the store, until it calls `onRead`                → waiting, answered
+ *     reading    the store, and then the DecodeGuard               → waiting, answered
  *     waiting    LongPolling, until it resumes or drops the pull   → checking, answered
  *     answered   the pool                                          → checking
  *
@@ -27,7 +35,7 @@ export type PullState = 'checking' | 'reading' | 'waiting' | 'answered'
 /** Receives the result of a read. The messages between the query's offset and `start` have expired. */
 export type PullRead = (
   pull: PendingPull,
-  result: GetResult,
+  result: ReadResult,
   refusal: Answer | undefined,
   start: number,
 ) => void
@@ -49,6 +57,8 @@ export class PendingPull implements Recipient, Reading {
   }
   limit: ReceiveLimit | null = null
   group = ''
+  traits: ClientTraits = clientTraits(LanguageCode.OTHER, 0)
+  readonly isPop = false
   caller: Caller = UNCHECKED_CALLER
   /** Can be set in any state. The pull is refused before or after its next read. */
   isRevoked = false
@@ -77,10 +87,11 @@ export class PendingPull implements Recipient, Reading {
   private heldCounters: GroupCounters | null = null
   private heldSubscription: SubscriptionFields | null = null
 
-  constructor(token: number, onRead: PullRead) {
+  constructor(token: number, guard: DecodeGuard, onRead: PullRead) {
     this.token = token
-    this.onRead = (result, refusal, start = this.query.offset) =>
-      onRead(this, result, refusal, start)
+    this.onRead = guard.before(this, (result, refusal, start) =>
+      onRead(this, result, refusal, start),
+    )
   }
 
   get state(): PullState {
@@ -117,6 +128,7 @@ export class PendingPull implements Recipient, Reading {
     this.heldCounters = subscription.counters
     this.heldSubscription = subscription.data
     this.group = group.groupName
+    this.traits = clientTraits(frame.language, frame.version)
     this.caller = caller
     this.isRevoked = false
     this.requestCode = frame.code

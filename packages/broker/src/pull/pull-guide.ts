@@ -1,5 +1,6 @@
-import type { GetQuery, GetResult, MessageStore } from '@apogee/store'
+import type { GetQuery, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { ReadResult } from '../delivery/read-result.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import type { MasterWatch } from '../replication/master-watch.ts'
@@ -29,7 +30,7 @@ export class PullGuide {
   }
 
   /** Returns where the consumer that got `result` for `query` reads next. The object is valid until the next call. */
-  advise(result: GetResult, query: GetQuery, group: SubscriptionGroupConfig): PullAdvice {
+  advise(result: ReadResult, query: GetQuery, group: SubscriptionGroupConfig): PullAdvice {
     const { advice, deps, situation } = this
     const { values } = deps.config
     situation.status = result.status

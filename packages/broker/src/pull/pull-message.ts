@@ -7,8 +7,8 @@ import {
   type FrameHandler,
   UNCHECKED_CALLER,
 } from '@apogee/remoting'
-import type { GetResult } from '@apogee/store'
 import { DeliveryRules, PROCEED, type Proceed } from '../delivery/delivery-rules.ts'
+import type { ReadResult } from '../delivery/read-result.ts'
 import type { DeliveryLimits } from '../limits/receive-limits.ts'
 import { TO_CONSUME } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -222,7 +222,7 @@ class Puller implements PullResumer {
     else this.answerOrWait(pull, result, start)
   }
 
-  private answerOrWait(pull: PendingPull, result: GetResult, start: number): void {
+  private answerOrWait(pull: PendingPull, result: ReadResult, start: number): void {
     const advice = this.guide.advise(result, pull.query, pull.groupConfig)
     const outcome = this.table.park(pull, advice.wait)
     if (outcome === 'parked') return
@@ -276,7 +276,7 @@ class Puller implements PullResumer {
     this.deps.offsets.commitPullOffset(group, topic, queueId, next)
   }
 
-  private countMessages(pull: PendingPull, { bytes, count }: GetResult): void {
+  private countMessages(pull: PendingPull, { bytes, count }: ReadResult): void {
     // Searching, browsing and tailing are not deliveries.
     if (pull.group === TOOLS_GROUP) return
     const { stats } = this.deps

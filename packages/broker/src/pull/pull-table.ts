@@ -2,6 +2,7 @@ import type { IsRevoked } from '@apogee/access'
 import { assert, type Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
+import type { DecodeGuard } from '../delivery/decode-guard.ts'
 import type { DeliveryMode } from '../delivery/delivery-rules.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import type { PullWait } from './core/pull-advice.ts'
@@ -21,6 +22,7 @@ const NO_OFFSET = Number.MAX_SAFE_INTEGER
 
 export interface PullTableDeps {
   clock: Clock
+  decodeGuard: DecodeGuard
   ha: HaServices
   longPolling: LongPolling
   store: MessageStore
@@ -43,7 +45,7 @@ export class PullTable implements DeliveryMode<PendingPull> {
   acquire(): PendingPull {
     const reused = this.free.pop()
     if (reused !== undefined) return reused
-    const pull = new PendingPull(this.pulls.length, this.onRead)
+    const pull = new PendingPull(this.pulls.length, this.deps.decodeGuard, this.onRead)
     this.pulls.push(pull)
     return pull
   }

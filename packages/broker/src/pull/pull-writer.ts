@@ -6,7 +6,8 @@ import {
   writePullReplyHead,
 } from '@apogee/protocol'
 import type { Connection } from '@apogee/remoting'
-import type { GetResult, GetStatus, MessageStore } from '@apogee/store'
+import type { GetStatus, MessageStore } from '@apogee/store'
+import type { ReadResult } from '../delivery/read-result.ts'
 import type { PullAdvice } from './core/pull-advice.ts'
 import type { PendingPull } from './pending-pull.ts'
 import type { PullChecks } from './pull-checks.ts'
@@ -43,7 +44,7 @@ export class PullWriter {
     pull: PendingPull,
     code: number,
     remark: Buffer,
-    result: GetResult,
+    result: ReadResult,
     advice: PullAdvice,
   ): void {
     const { reply } = this
@@ -95,7 +96,7 @@ export class PullWriter {
     reply.forbiddenType = -1
   }
 
-  private write(connection: Connection, type: SerializeType, result: GetResult | null): void {
+  private write(connection: Connection, type: SerializeType, result: ReadResult | null): void {
     const { reply } = this
     const bytes = result === null ? 0 : result.bytes
     const buffer = connection.reserve(pullReplySizeMax(reply) + bytes)

@@ -5,9 +5,7 @@ import {
   isWriteable,
   MessageConst,
   type MessageExt,
-  offsetMsgIdOf,
   PermName,
-  popNormalTopicOf,
   RequestCode,
   ResponseCode,
   retryLimitOf,
@@ -28,13 +26,13 @@ import {
 import { APPEND_OK, type MessageStore } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { noteOrigin } from '../redelivery/copy-origin.ts'
 import { failedProperties, placeCopy } from '../redelivery/failed-copy.ts'
 import { draftContent } from '../redelivery/message-drafts.ts'
 import { readMessage } from '../redelivery/read-message.ts'
 import { appendUntilKnown } from '../redelivery/stored-appends.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { replicaShortage } from '../replication/replica-shortage.ts'
-import { noteSourceTopics } from '../rights/source-topics.ts'
 import { refusalOfStored } from '../rights/stored-rights.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
@@ -186,14 +184,7 @@ class SendBack {
       properties.set(MessageConst.RETRY_TOPIC, firstTopic)
       properties.delete(MessageConst.ORIGIN_QUEUE)
     }
-    // A message that POP has delivered again is stored in a retry topic, `%RETRY%group+topic`.
-    const storedOrigin = properties.get(MessageConst.RETRY_TOPIC) ?? message.topic
-    const originTopic = popNormalTopicOf(storedOrigin, group)
-    properties.set(MessageConst.RETRY_TOPIC, originTopic)
-    if (!properties.get(MessageConst.ORIGIN_MESSAGE_ID)) {
-      properties.set(MessageConst.ORIGIN_MESSAGE_ID, offsetMsgIdOf(message))
-    }
-    noteSourceTopics(properties, message)
+    const originTopic = noteOrigin(properties, message, group)
     if (to.isDead) properties.set(MessageConst.DELAY_TIME_LEVEL, '0')
     const { draft } = this.deps.store
     draftContent(draft, message)

@@ -1,4 +1,4 @@
-import { deepEqual, equal } from 'node:assert/strict'
+import { deepEqual, equal, throws } from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { deflateSync } from 'node:zlib'
 import {
@@ -145,10 +145,11 @@ test('decompresses a compressed batch, and compressed entries', () => {
   deepEqual(read([whole, each]).messages.map(textOf), ALL)
 })
 
-test('stops at a damaged batch without delivering any part of it', () => {
+test('a damaged batch fails with RMQ_CODEC, and does not block later messages', () => {
   const damaged = record(3, WRAPPED, batchFrom(3).subarray(0, -1))
-  const { isWhole, messages } = read([record(0, WRAPPED, batchFrom(0)), damaged])
-  deepEqual([isWhole, messages.map(textOf)], [false, ALL.slice(0, 3)])
+  const { isWhole, messages } = read([damaged, record(6, WRAPPED, batchFrom(0))])
+  throws(() => messages[0]!.body, { code: 'RMQ_CODEC' })
+  deepEqual([isWhole, messages.slice(1).map(textOf)], [true, ALL.slice(0, 3)])
 })
 
 test('a pull consumer filters entries, and commits and seeks inside a batch', async (t) => {

@@ -1,4 +1,4 @@
-import { isMalformed, readInt32, readInt64 } from '@apogee/base'
+import { isMalformed, Malformed, readInt32, readInt64 } from '@apogee/base'
 import {
   bodySizeOffset,
   bornHostSize,
@@ -289,7 +289,9 @@ export class PulledMessage<T> implements ReceivedMessage<T> {
 
   private inflate(): Buffer {
     const stored = this.storedBody
-    const plain = plainBody(this.sysFlag, stored, INFLATED_BODY_MAX_SIZE)
+    const plain = isInnerBatch(this.sysFlag)
+      ? new Malformed('BATCH_CORRUPT', 'the inner batch cannot be unwrapped')
+      : plainBody(this.sysFlag, stored, INFLATED_BODY_MAX_SIZE)
     if (isMalformed(plain)) {
       const text = `body of ${this.messageId}: ${plain.code}, ${plain.detail}`
       throw new RocketMQError(ErrorCode.CODEC, text, { cause: plain })
@@ -371,9 +373,11 @@ export function readRecords<T>(
     if (inspectRecord(bytes, at, bytes.length, VIEW) !== RECORD_OK) return false
     if (!Number.isSafeInteger(VIEW.queueOffset)) return false
     size = VIEW.totalSize
-    if (isInnerBatch(VIEW.sysFlag)) {
-      const records = unwrapBatch(bytes, at, VIEW, INFLATED_BODY_MAX_SIZE)
-      if (records === null) return false
+    // A malformed batch becomes one message with an undecodable body, so that it does not block its queue.
+    const records = isInnerBatch(VIEW.sysFlag)
+      ? unwrapBatch(bytes, at, VIEW, INFLATED_BODY_MAX_SIZE)
+      : null
+    if (records !== null) {
       if (!readRecords(page.entriesOf(at, VIEW, records), tags, into)) return false
     } else if (tags === null || hasTag(bytes, tags)) into.push(page.messageAt(at, VIEW))
   }

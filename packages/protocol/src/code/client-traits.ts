@@ -26,6 +26,17 @@ const DEFAULTS = {
   /** Expects the offsets of RESET_CONSUMER_CLIENT_OFFSET as a list instead of a map. */
   expectsResetOffsetList: false,
 
+  /** Silently drops the rest of a pull or POP response after a body that it cannot decompress. */
+  dropsAfterCorruptBody: false,
+  readsLz4AndZstd: true,
+  /** Decompresses gzip, which gRPC producers store under the flag of zlib. */
+  readsGzip: true,
+  readsIpv6Hosts: true,
+  /** Decodes version 2 records, whose topics can exceed 127 bytes. */
+  readsLongTopics: true,
+  /** Consumes a message with an empty body, which a batch can contain. */
+  readsEmptyBodies: true,
+
   /** The gRPC SDK keeps its library's default limit on the size of a received message. */
   grpcLimitsMessageSize: false,
   /** The gRPC SDK decompresses gzip bodies. */
@@ -41,6 +52,14 @@ type Row = readonly [language: LanguageCode, fromVersion: number, traits: Partia
 
 /** The lowest version that a frame can contain. */
 const ANY = -(2 ** 31)
+
+/** A decoder that supports only the record format of RocketMQ 4.0. */
+const ORIGINAL_RECORDS = {
+  readsLz4AndZstd: false,
+  readsGzip: false,
+  readsIpv6Hosts: false,
+  readsLongTopics: false,
+}
 
 /**
  * Each row changes the traits of a language from a version onward. To limit a trait to some versions, set it in one row
@@ -58,6 +77,15 @@ const TABLE: readonly Row[] = [
   [LanguageCode.JAVA, Version.V5_2_0, { noticesClose: true }],
   [LanguageCode.JAVA, Version.V5_3_1, { sendsBackToStoreHost: false }],
 
+  [LanguageCode.JAVA, ANY, { ...ORIGINAL_RECORDS, dropsAfterCorruptBody: true }],
+  [LanguageCode.JAVA, ANY, { readsEmptyBodies: false }],
+  [LanguageCode.JAVA, Version.V4_6_0, { readsIpv6Hosts: true }],
+  [LanguageCode.JAVA, Version.V4_9_4, { readsLz4AndZstd: true }],
+  [LanguageCode.JAVA, Version.V5_1_0, { readsLongTopics: true }],
+  [LanguageCode.JAVA, Version.V5_3_2, { readsEmptyBodies: true }],
+
+  // Go reads IPv6 hosts since 2.1.1, but all its releases send the same version.
+  [LanguageCode.GO, ANY, ORIGINAL_RECORDS],
   [LanguageCode.GO, ANY, { noticesClose: false, writesToClosingConnection: true }],
   [LanguageCode.GO, ANY, { ignoresSendBackErrors: true }],
 

@@ -156,3 +156,6 @@ class FieldScanner {
 }
 
 const scanner = new FieldScanner()
+
+/** Apogee's proxy sets this field of a POP request to get the bodies as they are stored, because it checks them itself. */
+export const AS_STORED_FIELD = 'asStored'

@@ -112,7 +112,7 @@ function decodeInto(view: RecordView, bytes: Uint8Array, at: number): Decoded<Me
     flag: view.flag,
     sysFlag: view.sysFlag,
     body: bytes.subarray(view.bodyStart, view.bodyEnd),
-    properties: parseProperties(textOf(bytes, view.propertiesStart, view.propertiesEnd)),
+    properties: parseProperties(propertiesTextOf(bytes, view)),
     bornTimestamp: view.bornTimestamp,
     bornHost,
     storeTimestamp: view.storeTimestamp,
@@ -178,6 +178,17 @@ function fieldOf(host: Host): Uint8Array {
   const bytes = hostBytes(host)
   assert(bytes !== null, 'host is an IP address and a port', formatHost(host))
   return bytes
+}
+
+/** A byte of invalid UTF-8 decodes to a character of three bytes. That must not make the message too large to copy. */
+function propertiesTextOf(
+  bytes: Uint8Array,
+  { propertiesEnd, propertiesStart }: RecordView,
+): string {
+  const text = textOf(bytes, propertiesStart, propertiesEnd)
+  const size = propertiesEnd - propertiesStart
+  const mayOverflow = size > PROPERTIES_MAX_SIZE / 4 && Buffer.byteLength(text) > size
+  return mayOverflow ? text.replaceAll('\ufffd', '?') : text
 }
 
 function textOf(bytes: Uint8Array, start: number, end: number): string {

@@ -1,4 +1,5 @@
 import {
+  AS_STORED_FIELD,
   ConsumeInitMode,
   type ExtFields,
   encodeHeader,
@@ -57,6 +58,7 @@ export function popRequest(
     order,
     attemptId: poll.request.attemptId ?? null,
   })
+  fields.set(AS_STORED_FIELD, 'true')
   return { code: RequestCode.POP_MESSAGE, fields }
 }
 

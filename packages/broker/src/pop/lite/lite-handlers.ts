@@ -34,7 +34,7 @@ import { illegalTopic } from '../../topic/illegal-topic.ts'
 import type { TopicConfigManager } from '../../topic/topic-config-manager.ts'
 import { headerOf, illegalLiteTopic, noTopic } from '../pop-checks.ts'
 import type { PopService } from '../pop-service.ts'
-import { receiveWhenReady } from '../receive/pop-receiver.ts'
+import { PROXY_TRAITS, receiveWhenReady } from '../receive/pop-receiver.ts'
 
 interface LiteHandlerDeps {
   clock: Clock
@@ -95,7 +95,9 @@ function receive(
   } = header.value
   const refusal = refusalOf(deps, consumerGroup, topic)
   if (refusal !== null) return connection.answer(opaque, type, refusal)
-  const request = { opaque, type, version, caller, startedMs: deps.clock.monotonicMs() }
+  const startedMs = deps.clock.monotonicMs()
+  // Only proxies send this request.
+  const request = { opaque, type, version, traits: PROXY_TRAITS, caller, startedMs }
   const popHeader = {
     consumerGroup,
     topic,

@@ -1,5 +1,15 @@
+import { isMalformed } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import { type Frame, PopMessageRequestHeader, RequestCode, ResponseCode } from '@apogee/protocol'
+import {
+  AS_STORED_FIELD,
+  type ClientTraits,
+  clientTraits,
+  type Frame,
+  LanguageCode,
+  PopMessageRequestHeader,
+  RequestCode,
+  ResponseCode,
+} from '@apogee/protocol'
 import {
   type Answer,
   type Connection,
@@ -93,10 +103,20 @@ export function popHandler(pop: Receiving, clock: Clock): FrameHandler {
       const { opaque, serializeType: type, version } = frame
       const header = headerOf(PopMessageRequestHeader, frame)
       if ('refusal' in header) return connection.answer(opaque, type, header.refusal)
-      const request = { opaque, type, version, caller, startedMs: clock.monotonicMs() }
+      const traits = traitsOf(frame)
+      const request = { opaque, type, version, traits, caller, startedMs: clock.monotonicMs() }
       receiveWhenReady(pop, header.value, connection, request)
     },
   }
+}
+
+/** A proxy identifies itself as Java, but decodes every record format. */
+export const PROXY_TRAITS: ClientTraits = clientTraits(LanguageCode.OTHER, 0)
+
+function traitsOf(frame: Frame): ClientTraits {
+  const fields = frame.fields()
+  const isProxy = !isMalformed(fields) && fields.has(AS_STORED_FIELD)
+  return isProxy ? PROXY_TRAITS : clientTraits(frame.language, frame.version)
 }
 
 /** Starts a request as soon as messages can be received. The connection counts it as unanswered from now on. */

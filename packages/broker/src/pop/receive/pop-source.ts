@@ -6,6 +6,7 @@ import type { GetQuery, MessageStore } from '@apogee/store'
 import type { PullSubscriptions } from '../../clients/pull-subscriptions.ts'
 import type { Subscription } from '../../clients/subscription.ts'
 import type { BrokerConfig } from '../../config/broker-config.ts'
+import type { DecodeGuard } from '../../delivery/decode-guard.ts'
 import {
   type DeliveryMode,
   DeliveryRules,
@@ -33,6 +34,7 @@ import { type Selected, UnwantedRetries } from './unwanted-retries.ts'
 export interface PopSourceDeps extends PopCheckDeps, DeliveryLimits {
   store: MessageStore
   clock: Clock
+  decodeGuard: DecodeGuard
   log: Logger
   stats: BrokerStats
   requests: RequestMetrics

@@ -1,4 +1,5 @@
 import {
+  type ClientTraits,
   isRetryTopic,
   type PopMessageRequestHeader,
   RequestCode,
@@ -7,6 +8,7 @@ import {
 import { type Answer, type Caller, type Connection, refuse } from '@apogee/remoting'
 import { type AckSink, APPEND_OK, type GetQuery, isStored, type MessageFilter } from '@apogee/store'
 import type { Subscription } from '../../clients/subscription.ts'
+import type { GuardedReadDone } from '../../delivery/decode-guard.ts'
 import type { Reading } from '../../delivery/delivery-rules.ts'
 import type { ReadDone } from '../../limits/message-expiry.ts'
 import type { ReceiveLimit } from '../../limits/receive-limits.ts'
@@ -60,6 +62,9 @@ export class PopTask implements PopWaiter, Reading, AckSink {
   readonly attemptId: string | null
   readonly liteSections: (() => QueueSection[]) | null
   readonly isNotification = false
+  readonly isPop = true
+  readonly traits: ClientTraits
+  readonly onRead: ReadDone
   readonly expression: string
   readonly subscription: Subscription
   private readonly source: PopSource
@@ -68,6 +73,7 @@ export class PopTask implements PopWaiter, Reading, AckSink {
     opaque: number
     type: number
     version: number
+    traits: ClientTraits
     startedMs: number
     caller: Caller
   }
@@ -102,6 +108,8 @@ export class PopTask implements PopWaiter, Reading, AckSink {
   private reserved = 0
   /** Whether messages were left out because the connection has too many answers to take. */
   private lacksRoom = false
+  /** See ReadResult.endsResponse. */
+  private isComplete = false
   private rest = 0
   private popTime = 0
   /** Monotonic time at which this reading began. The latency of the queues is measured from here. */
@@ -132,6 +140,8 @@ export class PopTask implements PopWaiter, Reading, AckSink {
     this.isOrdered = header.order
     this.attemptId = header.attemptId
     this.request = request
+    this.traits = request.traits
+    this.onRead = source.deps.decodeGuard.before(this, this.onChecked)
     this.liteSections = liteSections
     this.writer = new PopAnswer(source, header, request.version, liteSections !== null)
     this.liteFilter = liteSections === null ? null : liteFilterOf(header.consumerGroup)
@@ -164,6 +174,7 @@ export class PopTask implements PopWaiter, Reading, AckSink {
     this.readMs = this.source.deps.clock.monotonicMs()
     this.at = this.rest = 0
     this.isRead = false
+    this.isComplete = false
     this.isTooEarly = false
     this.lacksRoom = false
     this.unloaded = null
@@ -255,7 +266,8 @@ export class PopTask implements PopWaiter, Reading, AckSink {
         continue
       }
       if (rest === 0) offsets.beginEmpty(queue, this.header.initMode)
-      const isFull = this.count >= countMax || this.bytes >= ANSWER_BYTES_ENOUGH || this.lacksRoom
+      const hasEnough = this.count >= countMax || this.bytes >= ANSWER_BYTES_ENOUGH
+      const isFull = hasEnough || this.isComplete || this.lacksRoom
       const verdict = rest === 0 || isFull ? null : this.source.admit(queue, this)
       if (verdict?.kind === 'refuse') {
         this.refusal = verdict.answer
@@ -313,7 +325,7 @@ export class PopTask implements PopWaiter, Reading, AckSink {
     return !this.lacksRoom
   }
 
-  readonly onRead: ReadDone = (result, refusal, offset = this.query.offset) => {
+  private readonly onChecked: GuardedReadDone = (result, refusal, offset) => {
     const queue = this.queue!
     queue.isReading = false
     const countBefore = this.count
@@ -331,6 +343,7 @@ export class PopTask implements PopWaiter, Reading, AckSink {
     else if (result.count > 0) {
       const selected = this.source.unwanted.select(queue, this, result)
       if (selected !== null) this.addToResponse(queue, selected, offset)
+      this.isComplete = result.endsResponse && this.count > countBefore
     } else if (result.nextBeginOffset !== offset) {
       this.source.deps.offsets.advance(queue, result.nextBeginOffset)
     } else if (!this.lacksRoom && !hasSkipped) this.source.unreadable(queue)

@@ -10,8 +10,9 @@ import {
   RecordView,
   retryLimitOf,
 } from '@apogee/protocol'
-import type { GetResult, MessageFilter } from '@apogee/store'
+import type { MessageFilter } from '@apogee/store'
 import type { Subscription } from '../../clients/subscription.ts'
+import type { ReadResult } from '../../delivery/read-result.ts'
 import type { SubscriptionGroupManager } from '../../subscription/subscription-group-manager.ts'
 import type { OrderLock, PopQueue } from '../core/check-point.ts'
 import type { Reviver } from '../reviver.ts'
@@ -28,7 +29,7 @@ const FILTERS_MAX = 256
 const WARNING_MS = 10_000
 
 /** The records that a request takes from a queue. */
-export interface Selected extends Pick<GetResult, 'body' | 'bytes' | 'count' | 'nextBeginOffset'> {
+export interface Selected extends Pick<ReadResult, 'body' | 'bytes' | 'count' | 'nextBeginOffset'> {
   /**
    * When present, the request does not answer with the messages. They come again after this time; unordered ones lose
    * an attempt.
@@ -116,7 +117,7 @@ export class UnwantedRetries {
   }
 
   /** Returns the part of the messages that a request takes. Returns null when it has to leave the queue alone. */
-  select(queue: PopQueue, asker: PopRequester, result: GetResult): Selected | null {
+  select(queue: PopQueue, asker: PopRequester, result: ReadResult): Selected | null {
     const { subscription } = asker
     if (subscription.filter === null) return result
     const isRetry = isRetryTopic(queue.topic)
@@ -254,7 +255,7 @@ function offsetAt(body: Buffer, at: number): number {
 
 /** Returns the first `count` records of a read. */
 function partOf(
-  result: GetResult,
+  result: ReadResult,
   body: Buffer,
   starts: readonly number[],
   count: number,

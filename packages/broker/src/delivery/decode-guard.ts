@@ -1,0 +1,125 @@
+import type { Logger, Steps } from '@apogee/base'
+import { type Clock, runInSlices } from '@apogee/env'
+import { ResponseCode, TOOLS_GROUP } from '@apogee/protocol'
+import { type Answer, refuse } from '@apogee/remoting'
+import type { GetQuery, GetResult } from '@apogee/store'
+import type { ReadDone } from '../limits/message-expiry.ts'
+import { ReadResult } from './read-result.ts'
+import { type AdaptedRecords, RecordAdapter } from './record-adapter.ts'
+import type { RecordReader } from './record-layout.ts'
+import { type UndecodableDeps, UndecodableMessages } from './undecodable-messages.ts'
+
+/** Results up to this size reuse one buffer. */
+const REUSED_BYTES_MAX = 8 * 1024 * 1024
+/** The most bytes of records that may wait for their checks. */
+export const PENDING_BYTES_MAX: number = 128 * 1024 * 1024
+const BUSY = refuse(
+  ResponseCode.SYSTEM_BUSY,
+  '[OVERLOAD]system busy, too many compressed messages are waiting to be checked',
+)
+const FAILED = refuse(
+  ResponseCode.SYSTEM_ERROR,
+  'the messages could not be checked; see the log of the broker',
+)
+
+/** Like ReadDone. `result` is valid only during the call. */
+export type GuardedReadDone = (
+  result: ReadResult,
+  refusal: Answer | undefined,
+  start: number,
+) => void
+
+interface GuardedReader extends RecordReader {
+  readonly query: GetQuery
+}
+
+interface Job {
+  readonly steps: Steps<AdaptedRecords>
+  resolve(adapted: AdaptedRecords): void
+  reject(error: unknown): void
+}
+
+/**
+ * Ensures that a consumer can decode every record of a response. Java stops at the first record that it cannot decode, but
+ * continues after the last one, so it would lose those in between.
+ */
+export class DecodeGuard {
+  private readonly clock: Clock
+  private readonly log: Logger
+  private readonly adapter = new RecordAdapter()
+  private readonly undecodable: UndecodableMessages
+  /** Null while a callback uses it. */
+  private reusable: ReadResult | null = null
+  private readonly jobs = new Set<Job>()
+  private pendingBytes = 0
+
+  constructor(deps: UndecodableDeps & { clock: Clock; log: Logger }) {
+    this.clock = deps.clock
+    this.log = deps.log
+    this.undecodable = new UndecodableMessages(deps)
+  }
+
+  /** Returns the callback for the reads of `reader`. It calls `done` at once, unless records must be checked or converted. */
+  before(reader: GuardedReader, done: GuardedReadDone): ReadDone {
+    return (stored, refusal, start = reader.query.offset) => {
+      const result = this.borrow(stored)
+      // Tools show messages as they are stored, and commit no offsets.
+      const isExempt = refusal !== undefined || reader.group === TOOLS_GROUP
+      if (isExempt || this.adapter.isReadable(result.buffer, result.bytes, reader)) {
+        done(result, refusal, start)
+      } else if (this.pendingBytes >= PENDING_BYTES_MAX) {
+        done(result, BUSY, start)
+      } else {
+        const kept = new ReadResult().copyFrom(stored)
+        void this.adapt(reader, kept).then((failure) => done(kept, failure, start))
+      }
+      if (result.buffer.length <= REUSED_BYTES_MAX) this.reusable = result
+    }
+  }
+
+  private borrow(stored: GetResult): ReadResult {
+    const result = this.reusable ?? new ReadResult()
+    this.reusable = null
+    return result.copyFrom(stored)
+  }
+
+  private async adapt(reader: GuardedReader, result: ReadResult): Promise<Answer | undefined> {
+    const { group, query } = reader
+    const { buffer, bytes } = result
+    this.pendingBytes += bytes
+    try {
+      const adapted = await this.schedule(this.adapter.adapt(buffer, query.topic, reader))
+      await Promise.all(adapted.skipped.map((one) => this.undecodable.skip(group, query, one)))
+      result.replaceRecords(adapted.records)
+      result.nextBeginOffset = adapted.nextOffset ?? result.nextBeginOffset
+      result.endsResponse = adapted.isFull
+      return undefined
+    } catch (err) {
+      this.log.error(
+        { event: 'message_check_failed', group, topic: query.topic, err },
+        'The messages of a read could not be checked; the consumer gets an error and retries',
+      )
+      return FAILED
+    } finally {
+      this.pendingBytes -= bytes
+    }
+  }
+
+  /** All reads share one time slice per turn of the event loop, and only one holds a decompressed body at a time. */
+  private schedule(steps: Steps<AdaptedRecords>): Promise<AdaptedRecords> {
+    if (this.jobs.size === 0)
+      this.clock.soon(() => runInSlices(this.clock, this.runJobs(), () => {}))
+    return new Promise((resolve, reject) => this.jobs.add({ steps, resolve, reject }))
+  }
+
+  private *runJobs(): Steps {
+    for (const job of this.jobs) {
+      try {
+        job.resolve(yield* job.steps)
+      } catch (error) {
+        job.reject(error)
+      }
+      this.jobs.delete(job)
+    }
+  }
+}

@@ -1,0 +1,88 @@
+import { insert, LimitedLog, type Logger } from '@apogee/base'
+import type { Clock } from '@apogee/env'
+
+/** The most combinations of group, kind and topic that are kept. The least recent one is evicted. */
+export const RECENT_FAILURES_MAX = 2000
+/** Names and remarks can come from a client, so they are truncated to this length. */
+const TEXT_MAX = 512
+const LOG_EVERY_MS = 10_000
+
+/** A failure that the application is not told about. */
+export interface SilentFailure {
+  /** `undecodable`, or the kind of a refused request. `kind` and `reason` are metric labels, from fixed sets. */
+  readonly kind: string
+  readonly reason: string
+  /** The consumer group and the topic; empty if there is none. */
+  readonly group: string
+  readonly topic: string
+  readonly detail: string
+}
+
+interface RecentFailure extends SilentFailure {
+  readonly count: number
+  readonly lastMs: number
+}
+
+/** Logs and counts silent failures, and keeps the latest ones of each group for `apogee group why`. */
+export class SilentFailures {
+  /** By `kind reason`. */
+  readonly counts: Map<string, number> = new Map()
+  private readonly recent = new Map<string, RecentFailure>()
+  private readonly logs = new Map<string, LimitedLog>()
+  private readonly clock: Clock
+  private readonly log: Logger
+
+  constructor({ clock, log }: { clock: Clock; log: Logger }) {
+    this.clock = clock
+    this.log = log
+  }
+
+  undecodable(failure: Omit<SilentFailure, 'kind'>): void {
+    const recorded = this.record({ ...failure, kind: 'undecodable' })
+    this.logOf(recorded).warn(
+      'message_undecodable',
+      recorded,
+      'A consumer cannot decode a message, so its group skips it',
+    )
+  }
+
+  ofGroup(group: string): (SilentFailure & { count: number; ageMs: number })[] {
+    const nowMs = this.clock.monotonicMs()
+    const failures = [...this.recent.values()].filter((one) => one.group === group)
+    return failures.map(({ lastMs, ...rest }) => ({ ...rest, ageMs: Math.round(nowMs - lastMs) }))
+  }
+
+  groupsDeleted(groups: readonly string[]): void {
+    const deleted = new Set(groups)
+    for (const [key, { group }] of this.recent) if (deleted.has(group)) this.recent.delete(key)
+  }
+
+  private record({ detail, group, kind, reason, topic }: SilentFailure): SilentFailure {
+    const series = `${kind} ${reason}`
+    this.counts.set(series, (this.counts.get(series) ?? 0) + 1)
+    const failure = { kind, reason, group: clip(group), topic: clip(topic), detail: clip(detail) }
+    if (group === '') return failure
+    const { recent } = this
+    const key = `${kind} ${failure.group} ${failure.topic}`
+    const count = (recent.get(key)?.count ?? 0) + 1
+    recent.delete(key)
+    recent.set(key, { ...failure, count, lastMs: this.clock.monotonicMs() })
+    if (recent.size > RECENT_FAILURES_MAX) recent.delete(recent.keys().next().value!)
+    return failure
+  }
+
+  /** Each series has its own rate limit, so that a frequent failure does not hide a rare one. */
+  private logOf({ kind, reason }: SilentFailure): LimitedLog {
+    const series = `${kind} ${reason}`
+    const nowMs = (): number => this.clock.monotonicMs()
+    return (
+      this.logs.get(series) ??
+      insert(this.logs, series, new LimitedLog(this.log, nowMs, LOG_EVERY_MS))
+    )
+  }
+}
+
+/** Copies a long text, because a slice would keep all of it in memory. */
+function clip(text: string): string {
+  return text.length <= TEXT_MAX ? text : Buffer.from(text.slice(0, TEXT_MAX)).toString()
+}
