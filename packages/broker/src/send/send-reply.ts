@@ -27,23 +27,19 @@ import {
   type Request,
 } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
-import type { ProducerChannels } from '../clients/recent-producers.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import { appendDraft } from '../redelivery/stored-appends.ts'
 import { TO_SEND } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import { ReplyRouter, type ReplyRouterDeps } from './reply-router.ts'
 import { SendRequest, type SendServices } from './send-request.ts'
 
-export interface SendReplyDeps extends SendServices {
+export interface SendReplyDeps extends SendServices, ReplyRouterDeps {
   store: MessageStore
   stats: BrokerStats
-  producers: ProducerChannels
   /** This broker's address and port, as message ids contain them. */
   storeHost: Host
 }
-
-/** Time that the requester has to confirm its reply, ms. */
-const PUSH_TIMEOUT_MS = 10_000
 
 type ReplyHeader = Omit<SendMessageRequestHeader, 'brokerName'>
 
@@ -54,8 +50,10 @@ type ReplyHeader = Omit<SendMessageRequestHeader, 'brokerName'>
  * ReplyMessageProcessor.
  */
 export function sendReplyHandlers(deps: SendReplyDeps): Handler[] {
-  const sender = new ReplySender(deps)
+  const router = new ReplyRouter(deps)
+  const sender = new ReplySender(deps, router)
   return [
+    router.handler(),
     handler({
       code: RequestCode.SEND_REPLY_MESSAGE,
       lane: 'send',
@@ -80,8 +78,10 @@ export function sendReplyHandlers(deps: SendReplyDeps): Handler[] {
 class ReplySender {
   private readonly deps: SendReplyDeps
   private readonly request: SendRequest
+  private readonly router: ReplyRouter
 
-  constructor(deps: SendReplyDeps) {
+  constructor(deps: SendReplyDeps, router: ReplyRouter) {
+    this.router = router
     this.deps = deps
     this.request = new SendRequest(deps)
   }
@@ -125,14 +125,10 @@ class ReplySender {
     body: Buffer,
     from: Connection,
   ): Promise<string | null> | string {
-    const { clock, producers, storeHost } = this.deps
+    const { clock, storeHost } = this.deps
     const clientId = properties.get(MessageConst.MESSAGE_REPLY_TO_CLIENT)
     if (clientId === undefined) {
       return `reply message properties[${MessageConst.MESSAGE_REPLY_TO_CLIENT}] is null`
-    }
-    const channel = producers.findChannel(clientId)
-    if (channel === undefined) {
-      return `push reply message fail, channel of <${clientId}> not found.`
     }
     const nowMs = clock.wallMs()
     const pushed = new Map(properties).set(MessageConst.PUSH_REPLY_TIME, String(nowMs))
@@ -143,13 +139,7 @@ class ReplySender {
       storeHost: formatHost(storeHost),
       storeTimestamp: nowMs,
     })
-    const code = RequestCode.PUSH_REPLY_MESSAGE_TO_CLIENT
-    return new Promise((resolve) => {
-      channel.connection.request(code, fields, body, PUSH_TIMEOUT_MS, (error, response) => {
-        const isTaken = error === null && response?.code === ResponseCode.SUCCESS
-        resolve(isTaken ? null : `push reply message to ${clientId} fail.`)
-      })
-    })
+    return this.router.push(clientId, fields, body)
   }
 
   /**

@@ -1,9 +1,7 @@
-import { isMalformed, type Logger } from '@apogee/base'
+import type { Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import {
-  ClusterInfo,
   CreateTopicRequestHeader,
-  decodeBody,
   encodeHeader,
   GetTopicConfigRequestHeader,
   RequestCode,
@@ -11,6 +9,7 @@ import {
 } from '@apogee/protocol'
 import type { RemotingClient, Response } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { type OtherMaster, queryOtherMasters } from '../peers/other-masters.ts'
 import type { PeerClient } from '../peers/peer-client.ts'
 import type { TopicConfig } from './topic-config.ts'
 import type { TopicConfigManager } from './topic-config-manager.ts'
@@ -19,18 +18,11 @@ import type { TopicConfigManager } from './topic-config-manager.ts'
 const WAITING_MAX = 1024
 /** How many topics are created on the other masters concurrently. */
 const AT_ONCE = 8
-/** How many masters get the topic at most. No known cluster has more. */
-const MASTERS_MAX = 256
 /** How often the spreader tries a topic before it gives up. */
 const ATTEMPTS = 4
 /** Pause after a failed attempt. */
 const RETRY_MS = 1000
 const TIMEOUT_MS = 5000
-
-interface OtherMaster {
-  readonly brokerName: string
-  readonly address: string
-}
 
 interface Waiting {
   readonly topicName: string
@@ -125,24 +117,9 @@ export class TopicSpreader {
 
   /** Returns the cluster's other masters; null when no NameServer tells them. */
   private async otherMasters(): Promise<OtherMaster[] | null> {
-    const { brokerClusterName, brokerName } = this.config.values
     for (const address of this.config.nameServers) {
-      const response = await this.ask(
-        this.deps.client,
-        address,
-        RequestCode.GET_BROKER_CLUSTER_INFO,
-      )
-      if (response?.code !== ResponseCode.SUCCESS) continue
-      const info = decodeBody(ClusterInfo, response.body, { valuesMax: 1_000_000 })
-      if (isMalformed(info)) continue
-      const names = info.clusterAddrTable.get(brokerClusterName) ?? []
-      return names
-        .filter((name) => name !== brokerName)
-        .flatMap((name) => {
-          const master = info.brokerAddrTable.get(name)?.brokerAddrs.get(0)
-          return master === undefined ? [] : [{ brokerName: name, address: master }]
-        })
-        .slice(0, MASTERS_MAX)
+      const masters = await queryOtherMasters(this.deps.client, address, this.config, TIMEOUT_MS)
+      if (masters !== null) return masters
     }
     return null
   }
@@ -185,7 +162,7 @@ export class TopicSpreader {
     client: Pick<RemotingClient, 'invoke'>,
     address: string,
     code: number,
-    fields = new Map<string, string>(),
+    fields: Map<string, string>,
   ): Promise<Response | null> {
     try {
       return await client.invoke(address, { code, fields }, TIMEOUT_MS)

@@ -187,6 +187,8 @@ export const ApogeeRequestCode = {
   RELAY_CONNECTION: 0x4151,
   /** A proxy dedicates this connection to one remoting client, whose frames follow unchanged. */
   PROXY_CONNECTION: 0x4152,
+  /** A master passes a reply to the master to which the requester is connected. */
+  RELAY_REPLY: 0x4220,
   /** The broker gives up its side of a divergence. */
   GIVE_UP_DIVERGED_LOG: 0x4158,
   /** A stale member of a Raft group with a witness may become the leader. */
