@@ -252,6 +252,8 @@ export interface ConnectOptions {
     minVersion?: string
     maxVersion?: string
     ciphers?: string
+    secureProtocol?: string
+    checkServerIdentity?: (hostname: string, certificate: object) => Error | undefined
     rejectUnauthorized?: boolean
     servername?: string
   }

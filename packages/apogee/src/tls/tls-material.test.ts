@@ -158,12 +158,22 @@ test('server and client keys have their own passwords, which are never logged', 
 test('the client rejects TLS options that cannot take effect', async () => {
   const client = (tls: object): RocketMQ => new RocketMQ({ nameservers: '127.0.0.1:1', tls })
   const pair = { cert: root.cert, key: encrypted(root.key, 'swordfish') }
-  for (const tls of [pair, { cert: root.cert }, { ca: '' }, { crl: 'x' }, { minVersion: '1.3' }]) {
+  for (const tls of [
+    pair,
+    { cert: root.cert },
+    { ca: '' },
+    { crl: 'x' },
+    { caFile: 'ca.pem' },
+    { minVersion: '1.3' },
+  ]) {
     throws(() => client(tls), { code: 'RMQ_INVALID_ARGUMENT', message: /tls/ })
   }
   await client({
     ...pair,
     passphrase: 'swordfish',
+    secureProtocol: 'TLSv1_2_method',
+    checkServerIdentity: () => undefined,
+    keepAlive: true,
     ca: new TextEncoder().encode(root.cert),
   }).close()
 })

@@ -114,14 +114,46 @@ export function kindOf(value: unknown): string {
 }
 
 const TLS_NAMES =
-  'ca, cert, key, pfx, passphrase, minVersion, maxVersion, ciphers, servername, rejectUnauthorized'
+  'ca, cert, key, pfx, passphrase, minVersion, maxVersion, ciphers, servername, rejectUnauthorized, ' +
+  'checkServerIdentity, crl, ecdhCurve, secureOptions, secureProtocol, sigalgs'
+/** Options of Node's sockets that restrict nothing here. Programs share one object between several libraries. */
+const HARMLESS_TLS_NAMES = [
+  'ALPNProtocols',
+  'dhparam',
+  'enableTrace',
+  'handshakeTimeout',
+  'honorCipherOrder',
+  'host',
+  'keepAlive',
+  'keepAliveInitialDelay',
+  'noDelay',
+  'port',
+  'requestCert',
+  'session',
+  'sessionIdContext',
+  'sessionTimeout',
+  'timeout',
+]
+
+export function warnOfUnusedTls(tls: TlsOptions, log: ClientLogger): void {
+  for (const name of HARMLESS_TLS_NAMES) {
+    if (Reflect.get(tls, name) === undefined) continue
+    log.warn(
+      { event: 'option_unknown', option: `tls.${name}` },
+      `new RocketMQ: option \`tls.${name}\` has no effect`,
+    )
+  }
+}
 
 /** Throws RMQ_INVALID_ARGUMENT for an option that would have no effect, because it may be meant to restrict connections. */
 export function checkTls(tls: TlsOptions, createContext: (tls: TlsOptions) => unknown): void {
   for (const [name, value] of Object.entries(tls)) {
     if (value === undefined || TLS_NAMES.split(', ').includes(name)) continue
+    if (HARMLESS_TLS_NAMES.includes(name)) continue
     throw invalidArgument(`tls.${name} is not supported; the options are ${TLS_NAMES}`)
   }
+  if (tls.checkServerIdentity && typeof tls.checkServerIdentity !== 'function')
+    throw invalidArgument('tls.checkServerIdentity must be a function')
   if (tls.ca === '') throw invalidArgument('tls.ca is empty')
   if (!tls.cert !== !tls.key) throw invalidArgument('tls.cert and tls.key must be set together')
   try {

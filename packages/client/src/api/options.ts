@@ -46,6 +46,18 @@ export interface TlsOptions {
   maxVersion?: string
   /** Allowed cipher suites, as an OpenSSL cipher list. Default: as in Node.js. */
   ciphers?: string
+  /** Certificate revocation list. */
+  crl?: string | Uint8Array
+  /** Allowed curves, as in Node's `tls.connect`. */
+  ecdhCurve?: string
+  /** Allowed signature algorithms, as in Node's `tls.connect`. */
+  sigalgs?: string
+  /** OpenSSL option flags, as in Node's `tls.connect`. */
+  secureOptions?: number
+  /** Legacy alternative to `minVersion` and `maxVersion`, such as `TLSv1_2_method`. */
+  secureProtocol?: string
+  /** Replaces the host name check, as in Node's `tls.connect`. Returns an error to refuse the server. */
+  checkServerIdentity?(hostname: string, certificate: object): Error | undefined
   /** Name that is sent as SNI and must be in the server's certificate. Default: the target host. */
   servername?: string
   /** Whether to reject a server whose certificate is not trusted. Default true. */

@@ -13,7 +13,7 @@ import {
   routePing,
   Signer,
 } from '@apogee/remoting'
-import { checkObject, checkOptions, checkTls } from '../api/check-options.ts'
+import { checkObject, checkOptions, checkTls, warnOfUnusedTls } from '../api/check-options.ts'
 import type { ClientLogger, RocketMQOptions } from '../api/options.ts'
 import { type Surroundings, secureContextOf, surroundings } from '../default-env.ts'
 import { clientLog, LineLog } from '../observe/client-log.ts'
@@ -70,6 +70,7 @@ export class ClientInstance implements Client {
     this.env = env
     this.log = clientLog(options.logger, env.clock, around.writeLine)
     checkOptions('new RocketMQ', options, this.log)
+    if (options.tls && options.tls !== true) warnOfUnusedTls(options.tls, this.log)
     this.unitName = options.unitName ?? null
     this.requestTimeoutMs = options.requestTimeoutMs ?? 3_000
     this.startTimeoutMs = startTimeout(options.startTimeoutMs ?? 30_000)

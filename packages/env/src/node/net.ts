@@ -204,6 +204,7 @@ function tlsOptions(tls: NonNullable<ConnectOptions['tls']>, host: string): Conn
   const name = tls.servername ?? host
   const options: ConnectionOptions = { host: name || host, secureContext: secureContextOf(tls) }
   if (tls.rejectUnauthorized !== undefined) options.rejectUnauthorized = tls.rejectUnauthorized
+  if (tls.checkServerIdentity) options.checkServerIdentity = tls.checkServerIdentity
   // SNI allows neither an address nor a trailing dot (RFC 6066).
   if (isIP(name) === 0) options.servername = name.replace(/\.$/, '')
   return options

@@ -304,4 +304,9 @@ test('a client sends a host name as SNI, but no address, and applies its protoco
   equal(await answer('localhost', { servername: '127.0.0.1' }), 'false')
   match(await answer('localhost', { servername: 'other.example' }), /altnames/)
   match(await answer('localhost', { minVersion: 'TLSv1.3' }), /protocol version/)
+  equal(await answer('localhost', { secureProtocol: 'TLSv1_2_method' }), 'localhost')
+  match(
+    await answer('localhost', { checkServerIdentity: () => new Error('not pinned') }),
+    /not pinned/,
+  )
 })
