@@ -1,4 +1,5 @@
 import type { AccessControl } from '@apogee/access'
+import { LimitedLog } from '@apogee/base'
 import type { PeerTrust } from '@apogee/ha'
 import { AdvertisedAddress } from './advertised-address.ts'
 import { accessControl } from './broker-access.ts'
@@ -64,7 +65,7 @@ export function memoryServices(
   const common = { clock, log }
   const stats = new BrokerStats({ dayOf: dayOf(machine ?? {}) }, { clock })
   const silentFailures = new SilentFailures(common)
-  const compiler = new FilterCompiler(config)
+  const compiler = new FilterCompiler(config, new LimitedLog(log, () => clock.monotonicMs()))
   const groups = new SubscriptionGroupManager(config, common)
   const consumers = new ConsumerManager(config, { ...common, compiler, stats })
   const producers = new ProducerManager(config, common)

@@ -65,7 +65,6 @@ export {
   ExpressionType,
   isTagType,
   matchesSubscription,
-  NO_CLASS_FILTERS,
   normalizeSubscription,
   SUB_ALL,
   TagFilter,
@@ -309,6 +308,7 @@ export {
   validateGroup,
   validateTopic,
 } from './message/topic.ts'
+export * from './message/used-options.ts'
 export * from './message/waiting.ts'
 export { zstdFrameEnd } from './message/zstd-frame.ts'
 export { FieldKeys } from './text/field-keys.ts'

@@ -1,4 +1,4 @@
-import { type Decoded, isMalformed, Malformed } from '@apogee/base'
+import { type Decoded, isMalformed, type LimitedLog, Malformed } from '@apogee/base'
 import {
   type buildSubscription,
   compileSql,
@@ -68,11 +68,13 @@ class SqlMessageFilter implements MessageFilter {
  */
 export class FilterCompiler {
   private readonly config: BrokerConfig
+  private readonly log: LimitedLog | null
   private readonly compiled = new Map<string, MessageFilter>()
   private readonly view = new RecordView()
   private readonly lookup = new PropertyBytesLookup()
 
-  constructor(config: BrokerConfig) {
+  constructor(config: BrokerConfig, log: LimitedLog | null = null) {
+    this.log = log
     this.config = config
   }
 
@@ -95,6 +97,13 @@ export class FilterCompiler {
     const { filterExpressionSizeMax, filterCacheMax } = this.config.values
     const sql = compileSql(expression, { maxLength: filterExpressionSizeMax })
     if (isMalformed(sql)) return sql
+    if (sql.ignored !== '') {
+      this.log?.warn(
+        'filter_text_ignored',
+        { expression, ignored: sql.ignored },
+        'An SQL92 filter has text after the end of its condition; that text has no effect',
+      )
+    }
     const filter = new SqlMessageFilter(sql, this.view, this.lookup)
     if (this.compiled.size >= filterCacheMax) {
       const [oldest] = this.compiled.keys()

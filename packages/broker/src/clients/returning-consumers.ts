@@ -214,7 +214,7 @@ function hasAnonymous(consumers: ConsumerManager, group: string): boolean {
 }
 
 /** Resolves to null when the client has no such consumer, or gives no usable answer. */
-function describe(
+export function describe(
   connection: ClientConnection,
   group: string,
 ): Promise<ConsumerDescription | null> {

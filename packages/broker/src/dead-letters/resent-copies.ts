@@ -8,6 +8,7 @@ import {
   type MessageExt,
   MessageSysFlag,
   originTopicOf,
+  receivedTopicOf,
   resentProperties,
   retryTopicOf,
 } from '@apogee/protocol'
@@ -49,7 +50,7 @@ export class ResentCopies {
     const { retryOwners, topics } = this.deps
     const { groupName, retryQueueNums } = group
     // A group that has failed another group's dead letter subscribes to that dead-letter topic, not to the first topic.
-    const received = letter.properties.get(MessageConst.RETRY_TOPIC) ?? ''
+    const received = receivedTopicOf(letter.properties)
     const origin = isDlqTopic(received) ? received : originTopicOf(letter.properties, groupName)
     if (origin === null) return NO_ORIGIN
     const properties = resentProperties(letter.properties).set(MessageConst.ORIGIN_GROUP, groupName)
@@ -59,6 +60,9 @@ export class ResentCopies {
     const isPulled = this.isPulled(origin, groupName)
     if (config === undefined && !isPulled) return `the broker has no topic ${origin}`
     if (isPulled) properties.set(MessageConst.RETRY_TOPIC, origin)
+    const first = letter.properties.get(MessageConst.DLQ_ORIGIN_TOPIC)
+    if (isDlqTopic(origin) && first !== undefined)
+      properties.set(MessageConst.DLQ_ORIGIN_TOPIC, first)
     const retry = isPulled
       ? retryOwners.createForPull(groupName, Math.max(1, retryQueueNums))
       : retryOwners.createForPop(groupName, origin)

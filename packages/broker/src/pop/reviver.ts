@@ -291,7 +291,7 @@ export class Reviver {
   }
 
   private fill(point: CheckPoint, message: MessageExt, to: RetryPlace): void {
-    const properties = failedProperties(message, to)
+    const properties = failedProperties(message, to, to.isShared)
     if (!properties.has(MessageConst.FIRST_POP_TIME)) {
       properties.set(MessageConst.FIRST_POP_TIME, String(point.popTime))
     }

@@ -2,7 +2,6 @@ import { assert, InternedText } from '@apogee/base'
 import {
   isReadable,
   isSystemGroup,
-  NO_CLASS_FILTERS,
   PullFields,
   PullSysFlag,
   RequestCode,
@@ -45,11 +44,6 @@ const TOOL_GROUPS: ReadonlySet<string> = new Set([
   'CID_ONSAPI_OWNER',
   'CID_ONSAPI_PULL',
 ])
-
-const SUPPORTED_FLAGS =
-  PullSysFlag.COMMIT_OFFSET | PullSysFlag.SUSPEND | PullSysFlag.SUBSCRIPTION | PullSysFlag.LITE_PULL
-/** The `requestSource` with which a proxy asks the broker to keep the offsets of a broadcast consumer. */
-const PROXY_FOR_BROADCAST = 1
 
 /** An Apache slave refuses all pulls with this remark. Clients try again after their delay for errors. */
 const SLAVE_NOT_READ = '[REJECTREQUEST]system busy, start flow control for a while'
@@ -95,7 +89,6 @@ export class PullChecks {
     this.lacksSubscription = false
     return (
       this.checkBrokerName() &&
-      this.checkOptions() &&
       this.checkBroker(requestCode) &&
       this.checkGroup(this.names.at(buffer, fields.consumerGroupStart, fields.consumerGroupEnd)) &&
       this.checkTopic(
@@ -165,20 +158,6 @@ export class PullChecks {
     const refusal =
       start < 0 ? null : refuseOtherName(this.names.at(buffer, start, end), this.services.config)
     return refusal === null || this.refuse(refusal.code, refusal.remark!)
-  }
-
-  private checkOptions(): boolean {
-    const { requestSource, sysFlag } = this.fields
-    if ((sysFlag & PullSysFlag.CLASS_FILTER) !== 0) {
-      return this.refuse(ResponseCode.SUBSCRIPTION_PARSE_FAILED, NO_CLASS_FILTERS)
-    }
-    if ((sysFlag & ~SUPPORTED_FLAGS) !== 0) {
-      return this.refuse(ResponseCode.INVALID_PARAMETER, `sysFlag ${sysFlag} has unsupported bits`)
-    }
-    if (requestSource !== PROXY_FOR_BROADCAST) return true
-    const remark =
-      'requestSource 1 is not supported: broadcast consumers must keep their own offsets'
-    return this.refuse(ResponseCode.INVALID_PARAMETER, remark)
   }
 
   private checkBroker(requestCode: number): boolean {

@@ -1,16 +1,19 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import {
   ApogeeRequestCode,
   ConsumerSendMsgBackRequestHeader,
   encodeBody,
+  LanguageCode,
   type MessageExt,
   MessageSysFlag,
   RequestCode,
   ResolveDeadLetters,
   ResponseCode,
 } from '@apogee/protocol'
-import { Application, type Properties } from '../testing/application.ts'
+import { RemotingClient } from '@apogee/remoting'
+import { Application, type Properties, propertiesOf } from '../testing/application.ts'
 import { PopConsumer } from '../testing/pop.ts'
 
 const KINDS: Record<string, Properties> = {
@@ -116,8 +119,8 @@ test("the retries of a dead letter do not expire under its first topic's TTL", a
   await app.fail(letter, 1, 'h')
   const retry = await app.receiveOne('%RETRY%h', 5000, 'h')
   const origins = ['RETRY_TOPIC', 'DLQ_ORIGIN_TOPIC'].map((name) => retry.properties.get(name))
-  deepEqual(origins, ['%DLQ%g', 'quotes'])
-  await app.failByItself(retry, '%DLQ%g', 'h')
+  deepEqual(origins, ['quotes', 'quotes'])
+  await app.failByItself(retry, 'quotes', 'h')
   await app.fail(await app.receiveOne('%RETRY%h', 5000, 'h'), 1, 'h')
   await app.receiveOne('%RETRY%h', 5000, 'h')
 })
@@ -162,4 +165,27 @@ test("a client's own retry does not expire with a place that it names, which may
   const copy = { RETRY_TOPIC: 'quotes', ORIGIN_QUEUE: '0:0', DELAY: '1' }
   await app.send('%RETRY%g', copy, { reconsumeTimes: 2 })
   await app.receiveOne('%RETRY%g', 1100)
+})
+
+test("Go's retry of a dead letter names the dead-letter topic, and does not loop if it is sent there", async (t) => {
+  const { app, letter } = await expiredDeadLetter()
+  t.after(() => app.world.stop())
+  const env = app.world.world.host('10.0.0.7').boot()
+  const go = new RemotingClient({ language: LanguageCode.GO }, { env, log: silentLogger })
+  const header = { offset: letter.physicalOffset, group: 'h', delayLevel: 1 }
+  await app.world.call(
+    go,
+    RequestCode.CONSUMER_SEND_MSG_BACK,
+    ConsumerSendMsgBackRequestHeader,
+    header,
+  )
+  const retry = await app.receiveOne('%RETRY%h', 5000, 'h')
+  equal(retry.properties.get('RETRY_TOPIC'), '%DLQ%g')
+  await app.send('%DLQ%g', propertiesOf(retry))
+  await app.world.pass(1100)
+  const letters = await app.receive('%DLQ%g', 'audit')
+  deepEqual(
+    letters.map(({ properties }) => properties.get('RETRY_TOPIC')),
+    ['quotes', 'quotes'],
+  )
 })

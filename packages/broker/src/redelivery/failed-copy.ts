@@ -7,6 +7,7 @@ import {
   MessageConst,
   type MessageExt,
   propertiesKeptBy,
+  receivedTopicOf,
   sentTopicOf,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
@@ -20,19 +21,28 @@ export interface CopyPlace {
   readonly queueId: number
 }
 
-/** Returns the properties with which the copy of a failed message starts. */
-export function failedProperties(failed: MessageExt, to: CopyPlace): Map<string, string> {
+/**
+ * Returns the properties with which the copy of a failed message starts. `selectsHandler`: the consumer may choose the
+ * handler of a retry by RETRY_TOPIC, which must then be a topic that it subscribes to.
+ */
+export function failedProperties(
+  failed: MessageExt,
+  to: CopyPlace,
+  selectsHandler: boolean,
+): Map<string, string> {
   const { queueId, queueOffset, topic } = failed
   const isFirst = !holdsCopies(topic)
   const properties = propertiesKeptBy(
     isFirst ? 'first-failure' : 'later-failure',
     failed.properties,
   )
-  if (isDlqTopic(topic)) {
-    // Clients choose the handler of a retry by RETRY_TOPIC, so that must become the topic to which the group subscribes.
+  const received = isDlqTopic(topic) ? topic : receivedTopicOf(properties)
+  if (isDlqTopic(received)) {
     const first = sentTopicOf(topic, properties)
-    if (first !== topic) properties.set(MessageConst.DLQ_ORIGIN_TOPIC, first)
-    properties.delete(MessageConst.RETRY_TOPIC)
+    if (first !== received) properties.set(MessageConst.DLQ_ORIGIN_TOPIC, first)
+    properties.set(MessageConst.RETRY_TOPIC, received)
+    properties.delete(MessageConst.RECEIVED_FROM)
+    if (!selectsHandler || isDlqTopic(to.topic.topicName)) restoreFirstTopic(properties)
   }
   // A retry expires with the message that its group received, and a reset of that queue finds it.
   const isOriginal = isFirst || isDlqTopic(topic)
@@ -40,6 +50,15 @@ export function failedProperties(failed: MessageExt, to: CopyPlace): Map<string,
     properties.set(MessageConst.ORIGIN_QUEUE, `${queueId}:${queueOffset}`)
   }
   return properties
+}
+
+/** Applications send a dead letter to its RETRY_TOPIC. If that is the dead-letter topic, they receive it again endlessly. */
+export function restoreFirstTopic(properties: Map<string, string>): void {
+  const received = properties.get(MessageConst.RETRY_TOPIC) ?? ''
+  const first = properties.get(MessageConst.DLQ_ORIGIN_TOPIC)
+  if (first === undefined || !isDlqTopic(received)) return
+  properties.set(MessageConst.RETRY_TOPIC, first)
+  properties.set(MessageConst.RECEIVED_FROM, received)
 }
 
 /**

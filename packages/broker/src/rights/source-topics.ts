@@ -14,7 +14,11 @@ import {
   topicOfLiteQueue,
 } from '@apogee/protocol'
 
-const ORIGIN_PROPERTIES = [MessageConst.RETRY_TOPIC, MessageConst.DLQ_ORIGIN_TOPIC]
+const ORIGIN_PROPERTIES = [
+  MessageConst.RETRY_TOPIC,
+  MessageConst.DLQ_ORIGIN_TOPIC,
+  MessageConst.RECEIVED_FROM,
+]
 
 /** Whether a topic stores messages of other topics. */
 export function holdsCopies(topic: string): boolean {

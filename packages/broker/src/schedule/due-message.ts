@@ -11,11 +11,11 @@ import {
   RETRY_GROUP_TOPIC_PREFIX,
   RecordView,
   scanProperties,
+  USED_SIGN,
   validateTopic,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
 import { fitDraft } from '../redelivery/message-drafts.ts'
-import { USED_SIGN } from '../redelivery/used-options.ts'
 import type { Fences } from '../subscription/fences.ts'
 import { isDeletedSince, type OwnTopicDeps, ownTopicOf } from '../topic/own-topic.ts'
 

@@ -51,17 +51,19 @@ for (const [history, receive] of Object.entries(HISTORIES)) {
     const app = await Application.start()
     t.after(() => app.world.stop())
     const received = propertiesOf(await receive(app))
+    const origin = ['RETRY_TOPIC', 'ORIGIN_MESSAGE_ID'].filter((name) => name in received)
+    const names = [...NEW_NAMES, ...origin].sort()
 
     equal((await app.send('next', received)).code, 0)
     const forwarded = await app.receiveOne('next')
-    deepEqual([...forwarded.properties.keys()].sort(), NEW_NAMES)
+    deepEqual([...forwarded.properties.keys()].sort(), names)
     deepEqual([forwarded.sysFlag, forwarded.reconsumeTimes], [0, 0])
 
     const entry = { flag: 0, body: Buffer.from('x'), properties: new Map(Object.entries(received)) }
     const header = { topic: 'next', batch: true }
     const batch = sendRequest(header, encodeBatch([entry]), RequestCode.SEND_BATCH_MESSAGE)
     equal((await app.world.ask(app.client, batch)).code, 0)
-    deepEqual([...(await app.receiveOne('next')).properties.keys()].sort(), NEW_NAMES)
+    deepEqual([...(await app.receiveOne('next')).properties.keys()].sort(), names)
 
     for (const name of ['DELAY', 'TIMER_DELAY_SEC', 'TIMER_DELAY_MS', 'TIMER_DELIVER_MS']) {
       const values: Properties = { TIMER_DELAY_MS: '2000', TIMER_DELIVER_MS: timeIn(app, 2000) }
@@ -92,7 +94,11 @@ test('a message that was delivered without marks is not delayed or prepared agai
 test("the retry of a message that carries an earlier retry's origin names its own topic", async (t) => {
   const app = await Application.start()
   t.after(() => app.world.stop())
-  await app.publish('next', { ORIGIN_MESSAGE_ID: 'old', DLQ_ORIGIN_TOPIC: 'first' })
+  await app.publish('next', {
+    RETRY_TOPIC: 'first',
+    ORIGIN_MESSAGE_ID: 'old',
+    DLQ_ORIGIN_TOPIC: 'first',
+  })
   await app.fail(await app.receiveOne('next'), 1)
   const { properties } = await app.receiveOne('%RETRY%g', 1100)
   deepEqual([properties.get('RETRY_TOPIC'), properties.has('DLQ_ORIGIN_TOPIC')], ['next', false])
@@ -108,3 +114,19 @@ test("an earlier producer's WAIT=false does not weaken a forwarded send", async 
   await app.send('next', propertiesOf(await app.receiveOne('first')))
   equal(draft.waitStore, true)
 })
+
+for (const history of ['delay level', 'retry']) {
+  test(`a ${history} that is sent to its own topic waits for its level each time, unless it has a new delay`, async (t) => {
+    const app = await Application.start()
+    t.after(() => app.world.stop())
+    let message = await HISTORIES[history]!(app)
+    for (let round = 0; round < 3; round++) {
+      await app.send('first', propertiesOf(message))
+      await app.world.pass(1800)
+      deepEqual(await app.receive('first'), [])
+      message = await app.receiveOne('first', 400)
+    }
+    await app.send('first', { ...propertiesOf(message), TIMER_DELAY_MS: '300' })
+    await app.receiveOne('first', 500)
+  })
+}

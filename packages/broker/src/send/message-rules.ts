@@ -16,13 +16,19 @@ import {
 } from '@apogee/protocol'
 import { APPEND_PROPERTIES_TOO_LARGE, type AppendStatus, type RecordDraft } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { placeCopy } from '../redelivery/failed-copy.ts'
+import { placeCopy, restoreFirstTopic } from '../redelivery/failed-copy.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { LiteTopics } from '../topic/lite-topics.ts'
 import { appendRefusal } from './append-refusal.ts'
+import { BatchProperties } from './batch-properties.ts'
 import { toLiteTopic } from './lite-message.ts'
-import { OPTION_NAMES, SendOptions, type SendOptionsDeps } from './send-options.ts'
-import type { SendRequest, SendServices } from './send-request.ts'
+import {
+  OPTION_NAMES,
+  type OptionScope,
+  SendOptions,
+  type SendOptionsDeps,
+} from './send-options.ts'
+import type { SendRequest } from './send-request.ts'
 import { removedBySend, StoredProperties } from './stored-properties.ts'
 import { toWaitingTopic } from './waiting-message.ts'
 
@@ -40,7 +46,7 @@ const NOT_PLAIN = new PropertyNameSet([
   ...new Set([...propertiesRemovedBy('send', 'forward'), ...OPTION_NAMES]),
 ])
 
-export interface MessageRulesDeps extends Pick<SendServices, 'clock'>, SendOptionsDeps {
+export interface MessageRulesDeps extends SendOptionsDeps {
   stats: BrokerStats
   uniqKeys: UniqKeySource
   liteTopics: LiteTopics
@@ -53,6 +59,7 @@ export interface MessageRulesDeps extends Pick<SendServices, 'clock'>, SendOptio
 export class MessageRules {
   properties: StoredProperties
   readonly options: SendOptions
+  readonly batchProperties: BatchProperties = new BatchProperties()
   private readonly deps: MessageRulesDeps
   private readonly request: SendRequest
   private readonly entry = new BatchEntryView()
@@ -71,7 +78,7 @@ export class MessageRules {
 
   /** Fills the topic, queue and properties of the draft for a single message. */
   draftSingle(draft: RecordDraft): boolean {
-    if (!this.readHeader(draft)) return false
+    if (!this.readHeader(draft, 'single')) return false
     const { deps, options, properties, request } = this
     const topic = request.topic!
     if (options.priority >= 0) {
@@ -110,12 +117,16 @@ export class MessageRules {
 
   /** Fills the topic and queue of the draft for all messages of a batch. */
   draftBatch(draft: RecordDraft): boolean {
-    return this.readHeader(draft) && this.options.checkBatchable()
+    return this.readHeader(draft, 'batch')
   }
 
   /** Checks the options of each message of a batch that `checkBatch` has accepted. */
-  checkEntries(draft: RecordDraft, frame: Frame): boolean {
-    const { entry, options, properties } = this
+  checkEntries(draft: RecordDraft, frame: Frame, count: number): boolean {
+    const { batchProperties, deps, entry, options, properties, request } = this
+    const fits = batchProperties.read(request.fields, frame, properties)
+    if (!fits || count * batchProperties.size > deps.config.values.maxMessageSize) {
+      return this.refuseAppend(APPEND_PROPERTIES_TOO_LARGE)
+    }
     this.isPlainBatch = true
     for (let at = frame.bodyStart; at < frame.end; at += entry.totalSize) {
       inspectBatchEntry(frame.buffer, at, frame.end, entry)
@@ -123,7 +134,7 @@ export class MessageRules {
       if (hasOnlyOtherProperties(frame.buffer, propertiesStart, propertiesEnd, NOT_PLAIN)) continue
       this.isPlainBatch = false
       properties.scan(frame.buffer, propertiesStart, propertiesEnd)
-      if (!options.read(properties) || !options.checkBatchable()) return false
+      if (!options.read(properties, 'entry')) return false
       draft.waitStore ||= properties.isReceived
     }
     return true
@@ -139,6 +150,7 @@ export class MessageRules {
     if (properties.isReceived && !this.request.isSendBack) {
       properties.write(frame.buffer, propertiesStart, propertiesEnd, FORWARDED)
     }
+    this.batchProperties.addTo(properties)
     draft.flag = entry.flag
     draft.body = frame.buffer
     draft.bodyStart = entry.bodyStart
@@ -155,11 +167,11 @@ export class MessageRules {
   }
 
   /** Reads the properties in the request's header, and fills the fields that follow from the request. */
-  private readHeader(draft: RecordDraft): boolean {
+  private readHeader(draft: RecordDraft, scope: OptionScope): boolean {
     const { properties, request } = this
     const { buffer, propertiesEnd, propertiesStart } = request.fields
     properties.write(buffer, propertiesStart, propertiesEnd)
-    if (!this.options.read(properties)) return false
+    if (!this.options.read(properties, scope)) return false
     draft.topic = request.topic!.topicName
     draft.topicBytes = request.topic!.topicBytes
     draft.queueId = request.queueId
@@ -187,6 +199,7 @@ export class MessageRules {
     const topic = request.topic!
     const copy = parseProperties(properties.bytes.toString('utf8', 0, properties.end))
     if (request.dead) copy.set(MessageConst.DELAY_TIME_LEVEL, '-1')
+    if (!isRetryTopic(topic.topicName)) restoreFirstTopic(copy)
     placeCopy(draft, copy, { topic, queueId: request.queueId }, options.level)
   }
 

@@ -1,6 +1,7 @@
 import type { Clock } from '@apogee/env'
 import {
   ConsumerSendMsgBackRequestHeader,
+  clientTraits,
   dlqTopicOf,
   isWriteable,
   MessageConst,
@@ -123,7 +124,7 @@ class SendBack {
     if (header.delayLevel >= 0 && isVoidSendBack(this.deps, header.group, message)) return success()
     const to = this.destination(header, version, group, message)
     if ('code' in to) return to
-    return this.append(message, to, header)
+    return this.append(message, to, request)
   }
 
   private check(name: string, group: SubscriptionGroupConfig | undefined): Answer | null {
@@ -174,15 +175,19 @@ class SendBack {
   private async append(
     message: MessageExt,
     to: Destination,
-    header: ConsumerSendMsgBackRequestHeader,
+    { header, language, version }: Request<ConsumerSendMsgBackRequestHeader>,
   ): Promise<Answer> {
     const { group } = header
-    const properties = failedProperties(message, to)
+    const { selectsHandlerByRetryTopic } = clientTraits(language, version)
+    const properties = failedProperties(message, to, selectsHandlerByRetryTopic)
     // Tools resend a dead letter to its group in this way. Unlike its consumers, they name its first topic.
     const firstTopic = message.properties.get(MessageConst.RETRY_TOPIC)
     if (message.topic === dlqTopicOf(group) && firstTopic === header.originTopic) {
       properties.set(MessageConst.RETRY_TOPIC, firstTopic)
       properties.delete(MessageConst.ORIGIN_QUEUE)
+      const received = message.properties.get(MessageConst.RECEIVED_FROM)
+      if (received === undefined) properties.delete(MessageConst.RECEIVED_FROM)
+      else properties.set(MessageConst.RECEIVED_FROM, received)
     }
     const originTopic = noteOrigin(properties, message, group)
     if (to.isDead) properties.set(MessageConst.DELAY_TIME_LEVEL, '0')

@@ -132,7 +132,11 @@ class Sender implements SendPath {
 
   private fits(frame: Frame): boolean {
     const { fields } = this.request
-    if (frame.bodySize === 0) return this.rules.refuseAppend(APPEND_TOO_LARGE)
+    if (frame.bodySize === 0) {
+      this.deps.stats.putFailed++
+      const remark = 'the message is illegal: its body is empty, and must have at least one byte'
+      return this.request.refuse(ResponseCode.MESSAGE_ILLEGAL, remark)
+    }
     if (fields.propertiesEnd - fields.propertiesStart > PROPERTIES_SOURCE_SIZE_MAX) {
       return this.rules.refuseAppend(APPEND_PROPERTIES_TOO_LARGE)
     }
@@ -256,13 +260,13 @@ class Sender implements SendPath {
         return this.rules.refuseAppend(APPEND_PROPERTIES_TOO_LARGE)
       return request.refuse(ResponseCode.MESSAGE_ILLEGAL, `${count.code}: ${count.detail}`)
     }
-    if (!rules.checkEntries(draft, frame)) return false
+    if (!rules.checkEntries(draft, frame, count)) return false
     if (topic.dedup !== null) {
       rules.draftEntry(draft, frame, frame.bodyStart)
       if (this.dedup.holdIfNeeded(frame, connection, true)) return true
     }
     const overhead = RECORD_HEAD_SIZE_MAX + topic.topicBytes.length + properties.addedSizeMax
-    const sizeMax = frame.bodySize + count * overhead
+    const sizeMax = frame.bodySize + count * (overhead + rules.batchProperties.size)
     if (this.deps.store.isBusy(sizeMax)) return this.rules.refuseAppend(APPEND_BUSY)
     if (!admitSend(request, count, this.time)) return false
     const token = this.pending.open(connection, frame)

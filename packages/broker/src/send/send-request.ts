@@ -14,6 +14,7 @@ import {
   RetirementStage,
   retryLimitOf,
   SendFields,
+  SystemTopic,
   VersionGate,
   validateTopic,
 } from '@apogee/protocol'
@@ -134,7 +135,7 @@ export class SendRequest {
     const created =
       topics.createInSend(
         name,
-        defaultTopic,
+        defaultTopic || SystemTopic.AUTO_CREATE_TOPIC_KEY,
         fields.defaultTopicQueueNums,
         sysFlag,
         remoteAddress,

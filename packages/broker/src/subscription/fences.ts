@@ -5,6 +5,7 @@ import {
   popNormalTopicOf,
   RECORD_OK,
   RecordView,
+  receivedTopicOf,
   retryTopicOf,
 } from '@apogee/protocol'
 import type { MessageFilter } from '@apogee/store'
@@ -159,7 +160,7 @@ export class Fences {
 export function originOfRetry(group: string, retryTopic: string, properties: Properties): Origin {
   const topic =
     retryTopic === retryTopicOf(group)
-      ? (properties.get(MessageConst.RETRY_TOPIC) ?? '')
+      ? receivedTopicOf(properties)
       : popNormalTopicOf(retryTopic, group)
   const place = /^(\d+):(\d+)$/.exec(properties.get(MessageConst.ORIGIN_QUEUE) ?? '')
   return { topic, queueId: Number(place?.[1] ?? -1), queueOffset: Number(place?.[2] ?? -1) }

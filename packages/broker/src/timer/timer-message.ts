@@ -1,5 +1,6 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import {
+  asUsed,
   copyProperties,
   findProperty,
   formatProperties,
@@ -22,7 +23,6 @@ import {
 } from '@apogee/protocol'
 import { type RecordDraft, timerCodeOf } from '@apogee/store'
 import { fitDraft, toTimerTopic } from '../redelivery/message-drafts.ts'
-import { asUsed } from '../redelivery/used-options.ts'
 import { DueMessage, type DueMessageDeps } from '../schedule/due-message.ts'
 import { ANY_TIME, type TimerOrigin } from './core/recalls.ts'
 import type { RolledRecord } from './core/replaced-records.ts'

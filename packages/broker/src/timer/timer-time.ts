@@ -14,7 +14,7 @@ export const TIMER_AT_ONCE = 0
 const APACHE_STEP_MS = 100
 const APACHE_PRECISION_MS = 1000
 
-/** The properties with which a producer names a time. `unitMs` is 0 for a point in time. */
+/** The properties with which a producer names a time, by precedence. `unitMs` is 0 for a point in time. */
 const TIMERS = [
   { name: MessageConst.TIMER_DELAY_SEC, unitMs: 1000 },
   { name: MessageConst.TIMER_DELAY_MS, unitMs: 1 },
@@ -30,7 +30,7 @@ export function hasTimer(properties: ReadonlyMap<string, string>): boolean {
 
 /**
  * Returns the TIMER_OUT_MS of a message that is sent or committed now, or TIMER_ILLEGAL, or TIMER_AT_ONCE if it names no
- * time in the future. Of several times, the latest counts. Java: HookUtils.transformTimerMessage.
+ * time in the future. Of several times, the first in TIMERS counts. Java: HookUtils.transformTimerMessage.
  */
 export function timerOutOf(
   properties: ReadonlyMap<string, string>,
@@ -38,12 +38,11 @@ export function timerOutOf(
   maxDelaySec: number,
 ): number {
   if (!hasTimer(properties)) return TIMER_AT_ONCE
-  let dueMs = nowMs
-  for (const { name, unitMs } of TIMERS) {
-    if (!properties.has(name)) continue
-    const value = parseLong(properties.get(name)!)
-    dueMs = Math.max(dueMs, unitMs === 0 ? value : nowMs + value * unitMs)
-  }
+  const { name, unitMs } = TIMERS.find((timer) => properties.has(timer.name))!
+  const value = parseLong(properties.get(name)!)
+  const dueMs = unitMs === 0 ? value : nowMs + value * unitMs
+  // Other brokers take any text in this property, so it never makes a message illegal.
+  if (name === ONS_DELIVER_MS && !(dueMs - nowMs <= maxDelaySec * 1000)) return TIMER_AT_ONCE
   if (Number.isNaN(dueMs) || dueMs - nowMs > maxDelaySec * 1000) return TIMER_ILLEGAL
   return dueMs <= nowMs ? TIMER_AT_ONCE : outOfDue(dueMs)
 }

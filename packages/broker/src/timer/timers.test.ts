@@ -91,7 +91,7 @@ test('consumers see the message with its properties, and not where it waited', a
   await world.stop()
 })
 
-test('a time that is too far away or no number is refused; of several delays, the longest counts', async () => {
+test('a time that is too far away or no number is refused; a level overrides seconds, which override milliseconds', async () => {
   const world = await started()
   const wrong: Property[] = [
     ['TIMER_DELAY_SEC', String(3 * DAY_SEC + 1)],
@@ -112,9 +112,9 @@ test('a time that is too far away or no number is refused; of several delays, th
   await world.timed('ons', ['__STARTDELIVERTIME', soon])
   deepEqual(await world.received(), [])
   await world.pass(2500)
-  deepEqual(await world.received(), ['ons'])
+  deepEqual(await world.received(), ['ons', 'timer', 'second'])
   await world.pass(3000)
-  deepEqual(await world.received(), ['ons', 'second', 'timer', 'level'])
+  deepEqual(await world.received(), ['ons', 'timer', 'second', 'level'])
   world.broker!.config.update(new Map([['timerMaxDelaySec', String(30 * DAY_SEC)]]))
   equal((await world.timed('x', ['TIMER_DELAY_SEC', String(30 * DAY_SEC)])).code, 0)
   await world.stop()

@@ -5,10 +5,10 @@ import {
   MessageSysFlag,
   propertiesKeptBy,
   SystemTopic,
+  USED_TRANSACTION_MARK,
 } from '@apogee/protocol'
 import type { RecordDraft } from '@apogee/store'
 import { draftCopy, draftNew, toScheduleTopic, toTimerTopic } from '../redelivery/message-drafts.ts'
-import { USED_TRANSACTION_MARK } from '../redelivery/used-options.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
 import { HALF_BYTES } from '../topic/waiting-topics.ts'
 import { OP_TAG } from './core/op-body.ts'

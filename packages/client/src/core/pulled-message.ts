@@ -8,6 +8,8 @@ import {
   formatOffsetMsgId,
   type Host,
   inspectRecord,
+  isDlqTopic,
+  isRetryTopic,
   MessageConst,
   type MessageExt,
   MessageSysFlag,
@@ -140,8 +142,10 @@ export class PulledMessage<T> implements ReceivedMessage<T> {
   }
 
   get topic(): string {
-    const original = this.property(RETRY_TOPIC)
-    return this.page.source.topicName(original ?? this.storedTopic)
+    const stored = this.storedTopic
+    // A retry that an application has forwarded keeps the property, but belongs to its new topic.
+    const original = isRetryTopic(stored) || isDlqTopic(stored) ? this.property(RETRY_TOPIC) : null
+    return this.page.source.topicName(original ?? stored)
   }
 
   /** Topic in the record. It is that of the queue, or another one if a tool of the broker has written the record. */

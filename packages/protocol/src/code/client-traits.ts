@@ -18,9 +18,15 @@ const DEFAULTS = {
   sendsBackToStoreHost: true,
   /** Reports its subscriptions and consumer type in response to GET_CONSUMER_RUNNING_INFO. */
   describesItself: false,
+  /** Passes a retry to the handler of its RETRY_TOPIC, and fails it if there is none. */
+  selectsHandlerByRetryTopic: false,
 
   /** Treats every error from QUERY_CONSUMER_OFFSET as "the group has no offset". */
   mistakesOffsetErrors: false,
+  /** Sends `setZeroIfNotFound=false` in every offset query, whatever the application has chosen. */
+  alwaysQueriesExactly: false,
+  /** May treat QUERY_NOT_FOUND as a failure, and leave the queue unassigned. */
+  mayRequireStoredOffset: false,
   /** Follows the starting-position rules of Apogee's client; see the broker's FirstPulls. */
   usesApogeeStartRules: false,
   /** Expects the offsets of RESET_CONSUMER_CLIENT_OFFSET as a list instead of a map. */
@@ -76,6 +82,8 @@ const TABLE: readonly Row[] = [
   [LanguageCode.JAVA, Version.V5_0_0, { mistakesOffsetErrors: false }],
   [LanguageCode.JAVA, Version.V5_2_0, { noticesClose: true }],
   [LanguageCode.JAVA, Version.V5_3_1, { sendsBackToStoreHost: false }],
+  [LanguageCode.JAVA, Version.V5_0_0, { alwaysQueriesExactly: true }],
+  [LanguageCode.JAVA, Version.V5_1_0, { alwaysQueriesExactly: false }],
 
   [LanguageCode.JAVA, ANY, { ...ORIGINAL_RECORDS, dropsAfterCorruptBody: true }],
   [LanguageCode.JAVA, ANY, { readsEmptyBodies: false }],
@@ -86,6 +94,8 @@ const TABLE: readonly Row[] = [
 
   // Go reads IPv6 hosts since 2.1.1, but all its releases send the same version.
   [LanguageCode.GO, ANY, ORIGINAL_RECORDS],
+  // Only 2.1.1 requires a stored offset, but all of 2.1 sends the same version.
+  [LanguageCode.GO, ANY, { selectsHandlerByRetryTopic: true, mayRequireStoredOffset: true }],
   [LanguageCode.GO, ANY, { noticesClose: false, writesToClosingConnection: true }],
   [LanguageCode.GO, ANY, { ignoresSendBackErrors: true }],
 

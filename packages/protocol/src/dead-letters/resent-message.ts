@@ -22,6 +22,15 @@ export function originTopicOf(
   return origin === undefined ? null : topicOfLiteQueue(popNormalTopicOf(origin, group))
 }
 
+/** Returns the topic from which a group received the original of a retry or dead letter; empty if unknown. */
+export function receivedTopicOf(properties: {
+  get(name: string): string | null | undefined
+}): string {
+  return (
+    properties.get(MessageConst.RECEIVED_FROM) ?? properties.get(MessageConst.RETRY_TOPIC) ?? ''
+  )
+}
+
 /** Returns the topic to which the producer sent a message that is stored in `topic`. */
 export function sentTopicOf(topic: string, properties: ReadonlyMap<string, string>): string {
   const group = /^%(?:RETRY|DLQ)%([^+]+)/.exec(topic)?.[1]

@@ -13,8 +13,6 @@ export function isTagType(type: string | null | undefined): boolean {
 /** The expression for all messages of a topic. */
 export const SUB_ALL = '*'
 
-export const NO_CLASS_FILTERS = 'class filters are not supported; filter by tag or SQL92'
-
 /**
  * Creates a subscription from an expression (Java FilterAPI.build). Without a type the expression contains tags, and an
  * empty one means all messages. SQL92 is not compiled here. Errors: SUBSCRIPTION_EXPRESSION_ILLEGAL,
@@ -53,10 +51,10 @@ export function buildSubscription(
 
 /**
  * Returns a client's subscription with everything derived from its expression, because clients fill the other fields
- * differently. Errors: those of `buildSubscription`, and SUBSCRIPTION_TYPE_UNKNOWN for a class filter.
+ * differently. A class filter runs outside the broker, which passes all messages. Errors: those of `buildSubscription`.
  */
 export function normalizeSubscription(data: SubscriptionData): Decoded<SubscriptionData> {
-  if (data.classFilterMode) return new Malformed('SUBSCRIPTION_TYPE_UNKNOWN', NO_CLASS_FILTERS)
+  if (data.classFilterMode) return tagSubscription(data.topic, SUB_ALL, data.subVersion)
   return buildSubscription(data.topic, data.subString, data.expressionType, data.subVersion)
 }
 
@@ -66,7 +64,7 @@ export function matchesSubscription(
   properties: ReadonlyMap<string, string>,
 ): boolean {
   if (!isTagType(expressionType)) {
-    const sql = compileSql(subString, { maxLength: subString.length, ignoreRest: true })
+    const sql = compileSql(subString, { maxLength: subString.length })
     return !(sql instanceof Malformed) && sql.matches(properties)
   }
   if (subString === SUB_ALL || subString === '') return true

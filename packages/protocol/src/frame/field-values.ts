@@ -76,8 +76,10 @@ export class FieldValues {
     return this.textStart < 0 ? 0 : this.checkedInt(frame, slot)
   }
 
+  /** An empty value counts as absent. */
   optionalInt(frame: Frame, slot: number, absent: number): number {
-    return this.optionalText(frame, slot) ? this.checkedInt(frame, slot) : absent
+    this.optionalText(frame, slot)
+    return this.textEnd > this.textStart ? this.checkedInt(frame, slot) : absent
   }
 
   long(frame: Frame, slot: number): number {

@@ -21,6 +21,9 @@ const NAMES = [
   'bname',
 ]
 
+/** The number of queues that clients request for a new topic by default. */
+const DEFAULT_QUEUE_NUMS = 4
+
 const slots: Record<string, number> = {}
 for (const [slot, name] of NAMES.entries()) {
   slots[name] = slot
@@ -68,10 +71,11 @@ export function decodeSend(frame: Frame, into: SendFields): Malformed | null {
   values.text(frame, 1)
   into.topicStart = values.textStart
   into.topicEnd = values.textEnd
-  values.text(frame, 2)
+  // Only the creation of a topic needs these two fields. Go 2.1.0 leaves them empty in a batch.
+  values.optionalText(frame, 2)
   into.defaultTopicStart = values.textStart
   into.defaultTopicEnd = values.textEnd
-  into.defaultTopicQueueNums = values.int(frame, 3)
+  into.defaultTopicQueueNums = values.optionalInt(frame, 3, DEFAULT_QUEUE_NUMS)
   into.queueId = values.int(frame, 4)
   into.sysFlag = values.int(frame, 5)
   into.bornTimestamp = values.long(frame, 6)

@@ -109,7 +109,10 @@ export function decodeHeader<T extends HeaderTable>(
   const values: Record<string, Value> = {}
   for (const field of planOf(table)) {
     const text = fields.get(field.wireName)
-    if (text === undefined) {
+    // Some clients send an empty text for a number that they have not set.
+    const isUnset =
+      text === '' && !field.required && (field.kind === 'int' || field.kind === 'long')
+    if (text === undefined || isUnset) {
       if (field.required) return new Malformed('HEADER_FIELD_MISSING', field.wireName)
       values[field.name] = field.absent
       continue

@@ -18,6 +18,8 @@ export const MessageConst = {
   ORIGIN_QUEUE: 'ORIGIN_QUEUE',
   /** Apogee's own, in retries and dead letters: the topics that the message was copied from, separated by spaces. */
   SOURCE_TOPICS: '__SOURCE_TOPICS',
+  /** Apogee's own, in the copies of a failed dead letter: the dead-letter topic from which the group received it. */
+  RECEIVED_FROM: '__DLQ',
   TRANSFER_FLAG: 'TRANSFER_FLAG',
   CORRECTION_FLAG: 'CORRECTION_FLAG',
   MQ2_FLAG: 'MQ2_FLAG',

@@ -81,7 +81,6 @@ const OF_THE_BROKER = rule('broker', NOTES, 'send')
 const OF_A_READ = ofDelivery('client', NOTES, 'send-back')
 const OF_A_WAIT = ofDelivery('broker', HISTORY, 'wait')
 const OF_A_RENEWAL = ofDelivery('broker', HISTORY, 'wait', 'timer-due')
-const ORIGIN_ID = ofDelivery('broker', PLACE, 'first-failure')
 
 type Names = typeof MessageConst & typeof WaitingRecordProperty
 type Key = Exclude<keyof Names, 'TRANSIENT_PREFIX'>
@@ -157,13 +156,14 @@ const RULES: Record<Key, PropertyRule> = {
   POP_CK: ofDelivery('client', NOTES, 'send'),
   POP_CK_OFFSET: OF_A_READ,
   FIRST_POP_TIME: ofDelivery('client', HISTORY, 'first-failure'),
-  // Retries and dead letters.
-  RETRY_TOPIC: ofDelivery('broker', ORIGIN, 'first-failure'),
+  // Retries and dead letters. An application that parks a dead letter in another topic reads its origin there.
+  RETRY_TOPIC: rule('broker', ORIGIN, 'resend', 'first-failure'),
+  RECEIVED_FROM: ofDelivery('broker', ORIGIN, 'first-failure'),
   DLQ_ORIGIN_TOPIC: ofDelivery('broker', SOURCES, 'first-failure'),
   SOURCE_TOPICS: rule('broker', SOURCES, 'send'),
   ORIGIN_GROUP: ofDelivery('broker', SOURCES, 'first-failure'),
-  ORIGIN_MESSAGE_ID: ORIGIN_ID,
-  DLQ_ORIGIN_MESSAGE_ID: ORIGIN_ID,
+  ORIGIN_MESSAGE_ID: rule('broker', PLACE, 'resend', 'first-failure'),
+  DLQ_ORIGIN_MESSAGE_ID: ofDelivery('broker', PLACE, 'first-failure'),
   // A client may send its copy to another broker, where this place holds another message.
   ORIGIN_QUEUE: ofDelivery('broker', PLACE, 'first-failure', 'client-retry'),
   RECONSUME_TIME: ofDelivery('client', NOTES),

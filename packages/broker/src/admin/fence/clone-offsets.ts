@@ -118,7 +118,7 @@ class RetryCopier {
     const config = deps.groups.select(group) ?? subscriptionGroup(group)
     const to = this.retryTopics.next(new PopQueue(topic, group, 0), message, config)
     if (to === null) return false
-    const properties = failedProperties(message, to)
+    const properties = failedProperties(message, to, to.isShared)
     // A retry that is still waiting has an unused level, which would delay the message if it is forwarded.
     properties.delete(MessageConst.DELAY_TIME_LEVEL)
     properties.delete(MessageConst.REAL_TOPIC)

@@ -1,4 +1,5 @@
 import { type Decoded, isMalformed, Malformed } from '@apogee/base'
+import { unmarked } from '../../message/used-options.ts'
 import type {
   BooleanExpression,
   BooleanLiteral,
@@ -81,7 +82,11 @@ export function equal(
   if (isBooleanLiteral(left) && right.kind === 'literal' && !isBooleanLiteral(right)) {
     return operand(at, 'TRUE and FALSE can be compared only with properties')
   }
-  const node: BooleanExpression = { kind: 'equal', left, right }
+  const node: BooleanExpression = {
+    kind: 'equal',
+    left: comparedWith(right, left),
+    right: comparedWith(left, right),
+  }
   return not ? { kind: 'not', operand: node } : node
 }
 
@@ -137,7 +142,12 @@ export function inList(
   at: number,
 ): Decoded<BooleanExpression> {
   if (left.kind !== 'property') return operand(at, 'IN requires a property')
-  return { kind: 'in', property: left, values: new Set(values), not }
+  return {
+    kind: 'in',
+    property: left,
+    values: new Set(values.map((value) => unmarked(left.name, value))),
+    not,
+  }
 }
 
 function operand(at: number, what: string): Malformed {
@@ -187,4 +197,11 @@ export function compareDoubles(left: number, right: number): number {
   if (Number.isNaN(left)) return 1
   if (Number.isNaN(right)) return -1
   return Object.is(left, -0) ? -1 : 1
+}
+
+/** Removes the mark from a literal that is compared with a property, so that `DELAY = '+3'` means `DELAY = '3'`. */
+function comparedWith(other: Expression, node: Expression): Expression {
+  if (other.kind !== 'property' || node.kind !== 'literal' || typeof node.value !== 'string')
+    return node
+  return { kind: 'literal', value: unmarked(other.name, node.value) }
 }

@@ -1,4 +1,5 @@
 import { unreachable } from '@apogee/base'
+import { unmarked } from '../../message/used-options.ts'
 import type {
   BooleanExpression,
   Comparison,
@@ -46,14 +47,14 @@ export function evaluateCondition(node: BooleanExpression, properties: PropertyL
     case 'comparison':
       return comparison(node, properties)
     case 'in': {
-      const value = properties.get(node.property.name)
-      return value === null || value === undefined ? null : node.values.has(value) !== node.not
+      const value = textOf(properties, node.property.name)
+      return value === null ? null : node.values.has(value) !== node.not
     }
     case 'text':
       return textTest(node, properties)
     case 'boolean-cast': {
-      const value = properties.get(node.operand.name)
-      return value === null || value === undefined ? null : false
+      const value = textOf(properties, node.operand.name)
+      return value === null ? null : false
     }
     case 'literal':
       return node.value
@@ -80,7 +81,7 @@ function logic(
 function evaluate(node: Expression, properties: PropertyLookup): Value {
   switch (node.kind) {
     case 'property':
-      return properties.get(node.name) ?? null
+      return textOf(properties, node.name)
     case 'literal':
       return node.value
     case 'negate':
@@ -191,4 +192,9 @@ function textTest(node: TextTest, properties: PropertyLookup): Condition {
     default:
       return unreachable(node.operator)
   }
+}
+
+function textOf(properties: PropertyLookup, name: string): string | null {
+  const text = properties.get(name) ?? null
+  return text === null ? null : unmarked(name, text)
 }

@@ -17,11 +17,19 @@ import { Lexer, type Token } from './lexer.ts'
 //
 // NOT binds tighter than all comparisons: `NOT a = 1` means `(NOT a) = 1`.
 
+const STRINGS = /'[^']*'/g
+/** Text that could select further messages. */
+const ALTERNATIVE = /\bX?OR\b|\|\||^,\s*(?:$|[,\d])/i
+
 interface ParseOptions {
   /** Deepest nesting. */
   readonly maxDepth: number
-  /** Reads as far as the grammar allows and ignores the rest, as RocketMQ's parser does. */
-  readonly ignoreRest: boolean
+}
+
+export interface ParsedSql {
+  readonly root: BooleanExpression
+  /** The text after the end of the condition, which has no effect. Usually empty. */
+  readonly ignored: string
 }
 
 /** Carries an error out of nested calls. `parseSql` catches it. */
@@ -37,9 +45,9 @@ class ParseFailure {
  * Parses and checks an expression. Errors: SQL_LEXICAL, SQL_SYNTAX, SQL_REST (text after the end of the expression),
  * SQL_TOO_DEEP, and those of build.ts. Each error names a position in the expression.
  */
-export function parseSql(source: string, options: ParseOptions): Decoded<BooleanExpression> {
+export function parseSql(source: string, options: ParseOptions): Decoded<ParsedSql> {
   try {
-    return new Parser(source, options).parse()
+    return new Parser(source, options).parse(source)
   } catch (failure) {
     if (failure instanceof ParseFailure) return failure.error
     throw failure
@@ -50,6 +58,7 @@ class Parser {
   private readonly lexer: Lexer
   private readonly options: ParseOptions
   private token: Token
+  private previous: Token | null = null
   private depth = 0
   /**
    * Number of links in chains of comparisons, without the first link of each chain: `a = b = c` has one. They count as
@@ -63,16 +72,22 @@ class Parser {
     this.token = need(this.lexer.next())
   }
 
-  parse(): BooleanExpression {
+  /** RocketMQ reads as far as its grammar allows, and ignores the rest. That is accepted unless it skips wanted messages. */
+  parse(source: string): ParsedSql {
     const at = this.token.at
-    const expression = need(build.asCondition(this.or(), at))
-    if (this.options.ignoreRest) return expression
-    // Surplus closing brackets change no meaning, and Apache's broker accepts them.
-    while (this.isSymbol(')')) this.advance()
-    if (this.token.kind !== 'end') {
+    const root = need(build.asCondition(this.or(), at))
+    if (this.token.kind === 'end') return { root, ignored: '' }
+    const ignored = source.slice(this.token.at)
+    if (this.endsInOperand() || ALTERNATIVE.test(ignored.replace(STRINGS, ' '))) {
       throw failure('SQL_REST', `expected the end of the expression, found ${describe(this.token)}`)
     }
-    return expression
+    return { root, ignored }
+  }
+
+  /** Whether the rest continues the last comparison, as in `a LIKE 'x%'` and `a < 1 + 2`. */
+  private endsInOperand(): boolean {
+    if (this.isSymbol(')')) return false
+    return this.previous?.kind === 'id' || this.isSymbol('+') || this.isSymbol('-')
   }
 
   private or(): Expression {
@@ -222,6 +237,7 @@ class Parser {
 
   private advance(): Token {
     const token = this.token
+    this.previous = token
     this.token = need(this.lexer.next())
     return token
   }

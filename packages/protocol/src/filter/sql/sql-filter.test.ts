@@ -42,7 +42,8 @@ test('every recorded case gives what RocketMQ gives', () => {
   ok(CASES.length > 400)
   for (const line of CASES) {
     const [wanted, expression, ...fields] = line.split('\t')
-    const filter = compileSql(unescaped(expression!), { ignoreRest: true })
+    const filter = compileSql(unescaped(expression!))
+    if (isMalformed(filter) && filter.code === 'SQL_REST') continue
     const properties = propertiesOf(fields)
     const result = isMalformed(filter) ? 'refused' : String(filter.evaluate(properties))
     equal(result, wanted, line)
@@ -50,15 +51,36 @@ test('every recorded case gives what RocketMQ gives', () => {
   }
 })
 
-test('text behind the expression is refused unless it is to be ignored', () => {
-  for (const line of CASES) {
-    const [wanted, expression, ...fields] = line.split('\t')
-    const filter = compileSql(unescaped(expression!))
-    if (isMalformed(filter)) ok(wanted === 'refused' || filter.code === 'SQL_REST', line)
-    else equal(String(filter.evaluate(propertiesOf(fields))), wanted, line)
+test('trailing text is ignored, unless that would skip messages that it selects', () => {
+  for (const rest of ['b = 2', ')', ", b = 'this or that'", 'ADN b > 1;']) {
+    const filter = compiled(`a = 1 ${rest}`)
+    equal(filter.ignored, rest)
+    ok(filter.matches(new Map([['a', '1']])))
   }
-  equal(errorOf("a LIKE 'x%'").code, 'SQL_REST')
-  equal(errorOf('a = 1) OR b = 2').code, 'SQL_REST')
+  for (const text of [
+    "a LIKE 'x%'",
+    "a = 1 OR b LIKE 'x%'",
+    'a = 1) or b = 2',
+    'a < 1 + 2',
+    "a = 'x', 'y'",
+  ]) {
+    equal(errorOf(text).code, 'SQL_REST')
+  }
+})
+
+test('a used option matches with or without its mark, and other properties are compared as they are', () => {
+  const used = new Map(
+    Object.entries({ DELAY: '+1', TIMER_DELAY_SEC: '+10', TRAN_MSG: 'TRUE', phone: '+1' }),
+  )
+  for (const text of [
+    "DELAY = '1' AND '+1' = DELAY AND DELAY > 0",
+    "DELAY IN ('1') AND DELAY IN ('+1')",
+    "TIMER_DELAY_SEC STARTSWITH '1'",
+    "TRAN_MSG = 'true' AND TRAN_MSG = 'TRUE' AND TRAN_MSG = TRUE",
+    "phone = '+1' AND phone <> '1'",
+  ]) {
+    ok(compiled(text).matches(used), text)
+  }
 })
 
 test('a property that cannot be read fails the whole expression, even beside a true term', () => {

@@ -1,19 +1,14 @@
 import { type Decoded, isMalformed, Malformed } from '@apogee/base'
 import type { BooleanExpression } from './ast.ts'
 import { type Condition, evaluateCondition, FAILED, type PropertyLookup } from './evaluate.ts'
-import { parseSql } from './parser.ts'
+import { type ParsedSql, parseSql } from './parser.ts'
 
-/** Limits for an expression, and the treatment of text after its end. */
+/** Limits for an expression. */
 interface SqlOptions {
   /** Most characters. Default 2,048. */
   readonly maxLength?: number
   /** Most levels of brackets and prefixes, and most links in chains of comparisons. Default 64, at most 256. */
   readonly maxDepth?: number
-  /**
-   * RocketMQ reads as far as its grammar allows and ignores the rest. So it reads `a = 1 b` as `a = 1`, and `a LIKE 'x%'`
-   * as `a`, which is never true. Default false: an expression with such a rest is refused (SQL_REST).
-   */
-  readonly ignoreRest?: boolean
 }
 
 const DEFAULT_MAX_LENGTH = 2048
@@ -24,9 +19,12 @@ const HIGHEST_MAX_DEPTH = 256
 /** A compiled SQL92 expression. It has no state, so one object serves all messages. */
 export class SqlFilter {
   readonly expression: string
+  /** Trailing text that has no effect, such as `b = 2` in `a = 1 b = 2`. */
+  readonly ignored: string
   private readonly root: BooleanExpression
 
-  constructor(expression: string, root: BooleanExpression) {
+  constructor(expression: string, { ignored, root }: ParsedSql) {
+    this.ignored = ignored
     this.expression = expression
     this.root = root
   }
@@ -57,9 +55,8 @@ export function compileSql(expression: string, options: SqlOptions = {}): Decode
     const detail = `the expression has ${expression.length} characters; the limit is ${maxLength}`
     return new Malformed('SQL_TOO_LONG', detail)
   }
-  const root = parseSql(expression, {
+  const parsed = parseSql(expression, {
     maxDepth: Math.min(options.maxDepth ?? DEFAULT_MAX_DEPTH, HIGHEST_MAX_DEPTH),
-    ignoreRest: options.ignoreRest ?? false,
   })
-  return isMalformed(root) ? root : new SqlFilter(expression, root)
+  return isMalformed(parsed) ? parsed : new SqlFilter(expression, parsed)
 }

@@ -8,6 +8,7 @@
 //   TRAN_MSG                          true    TRUE
 //
 // Apache's brokers and earlier versions do not mark what they deliver.
+import { MessageConst } from './message-const.ts'
 
 export const USED_TRANSACTION_MARK = 'TRUE'
 export const USED_SIGN = '+'
@@ -23,4 +24,19 @@ export function isUsed(delay: string): boolean {
 /** Whether a message has already waited for this timer delay. After an unmarked delivery, that is the likely case. */
 export function isUsedTimer(delay: string, outMs: string | null): boolean {
   return outMs !== null && (isUsed(delay) || !isUsed(outMs))
+}
+
+/** Returns the value of a property without its mark. Filters compare this text. */
+export function unmarked(name: string, value: string): string {
+  switch (name) {
+    case MessageConst.TRANSACTION_PREPARED:
+      return value === USED_TRANSACTION_MARK ? 'true' : value
+    case MessageConst.DELAY_TIME_LEVEL:
+    case MessageConst.TIMER_DELAY_SEC:
+    case MessageConst.TIMER_DELAY_MS:
+    case MessageConst.TIMER_OUT_MS:
+      return isUsed(value) ? value.slice(USED_SIGN.length) : value
+    default:
+      return value
+  }
 }
