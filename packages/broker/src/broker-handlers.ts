@@ -32,6 +32,7 @@ import { liteHandlers } from './pop/lite/lite-handlers.ts'
 import { popHandlers } from './pop/pop-handlers.ts'
 import { consumerOffsetHandlers } from './position/consumer-offset.ts'
 import { queueOffsetHandlers } from './position/queue-offset.ts'
+import { TimestampInquiries } from './position/timestamp-inquiries.ts'
 import { pullHandlers } from './pull/pull-message.ts'
 import { recallHandlers } from './send/recall-message.ts'
 import { sendBackHandlers } from './send/send-back.ts'
@@ -85,7 +86,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
       storeHost: services.advertised.storeHost,
     }),
     ...clientManageHandlers(services),
-    ...consumerOffsetHandlers(services),
+    ...consumerOffsetHandlers({ ...services, inquiries: new TimestampInquiries(clock) }),
     ...queueOffsetHandlers(services),
     ...queryMessageHandlers({ ...services, clock }),
     ...lockQueueHandlers(services),

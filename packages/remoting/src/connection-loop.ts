@@ -48,6 +48,7 @@ interface ConnectionLoopOptions {
   serializeType: SerializeType
   /** LanguageCode of the frames we write. */
   language: number
+  version?: number | undefined
   /** A new connection must have sent a whole frame within this time; Infinity for outgoing connections. */
   firstFrameMs: number
   connectTimeoutMs: number
@@ -64,6 +65,7 @@ export class ConnectionLoop implements ConnectionHost {
   readonly clock: Clock
   readonly pausesPeers: boolean
   readonly language: number
+  readonly version: number | undefined
   readonly signer: ServerSigner | null
   readonly log: LimitedLog
   unanswered = 0
@@ -101,6 +103,7 @@ export class ConnectionLoop implements ConnectionHost {
     this.clock = deps.env.clock
     this.pausesPeers = options.pausesPeers
     this.language = options.language
+    this.version = options.version
     this.signer = deps.signer ?? null
     this.log = new LimitedLog(deps.log, () => this.clock.monotonicMs())
     this.errorLog = deps.log

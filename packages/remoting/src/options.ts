@@ -129,6 +129,8 @@ export interface RemotingClientOptions extends ConnectionLimits {
   serializeType: 0 | 1
   /** LanguageCode in the frames that we send. */
   language: number
+  /** The version in our requests, if it is not CURRENT_VERSION. */
+  version?: number
   tls?: NonNullable<ConnectOptions['tls']>
 }
 

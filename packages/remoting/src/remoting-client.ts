@@ -65,7 +65,7 @@ export class RemotingClient {
   constructor(options: Partial<RemotingClientOptions>, deps: RemotingClientDeps) {
     this.options = { ...remotingClientDefaults, ...options }
     this.deps = deps
-    const { serializeType, language, connectTimeoutMs } = this.options
+    const { serializeType, language, version, connectTimeoutMs } = this.options
     const liveness =
       options.liveness && new Liveness(options.liveness, deps.ping ?? routePing, deps.log)
     this.loop = new ConnectionLoop(
@@ -74,6 +74,7 @@ export class RemotingClient {
         pausesPeers: false,
         serializeType,
         language,
+        version,
         firstFrameMs: Number.POSITIVE_INFINITY,
         connectTimeoutMs,
       },

@@ -41,6 +41,12 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
   group_start_failed: 'Check `err` and the disk.',
   group_survey_failed:
     "Check that the brokers can reach each other at their advertised addresses and accept each other's credentials.",
+  filter_text_ignored:
+    'Correct the expression, which probably lacks an `AND`. See [Filters](../guide/filters.md#invalid-filters).',
+  send_option_ignored:
+    'Remove the property from the message, or send it without a batch. See [Options](../guide/sending.md#options).',
+  start_timestamp_unknown:
+    'Upgrade the Go client 2.1.1 to 2.1.2, and check the format of the timestamp. Use `apogee group reset-offset` to move the group.',
   pop_timestamp_unknown:
     'Use `apogee group reset-offset` to move the group to the timestamp. See [Starting position](../guide/starting-position.md#pop-and-grpc).',
   offsets_full:

@@ -27,6 +27,7 @@ import { FORWARD_ONLY_FIELD } from '../versions/table-version.ts'
 import type { FirstPulls, StartQuery } from './first-pulls.ts'
 import type { GroupStarts } from './group-starts.ts'
 import { POSITION_FIELD, type PositionGuard, SERVED_FIELD } from './position-guard.ts'
+import type { TimestampInquiries } from './timestamp-inquiries.ts'
 
 export interface ConsumerOffsetDeps {
   config: BrokerConfig
@@ -39,6 +40,7 @@ export interface ConsumerOffsetDeps {
   groupStarts: GroupStarts
   firstPulls: FirstPulls
   positions: PositionGuard
+  inquiries: TimestampInquiries
 }
 
 /** UPDATE_CONSUMER_OFFSET (15), QUERY_CONSUMER_OFFSET (14); Java: ConsumerManageProcessor. */
@@ -140,14 +142,17 @@ function query(
   const position = fields.get(POSITION_FIELD)
   if (position !== undefined)
     return checkForFollower(deps, header, position, connection.remoteAddress)
+  const traits = clientTraits(language, version)
   const asked: StartQuery = {
     connection,
     group,
     topic,
     queueId,
     arrival: deps.groupStarts.now(),
-    isExact: header.setZeroIfNotFound === false,
-    isNodeClient: clientTraits(language, version).usesApogeeStartRules,
+    isExact: header.setZeroIfNotFound === false && !traits.alwaysQueriesExactly,
+    traits,
+    // After "not found", the follower that has forwarded a query asks the client itself.
+    mayUseTimestamp: fields.has(FORWARD_ONLY_FIELD) ? true : null,
   }
   const local = (): Answer | Promise<Answer> => queryOffset(deps, asked)
   const { replicas } = deps.offsets
@@ -235,6 +240,12 @@ function queryOffset(deps: ConsumerOffsetDeps, asked: StartQuery): Answer | Prom
   const isTool = isExact && consumers.get(group) === undefined
   const confirming = isTool ? null : groupStarts.confirm(group, topic)
   if (confirming !== null) return confirming.then(() => queryOffset(deps, asked))
+  const canAsk = asked.mayUseTimestamp === null && asked.traits.describesItself
+  if (canAsk && stored < 0 && firstPulls.dependsOnTimestamp(asked)) {
+    return deps.inquiries
+      .mayUseTimestamp(asked)
+      .then((mayUseTimestamp) => queryOffset(deps, { ...asked, mayUseTimestamp }))
+  }
   const start = firstPulls.answer(asked)
   return start === -1 ? notFound : found(start)
 }

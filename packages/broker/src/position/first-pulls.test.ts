@@ -1,4 +1,4 @@
-import { deepEqual, equal } from 'node:assert/strict'
+import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { RequestCode, ResponseCode } from '@apogee/protocol'
 import { ClusterWorld } from '../replication/slave/testing/cluster-world.ts'
@@ -56,7 +56,8 @@ for (const kind of ['push', 'lite pull', 'assigned lite pull', 'POP'] as const) 
     const reader = await consumer(kind)
     await reader.drain()
     await send('new')
-    deepEqual(await reader.drain(), ['new0', 'new1'])
+    const newestEarlier = kind === 'POP' ? ['monitored0', 'monitored1'] : []
+    deepEqual(await reader.drain(), [...newestEarlier, 'new0', 'new1'])
   })
 }
 
@@ -137,4 +138,24 @@ test('a group with a timestamp reads its retry topic from the beginning', async 
   const fields = new Map(Object.entries({ consumerGroup: 'g', topic: '%RETRY%g', queueId: '0' }))
   const found = await cluster.ask(node.address, { code: RequestCode.QUERY_CONSUMER_OFFSET, fields })
   equal(found.fields.get('offset'), '0')
+})
+
+for (const kind of ['lite pull', 'Java 5.0.0 lite pull', 'Go pull'] as const) {
+  test(`a ${kind} consumer without a heartbeat is told offset 0 for a new queue`, async () => {
+    const { cluster, node } = await scene('young')
+    const reader = new ModelConsumer(cluster, node, kind, 'last')
+    equal(await reader.stored(0), 0)
+    equal(node.services.offsets.queryOffsets('g', 'orders'), undefined)
+    await reader.drain([0])
+    deepEqual([await reader.stored(0), await reader.stored(1)], [0, 0])
+  })
+}
+
+test('a consumer that queries its offsets to describe itself does not wait for a timeout', async () => {
+  const { cluster, consumer } = await scene('young')
+  const { clock } = cluster.world
+  const startMs = clock.wallMs()
+  const reader = await consumer('assigned lite pull', Math.floor(startMs))
+  equal(await reader.stored(0), -1)
+  ok(clock.wallMs() - startMs < 500)
 })

@@ -1,7 +1,9 @@
 import { GroupTable } from '@apogee/base'
-import { isRetryTopic } from '@apogee/protocol'
+import { type ClientTraits, isRetryTopic } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
+import type { ClientConnection } from '../clients/client-channel.ts'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
+import { askToRebalance } from '../clients/returning-consumers.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { GroupStarts, Moment } from './group-starts.ts'
 import type { Lookup, OffsetLookups } from './offset-lookups.ts'
@@ -21,14 +23,16 @@ export interface FirstPullsDeps {
 
 /** A QUERY_CONSUMER_OFFSET for a queue in which the group has no offset. */
 export interface StartQuery {
-  readonly connection: { readonly remoteAddress: string; readonly open: boolean }
+  readonly connection: ClientConnection
   readonly group: string
   readonly topic: string
   readonly queueId: number
   readonly arrival: Moment
-  /** Whether `setZeroIfNotFound` is false. Of consumers, only Apogee's client sets that, and only for a timestamp. */
+  /** Whether only a stored offset is wanted: by a tool, or by Apogee's client before it applies a timestamp. */
   readonly isExact: boolean
-  readonly isNodeClient: boolean
+  readonly traits: ClientTraits
+  /** Whether a consumer whose heartbeat has no reliable rule may start at a timestamp; null until it has been asked. */
+  readonly mayUseTimestamp: boolean | null
 }
 
 /** A pull or a commit by a client (ip:port). */
@@ -64,7 +68,8 @@ class QueueStart {
  * A heartbeat contains no timestamp, and the pull consumers of Java and Go always report CONSUME_FROM_LAST_OFFSET. A lag
  * monitor sends the same requests as a starting consumer, except that it never pulls. So the broker answers "not found",
  * lets the client look up its position, and learns the rule from the first pull. If that pull would skip messages that
- * were sent since the group's first start, it is moved back.
+ * were sent since the group's first start, it is moved back. Only for a new queue is the answer 0, as on Apache's broker,
+ * unless the consumer may have a timestamp.
  *
  * The stored offset is provisional while its consumer is connected and has not committed: queries still get "not found",
  * because applications seek when they find no committed offset, and a seek backwards lowers it.
@@ -88,12 +93,24 @@ export class FirstPulls {
 
   /** Whether the group's stored offset is provisional, so that the query must be answered as if there were none. */
   hides({ connection, group, isExact, queueId, topic }: StartQuery): boolean {
-    const { consumers, offsets } = this.deps
+    const { consumers, offsets, store } = this.deps
     const queue = this.find(group, topic, queueId)
     if (queue?.provisional !== offsets.queryOffset(group, topic, queueId)) return false
     if (consumers.get(group)?.mode.consumeType === 'CONSUME_PASSIVELY') return false
     if (offsets.hasOffsetReset(topic, group, queueId)) return false
-    return isExact ? queue.owner === connection : queue.owner?.open === true
+    if (isExact) return queue.owner === connection
+    const isNewQueue = queue.provisional === 0 && store.maxOffset(topic, queueId) > 0
+    return !isNewQueue && queue.owner?.open === true
+  }
+
+  /** Whether the answer depends on `mayUseTimestamp`. Throws a DiskError. */
+  dependsOnTimestamp(query: StartQuery): boolean {
+    if (
+      !this.deps.groupStarts.covers(query.group, query.topic) ||
+      this.declared(query).from !== null
+    )
+      return false
+    return this.isOwed(query, true) && !this.isOwed(query, false)
   }
 
   /** Returns the offset at which the client must start, or −1 if it must apply its own rule. Throws a DiskError. */
@@ -103,22 +120,18 @@ export class FirstPulls {
     const min = store.minOffset(topic, queueId)
     // With a timestamp, Java and Go would start at the end of the retry topic and skip failed messages.
     if (isRetryTopic(topic)) return isExact ? -1 : min
-    const isOwed = (readsYoung: boolean): boolean =>
-      !isExact &&
-      min < store.maxOffset(topic, queueId) &&
-      groupStarts.latest(group, topic, queueId, readsYoung) === min
-    if (!groupStarts.covers(group, topic)) return isOwed(true) ? min : -1
+    if (!groupStarts.covers(group, topic)) return this.isOwed(query, true) ? min : -1
     const { from, isPush } = this.declared(query)
     const last = (id: number): number => groupStarts.latest(group, topic, id, true)
     const isFromLast = !isExact && from === 'CONSUME_FROM_LAST_OFFSET'
     if (isFromLast && isPush) groupStarts.commit(group, topic, last)
     const stored = offsets.queryOffset(group, topic, queueId)
     if (isFromLast && isPush && stored >= 0) return stored
-    // Apogee's client sends an exact query for a timestamp.
-    const readsYoung = from === null ? query.isNodeClient : from !== 'CONSUME_FROM_TIMESTAMP'
+    const readsYoung = from === null ? !query.mayUseTimestamp : from !== 'CONSUME_FROM_TIMESTAMP'
     let offset = -1
     if (isFromLast && !isPush) offset = this.startOf(query, true)
-    else if (stored < 0 && isOwed(readsYoung)) offset = min
+    else if (stored < 0 && this.isOwed(query, readsYoung)) offset = min
+    else if (isPush && this.requiresOffset(query, from)) offset = min
     const client = connection.remoteAddress
     if (offset === -1) lookups.expectStart(client, topic, queueId)
     else lookups.record(client, topic, queueId, { offset, timestamp: null })
@@ -152,7 +165,7 @@ export class FirstPulls {
     // Go's Pull() queries the offset before every pull, and would never arrive at a hidden one.
     queue.owner = null
     // Apogee's client resets its position only after PULL_OFFSET_MOVED.
-    if (!query.isNodeClient) queue.retryAt = start
+    if (!query.traits.usesApogeeStartRules) queue.retryAt = start
     return start
   }
 
@@ -172,15 +185,48 @@ export class FirstPulls {
     this.forget(commit)
   }
 
+  /** Whether the queue has messages, and the group must receive all of them. */
+  private isOwed({ group, isExact, queueId, topic }: StartQuery, readsYoung: boolean): boolean {
+    const { groupStarts, store } = this.deps
+    const min = store.minOffset(topic, queueId)
+    if (isExact || min >= store.maxOffset(topic, queueId)) return false
+    return groupStarts.latest(group, topic, queueId, readsYoung) === min
+  }
+
+  /**
+   * Whether a push consumer must be given the oldest offset, because it would never start after "not found". With a timestamp,
+   * that shows when it queries again without having searched. It is asked to rebalance, so that this happens at once.
+   */
+  private requiresOffset(
+    { connection, group, queueId, topic, traits }: StartQuery,
+    from: string | null,
+  ): boolean {
+    if (!traits.mayRequireStoredOffset) return false
+    if (from !== 'CONSUME_FROM_TIMESTAMP') return from === 'CONSUME_FROM_FIRST_OFFSET'
+    const client = connection.remoteAddress
+    if (!this.find(group, topic, queueId)?.queries.has(client)) {
+      askToRebalance(connection, group)
+      return false
+    }
+    const { groupStarts, lookups } = this.deps
+    if (lookups.ofStart(client, topic, queueId).some(({ timestamp }) => timestamp !== null))
+      return false
+    groupStarts.warnOfMissingSearch(group, topic, queueId)
+    return true
+  }
+
   /** Returns the rule in the group's heartbeat, or null if there is none that can be trusted. */
-  private declared({ group, isNodeClient, topic }: StartQuery): {
+  private declared({ group, topic, traits }: StartQuery): {
     from: string | null
     isPush: boolean
   } {
     const info = this.deps.consumers.get(group)
     if (!info?.subscriptions.has(topic)) return { from: null, isPush: false }
     const isPush = info.mode.consumeType === 'CONSUME_PASSIVELY'
-    return { from: isPush || isNodeClient ? info.mode.consumeFromWhere : null, isPush }
+    return {
+      from: isPush || traits.usesApogeeStartRules ? info.mode.consumeFromWhere : null,
+      isPush,
+    }
   }
 
   private startOf({ group, queueId, topic }: StartQuery, readsYoung: boolean): number {

@@ -131,10 +131,11 @@ test('POP starts in all queues at once, and reads added queues and masters compl
     return poppedFrom(await cluster.ask(node.address, { code: RequestCode.POP_MESSAGE, fields }))
       .length
   }
-  equal(await pop(a, 0), 0)
+  // The group also gets the newest earlier message of each existing queue.
+  equal(await pop(a, 0), 1)
   await fill(cluster, a, 3)
   await fill(cluster, b, 1)
-  deepEqual([await pop(a, 1), await pop(a, 2), await pop(b, 0)], [3, 3, 3])
+  deepEqual([await pop(a, 1), await pop(a, 2), await pop(b, 0)], [4, 3, 3])
 })
 
 for (const waitMs of [0, 20_000]) {

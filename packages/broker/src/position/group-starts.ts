@@ -193,6 +193,13 @@ export class GroupStarts {
     )
   }
 
+  warnOfMissingSearch(group: string, topic: string, queueId: number): void {
+    this.deps.log.warn(
+      { event: 'start_timestamp_unknown', group, topic, queueId },
+      'A consumer is set to start at a timestamp, but has not sent it; the group starts at the oldest message',
+    )
+  }
+
   /** See START_AGES_FIELD. */
   ages(topic: string): Map<string, string> {
     const { clock, offsets } = this.deps

@@ -227,3 +227,25 @@ test('a slave asks its master before it serves a position that may be lost', asy
   const { code, fields } = await pair.pull(pair.slave, 8, 0, { commitOffset: 8 })
   deepEqual([code, fields.get('nextBeginOffset')], [ResponseCode.PULL_OFFSET_MOVED, '4'])
 })
+
+test('a stopped broadcast consumer is rewound once in a recreated topic, also after a restart', async () => {
+  const pair = new ReplicaPair(1)
+  const { cluster, master } = pair
+  const join = () => cluster.ask(master.address, heartbeatRequest({ messageModel: 'BROADCASTING' }))
+  const restart = async (): Promise<void> => {
+    await master.stop()
+    await master.start()
+    await join()
+  }
+  await pair.startMaster()
+  await cluster.fill(master, 'orders', 5)
+  await join()
+  equal(await movedTo(pair, 0), -1)
+  await restart()
+  await cluster.deleteTopic(master, 'orders')
+  await cluster.fill(master, 'orders', 8)
+  await restart()
+  deepEqual([await movedTo(pair, 5), await movedTo(pair, 0)], [0, -1])
+  await restart()
+  equal(await movedTo(pair, 1), -1)
+})

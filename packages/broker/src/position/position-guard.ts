@@ -83,6 +83,7 @@ export class PositionGuard {
     this.recreated = new RecreatedTopics(deps.deleted, deps.clock)
     deps.offsets.deletionListeners.push((topic, group) => {
       if (topic !== null && group === null) this.recreated.topicDeleted(topic)
+      if (topic !== null && deps.logBreaks.readers.topics.has(topic)) deps.logBreaks.onChange()
       if (group === null || !deps.consumers.get(group)) deps.logBreaks.readers.delete(topic, group)
     })
   }
@@ -133,14 +134,24 @@ export class PositionGuard {
     return offset > served && offsets.queryOffset(group, topic, queueId) <= 0
   }
 
-  /** A consumer that commits nothing would look like this after every failover, so it is suspected only for a while. */
+  /**
+   * A consumer that commits nothing would look like this after every failover. So it is suspected only for a while, or if
+   * the broker knows that its group has not pulled the queue since the deletion.
+   */
   private isOfDeletedTopic(position: Position): boolean {
     const { finished, group, offset, queueId, request, topic } = position
     if (!this.isNewInRecreated(group, topic, queueId, offset)) return false
     const isPush = this.isPush(position)
     if (isPush && finished > 0 && !this.deps.consumers.get(group)?.isBroadcasting) return true
     const isConsumer = isPush || isLite(request) || request === 'oneway-commit'
-    return isConsumer && this.recreated.isRecent(topic)
+    return isConsumer && (this.recreated.isRecent(topic) || this.isFirstPullSinceDeletion(position))
+  }
+
+  private isFirstPullSinceDeletion({ group, queueId, request, topic }: Position): boolean {
+    const { deleted, logBreaks } = this.deps
+    if (typeof request !== 'object' || !logBreaks.storesReadersSince(deleted.endOf(topic) ?? -1))
+      return false
+    return logBreaks.readers.get(topic, group)?.get(queueId)?.passed === 0
   }
 
   private checkBreaks(position: Position, mayAskLeader = true): number | Promise<number> {

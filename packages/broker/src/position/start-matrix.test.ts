@@ -126,10 +126,13 @@ class Scene {
 /** The messages from before the first start that a group must receive. */
 function historyOf(topic: Topic, kind: Kind, rule: Rule): string[] {
   if (topic === 'a topic created later') return []
-  const isAll = rule === 'first' || (rule === 'last' && topic === 'a young topic')
+  const isYoung = topic === 'a young topic'
+  // The broker cannot learn these timestamps in time.
+  const lacksTimestamp = kind === 'Go 2.1.1 push' || (kind === 'Go pull' && isYoung)
+  const isAll = rule === 'first' || (rule === 'last' ? isYoung : lacksTimestamp)
   if (isAll) return ['old0', 'old1', 'recent0', 'recent1']
-  // A POP request has no timestamp.
-  return rule === 'past' && kind !== 'POP' ? ['recent0', 'recent1'] : []
+  // A POP request has no timestamp, and its last offset is that of the newest message.
+  return rule === (kind === 'POP' ? 'last' : 'past') ? ['recent0', 'recent1'] : []
 }
 
 for (const topic of TOPICS) {

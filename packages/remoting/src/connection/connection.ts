@@ -40,6 +40,7 @@ export interface ConnectionHost {
   readonly inputPauseBytes: number
   /** LanguageCode in the frames that we write. */
   readonly language: number
+  readonly version?: number | undefined
   /** Signs the requests that we send; null when they go unsigned. */
   readonly signer: ServerSigner | null
   /** Requests of all connections that are not answered yet. */
@@ -287,7 +288,7 @@ export class Connection extends ConnectionMemory {
       opaque,
       flag,
       language: this.host.language,
-      version: CURRENT_VERSION,
+      version: this.host.version ?? CURRENT_VERSION,
       serializeType: this.serializeType,
       fields: this.host.signer?.of(code).sign(fields, body) ?? fields,
       body,

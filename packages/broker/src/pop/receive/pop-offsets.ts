@@ -147,8 +147,8 @@ export class PopOffsets {
   }
 
   /**
-   * A new group that wants only new messages begins with the first one after its start. On a young topic it begins with the
-   * first message, as with Apache's broker, so that it misses nothing that was sent while it started.
+   * As on Apache's broker, a new group that wants only new messages begins with the newest one before its start, or with the
+   * first one of a young topic. A group with a timestamp gets nothing from before its start.
    */
   private first({ group, topic }: PopQueue, queueId: number, initMode: number): number {
     const { groupStarts, store } = this.deps
@@ -159,7 +159,8 @@ export class PopOffsets {
     try {
       const latest = groupStarts.latest(group, topic, queueId, readsYoung)
       // Without a recorded start, as in a lite topic, the newest message may be the one that the request has waited for.
-      return groupStarts.covers(group, topic) ? latest : Math.max(min, latest - 1)
+      const isExact = groupStarts.covers(group, topic) && groupStarts.isFromTimestamp(group)
+      return isExact ? latest : Math.max(min, latest - 1)
     } catch {
       // The queue cannot be read at the moment. Its first offset skips nothing.
       return min

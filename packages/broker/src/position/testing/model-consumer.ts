@@ -6,9 +6,19 @@ import {
   PullSysFlag,
   RequestCode,
   ResponseCode,
+  Version,
 } from '@apogee/protocol'
-import { type ClientRequest, RemotingClient, type Response } from '@apogee/remoting'
+import {
+  type Answer,
+  type ClientRequest,
+  HandlerRegistry,
+  handler,
+  RemotingClient,
+  type Response,
+  success,
+} from '@apogee/remoting'
 import type { BrokerNode, ClusterWorld } from '../../replication/slave/testing/cluster-world.ts'
+import { answering } from '../../testing/java-consumer.ts'
 import { popFields } from '../../testing/pop.ts'
 import { heartbeatRequest, pullRequest, textsOf } from '../../testing/requests.ts'
 
@@ -24,16 +34,35 @@ interface Traits {
   readonly isLite?: true
   readonly isPop?: true
   readonly isNode?: true
+  readonly isGo?: true
+  /** Java 5.0.0, which sends `setZeroIfNotFound=false` in every query. */
+  readonly isAlwaysExact?: true
+  /** Go 2.1.1, which gives up a queue after QUERY_NOT_FOUND until its next rebalance. */
+  readonly requiresOffset?: true
 }
 
-export type Kind = 'push' | 'lite pull' | 'assigned lite pull' | 'Go pull' | 'Node.js pull' | 'POP'
+export type Kind =
+  | 'push'
+  | 'lite pull'
+  | 'assigned lite pull'
+  | 'Go pull'
+  | 'Node.js pull'
+  | 'POP'
+  | 'Java 5.0.0 push'
+  | 'Java 5.0.0 lite pull'
+  | 'Go push'
+  | 'Go 2.1.1 push'
 
-/** Each client's traits, according to its source. The push consumers of Java and Go send the same requests. */
+/** Each client's traits, according to its source. */
 export const KINDS: Record<Kind, Traits> = {
   push: { isPush: true },
   'lite pull': { hidesRule: true, isLite: true },
   'assigned lite pull': { hidesRule: true, isLite: true, isAssigned: true },
-  'Go pull': { hidesRule: true },
+  'Java 5.0.0 push': { isPush: true, isAlwaysExact: true },
+  'Java 5.0.0 lite pull': { hidesRule: true, isLite: true, isAlwaysExact: true },
+  'Go push': { isPush: true, isGo: true },
+  'Go 2.1.1 push': { isPush: true, isGo: true, requiresOffset: true },
+  'Go pull': { hidesRule: true, isGo: true },
   'Node.js pull': { isNode: true },
   POP: { isPush: true, isPop: true },
 }
@@ -47,6 +76,7 @@ export class ModelConsumer {
   readonly pullCodes: number[] = []
   readonly traits: Traits
   node: BrokerNode
+  private rebalances = 0
   private readonly cluster: ClusterWorld
   private readonly client: RemotingClient
   private readonly group: string
@@ -63,14 +93,39 @@ export class ModelConsumer {
     this.group = group
     hosts++
     const env = cluster.world.host(`10.1.${(hosts >> 7) & 255}.${(hosts & 127) + 1}`).boot()
-    const language = this.traits.isNode ? LanguageCode.NODE_JS : LanguageCode.JAVA
-    this.client = new RemotingClient({ language }, { env, log: silentLogger })
+    const { isAlwaysExact, isGo, isNode } = this.traits
+    const language = isGo ? LanguageCode.GO : isNode ? LanguageCode.NODE_JS : LanguageCode.JAVA
+    const version = isAlwaysExact ? Version.V5_0_0 : Version.V5_3_3
+    const registry = new HandlerRegistry()
+    registry.add(
+      handler({
+        code: RequestCode.GET_CONSUMER_RUNNING_INFO,
+        lane: 'admin',
+        header: {},
+        handle: () => this.describe(),
+      }),
+    )
+    registry.add(answering(RequestCode.NOTIFY_CONSUMER_IDS_CHANGED, () => this.rebalances++))
+    this.client = new RemotingClient({ language, version }, { env, log: silentLogger, registry })
+  }
+
+  private get chosen() {
+    return typeof this.from === 'number' ? 'CONSUME_FROM_TIMESTAMP' : WHERE[this.from]
+  }
+
+  /** Java 5's lite pull consumer first queries the offsets of its assigned queues. */
+  private async describe(): Promise<Answer> {
+    const { chosen, client, group, node, traits } = this
+    for (const queueId of traits.isAssigned ? ['0', '1'] : []) {
+      const fields = new Map(Object.entries({ consumerGroup: group, topic: 'orders', queueId }))
+      await client.invoke(node.address, { code: RequestCode.QUERY_CONSUMER_OFFSET, fields }, 5000)
+    }
+    return success(Buffer.from(JSON.stringify({ properties: { consumeFromWhere: chosen } })))
   }
 
   async heartbeat(): Promise<void> {
-    const { from, group, traits } = this
+    const { chosen, group, traits } = this
     if (traits.isAssigned) return
-    const chosen = typeof from === 'number' ? 'CONSUME_FROM_TIMESTAMP' : WHERE[from]
     const consumeFromWhere = traits.hidesRule ? WHERE.last : chosen
     const consumeType = traits.isPush ? 'CONSUME_PASSIVELY' : 'CONSUME_ACTIVELY'
     await this.ask(heartbeatRequest({ group, consumeFromWhere, consumeType }))
@@ -88,8 +143,13 @@ export class ModelConsumer {
 
   /** Applies the start rule without pulling yet. */
   async locate(queueId: number): Promise<void> {
-    const { from } = this
+    const { from, rebalances } = this
     let offset = await this.stored(queueId, this.traits.isNode && typeof from === 'number')
+    if (offset < 0 && this.traits.requiresOffset) {
+      await this.cluster.until(() => this.rebalances > rebalances)
+      offset = await this.stored(queueId)
+      ok(offset >= 0, 'the consumer never takes its queue')
+    }
     if (offset >= 0) this.committable.add(queueId)
     else if (from === 'first') offset = 0
     else if (from === 'last') offset = await this.lookUp(RequestCode.GET_MAX_OFFSET, queueId)
@@ -99,7 +159,7 @@ export class ModelConsumer {
 
   /** Java's `fetchConsumeOffset` and `committed`. Returns −1 for none. */
   async stored(queueId: number, isExact = false): Promise<number> {
-    const more = isExact ? { setZeroIfNotFound: false } : {}
+    const more = isExact || this.traits.isAlwaysExact ? { setZeroIfNotFound: false } : {}
     const { code, fields } = await this.call(RequestCode.QUERY_CONSUMER_OFFSET, queueId, more)
     if (code === ResponseCode.QUERY_NOT_FOUND) return -1
     equal(code, ResponseCode.SUCCESS)
