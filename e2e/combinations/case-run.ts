@@ -203,6 +203,7 @@ export class CaseRun {
     const group = this.groups[stage]!
     const action = actionOf(group, received.name, this.recording.deliver({ ...received, stage }))
     if (action === 'forward') await this.publish(stage + 1, received, group.forward ?? {})
+    if (action === 'resend') await this.publish(stage, received, {})
     if (action !== 'fail') {
       await this.consumers.settle(received, 'acknowledge')
       return
@@ -223,7 +224,8 @@ export class CaseRun {
     options: PublishOptions,
   ): Promise<void> {
     const { client, interruption, producer, size } = this.rows
-    const [sender, application] = stage === 0 ? [producer, this.producer] : [client, this.consumers]
+    const [sender, application] =
+      'id' in what ? [client, this.consumers] : [producer, this.producer]
     const publish = async (): Promise<void> => {
       const contents = 'id' in what ? [what.content] : what.map(contentOf)
       const sends = contents.map((content) => this.recording.beginSend(stage, content))

@@ -34,6 +34,16 @@ export const COMBINATION_BUGS: readonly PlantedBug[] = [
     replace: 'false',
   },
   {
+    name: 'resend-not-delayed',
+    simulator: 'combinations',
+    seed: 1,
+    what: 'a message that is sent to its own topic again loses its delay level',
+    rule: /^early:/,
+    file: 'packages/broker/src/send/send-options.ts',
+    find: 'waitedFor === topicName || isOwnRetry',
+    replace: 'false',
+  },
+  {
     name: 'attempts-share-half-message',
     simulator: 'combinations',
     seed: 1,
@@ -50,8 +60,8 @@ export const COMBINATION_BUGS: readonly PlantedBug[] = [
     what: 'the retry of a dead letter belongs to the topic of the original',
     rule: /^(?:lost|content):/,
     file: 'packages/broker/src/redelivery/failed-copy.ts',
-    find: 'properties.delete(MessageConst.RETRY_TOPIC)',
-    replace: '',
+    find: '!selectsHandler || ',
+    replace: 'true || ',
   },
   {
     name: 'copy-does-not-fit',

@@ -44,6 +44,8 @@ export interface Stage {
   readonly end: 'acknowledge' | 'forward' | 'dead-letter'
   /** The options that the application sets on the received message object, besides the topic. */
   readonly forward?: SendOptions
+  /** The handler first sends the received message object to its own topic, to check it again later. */
+  readonly resends?: boolean
   /** CONSUMER_SEND_MSG_BACK fails, so the client sends the message to its retry topic itself. */
   readonly usesFallback?: boolean
 }
@@ -149,6 +151,7 @@ export const DIMENSIONS: Dimensions = {
     'dead-letter': [DEAD_LETTER, FAIL_ONCE],
     'dead-letter-with-fallback': [{ ...DEAD_LETTER, usesFallback: true }, ACKNOWLEDGE],
     'dead-letter-then-forward': [DEAD_LETTER, FORWARD, FAIL_ONCE],
+    resend: [{ ...ACKNOWLEDGE, resends: true }],
     forward: [FORWARD, FAIL_ONCE],
     'forward-with-level': [{ ...FORWARD, forward: { delay: 'level' } }, ACKNOWLEDGE],
     'forward-with-seconds': [{ ...FORWARD, forward: { delay: 'seconds' } }, ACKNOWLEDGE],
@@ -267,6 +270,21 @@ export const EXCLUSIONS: readonly Exclusion[] = [
     ({ client, handling }) =>
       client === 'grpc' &&
       handling.some((stage) => stage.usesFallback === true || !isGrpcDelay(stage.forward?.delay)),
+  ),
+  exclude(
+    'the gRPC SDKs cannot send a received message object',
+    ['client', 'handling'],
+    ({ client, handling }) => client === 'grpc' && handling[0]!.resends === true,
+  ),
+  exclude(
+    'a resent message is not a retry, and could expire while the broker is down',
+    ['topic', 'handling'],
+    ({ handling, topic }) => topic.shortTtlAfter !== undefined && handling[0]!.resends === true,
+  ),
+  exclude(
+    'a received message at the size limit may be too large to send',
+    ['size', 'handling'],
+    ({ handling, size }) => size.padded !== undefined && handling[0]!.resends === true,
   ),
   exclude(
     'the gRPC SDKs cannot choose a starting position',

@@ -142,11 +142,12 @@ export function groupsOf(names: Case): Group[] {
 
 /** Returns what a handler does with a message that it has been called with `earlier` times before. */
 export function actionOf(
-  { end, failures = 0 }: Stage,
+  { end, failures = 0, resends }: Stage,
   name: string,
   earlier: number,
-): 'acknowledge' | 'fail' | 'forward' {
+): 'acknowledge' | 'fail' | 'forward' | 'resend' {
   if (!name.startsWith('subject')) return 'acknowledge'
+  if (resends === true && earlier === 0) return 'resend'
   return end === 'dead-letter' || earlier < failures ? 'fail' : end
 }
 
@@ -158,8 +159,12 @@ export function expectedOf(names: Case, history: History): Expected[] {
     if (role === 'subject') return isDelivered(kind) ? journeyOf(names, name, history) : []
     if (role === 'decoy') return filter.expression === '*' ? [once] : []
     if (role === 'recent' || start.from === 'first') return [once]
-    // A group that starts from the last offset may read a new queue from its beginning.
-    return start.from === 'last' && start.isQueueOld !== true ? [{ ...once, isOptional: true }] : []
+    // A group that starts from the last offset may read a new queue from its beginning. With POP, it also gets the newest
+    // message of an old queue.
+    const usesPop = names.client === 'grpc' || names.consumer === 'pop'
+    return start.from === 'last' && (start.isQueueOld !== true || usesPop)
+      ? [{ ...once, isOptional: true }]
+      : []
   })
 }
 
@@ -176,7 +181,8 @@ function journeyOf(names: Case, name: string, history: History): Expected[] {
   return journey
 }
 
-function deliveryCount({ client }: Case, { consumer, end, failures = 0 }: Group): number {
+function deliveryCount({ client }: Case, { consumer, end, failures = 0, resends }: Group): number {
+  if (resends === true) return 2
   if (end !== 'dead-letter') return failures + 1
   // Go's ordered consumer gives up when the count exceeds the maximum, and the others when it reaches it.
   return client === 'go' && consumer === 'ordered' ? 3 : 2
@@ -221,8 +227,9 @@ export function violationsOf(names: Case, history: History): string[] {
     ...unexpected.map((one) => `unexpected: ${describe(one)} was delivered`),
     ...expected.flatMap((one) => [
       ...checkCounts(names, one, history),
-      ...checkContent(one, history),
+      ...checkContent(names, one, history),
       ...checkTime(names, one, history),
+      ...checkResend(names, one, history),
       ...checkBackoff(names, one, history),
     ]),
     ...checkOrder(names, history),
@@ -249,16 +256,29 @@ function checkCounts(names: Case, expected: Expected, history: History): string[
   // A dead letter keeps a count from its first group.
   const isDeadLetter = rowsOf(names).handling[expected.stage - 1]?.end === 'dead-letter'
   const first = isDeadLetter ? counts[0]! : 0
-  const isRight = counts.every((count, index) => count === first + index)
+  const step = resendsIn(names) ? 0 : 1
+  const isRight = counts.every((count, index) => count === first + index * step)
   return isRight ? [] : [`count: ${seen}, expected consecutive counts from ${first}`]
 }
 
-function checkContent(expected: Expected, { deliveries, sends, topics }: History): string[] {
+function checkContent(
+  names: Case,
+  expected: Expected,
+  { deliveries, sends, topics }: History,
+): string[] {
   const sent = sends.find(isOf({ name: expected.name, stage: 0 }))?.content
   if (sent === undefined) return [`unsent: ${describe(expected)} was never sent`]
-  const wanted = { ...sent, ...sent.properties, topic: topics[expected.stage] }
   const fields = ['topic', 'body', 'tag', 'keys', ...Object.keys(sent.properties)]
-  return deliveries.filter(isOf(expected)).flatMap(({ content, topic }) => {
+  const all = deliveries.filter(isOf(expected))
+  // Java shows a retry under its RETRY_TOPIC, which for a dead letter is the first topic.
+  const showsFirstTopic =
+    names.client === 'java' &&
+    groupsOf(names)[expected.stage]!.consumer === 'push' &&
+    topics[expected.stage]!.startsWith('%DLQ%')
+  const lowestCount = Math.min(...all.map((one) => one.reconsumeTimes))
+  return all.flatMap(({ content, reconsumeTimes, topic }) => {
+    const stage = expected.stage - (showsFirstTopic && reconsumeTimes > lowestCount ? 1 : 0)
+    const wanted = { ...sent, ...sent.properties, topic: topics[stage] }
     const seen = { ...content, ...content.properties, topic }
     return fields.flatMap((field) => {
       const [is, was] = [seen, wanted].map((one) => String(Reflect.get(one, field)))
@@ -293,8 +313,26 @@ function checkTime(names: Case, expected: Expected, history: History): string[] 
   return [`late: ${describe(expected)} was delivered ${Math.round(lateMs)} ms late`]
 }
 
+function resendsIn(names: Case): boolean {
+  return rowsOf(names).handling[0]!.resends === true
+}
+
+/** In its own topic, a message waits for its delay level again, but not for a timer or a commit. */
+function checkResend(names: Case, expected: Expected, history: History): string[] {
+  const [first, second] = history.deliveries.filter(isOf(expected))
+  if (!resendsIn(names) || second === undefined || history.allowsDuplicates) return []
+  const delayMs = rowsOf(names).kind.delay === 'level' ? DELAY_MS : 0
+  const pauseMs = second.atMs - first!.atMs
+  const seen = `${describe(expected)} was delivered ${Math.round(pauseMs)} ms after it was resent`
+  if (pauseMs < delayMs - ROUNDING_MS) return [`early: ${seen}`]
+  const sentMs = history.sends.findLast(isOf(expected))!.endMs
+  const dueMs = Math.max(sentMs + delayMs, history.readyMs[0]!)
+  return second.atMs > dueMs + history.slackMs ? [`late: ${seen}`] : []
+}
+
 function checkBackoff(names: Case, expected: Expected, history: History): string[] {
   const { allowsDuplicates, backoffMs = 0, deliveries } = history
+  if (resendsIn(names)) return []
   // A retry with full properties may have no room for its delay.
   if (allowsDuplicates || rowsOf(names).size.padded === 'properties') return []
   const times = deliveries.filter(isOf(expected)).map(({ atMs }) => atMs)
@@ -308,7 +346,7 @@ function checkOrder(names: Case, { allowsDuplicates, deliveries }: History): str
   if (consumer.isOrdered !== true || kind.isOrdered !== true) return []
   const all = deliveries.filter(({ name, stage }) => stage === 0 && name.startsWith('subject'))
   const calls = all.map(({ name }) => name)
-  const order = allowsDuplicates ? [...new Set(calls)] : calls
+  const order = allowsDuplicates || resendsIn(names) ? [...new Set(calls)] : calls
   const isSorted = order.every((name, index) => index === 0 || order[index - 1]! <= name)
   return isSorted ? [] : [`order: the first group received ${calls.join()}`]
 }

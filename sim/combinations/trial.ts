@@ -221,14 +221,12 @@ export class Trial implements Owner {
     this.note(
       `stage ${stage} will ${action} ${name} of ${topic}, count ${reconsumeTimes}: ${shown.join(' ')}`,
     )
-    if (action === 'forward') {
+    if (action === 'forward' || action === 'resend') {
+      const to = action === 'resend' ? stage : stage + 1
       const options = group.forward ?? {}
-      this.forwarders[stage] ??= this.newProducer(
-        this.names.client,
-        this.settingsOf(stage + 1, options),
-      )
-      message.topic = this.topics[stage + 1]!
-      await this.send(this.forwarders[stage], stage + 1, [message], options)
+      this.forwarders[stage] ??= this.newProducer(this.names.client, this.settingsOf(to, options))
+      message.topic = this.topics[to]!
+      await this.send(this.forwarders[stage], to, [message], options)
     }
     for (const wake of this.waiters) wake()
     return action !== 'fail'
