@@ -15,6 +15,7 @@ import { permittedListHandler } from './admin/permitted-lists.ts'
 import { queryMessageHandlers } from './admin/query-message.ts'
 import { requestModeAdminHandlers } from './admin/request-mode-admin.ts'
 import { divergenceHandlers } from './admin/resolve-divergence.ts'
+import { silentFailuresHandler } from './admin/silent-failure-admin.ts'
 import { storeAdminHandlers } from './admin/store-admin.ts'
 import { timerAdminHandlers } from './admin/timer-admin.ts'
 import { topicAdminHandlers } from './admin/topic-admin.ts'
@@ -78,7 +79,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     }),
     ...sendBackHandlers({ ...services, clock, delayLevelMax: services.schedule.levels.maxLevel }),
     ...deadLetterHandlers({ ...services, clock, liteTopics: services.pop.lite.topics }),
-    ...endTransactionHandlers({ ...services, clock, log }),
+    ...endTransactionHandlers(services),
     ...sendReplyHandlers({
       ...services,
       producers: services.recentProducers,
@@ -110,6 +111,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
       },
     }),
     ...consumeStatsHandlers({ ...services, clock, brokerAddr }),
+    silentFailuresHandler(services.silentFailures),
     ...listHandlers({ ...services, clock }),
     ...offsetAdminHandlers({ ...services, clock }),
     ...timerAdminHandlers({ ...services, clock }),

@@ -118,6 +118,6 @@ export function memoryServices(
     longPolling,
     stats,
     silentFailures,
-    requests: new RequestMetrics(),
+    requests: new RequestMetrics(silentFailures),
   }
 }

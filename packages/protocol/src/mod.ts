@@ -34,6 +34,11 @@ export { TopicQueueMappingInfo } from './body/queue-mapping.ts'
 export * from './body/register-broker.ts'
 export * from './body/route.ts'
 export * from './body/setting-descriptions.ts'
+export {
+  SilentFailureSummaries,
+  type SilentFailureSummary,
+  SilentFailuresHeader,
+} from './body/silent-failures.ts'
 export * from './body/stats.ts'
 export * from './body/subscription-group.ts'
 export * from './body/topic-config.ts'

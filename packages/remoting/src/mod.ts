@@ -65,6 +65,7 @@ export {
   type Request,
   type RequestFacts,
 } from './requests/handler.ts'
+export { type RefusedRequest, refusedRequest } from './requests/refused-request.ts'
 export { UnsupportedCodes } from './requests/unsupported-codes.ts'
 export {
   BOUND_CODE_MARK,

@@ -1,5 +1,13 @@
 import type { Clock } from '@apogee/env'
-import { dlqTopicOf, isReadable, isRetryTopic, retryTopicOf } from '@apogee/protocol'
+import {
+  ApogeeRequestCode,
+  dlqTopicOf,
+  isReadable,
+  isRetryTopic,
+  retryTopicOf,
+  SilentFailureSummaries,
+  SilentFailuresHeader,
+} from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
 import { viewable } from '../operations/access/own-rights.ts'
 import { type Answers, inParallel, type Problem, tryEach } from '../operations/answers.ts'
@@ -12,13 +20,15 @@ import type { RunningInfo } from '../operations/running-info.ts'
 import { TopicOperations } from '../operations/topic/topic-operations.ts'
 import type { Where } from '../operations/where.ts'
 import type { AdminTransport } from '../transport/admin-transport.ts'
-import type { GroupSnapshot, GroupSwitch, TopicRead } from './snapshot.ts'
+import type { BrokerFailure, GroupSnapshot, GroupSwitch, TopicRead } from './snapshot.ts'
 import { uncommittedQueues } from './uncommitted-queues.ts'
 
 /** Takes the snapshots of one diagnosis. A server or consumer that has not answered once is not waited for again. */
 export class Collector {
   readonly clock: Clock
   private readonly transport: AdminTransport
+  private readonly sparing: AdminTransport
+  private readonly cluster: ClusterOperations
   readonly topics: TopicOperations
   readonly groups: GroupOperations
   readonly clients: ClientOperations
@@ -34,6 +44,8 @@ export class Collector {
     const brokers = new BrokerOperations(sparing, cluster)
     const topics = new TopicOperations(sparing, cluster)
     const clients = new ClientOperations(sparing, cluster, brokers, topics)
+    this.sparing = sparing
+    this.cluster = cluster
     this.topics = topics
     this.clients = clients
     this.asker = new ClientOperations(transport, cluster, brokers, topics)
@@ -45,14 +57,15 @@ export class Collector {
    * with ADMIN_GROUP_NOT_FOUND when no broker knows the group and none of its members is online.
    */
   async snapshot(group: string, where: Where = {}): Promise<GroupSnapshot> {
-    const [connections, switches, lag] = await Promise.all([
+    const [connections, switches, lag, silentFailures] = await Promise.all([
       this.clients.consumers(group, where),
       configOf(this, group, where),
       lagOf(this, group, where),
+      this.silentFailures(group, where),
     ])
     // A broker that creates groups by itself may have no configuration of this one. Online members show that it exists.
     const isKnown = connections.clients.length > 0 || switches.problems.length > 0
-    if (switches.error !== null && !isKnown) throw switches.error
+    if (switches.error !== null && !isKnown && silentFailures.length === 0) throw switches.error
     const subscribed = connections.subscriptions.map(({ topic }) => topic)
     const wanted = new Set([...subscribed, ...lag.queues.map(({ topic }) => topic)])
     const visible = await viewable(this.transport, 'Topic', [...wanted, dlqTopicOf(group)])
@@ -78,6 +91,7 @@ export class Collector {
       running: running.results,
       retryMessages: withPopRetries(group, retryMessages, progress.retryLags),
       dlqMessages,
+      silentFailures,
       problems: unique([
         ...connections.problems,
         ...switches.problems,
@@ -86,6 +100,22 @@ export class Collector {
         ...topics.flatMap(({ problems }) => problems),
       ]),
     }
+  }
+
+  /** Errors are not problems: older brokers lack the request, and the other requests report an unreachable broker. */
+  private async silentFailures(group: string, where: Where): Promise<BrokerFailure[]> {
+    const code = ApogeeRequestCode.GET_SILENT_FAILURES
+    const request = { code, header: SilentFailuresHeader, values: { group } }
+    const brokers = await this.cluster.targets(where, true)
+    const { results } = await tryEach(
+      brokers,
+      ({ address }) => address,
+      async ({ address, brokerName }) => {
+        const failures = await this.sparing.callBody(address, request, SilentFailureSummaries)
+        return failures.map((failure) => ({ ...failure, brokerName }))
+      },
+    )
+    return results.flat()
   }
 
   private async running(

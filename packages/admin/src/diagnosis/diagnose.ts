@@ -6,6 +6,7 @@ import { findExpiry } from './find-expiry.ts'
 import { findLimits } from './find-limits.ts'
 import { findOwnership } from './find-ownership.ts'
 import { findProgress, keepsUp } from './find-progress.ts'
+import { findSilentFailures, isCausedByRefusal } from './find-silent-failures.ts'
 import { type DiagnosisLimits, diagnosisDefaults, type Finding, FindingCode } from './finding.ts'
 import type { GroupSnapshot } from './snapshot.ts'
 
@@ -27,7 +28,8 @@ export function diagnose(
     ...findOwnership(later),
     ...findExpiry(later),
     ...findLimits(later),
-    ...findProgress(first, later, all),
+    ...findSilentFailures(later),
+    ...findProgress(first, later, all).filter((finding) => !isCausedByRefusal(finding, later)),
   ]
   return withoutSymptoms(findings).sort(byOrder)
 }

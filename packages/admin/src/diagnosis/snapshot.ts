@@ -1,3 +1,4 @@
+import type { SilentFailureSummary } from '@apogee/protocol'
 import type { Problem } from '../operations/answers.ts'
 import type { ConnectedClient } from '../operations/client-operations.ts'
 import type { LagTotals, QueueLag } from '../operations/group-lag.ts'
@@ -19,6 +20,11 @@ export interface TopicRead {
   /** Queues that consumers may read, over all brokers of the route. */
   readonly readableQueues: readonly { readonly brokerName: string; readonly queueId: number }[]
   readonly queues: readonly QueueStats[]
+}
+
+/** Failures at one broker that the group's clients do not report. */
+export interface BrokerFailure extends Readonly<SilentFailureSummary> {
+  readonly brokerName: string
 }
 
 /** All that `diagnose` needs to know about a group at one moment. Plain data: no calls, no clock. */
@@ -43,6 +49,8 @@ export interface GroupSnapshot {
   /** Messages ever written to the retry and the dead-letter topic, all queues together; null without such a topic. */
   readonly retryMessages: number | null
   readonly dlqMessages: number | null
+  /** Only Apogee brokers report these. */
+  readonly silentFailures?: readonly BrokerFailure[]
   /** The brokers and consumers that did not answer. */
   readonly problems: readonly Problem[]
 }

@@ -54,6 +54,7 @@ class AckRequests {
     if (problem !== null) {
       const remark = `[${problem.code}] ${problem.detail}`
       const refusal = refuse(ResponseCode.MESSAGE_ILLEGAL, remark)
+      this.deps.requests.refused(frame, connection.remoteAddress, refusal)
       return this.reply(connection, isOneway, opaque, serializeType, refusal)
     }
     const { buffer, consumerGroupEnd, consumerGroupStart, topicEnd, topicStart } = fields
@@ -67,6 +68,7 @@ class AckRequests {
     const ready = this.deps.pop.ready
     if (ready !== null) {
       const refusal = ready.acknowledger.ack(topic, group, fields)
+      if (refusal !== null) this.deps.requests.refused(frame, connection.remoteAddress, refusal)
       return this.reply(connection, isOneway, opaque, serializeType, refusal)
     }
     // The request waits until the broker has read from the log what is in flight. Later requests overwrite `fields`
@@ -74,6 +76,10 @@ class AckRequests {
     const kept = Object.assign(new AckFields(), fields)
     this.deps.pop.whenReady((refusal, parts: PopParts) => {
       const answer = refusal ?? parts.acknowledger.ack(topic, group, kept)
+      if (answer !== null) {
+        const peer = connection.remoteAddress
+        this.deps.requests.consumerRefused(RequestCode.ACK_MESSAGE, group, topic, peer, answer)
+      }
       this.reply(connection, isOneway, opaque, serializeType, answer)
     })
   }

@@ -94,6 +94,8 @@ class Puller implements PullResumer {
     if (ok) this.start(frame, connection, caller)
     else if (problem !== null || !this.awaitSubscription(frame, connection, caller)) {
       this.writer.writeRefusal(frame, connection, checks)
+      const refusal = { code: checks.code, remark: checks.remark }
+      this.deps.requests.refused(frame, connection.remoteAddress, refusal)
       this.countRequest(frame.code, checks.code, connection.receivedMs, false)
     }
     checks.fields.buffer = EMPTY
@@ -253,7 +255,10 @@ class Puller implements PullResumer {
   }
 
   private refuse(pull: PendingPull, refusal: Answer): void {
-    pull.connection.answer(pull.opaque, pull.type, refusal)
+    const { connection, group, query, requestCode } = pull
+    const peer = connection.remoteAddress
+    this.deps.requests.consumerRefused(requestCode, group, query.topic, peer, refusal)
+    connection.answer(pull.opaque, pull.type, refusal)
     this.finish(pull, refusal.code)
   }
 

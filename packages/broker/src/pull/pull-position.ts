@@ -1,11 +1,19 @@
-import { type PullFields, PullSysFlag } from '@apogee/protocol'
+import { type PullFields, PullSysFlag, RequestCode, ResponseCode } from '@apogee/protocol'
+import { refuse } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { PROCEED, type Proceed } from '../delivery/delivery-rules.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { PositionGuard } from '../position/position-guard.ts'
+import type { RequestMetrics } from '../stats/request-metrics.ts'
 import type { PendingPull } from './pending-pull.ts'
 
+const OFFSETS_FULL = refuse(
+  ResponseCode.SYSTEM_ERROR,
+  'offsetsMax reached, the offset was not stored',
+)
+
 export interface PullPositionDeps {
+  requests: RequestMetrics
   config: BrokerConfig
   offsets: ConsumerOffsetManager
   positions: PositionGuard
@@ -74,7 +82,16 @@ export class PullPosition {
       return { kind: 'refuse', offset: reset, remark: 'OFFSET_RESET' }
     }
     const offset = lost.kind === 'proceed' ? commitOffset : Math.min(commitOffset, lost.offset)
-    if (offset >= 0) offsets.commitOffset(group, topic, queueId, offset)
+    if (offset >= 0 && !offsets.commitOffset(group, topic, queueId, offset)) {
+      const code = RequestCode.UPDATE_CONSUMER_OFFSET
+      this.deps.requests.consumerRefused(
+        code,
+        group,
+        topic,
+        pull.connection.remoteAddress,
+        OFFSETS_FULL,
+      )
+    }
     return lost
   }
 

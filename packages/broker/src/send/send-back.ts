@@ -136,7 +136,8 @@ class SendBack {
     const { brokerPermission, brokerIP1 } = config.values
     const shortage = replicaShortage(config, ha)
     if (shortage !== null) return shortage
-    if (isWriteable(brokerPermission)) return null
+    // A broker that is closed only to producers still delivers messages, so it must store their retries.
+    if ((brokerPermission & READ_WRITE) !== 0) return null
     const remark = `the broker[${brokerIP1}] sending message is forbidden`
     return refuse(ResponseCode.NO_PERMISSION, remark)
   }

@@ -311,6 +311,8 @@ class Sender implements SendPath {
 
   refuse(frame: Frame, connection: Connection): void {
     this.count(frame, connection, this.request.code)
+    const refusal = { code: this.request.code, remark: this.request.remark }
+    this.deps.requests.refused(frame, connection.remoteAddress, refusal)
     if (frame.isOneway || !connection.open) return
     const remark = Buffer.from(this.request.remark)
     const buffer = connection.reserve(emptyReplySizeMax(remark))

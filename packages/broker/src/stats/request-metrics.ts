@@ -1,6 +1,13 @@
 import { RequestCode, responseCodeName } from '@apogee/protocol'
-import type { Lane, RequestObserver } from '@apogee/remoting'
+import {
+  type Answer,
+  type Lane,
+  type RefusedRequest,
+  type RequestObserver,
+  refusedRequest,
+} from '@apogee/remoting'
 import { LatencyHistogram } from './latency-histogram.ts'
+import type { SilentFailures } from './silent-failures.ts'
 
 /** Upper bounds of rocketmq_rpc_latency, ms (Java: RemotingMetricsManager). */
 const LATENCY_BOUNDS_MS: readonly number[] = [1, 3, 5, 7, 10, 100, 1000, 2000, 3000]
@@ -50,8 +57,10 @@ export class RequestMetrics implements RequestObserver {
   readonly shedCounts: Map<string, number> = new Map()
   private readonly byCodes = new Map<number, RequestLatency>()
   private readonly recent: RequestLatency[]
+  private readonly silentFailures: SilentFailures | null
 
-  constructor() {
+  constructor(silentFailures: SilentFailures | null = null) {
+    this.silentFailures = silentFailures
     this.recent = new Array(RECENT).fill(new RequestLatency(-1, -1, false))
   }
 
@@ -85,6 +94,17 @@ export class RequestMetrics implements RequestObserver {
     const ms = micros / 1000
     latency.histogram.add(ms)
     if (latency.isSend) this.putTimes.add(ms)
+  }
+
+  /** Reports a refusal to the operator, if it is one that the application does not see. */
+  refused(request: RefusedRequest, peer: string, answer: Answer): void {
+    this.silentFailures?.refused(request, peer, answer)
+  }
+
+  /** Like `refused`, for a consumer's request whose frame is no longer available. */
+  consumerRefused(code: number, group: string, topic: string, peer: string, answer: Answer): void {
+    const fields = new Map(Object.entries({ group, topic }))
+    this.refused(refusedRequest(code, fields), peer, answer)
   }
 
   shed(lane: Lane, reason: string): void {

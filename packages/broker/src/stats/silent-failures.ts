@@ -1,5 +1,8 @@
 import { insert, LimitedLog, type Logger } from '@apogee/base'
 import type { Clock } from '@apogee/env'
+import { responseCodeName, type SilentFailureSummary } from '@apogee/protocol'
+import type { Answer, RefusedRequest } from '@apogee/remoting'
+import { silentRefusalOf } from './silent-refusals.ts'
 
 /** The most combinations of group, kind and topic that are kept. The least recent one is evicted. */
 export const RECENT_FAILURES_MAX = 2000
@@ -8,11 +11,10 @@ const TEXT_MAX = 512
 const LOG_EVERY_MS = 10_000
 
 /** A failure that the application is not told about. */
-export interface SilentFailure {
+interface SilentFailure {
   /** `undecodable`, or the kind of a refused request. `kind` and `reason` are metric labels, from fixed sets. */
   readonly kind: string
   readonly reason: string
-  /** The consumer group and the topic; empty if there is none. */
   readonly group: string
   readonly topic: string
   readonly detail: string
@@ -38,15 +40,41 @@ export class SilentFailures {
   }
 
   undecodable(failure: Omit<SilentFailure, 'kind'>): void {
-    const recorded = this.record({ ...failure, kind: 'undecodable' })
-    this.logOf(recorded).warn(
+    this.remember({ ...failure, kind: 'undecodable' })
+    const limited = this.count('undecodable', failure.reason)
+    limited.warn(
       'message_undecodable',
-      recorded,
+      failure,
       'A consumer cannot decode a message, so its group skips it',
     )
   }
 
-  ofGroup(group: string): (SilentFailure & { count: number; ageMs: number })[] {
+  refused(request: RefusedRequest, peer: string, answer: Answer): void {
+    const refusal = silentRefusalOf(request, answer.code)
+    if (refusal === null) return
+    const { fields, groups, kind } = refusal
+    const reason = responseCodeName(answer.code)
+    const failure = { kind, reason, topic: clip(refusal.topic), detail: clip(answer.remark ?? '') }
+    for (const group of groups) this.remember({ ...failure, group: clip(group) })
+    const limited = this.count(kind, reason)
+    if (kind === 'transaction') {
+      const group = clip(fields.get('producerGroup') ?? '')
+      const physicalOffset = Number(fields.get('commitLogOffset'))
+      limited.warn(
+        'transaction_decision_rejected',
+        { group, physicalOffset, reason: failure.detail },
+        'A commit or rollback was rejected and has no effect',
+      )
+      return
+    }
+    limited.warn(
+      'request_refused',
+      { ...failure, group: clip(groups.join()), requestCode: request.code, peer },
+      'A request was refused, and its client does not report that to the application',
+    )
+  }
+
+  ofGroup(group: string): SilentFailureSummary[] {
     const nowMs = this.clock.monotonicMs()
     const failures = [...this.recent.values()].filter((one) => one.group === group)
     return failures.map(({ lastMs, ...rest }) => ({ ...rest, ageMs: Math.round(nowMs - lastMs) }))
@@ -57,23 +85,19 @@ export class SilentFailures {
     for (const [key, { group }] of this.recent) if (deleted.has(group)) this.recent.delete(key)
   }
 
-  private record({ detail, group, kind, reason, topic }: SilentFailure): SilentFailure {
-    const series = `${kind} ${reason}`
-    this.counts.set(series, (this.counts.get(series) ?? 0) + 1)
-    const failure = { kind, reason, group: clip(group), topic: clip(topic), detail: clip(detail) }
-    if (group === '') return failure
+  private remember(failure: SilentFailure): void {
     const { recent } = this
-    const key = `${kind} ${failure.group} ${failure.topic}`
+    const key = `${failure.kind} ${failure.group} ${failure.topic}`
     const count = (recent.get(key)?.count ?? 0) + 1
     recent.delete(key)
     recent.set(key, { ...failure, count, lastMs: this.clock.monotonicMs() })
     if (recent.size > RECENT_FAILURES_MAX) recent.delete(recent.keys().next().value!)
-    return failure
   }
 
-  /** Each series has its own rate limit, so that a frequent failure does not hide a rare one. */
-  private logOf({ kind, reason }: SilentFailure): LimitedLog {
+  /** Returns the log of the series. Each has its own rate limit, so that a frequent failure does not hide a rare one. */
+  private count(kind: string, reason: string): LimitedLog {
     const series = `${kind} ${reason}`
+    this.counts.set(series, (this.counts.get(series) ?? 0) + 1)
     const nowMs = (): number => this.clock.monotonicMs()
     return (
       this.logs.get(series) ??

@@ -1,5 +1,4 @@
-import { isMalformed, LimitedLog, type Logger } from '@apogee/base'
-import type { Clock } from '@apogee/env'
+import { isMalformed } from '@apogee/base'
 import {
   EndTransactionRequestHeader,
   parseOffsetMsgId,
@@ -7,7 +6,7 @@ import {
   ResponseCode,
   ResumeCheckHalfMessageRequestHeader,
 } from '@apogee/protocol'
-import { Action, type Answer, type Handler, handler, needs, refuse } from '@apogee/remoting'
+import { Action, type Handler, handler, needs, refuse } from '@apogee/remoting'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { HaServices } from '../replication/ha-services.ts'
@@ -20,30 +19,14 @@ import type { TransactionalMessageService } from './transactional-message-servic
  * broker asks the producer about the transaction later.
  */
 export function endTransactionHandlers({
-  clock,
   config,
   ha,
-  log,
   transactions,
 }: {
-  clock: Clock
   config: BrokerConfig
   ha: HaServices
-  log: Logger
   transactions: TransactionalMessageService
 }): Handler[] {
-  const limited = new LimitedLog(log, () => clock.monotonicMs())
-  // Remoting clients send a decision one-way, so they never see that it was rejected.
-  const logIfRejected = (header: EndTransactionRequestHeader, answer: Answer): Answer => {
-    if (answer.code === ResponseCode.SUCCESS) return answer
-    const { commitLogOffset: physicalOffset, producerGroup: group } = header
-    limited.warn(
-      'transaction_decision_rejected',
-      { group, physicalOffset, reason: answer.remark },
-      'A commit or rollback was rejected and has no effect',
-    )
-    return answer
-  }
   return [
     handler({
       code: RequestCode.END_TRANSACTION,
@@ -52,11 +35,8 @@ export function endTransactionHandlers({
       masterOnly: AT_MASTER.transaction,
       forwarded: true,
       header: EndTransactionRequestHeader,
-      handle: ({ caller, header }) => {
-        const shortage = replicaShortage(config, ha)
-        if (shortage !== null) return logIfRejected(header, shortage)
-        return transactions.end(header, caller).then((answer) => logIfRejected(header, answer))
-      },
+      handle: ({ caller, header }) =>
+        replicaShortage(config, ha) ?? transactions.end(header, caller),
     }),
     handler({
       code: RequestCode.RESUME_CHECK_HALF_MESSAGE,

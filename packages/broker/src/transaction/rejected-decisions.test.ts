@@ -18,7 +18,7 @@ async function withHalfMessage(values: Partial<BrokerConfigValues> = {}) {
   return { half, producer, rejections, world }
 }
 
-test('a rejected commit is logged with its reason, at most once per second', async () => {
+test('a rejected commit is logged with its reason, with a rate limit', async () => {
   const { half, producer, rejections } = await withHalfMessage()
   await producer.end(half, 'commit', { producerGroup: 'other' })
   await producer.end(half, 'commit', { producerGroup: 'other' })

@@ -18,6 +18,8 @@ const FINDINGS: Readonly<Record<Row<'groups.why'>['code'], Text>> = {
   OFFSET_OUT_OF_RANGE: 'An offset is out of range',
   MESSAGES_EXPIRING: 'Unread messages are about to expire',
   QUEUE_STUCK: 'A queue is stuck',
+  REQUESTS_REFUSED: 'A broker refused requests of the group',
+  MESSAGE_UNDECODABLE: 'Undecodable messages were skipped',
   RATE_LIMITED: 'The group is rate-limited',
   TTL_EXPIRED: 'Messages have exceeded their TTL',
   CLIENT_SILENT: 'A consumer is not responding',

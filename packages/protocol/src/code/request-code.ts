@@ -239,6 +239,8 @@ export const ApogeeRequestCode = {
   SET_RETIREMENT: 0x41a0,
   /** A NameServer stops expecting a broker name, or only its missing slaves. */
   FORGET_BROKER: 0x41a1,
+  /** Takes a SilentFailuresHeader, and returns SilentFailureSummaries. */
+  GET_SILENT_FAILURES: 0x4221,
   /** Returns the latest ServerEvents. */
   GET_EVENTS: 0x41d0,
   /** Takes a SamplesHeader, and returns BrokerSamples. */

@@ -7,6 +7,7 @@ import { isRoutePing } from '../liveness.ts'
 import type { ConnectionLimits, Lane } from '../options.ts'
 import type { Guard } from './access.ts'
 import type { AnyTypedHandler, FrameHandler, HandlerRegistry } from './handler.ts'
+import { type RefusedRequest, refusedRequest } from './refused-request.ts'
 import { TypedRequest, type TypedRequestOwner } from './typed-request.ts'
 import type { UnsupportedCodes } from './unsupported-codes.ts'
 
@@ -16,6 +17,8 @@ export interface RequestObserver {
   requestDone(code: number, responseCode: number, micros: number): void
   /** A request was refused without being handled, to relieve the server. `reason` is 'age' or 'overload'. */
   shed(lane: Lane, reason: string): void
+  /** A request got a code other than SUCCESS, even if no response is sent. Frame handlers report their own refusals. */
+  refused?(request: RefusedRequest, peer: string, answer: Answer): void
 }
 
 /** Longest error message that a client gets, in characters. */
@@ -115,6 +118,10 @@ export class Dispatcher implements TypedRequestOwner {
       this.observe.requestDone(request.code, answer.code, micros)
     }
     const { connection, opaque, serializeType } = request
+    if (answer.code !== ResponseCode.SUCCESS) {
+      const refused = refusedRequest(request.code, request.fields, request.oneway, request.body)
+      this.observe?.refused?.(refused, connection.remoteAddress, answer)
+    }
     if (request.oneway || !connection.open) return
     try {
       connection.answer(opaque, serializeType, answer)
@@ -244,6 +251,7 @@ export class Dispatcher implements TypedRequestOwner {
   }
 
   private answerFrame(frame: Frame, connection: Connection, answer: Answer): void {
+    this.observe?.refused?.(frame, connection.remoteAddress, answer)
     if (!frame.isOneway) connection.answer(frame.opaque, frame.serializeType, answer)
   }
 

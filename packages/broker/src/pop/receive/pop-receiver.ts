@@ -68,6 +68,15 @@ export class PopReceiver {
     const answer = refusal ?? { code, remark }
     connection.requestFinished()
     connection.answer(request.opaque, request.type, answer)
+    const { consumerGroup, topic } = header
+    const { requests } = this.source.deps
+    requests.consumerRefused(
+      RequestCode.POP_MESSAGE,
+      consumerGroup,
+      topic,
+      connection.remoteAddress,
+      answer,
+    )
     this.source.done(RequestCode.POP_MESSAGE, answer.code, request.startedMs, false)
     return null
   }

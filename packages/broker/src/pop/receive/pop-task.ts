@@ -470,6 +470,10 @@ export class PopTask implements PopWaiter, Reading, AckSink {
     connection.answer(opaque, type, answer)
     const { POP_LITE_MESSAGE, POP_MESSAGE } = RequestCode
     const code = this.liteSections === null ? POP_MESSAGE : POP_LITE_MESSAGE
+    if (answer.code !== ResponseCode.SUCCESS) {
+      const { requests } = this.source.deps
+      requests.consumerRefused(code, this.group, this.topic, connection.remoteAddress, answer)
+    }
     this.source.done(code, answer.code, startedMs, this.hasWaited)
   }
 }

@@ -136,7 +136,7 @@ export class Deduplicator {
   private refuse(frame: Frame, connection: Connection, reason: string): void {
     const remark = `${reason}: whether an earlier attempt was stored ${OUTCOME_UNKNOWN}`
     this.path.request.refuse(ResponseCode.SERVICE_NOT_AVAILABLE, remark)
-    if (!frame.isOneway) this.path.refuse(frame, connection)
+    this.path.refuse(frame, connection)
   }
 
   private describe(frame: Frame, isBatch: boolean): HeldSend {
