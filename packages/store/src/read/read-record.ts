@@ -1,5 +1,12 @@
 import { readInt32 } from '@apogee/base'
-import { RECORD_MIN_SIZE, RecordView, recordCrcHolds } from '@apogee/protocol'
+import {
+  RECORD_MAGIC,
+  RECORD_MAGIC_V1,
+  RECORD_MAGIC_V2,
+  RECORD_MIN_SIZE,
+  RecordView,
+  recordCrcHolds,
+} from '@apogee/protocol'
 import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { hasQueue } from '../consume-queue/layout.ts'
@@ -58,8 +65,11 @@ export async function recordAt(
 }
 
 async function sizeAt(reader: RecordSource['reader'], physicalOffset: number): Promise<number> {
-  const head = await reader.fetch(physicalOffset, 4)
-  return head === null ? 0 : readInt32(head, 0)
+  const head = await reader.fetch(physicalOffset, 8)
+  if (head === null) return 0
+  // An offset from a client can point into a record, and the bytes there must not cause a large read.
+  const magic = readInt32(head, RECORD_MAGIC)
+  return magic === RECORD_MAGIC_V1 || magic === RECORD_MAGIC_V2 ? readInt32(head, 0) : 0
 }
 
 /**
