@@ -13,6 +13,7 @@ import { Samples, type ScenarioResult } from './report/result.ts'
 import { backlog } from './scenarios/backlog.ts'
 import { batches } from './scenarios/batches.ts'
 import { catchUp } from './scenarios/catch-up.ts'
+import { compressedBacklog } from './scenarios/compressed-backlog.ts'
 import { convert } from './scenarios/convert.ts'
 import { dedup } from './scenarios/dedup.ts'
 import { fixedRateScenarios } from './scenarios/fixed-rate.ts'
@@ -51,6 +52,7 @@ const scenarios: readonly Scenario[] = [
   ...fixedRateScenarios,
   catchUp,
   pop,
+  compressedBacklog,
   queues,
   scale,
   start,
