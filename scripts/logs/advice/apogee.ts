@@ -5,6 +5,8 @@ export const APOGEE_ADVICE: Readonly<Record<string, string>> = {
     'Fix the lines listed in `errors`, or the next startup will fail. The broker reloads the files automatically.',
   acl_file_note:
     'Review the reported line. `apogee config check FILE` lists all notes for a file, and the [migration guide](../operating/migrating.md#access-control) explains them.',
+  name_servers_unusable:
+    'Correct the list at the address server, or start the NameServers in `nameServers`. Keep those in `kept` running until then.',
   address_server_failed:
     'Check that the URL returns status 200 with host:port entries in its first line. See [NameServer lookup by HTTP](../operating/servers.md#nameserver-lookup-by-http).',
   advertised_name_unknown:

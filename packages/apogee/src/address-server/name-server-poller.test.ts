@@ -63,7 +63,7 @@ test('the certificate of an https URL is verified', async (t) => {
   await rejects(fetchNameServers(url, { timeoutMs: 60_000 }), { code, message: /self-signed/ })
 })
 
-test('the poller retries until it has a list, keeps it after failures, and logs each change once', async (t) => {
+test('the poller retries until it has a list, keeps it after failures and unusable lists, and logs each change once', async (t) => {
   const server = await startAddressServer(t, '')
   const events: unknown[] = []
   const record = ({ event }: { event?: unknown }): number => events.push(event)
@@ -97,6 +97,11 @@ test('the poller retries until it has a list, keeps it after failures, and logs 
   deepEqual(changes, ['a:1;b:1', 'c:1'])
   const pair = ['address_server_failed', 'name_servers_fetched']
   deepEqual(events, [...pair, ...pair])
+
+  poller.isUsable = (addresses) => addresses.includes('d:1')
+  for (const list of ['typo:1', 'typo:1', 'typo:1', 'typo:2', 'd:1']) await poll(list)
+  deepEqual(changes.slice(2), ['c:1;typo:1', 'c:1;typo:2', 'd:1'])
+  equal(events.filter((event) => event === 'name_servers_unusable').length, 1)
   poller.stop()
   equal(isCancelled, true)
 })

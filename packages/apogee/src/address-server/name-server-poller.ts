@@ -3,19 +3,30 @@ import type { Clock, Timer } from '@apogee/env'
 import { fetchNameServers, LOOKUP_FAILED } from './fetch-name-servers.ts'
 
 const INTERVAL_MS = 10_000
-/** Interval until the first list has arrived. */
+/** Interval until the first list has arrived, and until a new list is checked for the second time. */
 const RETRY_MS = 1000
 
-export interface PollerDeps {
+interface PollerDeps {
   readonly clock: Clock
   readonly log: Logger
 }
 
-/** Keeps the list of NameServers from an address server up to date. After a failure, the last valid list stays in use. */
+/**
+ * Keeps the list of NameServers from an address server up to date. After a failure, the last valid list stays in use. A
+ * NameServer that leaves the list stays in use until a listed one works, so that a typing error causes no outage.
+ */
 export class NameServerPoller {
   /** Empty until the first valid response. */
   addresses: readonly string[] = []
   onChange: (addresses: readonly string[]) => void = () => {}
+  /** Whether this server can work with at least one of these NameServers. */
+  isUsable: (addresses: readonly string[]) => boolean | Promise<boolean> = () => true
+  /** The latest valid response. */
+  private listed: readonly string[] = []
+  /** The latest list that has replaced its predecessor. */
+  private adopted: readonly string[] = []
+  /** How often `listed` was found unusable. */
+  private failedChecks = 0
   private readonly url: string
   private readonly deps: PollerDeps
   private readonly intervalMs: number
@@ -54,13 +65,16 @@ export class NameServerPoller {
     if (this.isStopped) return
     if (result instanceof Error) this.report(result.message)
     else this.accept(result)
-    const hasList = this.addresses.length > 0
-    const delayMs = hasList ? this.intervalMs : Math.min(this.intervalMs, RETRY_MS)
+    const kept = await this.keptAddresses()
+    if (this.isStopped) return
+    this.publish([...kept, ...this.listed])
+    const isSettled = this.addresses.length > 0 && this.failedChecks !== 1
+    const delayMs = isSettled ? this.intervalMs : Math.min(this.intervalMs, RETRY_MS)
     this.timer = this.deps.clock.after(delayMs, () => void this.poll())
   }
 
   private accept(addresses: readonly string[]): void {
-    const isChanged = addresses.toSorted().join() !== this.addresses.toSorted().join()
+    const isChanged = !isSameList(addresses, this.listed)
     if (isChanged || this.failure !== '') {
       this.deps.log.info(
         { event: 'name_servers_fetched', url: this.url, nameServers: addresses.join(';') },
@@ -68,7 +82,31 @@ export class NameServerPoller {
       )
     }
     this.failure = ''
-    if (!isChanged) return
+    this.listed = addresses
+    if (isChanged) this.failedChecks = 0
+  }
+
+  /** Returns the NameServers that have left the list, but are still needed. */
+  private async keptAddresses(): Promise<readonly string[]> {
+    const { listed } = this
+    const removed = this.adopted.filter((address) => !listed.includes(address))
+    if (removed.length === 0 || (await this.isUsable(listed))) {
+      this.adopted = listed
+      this.failedChecks = 0
+      return []
+    }
+    // At the first check, a broker has not tried to register yet.
+    if (++this.failedChecks === 2) {
+      this.deps.log.warn(
+        { event: 'name_servers_unusable', nameServers: listed.join(';'), kept: removed.join(';') },
+        'None of the NameServers that the address server lists is usable; the server also keeps its previous ones',
+      )
+    }
+    return removed
+  }
+
+  private publish(addresses: readonly string[]): void {
+    if (isSameList(addresses, this.addresses)) return
     this.addresses = addresses
     this.onChange(addresses)
   }
@@ -82,4 +120,8 @@ export class NameServerPoller {
       'The list of NameServers could not be fetched; the server keeps its last list, and retries',
     )
   }
+}
+
+function isSameList(a: readonly string[], b: readonly string[]): boolean {
+  return a.toSorted().join() === b.toSorted().join()
 }

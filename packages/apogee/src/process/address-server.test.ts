@@ -66,13 +66,19 @@ test('servers start without a list, become ready with one, and follow it; tools 
   match(await apogee('topic', 'create', 'orders'), /^0 /)
   for (const run of servers) match(await consoleTopics(run), /"orders"/)
 
+  // A typing error: this is not a NameServer's port.
+  server.response = `127.0.0.1:${broker.ports.broker}`
+  for (const run of servers) await run.event('name_servers_unusable')
+  match(await apogee('send', 'orders', 'kept', '-n', oldAddress), /^0 /)
+  for (const run of servers) match(await consoleTopics(run), /"orders"/)
+
   server.response = newAddress
-  await broker.event('name_server_dropped')
+  await broker.event('name_server_dropped', 2)
   oldRun.kill('SIGKILL')
   await untilMatch(() => apogee('send', 'orders', 'hello'), /^0 /)
   match(await apogee('admin', 'topicList', '-n', server.url), /^0 .*orders/s)
   match(await apogee('doctor'), new RegExp(`ok +${newAddress}: responds`))
-  for (const run of servers) await run.event('name_servers_fetched', 2)
+  for (const run of servers) await run.event('name_servers_fetched', 3)
   match(
     await apogee('send', 'orders', 'relayed', '-n', `127.0.0.1:${proxy.ports.grpcSecond}`),
     /^0 /,

@@ -126,6 +126,7 @@ async function pollAddressServer(
   if (url === null) return null
   const poller = new NameServerPoller(url, { clock, log }, values.fetchNamesrvAddrInterval)
   poller.onChange = (addresses) => running.broker.config.setFetchedNameServers(addresses)
+  poller.isUsable = (addresses) => running.broker.services?.outer.isRegisteredAt(addresses) === true
   await poller.start()
   return poller
 }

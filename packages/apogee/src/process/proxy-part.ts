@@ -12,7 +12,7 @@ export async function startProxy({ config }: ProxySettings, deps: PartDeps): Pro
   const { bindAddress: host, grpcMaxInboundMessageSize, grpcServerPort: port, namesrvAddr } = config
   const listed = namesrvAddr.split(/[;,\s]+/).filter((address) => address !== '')
   const configured = isAddressServerUrl(namesrvAddr) ? [namesrvAddr] : listed
-  const source = await openNameServers(configured, { clock: deps.env.clock, log: deps.log })
+  const source = await openNameServers(configured, deps)
   const appliesNamespaces = config.enableGrpcNamespace
   const proxy = { nameServers: () => source.addresses, appliesNamespaces, ...proxyLimitsOf(config) }
   const { connectionMemoryMax, connectionsMax, connectionsPerAddressMax } = config

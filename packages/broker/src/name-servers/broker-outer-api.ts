@@ -188,6 +188,14 @@ export class BrokerOuterApi {
     return this.links.filter((link) => link.hasAllTopics).length
   }
 
+  /** Whether a NameServer behind one of these entries of namesrvAddr holds this broker's topics. */
+  isRegisteredAt(entries: readonly string[]): boolean {
+    const registered = this.links.filter((link) => link.hasAllTopics)
+    return registered.some(({ address }) =>
+      entries.some((entry) => this.list.leadsTo(entry, address)),
+    )
+  }
+
   /** host:port of the broker that has this broker's place at all NameServers that answer; null when there is none. */
   get refusedFor(): string | null {
     return this.replacedBy ?? (this.registeredCount > 0 ? null : (this.holders[0]?.address ?? null))

@@ -56,6 +56,11 @@ export class NameServerList {
     return [...this.entries.values()].some(({ isResolved }) => !isResolved)
   }
 
+  /** Whether an entry stands for this NameServer. */
+  leadsTo(entry: string, server: string): boolean {
+    return this.entries.get(entry)?.seenMs.has(server) === true
+  }
+
   /** Replaces the entries. With none, the list stops its lookups. */
   replace(addresses: readonly string[]): void {
     for (const [address, { timer }] of this.entries) {

@@ -92,8 +92,8 @@ async function run(options: ConsoleOptions, output: ProcessLog): Promise<void> {
   const entries = new Map([['httpPort', String(values.httpPort)]])
   const cluster = { clientTls: tls }
   await server.run({ name: 'console', roles: ['console'], values, entries, cluster }, async () => {
-    await server.partDeps(false)
-    const source = await openNameServers(nameservers, { clock: server.env.clock, log: server.log })
+    const deps = await server.partDeps(false)
+    const source = await openNameServers(nameservers, { ...deps, clientTls: tls ?? deps.clientTls })
     server.add({
       ...NO_PART,
       name: 'console',
