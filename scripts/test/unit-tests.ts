@@ -31,6 +31,7 @@ const SLOW = [
   'packages/admin/src/operations/{history-operations,table-pages}.test.ts',
   'packages/broker/src/{broker-file-sizes,referenced-files,reserved-room,stalled-disk}.test.ts',
   'packages/broker/src/bounded-work.test.ts',
+  'packages/broker/src/delivery/decode-guard.test.ts',
   'packages/broker/src/clients/many-clients.test.ts',
   'packages/broker/src/{limits/limits,metrics/series-limits,name-servers/master-admission}.test.ts',
   'packages/broker/src/{pop/leases,pop/promotion,position/position-guard,position/start-matrix}.test.ts',

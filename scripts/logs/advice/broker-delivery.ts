@@ -99,6 +99,8 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
     'On a broker, check `err` and the disk. In a client, fix the `check` function that threw.',
   request_refused:
     'Fix the cause in `detail`. A refused one-way send is lost; clients repeat most other requests. `apogee group why` lists the refusals of `group`.',
+  message_unchecked:
+    'Check that `group` has received the message: Java drops a corrupt body silently. Prefer smaller messages.',
   message_undecodable:
     'Fix the producer that sets a wrong compression flag or sends corrupt data. `detail` has the offset, and `apogee dlq list` shows the dead letter.',
   message_check_failed:

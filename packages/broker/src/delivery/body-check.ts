@@ -15,7 +15,7 @@ import type { FlaggedBody } from './record-layout.ts'
 
 const MIB = 1024 * 1024
 /** The most output of one decompression, which bounds the time for which it blocks the event loop. */
-export const CHECKED_BYTES_MAX: number = 64 * MIB
+const CHECKED_BYTES_MAX = 64 * MIB
 /** A body whose estimated size exceeds this multiple of CHECKED_BYTES_MAX would exhaust a typical consumer's heap. */
 const OVERSIZE_FACTOR = 4
 /** A converted body above this size is compressed with zlib. */

@@ -5,6 +5,7 @@ import { fc } from '@apogee/base/testing/fast-check'
 import {
   AS_STORED_FIELD,
   CompressionType,
+  clientTraits,
   compress,
   LanguageCode,
   type MessageExt,
@@ -14,13 +15,15 @@ import {
   TOOLS_GROUP,
   Version,
 } from '@apogee/protocol'
-import type { ClientRequest } from '@apogee/remoting'
+import { type ClientRequest, RemotingClient } from '@apogee/remoting'
 import { appendDraft } from '../redelivery/stored-appends.ts'
 import { subscriptionGroup } from '../subscription/subscription-group-config.ts'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import { PopConsumer, popFields, poppedFrom } from '../testing/pop.ts'
-import { messagesOf, pullRequest } from '../testing/requests.ts'
+import { messagesOf, pullRequest, sendRequest } from '../testing/requests.ts'
+import { BROKER_PORT, brokerHost, ServerWorld } from '../testing/server-world.ts'
 import { type ClientVersion, invokeAs } from '../testing/versioned-client.ts'
+import { PENDING_BYTES_MAX } from './decode-guard.ts'
 
 const JAVA: ClientVersion = [LanguageCode.JAVA, Version.V5_5_0]
 const OLD_JAVA: ClientVersion = [LanguageCode.JAVA, Version.V4_6_0 - 1]
@@ -68,6 +71,8 @@ const CORRUPT: Stored[] = [
 
 async function scene(t: TestContext) {
   const world = new BrokerWorld(75, { brokerName: 'broker-a' })
+  const events: unknown[] = []
+  world.log = { ...world.log, warn: ({ event }: { event?: unknown }) => void events.push(event) }
   const services = (await world.start()).services!
   t.after(() => world.stop())
   const client = world.client('10.0.0.2')
@@ -114,7 +119,7 @@ async function scene(t: TestContext) {
   }
 
   const deadLetters = (): number => services.store.maxOffset('%DLQ%g', 0)
-  return { ask, deadLetters, popAll, pullAll, services, store }
+  return { ask, deadLetters, events, popAll, pullAll, services, store, world }
 }
 
 /** Fails on a message that the client's decoder would reject. */
@@ -210,7 +215,7 @@ test('an old client gets a retry with a long topic name and an empty body', asyn
 })
 
 test('large bodies are recompressed, end the response unchecked, or are dead-lettered', async (t) => {
-  const { ask, deadLetters, pullAll, store } = await scene(t)
+  const { ask, deadLetters, events, pullAll, store } = await scene(t)
   // A zstd frame of run-length blocks, each of which expands to 128 KiB.
   const zeros = (mib: number): Stored => {
     const hex = `28b52ffd0058${'02001000'.repeat(mib * 8 - 1)}03001000`
@@ -228,4 +233,50 @@ test('large bodies are recompressed, end the response unchecked, or are dead-let
   )
   equal(response.fields.get('nextBeginOffset'), '2')
   equal(deadLetters(), 1)
+  deepEqual(events, ['message_undecodable', 'message_unchecked'])
+})
+
+test('checks run after the current turn, and reads are refused while too many bytes wait', async (t) => {
+  const { services, store, world } = await scene(t)
+  const size = 2 * 1024 * 1024
+  await store('orders', [{ sysFlag: ZLIB, body: deflateSync(Buffer.alloc(size), { level: 0 }) }])
+  const limits = { maxCount: 1, maxBytes: size, diskMaxCount: 1, diskMaxBytes: size }
+  const query = { topic: 'orders', queueId: 0, offset: 0, filter: null, ...limits }
+  const codes: number[] = []
+  const reader = { group: 'g', traits: clientTraits(...JAVA), isPop: false, query }
+  const onRead = services.decodeGuard.before(reader, (_, refusal) => codes.push(refusal?.code ?? 0))
+  const fitting = PENDING_BYTES_MAX / size
+  services.store.getMessage(query, (result) => {
+    for (let i = 0; i <= fitting; i++) onRead(result)
+  })
+  await world.until(() => codes.length > fitting)
+  deepEqual(codes, [ResponseCode.SYSTEM_BUSY, ...Array<number>(fitting).fill(0)])
+})
+
+test('a slave skips and reports a corrupt message without writing a dead letter', async () => {
+  const world = new ServerWorld(76, { values: { haAllowedPeers: '10.0.0.0/16' } })
+  await world.startNameServers()
+  await world.startBroker(1)
+  const client = new RemotingClient(
+    {},
+    { env: world.world.host('10.0.2.1').boot(), log: world.log },
+  )
+  const ask = (number: number, request: ClientRequest) =>
+    world.settle(client.invoke(`${brokerHost(number)}:${BROKER_PORT}`, request, 3000))
+  for (const sysFlag of [ZLIB, 0]) await ask(1, sendRequest({ sysFlag }, TEXT))
+  const slave = await world.startBroker(2, {
+    brokerName: 'broker-1',
+    brokerId: 1,
+    brokerRole: 'SLAVE',
+  })
+  const { silentFailures, store, topics } = slave.services!
+  await world.until(
+    () => store.maxOffset('orders', 0) === 2 && topics.select('orders') !== undefined,
+  )
+  deepEqual(
+    messagesOf(await ask(2, pullRequest({}))).map((one) => one.queueOffset),
+    [1],
+  )
+  match(silentFailures.ofGroup('g')[0]!.detail, /could not dead-letter it/)
+  equal(topics.select('%DLQ%g'), undefined)
 })

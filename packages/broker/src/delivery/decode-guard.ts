@@ -1,4 +1,4 @@
-import type { Logger, Steps } from '@apogee/base'
+import { LimitedLog, type Logger, type Steps } from '@apogee/base'
 import { type Clock, runInSlices } from '@apogee/env'
 import { ResponseCode, TOOLS_GROUP } from '@apogee/protocol'
 import { type Answer, refuse } from '@apogee/remoting'
@@ -46,6 +46,7 @@ interface Job {
 export class DecodeGuard {
   private readonly clock: Clock
   private readonly log: Logger
+  private readonly limited: LimitedLog
   private readonly adapter = new RecordAdapter()
   private readonly undecodable: UndecodableMessages
   /** Null while a callback uses it. */
@@ -56,10 +57,11 @@ export class DecodeGuard {
   constructor(deps: UndecodableDeps & { clock: Clock; log: Logger }) {
     this.clock = deps.clock
     this.log = deps.log
+    this.limited = new LimitedLog(deps.log, () => deps.clock.monotonicMs())
     this.undecodable = new UndecodableMessages(deps)
   }
 
-  /** Returns the callback for the reads of `reader`. It calls `done` at once, unless records must be checked or converted. */
+  /** Returns the read callback of `reader`. It calls `done` at once, unless records need a check or conversion. */
   before(reader: GuardedReader, done: GuardedReadDone): ReadDone {
     return (stored, refusal, start = reader.query.offset) => {
       const result = this.borrow(stored)
@@ -90,6 +92,13 @@ export class DecodeGuard {
     try {
       const adapted = await this.schedule(this.adapter.adapt(buffer, query.topic, reader))
       await Promise.all(adapted.skipped.map((one) => this.undecodable.skip(group, query, one)))
+      for (const queueOffset of adapted.unchecked) {
+        this.limited.warn(
+          'message_unchecked',
+          { group, topic: query.topic, queueId: query.queueId, queueOffset },
+          'A compressed body is delivered unchecked, usually because it expands beyond 64 MiB',
+        )
+      }
       result.replaceRecords(adapted.records)
       result.nextBeginOffset = adapted.nextOffset ?? result.nextBeginOffset
       result.endsResponse = adapted.isFull

@@ -27,6 +27,8 @@ export interface SkippedRecord {
 export interface AdaptedRecords {
   readonly records: Buffer[]
   readonly skipped: SkippedRecord[]
+  /** The queue offsets of the records whose bodies could not be checked. */
+  readonly unchecked: number[]
   /** The queue offset of the first record that was left for the next read; null if none was. */
   readonly nextOffset: number | null
   /** Whether the response must take no more records, even from another queue. */
@@ -56,6 +58,7 @@ export class RecordAdapter {
     const view = new RecordView()
     const records: Buffer[] = []
     const skipped: SkippedRecord[] = []
+    const unchecked: number[] = []
     let plainBytes = 0
     let growth = 0
     const isFull = (): boolean => plainBytes >= PLAIN_BYTES_ENOUGH || growth >= GROWTH_BYTES_ENOUGH
@@ -66,10 +69,17 @@ export class RecordAdapter {
         at,
       )
       if (isFull())
-        return { records, skipped, nextOffset: view.queueOffset, isFull: records.length > 0 }
+        return {
+          records,
+          skipped,
+          unchecked,
+          nextOffset: view.queueOffset,
+          isFull: records.length > 0,
+        }
       const needsCheck = this.needsCheck(bytes, view, traits)
       const verdict = needsCheck ? yield* checkBody(bytes, view, traits) : NEEDS_NO_CHECK
       if (needsCheck && verdict.kind === 'intact') this.markIntact(view)
+      if (verdict.kind === 'unchecked') unchecked.push(view.queueOffset)
       plainBytes += workOf(verdict)
 
       const stored = { sysFlag: view.sysFlag, body: bytes.subarray(view.bodyStart, view.bodyEnd) }
@@ -86,7 +96,7 @@ export class RecordAdapter {
       growth += content.body.length - stored.body.length
       yield
     }
-    return { records, skipped, nextOffset: null, isFull: isFull() && records.length > 0 }
+    return { records, skipped, unchecked, nextOffset: null, isFull: isFull() && records.length > 0 }
   }
 
   private needsCheck(bytes: Buffer, view: RecordView, traits: ClientTraits): boolean {

@@ -117,7 +117,7 @@ function topicFor(bytes: Buffer, view: RecordView, reader: RecordReader): Buffer
   return topic.subarray(0, RECORD_V1_TOPIC_MAX_SIZE)
 }
 
-/** Other brokers may have stored a forwarded message with its receipt. Java fails a whole POP response on a malformed one. */
+/** Other brokers store the receipt of a forwarded message. Java fails a whole POP response on a malformed one. */
 function withoutReceipt(properties: Buffer): Buffer {
   const entries = properties.toString('latin1').split('\x02')
   const kept = entries.filter((entry) => !entry.startsWith(`${MessageConst.POP_CK}\x01`))

@@ -65,7 +65,7 @@ export class UndecodableMessages {
     const topic = topics.createInSendBack(dlqTopicOf(group), 1, PermName.READ | PermName.WRITE)
     if (topic === null) return false
     const to = { topic, queueId: 0 }
-    const properties = failedProperties(message, to)
+    const properties = failedProperties(message, to, false)
     noteOrigin(properties, message, group)
     properties.set(MessageConst.DELAY_TIME_LEVEL, '0')
     draftContent(store.draft, message)

@@ -1,7 +1,7 @@
 import { MessageConst, type MessageExt, offsetMsgIdOf, popNormalTopicOf } from '@apogee/protocol'
 import { noteSourceTopics } from '../rights/source-topics.ts'
 
-/** Records in the properties of a group's retry or dead letter which message it is a copy of. Returns the original topic. */
+/** Records in the properties of a retry or dead letter which message it is a copy of. Returns the original topic. */
 export function noteOrigin(
   properties: Map<string, string>,
   message: MessageExt,
