@@ -74,14 +74,14 @@ test('a message comes exactly at its time, whichever way the time is given', asy
   await world.stop()
 })
 
-test('consumers see the message with its properties, and not where it waited', async () => {
+test('consumers see the message with its properties, and the queue that it waited for', async () => {
   const world = await started()
   await world.timed('a', ['TIMER_DELAY_SEC', '1'], ['k', 'v'], ['TAGS', 't'], ['UNIQ_KEY', 'u'])
   await world.pass(1100)
   const [message] = messagesOf(await world.pull(world.user, 'g', 'orders', { subscription: 't' }))
   const seen = message!.properties
   deepEqual([seen.get('k'), seen.get('UNIQ_KEY'), seen.get('TIMER_DELAY_SEC')], ['v', 'u', '+1'])
-  deepEqual([seen.has('REAL_TOPIC'), seen.has('REAL_QID')], [false, false])
+  deepEqual([seen.get('REAL_TOPIC'), seen.get('REAL_QID')], ['orders', '0'])
   const outMs = Number(seen.get('TIMER_OUT_MS'))
   ok(outMs >= Number(seen.get('TIMER_ENQUEUE_MS')) && outMs < Number(seen.get('TIMER_DEQUEUE_MS')))
   // A consumer that sends the message on, with its properties, does not delay it once more.
