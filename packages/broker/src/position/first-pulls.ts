@@ -194,8 +194,8 @@ export class FirstPulls {
   }
 
   /**
-   * Whether a push consumer must be given the oldest offset, because it would never start after "not found". With a timestamp,
-   * that shows when it queries again without having searched. It is asked to rebalance, so that this happens at once.
+   * Whether a push consumer must be given the oldest offset, because it would never start after "not found". With a
+   * timestamp, that shows when it queries again without having searched. It is asked to rebalance, to do so at once.
    */
   private requiresOffset(
     { connection, group, queueId, topic, traits }: StartQuery,

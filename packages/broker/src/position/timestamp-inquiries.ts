@@ -36,7 +36,7 @@ export class TimestampInquiries {
     const { held, mayUseTimestamp } = inquiry
     if (mayUseTimestamp !== null) return mayUseTimestamp
     const queue = `${topic}@${queueId}`
-    // A lite pull consumer of Java 5 queries its offsets in order to describe itself, so it cannot answer while they are held.
+    // A lite pull consumer of Java 5 queries its offsets to describe itself, so it cannot answer while they are held.
     if (!held.has(queue) && held.size < ENTRIES_MAX)
       return await new Promise((resolve) => held.set(queue, resolve))
     settle(inquiry, true)

@@ -189,3 +189,15 @@ test("Go's retry of a dead letter names the dead-letter topic, and does not loop
     ['quotes', 'quotes'],
   )
 })
+
+test('a retry in the format of 0.7.0 gets its first topic back when it fails again', async (t) => {
+  const { app } = await expiredDeadLetter()
+  t.after(() => app.world.stop())
+  await app.send(
+    '%RETRY%h',
+    { RETRY_TOPIC: '%DLQ%g', DLQ_ORIGIN_TOPIC: 'quotes' },
+    { defaultTopicQueueNums: 1 },
+  )
+  await app.fail(await app.receiveOne('%RETRY%h', 5000, 'h'), 1, 'h')
+  equal((await app.receiveOne('%RETRY%h', 5000, 'h')).properties.get('RETRY_TOPIC'), 'quotes')
+})

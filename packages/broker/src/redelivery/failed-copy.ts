@@ -52,7 +52,7 @@ export function failedProperties(
   return properties
 }
 
-/** Applications send a dead letter to its RETRY_TOPIC. If that is the dead-letter topic, they receive it again endlessly. */
+/** Applications send a dead letter to its RETRY_TOPIC. If that is the dead-letter topic, it loops endlessly. */
 export function restoreFirstTopic(properties: Map<string, string>): void {
   const received = properties.get(MessageConst.RETRY_TOPIC) ?? ''
   const first = properties.get(MessageConst.DLQ_ORIGIN_TOPIC)

@@ -1,8 +1,9 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { silentLogger } from '@apogee/base'
 import { encodeBatch, formatProperties, RequestCode, ResponseCode } from '@apogee/protocol'
 import { Application, type Properties } from '../testing/application.ts'
-import { sendRequest } from '../testing/requests.ts'
+import { pullRequest, sendRequest } from '../testing/requests.ts'
 
 let app: Application
 const logEnd = (): number => app.world.broker!.services!.store.maxPhysicalOffset
@@ -137,4 +138,21 @@ test('a send with empty fields for the default topic is stored, and creates its 
 
 test('the error for an empty body names the cause', async () => {
   match((await app.send('orders', {}, {}, '')).remark!, /body is empty/)
+})
+
+test('an option or SQL92 text without effect is logged, but not for every request', async (t) => {
+  const own = await Application.start({ enablePropertyFilter: true })
+  t.after(() => own.world.stop())
+  const warn = t.mock.method(silentLogger, 'warn')
+  for (let i = 0; i < 3; i++) {
+    await own.publish('orders', { _SYS_MSG_PRIORITY_: 'high' })
+    await own.world.ask(
+      own.client,
+      pullRequest({ subscription: 'a = 1 b = 2', expressionType: 'SQL92' }),
+    )
+  }
+  deepEqual(
+    warn.mock.calls.map((call) => Reflect.get(call.arguments[0], 'event')),
+    ['send_option_ignored', 'filter_text_ignored'],
+  )
 })

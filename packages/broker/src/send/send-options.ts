@@ -52,7 +52,7 @@ const OPTION_FLAGS = MessageSysFlag.TRANSACTION_PREPARED | MessageSysFlag.INNER_
 
 const WARNING_INTERVAL_MS = 60_000
 
-/** Whose properties are read: those of a single message, of a whole batch, or of one of its messages. */
+/** The owner of the properties: a single message, a whole batch, or one of its messages. */
 export type OptionScope = 'single' | 'batch' | 'entry'
 
 export interface SendOptionsDeps {
@@ -150,7 +150,7 @@ export class SendOptions {
     const { dead, topic } = this.request
     if (dead || this.isWaiting || this.isLite || !hasUsedLevel(properties)) return true
     const { topicName } = topic!
-    // A message that has spent the end of its wait in the timer topic does not name its topic.
+    // 0.7.0 removed this property if the wait ended in the timer topic.
     const waitedFor = properties.textOf(PropertySlot.REAL_TOPIC) ?? topicName
     const isOwnRetry =
       isRetryTopic(waitedFor) && properties.textOf(PropertySlot.RETRY_TOPIC) === topicName

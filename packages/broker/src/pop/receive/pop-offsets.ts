@@ -147,8 +147,8 @@ export class PopOffsets {
   }
 
   /**
-   * As on Apache's broker, a new group that wants only new messages begins with the newest one before its start, or with the
-   * first one of a young topic. A group with a timestamp gets nothing from before its start.
+   * As on Apache's broker, a new group that wants only new messages begins with the newest one before its start, or with
+   * the first one of a young topic. A group with a timestamp gets nothing from before its start.
    */
   private first({ group, topic }: PopQueue, queueId: number, initMode: number): number {
     const { groupStarts, store } = this.deps

@@ -72,7 +72,7 @@ class Parser {
     this.token = need(this.lexer.next())
   }
 
-  /** RocketMQ reads as far as its grammar allows, and ignores the rest. That is accepted unless it skips wanted messages. */
+  /** RocketMQ ignores text that its grammar does not cover. That is accepted unless it skips wanted messages. */
   parse(source: string): ParsedSql {
     const at = this.token.at
     const root = need(build.asCondition(this.or(), at))
