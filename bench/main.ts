@@ -14,6 +14,7 @@ import { aged } from './scenarios/aged.ts'
 import { backlog } from './scenarios/backlog.ts'
 import { batches } from './scenarios/batches.ts'
 import { catchUp } from './scenarios/catch-up.ts'
+import { compressedBacklog } from './scenarios/compressed-backlog.ts'
 import { convert } from './scenarios/convert.ts'
 import { dedup } from './scenarios/dedup.ts'
 import { fixedRateScenarios } from './scenarios/fixed-rate.ts'
@@ -53,6 +54,7 @@ const scenarios: readonly Scenario[] = [
   ...fixedRateScenarios,
   catchUp,
   pop,
+  compressedBacklog,
   queues,
   scale,
   start,

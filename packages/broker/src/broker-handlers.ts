@@ -15,6 +15,7 @@ import { permittedListHandler } from './admin/permitted-lists.ts'
 import { queryMessageHandlers } from './admin/query-message.ts'
 import { requestModeAdminHandlers } from './admin/request-mode-admin.ts'
 import { divergenceHandlers } from './admin/resolve-divergence.ts'
+import { silentFailuresHandler } from './admin/silent-failure-admin.ts'
 import { storeAdminHandlers } from './admin/store-admin.ts'
 import { timerAdminHandlers } from './admin/timer-admin.ts'
 import { topicAdminHandlers } from './admin/topic-admin.ts'
@@ -32,6 +33,7 @@ import { liteHandlers } from './pop/lite/lite-handlers.ts'
 import { popHandlers } from './pop/pop-handlers.ts'
 import { consumerOffsetHandlers } from './position/consumer-offset.ts'
 import { queueOffsetHandlers } from './position/queue-offset.ts'
+import { TimestampInquiries } from './position/timestamp-inquiries.ts'
 import { pullHandlers } from './pull/pull-message.ts'
 import { recallHandlers } from './send/recall-message.ts'
 import { sendBackHandlers } from './send/send-back.ts'
@@ -77,7 +79,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     }),
     ...sendBackHandlers({ ...services, clock, delayLevelMax: services.schedule.levels.maxLevel }),
     ...deadLetterHandlers({ ...services, clock, liteTopics: services.pop.lite.topics }),
-    ...endTransactionHandlers({ ...services, clock, log }),
+    ...endTransactionHandlers(services),
     ...sendReplyHandlers({
       ...services,
       producers: services.recentProducers,
@@ -85,7 +87,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
       storeHost: services.advertised.storeHost,
     }),
     ...clientManageHandlers(services),
-    ...consumerOffsetHandlers(services),
+    ...consumerOffsetHandlers({ ...services, inquiries: new TimestampInquiries(clock) }),
     ...queueOffsetHandlers(services),
     ...queryMessageHandlers({ ...services, clock }),
     ...lockQueueHandlers(services),
@@ -109,6 +111,7 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
       },
     }),
     ...consumeStatsHandlers({ ...services, clock, brokerAddr }),
+    silentFailuresHandler(services.silentFailures),
     ...listHandlers({ ...services, clock }),
     ...offsetAdminHandlers({ ...services, clock }),
     ...timerAdminHandlers({ ...services, clock }),

@@ -1,4 +1,5 @@
 import type { AccessControl } from '@apogee/access'
+import { LimitedLog } from '@apogee/base'
 import type { PeerTrust } from '@apogee/ha'
 import { AdvertisedAddress } from './advertised-address.ts'
 import { accessControl } from './broker-access.ts'
@@ -25,6 +26,7 @@ import { LoggedDeletions } from './replication/slave/logged-deletions.ts'
 import { SlaveOffsets } from './replication/slave/slave-offsets.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
 import { RequestMetrics } from './stats/request-metrics.ts'
+import { SilentFailures } from './stats/silent-failures.ts'
 import { DeletedGroups } from './subscription/deleted-groups.ts'
 import { Fences } from './subscription/fences.ts'
 import { MessageRequestModes } from './subscription/message-request-modes.ts'
@@ -54,6 +56,7 @@ export interface MemoryServices extends TableOwners {
   longPolling: LongPolling
   stats: BrokerStats
   requests: RequestMetrics
+  silentFailures: SilentFailures
 }
 
 export function memoryServices(
@@ -63,7 +66,8 @@ export function memoryServices(
   const { clock } = env
   const common = { clock, log }
   const stats = new BrokerStats({ dayOf: dayOf(machine ?? {}) }, { clock })
-  const compiler = new FilterCompiler(config, clock)
+  const silentFailures = new SilentFailures(common)
+  const compiler = new FilterCompiler(config, clock, new LimitedLog(log, () => clock.monotonicMs()))
   const groups = new SubscriptionGroupManager(config, common)
   const consumers = new ConsumerManager(config, { ...common, compiler, stats })
   const producers = new ProducerManager(config, common)
@@ -116,6 +120,7 @@ export function memoryServices(
     locks: new RebalanceLockManager({}, { clock }),
     longPolling,
     stats,
-    requests: new RequestMetrics(),
+    silentFailures,
+    requests: new RequestMetrics(silentFailures),
   }
 }

@@ -5,6 +5,7 @@ export * from './backup/requests.ts'
 export { type BodySource, decodeBodySteps, encodeBodySteps, sourceJson } from './body/body-steps.ts'
 export { type BodyCodec, type BodyEntry, decodeBody, encodeBody } from './body/codec.ts'
 export * from './body/connection.ts'
+export { deflateSteps } from './body/deflate-steps.ts'
 export * from './body/group-sums.ts'
 export * from './body/ha-runtime-info.ts'
 export * from './body/heartbeat.ts'
@@ -33,11 +34,17 @@ export { TopicQueueMappingInfo } from './body/queue-mapping.ts'
 export * from './body/register-broker.ts'
 export * from './body/route.ts'
 export * from './body/setting-descriptions.ts'
+export {
+  SilentFailureSummaries,
+  type SilentFailureSummary,
+  SilentFailuresHeader,
+} from './body/silent-failures.ts'
 export * from './body/stats.ts'
 export * from './body/subscription-group.ts'
 export * from './body/topic-config.ts'
 export * from './body/topic-traffic.ts'
 export * from './body/unread.ts'
+export { type ClientTraits, clientTraits } from './code/client-traits.ts'
 export { LanguageCode, languageCode, languageName } from './code/language-code.ts'
 export {
   ApogeeRequestCode,
@@ -63,7 +70,6 @@ export {
   ExpressionType,
   isTagType,
   matchesSubscription,
-  NO_CLASS_FILTERS,
   normalizeSubscription,
   SUB_ALL,
   TagFilter,
@@ -224,6 +230,7 @@ export {
   PermName,
 } from './message/perm-name.ts'
 export * from './message/pop-extra-info.ts'
+export { AS_STORED_FIELD } from './message/pop-extra-info.ts'
 export { formatProperties, parseProperties, propertyFits } from './message/properties.ts'
 export {
   copyProperties,
@@ -261,10 +268,14 @@ export {
   RECORD_SYS_FLAG,
   RECORD_TOTAL_SIZE,
   RECORD_V1_TOPIC_MAX_SIZE,
+  RecordFields,
   RecordView,
   recordCrcHolds,
+  recordSize,
   storeHostSize,
   storeTimestampOffset,
+  writeRecordFields,
+  writeRecordTopic,
 } from './message/record.ts'
 export {
   decodeRecord,
@@ -277,6 +288,7 @@ export * from './message/retry-owner.ts'
 export { compareQueues, shareAveragely, shareByCircle } from './message/share-queues.ts'
 export {
   CompressionType,
+  compressionTypeOf,
   MessageSysFlag,
   PullSysFlag,
   transactionValueOf,
@@ -301,6 +313,8 @@ export {
   validateGroup,
   validateTopic,
 } from './message/topic.ts'
+export * from './message/used-options.ts'
 export * from './message/waiting.ts'
+export { zstdFrameEnd } from './message/zstd-frame.ts'
 export { FieldKeys } from './text/field-keys.ts'
 export { unescapeJson } from './text/json-text.ts'

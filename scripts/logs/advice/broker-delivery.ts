@@ -41,6 +41,12 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
   group_start_failed: 'Check `err` and the disk.',
   group_survey_failed:
     "Check that the brokers can reach each other at their advertised addresses and accept each other's credentials.",
+  filter_text_ignored:
+    'Correct the expression, which probably lacks an `AND`. See [Filters](../guide/filters.md#invalid-filters).',
+  send_option_ignored:
+    'Remove the property from the message, or send it without a batch. See [Options](../guide/sending.md#options).',
+  start_timestamp_unknown:
+    'Upgrade the Go client 2.1.1 to 2.1.2, and check the format of the timestamp. Use `apogee group reset-offset` to move the group.',
   pop_timestamp_unknown:
     'Use `apogee group reset-offset` to move the group to the timestamp. See [Starting position](../guide/starting-position.md#pop-and-grpc).',
   offsets_full:
@@ -91,6 +97,14 @@ export const BROKER_DELIVERY_ADVICE: Readonly<Record<string, string>> = {
     'Fix the cause in `remark` on the master at `address`, then create the topic with `apogee topic create`.',
   transaction_check_failed:
     'On a broker, check `err` and the disk. In a client, fix the `check` function that threw.',
+  request_refused:
+    'Fix the cause in `detail`. A refused one-way send is lost; clients repeat most other requests. `apogee group why` lists the refusals of `group`.',
+  message_unchecked:
+    'Check that `group` has received the message: Java drops a corrupt body silently. Prefer smaller messages.',
+  message_undecodable:
+    'Fix the producer that sets a wrong compression flag or sends corrupt data. `detail` has the offset, and `apogee dlq list` shows the dead letter.',
+  message_check_failed:
+    'Check that the broker has enough memory. Otherwise this is a bug; report it with `err`.',
   transaction_decision_rejected:
     'See `reason`. If the transaction is still open, the next transaction check asks a producer in `group` again.',
   transaction_decided_twice:

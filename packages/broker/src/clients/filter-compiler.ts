@@ -1,4 +1,4 @@
-import { type Decoded, isMalformed, Malformed } from '@apogee/base'
+import { type Decoded, isMalformed, type LimitedLog, Malformed } from '@apogee/base'
 import { type Clock, IdleCache } from '@apogee/env'
 import {
   type buildSubscription,
@@ -69,11 +69,13 @@ class SqlMessageFilter implements MessageFilter {
  */
 export class FilterCompiler {
   private readonly config: BrokerConfig
+  private readonly log: LimitedLog | null
   private readonly compiled: IdleCache<string, MessageFilter>
   private readonly view = new RecordView()
   private readonly lookup = new PropertyBytesLookup()
 
-  constructor(config: BrokerConfig, clock: Clock) {
+  constructor(config: BrokerConfig, clock: Clock, log: LimitedLog | null = null) {
+    this.log = log
     this.config = config
     this.compiled = new IdleCache(clock, () => config.values.filterCacheMax)
   }
@@ -97,6 +99,13 @@ export class FilterCompiler {
     const { filterExpressionSizeMax } = this.config.values
     const sql = compileSql(expression, { maxLength: filterExpressionSizeMax })
     if (isMalformed(sql)) return sql
+    if (sql.ignored !== '') {
+      this.log?.warn(
+        'filter_text_ignored',
+        { expression, ignored: sql.ignored },
+        'An SQL92 filter has text after the end of its condition; that text has no effect',
+      )
+    }
     return this.compiled.set(expression, new SqlMessageFilter(sql, this.view, this.lookup))
   }
 }

@@ -7,8 +7,8 @@ import {
   type FrameHandler,
   UNCHECKED_CALLER,
 } from '@apogee/remoting'
-import type { GetResult } from '@apogee/store'
 import { DeliveryRules, PROCEED, type Proceed } from '../delivery/delivery-rules.ts'
+import type { ReadResult } from '../delivery/read-result.ts'
 import type { DeliveryLimits } from '../limits/receive-limits.ts'
 import { TO_CONSUME } from '../rights/request-needs.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -94,6 +94,8 @@ class Puller implements PullResumer {
     if (ok) this.start(frame, connection, caller)
     else if (problem !== null || !this.awaitSubscription(frame, connection, caller)) {
       this.writer.writeRefusal(frame, connection, checks)
+      const refusal = { code: checks.code, remark: checks.remark }
+      this.deps.requests.refused(frame, connection.remoteAddress, refusal)
       this.countRequest(frame.code, checks.code, connection.receivedMs, false)
     }
     checks.fields.buffer = EMPTY
@@ -222,7 +224,7 @@ class Puller implements PullResumer {
     else this.answerOrWait(pull, result, start)
   }
 
-  private answerOrWait(pull: PendingPull, result: GetResult, start: number): void {
+  private answerOrWait(pull: PendingPull, result: ReadResult, start: number): void {
     const advice = this.guide.advise(result, pull.query, pull.groupConfig)
     const outcome = this.table.park(pull, advice.wait)
     if (outcome === 'parked') return
@@ -253,7 +255,10 @@ class Puller implements PullResumer {
   }
 
   private refuse(pull: PendingPull, refusal: Answer): void {
-    pull.connection.answer(pull.opaque, pull.type, refusal)
+    const { connection, group, query, requestCode } = pull
+    const peer = connection.remoteAddress
+    this.deps.requests.consumerRefused(requestCode, group, query.topic, peer, refusal)
+    connection.answer(pull.opaque, pull.type, refusal)
     this.finish(pull, refusal.code)
   }
 
@@ -276,7 +281,7 @@ class Puller implements PullResumer {
     this.deps.offsets.commitPullOffset(group, topic, queueId, next)
   }
 
-  private countMessages(pull: PendingPull, { bytes, count }: GetResult): void {
+  private countMessages(pull: PendingPull, { bytes, count }: ReadResult): void {
     // Searching, browsing and tailing are not deliveries.
     if (pull.group === TOOLS_GROUP) return
     const { stats } = this.deps

@@ -1,13 +1,12 @@
 import type { Clock } from '@apogee/env'
 import {
   ConsumerSendMsgBackRequestHeader,
+  clientTraits,
   dlqTopicOf,
   isWriteable,
   MessageConst,
   type MessageExt,
-  offsetMsgIdOf,
   PermName,
-  popNormalTopicOf,
   RequestCode,
   ResponseCode,
   retryLimitOf,
@@ -28,13 +27,13 @@ import {
 import { APPEND_OK, type MessageStore } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import { noteOrigin } from '../redelivery/copy-origin.ts'
 import { failedProperties, placeCopy } from '../redelivery/failed-copy.ts'
 import { draftContent } from '../redelivery/message-drafts.ts'
 import { readMessage } from '../redelivery/read-message.ts'
 import { appendUntilKnown } from '../redelivery/stored-appends.ts'
 import type { HaServices } from '../replication/ha-services.ts'
 import { replicaShortage } from '../replication/replica-shortage.ts'
-import { noteSourceTopics } from '../rights/source-topics.ts'
 import { refusalOfStored } from '../rights/stored-rights.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
@@ -125,7 +124,7 @@ class SendBack {
     if (header.delayLevel >= 0 && isVoidSendBack(this.deps, header.group, message)) return success()
     const to = this.destination(header, version, group, message)
     if ('code' in to) return to
-    return this.append(message, to, header)
+    return this.append(message, to, request)
   }
 
   private check(name: string, group: SubscriptionGroupConfig | undefined): Answer | null {
@@ -137,7 +136,8 @@ class SendBack {
     const { brokerPermission, brokerIP1 } = config.values
     const shortage = replicaShortage(config, ha)
     if (shortage !== null) return shortage
-    if (isWriteable(brokerPermission)) return null
+    // A broker that is closed only to producers still delivers messages, so it must store their retries.
+    if ((brokerPermission & READ_WRITE) !== 0) return null
     const remark = `the broker[${brokerIP1}] sending message is forbidden`
     return refuse(ResponseCode.NO_PERMISSION, remark)
   }
@@ -176,24 +176,21 @@ class SendBack {
   private async append(
     message: MessageExt,
     to: Destination,
-    header: ConsumerSendMsgBackRequestHeader,
+    { header, language, version }: Request<ConsumerSendMsgBackRequestHeader>,
   ): Promise<Answer> {
     const { group } = header
-    const properties = failedProperties(message, to)
+    const { selectsHandlerByRetryTopic } = clientTraits(language, version)
+    const properties = failedProperties(message, to, selectsHandlerByRetryTopic)
     // Tools resend a dead letter to its group in this way. Unlike its consumers, they name its first topic.
     const firstTopic = message.properties.get(MessageConst.RETRY_TOPIC)
     if (message.topic === dlqTopicOf(group) && firstTopic === header.originTopic) {
       properties.set(MessageConst.RETRY_TOPIC, firstTopic)
       properties.delete(MessageConst.ORIGIN_QUEUE)
+      const received = message.properties.get(MessageConst.RECEIVED_FROM)
+      if (received === undefined) properties.delete(MessageConst.RECEIVED_FROM)
+      else properties.set(MessageConst.RECEIVED_FROM, received)
     }
-    // A message that POP has delivered again is stored in a retry topic, `%RETRY%group+topic`.
-    const storedOrigin = properties.get(MessageConst.RETRY_TOPIC) ?? message.topic
-    const originTopic = popNormalTopicOf(storedOrigin, group)
-    properties.set(MessageConst.RETRY_TOPIC, originTopic)
-    if (!properties.get(MessageConst.ORIGIN_MESSAGE_ID)) {
-      properties.set(MessageConst.ORIGIN_MESSAGE_ID, offsetMsgIdOf(message))
-    }
-    noteSourceTopics(properties, message)
+    const originTopic = noteOrigin(properties, message, group)
     if (to.isDead) properties.set(MessageConst.DELAY_TIME_LEVEL, '0')
     const { draft } = this.deps.store
     draftContent(draft, message)

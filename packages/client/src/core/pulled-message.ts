@@ -1,4 +1,4 @@
-import { isMalformed, readInt32, readInt64 } from '@apogee/base'
+import { isMalformed, Malformed, readInt32, readInt64 } from '@apogee/base'
 import {
   bodySizeOffset,
   bornHostSize,
@@ -8,6 +8,8 @@ import {
   formatOffsetMsgId,
   type Host,
   inspectRecord,
+  isDlqTopic,
+  isRetryTopic,
   MessageConst,
   type MessageExt,
   MessageSysFlag,
@@ -140,8 +142,10 @@ export class PulledMessage<T> implements ReceivedMessage<T> {
   }
 
   get topic(): string {
-    const original = this.property(RETRY_TOPIC)
-    return this.page.source.topicName(original ?? this.storedTopic)
+    const stored = this.storedTopic
+    // A retry that an application has forwarded keeps the property, but belongs to its new topic.
+    const original = isRetryTopic(stored) || isDlqTopic(stored) ? this.property(RETRY_TOPIC) : null
+    return this.page.source.topicName(original ?? stored)
   }
 
   /** Topic in the record. It is that of the queue, or another one if a tool of the broker has written the record. */
@@ -289,7 +293,9 @@ export class PulledMessage<T> implements ReceivedMessage<T> {
 
   private inflate(): Buffer {
     const stored = this.storedBody
-    const plain = plainBody(this.sysFlag, stored, INFLATED_BODY_MAX_SIZE)
+    const plain = isInnerBatch(this.sysFlag)
+      ? new Malformed('BATCH_CORRUPT', 'the inner batch cannot be unwrapped')
+      : plainBody(this.sysFlag, stored, INFLATED_BODY_MAX_SIZE)
     if (isMalformed(plain)) {
       const text = `body of ${this.messageId}: ${plain.code}, ${plain.detail}`
       throw new RocketMQError(ErrorCode.CODEC, text, { cause: plain })
@@ -371,9 +377,11 @@ export function readRecords<T>(
     if (inspectRecord(bytes, at, bytes.length, VIEW) !== RECORD_OK) return false
     if (!Number.isSafeInteger(VIEW.queueOffset)) return false
     size = VIEW.totalSize
-    if (isInnerBatch(VIEW.sysFlag)) {
-      const records = unwrapBatch(bytes, at, VIEW, INFLATED_BODY_MAX_SIZE)
-      if (records === null) return false
+    // A malformed batch becomes one message with an undecodable body, so that it does not block its queue.
+    const records = isInnerBatch(VIEW.sysFlag)
+      ? unwrapBatch(bytes, at, VIEW, INFLATED_BODY_MAX_SIZE)
+      : null
+    if (records !== null) {
       if (!readRecords(page.entriesOf(at, VIEW, records), tags, into)) return false
     } else if (tags === null || hasTag(bytes, tags)) into.push(page.messageAt(at, VIEW))
   }

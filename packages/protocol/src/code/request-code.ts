@@ -187,6 +187,8 @@ export const ApogeeRequestCode = {
   RELAY_CONNECTION: 0x4151,
   /** A proxy dedicates this connection to one remoting client, whose frames follow unchanged. */
   PROXY_CONNECTION: 0x4152,
+  /** A master passes a reply to the master to which the requester is connected. */
+  RELAY_REPLY: 0x4220,
   /** The broker gives up its side of a divergence. */
   GIVE_UP_DIVERGED_LOG: 0x4158,
   /** A stale member of a Raft group with a witness may become the leader. */
@@ -237,6 +239,8 @@ export const ApogeeRequestCode = {
   SET_RETIREMENT: 0x41a0,
   /** A NameServer stops expecting a broker name, or only its missing slaves. */
   FORGET_BROKER: 0x41a1,
+  /** Takes a SilentFailuresHeader, and returns SilentFailureSummaries. */
+  GET_SILENT_FAILURES: 0x4221,
   /** Returns the latest ServerEvents. */
   GET_EVENTS: 0x41d0,
   /** Takes a SamplesHeader, and returns BrokerSamples. */

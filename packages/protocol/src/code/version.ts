@@ -6,6 +6,7 @@ export const Version = {
   V3_0_11: 37,
   V3_4_9: 121,
   V4_1_0_SNAPSHOT: 232,
+  V4_6_0: 333,
   V4_9_4: 401,
   V4_9_8: 409,
   V5_0_0: 413,
@@ -13,6 +14,7 @@ export const Version = {
   V5_2_0: 453,
   V5_3_0: 473,
   V5_3_1: 475,
+  V5_3_2: 477,
   V5_3_3: 479,
   V5_4_0: 493,
   V5_5_0: 513,
@@ -28,16 +30,12 @@ export const VersionGate = {
   REGISTER_BODY: 37,
   /** The client decides maxReconsumeTimes of a retried message. */
   MAX_RECONSUME_TIMES: 121,
-  /** Java's client closes a connection after an undecodable frame. Ports of it to other languages claim older versions. */
-  CLOSES_ON_BAD_FRAME: 232,
   /** The client expects standard JSON in routes. */
   STANDARD_JSON_ROUTE: 401,
   /** The broker's compressed registration ends with queue mappings. */
   REGISTER_QUEUE_MAPPINGS: 413,
   /** The client understands receipts of POP that name a retry topic `%RETRY%group+topic`. */
   POP_RETRY_TOPIC_V2: 453,
-  /** Java's client fails its pending requests as soon as the server closes their connection. */
-  FAILS_REQUESTS_ON_CLOSE: 453,
   /** Only versions above this one understand GO_AWAY. */
   GO_AWAY_AFTER: 475,
 } as const

@@ -82,7 +82,8 @@ test('a request without a broker name is served only in a cluster with one, even
   const client = world.client()
   await world.call(client, sendRequest({}, 'x'))
   const second = await world.addBroker({ brokerName: 'broker-2' })
-  const refusal = /^\[PROXY_BROKER_NOT_NAMED\] .*\(broker-1, broker-2\).* externalAddress/
+  const refusal =
+    /^\[PROXY_BROKER_NOT_NAMED\] .*\(broker-1, broker-2\).* 4\.9\.8, Java 5\.1\.0 .* externalAddress/
   match((await world.ask(client, sendRequest({}, 'x'))).remark!, refusal)
   await second.stop()
   await world.startProxy({}, 2)
@@ -139,6 +140,20 @@ test('clients of two proxies get the same members, also when only the second bro
   await world.pass(100)
   for (const { address, client } of clients)
     deepEqual(await world.members(client, address), ['c0', 'c1'])
+})
+
+test('a direct member that knows only one broker is listed for the members behind the proxy', async () => {
+  const world = await new RelayWorld().start(3)
+  const [direct, proxied] = [world.client(), world.client()]
+  const { address } = world.nodes[1]!
+  await world.call(direct, heartbeatRequest({ clientId: 'direct' }), address)
+  await world.call(proxied, heartbeatRequest({ clientId: 'proxied' }))
+  deepEqual(await world.members(proxied), ['direct', 'proxied'])
+  deepEqual(await world.members(direct, address), ['direct', 'proxied'])
+  world.nodes[2]!.simHost.pause()
+  deepEqual(await world.members(proxied), ['direct', 'proxied'])
+  await world.call(direct, unregister('direct', 'g'), address)
+  deepEqual(await world.members(proxied), ['proxied'])
 })
 
 test('requests of two brokers with the same opaque each get their own response', async () => {

@@ -1,7 +1,9 @@
 import { ApogeeError, assert } from '@apogee/base'
 import type { Clock, Socket } from '@apogee/env'
 import {
+  type ClientTraits,
   CURRENT_VERSION,
+  clientTraits,
   type ExtFields,
   type Frame,
   type FrameContent,
@@ -38,6 +40,7 @@ export interface ConnectionHost {
   readonly inputPauseBytes: number
   /** LanguageCode in the frames that we write. */
   readonly language: number
+  readonly version?: number | undefined
   /** Signs the requests that we send; null when they go unsigned. */
   readonly signer: ServerSigner | null
   /** Requests of all connections that are not answered yet. */
@@ -121,8 +124,9 @@ export class Connection extends ConnectionMemory {
   /** Requests that a handler has parked and not answered yet. */
   unanswered = 0
   readonly openedMs: number
-  /** The LanguageCode of the peer's last request, and the last code that a FrameHandler has served; initially −1. */
+  /** The language and version of the peer's last request, and the last code that a FrameHandler served; initially −1. */
   peerLanguage = -1
+  peerVersion = -1
   lastHotCode = -1
   /** Whether the peer has sent a message over this connection. */
   hasSent = false
@@ -186,6 +190,11 @@ export class Connection extends ConnectionMemory {
       drained: () => this.drained(),
       closed: (error) => host.socketClosed(this, () => this.finish(error)),
     }
+  }
+
+  /** The traits of the peer, according to its last request. */
+  get peerTraits(): ClientTraits {
+    return clientTraits(this.peerLanguage, this.peerVersion)
   }
 
   get open(): boolean {
@@ -279,7 +288,7 @@ export class Connection extends ConnectionMemory {
       opaque,
       flag,
       language: this.host.language,
-      version: CURRENT_VERSION,
+      version: this.host.version ?? CURRENT_VERSION,
       serializeType: this.serializeType,
       fields: this.host.signer?.of(code).sign(fields, body) ?? fields,
       body,
