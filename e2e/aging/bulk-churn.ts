@@ -35,6 +35,9 @@ export async function topicsAndGroups(
     const fields = new Map(Object.entries({ topic: name, groupName: name, cleanOffset: 'true' }))
     await site.ask(address, { code: RequestCode.DELETE_SUBSCRIPTIONGROUP, fields })
     await site.ask(address, { code: RequestCode.DELETE_TOPIC_IN_BROKER, fields })
+    // A consumer can still be running.
+    const late = pullRequest({ topic: name, consumerGroup: PERMANENT })
+    await site.ask(address, late, [ResponseCode.TOPIC_NOT_EXIST])
     await site.ask(site.nameservers[0]!, { code: RequestCode.DELETE_TOPIC_IN_NAMESRV, fields })
   }
   await Promise.all(names.map(cycle))
@@ -61,7 +64,7 @@ export async function usersAndClients(
     const filter = { expression: `id = '${name}'`, expressionType: 'SQL92' }
     const identity = { clientId: name, producerGroup: name, group, topic: PERMANENT }
     await site.ask(address, heartbeatRequest({ ...identity, ...filter }), undefined, client)
-    await site.ask(address, sendRequest({ topic: name }, 'x'), [ResponseCode.NO_PERMISSION], client)
+    await site.ask(address, pullRequest({ topic: name }), [ResponseCode.NO_PERMISSION], client)
     const pull = { topic: PERMANENT, consumerGroup: group, subscription: name, suspendMs: 9000 }
     await Promise.allSettled([client.invoke(address, pullRequest(pull), 500)])
     await client.close()

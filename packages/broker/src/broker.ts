@@ -461,4 +461,5 @@ function* scanClients(services: BrokerServices): Steps {
   yield* services.recentProducers.removeExpired()
   yield* services.subscriptions.removeExpired()
   yield* services.locks.removeExpired()
+  yield* services.silentFailures.removeExpired()
 }

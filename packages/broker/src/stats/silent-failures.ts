@@ -1,4 +1,4 @@
-import { insert, LimitedLog, type Logger } from '@apogee/base'
+import { insert, LimitedLog, type Logger, type Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { responseCodeName, type SilentFailureSummary } from '@apogee/protocol'
 import type { Answer, RefusedRequest } from '@apogee/remoting'
@@ -9,6 +9,9 @@ export const RECENT_FAILURES_MAX = 2000
 /** Names and remarks can come from a client, so they are truncated to this length. */
 const TEXT_MAX = 512
 const LOG_EVERY_MS = 10_000
+/** As long as `apogee group why` shows them. */
+const REFUSAL_KEPT_MS = 10 * 60_000
+const UNDECODABLE_KEPT_MS = 24 * 3_600_000
 
 /** A failure that the application is not told about. */
 interface SilentFailure {
@@ -83,6 +86,15 @@ export class SilentFailures {
   groupsDeleted(groups: readonly string[]): void {
     const deleted = new Set(groups)
     for (const [key, { group }] of this.recent) if (deleted.has(group)) this.recent.delete(key)
+  }
+
+  *removeExpired(): Steps {
+    const nowMs = this.clock.monotonicMs()
+    for (const [key, { kind, lastMs }] of this.recent) {
+      const keptMs = kind === 'undecodable' ? UNDECODABLE_KEPT_MS : REFUSAL_KEPT_MS
+      if (nowMs - lastMs > keptMs) this.recent.delete(key)
+      yield
+    }
   }
 
   private remember(failure: SilentFailure): void {
