@@ -153,10 +153,8 @@ test('a reset of a pull group distinguishes consumed, failed, uncommitted and un
 
 test('the starting offset and a reset of a POP group skip messages', async () => {
   const { send, skipAll, statuses, world } = await start({ initPopOffsetByCheckMsgInMem: false })
-  const sent = [await send()]
+  const sent = [await send(), await send()]
   await world.pop('billing', { initMode: 1 })
-  sent.push(await send())
-  await world.pop('billing')
   sent.push(await send())
   await world.drain('billing')
   sent.push(await send())
