@@ -10,7 +10,7 @@ import {
   RequestCode,
   ResponseCode,
 } from '@apogee/protocol'
-import { handler, type Response, success } from '@apogee/remoting'
+import type { Response } from '@apogee/remoting'
 import {
   type ClientProcess,
   type Consumer,
@@ -304,13 +304,7 @@ function linkOf(process: ClientProcess, language: Language, settings: ConsumerSe
     subscriptionDataSet: isLite ? [own] : [own, retries],
     unitMode: false,
   }
-  const link = new Link(process, language, { consumerDataSet: [consumer] })
-  // Java reports the settings of its consumer object here, including the real starting position.
-  const info = Buffer.from(JSON.stringify({ properties: { consumeFromWhere: FROM[from] } }))
-  const code = RequestCode.GET_CONSUMER_RUNNING_INFO
-  if (language === 'java')
-    link.registry.add(handler({ code, lane: 'admin', header: {}, handle: () => success(info) }))
-  return link
+  return new Link(process, language, { consumerDataSet: [consumer] })
 }
 
 /** Java hashes UTF-16 code units. Go hashes UTF-8 bytes, and writes the result as a string. */

@@ -87,7 +87,10 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
       storeHost: services.advertised.storeHost,
     }),
     ...clientManageHandlers(services),
-    ...consumerOffsetHandlers({ ...services, inquiries: new TimestampInquiries(clock) }),
+    ...consumerOffsetHandlers({
+      ...services,
+      inquiries: new TimestampInquiries(clock, services.consumers),
+    }),
     ...queueOffsetHandlers(services),
     ...queryMessageHandlers({ ...services, clock }),
     ...lockQueueHandlers(services),

@@ -72,11 +72,11 @@ test('a timestamp holds in a queue that is first pulled after a broker restart',
   const { cluster, consumer, restart, send } = await scene('young')
   const timestamp = Math.floor(cluster.world.clock.wallMs())
   await send('new')
-  const first = await consumer('assigned lite pull', timestamp)
+  const first = await consumer('Java 5.0.0 assigned lite pull', timestamp)
   deepEqual(await first.drain([0]), ['new0'])
   await first.close()
   await restart()
-  deepEqual(await (await consumer('assigned lite pull', timestamp)).drain(), ['new1'])
+  deepEqual(await (await consumer('Java 5.0.0 assigned lite pull', timestamp)).drain(), ['new1'])
 })
 
 test('an application that finds no committed offset can still seek to the beginning', async () => {
@@ -155,7 +155,18 @@ test('a consumer that queries its offsets to describe itself does not wait for a
   const { cluster, consumer } = await scene('young')
   const { clock } = cluster.world
   const startMs = clock.wallMs()
-  const reader = await consumer('assigned lite pull', Math.floor(startMs))
+  const reader = await consumer('Java 5.0.0 assigned lite pull', Math.floor(startMs))
   equal(await reader.stored(0), -1)
   ok(clock.wallMs() - startMs < 500)
 })
+
+for (const [kind, offset] of [
+  ['lite pull', -1],
+  ['assigned lite pull', 0],
+] as const) {
+  test(`a starting ${kind} consumer of a version that would stall is not asked to describe itself`, async () => {
+    const { consumer } = await scene('young')
+    const reader = await consumer(kind, 1)
+    deepEqual([await reader.stored(0), reader.descriptions], [offset, 0])
+  })
+}

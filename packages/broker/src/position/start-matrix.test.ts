@@ -128,7 +128,8 @@ function historyOf(topic: Topic, kind: Kind, rule: Rule): string[] {
   if (topic === 'a topic created later') return []
   const isYoung = topic === 'a young topic'
   // The broker cannot learn these timestamps in time.
-  const lacksTimestamp = kind === 'Go 2.1.1 push' || (kind === 'Go pull' && isYoung)
+  const lacksTimestamp =
+    kind === 'Go 2.1.1 push' || (isYoung && ['Go pull', 'assigned lite pull'].includes(kind))
   const isAll = rule === 'first' || (rule === 'last' ? isYoung : lacksTimestamp)
   if (isAll) return ['old0', 'old1', 'recent0', 'recent1']
   // A POP request has no timestamp, and its last offset is that of the newest message.
@@ -142,7 +143,7 @@ for (const topic of TOPICS) {
       const isLater = topic === 'a topic created later'
       if (!isLater) await scene.writeHistory(topic === 'a partly expired topic')
       // Queues cannot be assigned before their topic exists.
-      const groups = GROUPS.filter(({ kind }) => !isLater || kind !== 'assigned lite pull')
+      const groups = GROUPS.filter(({ kind }) => !isLater || !KINDS[kind].isAssigned)
       const consumers = await scene.connect(groups)
       if (isLater) await scene.cluster.createTopic(scene.master, 'orders', 3)
       await scene.send('starting', 0)

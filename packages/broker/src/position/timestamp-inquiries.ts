@@ -1,6 +1,7 @@
 import { insert } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { ClientConnection } from '../clients/client-channel.ts'
+import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import { describe } from '../clients/returning-consumers.ts'
 import type { StartQuery } from './first-pulls.ts'
 
@@ -17,20 +18,32 @@ interface Inquiry {
 }
 
 /**
- * Asks a consumer whether it starts at a timestamp. Java's two pull consumers send the same heartbeats and offset queries,
+ * Asks a consumer whether it starts at a timestamp. Java's two pull consumers send the same offset queries,
  * but need different answers for a new queue: the application of a DefaultMQPullConsumer pulls from the offset that it is
  * given, and a lite pull consumer applies its timestamp only if there is none.
  */
 export class TimestampInquiries {
   private readonly clock: Clock
+  private readonly consumers: ConsumerManager
   private readonly inquiries = new WeakMap<ClientConnection, Map<string, Inquiry>>()
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, consumers: ConsumerManager) {
+    this.consumers = consumers
     this.clock = clock
   }
 
   /** Never rejects. A client that does not answer is treated as Apache's broker treats all: as having no timestamp. */
-  async mayUseTimestamp({ connection, group, queueId, topic }: StartQuery): Promise<boolean> {
+  async mayUseTimestamp({
+    connection,
+    group,
+    queueId,
+    topic,
+    traits,
+  }: StartQuery): Promise<boolean> {
+    if (traits.stallsOnEarlyDescription) {
+      // A subscription of a lite pull consumer has a version, unlike a topic that a DefaultMQPullConsumer registers.
+      return (this.consumers.findSubscription(group, topic)?.data.subVersion ?? 0) > 0
+    }
     const inquiry = this.inquiryOf(connection, group)
     if (inquiry === null) return false
     const { held, mayUseTimestamp } = inquiry

@@ -18,6 +18,11 @@ const DEFAULTS = {
   sendsBackToStoreHost: true,
   /** Reports its subscriptions and consumer type in response to GET_CONSUMER_RUNNING_INFO. */
   describesItself: false,
+  /**
+   * A starting lite pull consumer can stall when it describes itself: it queries its offsets on a thread of the pool that
+   * also delivers the responses, and that pool has only one thread for each core.
+   */
+  stallsOnEarlyDescription: false,
   /** Passes a retry to the handler of its RETRY_TOPIC, and fails it if there is none. */
   selectsHandlerByRetryTopic: false,
 
@@ -82,6 +87,7 @@ const TABLE: readonly Row[] = [
   [LanguageCode.JAVA, Version.V5_0_0, { mistakesOffsetErrors: false }],
   [LanguageCode.JAVA, Version.V5_2_0, { noticesClose: true }],
   [LanguageCode.JAVA, Version.V5_3_1, { sendsBackToStoreHost: false }],
+  [LanguageCode.JAVA, Version.V5_2_0, { stallsOnEarlyDescription: true }],
   [LanguageCode.JAVA, Version.V5_0_0, { alwaysQueriesExactly: true }],
   [LanguageCode.JAVA, Version.V5_1_0, { alwaysQueriesExactly: false }],
 

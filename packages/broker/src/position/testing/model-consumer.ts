@@ -50,6 +50,7 @@ export type Kind =
   | 'POP'
   | 'Java 5.0.0 push'
   | 'Java 5.0.0 lite pull'
+  | 'Java 5.0.0 assigned lite pull'
   | 'Go push'
   | 'Go 2.1.1 push'
 
@@ -60,6 +61,12 @@ export const KINDS: Record<Kind, Traits> = {
   'assigned lite pull': { hidesRule: true, isLite: true, isAssigned: true },
   'Java 5.0.0 push': { isPush: true, isAlwaysExact: true },
   'Java 5.0.0 lite pull': { hidesRule: true, isLite: true, isAlwaysExact: true },
+  'Java 5.0.0 assigned lite pull': {
+    hidesRule: true,
+    isLite: true,
+    isAssigned: true,
+    isAlwaysExact: true,
+  },
   'Go push': { isPush: true, isGo: true },
   'Go 2.1.1 push': { isPush: true, isGo: true, requiresOffset: true },
   'Go pull': { hidesRule: true, isGo: true },
@@ -76,6 +83,7 @@ export class ModelConsumer {
   readonly pullCodes: number[] = []
   readonly traits: Traits
   node: BrokerNode
+  descriptions = 0
   private rebalances = 0
   private readonly cluster: ClusterWorld
   private readonly client: RemotingClient
@@ -116,6 +124,7 @@ export class ModelConsumer {
   /** Java 5's lite pull consumer first queries the offsets of its assigned queues. */
   private async describe(): Promise<Answer> {
     const { chosen, client, group, node, traits } = this
+    this.descriptions++
     for (const queueId of traits.isAssigned ? ['0', '1'] : []) {
       const fields = new Map(Object.entries({ consumerGroup: group, topic: 'orders', queueId }))
       await client.invoke(node.address, { code: RequestCode.QUERY_CONSUMER_OFFSET, fields }, 5000)
