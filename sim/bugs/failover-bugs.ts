@@ -99,8 +99,8 @@ export const FAILOVER_BUGS: readonly PlantedBug[] = [
     simulator: 'failover:proxy-timed',
     seed: 1,
     file: 'packages/proxy/src/relay/broker-link.ts',
-    find: 'again.push(request)',
-    replace: 'this.release(request)',
+    find: 'RESENDS_MAX) this.held.hold(request)',
+    replace: 'RESENDS_MAX) this.release(request)',
   },
   {
     name: 'proxy-waits-for-hung-master',

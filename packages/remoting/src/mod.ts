@@ -20,6 +20,14 @@ export { Connection, type FrameBytes, WRONG_PEER } from './connection/connection
 export { type MemoryHolder, type MemoryUser, PeerMemory } from './connection/peer-memory.ts'
 export { RemotingError, type RequestSink, type Response } from './connection/requests-in-flight.ts'
 export { ConnectionCounts } from './connection-counts.ts'
+export { HANDSHAKES_MAX, Handshakes } from './handshakes.ts'
+export {
+  DRAIN_MS,
+  type HeldRequest,
+  HeldRequests,
+  HOLD_MS,
+  holdDeadlineMs,
+} from './held-requests.ts'
 export { HMAC_BLOCK, HMAC_INPUT_MAX, HMAC_WORDS, HmacInput, HmacKey } from './hmac.ts'
 export { hostAndPort, isLoopbackHost, parseAddress } from './host-address.ts'
 export { routePing } from './liveness.ts'

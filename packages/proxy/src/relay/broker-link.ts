@@ -1,6 +1,14 @@
 import { isMalformed } from '@apogee/base'
 import { type Frame, OUTCOME_UNKNOWN, ResponseCode } from '@apogee/protocol'
-import { type Answer, type Connection, type FrameBytes, refuse } from '@apogee/remoting'
+import {
+  type Answer,
+  type Connection,
+  type FrameBytes,
+  type HeldRequest,
+  HeldRequests,
+  HOLD_MS,
+  refuse,
+} from '@apogee/remoting'
 import type { BrokerDirectory } from './broker-directory.ts'
 import { pollAgain } from './interrupted-polls.ts'
 import {
@@ -23,8 +31,6 @@ import { lastingCopy, type RequestMemory } from './request-memory.ts'
 import { READ, type RequestKind } from './request-targets.ts'
 import type { StoreHosts } from './store-hosts.ts'
 
-/** How long a request waits for a broker. Clients give up after 3 s, and Java then closes its only connection. */
-const WAIT_MS = 2500
 /** A request that makes the broker close the connection must not do so for ever. */
 const RESENDS_MAX = 3
 /** Longer than any broker waits for a client's response. */
@@ -59,13 +65,11 @@ export interface LinkOwner {
   readonly memberships: Memberships
 }
 
-interface LinkRequest extends RequestKind, RefusedRequest {
+interface LinkRequest extends HeldRequest, RequestKind, RefusedRequest {
   /** A copy of the frame. Null when there was no memory for it, so that it cannot be sent again. */
   readonly bytes: Buffer | null
   /** Gets the response in place of the client. */
   readonly done: ((answer: Answer) => void) | null
-  /** When the request arrived. */
-  readonly sinceMs: number
   /** How often it was sent to a broker. */
   sends: number
 }
@@ -80,7 +84,8 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
   private readonly owner: LinkOwner
   private readonly host: LinkHost
   private readonly connection: LinkConnection<LinkRequest>
-  private held: LinkRequest[] = []
+  private readonly held = new HeldRequests<LinkRequest>((request) => this.deadlineOf(request))
+  private sequence = 0
 
   constructor(replicaSet: ReplicaSet, owner: LinkOwner, host: LinkHost) {
     this.replicaSet = replicaSet
@@ -141,8 +146,7 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
 
   /** The client has given up its requests, but may close right after a one-way request. */
   clientClosed(): void {
-    const others = this.held.filter(({ isOneway }) => !isOneway)
-    this.held = this.held.filter(({ isOneway }) => isOneway)
+    const others = this.held.take(({ isOneway }) => !isOneway)
     for (const request of [...this.takeUnanswered(), ...others]) {
       this.release(request)
       request.done?.(refuse(ResponseCode.SYSTEM_ERROR, 'the client has disconnected'))
@@ -152,22 +156,20 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
 
   /** Fails all requests, and closes the connection. */
   close(answer: Refusal): void {
-    for (const request of [...this.takeUnanswered(), ...this.held.splice(0)])
+    for (const request of [...this.takeUnanswered(), ...this.held.takeAll()])
       this.fail(request, answer)
     this.connection.close()
   }
 
   /** The requests wait again, before all later ones. */
   interrupted(requests: LinkRequest[]): void {
-    const again: LinkRequest[] = []
     for (const request of requests) {
       const { bytes, isPoll, sends } = request
       const answer = isPoll && bytes !== null ? pollAgain(bytes) : null
       if (answer !== null) this.respond(request, answer)
-      else if (bytes !== null && sends <= RESENDS_MAX) again.push(request)
+      else if (bytes !== null && sends <= RESENDS_MAX) this.held.hold(request)
       else this.fail(request, this.unavailable('the connection was closed before the response'))
     }
-    if (again.length > 0) this.held = [...again, ...this.held]
   }
 
   received(broker: Connection, frame: Frame, request: LinkRequest | undefined): boolean {
@@ -212,13 +214,15 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
       suitsSlave,
       bytes,
       done,
+      sequence: this.sequence++,
       sinceMs,
       sends: 0,
     }
   }
 
   private hold(request: LinkRequest): void {
-    if (this.held.push(request) === 1) this.advance()
+    this.held.hold(request)
+    if (this.held.length === 1) this.advance()
   }
 
   private send(frame: FrameBytes, request: LinkRequest | null): void {
@@ -232,7 +236,7 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
   }
 
   private sendHeld(): void {
-    for (const request of this.held.splice(0)) {
+    for (const request of this.held.takeAll()) {
       if (!this.accepts(request)) {
         this.fail(request, this.unavailable('it has no master'))
         continue
@@ -257,7 +261,7 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
     if (unanswered === null) return
     for (const request of unanswered.values()) {
       const sinceMs = request.isPoll ? this.replicaSet.downSinceMs! : request.sinceMs
-      if (this.mayWait(request, sinceMs)) continue
+      if (this.host.nowMs < this.deadlineOf(request, sinceMs)) continue
       unanswered.delete(request.opaque)
       this.fail(request, this.unavailable())
     }
@@ -266,19 +270,16 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
   private expireHeld(): void {
     if (this.held.length === 0) return
     const { rejection } = this.connection
-    const waiting: LinkRequest[] = []
-    for (const request of this.held) {
-      if (rejection === null && this.mayWait(request, request.sinceMs)) waiting.push(request)
-      else this.fail(request, rejection ?? this.unavailable())
-    }
-    this.held = waiting
+    const expired =
+      rejection === null ? this.held.takeExpired(this.host.nowMs) : this.held.takeAll()
+    for (const request of expired) this.fail(request, rejection ?? this.unavailable())
   }
 
   /** A long poll waits in any case: a slave may take over, and after an error Java pauses the queue for 3 s. */
-  private mayWait({ isPoll }: LinkRequest, sinceMs: number): boolean {
+  private deadlineOf(request: LinkRequest, sinceMs = request.sinceMs): number {
     const { host, replicaSet } = this
-    if (host.nowMs - sinceMs >= WAIT_MS) return false
-    return isPoll || !replicaSet.isDown || host.directory.isAwaited(replicaSet)
+    const mayWait = request.isPoll || !replicaSet.isDown || host.directory.isAwaited(replicaSet)
+    return mayWait ? sinceMs + HOLD_MS : Number.NEGATIVE_INFINITY
   }
 
   private unavailable(reason?: string): Refusal {

@@ -2,6 +2,7 @@ import type { Clock, Timer } from '@apogee/env'
 import { ApogeeRequestCode, type Frame, RAFT_MEMBER, ResponseCode } from '@apogee/protocol'
 import {
   type Connection,
+  DRAIN_MS,
   type FrameBytes,
   type OpenRequest,
   Relay,
@@ -18,8 +19,6 @@ const REFUSED_MS = 1000
 const IDLE_RECONNECT_MAX_MS = 30_000
 /** A connection that has lasted this long ends a series of failures. */
 const STABLE_MS = 5000
-/** After a change of the master, the old one has this long to respond, so that a planned change duplicates nothing. */
-const DRAIN_MS = 500
 /** The client stays a member at the old master for this long, because other proxies still ask it for the members. */
 const LINGER_MS = 750
 /** A broker that takes no output for this long no longer stops the reading from the client. */

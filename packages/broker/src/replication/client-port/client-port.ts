@@ -4,6 +4,7 @@ import { ApogeeRequestCode } from '@apogee/protocol'
 import {
   type Connection,
   type HandlerRegistry,
+  Handshakes,
   Relay,
   RemotingClient,
   type RemotingClientOptions,
@@ -15,7 +16,6 @@ import { bindFailure } from '../../config/bind-failure.ts'
 import { address, anyReplica, isMisdirected, type OwnIdentity } from '../../peers/addressee.ts'
 import { forwardFields } from '../raft/forwarded-request.ts'
 import { ClientSession, type SessionHost } from './client-session.ts'
-import { Handshakes } from './handshakes.ts'
 import type { PollRestarts } from './poll-restarts.ts'
 
 const POLL_MS = 10
@@ -57,7 +57,7 @@ export class ClientPort implements SessionHost {
   private readonly client: RemotingClient
   private readonly sessions = new Set<ClientSession>()
   private readonly scheduled = new Set<ClientSession>()
-  private readonly handshakes: Handshakes
+  private readonly handshakes: Handshakes<ClientSession>
   private heldBytes = 0
   private isLeaderSilent = false
   private isListening = false

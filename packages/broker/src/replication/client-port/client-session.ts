@@ -2,6 +2,8 @@ import { Frame, ResponseCode } from '@apogee/protocol'
 import {
   type Connection,
   closeForRetry,
+  type HeldRequest,
+  HeldRequests,
   type OpenRequest,
   type Relay,
   refuse,
@@ -9,8 +11,6 @@ import {
 } from '@apogee/remoting'
 import { readRequest } from '../raft/forwarded-request.ts'
 
-/** How long requests wait for a leader. Clients give up after 3 s, and a request must not be served after that. */
-const WAIT_MS = 2500
 const RECONNECT_MS = 50
 /** After leadership has moved, a connection is closed when it has been idle for IDLE_MS. */
 const IDLE_MS = 10
@@ -27,6 +27,10 @@ const TOO_MANY = refuse(
   ResponseCode.SERVICE_NOT_AVAILABLE,
   'too many requests are waiting for the leader of the Raft group: retry the request',
 )
+
+interface HeldFrame extends HeldRequest {
+  readonly frame: Frame
+}
 
 /** The port, as its sessions see it. */
 export interface SessionHost {
@@ -54,7 +58,7 @@ export interface SessionHost {
 
 /**
  * One connection to dLegerClientPort. Its requests are held until there is a leader, and are then served by this broker or
- * relayed. Clients retry without a pause, so refusing them during an election would use up their attempts.
+ * relayed.
  */
 export class ClientSession {
   private readonly client: Connection
@@ -64,8 +68,8 @@ export class ClientSession {
   private relay: Relay | null = null
   private isAttached = false
   private isHolding = true
-  private held: Frame[] = []
-  private heldSinceMs = 0
+  private readonly held = new HeldRequests<HeldFrame>()
+  private sequence = 0
   private drainsSinceMs = -1
   private connectAtMs = 0
   private failure = 'the Raft group has no leader'
@@ -89,9 +93,7 @@ export class ClientSession {
 
   /** The client has given up its other requests, but may close right after a one-way request. */
   private clientClosed(): void {
-    for (const frame of this.takeHeld()) {
-      if (frame.isOneway && this.host.reserve(memoryOf(frame))) this.held.push(frame)
-    }
+    this.release(this.held.take(({ frame }) => !frame.isOneway))
     if (this.held.length === 0) this.detach()
   }
 
@@ -118,17 +120,19 @@ export class ClientSession {
     const copy = new Frame()
     readRequest(Buffer.from(frame.buffer.subarray(frame.start, frame.end)), copy)
     this.version = frame.version
-    if (this.held.push(copy) === 1) {
-      this.heldSinceMs = this.host.nowMs
-      this.advance()
-    } else if (this.host.mayConnect(frame.code)) this.host.schedule(this)
+    this.held.hold({ frame: copy, sequence: this.sequence++, sinceMs: this.host.nowMs })
+    if (this.held.length === 1) this.advance()
+    else if (this.host.mayConnect(frame.code)) this.host.schedule(this)
   }
 
   private takeHeld(): Frame[] {
-    const { held } = this
-    this.held = []
-    for (const frame of held) this.host.reserve(-memoryOf(frame))
-    return held
+    const held = this.held.takeAll()
+    this.release(held)
+    return held.map(({ frame }) => frame)
+  }
+
+  private release(held: readonly HeldFrame[]): void {
+    for (const { frame } of held) this.host.reserve(-memoryOf(frame))
   }
 
   private attach(): void {
@@ -136,7 +140,7 @@ export class ClientSession {
     if (host.isStopping) return this.close()
     // A health check sends nothing, and needs no connection to the leader.
     if (this.held.length === 0) return
-    const leftMs = this.heldSinceMs + WAIT_MS - host.nowMs
+    const leftMs = this.held.deadlineMs - host.nowMs
     if (leftMs <= 0) {
       host.unreachable(this.failure)
       return this.close()
@@ -163,7 +167,7 @@ export class ClientSession {
       this.detach()
     } else if (this.leader !== leader) this.detach()
     if (this.leader !== null || leader === null || nowMs < this.connectAtMs) return true
-    if (!this.held.some(({ code }) => this.host.mayConnect(code))) {
+    if (!this.held.some(({ frame }) => this.host.mayConnect(frame.code))) {
       this.failure = 'too many connections are waiting for the leader'
       return false
     }

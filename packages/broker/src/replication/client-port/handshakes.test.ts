@@ -1,10 +1,9 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { ApogeeRequestCode, ResponseCode } from '@apogee/protocol'
-import { Connection } from '@apogee/remoting'
+import { Connection, HANDSHAKES_MAX, Handshakes } from '@apogee/remoting'
 import { heartbeatRequest, sendRequest } from '../../testing/requests.ts'
 import { ClientSession } from './client-session.ts'
-import { HANDSHAKES_MAX, Handshakes } from './handshakes.ts'
 import { type PortClient, portScene } from './testing/port-scene.ts'
 
 test('a follower limits its pending connections to a busy leader, except for producers', async (t) => {

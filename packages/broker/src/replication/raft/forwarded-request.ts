@@ -39,8 +39,8 @@ export class PendingRequest {
   readonly opaque: number
   readonly serializeType: number
   /** Requests are passed on in the order of these numbers. */
-  readonly number: number
-  readonly startedMs: number
+  readonly sequence: number
+  readonly sinceMs: number
   /** Whether another broker of the group has passed the request on to this one. */
   readonly isPassedOn: boolean
   /** The address of the client, if the connection is not the client's. */
@@ -50,7 +50,7 @@ export class PendingRequest {
   constructor(
     frame: Frame,
     connection: Connection,
-    place: { number: number; startedMs: number },
+    place: { sequence: number; sinceMs: number },
     outer: { frame: Frame; from: string | null } | null = null,
   ) {
     const asked = outer?.frame ?? frame
@@ -60,8 +60,8 @@ export class PendingRequest {
     this.isOneway = frame.isOneway
     this.opaque = asked.opaque
     this.serializeType = asked.serializeType
-    this.number = place.number
-    this.startedMs = place.startedMs
+    this.sequence = place.sequence
+    this.sinceMs = place.sinceMs
     this.isPassedOn = outer !== null
     this.from = outer?.from ?? null
   }

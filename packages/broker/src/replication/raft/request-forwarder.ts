@@ -4,9 +4,11 @@ import { ApogeeRequestCode, Frame, OUTCOME_UNKNOWN, ResponseCode } from '@apogee
 import {
   type Answer,
   type Connection,
+  DRAIN_MS,
   type FrameHandler,
   factsOf,
   type Handler,
+  HeldRequests,
   RemotingError,
   type RequestObserver,
   type Response,
@@ -55,9 +57,9 @@ const forwarderDefaults: ForwarderLimits = {
   requestsMax: 10_000,
   bytesMax: 32 * MIB,
   requestBytesMax: remotingClientDefaults.frameSizeMax - 1024,
-  // Java's producers give up after three seconds.
+  // Less than HOLD_MS, because the client has a stale route and needs time to retry at another broker.
   waitMs: 2000,
-  drainMs: 500,
+  drainMs: DRAIN_MS,
   // The master answers a reply message once the requester has it, which may take ten seconds.
   answerMs: 12_000,
 }
@@ -106,7 +108,7 @@ export class RequestForwarder {
   private readonly frame = new Frame()
   /** Whether this broker is the master, and serves all requests itself. */
   private isServing = false
-  private waiting: PendingRequest[] = []
+  private readonly waiting = new HeldRequests<PendingRequest>((one) => this.deadlineOf(one))
   private readonly sent = new Set<PendingRequest>()
   private bytes = 0
   private count = 0
@@ -173,14 +175,11 @@ export class RequestForwarder {
     const next = isOwn ? null : node.leaderAddress
     const isOther = isOwn || (next !== null && next !== this.master)
     if (isOther && this.hasDrained(nowMs)) this.master = next
-    let dispatched = 0
-    while (
-      dispatched < this.waiting.length &&
-      this.dispatch(this.waiting[dispatched]!, next, nowMs)
-    ) {
-      dispatched++
-    }
-    this.waiting.splice(0, dispatched)
+    this.waiting.dispatch(
+      nowMs,
+      (one) => this.dispatch(one, next, nowMs),
+      (one) => this.refuse(one),
+    )
     this.isDispatching = false
     if (this.waiting.length > 0 || this.drainsSinceMs >= 0) this.scheduleRetry()
   }
@@ -189,11 +188,11 @@ export class RequestForwarder {
   stop(): void {
     this.isStopped = true
     this.timer?.cancel()
-    for (const one of this.waiting.splice(0)) this.refuse(one)
+    for (const one of this.waiting.takeAll()) this.refuse(one)
   }
 
-  private nextPlace(): { number: number; startedMs: number } {
-    return { number: this.count++, startedMs: this.deps.clock.monotonicMs() }
+  private nextPlace(): { sequence: number; sinceMs: number } {
+    return { sequence: this.count++, sinceMs: this.deps.clock.monotonicMs() }
   }
 
   /** Serves a request that another broker has passed on. */
@@ -228,7 +227,7 @@ export class RequestForwarder {
       this.refuse(one, 'is not the leader and cannot forward more requests')
       return
     }
-    this.waiting.push(one)
+    this.waiting.hold(one)
     this.dispatchWaiting()
   }
 
@@ -262,10 +261,13 @@ export class RequestForwarder {
         return true
       }
     }
-    const sinceMs = this.lostSinceMs < 0 ? one.startedMs : Math.min(one.startedMs, this.lostSinceMs)
-    if (nowMs < sinceMs + this.limits.waitMs && !node.hasLeft) return false
-    this.refuse(one)
-    return true
+    return false
+  }
+
+  private deadlineOf(one: PendingRequest): number {
+    if (this.deps.member.node.hasLeft) return Number.NEGATIVE_INFINITY
+    const sinceMs = this.lostSinceMs < 0 ? one.sinceMs : Math.min(one.sinceMs, this.lostSinceMs)
+    return sinceMs + this.limits.waitMs
   }
 
   /**
@@ -344,15 +346,7 @@ export class RequestForwarder {
     }
     this.master = null
     this.notBeforeMs = this.deps.clock.monotonicMs() + RETRY_MS
-    const { waiting } = this
-    let low = 0
-    let high = waiting.length
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if (waiting[middle]!.number < one.number) low = middle + 1
-      else high = middle
-    }
-    waiting.splice(low, 0, one)
+    this.waiting.hold(one)
   }
 
   /** Answers as a broker does that is no master, and passes nothing on. */
@@ -363,11 +357,11 @@ export class RequestForwarder {
   }
 
   private finish(one: PendingRequest, answer: Answer): void {
-    const { connection, isPassedOn, startedMs } = one
+    const { connection, isPassedOn, sinceMs } = one
     this.drop(one)
     if (!one.isOneway || isPassedOn) connection.answer(one.opaque, one.serializeType, answer)
     if (isPassedOn) return
-    const micros = (this.deps.clock.monotonicMs() - startedMs) * 1000
+    const micros = (this.deps.clock.monotonicMs() - sinceMs) * 1000
     this.deps.requests.requestDone(one.code, answer.code, micros)
   }
 

@@ -1,6 +1,5 @@
 import type { Clock, Timer } from '@apogee/env'
-import type { Connection } from '@apogee/remoting'
-import type { ClientSession } from './client-session.ts'
+import type { Connection } from './connection/connection.ts'
 
 /**
  * Relays that may wait for the leader to accept them. With thousands in its backlog, the leader would spend its time on
@@ -9,17 +8,17 @@ import type { ClientSession } from './client-session.ts'
 export const HANDSHAKES_MAX = 128
 
 /**
- * A follower's pending connections to the leader, and the sessions that wait to open one. The newest session goes first,
+ * The pending connections to one leader, and the sessions that wait to open one. The newest session goes first,
  * because under overload the oldest would time out during its handshake, and so would each one after it.
  */
-export class Handshakes {
+export class Handshakes<T extends { advance(): void }> {
   private readonly clock: Clock
-  private readonly expired: (session: ClientSession) => void
+  private readonly expired: (session: T) => void
   private readonly pending = new Set<Connection>()
-  private readonly waiting: ClientSession[] = []
-  private readonly timers = new Map<ClientSession, Timer>()
+  private readonly waiting: T[] = []
+  private readonly timers = new Map<T, Timer>()
 
-  constructor(clock: Clock, expired: (session: ClientSession) => void) {
+  constructor(clock: Clock, expired: (session: T) => void) {
     this.clock = clock
     this.expired = expired
   }
@@ -44,7 +43,7 @@ export class Handshakes {
   }
 
   /** Advances the session when there is room, or reports it as expired after `timeoutMs`. */
-  wait(session: ClientSession, timeoutMs: number): void {
+  wait(session: T, timeoutMs: number): void {
     if (this.timers.has(session)) return
     const timer = this.clock.after(timeoutMs, () => {
       this.timers.delete(session)
