@@ -103,6 +103,10 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
     return this.held.length > 0
   }
 
+  get hasWaitingWrites(): boolean {
+    return this.held.some(({ isPoll, suitsSlave }) => !isPoll && !suitsSlave)
+  }
+
   /** Relays a client's frame, and its response. */
   submit(frame: Frame, kind: RequestKind): void {
     const isPassing = this.connection.isPassing && this.held.length === 0 && this.accepts(kind)

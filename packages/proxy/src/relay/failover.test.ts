@@ -18,6 +18,7 @@ import {
 import {
   type ClientRequest,
   factsOf,
+  HANDSHAKES_MAX,
   HandlerRegistry,
   handler,
   type RemotingClient,
@@ -245,4 +246,24 @@ test('a send waits for a slow master while the other master is down', async () =
   await world.pass(300)
   world.nodes[1]!.simHost.resume()
   equal((await world.settle(send)).code, ResponseCode.SUCCESS)
+})
+
+test('the proxy limits its pending connections to each broker, except for producers', async (t) => {
+  const world = await new RelayWorld().start(2, { connectionsMax: 1000 })
+  const [busy, other] = world.nodes as [BrokerNode, BrokerNode]
+  const { mock } = t.mock.method(world.proxy, 'dial')
+  const dials = (): number => mock.calls.filter((call) => call.arguments[0] === busy.address).length
+  busy.simHost.pause()
+  const consumers = HANDSHAKES_MAX + 20
+  const heartbeats = Array.from({ length: consumers }, (_, index) =>
+    world.client().invoke(PROXY, heartbeatRequest({ clientId: `c${index}` }), TIMEOUT_MS),
+  )
+  await world.settle(Promise.all(heartbeats))
+  deepEqual([dials(), world.membersAt(other).length], [HANDSHAKES_MAX, consumers])
+  const send = world.client().invoke(PROXY, sendTo('broker-1'), TIMEOUT_MS)
+  await world.pass(100)
+  equal(dials(), HANDSHAKES_MAX + 1)
+  busy.simHost.resume()
+  equal((await world.settle(send)).code, ResponseCode.SUCCESS)
+  await world.until(() => world.membersAt(busy).length === consumers, 500)
 })

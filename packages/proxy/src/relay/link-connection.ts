@@ -4,6 +4,7 @@ import {
   type Connection,
   DRAIN_MS,
   type FrameBytes,
+  HOLD_MS,
   type OpenRequest,
   Relay,
   type Response,
@@ -38,6 +39,8 @@ export interface ConnectionHost {
 export interface ConnectionUser<T> {
   readonly replicaSet: ReplicaSet
   readonly hasWaitingRequests: boolean
+  /** Such a link is exempt from the limit on handshakes, because its client may not retry. */
+  readonly hasWaitingWrites: boolean
   advance(): void
   /** Calls `advance` in a moment. */
   advanceSoon(): void
@@ -193,7 +196,7 @@ export class LinkConnection<T extends OpenRequest> {
 
   private connect(): void {
     const { host, user } = this
-    const { client, memberships } = this.member
+    const { memberships } = this.member
     const { replicaSet } = user
     if (replicaSet.changedMs > this.failedMs) this.failures = 0
     const waitMs = this.failures === 0 ? 0 : this.failedMs + this.pauseMs - host.nowMs
@@ -206,15 +209,28 @@ export class LinkConnection<T extends OpenRequest> {
       this.reconnectTimer = host.clock.after(waitMs, () => user.advanceSoon())
       return
     }
+    if (replicaSet.handshakes.hasRoom || user.hasWaitingWrites) this.dial()
+    else replicaSet.handshakes.wait(user, HOLD_MS)
+  }
+
+  private dial(): void {
+    const { host, user } = this
+    const { client } = this.member
+    const { replicaSet } = user
     const fields = new Map([
       ['client', client.remoteAddress],
       ['bname', replicaSet.name],
     ])
     const broker = host.dial(replicaSet.address, client)
+    replicaSet.handshakes.begin(broker)
     const relay: Relay<T> = new Relay(client, broker, {
       handshake: { code: ApogeeRequestCode.PROXY_CONNECTION, fields },
-      // A close can be reported in the middle of any method of this class.
-      changed: () => (relay.state === 'closed' ? user.advanceSoon() : user.advance()),
+      changed: () => {
+        // A close can be reported in the middle of any method of this class.
+        if (relay.state === 'closed') return user.advanceSoon()
+        user.advance()
+        replicaSet.handshakes.end(broker)
+      },
       passes: (frame, request) => user.received(broker, frame, request),
     })
     this.relay = relay

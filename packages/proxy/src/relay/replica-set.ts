@@ -1,5 +1,5 @@
 import type { Clock } from '@apogee/env'
-import { type Connection, type RemotingClient, routePing } from '@apogee/remoting'
+import { type Connection, Handshakes, type RemotingClient, routePing } from '@apogee/remoting'
 
 /** A broker that does not respond to a ping for this long is down. Its requests then fail within a client's 3 s. */
 const PING_TIMEOUT_MS = 1500
@@ -16,6 +16,11 @@ interface ReplicaSetDeps {
   client: RemotingClient
   /** Called when the address has changed, or the broker has gone down or come up. */
   changed(replicaSet: ReplicaSet): void
+}
+
+interface WaitingLink {
+  advance(): void
+  advanceSoon(): void
 }
 
 /** The brokers of one name: which of them gets the requests, and whether it responds. */
@@ -35,6 +40,7 @@ export class ReplicaSet {
   changedMs: number = Number.NEGATIVE_INFINITY
   /** Whether the broker at the previous address still responded when it was replaced. */
   didPreviousRespond = true
+  readonly handshakes: Handshakes<WaitingLink>
   private readonly deps: ReplicaSetDeps
   /** The address to which a ping is in flight. */
   private pinged: string | null = null
@@ -50,6 +56,7 @@ export class ReplicaSet {
     const id = Math.min(...addresses.keys())
     this.name = name
     this.deps = deps
+    this.handshakes = new Handshakes(deps.clock, (link) => link.advanceSoon())
     this.address = addresses.get(id)!
     this.isMaster = id === 0
     if (!this.isMaster) this.masterlessSinceMs = deps.clock.monotonicMs()
@@ -125,6 +132,7 @@ export class ReplicaSet {
   /** Sends no further pings. */
   stop(): void {
     this.isStopped = true
+    this.handshakes.clear()
   }
 
   /** Closes the connection for pings. */
@@ -166,6 +174,7 @@ export class ReplicaSet {
     this.isMaster = isMaster
     this.failedMs = Number.NEGATIVE_INFINITY
     this.pingConnection = null
+    this.handshakes.clear()
     previous?.close('not_in_any_route')
     this.setUp()
   }
