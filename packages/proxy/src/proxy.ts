@@ -4,6 +4,7 @@ import { HandlerRegistry, ServerSigner } from '@apogee/remoting'
 import type { ProxyAccess } from './access/guarded-call.ts'
 import { guardedService } from './access/guarded-service.ts'
 import { CallGate } from './calls/call-gate.ts'
+import { MasterCalls } from './calls/master-calls.ts'
 import { Names } from './calls/names.ts'
 import { BrokerHeartbeats } from './clients/broker-heartbeats.ts'
 import { ClientTable } from './clients/client-table.ts'
@@ -77,7 +78,8 @@ export function createProxy(options: ProxyOptions, proxyDeps: ProxyDeps): GrpcPr
   const receipts = new Receipts({ ...deps, leases })
   const groupConfig = (group: string, topic: string) => groups.get(group, topic)
   const renewals = new Renewals(limits, { ...deps, leases, receipts, groupConfig })
-  const service = messagingService({ ...deps, questions, leases, receipts, renewals })
+  const masters = new MasterCalls(deps)
+  const service = messagingService({ ...deps, masters, questions, leases, receipts, renewals })
   const checkClients = (): void => {
     for (const id of clients.removeRevoked()) if (leases.has(id)) leases.end(id)
     renewals.clientGone()
@@ -95,6 +97,7 @@ export function createProxy(options: ProxyOptions, proxyDeps: ProxyDeps): GrpcPr
           resolve()
         })
       })
+      masters.close()
       await Promise.all([reported, renewals.close()])
       await remote.close()
     },

@@ -1,4 +1,5 @@
 import type { Clock, Random } from '@apogee/env'
+import type { MasterCalls } from './calls/master-calls.ts'
 import type { Names } from './calls/names.ts'
 import { type CallDeps, unary } from './calls/unary.ts'
 import type { ClientTable } from './clients/client-table.ts'
@@ -30,6 +31,7 @@ interface ServiceDeps extends CallDeps {
   readonly clock: Clock
   readonly random: Random
   readonly limits: ProxyLimits
+  readonly masters: MasterCalls
   readonly names: Names
   readonly leases: Leases
   readonly remote: Remote

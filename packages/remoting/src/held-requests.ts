@@ -2,6 +2,8 @@
 export const HOLD_MS = 2500
 /** How long a replaced leader has to respond, so that a planned change neither duplicates nor reorders requests. */
 export const DRAIN_MS = 500
+/** A broker that has been down for this long is no longer waited for. */
+export const OUTAGE_MS = 5000
 
 export interface HeldRequest {
   /** Increases in the order of arrival. */

@@ -27,6 +27,7 @@ export {
   HeldRequests,
   HOLD_MS,
   holdDeadlineMs,
+  OUTAGE_MS,
 } from './held-requests.ts'
 export { HMAC_BLOCK, HMAC_INPUT_MAX, HMAC_WORDS, HmacInput, HmacKey } from './hmac.ts'
 export { hostAndPort, isLoopbackHost, parseAddress } from './host-address.ts'

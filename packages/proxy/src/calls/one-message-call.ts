@@ -3,7 +3,7 @@ import { type GrpcCall, type GrpcReceiver, GrpcStatus } from '../grpc-call.ts'
 
 /** A call to which the client sends one message. Further ones are ignored. */
 export abstract class OneMessageCall implements GrpcReceiver {
-  protected readonly call: GrpcCall
+  readonly call: GrpcCall
   private hasMessage = false
 
   constructor(call: GrpcCall) {

@@ -17,6 +17,9 @@ export class CallError extends ApogeeError {
   }
 }
 
+/** A refusal that can end when a master has been elected or restarted. */
+export class BrokerUnavailable extends CallError {}
+
 /** Returns the name of a code, as clients print it. */
 export function nameOf(code: Code): string {
   return names.get(code) ?? String(code)
@@ -61,7 +64,16 @@ export function isAccessRefusal({ code, remark }: Pick<Response, 'code' | 'remar
 export function refusedBy(address: string, response: Pick<Response, 'code' | 'remark'>): CallError {
   const reason = response.remark ?? responseCodeName(response.code)
   const code = isAccessRefusal(response) ? Code.UNAUTHORIZED : codeOf(response.code)
-  return new CallError(code, `${address}: ${reason}`)
+  const message = `${address}: ${reason}`
+  return isUnavailable(response.code, reason)
+    ? new BrokerUnavailable(code, message)
+    : new CallError(code, message)
+}
+
+function isUnavailable(code: number, remark: string): boolean {
+  // A follower refuses a recall with this code. After a send, it means that the message is stored.
+  if (code === ResponseCode.SLAVE_NOT_AVAILABLE) return remark.endsWith('on its master')
+  return code === ResponseCode.SERVICE_NOT_AVAILABLE && !remark.includes('disk is full')
 }
 
 /** Returns the status for an error: its own if it is a CallError, otherwise one for the connection that failed. */

@@ -1,9 +1,9 @@
 import { isMalformed, LimitedLog, type Logger } from '@apogee/base'
 import type { Clock, Timer } from '@apogee/env'
 import { ClusterInfo, decodeBody, RequestCode, ResponseCode } from '@apogee/protocol'
-import { parseAddress } from '@apogee/remoting'
+import { OUTAGE_MS, parseAddress } from '@apogee/remoting'
 import type { Remote } from '../remote/remote.ts'
-import { OUTAGE_MS, ReplicaSet } from './replica-set.ts'
+import { ReplicaSet } from './replica-set.ts'
 
 /** The interval of pings and of requests to a NameServer. A new Raft leader is found this much later at most. */
 const POLL_MS = 250

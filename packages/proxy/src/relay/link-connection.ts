@@ -6,12 +6,13 @@ import {
   type FrameBytes,
   HOLD_MS,
   type OpenRequest,
+  OUTAGE_MS,
   Relay,
   type Response,
 } from '@apogee/remoting'
 import type { Memberships } from './memberships.ts'
 import { type Refusal, refusal, unavailable } from './refusals.ts'
-import { OUTAGE_MS, type ReplicaSet } from './replica-set.ts'
+import type { ReplicaSet } from './replica-set.ts'
 
 const RECONNECT_MS = 50
 /** The pause after a broker has refused the handshake. */

@@ -1,10 +1,14 @@
 import type { Clock } from '@apogee/env'
-import { type Connection, Handshakes, type RemotingClient, routePing } from '@apogee/remoting'
+import {
+  type Connection,
+  Handshakes,
+  OUTAGE_MS,
+  type RemotingClient,
+  routePing,
+} from '@apogee/remoting'
 
 /** A broker that does not respond to a ping for this long is down. Its requests then fail within a client's 3 s. */
 const PING_TIMEOUT_MS = 1500
-/** A broker that has been down for this long is no longer waited for. */
-export const OUTAGE_MS = 5000
 /** A broker that has been replaced is not waited for if its ping was this late. */
 const SILENT_MS = 500
 /** Within this time, the other proxies have found a new master too, and have registered their clients there. */

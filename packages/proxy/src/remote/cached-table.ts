@@ -78,6 +78,12 @@ export class CachedTable<T> {
     if (entry !== undefined) this.refreshWhenOlder(entry, key, ASK_GAP_MS)
   }
 
+  /** Replaces a known value, without postponing its next refresh. */
+  replace(key: string, value: T): void {
+    const entry = this.entries.get(key)
+    if (entry?.value !== undefined) entry.value = value
+  }
+
   private refreshWhenOlder(entry: Entry<T>, key: string, ageMs: number): void {
     if (entry.loading !== null) return
     if (this.deps.clock.monotonicMs() - entry.askedMs < ageMs) return

@@ -22,6 +22,8 @@ export interface TopicRoute {
   readonly queueDatas: readonly QueueData[]
   /** Addresses by broker name: of the master, or of the slave with the lowest id when there is no master. */
   readonly addresses: ReadonlyMap<string, string>
+  /** The addresses of the masters only. */
+  readonly masters: ReadonlyMap<string, string>
   /** Sorted by broker name and queue, so that every proxy finds the same queue for a message group. */
   readonly writeQueues: readonly WriteQueue[]
   /** The number of queues that own message groups, by broker name and sorted by it. It includes brokers that are down. */
@@ -30,6 +32,8 @@ export interface TopicRoute {
   readonly readBrokers: readonly string[]
   /** The value of the topic's attribute `message.type`. */
   readonly messageType: string
+  /** The permission in the topic's configuration. */
+  readonly perm: number | null
 }
 
 /** The message types that a topic takes, by its attribute `message.type`. */
@@ -95,7 +99,17 @@ export function topicRouteOf(
     .filter((it) => isReadable(it.perm) && it.readQueueNums > 0 && addresses.has(it.brokerName))
     .map((it) => it.brokerName)
   const keyQueues = keyQueuesAfter(knownKeyQueues, data)
-  return { topic, queueDatas, addresses, writeQueues, keyQueues, readBrokers, messageType }
+  return {
+    topic,
+    queueDatas,
+    addresses,
+    masters,
+    writeQueues,
+    keyQueues,
+    readBrokers,
+    messageType,
+    perm,
+  }
 }
 
 export function permissionOf(perm: number): Permission {

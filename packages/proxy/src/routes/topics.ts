@@ -22,6 +22,11 @@ import { addressOf, DEFAULT_MESSAGE_TYPE, type TopicRoute, topicRouteOf } from '
 /** The attribute of a topic that says which messages it takes. */
 const MESSAGE_TYPE = 'message.type'
 
+/** Shared by all NameServers, so that one that hangs does not delay a failover for long. */
+const MASTERS_LOOKUP_MS = 1000
+/** How long only the first broker is asked for a topic's configuration. It may be a leader that hangs. */
+const FIRST_BROKER_MS = 500
+
 /**
  * Refusals that can mean that the route is out of date: the topic is gone from the broker, or the broker is a slave by now
  * and another one is the master.
@@ -41,6 +46,8 @@ interface TopicsDeps {
 
 /** Routes of topics and addresses of brokers, as the NameServers and the brokers last told them. */
 export class Topics {
+  private readonly clock: Clock
+  private readonly log: Logger
   private readonly remote: Remote
   private readonly routes: CachedTable<TopicRoute>
   /** Broker names by address, and addresses by name, of all routes seen so far. */
@@ -48,6 +55,8 @@ export class Topics {
   private readonly addresses = new Map<string, string>()
 
   constructor(limits: ProxyLimits, { clock, log, remote }: TopicsDeps) {
+    this.clock = clock
+    this.log = log
     this.remote = remote
     this.routes = new CachedTable(
       { sizeMax: limits.topicsMax, refreshMs: limits.refreshMs },
@@ -72,6 +81,20 @@ export class Topics {
   /** Asks for the route again, after a broker has failed that it names. */
   refresh(topic: string): void {
     this.routes.refresh(topic)
+  }
+
+  /** Updates a route from a NameServer alone, because the last master may hang. Never rejects. */
+  async refreshMasters(topic: string): Promise<void> {
+    try {
+      const data = await this.routeData(topic, MASTERS_LOOKUP_MS)
+      const { keyQueues, messageType, perm } = await this.routes.get(topic)
+      this.routes.replace(topic, topicRouteOf(topic, data, messageType, perm, keyQueues))
+    } catch (err) {
+      this.log.debug(
+        { event: 'proxy_masters_unknown', topic, err },
+        'The masters of a topic could not be refreshed; the cached route stays in use',
+      )
+    }
   }
 
   /** A broker has refused a request with this code. Asks for the route again when it may be out of date. */
@@ -109,10 +132,13 @@ export class Topics {
 
   private async load(topic: string): Promise<TopicRoute> {
     const data = await this.routeData(topic)
-    for (const broker of data.brokerDatas) this.learn(broker.brokerName, addressOf(broker))
+    const before = this.routes.peek(topic)
     const config = await this.config(topic, data)
     const messageType = config?.attributes.get(MESSAGE_TYPE) ?? DEFAULT_MESSAGE_TYPE
-    return topicRouteOf(topic, data, messageType, config?.perm, this.routes.peek(topic)?.keyQueues)
+    const current = this.routes.peek(topic)
+    // `refreshMasters` has fetched a newer route in the meantime.
+    if (current !== undefined && current !== before) return { ...current, messageType }
+    return topicRouteOf(topic, data, messageType, config?.perm, current?.keyQueues)
   }
 
   private learn(brokerName: string, address: string | null): void {
@@ -124,41 +150,62 @@ export class Topics {
     this.names.set(address, brokerName)
   }
 
-  private async routeData(topic: string): Promise<TopicRouteData> {
+  private async routeData(topic: string, timeoutMs?: number): Promise<TopicRouteData> {
     const fields = encodeHeader(GetRouteInfoRequestHeader, { topic, acceptStandardJsonOnly: true })
     fields.set('withKeyQueues', 'true')
-    const response = await this.remote.askNameServer(RequestCode.GET_ROUTEINFO_BY_TOPIC, fields)
+    const response = await this.remote.askNameServer(
+      RequestCode.GET_ROUTEINFO_BY_TOPIC,
+      fields,
+      timeoutMs,
+    )
     if (response.code === ResponseCode.TOPIC_NOT_EXIST) {
       const message = `topic ${topic} does not exist: create it before clients use it`
       throw new CallError(Code.TOPIC_NOT_FOUND, message)
     }
     if (response.code !== ResponseCode.SUCCESS) throw refusedBy('NameServer', response)
     const data = decodeBody(TopicRouteData, response.body)
-    if (!isMalformed(data)) return data
-    throw new CallError(Code.INTERNAL_SERVER_ERROR, `route of ${topic}: ${data.detail}`)
+    if (isMalformed(data))
+      throw new CallError(Code.INTERNAL_SERVER_ERROR, `route of ${topic}: ${data.detail}`)
+    for (const broker of data.brokerDatas) this.learn(broker.brokerName, addressOf(broker))
+    return data
   }
 
   /** Asks a broker for what NameServers do not know, such as the message type. Returns null for topics of groups. */
   private async config(topic: string, data: TopicRouteData): Promise<TopicConfig | null> {
     if (isRetryTopic(topic) || isDlqTopic(topic)) return null
-    const fields = encodeHeader(GetTopicConfigRequestHeader, { topic })
-    let cause: unknown
-    for (const broker of data.brokerDatas) {
-      const address = addressOf(broker)
-      if (address === null) continue
-      try {
-        const response = await this.remote.invoke(address, RequestCode.GET_TOPIC_CONFIG, fields)
-        this.remote.checkAdmitted(address, response)
-        if (response.code !== ResponseCode.SUCCESS) throw refusedBy(address, response)
-        const config = decodeBody(TopicConfig, response.body)
-        if (!isMalformed(config)) return config
-        cause = config
-      } catch (error) {
-        cause = error
-      }
+    const preferred = data.brokerDatas.flatMap((broker) => addressOf(broker) ?? [])
+    const replicas = data.brokerDatas.flatMap(({ brokerAddrs }) => [...brokerAddrs.values()])
+    try {
+      return await this.firstConfig(topic, [...new Set([...preferred, ...replicas])])
+    } catch (error) {
+      const { errors } = error as AggregateError
+      for (const one of errors)
+        if (one instanceof CallError && one.status.code === Code.UNAUTHORIZED) throw one
+      const message = `no broker returned the message type of topic ${topic}`
+      throw new CallError(Code.INTERNAL_SERVER_ERROR, message, { cause: errors[0] })
     }
-    if (cause instanceof CallError && cause.status.code === Code.UNAUTHORIZED) throw cause
-    const message = `no broker returned the message type of topic ${topic}`
-    throw new CallError(Code.INTERNAL_SERVER_ERROR, message, { cause })
+  }
+
+  /** Asks the other brokers too when the first one fails or is slow. Rejects with an AggregateError. */
+  private async firstConfig(topic: string, addresses: readonly string[]): Promise<TopicConfig> {
+    const ask = (address: string): Promise<TopicConfig> => this.configAt(address, topic)
+    const first = addresses.slice(0, 1).map(ask)
+    const quick = await new Promise<TopicConfig | null>((resolve) => {
+      const timer = this.clock.after(FIRST_BROKER_MS, () => resolve(null))
+      void Promise.any(first)
+        .then(resolve, () => resolve(null))
+        .finally(() => timer.cancel())
+    })
+    return quick ?? Promise.any([...first, ...addresses.slice(1).map(ask)])
+  }
+
+  private async configAt(address: string, topic: string): Promise<TopicConfig> {
+    const fields = encodeHeader(GetTopicConfigRequestHeader, { topic })
+    const response = await this.remote.invoke(address, RequestCode.GET_TOPIC_CONFIG, fields)
+    this.remote.checkAdmitted(address, response)
+    if (response.code !== ResponseCode.SUCCESS) throw refusedBy(address, response)
+    const config = decodeBody(TopicConfig, response.body)
+    if (!isMalformed(config)) return config
+    throw new CallError(Code.INTERNAL_SERVER_ERROR, `${address}: ${config.detail}`)
   }
 }

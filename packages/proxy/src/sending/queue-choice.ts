@@ -1,6 +1,6 @@
 import { consistentHash, javaHash } from '@apogee/base'
 import { isWriteable } from '@apogee/protocol'
-import { CallError } from '../calls/status.ts'
+import { BrokerUnavailable, CallError } from '../calls/status.ts'
 import { Code } from '../proto/mod.ts'
 import type { TopicRoute, WriteQueue } from '../routes/topic-route.ts'
 
@@ -48,8 +48,7 @@ export function queueOfGroup(
   { keyQueues, writeQueues }: Pick<TopicRoute, 'keyQueues' | 'writeQueues'>,
   group: string,
 ): WriteQueue | undefined {
-  let total = 0
-  for (const count of keyQueues.values()) total += count
+  const total = queueCount(keyQueues)
   if (total === 0) return undefined
   let index = consistentHash(javaHash(group), total)
   if (total === writeQueues.length) return writeQueues[index]
@@ -60,15 +59,33 @@ export function queueOfGroup(
   return undefined
 }
 
+/** Returns the broker that stores a message group, even while it is down. */
+export function brokerOfGroup({ keyQueues }: TopicRoute, group: string): string | undefined {
+  const total = queueCount(keyQueues)
+  if (total === 0) return undefined
+  let index = consistentHash(javaHash(group), total)
+  for (const name of keyQueues.keys()) {
+    index -= keyQueues.get(name)!
+    if (index < 0) return name
+  }
+  return undefined
+}
+
+function queueCount(keyQueues: TopicRoute['keyQueues']): number {
+  let total = 0
+  for (const count of keyQueues.values()) total += count
+  return total
+}
+
 /** Returns the reason why a topic has no queue for a message: its permissions, or masters that are gone. */
 export function noQueue({ queueDatas, topic, writeQueues }: TopicRoute): CallError {
   if (writeQueues.length > 0) {
     const message = `the master that stores this message group of topic ${topic} is down`
-    return new CallError(Code.HA_NOT_AVAILABLE, message)
+    return new BrokerUnavailable(Code.HA_NOT_AVAILABLE, message)
   }
   if (queueDatas.some(({ perm, writeQueueNums }) => isWriteable(perm) && writeQueueNums > 0)) {
     const message = `no broker of topic ${topic} has a master at the moment`
-    return new CallError(Code.HA_NOT_AVAILABLE, message)
+    return new BrokerUnavailable(Code.HA_NOT_AVAILABLE, message)
   }
   return new CallError(Code.FORBIDDEN, `topic ${topic} has no writable queue`)
 }

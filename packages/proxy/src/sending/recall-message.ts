@@ -1,11 +1,9 @@
 import { encodeHeader, RecallMessageRequestHeader, RequestCode } from '@apogee/protocol'
+import { type AskMasterDeps, askMaster } from '../calls/ask-master.ts'
 import type { Names } from '../calls/names.ts'
 import { CallError, OK } from '../calls/status.ts'
 import type { GrpcCall } from '../grpc-call.ts'
 import { Code, type RecallMessageRequest, type RecallMessageResponse } from '../proto/mod.ts'
-import type { Remote } from '../remote/remote.ts'
-import { withSender } from '../remote/sender-fields.ts'
-import type { Topics } from '../routes/topics.ts'
 
 /** Reads a recall handle: `v1 topic brokerName deliverMs messageId` as Base64. Null for any other text. */
 export function parseRecallHandle(handle: string): { topic: string; brokerName: string } | null {
@@ -19,10 +17,11 @@ export function parseRecallHandle(handle: string): { topic: string; brokerName: 
 
 /** Answers RecallMessage: takes back a delayed message that is not delivered yet. */
 export async function recallMessage(
-  { names, remote, topics }: { names: Names; remote: Remote; topics: Topics },
+  deps: AskMasterDeps & { names: Names },
   request: RecallMessageRequest,
   call: GrpcCall,
 ): Promise<RecallMessageResponse> {
+  const { names, topics } = deps
   const topic = names.topic(request.topic, call)
   const { recallHandle } = request
   const handle = parseRecallHandle(recallHandle)
@@ -35,7 +34,8 @@ export async function recallMessage(
     topic,
     recallHandle,
   })
-  const answer = remote.ask(address, RequestCode.RECALL_MESSAGE, withSender(fields, call.sender))
-  const response = await topics.orRefresh(topic, answer)
+  const { brokerName } = handle!
+  const code = RequestCode.RECALL_MESSAGE
+  const response = await askMaster(deps, call, { topic, brokerName, code, fields })
   return { status: OK, messageId: response.fields.get('msgId') ?? '' }
 }

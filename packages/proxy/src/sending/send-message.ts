@@ -9,9 +9,10 @@ import {
 } from '@apogee/protocol'
 import type { RequestSink } from '@apogee/remoting'
 import type { CallGate } from '../calls/call-gate.ts'
+import { ANY_BROKER, type MasterCall, type MasterCalls } from '../calls/master-calls.ts'
 import type { Names } from '../calls/names.ts'
 import { OneMessageCall } from '../calls/one-message-call.ts'
-import { CallError, OK, refusedBy, statusOf } from '../calls/status.ts'
+import { BrokerUnavailable, CallError, OK, refusedBy, statusOf } from '../calls/status.ts'
 import { clientOf, logUnexpected, refuseBusy } from '../calls/unary.ts'
 import type { ClientTable } from '../clients/client-table.ts'
 import type { GrpcCall, GrpcMethod } from '../grpc-call.ts'
@@ -32,7 +33,7 @@ import type { TopicRoute, WriteQueue } from '../routes/topic-route.ts'
 import type { Topics } from '../routes/topics.ts'
 import { checkBody, propertiesText } from './message-properties.ts'
 import { checkMessageType, messageTypeOf } from './message-type.ts'
-import { FailedBrokers, nextQueue, noQueue, queueOfGroup } from './queue-choice.ts'
+import { brokerOfGroup, FailedBrokers, nextQueue, noQueue, queueOfGroup } from './queue-choice.ts'
 import { sendBatch } from './send-batch.ts'
 import { SendTemplates, writeSendFrame } from './send-frame.ts'
 import { formatTransactionId } from './transaction-id.ts'
@@ -43,6 +44,7 @@ interface SendDeps {
   readonly log: Logger
   readonly gate: CallGate
   readonly limits: ProxyLimits
+  readonly masters: MasterCalls
   readonly names: Names
   readonly topics: Topics
   readonly remote: Remote
@@ -67,12 +69,10 @@ export class Sending {
 
   /** Chooses the queue for a message. Throws `noQueue`. */
   queueFor(route: TopicRoute, system: SystemProperties | undefined): WriteQueue {
-    // The messages of a group keep their order, and a lite topic is on one broker only.
-    const key = system?.messageGroup || system?.liteTopic
-    const queue =
-      key !== undefined && key !== ''
-        ? queueOfGroup(route, key)
-        : nextQueue(route.writeQueues, this.turn++, this.failed, this.deps.clock.monotonicMs())
+    const key = keyOf(system)
+    const queue = key
+      ? queueOfGroup(route, key)
+      : nextQueue(route.writeQueues, this.turn++, this.failed, this.deps.clock.monotonicMs())
     if (queue !== undefined) return queue
     this.deps.topics.refresh(route.topic)
     throw noQueue(route)
@@ -86,12 +86,17 @@ export class Sending {
 }
 
 /** One call of SendMessage, from the client's message to the answer. */
-class SendCall extends OneMessageCall implements RequestSink {
+class SendCall extends OneMessageCall implements MasterCall, RequestSink {
+  sequence = 0
+  sinceMs = 0
+  topic = ''
+  brokerName = ANY_BROKER
+  target: WriteQueue | null = null
   private readonly sending: Sending
   private messageId = ''
   private isTransactional = false
   private route: TopicRoute | null = null
-  private queue: WriteQueue | null = null
+  private messages: readonly Message[] | null = null
 
   constructor(sending: Sending, call: GrpcCall) {
     super(call)
@@ -111,24 +116,34 @@ class SendCall extends OneMessageCall implements RequestSink {
     }
   }
 
-  /** The broker has answered. */
-  answered(frame: Frame): void {
-    const queue = this.queue!
-    this.sending.failed.worked(queue.brokerName)
-    const { code } = frame
-    if (code === ResponseCode.SUCCESS) {
-      this.answer(OK, [this.entryOf(frame, queue)])
-      return
-    }
-    this.sending.deps.topics.refused(this.route!.topic, code)
-    const remark = frame.remark()
-    this.refuse(refusedBy(queue.brokerName, { code, remark: isMalformed(remark) ? null : remark }))
+  attempt(): void {
+    this.send(this.messages!, this.sending.deps.topics.peek(this.topic) ?? this.route!)
   }
 
-  /** The broker could not be asked, or did not answer in time. */
+  /** The broker has answered. */
+  answered(frame: Frame): void {
+    const queue = this.target!
+    const { code } = frame
+    if (code === ResponseCode.SUCCESS) {
+      this.succeeded([this.entryOf(frame, queue)])
+      return
+    }
+    this.sending.deps.topics.refused(this.topic, code)
+    const remark = frame.remark()
+    this.failed(refusedBy(queue.brokerName, { code, remark: isMalformed(remark) ? null : remark }))
+  }
+
+  /** The broker has refused the request, could not be asked, or did not answer in time. */
   failed(error: ApogeeError): void {
-    this.sending.brokerFailed(this.route!, this.queue!)
-    this.refuse(error)
+    const isBrokerUp = error instanceof CallError && !(error instanceof BrokerUnavailable)
+    if (!isBrokerUp) this.sending.brokerFailed(this.route!, this.target!)
+    this.sending.deps.masters.failed(this, error)
+  }
+
+  private succeeded(entries: readonly SendResultEntry[]): void {
+    this.sending.failed.worked(this.target!.brokerName)
+    this.sending.deps.masters.succeeded(this)
+    this.answer(OK, entries)
   }
 
   private begin(bytes: Buffer): void {
@@ -144,17 +159,33 @@ class SendCall extends OneMessageCall implements RequestSink {
     const first = messages[0]
     if (first === undefined)
       throw new CallError(Code.MESSAGE_CORRUPTED, 'there is no message to send')
-    const topic = deps.names.topic(first.topic, this.call)
-    const route = deps.topics.peek(topic)
+    this.topic = deps.names.topic(first.topic, this.call)
+    this.messages = messages
+    this.sequence = deps.masters.nextSequence()
+    this.sinceMs = deps.clock.monotonicMs()
+    const route = deps.topics.peek(this.topic)
+    if (route !== undefined) this.useRoute(route)
     // A route without a queue may be out of date: the broker can have a master again.
-    if (route !== undefined && hasQueueFor(route, first.systemProperties))
-      this.send(messages, route)
-    else void this.sendLater(messages, topic)
+    if (route !== undefined && (hasQueueFor(route, first.systemProperties) || this.mayWait(route)))
+      deps.masters.submit(this)
+    else void this.sendLater()
   }
 
-  private async sendLater(messages: readonly Message[], topic: string): Promise<void> {
+  private mayWait(route: TopicRoute): boolean {
+    return noQueue(route) instanceof BrokerUnavailable && this.sending.deps.masters.wouldHold(this)
+  }
+
+  private useRoute(route: TopicRoute): void {
+    const key = keyOf(this.messages![0]!.systemProperties)
+    this.route = route
+    if (key) this.brokerName = brokerOfGroup(route, key) ?? ANY_BROKER
+  }
+
+  private async sendLater(): Promise<void> {
+    const { masters, topics } = this.sending.deps
     try {
-      this.send(messages, await this.sending.deps.topics.latest(topic))
+      this.useRoute(await topics.latest(this.topic))
+      masters.submit(this)
     } catch (error) {
       this.refuse(error)
     }
@@ -174,7 +205,7 @@ class SendCall extends OneMessageCall implements RequestSink {
       )
     }
     const queue = this.sending.queueFor(route, messages[0]!.systemProperties)
-    this.queue = queue
+    this.target = queue
     sendBatch(
       deps,
       messages,
@@ -184,12 +215,8 @@ class SendCall extends OneMessageCall implements RequestSink {
       this.timeoutMs,
       this.call.sender,
     ).then(
-      (entries) => {
-        this.sending.failed.worked(queue.brokerName)
-        this.answer(OK, entries)
-      },
-      // A CallError is a refusal. After any other error the next messages go to another broker.
-      (error) => (error instanceof CallError ? this.refuse(error) : this.failed(error)),
+      (entries) => this.succeeded(entries),
+      (error) => this.failed(error),
     )
   }
 
@@ -204,7 +231,7 @@ class SendCall extends OneMessageCall implements RequestSink {
     checkMessageType(route, type)
     const isTransactional = type === MessageType.TRANSACTION
     const queue = this.sending.queueFor(route, system)
-    this.queue = queue
+    this.target = queue
     this.messageId = system.messageId
     this.isTransactional = isTransactional
     // The broker asks a producer of the topic when it does not hear how the transaction ends.
@@ -240,21 +267,27 @@ class SendCall extends OneMessageCall implements RequestSink {
     return { status: OK, messageId, transactionId, offset: queueOffset, recallHandle }
   }
 
-  private refuse(error: unknown): void {
+  refuse(error: unknown): void {
     logUnexpected(this.sending.deps.log, error)
     const status = statusOf(error)
     this.answer(status, [{ status, messageId: '', transactionId: '', offset: 0, recallHandle: '' }])
   }
 
   private answer(status: Status, entries: readonly SendResultEntry[]): void {
+    this.messages = null
     this.call.send(encodeSendMessageResponse({ status, entries }))
     this.call.end()
     this.sending.deps.gate.leave()
   }
 }
 
+/** The messages of a group keep their order, and a lite topic is on one broker only. */
+function keyOf(system: SystemProperties | undefined): string | undefined {
+  return system?.messageGroup || system?.liteTopic
+}
+
 function hasQueueFor(route: TopicRoute, system: SystemProperties | undefined): boolean {
-  const key = system?.messageGroup || system?.liteTopic
+  const key = keyOf(system)
   return key ? queueOfGroup(route, key) !== undefined : route.writeQueues.length > 0
 }
 

@@ -1,6 +1,12 @@
 import { silentLogger } from '@apogee/base'
 import type { Broker, BrokerConfigValues } from '@apogee/broker'
-import { BROKER_PORT, brokerHost, ServerWorld } from '@apogee/broker/testing'
+import {
+  BROKER_PORT,
+  type BrokerNode,
+  brokerHost,
+  isLeader,
+  ServerWorld,
+} from '@apogee/broker/testing'
 import {
   CreateTopicRequestHeader,
   encodeBody,
@@ -61,7 +67,7 @@ export class ProxyWorld extends ServerWorld {
   /** The access control of the next proxy. `start` takes that of the first broker. */
   access: ProxyAccess | undefined
   private admin!: RemotingClient
-  private brokers = 0
+  private masters: number[] = []
   private sent = 0
 
   async start(
@@ -71,13 +77,26 @@ export class ProxyWorld extends ServerWorld {
   ): Promise<this> {
     await this.startNameServer()
     for (let i = 1; i <= brokers; i++) this.started.push(await this.startBroker(i, values))
-    this.brokers = brokers
+    this.masters = this.started.map((_, index) => index + 1)
     const env = this.world.host(ADMIN_HOST).boot()
     const control = this.started[0]?.services?.access ?? null
     if (control !== null) this.access = accessOfBroker(control)
     this.admin = new RemotingClient({}, { env, log: silentLogger, signer: control?.signer ?? null })
     this.startProxy(options)
     return this
+  }
+
+  /** Adds a Raft group to a world without brokers. `createTopic` then uses its leader. */
+  async addRaftGroup(): Promise<BrokerNode[]> {
+    const ids = [1, 2, 3]
+    const dLegerPeers = ids.map((id) => `n${id}-${brokerHost(id)}:40911`).join(';')
+    const group = { brokerName: 'group', enableDLegerCommitLog: true, dLegerPeers }
+    const nodes = ids.map((id) => this.node(brokerHost(id), { ...group, dLegerSelfId: `n${id}` }))
+    for (const node of nodes) await node.start()
+    await this.until(() => nodes.some(isLeader))
+    await this.pass(1000)
+    this.masters.push(nodes.findIndex(isLeader) + 1)
+    return nodes
   }
 
   /** Starts the proxy, for the first time or again. */
@@ -291,7 +310,7 @@ export class ProxyWorld extends ServerWorld {
     fields: Map<string, string>,
     body?: Buffer,
   ): Promise<void> {
-    for (let i = 1; i <= this.brokers; i++) {
+    for (const i of this.masters) {
       const response = await this.askBroker(code, fields, body, i)
       if (response.code !== 0) throw new Error(response.remark ?? 'refused')
     }

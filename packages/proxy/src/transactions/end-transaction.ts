@@ -4,6 +4,7 @@ import {
   MessageSysFlag,
   RequestCode,
 } from '@apogee/protocol'
+import { type AskMasterDeps, askMaster } from '../calls/ask-master.ts'
 import type { Names } from '../calls/names.ts'
 import { CallError, OK } from '../calls/status.ts'
 import type { GrpcCall } from '../grpc-call.ts'
@@ -14,17 +15,15 @@ import {
   TransactionResolution,
   TransactionSource,
 } from '../proto/mod.ts'
-import type { Remote } from '../remote/remote.ts'
-import { withSender } from '../remote/sender-fields.ts'
-import type { Topics } from '../routes/topics.ts'
 import { parseTransactionId } from '../sending/transaction-id.ts'
 
 /** Answers EndTransaction. A producer that does not know the outcome yet is asked again by the broker. */
 export async function endTransaction(
-  { names, remote, topics }: { names: Names; remote: Remote; topics: Topics },
+  deps: AskMasterDeps & { names: Names },
   request: EndTransactionRequest,
   call: GrpcCall,
 ): Promise<EndTransactionResponse> {
+  const { names, topics } = deps
   const topic = names.topic(request.topic, call)
   const { brokerName, queueOffset, commitLogOffset, messageId } = parseTransactionId(
     request.transactionId,
@@ -49,7 +48,6 @@ export async function endTransaction(
     msgId: messageId,
     transactionId: messageId,
   })
-  const answer = remote.ask(address, RequestCode.END_TRANSACTION, withSender(fields, call.sender))
-  await topics.orRefresh(topic, answer)
+  await askMaster(deps, call, { topic, brokerName, code: RequestCode.END_TRANSACTION, fields })
   return { status: OK }
 }
