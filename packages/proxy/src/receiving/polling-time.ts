@@ -20,7 +20,7 @@ export function pollingMs(
   const { pollingMinMs, pollingMaxMs } = limits
   const withinMs = Math.min(Math.max(wantedMs ?? remainingMs, pollingMinMs), pollingMaxMs)
   if (remainingMs < pollingMinMs) {
-    const message = `the call's deadline is in ${Math.round(remainingMs)} ms, but at least ${pollingMinMs} ms are required`
+    const message = `the call's deadline is in ${Math.floor(remainingMs)} ms, but the await duration plus the request timeout must exceed ${pollingMinMs} ms: increase either of them`
     throw new CallError(Code.ILLEGAL_POLLING_TIME, message)
   }
   return Math.trunc(Math.min(withinMs, remainingMs - RESERVE_MS))

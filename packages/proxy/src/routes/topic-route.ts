@@ -47,8 +47,10 @@ const ACCEPTED = new Map<string, readonly MessageType[]>([
   ['MIXED', [MessageType.NORMAL, MessageType.FIFO, MessageType.DELAY, MessageType.TRANSACTION]],
 ])
 
-/** The message type of topics whose configuration does not name one. */
-export const DEFAULT_MESSAGE_TYPE = 'NORMAL'
+/** Returns the message type of a topic with this value of `message.type`. */
+export function topicTypeOf(attribute: string | undefined): string {
+  return attribute === undefined || attribute === 'UNSPECIFIED' ? 'NORMAL' : attribute
+}
 
 export function acceptedTypes(messageType: string): readonly MessageType[] {
   return ACCEPTED.get(messageType) ?? [MessageType.MESSAGE_TYPE_UNSPECIFIED]

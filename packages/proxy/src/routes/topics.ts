@@ -17,7 +17,7 @@ import type { ProxyLimits } from '../options.ts'
 import { Code } from '../proto/mod.ts'
 import { CachedTable } from '../remote/cached-table.ts'
 import type { Remote } from '../remote/remote.ts'
-import { addressOf, DEFAULT_MESSAGE_TYPE, type TopicRoute, topicRouteOf } from './topic-route.ts'
+import { addressOf, type TopicRoute, topicRouteOf, topicTypeOf } from './topic-route.ts'
 
 /** The attribute of a topic that says which messages it takes. */
 const MESSAGE_TYPE = 'message.type'
@@ -134,7 +134,7 @@ export class Topics {
     const data = await this.routeData(topic)
     const before = this.routes.peek(topic)
     const config = await this.config(topic, data)
-    const messageType = config?.attributes.get(MESSAGE_TYPE) ?? DEFAULT_MESSAGE_TYPE
+    const messageType = topicTypeOf(config?.attributes.get(MESSAGE_TYPE))
     const current = this.routes.peek(topic)
     // `refreshMasters` has fetched a newer route in the meantime.
     if (current !== undefined && current !== before) return { ...current, messageType }

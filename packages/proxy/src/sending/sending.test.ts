@@ -74,6 +74,13 @@ test('a recall that comes too late, or that names another topic, is a mistake of
   equal(await recall('delays'), Code.BAD_REQUEST)
 })
 
+test('a topic with message.type=UNSPECIFIED behaves like a topic without a type', async () => {
+  const world = await new ProxyWorld(4).start()
+  await world.createTopic('orders', 'UNSPECIFIED')
+  equal((await world.send('orders')).status!.code, Code.OK)
+  deepEqual(textsOf((await world.receive('orders', 'g')).messages), ['hello'])
+})
+
 test('several messages of one request are stored together', async () => {
   const world = await new ProxyWorld(4).start()
   await world.createTopic('orders')
