@@ -1,9 +1,17 @@
 // Java clients on their default settings know only the address of two proxies, while brokers and proxies fail.
+import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createTypedTopic } from '../grpc/admin.ts'
+import { Sdk } from '../grpc/sdks.ts'
+import { rocketmqVersions } from '../harness/builds.ts'
 import { Cluster, type ClusterOptions } from '../harness/cluster.ts'
+import { startJavaClient } from '../harness/java-client.ts'
 import { temporaryFolder } from '../harness/processes.ts'
 import { Proxies } from '../harness/proxies.ts'
+import { RawClient, waitForRoute } from '../harness/raw-client.ts'
+import { until } from '../harness/until.ts'
 import { assertOutage, type ClientUser, type Outage, startDefaultUser } from './client-user.ts'
 
 const KINDS = ['java5', 'java4'] as const
@@ -13,6 +21,8 @@ const TARGET: Outage = { sendGapMs: 3000, consumeGapMs: 3000, failedSends: 0 }
 const PROXY_STOP: Outage = { ...TARGET, consumeGapMs: 5000 }
 /** These take longer than the 5 s after which a proxy closes its connections to a broker that hangs. */
 const SENDS_DURING_HANG = 250
+const HANG_MS = 8000
+const WAIT_MS = 30_000
 
 interface Site {
   cluster: Cluster
@@ -91,4 +101,77 @@ test('Java clients continue when one of two masters hangs, and when one of two p
     await proxy.start()
   }
   await site.judge()
+})
+
+async function storedAt(address: string, topic: string): Promise<number> {
+  const client = await RawClient.connect(address)
+  return await client.maxOffset(topic, 0).finally(() => client.close())
+}
+
+for (const fault of ['is killed', 'hangs'] as const) {
+  test(`asynchronous and one-way sends survive when one of two masters ${fault}, and ordered sends are not moved [full]`, async (t) => {
+    const dir = temporaryFolder('proxy-send-modes')
+    const cluster = await Cluster.start({ dir, topology: 'masters', masters: 2 })
+    t.after(() => cluster.kill())
+    const conf = { remotingUnorderedTopics: 'unordered' }
+    const proxies = await Proxies.start({ dir, namesrvAddr: cluster.namesrvAddr, conf })
+    t.after(() => proxies.kill())
+    const version = rocketmqVersions.current
+    const java = await startJavaClient({ version, namesrvAddr: proxies.address, dir })
+    t.after(() => java.kill())
+    const send = async (topic: string, mode: string, count: number) =>
+      (await java.run('send', { topic, mode, count, defaults: true, sendTimeoutMs: WAIT_MS })).sent
+    const topics = ['unordered', 'ordered', 'oneway']
+    for (const topic of topics) await cluster.createTopic(topic, 1)
+    for (const topic of topics) await send(topic, 'sync', 2)
+    const { master } = cluster
+    if (fault === 'hangs') {
+      master.suspend()
+      await send('oneway', 'oneway', 20)
+    } else await master.kill()
+
+    const statuses = (await send('unordered', 'async', 40)).map(({ status }) => status)
+    deepEqual(statuses, Array(40).fill('SEND_OK'))
+    await rejects(send('ordered', 'ordered', 2), /PROXY_BROKER_UNAVAILABLE/)
+    await send('oneway', 'oneway', 20)
+    if (fault === 'hangs') await sleep(HANG_MS).then(() => master.resume())
+    else await master.start()
+
+    const expected = fault === 'hangs' ? 42 : 22
+    await until('every one-way message is stored', WAIT_MS, async () => {
+      const counts = await Promise.all(
+        cluster.nodes.map(({ address }) => storedAt(address, 'oneway')),
+      )
+      equal(counts[0]! + counts[1]!, expected)
+      return true
+    })
+  })
+}
+
+test('no gRPC send or commit of Java fails when a Raft leader is killed or hangs [full]', async (t) => {
+  const dir = temporaryFolder('proxy-grpc-election')
+  const cluster = await Cluster.start({ dir, topology: 'raft' })
+  t.after(() => cluster.kill())
+  const proxies = await Proxies.start({ dir, namesrvAddr: cluster.namesrvAddr })
+  t.after(() => proxies.kill())
+  const sdk = await Sdk.start('java', proxies.address, dir)
+  t.after(() => sdk.kill())
+  for (const type of ['NORMAL', 'TRANSACTION'] as const) {
+    await createTypedTopic((await cluster.leader()).address, type, { type, queues: 1 })
+    await waitForRoute(cluster.namesrvAddr, type)
+    const send = () =>
+      sdk.send(type, { count: 10, ...(type === 'TRANSACTION' && { outcomes: 'commit' }) })
+    let sent = (await send()).length
+    for (const fault of ['kill', 'suspend'] as const) {
+      const leader = await cluster.leader()
+      await leader[fault]()
+      const startMs = Date.now()
+      sent += (await send()).length
+      t.diagnostic(`${type}, ${fault}: 10 sends took ${Date.now() - startMs} ms`)
+      if (fault === 'kill') await leader.start()
+      else leader.resume()
+      await cluster.waitUntilInSync()
+    }
+    ok((await storedAt((await cluster.leader()).address, type)) >= sent)
+  }
 })

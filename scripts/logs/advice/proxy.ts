@@ -24,6 +24,8 @@ export const PROXY_ADVICE: Readonly<Record<string, string>> = {
     'Give the proxy `authenticationEnabled` and the `innerClientAuthenticationCredentials` of a Super user. With access control, the broker must also be an Apogee broker that knows PROXY_CONNECTION: upgrade it.',
   proxy_store_host_unknown:
     'Set `remotingAccessAddr` to an IPv4 address, or to a name that the proxy resolves as its clients do. Java 5.3.1 and later do not need this.',
+  proxy_oneway_send_dropped:
+    'Resolve the cause in `reason`. If the topic needs no message order, list it in `remotingUnorderedTopics`. Send messages that must not be lost synchronously.',
   proxy_not_admitted:
     'Give the proxy `authenticationEnabled=true` and the `innerClientAuthenticationCredentials` of the broker at `address`.',
   proxy_receive_failed:

@@ -66,6 +66,7 @@ function remotingPort(
   const { remotingAccessAddr: accessAddress, remotingListenPort } = broker.values
   const options: RemotingProxyOptions = {
     nameServers: () => broker.nameservers,
+    unorderedTopics: broker.values.remotingUnorderedTopics,
     get accessAddress() {
       return broker.values.remotingAccessAddr
     },

@@ -33,7 +33,8 @@ export async function startProxy({ config }: ProxySettings, deps: PartDeps): Pro
     accessAddress,
     async load() {
       const { RemotingProxy } = await import('@apogee/proxy')
-      const options = { ...limits, accessAddress, nameServers: proxy.nameServers }
+      const unorderedTopics = config.remotingUnorderedTopics
+      const options = { ...limits, accessAddress, unorderedTopics, nameServers: proxy.nameServers }
       return await new RemotingProxy(options, { ...ofProxy, inner: access?.inner }).start()
     },
   }

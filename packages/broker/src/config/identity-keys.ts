@@ -109,6 +109,13 @@ export const identityKeys = {
     why: "Apache configures this in the proxy's rmq-proxy.json; an Apogee broker can be a proxy itself.",
     help: 'The host or host:port at which clients reach remotingListenPort. Its routes give this address for every broker. If empty, they give the address at which the connection arrived, which is wrong behind a port mapping or load balancer. A change made with updateBrokerConfig lasts until the process exits.',
   },
+  remotingUnorderedTopics: {
+    type: 'string',
+    default: '',
+    own: true,
+    why: 'A send does not tell a proxy whether the application chose its queue.',
+    help: 'Comma-separated topics whose producers do not rely on message order. On remotingListenPort, their sends go to another master while the chosen one is down, which keeps asynchronous and one-way sends working.',
+  },
   enableGrpcNamespace: {
     type: 'bool',
     default: false,

@@ -71,6 +71,13 @@ export const addressKeys = {
     default: '',
     help: 'The host or host:port at which clients reach remotingListenPort. Its routes give this address for every broker. If empty, they give the address at which the connection arrived, which is wrong behind a port mapping or load balancer.',
   },
+  remotingUnorderedTopics: {
+    type: 'string',
+    default: '',
+    own: true,
+    why: 'A send does not tell a proxy whether the application chose its queue.',
+    help: 'Comma-separated topics whose producers do not rely on message order. On remotingListenPort, their sends go to another master while the chosen one is down, which keeps asynchronous and one-way sends working.',
+  },
   enableGrpcNamespace: {
     type: 'bool',
     default: false,

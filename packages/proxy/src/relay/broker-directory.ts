@@ -77,7 +77,7 @@ export class BrokerDirectory {
    */
   isAwaited(replicaSet: ReplicaSet): boolean {
     if (replicaSet.downMs >= OUTAGE_MS) return false
-    if (replicaSet.isRaft) return true
+    if (replicaSet.isRaft || replicaSet.mayBePaused) return true
     for (const other of this.byName.values()) {
       if (other !== replicaSet && other.isMaster && !other.isDown) return false
     }

@@ -28,9 +28,14 @@ import {
 } from './refusals.ts'
 import type { ReplicaSet } from './replica-set.ts'
 import { lastingCopy, type RequestMemory } from './request-memory.ts'
-import { READ, type RequestKind } from './request-targets.ts'
+import { READ, type RequestKind, SEND_CODES } from './request-targets.ts'
 import type { StoreHosts } from './store-hosts.ts'
+import type { UnorderedTopics } from './unordered-topics.ts'
 
+/** How long a one-way send waits for its master. Its client neither times out nor learns of a refusal. */
+const PARK_MS = 60_000
+/** The extra time for a send that goes to another master, which may already have waited for HOLD_MS. */
+const MOVE_MS = 250
 /** A request that makes the broker close the connection must not do so for ever. */
 const RESENDS_MAX = 3
 /** Longer than any broker waits for a client's response. */
@@ -52,6 +57,7 @@ export interface LinkHost extends ConnectionHost {
   readonly directory: BrokerDirectory
   readonly refusals: Refusals
   readonly storeHosts: StoreHosts
+  readonly unordered: UnorderedTopics
   /** The number of requests that were sent again after a broker had failed. */
   resent: number
   /** Calls `advance` in a moment. */
@@ -63,6 +69,7 @@ export interface LinkOwner {
   readonly client: Connection
   readonly memory: RequestMemory
   readonly memberships: Memberships
+  linkTo(replicaSet: ReplicaSet): BrokerLink
 }
 
 interface LinkRequest extends HeldRequest, RequestKind, RefusedRequest {
@@ -72,6 +79,8 @@ interface LinkRequest extends HeldRequest, RequestKind, RefusedRequest {
   readonly done: ((answer: Answer) => void) | null
   /** How often it was sent to a broker. */
   sends: number
+  /** Whether another master has been sought for it, which happens only once. */
+  readonly isMoved: boolean
 }
 
 /**
@@ -85,6 +94,8 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
   private readonly host: LinkHost
   private readonly connection: LinkConnection<LinkRequest>
   private readonly held = new HeldRequests<LinkRequest>((request) => this.deadlineOf(request))
+  /** One-way sends that have outlasted `held`. They return there before any later send is relayed. */
+  private readonly parked = new HeldRequests<LinkRequest>(({ sinceMs }) => sinceMs + PARK_MS)
   private sequence = 0
 
   constructor(replicaSet: ReplicaSet, owner: LinkOwner, host: LinkHost) {
@@ -100,7 +111,7 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
   }
 
   get hasWaitingRequests(): boolean {
-    return this.held.length > 0
+    return this.held.length > 0 || this.parked.length > 0
   }
 
   get hasWaitingWrites(): boolean {
@@ -139,9 +150,10 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
     connection.advance()
     if (this.replicaSet.isDown) this.expireUnanswered()
     this.expireHeld()
+    if (this.parked.length > 0) this.advanceParked()
     if (connection.isPassing) this.sendHeld()
     if (!this.owner.client.open && this.held.length === 0) connection.close()
-    if (this.held.length > 0 || connection.hasDeadline) this.advanceSoon()
+    if (this.hasWaitingRequests || connection.hasDeadline) this.advanceSoon()
   }
 
   advanceSoon(): void {
@@ -160,7 +172,11 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
 
   /** Fails all requests, and closes the connection. */
   close(answer: Refusal): void {
-    for (const request of [...this.takeUnanswered(), ...this.held.takeAll()])
+    for (const request of [
+      ...this.takeUnanswered(),
+      ...this.held.takeAll(),
+      ...this.parked.takeAll(),
+    ])
       this.fail(request, answer)
     this.connection.close()
   }
@@ -198,7 +214,7 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
   }
 
   private accepts({ suitsSlave }: Pick<RequestKind, 'suitsSlave'>): boolean {
-    return suitsSlave || this.replicaSet.isMaster
+    return suitsSlave || (this.replicaSet.isMaster && this.parked.length === 0)
   }
 
   private requestOf(
@@ -221,6 +237,7 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
       sequence: this.sequence++,
       sinceMs,
       sends: 0,
+      isMoved: false,
     }
   }
 
@@ -242,7 +259,7 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
   private sendHeld(): void {
     for (const request of this.held.takeAll()) {
       if (!this.accepts(request)) {
-        this.fail(request, this.unavailable('it has no master'))
+        this.giveUp(request, this.unavailable('it has no master'))
         continue
       }
       if (request.sends > 0) this.host.resent++
@@ -267,7 +284,7 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
       const sinceMs = request.isPoll ? this.replicaSet.downSinceMs! : request.sinceMs
       if (this.host.nowMs < this.deadlineOf(request, sinceMs)) continue
       unanswered.delete(request.opaque)
-      this.fail(request, this.unavailable())
+      this.giveUp(request, this.unavailable())
     }
   }
 
@@ -276,7 +293,7 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
     const { rejection } = this.connection
     const expired =
       rejection === null ? this.held.takeExpired(this.host.nowMs) : this.held.takeAll()
-    for (const request of expired) this.fail(request, rejection ?? this.unavailable())
+    for (const request of expired) this.giveUp(request, rejection ?? this.unavailable())
   }
 
   /** A long poll waits in any case: a slave may take over, and after an error Java pauses the queue for 3 s. */
@@ -284,6 +301,48 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
     const { host, replicaSet } = this
     const mayWait = request.isPoll || !replicaSet.isDown || host.directory.isAwaited(replicaSet)
     return mayWait ? sinceMs + HOLD_MS : Number.NEGATIVE_INFINITY
+  }
+
+  /** Ends the wait for this broker. A send may go to another master, or be parked. */
+  private giveUp(request: LinkRequest, answer: Refusal): void {
+    const { bytes, code, isMoved, isOneway } = request
+    const { client, memory } = this.owner
+    if (bytes === null || !SEND_CODES.has(code) || !client.open) return this.fail(request, answer)
+    if (!isMoved && this.move(request, answer)) return
+    if (!isOneway || !memory.hasSpare) return this.fail(request, answer)
+    this.parked.hold({ ...request, bytes: lastingCopy(bytes, 0, bytes.length) })
+    this.advanceSoon()
+  }
+
+  /** Returns false unless the send is for an unordered topic, and its client would not find another master itself. */
+  private move(request: LinkRequest, answer: Refusal): boolean {
+    const { host, owner } = this
+    if (!request.isOneway && owner.client.peerTraits.refreshesRouteOnFailure) return false
+    const queue = host.unordered.movableQueue(request.bytes!)
+    if (queue === null) return false
+    const moved = { ...request, isMoved: true }
+    host.unordered.otherMaster(queue, this.replicaSet).then(
+      (other) => {
+        if (other === undefined || !owner.client.open) return this.giveUp(moved, answer)
+        const link = owner.linkTo(other)
+        link.hold({ ...moved, sequence: link.sequence++, sinceMs: moved.sinceMs + MOVE_MS })
+      },
+      () => this.giveUp(moved, answer),
+    )
+    return true
+  }
+
+  private advanceParked(): void {
+    const { connection, parked } = this
+    const drop = (request: LinkRequest): void => this.fail(request, this.unavailable())
+    if (connection.isPassing && this.replicaSet.acceptsSends) {
+      for (const request of parked.takeAll()) this.held.hold(request)
+    } else if (this.owner.client.open) {
+      parked.dispatch(this.host.nowMs, () => false, drop)
+    } else {
+      // Sends on the client's next connection could overtake these.
+      for (const request of parked.takeAll()) drop(request)
+    }
   }
 
   private unavailable(reason?: string): Refusal {

@@ -4,8 +4,6 @@ import { isMalformed } from '@apogee/base'
 import {
   type ExtFields,
   encodeHeader,
-  Frame,
-  FrameScanner,
   NotificationResponseHeader,
   PopMessageResponseHeader,
   PullMessageResponseHeader,
@@ -15,6 +13,7 @@ import {
 } from '@apogee/protocol'
 import { type Answer, succeedWith } from '@apogee/remoting'
 import { refusal } from './refusals.ts'
+import { readFrame } from './request-targets.ts'
 
 const NOTHING_POPPED: Answer = {
   code: ResponseCode.POLLING_TIMEOUT,
@@ -36,10 +35,8 @@ const REPEAT_ATTEMPT = refusal(
 
 /** Returns the response that makes a client poll again at once. Null for a request that the broker would not hold. */
 export function pollAgain(bytes: Buffer): Answer | null {
-  const frame = new Frame()
-  const scanner = new FrameScanner({ frameMax: bytes.length, headerMax: bytes.length })
-  scanner.push(bytes)
-  if (scanner.next(frame) !== true) return null
+  const frame = readFrame(bytes)
+  if (frame === null) return null
   const fields = frame.fields()
   if (isMalformed(fields)) return null
   const { code } = frame

@@ -33,7 +33,7 @@ export class ProxySession implements LinkOwner {
   private readonly links = new Map<string, BrokerLink>()
   private version = 0
 
-  constructor({ client, memberships, memory }: LinkOwner, host: SessionHost) {
+  constructor({ client, memberships, memory }: Omit<LinkOwner, 'linkTo'>, host: SessionHost) {
     this.client = client
     this.memory = memory
     this.memberships = memberships

@@ -1,5 +1,7 @@
+import type { LimitedLog } from '@apogee/base'
 import { clientTraits, type Frame, RequestCode, ResponseCode } from '@apogee/protocol'
 import { type Answer, type Connection, refuse } from '@apogee/remoting'
+import { SEND_CODES } from './request-targets.ts'
 
 /** Why the proxy has not relayed a request. It is a label of a metric, and in upper case the code in the remark. */
 export type RefusalReason =
@@ -47,6 +49,11 @@ export const NO_BROKER: Refusal = refusal('broker_unavailable', 'the proxy knows
 /** Counts the proxy's own refusals, and sends them. */
 export class Refusals {
   readonly counts: Map<RefusalReason, number> = new Map()
+  private readonly log: LimitedLog
+
+  constructor(log: LimitedLog) {
+    this.log = log
+  }
 
   count({ reason }: Refusal): void {
     this.counts.set(reason, (this.counts.get(reason) ?? 0) + 1)
@@ -54,6 +61,13 @@ export class Refusals {
 
   send(client: Connection, request: RefusedRequest, answer: Refusal): void {
     this.count(answer)
+    if (request.isOneway && SEND_CODES.has(request.code)) {
+      this.log.warn(
+        'proxy_oneway_send_dropped',
+        { peer: client.remoteAddress, reason: answer.remark },
+        'A one-way send could not be relayed and is lost; its producer gets no error',
+      )
+    }
     if (request.isOneway) return
     const sent = mistakesRefusal(client, request)
       ? { ...answer, code: ResponseCode.SUCCESS }

@@ -36,6 +36,7 @@ import { Refusals, STOPPING } from './refusals.ts'
 import type { ReplicaSet } from './replica-set.ts'
 import { type MemoryTotal, RequestMemory } from './request-memory.ts'
 import { StoreHosts } from './store-hosts.ts'
+import { UnorderedTopics } from './unordered-topics.ts'
 
 const ADVANCE_MS = 20
 /** How long a stop waits for responses of brokers, and then for clients to close their side. */
@@ -48,6 +49,8 @@ export interface RemotingProxyOptions {
   nameServers: () => readonly string[]
   /** remotingAccessAddr: a host, host:port, or empty. */
   readonly accessAddress: string
+  /** remotingUnorderedTopics, which is read only at the start. */
+  readonly unorderedTopics?: string
   readonly connectionsMax: number
   readonly connectionsPerAddressMax: number
   readonly connectionMemoryMax: number
@@ -68,8 +71,9 @@ export interface RemotingProxyDeps {
 /** Serves remoting clients as their NameServer and as all their brokers. It does not listen: `accept` takes each socket. */
 export class RemotingProxy implements SessionHost {
   readonly directory: BrokerDirectory
-  readonly refusals: Refusals = new Refusals()
+  readonly refusals: Refusals
   readonly storeHosts: StoreHosts
+  readonly unordered: UnorderedTopics
   readonly needsHandshake: boolean
   isStopping = false
   requests = 0
@@ -96,6 +100,7 @@ export class RemotingProxy implements SessionHost {
     this.options = options
     this.deps = deps
     this.log = new LimitedLog(log, () => this.nowMs, WARNING_MS)
+    this.refusals = new Refusals(this.log)
     this.copies = {
       bytes: 0,
       get bytesMax() {
@@ -128,6 +133,7 @@ export class RemotingProxy implements SessionHost {
     this.storeHosts = new StoreHosts({ accessAddress, env, log: this.log })
     const { directory } = this
     const shared = { accessAddress, clock, directory, refusals, remote, sessionOf, signer }
+    this.unordered = new UnorderedTopics(options.unorderedTopics ?? '', { ...shared, log })
     registry.add(routeHandler(shared), ...groupHandlers(shared), ...recordHandlers(shared))
   }
 

@@ -4,11 +4,14 @@ import {
   Handshakes,
   OUTAGE_MS,
   type RemotingClient,
+  RemotingError,
   routePing,
 } from '@apogee/remoting'
 
 /** A broker that does not respond to a ping for this long is down. Its requests then fail within a client's 3 s. */
 const PING_TIMEOUT_MS = 1500
+/** Requests wait this much longer for a broker that hangs, as with a direct client, and can still be retried within 3 s. */
+const PAUSE_GRACE_MS = 750
 /** A broker that has been replaced is not waited for if its ping was this late. */
 const SILENT_MS = 500
 /** Within this time, the other proxies have found a new master too, and have registered their clients there. */
@@ -53,6 +56,7 @@ export class ReplicaSet {
   /** When a connection to `address` has last failed. */
   private failedMs = Number.NEGATIVE_INFINITY
   private joinedMs = Number.NEGATIVE_INFINITY
+  private isHung = false
   private isStopped = false
 
   /** `addresses` are by broker id, and must not be empty. */
@@ -73,6 +77,17 @@ export class ReplicaSet {
   /** How long the broker has been down; 0 while it responds. */
   get downMs(): number {
     return this.downSinceMs === null ? 0 : this.nowMs - this.downSinceMs
+  }
+
+  /** Whether the broker has stopped responding so recently that it may only be paused. */
+  get mayBePaused(): boolean {
+    return this.isDown && this.isHung && this.downMs < PAUSE_GRACE_MS
+  }
+
+  /** A restarted master refuses sends until it has registered. Without a NameServer, the proxy cannot see that happen. */
+  get acceptsSends(): boolean {
+    if (!this.isMaster || this.isDown) return false
+    return this.masterlessSinceMs === null || this.nowMs - this.changedMs >= OUTAGE_MS
   }
 
   /** Whether a route without a master would be outdated in a moment. */
@@ -128,7 +143,8 @@ export class ReplicaSet {
       if (this.pinged === address) this.pinged = null
       if (this.address !== address) return
       if (error !== null) this.failedMs = this.nowMs
-      if (error !== null && !this.isDown) this.setDown(error.message)
+      if (error !== null && !this.isDown)
+        this.setDown(error.message, error.code === RemotingError.TIMEOUT)
       else if (error === null && this.isDown && !this.hasLostLeader) this.setUp()
     })
   }
@@ -154,7 +170,8 @@ export class ReplicaSet {
     return this.nowMs - this.failedMs < OUTAGE_MS
   }
 
-  private setDown(failure: string): void {
+  private setDown(failure: string, isHung = false): void {
+    this.isHung = isHung
     this.downSinceMs = this.nowMs
     this.failure = failure
     this.deps.changed(this)

@@ -2,6 +2,8 @@
 const OVERHEAD_BYTES = 256
 /** Copies that only allow a replay leave the rest of the memory to requests that cannot be served without one. */
 const OPTIONAL_PART = 0.75
+/** Copies that wait for a long outage leave the rest to the traffic of other brokers. */
+const SPARE_PART = 0.5
 /** The part that one client may take, unless it has no copy yet. */
 const CLIENT_PART = 0.25
 
@@ -18,6 +20,12 @@ export class RequestMemory {
 
   constructor(total: MemoryTotal) {
     this.total = total
+  }
+
+  /** Whether a copy may be kept for long. */
+  get hasSpare(): boolean {
+    const bytesMax = this.total.bytesMax * SPARE_PART
+    return this.total.bytes <= bytesMax && this.bytes <= bytesMax * CLIENT_PART
   }
 
   /** Takes the memory for a copy of this size. Returns false when there is too little. */

@@ -4,7 +4,8 @@ import {
   BatchAckMessageRequestBody,
   decodeBody,
   FieldKeys,
-  type Frame,
+  Frame,
+  FrameScanner,
   LockBatchRequestBody,
   RequestCode,
 } from '@apogee/protocol'
@@ -47,6 +48,20 @@ export const NAMED_REQUESTS: ReadonlyMap<number, RequestKind> = new Map([
   [RequestCode.SEARCH_OFFSET_BY_TIMESTAMP, READ],
   [RequestCode.GET_EARLIEST_MSG_STORETIME, READ],
 ])
+
+export const SEND_CODES: ReadonlySet<number> = new Set([
+  RequestCode.SEND_MESSAGE,
+  RequestCode.SEND_MESSAGE_V2,
+  RequestCode.SEND_BATCH_MESSAGE,
+])
+
+/** Reads a kept request. It works on a copy, because decoding a JSON header changes its bytes. */
+export function readFrame(bytes: Buffer): Frame | null {
+  const frame = new Frame()
+  const scanner = new FrameScanner({ frameMax: bytes.length, headerMax: bytes.length })
+  scanner.push(Buffer.from(bytes))
+  return scanner.next(frame) === true ? frame : null
+}
 
 /** `n` is the name of the field in the compact header of a send. */
 const NAME_FIELDS = new FieldKeys({ bname: 0, n: 0 })

@@ -118,6 +118,7 @@ function missingNameServers({ config }: ProxySettings): PlacedProblem[] {
 const PORT_KEYS: ReadonlySet<string> = new Set([
   'enableGrpcNamespace',
   'remotingAccessAddr',
+  'remotingUnorderedTopics',
   'proxyProtocolAllowedPeers',
   'connectionsMax',
   'connectionsPerAddressMax',
