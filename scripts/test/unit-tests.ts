@@ -25,7 +25,7 @@ const SLOW = [
   'packages/broker/src/{replication,backup,admin/fence}/**/*.test.ts',
   'packages/admin/src/{commands,diagnosis,operations/search}/**/*.test.ts',
   'packages/proxy/src/{access,clients,lite}/*.test.ts',
-  'packages/proxy/src/calls/master-calls.test.ts',
+  'packages/proxy/src/sending/master-calls.test.ts',
   'packages/proxy/src/relay/failover.test.ts',
   'packages/proxy/src/relay/send-modes.test.ts',
   'packages/proxy/src/relay/store-hosts.test.ts',

@@ -14,7 +14,7 @@ import {
 import { type Connection, isLoopbackHost, parseAddress } from '@apogee/remoting'
 
 const RESOLVE_MS = 10_000
-/** What precedes an IPv4 address in a field for an IPv6 address. */
+/** The bytes before an IPv4 address in a field for an IPv6 address. */
 const MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex')
 const UNIQ_KEY = Buffer.from(MessageConst.UNIQ_KEY)
 

@@ -4,7 +4,6 @@ import {
   MessageSysFlag,
   RequestCode,
 } from '@apogee/protocol'
-import { type AskMasterDeps, askMaster } from '../calls/ask-master.ts'
 import type { Names } from '../calls/names.ts'
 import { CallError, OK } from '../calls/status.ts'
 import type { GrpcCall } from '../grpc-call.ts'
@@ -15,6 +14,7 @@ import {
   TransactionResolution,
   TransactionSource,
 } from '../proto/mod.ts'
+import { type AskMasterDeps, askMaster } from '../sending/ask-master.ts'
 import { parseTransactionId } from '../sending/transaction-id.ts'
 
 /** Answers EndTransaction. A producer that does not know the outcome yet is asked again by the broker. */
