@@ -68,6 +68,7 @@ function clientPortOf(
     own: services,
     leader: () => (node.role === 'leader' && !roles.isServing ? null : node.leaderAddress),
     isLeader: () => roles.isServing,
+    requests: services.requests,
     refusePolls: (client) => services.longPolling.dropAll(client),
     clientOptions: clientOptions(values, clientTls),
     signer: services.access?.signer ?? null,

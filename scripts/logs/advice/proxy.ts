@@ -26,6 +26,8 @@ export const PROXY_ADVICE: Readonly<Record<string, string>> = {
     'Set `remotingAccessAddr` to an IPv4 address, or to a name that the proxy resolves as its clients do. Java 5.3.1 and later do not need this.',
   proxy_oneway_send_dropped:
     'Resolve the cause in `reason`. If the topic needs no message order, list it in `remotingUnorderedTopics`. Send messages that must not be lost synchronously.',
+  proxy_request_refused:
+    'Expected while a broker is down. Otherwise resolve the cause in `reason`. Clients repeat offset commits and send-backs, and brokers check undecided transactions.',
   proxy_not_admitted:
     'Give the proxy `authenticationEnabled=true` and the `innerClientAuthenticationCredentials` of the broker at `address`.',
   proxy_receive_failed:

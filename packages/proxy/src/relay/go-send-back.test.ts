@@ -1,6 +1,7 @@
 // The Go client takes every response to a send-back for a success, so no path may give it an error.
-import { equal, notEqual, rejects } from 'node:assert/strict'
+import { equal, notEqual, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { type Logger, silentLogger } from '@apogee/base'
 import { messagesOf } from '@apogee/broker/testing'
 import { LanguageCode, RequestCode, ResponseCode } from '@apogee/protocol'
 import { type ClientRequest, RemotingError } from '@apogee/remoting'
@@ -30,11 +31,15 @@ test('a failed send-back gets no response in Go, directly, forwarded or relayed'
   equal(world.metric('kept_bytes'), 0, 'the proxy awaits no response')
 })
 
-test('a proxy withholds its own refusal of a send-back from Go, but not that of a send', async () => {
-  const world = await new RelayWorld().start(1)
+test('a proxy withholds its own refusal of a send-back from Go, but not that of a send', async (t) => {
+  const world = new RelayWorld()
+  const warn = t.mock.fn<Logger['warn']>()
+  world.log = { ...silentLogger, warn }
+  await world.start(1)
   const go = world.client({ language: LanguageCode.GO })
   world.nodes[0]!.kill()
   await world.pass(6000)
   await rejects(world.ask(go, sendBack(0)), TIMEOUT)
+  ok(warn.mock.calls.some((call) => call.arguments[0].event === 'proxy_request_refused'))
   notEqual((await world.ask(go, sendTo('broker-1'))).code, ResponseCode.SUCCESS)
 })

@@ -67,6 +67,12 @@ export class Refusals {
         { peer: client.remoteAddress, reason: answer.remark },
         'A one-way send could not be relayed and is lost; its producer gets no error',
       )
+    } else if (request.isOneway || request.code === RequestCode.CONSUMER_SEND_MSG_BACK) {
+      this.log.warn(
+        'proxy_request_refused',
+        { peer: client.remoteAddress, requestCode: request.code, reason: answer.remark },
+        'A request could not be relayed, and its client does not report that to the application',
+      )
     }
     if (request.isOneway) return
     const sent = mistakesRefusal(client, request)

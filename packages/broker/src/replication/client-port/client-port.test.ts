@@ -225,3 +225,16 @@ for (const [name, version] of Object.entries({ '4.9': 409, '5.2': 453 })) {
     equal(connection.closeReason, 'frame_malformed')
   })
 }
+
+test('a one-way send that finds no leader is reported to the operator, on both ports', async (t) => {
+  const { cluster, connect, followers, leader } = await portScene(1)
+  const [follower, other] = followers
+  const { mock } = t.mock.method(follower.services.requests, 'refused')
+  for (const node of [leader, other]) node.kill()
+  await cluster.pass(100)
+  const { client, host } = connect(follower)
+  for (const port of [10_911, 10_915])
+    void client.oneway(`${follower.host}:${port}`, sendRequest({}, 'a'))
+  await cluster.pass(3000)
+  equal(mock.calls.filter((call) => call.arguments[1].startsWith(host)).length, 2)
+})

@@ -36,6 +36,7 @@ export interface ClientPortDeps {
   server: RemotingServer
   registry: HandlerRegistry
   restarts: PollRestarts
+  requests: SessionHost['requests']
   own: OwnIdentity
   /** The leader's address, and whether this broker has it. Null while no leader is known to serve. */
   leader: () => string | null
@@ -112,6 +113,10 @@ export class ClientPort implements SessionHost {
     const untilMs = this.nowMs + Math.min(graceMs, CLOSE_MS)
     while (this.sessions.size > 0 && this.nowMs < untilMs) await sleep(this.deps.env.clock, POLL_MS)
     await Promise.all([this.deps.server.stop(0), this.client.close()])
+  }
+
+  get requests(): SessionHost['requests'] {
+    return this.deps.requests
   }
 
   get nowMs(): number {

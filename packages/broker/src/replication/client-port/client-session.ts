@@ -6,6 +6,7 @@ import {
   HeldRequests,
   type OpenRequest,
   type Relay,
+  type RequestObserver,
   refuse,
   retriesAfterClose,
 } from '@apogee/remoting'
@@ -38,6 +39,7 @@ export interface SessionHost {
   /** The address of the leader; null during an election. */
   readonly leader: string | null
   readonly isStopping: boolean
+  readonly requests: Required<Pick<RequestObserver, 'refused'>>
   /** Whether the connections of this leader must end. */
   isReplaced(leader: string): boolean
   isPoll(code: number): boolean
@@ -114,6 +116,7 @@ export class ClientSession {
 
   private hold(frame: Frame): void {
     if (!this.host.reserve(memoryOf(frame))) {
+      this.host.requests.refused(frame, this.client.remoteAddress, TOO_MANY)
       if (!frame.isOneway) this.client.answer(frame.opaque, frame.serializeType, TOO_MANY)
       return
     }
@@ -211,7 +214,10 @@ export class ClientSession {
   }
 
   private close(): void {
-    for (const frame of this.takeHeld()) if (!frame.isOneway) this.interrupt(this.requestOf(frame))
+    for (const frame of this.takeHeld()) {
+      this.host.requests.refused(frame, this.client.remoteAddress, INTERRUPTED)
+      if (!frame.isOneway) this.interrupt(this.requestOf(frame))
+    }
     this.detach()
     closeForRetry(this.client, this.version, 'leader_changed')
   }

@@ -78,7 +78,7 @@ interface ForwarderDeps {
   peers: Pick<PeerClient, 'verified'>
   identity: OwnIdentity['identity']
   member: Pick<RaftMember, 'forwardedRequests' | 'node'>
-  requests: Pick<RequestObserver, 'requestDone'>
+  requests: Pick<RequestObserver, 'refused' | 'requestDone'>
   /** The handlers of a master. Each declares whether its request is `forwarded`. */
   handlers: readonly Handler[]
   limits?: Partial<ForwarderLimits>
@@ -353,6 +353,11 @@ export class RequestForwarder {
   private refuse(one: PendingRequest, reason = 'cannot reach the leader of its Raft group'): void {
     const who = `broker ${this.config.values.brokerName} ${reason}`
     const refusal = masterOnlyRefusal(this.passing.get(one.code)!, who)!
+    if (!one.isPassedOn) {
+      const frame = new Frame()
+      readRequest(one.bytes, frame)
+      this.deps.requests.refused?.(frame, one.connection.remoteAddress, refusal)
+    }
     this.finish(one, one.isPassedOn ? { ...refusal, fields: NOT_MASTER_FIELDS } : refusal)
   }
 
