@@ -2,7 +2,7 @@
 // and reports the memory in use. It is JavaScript, because loading TypeScript would add a compiler to the measured heap.
 import { rmSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { getHeapCodeStatistics, writeHeapSnapshot } from 'node:v8'
+import { getHeapSpaceStatistics, writeHeapSnapshot } from 'node:v8'
 import { isMainThread } from 'node:worker_threads'
 
 function respond(socket) {
@@ -12,8 +12,11 @@ function respond(socket) {
     if (snapshotFile !== undefined) writeHeapSnapshot(snapshotFile)
     globalThis.gc()
     const { external, heapUsed, rss } = process.memoryUsage()
-    const statistics = getHeapCodeStatistics()
-    const code = statistics.code_and_metadata_size + statistics.bytecode_and_metadata_size
+    // The trusted spaces hold bytecode and the metadata of optimized code.
+    const spaces = getHeapSpaceStatistics().filter((one) =>
+      /^(?:code|trusted)_/.test(one.space_name),
+    )
+    const code = spaces.reduce((sum, one) => sum + one.space_used_size, 0)
     socket.end(JSON.stringify({ heap: heapUsed, code, external, rss }))
   })
 }

@@ -24,12 +24,15 @@ export class Sampler {
     for (const member of members) if (!member.isRestarted) this.samples.set(member, [])
   }
 
-  /** The warm-up is the first third of the run. Rejects if a server has crashed. */
+  /**
+   * The warm-up is the first half of the run, because V8 optimizes rarely used code late.
+   * Rejects if a server has crashed.
+   */
   async run(snapshotDir: string | undefined): Promise<void> {
     const { schedule } = this
     let isWarm = false
     const step = async (): Promise<void> => {
-      if (!isWarm && schedule.elapsedMs >= schedule.durationMs / 3) {
+      if (!isWarm && schedule.elapsedMs >= schedule.durationMs / 2) {
         isWarm = true
         schedule.print('the warm-up has ended')
         await this.writeSnapshots(snapshotDir, 'warm')
