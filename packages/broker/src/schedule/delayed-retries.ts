@@ -15,8 +15,9 @@ import { type Origin, originOfRetry } from '../subscription/fences.ts'
 const UNITS = 64
 /** Most retries that one level keeps in memory. Later ones are read when earlier ones are delivered. */
 const DELAYED_RETRIES_MAX = 1_000_000
-/** Delivered retries are dropped from memory after so many new ones at the latest. */
-const SWEEP_STEP = 10_000
+/** Delivered retries are dropped from memory after as many new ones as were waiting, within these bounds. */
+const SWEEP_STEP_MIN = 16
+const SWEEP_STEP_MAX = 10_000
 
 /** A failed message that waits in a delay level for its next attempt. */
 export interface DelayedRetry {
@@ -47,7 +48,7 @@ export class DelayedRetries {
   /** Queue offset of the first entry that was not looked at. */
   private next = 0
   private size = 0
-  private sweepsAt = SWEEP_STEP
+  private sweepsAt = SWEEP_STEP_MIN
   private reading: Promise<void> | null = null
 
   constructor(
@@ -136,6 +137,6 @@ export class DelayedRetries {
 
   private sweep(): void {
     for (const topic of this.byTopic.keys()) this.of(topic)
-    this.sweepsAt = this.size + SWEEP_STEP
+    this.sweepsAt = this.size + Math.min(Math.max(this.size, SWEEP_STEP_MIN), SWEEP_STEP_MAX)
   }
 }
