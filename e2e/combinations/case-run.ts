@@ -201,7 +201,8 @@ export class CaseRun {
       return
     }
     const group = this.groups[stage]!
-    const action = actionOf(group, received.name, this.recording.deliver({ ...received, stage }))
+    const earlier = this.recording.deliver({ ...received, stage }, group.resends === true)
+    const action = actionOf(group, received.name, earlier)
     if (action === 'forward') await this.publish(stage + 1, received, group.forward ?? {})
     if (action === 'resend') await this.publish(stage, received, {})
     if (action !== 'fail') {

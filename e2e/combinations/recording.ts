@@ -30,12 +30,14 @@ export class Recording {
   }
 
   /** Returns the number of earlier attempts. A duplicate is not a new attempt, so its handler does the same again. */
-  deliver(delivery: Delivery): number {
+  deliver(delivery: Delivery, resends: boolean): number {
     const { name, reconsumeTimes, stage } = delivery
     this.deliveries.push(delivery)
     const earlier = this.distinct.filter((one) => one.name === name && one.stage === stage)
-    const repeated = earlier.findIndex((one) => one.reconsumeTimes === reconsumeTimes)
-    if (repeated >= 0) return repeated
+    const repeated = earlier.findLastIndex((one) => one.reconsumeTimes === reconsumeTimes)
+    // A message that its handler has sent again has the same reconsume count as the first.
+    const isResent = resends && earlier.length === 1
+    if (repeated >= 0 && !isResent) return repeated
     this.distinct.push(delivery)
     return earlier.length
   }

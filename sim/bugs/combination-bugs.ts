@@ -36,7 +36,7 @@ export const COMBINATION_BUGS: readonly PlantedBug[] = [
   {
     name: 'resend-not-delayed',
     simulator: 'combinations',
-    seed: 1,
+    seed: 5,
     what: 'a message that is sent to its own topic again loses its delay level',
     rule: /^early:/,
     file: 'packages/broker/src/send/send-options.ts',
@@ -56,7 +56,7 @@ export const COMBINATION_BUGS: readonly PlantedBug[] = [
   {
     name: 'dead-letter-keeps-origin',
     simulator: 'combinations',
-    seed: 4,
+    seed: 1,
     what: 'the retry of a dead letter belongs to the topic of the original',
     rule: /^(?:lost|content):/,
     file: 'packages/broker/src/redelivery/failed-copy.ts',
@@ -66,7 +66,7 @@ export const COMBINATION_BUGS: readonly PlantedBug[] = [
   {
     name: 'copy-does-not-fit',
     simulator: 'combinations',
-    seed: 1,
+    seed: 2,
     what: 'the retry of a message with full properties exceeds the size limit',
     rule: /^(?:lost|repeated|stuck):/,
     file: 'packages/broker/src/redelivery/failed-copy.ts',

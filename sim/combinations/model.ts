@@ -219,7 +219,9 @@ function isMissing(expected: Expected, { deliveries }: History): boolean {
 }
 
 /** Returns each difference between the history and the model. Each begins with the name of a rule and a colon. */
-export function violationsOf(names: Case, history: History): string[] {
+export function violationsOf(names: Case, recorded: History): string[] {
+  // A handler can finish its resend before the producer has recorded the first send.
+  const history = { ...recorded, sends: recorded.sends.toSorted((a, b) => a.startMs - b.startMs) }
   const expected = expectedOf(names, history)
   const unexpected = history.deliveries.filter((delivery) => !expected.some(isOf(delivery)))
   return [
