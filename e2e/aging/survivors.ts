@@ -1,4 +1,4 @@
-// What the tests of this suite count as a survivor.
+// Defines which objects the tests of this suite count as survivors.
 import { deepEqual } from 'node:assert/strict'
 import { type Census, growth, takeCensus } from './heap-census.ts'
 

@@ -53,8 +53,7 @@ export interface HandlerDeps {
 /** The handlers of all requests that a master serves; `forRole` makes those of a slave from them. */
 export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
   const { env, log } = deps
-  const { clock, disk } = env
-  const brokerAddr = (): string => services.advertised.brokerAddr
+  const { clock } = env
   return [
     ...sendHandlers({
       ...services,
@@ -94,6 +93,15 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...queueOffsetHandlers(services),
     ...queryMessageHandlers({ ...services, clock }),
     ...lockQueueHandlers(services),
+    ...adminHandlers(services, deps),
+  ]
+}
+
+function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
+  const { env, log } = deps
+  const { clock, disk } = env
+  const brokerAddr = (): string => services.advertised.brokerAddr
+  return [
     ...topicAdminHandlers({ ...services, clock }),
     ...groupAdminHandlers({ ...services, clock }),
     permittedListHandler({ ...services, clock }),

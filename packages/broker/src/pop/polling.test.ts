@@ -1,7 +1,9 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import {
+  clientTraits,
   encodeHeader,
+  LanguageCode,
   NotificationRequestHeader,
   PeekMessageRequestHeader,
   PermName,
@@ -99,7 +101,8 @@ test('a request whose client is gone takes no messages, and lets the next one ha
   const header = { ...PLACE, maxMsgNums: 32, invisibleTime: 10_000, pollTime: 9000, bornTime: 0 }
   const others = { initMode: 0, expType: null, exp: null, order: false, attemptId: null }
   const startedMs = world.world.clock.monotonicMs()
-  const request = { opaque: 1, type: 0, caller: UNCHECKED_CALLER, version: 0, startedMs }
+  const traits = clientTraits(LanguageCode.JAVA, 0)
+  const request = { opaque: 1, type: 0, caller: UNCHECKED_CALLER, version: 0, traits, startedMs }
   const { receiver } = world.broker!.services!.pop.parts
   equal(receiver.receive({ ...header, ...others }, connection as never, request), null)
   const waiting = consumer.texts({ pollTime: 9000 })
