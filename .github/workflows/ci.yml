@@ -57,6 +57,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          # The differential suite installs earlier releases from the history.
+          fetch-depth: ${{ matrix.section == 'differential' && '0' || '1' }}
       # This Node only runs npm. The tests run on the version that package.json pins.
       - uses: actions/setup-node@v5
         with:

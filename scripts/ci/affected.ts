@@ -21,6 +21,7 @@ const RULES: readonly { readonly paths: readonly string[]; readonly suites: read
       paths: ['site/{*,.*}', 'site/.vitepress/**', 'scripts/site.ts', 'scripts/site/**'],
       suites: ['site'],
     },
+    { paths: ['e2e/programs/**'], suites: ['differential', 'matrix'] },
     { paths: ['deploy/helm/**'], suites: ['cli', 'kubernetes', 'monitoring', 'package'] },
     { paths: ['deploy/**', 'Dockerfile'], suites: ['cluster', 'monitoring', ...PACKAGED] },
     {

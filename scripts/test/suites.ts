@@ -78,6 +78,13 @@ export const SUITES: readonly Suite[] = [
   e2e('combinations', { concurrency: 2, build: '../../e2e/combinations/build.ts' }),
   e2e('endurance', { concurrency: 1, build: '../../e2e/combinations/build.ts' }),
   e2e('interop', { concurrency: 3, gateFile: 'e2e/interop/java.test.ts' }),
+  e2e('matrix', {
+    concurrency: 1,
+    needsRoot: true,
+    tools: [IP, 'nsenter=util-linux', 'bash'],
+    build: '../../e2e/matrix/build.ts',
+  }),
+  e2e('differential', { concurrency: 1 }),
   e2e('containers', {
     concurrency: 1,
     needsRoot: true,

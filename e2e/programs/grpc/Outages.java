@@ -1,0 +1,23 @@
+package programs;
+
+import static programs.App.*;
+
+import java.util.TreeSet;
+import org.apache.rocketmq.client.apis.producer.Producer;
+
+/** Programs that need their own cluster. */
+public final class Outages {
+    public static void election(App app) throws Exception {
+        String topic = app.topic("orders");
+        Producer producer = app.producer(topic);
+        producer.send(message(topic, "before").build());
+        app.operator("kill");
+        var async = producer.sendAsync(message(topic, "async").build());
+        producer.send(message(topic, "sync").build());
+        async.get();
+        // A send that is repeated at the new leader can be stored twice.
+        var bodies = app.consume("billing", topic, one -> true);
+        app.await("three messages", () -> new TreeSet<>(bodies).size() == 3);
+        app.observe("received", new TreeSet<>(bodies));
+    }
+}
