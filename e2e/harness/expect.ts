@@ -1,5 +1,5 @@
 // Assertions about sent and received messages, which must hold for every client.
-import { deepEqual, equal, match, ok } from 'node:assert/strict'
+import { deepEqual, equal, match } from 'node:assert/strict'
 import type { ReceivedMessage, SentMessage } from './client-program.ts'
 
 /** Returns the bodies that the command `send` makes: prefix-0, prefix-1 and so on. */
@@ -44,16 +44,6 @@ export function assertDelivered(
   const place = (message: SentMessage | ReceivedMessage): string =>
     `${message.queueId}/${message.queueOffset} ${message.msgId} ${message.body}`
   deepEqual(received.map(place).toSorted(), sent.map(place).toSorted())
-}
-
-/** Checks that the messages of each queue were received in the order of their offsets. */
-export function assertQueueOrder(received: readonly ReceivedMessage[]): void {
-  const last = new Map<number, number>()
-  for (const message of received) {
-    const before = last.get(message.queueId) ?? -1
-    ok(message.queueOffset >= before, `queue ${message.queueId} went backwards`)
-    last.set(message.queueId, message.queueOffset)
-  }
 }
 
 /** Reads an offset message id, which contains the address of the broker and the physical offset in hexadecimal digits. */

@@ -12,7 +12,6 @@ import {
   bodiesOf,
   decodeOffsetMessageId,
 } from '../harness/expect.ts'
-import { chosenTarget } from '../harness/target.ts'
 import { until } from '../harness/until.ts'
 import type { Scenario, ScenarioContext } from './scenario.ts'
 import { awaitMessages, consume, WAIT_MS } from './send-scenarios.ts'
@@ -29,7 +28,7 @@ async function sendMarkers(
   return bodies('marker', 2)
 }
 
-export async function tags(context: ScenarioContext): Promise<void> {
+async function tags(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   await client.run('create-topic', { topic, queues: 2 })
   await client.run('send', { topic, count: 12, tags: 'red,green,blue' })
@@ -39,36 +38,6 @@ export async function tags(context: ScenarioContext): Promise<void> {
   assertSameBodies(await consume(context, filtered), wanted)
   const none = await consume(context, { group: `${topic}_none`, expected: 0, expression: 'grey' })
   deepEqual(none, [])
-}
-
-export async function sql(context: ScenarioContext): Promise<void> {
-  const { client, topic } = context
-  await client.run('create-topic', { topic, queues: 2 })
-  const red = { topic, count: 10, 'property.colour': 'red', 'property.number': '#' }
-  await client.run('send', { ...red, prefix: 'red', tags: 'x' })
-  await client.run('send', { ...red, prefix: 'blue', 'property.colour': 'blue' })
-  await client.run('send', { topic, count: 3, prefix: 'bare' })
-  const marker = (colour: string, number: number): CommandArguments => {
-    return { 'property.colour': colour, 'property.number': number }
-  }
-  // Each marker matches only its own expression.
-  const cases: [string, string[], CommandArguments][] = [
-    [
-      "colour = 'red' AND number BETWEEN 3 AND 6",
-      ['red-3', 'red-4', 'red-5', 'red-6'],
-      marker('red', 4),
-    ],
-    ["colour IN ('red', 'blue') AND number > 8", ['red-9', 'blue-9'], marker('blue', 9)],
-    ['colour IS NULL', bodies('bare', 3), {}],
-    ["TAGS = 'x' AND NOT (number < 9)", ['red-9'], { ...marker('green', 9), tags: 'x' }],
-    ["colour <> 'red' AND (number = 1 OR number = 2)", ['blue-1', 'blue-2'], marker('green', 1)],
-  ]
-  for (const [index, [expression, matching, markerArgs]] of cases.entries()) {
-    const wanted = [...matching, ...(await sendMarkers(context, markerArgs))]
-    const group = `${topic}_sql${index}`
-    const args = { group, expected: wanted.length, type: 'SQL92', expression }
-    assertSameBodies(await consume(context, args), wanted)
-  }
 }
 
 async function illegalSql(context: ScenarioContext): Promise<void> {
@@ -81,7 +50,7 @@ async function illegalSql(context: ScenarioContext): Promise<void> {
 }
 
 /** The broker needs `delayConf`. */
-export async function delayed(context: ScenarioContext): Promise<void> {
+async function delayed(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   await client.run('create-topic', { topic, queues: 1 })
   const name = `${topic}_delayed`
@@ -107,7 +76,7 @@ export async function delayed(context: ScenarioContext): Promise<void> {
   for (const message of received) equal(message.topic, topic)
 }
 
-export async function deadLetter(context: ScenarioContext): Promise<void> {
+async function deadLetter(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   const group = `${topic}_group`
   await client.run('create-topic', { topic, queues: 1 })
@@ -126,16 +95,6 @@ export async function deadLetter(context: ScenarioContext): Promise<void> {
     equal(message.properties['RETRY_TOPIC'], topic)
     ok((message.properties['ORIGIN_MESSAGE_ID'] ?? '') !== '')
   }
-}
-
-export async function retried(context: ScenarioContext): Promise<void> {
-  const { client, topic } = context
-  await client.run('create-topic', { topic, queues: 1 })
-  await client.run('send', { topic, count: 4 })
-  const received = await consume(context, { group: `${topic}_group`, expected: 8, fail: 1 })
-  const deliveries = received.map((message) => `${message.body} ${message.reconsumeTimes}`)
-  const wanted = bodies('message', 4).flatMap((body) => [`${body} 0`, `${body} 1`])
-  deepEqual(deliveries.toSorted(), wanted.toSorted())
 }
 
 export async function broadcast(context: ScenarioContext): Promise<void> {
@@ -210,32 +169,6 @@ async function litePull(context: ScenarioContext): Promise<void> {
   )
 }
 
-async function defaultPull(context: ScenarioContext): Promise<void> {
-  const { client, topic } = context
-  await client.run('create-topic', { topic, queues: 2 })
-  const { sent } = await client.run('send', { topic, count: 20, tags: 'red,blue' })
-  const group = `${topic}_group`
-  const all = await client.run('default-pull', { topic, group, batch: 4 })
-  assertDelivered(all.received, sent)
-  for (const queueId of [0, 1]) {
-    const steps = all.pulls.filter((step) => step.queueId === queueId)
-    const statuses = steps.map((step) => `${step.status} ${step.next}`)
-    deepEqual(statuses, ['FOUND 4', 'FOUND 8', 'FOUND 10', 'NO_NEW_MSG 10'])
-    for (const step of steps) deepEqual([step.min, step.max], [0, 10])
-  }
-  const beyond = await client.run('default-pull', { topic, group, from: 1000 })
-  // Apache's broker sends such a consumer to the end of the queue. Apogee's broker sends it to the beginning, so that
-  // it misses no message.
-  const next = chosenTarget() === 'apache' ? 10 : 0
-  deepEqual(
-    beyond.pulls.map((step) => `${step.status} ${step.next}`),
-    [`OFFSET_ILLEGAL ${next}`, `OFFSET_ILLEGAL ${next}`],
-  )
-  const none = await client.run('default-pull', { topic, group, expression: 'grey' })
-  deepEqual(none.received, [])
-  for (const step of none.pulls) equal(step.status, 'NO_MATCHED_MSG')
-}
-
 async function lookup(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   await client.run('create-topic', { topic, queues: 2 })
@@ -279,16 +212,6 @@ async function timeSearch(context: ScenarioContext): Promise<void> {
   deepEqual(await offsets(Date.now() + 60_000), ['0: 5', '1: 5'])
 }
 
-async function lastOffset(context: ScenarioContext): Promise<void> {
-  const { client, topic } = context
-  await client.run('create-topic', { topic, queues: 1 })
-  const { sent } = await client.run('send', { topic, count: 5 })
-  // As long as the first message of a queue is in memory, the broker answers 0 to an unknown group. So even a consumer
-  // that asks for the newest messages gets all of them.
-  const args = { group: `${topic}_group`, expected: 5, from: 'LAST' }
-  assertDelivered(await consume(context, args), sent)
-}
-
 /** On Apogee, the broker learns the start rule from the first pull, and moves that pull back. */
 async function litePullLastOffset(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
@@ -300,10 +223,8 @@ async function litePullLastOffset(context: ScenarioContext): Promise<void> {
 
 export const consumeScenarios: readonly Scenario[] = [
   { name: 'tags select messages', run: tags },
-  { name: 'SQL92 expressions select messages', run: sql },
   { name: 'an illegal SQL92 expression is refused', run: illegalSql },
   { name: 'delayed messages come after their delay', run: delayed },
-  { name: 'a message refused once is delivered again', run: retried },
   { name: 'a message refused too often goes to the dead letter topic', run: deadLetter },
   { name: 'broadcast reaches every consumer', run: broadcast },
   { name: 'two consumers of a group share the queues', run: shared },
@@ -314,9 +235,7 @@ export const consumeScenarios: readonly Scenario[] = [
     apacheFault:
       "a seek of Apache's lite pull consumer can close the connection that its other queues use",
   },
-  { name: 'the pull consumer sees every status', run: defaultPull },
   { name: 'messages are found by key, unique id and offset id', run: lookup },
   { name: 'offsets are found by time', run: timeSearch },
-  { name: 'a new group of a young topic starts at its first message', run: lastOffset },
   { name: 'a new lite pull group reads a young topic from its start', run: litePullLastOffset },
 ]

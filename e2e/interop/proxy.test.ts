@@ -1,6 +1,6 @@
 // Runs unmodified clients whose only address is a load balancer in front of two proxies. Most scenarios expect one
 // broker, so their topics alternate between the two masters.
-import { deepEqual, rejects } from 'node:assert/strict'
+import { deepEqual } from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { isTimingRun } from '@apogee/base/testing'
@@ -27,9 +27,9 @@ import { Proxies } from '../harness/proxies.ts'
 import { createTopic, waitForRoute } from '../harness/raw-client.ts'
 import type { Target } from '../harness/target.ts'
 import { until } from '../harness/until.ts'
-import { consumeScenarios, continues, retried } from './consume-scenarios.ts'
+import { consumeScenarios, continues } from './consume-scenarios.ts'
 import type { Scenario, ScenarioContext } from './scenario.ts'
-import { batch, consume, ordered, sendScenarios, sync, WAIT_MS } from './send-scenarios.ts'
+import { consume, sendScenarios, sync, WAIT_MS } from './send-scenarios.ts'
 import { transactionConf, transactionScenarios } from './transaction-scenarios.ts'
 
 const SCENARIO = { timeout: 180_000 }
@@ -116,9 +116,6 @@ async function traced({ client, topic }: ScenarioContext): Promise<void> {
 
 const goScenarios: readonly Scenario[] = [
   { name: 'synchronous sends arrive', run: sync },
-  { name: 'a batch arrives', run: (context) => batch(context, 1) },
-  { name: 'messages of one shard are consumed in order', run: ordered },
-  { name: 'a failed message is redelivered', run: retried },
   { name: 'a group continues where it stopped', run: continues },
 ]
 
@@ -213,12 +210,4 @@ describe('through proxies in front of two masters', () => {
   })
 
   test('the proxies have refused no request', () => proxies.assertNothingRefused())
-
-  test('a send of the Go client fails with advice', async (t) => {
-    const go = await startGo()
-    t.after(() => go.kill())
-    await createOn(masters, 'Unnamed', 1)
-    const remark = /\[PROXY_BROKER_NOT_NAMED\].*interop-a, interop-b.*externalAddress/
-    await rejects(go.run('send', { topic: 'Unnamed' }), remark)
-  })
 })

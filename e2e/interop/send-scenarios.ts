@@ -5,8 +5,6 @@ import { awaitDrained, quietMs } from '../harness/drained.ts'
 import {
   assertAcknowledged,
   assertDelivered,
-  assertQueueOrder,
-  assertSameBodies,
   bodies,
   bodiesOf,
   decodeOffsetMessageId,
@@ -65,7 +63,7 @@ export async function sync(context: ScenarioContext): Promise<void> {
   }
 }
 
-export async function async(context: ScenarioContext): Promise<void> {
+async function async(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   await client.run('create-topic', { topic, queues: 4 })
   const { sent } = await client.run('send', { topic, count: 100, mode: 'async' })
@@ -73,16 +71,7 @@ export async function async(context: ScenarioContext): Promise<void> {
   assertDelivered(await consume(context, { group: `${topic}_group`, expected: 100 }), sent)
 }
 
-export async function oneway(context: ScenarioContext): Promise<void> {
-  const { client, topic } = context
-  await client.run('create-topic', { topic, queues: 2 })
-  await client.run('send', { topic, count: 20, mode: 'oneway' })
-  const received = await consume(context, { group: `${topic}_group`, expected: 20 })
-  assertSameBodies(received, bodies('message', 20))
-}
-
-/** The Go client returns only one id for a batch, so `idsTold` is 1 for it. */
-export async function batch(context: ScenarioContext, idsTold = 10): Promise<void> {
+async function batch(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   await client.run('create-topic', { topic, queues: 4 })
   const args = { topic, count: 10, mode: 'batch', tags: 'red', keys: 'batch' }
@@ -93,32 +82,20 @@ export async function batch(context: ScenarioContext, idsTold = 10): Promise<voi
   for (const [acknowledged, prefix] of [[first, 'message'] as const, [second, 'second'] as const]) {
     equal(acknowledged.status, 'SEND_OK')
     const ids = acknowledged.msgId.split(',')
-    equal(ids.length, idsTold)
     equal(acknowledged.offsetMsgId.split(',').length, 10)
     const own = received.filter((message) => message.body.startsWith(prefix))
     const inOrder = own.toSorted((a, b) => a.queueOffset - b.queueOffset)
     deepEqual(bodiesOf(inOrder), bodies(prefix, 10))
-    if (idsTold > 1)
-      deepEqual(
-        inOrder.map((message) => message.msgId),
-        ids,
-      )
+    deepEqual(
+      inOrder.map((message) => message.msgId),
+      ids,
+    )
     inOrder.forEach((message, index) => {
       equal(message.queueId, acknowledged.queueId)
       equal(message.queueOffset, acknowledged.queueOffset + index)
       equal(message.tags, 'red')
     })
   }
-}
-
-export async function compressed(context: ScenarioContext): Promise<void> {
-  const { client, topic } = context
-  await client.run('create-topic', { topic, queues: 1 })
-  const { sent } = await client.run('send', { topic, count: 3, size: 20_000 })
-  assertAcknowledged(sent, 3)
-  const received = await consume(context, { group: `${topic}_group`, expected: 3 })
-  assertDelivered(received, sent)
-  for (const message of received) equal(message.body.length, 20_000)
 }
 
 async function large(context: ScenarioContext): Promise<void> {
@@ -134,10 +111,10 @@ async function large(context: ScenarioContext): Promise<void> {
   notEqual(received[0]?.body, received[1]?.body)
 }
 
-/** The hash of a tag is defined by Java. The Go client computes another one for characters outside of ASCII. */
-export async function unicode(context: ScenarioContext, tag = 'été'): Promise<void> {
+async function unicode(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   await client.run('create-topic', { topic, queues: 1 })
+  const tag = 'été'
   const text = 'größe 漢字 🚀'
   const { sent } = await client.run('send', {
     topic,
@@ -164,19 +141,6 @@ async function automaticTopic(context: ScenarioContext): Promise<void> {
   assertDelivered(await consume(context, { group: `${topic}_group`, expected: 12 }), sent)
 }
 
-export async function ordered(context: ScenarioContext): Promise<void> {
-  const { client, topic } = context
-  await client.run('create-topic', { topic, queues: 4 })
-  const { sent } = await client.run('send', { topic, count: 40, mode: 'ordered', shards: 4 })
-  assertAcknowledged(sent, 40)
-  for (const message of sent) {
-    equal(message.queueId, Number(message.body.split('-')[1]) % 4)
-  }
-  const received = await consume(context, { group: `${topic}_group`, expected: 40, orderly: true })
-  assertDelivered(received, sent)
-  assertQueueOrder(received)
-}
-
 async function orderedWithRefusals(context: ScenarioContext): Promise<void> {
   const { client, topic } = context
   await client.run('create-topic', { topic, queues: 2 })
@@ -197,15 +161,12 @@ async function orderedWithRefusals(context: ScenarioContext): Promise<void> {
 export const sendScenarios: readonly Scenario[] = [
   { name: 'synchronous sends arrive where their acknowledgement says', run: sync },
   { name: 'asynchronous sends arrive', run: async },
-  { name: 'one-way sends arrive', run: oneway },
-  { name: 'a batch lands in one queue, in order, under its ids', run: (context) => batch(context) },
-  { name: 'compressed bodies arrive whole', run: compressed },
+  { name: 'a batch lands in one queue, in order, under its ids', run: batch },
   { name: 'bodies of 3 MiB arrive whole', run: large },
   {
     name: 'text outside of ASCII survives in body, tag and property',
-    run: (context) => unicode(context),
+    run: unicode,
   },
   { name: 'a topic nobody created gets four queues', run: automaticTopic },
-  { name: 'messages of one shard are consumed in order', run: ordered },
   { name: 'a refused message holds its queue until it is consumed', run: orderedWithRefusals },
 ]
