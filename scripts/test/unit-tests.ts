@@ -30,7 +30,7 @@ const SLOW = [
   'packages/proxy/src/relay/send-modes.test.ts',
   'packages/proxy/src/relay/store-hosts.test.ts',
   // Single files that need more than about a second of CPU time.
-  'packages/access/src/user-conflicts.test.ts',
+  'packages/access/src/{user-conflicts,table/user-table}.test.ts',
   'packages/admin/src/operations/{history-operations,table-pages}.test.ts',
   'packages/broker/src/{broker-file-sizes,referenced-files,reserved-room,stalled-disk}.test.ts',
   'packages/broker/src/bounded-work.test.ts',
@@ -44,7 +44,7 @@ const SLOW = [
   'packages/ha/src/master-slave/pressure.test.ts',
   'packages/protocol/src/body/body.test.ts',
   'packages/proxy/src/{transport/grpc-server,transport/gzip-message,receiving/renewals}.test.ts',
-  'packages/remoting/src/connection/peer-memory.test.ts',
+  'packages/remoting/src/{connection-checks,connection/peer-memory}.test.ts',
   'packages/store/src/{consume-queue/recovery,dispatch/deleted-records}.test.ts',
   'packages/store/src/lifecycle/truncate-closed-log.test.ts',
 ]
