@@ -106,7 +106,7 @@ export class Collector {
   private async silentFailures(group: string, where: Where): Promise<BrokerFailure[]> {
     const code = ApogeeRequestCode.GET_SILENT_FAILURES
     const request = { code, header: SilentFailuresHeader, values: { group } }
-    const brokers = await this.cluster.targets(where, true)
+    const brokers = await this.cluster.readers(where)
     const { results } = await tryEach(
       brokers,
       ({ address }) => address,
