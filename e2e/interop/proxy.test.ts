@@ -158,13 +158,19 @@ function testProgram(
 ): void {
   describe(name, { concurrency: 5 }, () => {
     let program: ClientProgram
+    // The other clients can send a failed message to its store host, so the proxy replaces that address.
+    const keepsStoreHost = name === `Java ${rocketmqVersions.current}`
+    const context = (): ScenarioContext => ({
+      ...contextOf(program),
+      ...(keepsStoreHost ? {} : { storeHost: proxies.address }),
+    })
     before(async () => {
       program = await start()
       await warmUp(contextOf(program))
     })
     after(() => program.kill())
     for (const scenario of scenarios.filter((one) => !EXCLUDED.test(one.name)))
-      test(scenario.name, SCENARIO, () => scenario.run(contextOf(program)))
+      test(scenario.name, SCENARIO, () => scenario.run(context()))
   })
 }
 

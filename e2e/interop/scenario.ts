@@ -6,6 +6,8 @@ export interface ScenarioContext {
   target: Target
   /** A name that no other scenario uses. */
   topic: string
+  /** The store host of received messages, if it is not the broker's address. */
+  storeHost?: string
   unique(): number
 }
 

@@ -58,7 +58,7 @@ export async function sync(context: ScenarioContext): Promise<void> {
     equal(message.properties['colour'], `c-${index}`)
     equal(message.properties['CLUSTER'], target.clusterName)
     equal(message.reconsumeTimes, 0)
-    equal(message.storeHost.replace('/', ''), target.brokerAddr)
+    equal(message.storeHost.replace('/', ''), context.storeHost ?? target.brokerAddr)
     ok(message.storeTimestamp >= message.bornTimestamp - 1000)
   }
 }
