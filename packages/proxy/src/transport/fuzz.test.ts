@@ -111,7 +111,9 @@ function outputOf(socket: ManualSocket): Frame[] {
   const states = new Map<number, 'open' | 'ended'>()
   for (const [at, { flags, id, payload, type }] of frames.entries()) {
     ok(payload.length <= FRAME_PAYLOAD_MAX)
-    if (type === GOAWAY) equal(at, frames.length - 1, 'GOAWAY is the last frame')
+    // Damage can produce a very high stream ID. The server then asks for a new connection, but keeps serving this one.
+    const isFinal = type === GOAWAY && !payload.includes('stream IDs are nearly exhausted')
+    if (isFinal) equal(at, frames.length - 1, 'GOAWAY is the last frame')
     if (type === RST_STREAM) states.set(id, 'ended')
     if (type !== DATA && type !== HEADERS) continue
     ok(

@@ -19,7 +19,8 @@ const WITHOUT_NOTE = {
     'tlsCertPath tlsKeyPath aclFile aclWhiteListsSkipAuthentication startWithout startWithoutActingMaster rmqAddressServerDomain',
   'behaves as Apache does': `advertisedPort externalAddress externalListenPort enableGrpcNamespace accessControlDryRun
     startWithoutAccessControl haSharedSecret haSharedSecretPrevious haPeerProtocol haDivergedTailMax configStorePath
-    dLegerClientAddress dLegerExternalClientAddress dLegerClientPort dLegerWitnesses dedupEntriesMax remotingAccessAddr`,
+    dLegerClientAddress dLegerExternalClientAddress dLegerClientPort dLegerWitnesses dedupEntriesMax remotingAccessAddr
+    remotingUnorderedTopics`,
   'only adds a capability': `grpcServerPort autoCreateTopicOnAllMasters recallMessageEnable maxDelayTimeMills slaveReadEnable
     haTransferFromLastFile httpPort httpHost consoleMode consoleHosts`,
   'changes only timing or batching': `waitTimeMillsInSendQueue maxTransferCountOnMessageInMemory maxTransferBytesOnMessageInDisk
