@@ -66,6 +66,8 @@ export class Servers {
     if (this.interruption === 'restart') {
       await cluster.master.stop()
       await cluster.startNodes()
+      // A broker registers after it has started, and a Go consumer cannot start without a route.
+      await waitForRoute(cluster.namesrvAddr, FILLER_TOPIC)
     } else if (this.interruption === 'failover') {
       await (await cluster.leader()).kill()
       await cluster.waitForLeader(FILLER_TOPIC)
