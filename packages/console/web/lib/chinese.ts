@@ -151,6 +151,8 @@ export const chinese = {
   'Messages have exceeded their TTL': '消息已超过存活时间（TTL）',
   'Unread messages are about to expire': '未消费的消息即将过期',
   'A queue is stuck': '有队列消费停滞',
+  'A broker refused requests of the group': 'Broker 拒绝了该消费组的请求',
+  'Undecodable messages were skipped': '无法解码的消息已被跳过',
   'Groups with stuck queues': '有队列消费停滞的消费组',
   'Open dead letters from the last 24 hours': '最近 24 小时内未处理的死信',
   'Not all brokers reported their stuck groups and dead letters.': '部分 Broker 未报告停滞和死信。',
