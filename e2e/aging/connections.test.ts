@@ -83,7 +83,11 @@ async function wave(kinds: readonly Open[], size: number): Promise<void> {
   }
 }
 
-async function census({ ports, running }: ApogeeProcess, folder: string): Promise<Census> {
+async function census(
+  { ports, running }: ApogeeProcess,
+  folder: string,
+  earlier?: Census,
+): Promise<Census> {
   const find = (): string | undefined => readdirSync(folder).find((one) => one.startsWith('Heap.'))
   process.kill(running.pid, 'SIGWINCH')
   await until('a heap snapshot', WAIT_MS, () => find() !== undefined)
@@ -92,7 +96,7 @@ async function census({ ports, running }: ApogeeProcess, folder: string): Promis
   socket.destroy()
   const file = join(folder, 'snapshot')
   renameSync(join(folder, find()!), file)
-  return censusOf(file)
+  return censusOf(file, earlier)
 }
 
 test('a server releases the memory and descriptors of every kind of connection', async (t) => {
@@ -112,8 +116,11 @@ test('a server releases the memory and descriptors of every kind of connection',
   for (const size of [1, FIRST_WAVE]) await wave(kinds, size)
   await closed()
   const before = await census(server, folder)
-  ok(before.has('ConnectionLoop.connections'), 'the census must know the classes of the server')
+  ok(
+    before.holdings.has('ConnectionLoop.connections'),
+    'the census must know the classes of the server',
+  )
   for (const size of WAVES) await wave(kinds, size)
   await closed()
-  assertNoSurvivors(before, await census(server, folder))
+  assertNoSurvivors(before, await census(server, folder, before))
 })

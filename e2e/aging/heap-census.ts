@@ -22,8 +22,12 @@ export interface Holding {
   path: string
 }
 
-/** By `Class.field`. */
-export type Census = ReadonlyMap<string, Holding>
+export interface Census {
+  /** By `Class.field`. */
+  readonly holdings: ReadonlyMap<string, Holding>
+  /** The field of each object, by the ID that V8 keeps for it across the snapshots of a process. */
+  readonly fieldsById: ReadonlyMap<number, string>
+}
 
 interface Snapshot {
   snapshot: {
@@ -100,20 +104,32 @@ class HeapGraph {
   }
 }
 
-/** Omits what only the `ignored` fields retain. */
-export function takeCensus(file: string, pattern: RegExp, ignored: readonly string[]): Census {
+/**
+ * Omits what only the `ignored` fields retain. An object that an `earlier` census has counted stays with the same field:
+ * the shortest path to a shared object, such as a module, depends on what the process is doing during the snapshot.
+ */
+export function takeCensus(
+  file: string,
+  pattern: RegExp,
+  ignored: readonly string[],
+  earlier?: Census,
+): Census {
   const graph = new HeapGraph(JSON.parse(readFileSync(file, 'utf8')) as Snapshot, new Set(ignored))
-  const census = new Map<string, Holding>()
-  const holders = new Array<Holding | undefined>(graph.parents.length)
+  const holdings = new Map<string, Holding>()
+  const fieldsById = new Map<number, string>()
   for (const node of graph.reachable) {
     const type = graph.typeOf(node)
-    const field = graph.holdingFields[node] ?? null
-    if (field !== null && !census.has(field)) {
-      census.set(field, { values: 0, slots: 0, matches: [], path: pathTo(graph, node) })
+    const id = graph.read(node, 'id')
+    const field =
+      earlier?.fieldsById.get(id) ??
+      graph.holdingFields[node] ??
+      fieldsById.get(graph.read(graph.parents[node]!, 'id'))
+    if (field === undefined) continue
+    fieldsById.set(id, field)
+    if (!holdings.has(field)) {
+      holdings.set(field, { values: 0, slots: 0, matches: [], path: pathTo(graph, node) })
     }
-    const holder = field === null ? holders[graph.parents[node]!] : census.get(field)
-    if (holder === undefined) continue
-    holders[node] = holder
+    const holder = holdings.get(field)!
     const name = graph.nameOf(node)
     const internal = graph.referenceTo(node, 'internal')
     if (VALUE_TYPES.has(type)) holder.values++
@@ -125,7 +141,7 @@ export function takeCensus(file: string, pattern: RegExp, ignored: readonly stri
       holder.slots += graph.read(node, 'self_size') / SLOT_BYTES
     }
   }
-  return census
+  return { holdings, fieldsById }
 }
 
 /** Returns the instance field or closure variable that refers to a node, or null if the node is inside a container. */
@@ -155,9 +171,9 @@ export function growth(
   max: { values: number; slots: number; matches: number },
 ): string[] {
   const found: string[] = []
-  for (const [field, { matches, path, ...now }] of after) {
-    const values = now.values - (before.get(field)?.values ?? 0)
-    const slots = now.slots - (before.get(field)?.slots ?? 0)
+  for (const [field, { matches, path, ...now }] of after.holdings) {
+    const values = now.values - (before.holdings.get(field)?.values ?? 0)
+    const slots = now.slots - (before.holdings.get(field)?.slots ?? 0)
     if (values <= max.values && slots <= max.slots && matches.length <= max.matches) continue
     const names =
       matches.length === 0

@@ -78,10 +78,11 @@ async function simulate(
 // This runs before the first test, because the test runner then tracks every promise, which slows a simulation.
 using folder = mkdtempDisposableSync(join(tmpdir(), 'apogee-aging-'))
 const result = await simulate(folder.path)
-const censuses = [censusOf(result.before), censusOf(result.after)] as const
+const first = censusOf(result.before)
+const last = censusOf(result.after, first)
 
 test('servers and clients release clients, topics, groups, filters, users, transactions and terms', () => {
-  assertNoSurvivors(...censuses)
+  assertNoSurvivors(first, last)
 })
 
 test('deleted topics and groups leave no metric series', () => {

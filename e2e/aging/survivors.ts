@@ -43,13 +43,13 @@ export function discardedNames(kind: string, count: number): string[] {
   return Array.from({ length: count }, () => ['gone', nextId++, kind].join('-'))
 }
 
-export function censusOf(snapshotFile: string): Census {
-  return takeCensus(snapshotFile, DISCARDED, [...BOUNDED, ...DELETED_USERS, ...SIMULATED])
+export function censusOf(snapshotFile: string, earlier?: Census): Census {
+  return takeCensus(snapshotFile, DISCARDED, [...BOUNDED, ...DELETED_USERS, ...SIMULATED], earlier)
 }
 
 export function assertNoSurvivors(before: Census, after: Census): void {
   // The queue of simulated timers keeps its capacity. The timers in it do count.
-  const timers = after.get('EventQueue.heap')
+  const timers = after.holdings.get('EventQueue.heap')
   if (timers !== undefined) timers.slots = 0
   deepEqual(growth(before, after, TOLERANCE), [])
 }
