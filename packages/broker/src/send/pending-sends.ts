@@ -133,7 +133,7 @@ export class PendingSends implements AckSink {
   /** Records that the message waits until after `outMs`, and that its producer gets a handle to recall it. */
   setWaiting(token: number, topic: string, outMs: number): void {
     this.outMs[token] = outMs
-    this.waitingTopics[token] = topic
+    if (outMs > 0) this.waitingTopics[token] = topic
   }
 
   /**
@@ -235,6 +235,7 @@ export class PendingSends implements AckSink {
     this.connections[token] = null
     this.batches[token] = null
     if (this.keySizes[token]! > KEY_SLOT_SIZE) this.longKeys.delete(token)
+    if (this.outMs[token]! > 0) this.waitingTopics[token] = ''
     this.outMs[token] = 0
     this.free.push(token)
   }
