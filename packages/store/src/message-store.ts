@@ -6,6 +6,8 @@ import { type AppendRoom, type AppendStatus, ROOM_FLOOR } from './commit-log/com
 import type { RecordDraft } from './commit-log/record-draft.ts'
 import { ConfigFile } from './config-file/config-file.ts'
 import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
+import { DamageReport } from './integrity/damage-report.ts'
+import type { Scrub } from './integrity/scrub.ts'
 import { closeStore, openStore } from './lifecycle/open-store.ts'
 import type { RecoveryReport } from './lifecycle/recover-store.ts'
 import type { StoreDeps } from './lifecycle/store-parts.ts'
@@ -31,6 +33,8 @@ const RECORD_BYTES_MAX = 16 << 20
  */
 export class MessageStore {
   readonly options: MessageStoreOptions
+  /** Damage in any file of the broker. It can be used before the store is open. */
+  readonly damageReport: DamageReport = new DamageReport()
   private readonly deps: StoreDeps
   private parts: OpenStore | null = null
   private readonly failureListeners: ((error: ApogeeError) => void)[] = []
@@ -49,7 +53,7 @@ export class MessageStore {
     const failed = (error: ApogeeError): void => {
       for (const listener of this.failureListeners) listener(error)
     }
-    this.parts = openStore(this.options, this.deps, deletedTopics, failed)
+    this.parts = openStore(this.options, this.deps, deletedTopics, failed, this.damageReport)
     return this.parts.report
   }
 
@@ -301,6 +305,10 @@ export class MessageStore {
   get damage(): { found: number; repaired: number } {
     const { found, repaired } = this.openParts.damaged
     return { found, repaired }
+  }
+
+  get scrub(): Pick<Scrub, 'addCheck' | 'status'> {
+    return this.openParts.scrub
   }
 
   maxOffset(topic: string, queueId: number): number {

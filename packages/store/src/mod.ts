@@ -38,6 +38,15 @@ export {
   timerOutMs,
 } from './dispatch/timer-code.ts'
 export { prepareFolders, removeTree } from './folders.ts'
+export {
+  DAMAGE_KINDS,
+  type Damage,
+  type DamageKind,
+  DamageReport,
+  type LostMessages,
+  type OpenDamage,
+} from './integrity/damage-report.ts'
+export type { Pace, ScrubCheck, ScrubStatus } from './integrity/scrub.ts'
 export { closedLogRange } from './lifecycle/closed-log-range.ts'
 export type { RecoveryReport } from './lifecycle/recover-store.ts'
 export { markLogSynced, RESTORE_FOLDER } from './lifecycle/restored-store.ts'

@@ -66,6 +66,10 @@ export interface MessageStoreOptions {
   scalesCheckpointInterval: boolean
   /** cleanResourceInterval, ms. */
   cleanIntervalMs: number
+  /** The rate at which the scrub reads the store; 0 turns it off. */
+  scrubBytesPerSecond: number
+  /** The shortest time from the start of one pass of the scrub to the start of the next. */
+  scrubIntervalMs: number
   retention: RetentionOptions
   /** Returns the hour of the day of a wall time, in the time zone that `deleteWhen` refers to. */
   hourOf: (wallMs: number) => number
@@ -105,6 +109,8 @@ export const messageStoreDefaults: Omit<MessageStoreOptions, 'root' | 'storeHost
   checkpointIntervalMs: 1000,
   scalesCheckpointInterval: true,
   cleanIntervalMs: 10_000,
+  scrubBytesPerSecond: 10 * MIB,
+  scrubIntervalMs: 6 * HOUR_MS,
   retention: {
     deleteWhen: [4],
     reservedMs: 72 * HOUR_MS,

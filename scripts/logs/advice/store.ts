@@ -77,6 +77,8 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
   record_repaired: 'Check the health of the disk, and replace it if more records need repair.',
   replica_stuck:
     "Check the master's log and disk. Replication resumes automatically once the master logs `record_repaired` or `log_hole`.",
+  scrub_failed: RETRIED,
+  scrub_position_failed: RETRIED,
   store_is_copy:
     'Expect a slower startup. Use [`apogee backup`](../operating/backup.md) to take a consistent copy of a running broker.',
   store_maybe_in_use:

@@ -1,6 +1,7 @@
 import { ApogeeError } from '@apogee/base'
 import { asPromise } from '@apogee/env'
 import { prepareFolders } from '../folders.ts'
+import type { DamageReport } from '../integrity/damage-report.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { type Recovered, recoverStore } from './recover-store.ts'
 import { checkRestoreEnded } from './restored-store.ts'
@@ -12,6 +13,7 @@ export function openStore(
   deps: StoreDeps,
   deletedTopics: Iterable<readonly [string, number]>,
   failed: (error: ApogeeError) => void,
+  damage: DamageReport,
 ): OpenStore {
   const { clock, disk } = deps
   const startedMs = clock.monotonicMs()
@@ -22,7 +24,7 @@ export function openStore(
   prepareFolders(disk, [options.root, options.commitLogFolder ?? options.root, ...inside])
   const lock = lockStore(disk, options.root)
   try {
-    const stored = createStoredParts(options, deps, lock)
+    const stored = createStoredParts(options, deps, lock, damage)
     stored.queues.setDeletedTopics(deletedTopics)
     const recovered = recoverStore(stored)
     const { crashed, damaged, end, endDoubtful, endMissing, from, records } = recovered
@@ -49,7 +51,7 @@ export async function closeStore(parts: OpenStore): Promise<void> {
   parts.skippedRanges.stop()
   const holesSaved = parts.holes.stop()
   parts.damaged.repairFrom(null)
-  await parts.maintenance.stop()
+  await Promise.all([parts.maintenance.stop(), parts.scrub.stop()])
   await holesSaved
   await parts.checkpointing.whenWritten()
   try {
@@ -86,4 +88,5 @@ function start(parts: OpenStore, recovered: Recovered): void {
   })
   if (options.indexEnabled) catchUp.start()
   maintenance.start()
+  parts.scrub.start()
 }

@@ -6,6 +6,7 @@ import { LogFiles } from '../commit-log/log-files.ts'
 import { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import type { ControlListener } from '../dispatch/record-dispatcher.ts'
 import { IndexService } from '../index-file/index-service.ts'
+import { DamageReport } from '../integrity/damage-report.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { recordVerifier } from '../recovery/verify-record.ts'
 import type { StoreLogger } from '../store-logger.ts'
@@ -35,6 +36,7 @@ export interface StoredParts {
   readonly options: MessageStoreOptions
   readonly deps: StoreDeps
   readonly lock: DiskLock
+  readonly damage: DamageReport
   readonly files: LogFiles
   readonly queues: ConsumeQueues
   readonly index: IndexService
@@ -57,6 +59,7 @@ export function createStoredParts(
   options: MessageStoreOptions,
   deps: StoreDeps,
   lock: DiskLock,
+  damage: DamageReport = new DamageReport(),
 ): StoredParts {
   const { disk } = deps
   const { root } = options
@@ -86,5 +89,6 @@ export function createStoredParts(
   )
   const checkpoint = new Checkpoint(`${root}/checkpoint`, disk)
   const sidecar = new ApogeeCheckpoint(`${root}/apogee.checkpoint`, disk)
-  return { options, deps, lock, files, queues, index, checkpoint, sidecar, abort, writers: [] }
+  const parts = { files, queues, index, checkpoint, sidecar, abort }
+  return { options, deps, lock, damage, ...parts, writers: [] }
 }

@@ -8,6 +8,7 @@ import { DispatchLoop } from '../dispatch/dispatch-loop.ts'
 import { IndexCatchUp } from '../dispatch/index-catch-up.ts'
 import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { TailDispatcher } from '../dispatch/tail-dispatcher.ts'
+import type { Scrub } from '../integrity/scrub.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { BadPlaces } from '../read/bad-places.ts'
 import { ColdReads } from '../read/cold-reads.ts'
@@ -25,6 +26,7 @@ import { Checkpointing } from './checkpointing.ts'
 import { Maintenance } from './maintenance.ts'
 import type { Recovered, RecoveryReport } from './recover-store.ts'
 import type { StoredParts } from './store-parts.ts'
+import { wireIntegrity } from './wire-integrity.ts'
 
 /** A master may allow larger messages than its slave is configured for, but never more than 16 MB. */
 const BODY_SIZE_MAX = 16 << 20
@@ -43,6 +45,7 @@ export interface OpenStore extends StoredParts {
   readonly dispatchLoop: DispatchLoop
   readonly skippedRanges: SkippedRanges
   readonly holes: LogHoles
+  readonly scrub: Scrub
   readonly checkpointing: Checkpointing
   readonly maintenance: Maintenance
   readonly replication: StoreReplication
@@ -95,7 +98,8 @@ export function wireStore(
   const parts = { tail, log, damaged, holes, tailDispatcher, maintenance }
   const replication = wireReplication(stored, parts, listeners)
   const others = { report, reader, readDeps, catchUp, dispatchLoop, skippedRanges, checkpointing }
-  return { ...stored, ...parts, ...others, probe, replication }
+  const scrub = wireIntegrity(stored, { log, readDeps, skippedRanges })
+  return { ...stored, ...parts, ...others, probe, replication, scrub }
 }
 
 function wireHoles(

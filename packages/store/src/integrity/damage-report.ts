@@ -1,0 +1,91 @@
+export const DAMAGE_KINDS = ['record', 'log_file', 'queue', 'index', 'table', 'raft_state'] as const
+export type DamageKind = (typeof DAMAGE_KINDS)[number]
+
+/** The messages of one queue with the offsets [from, to). */
+export interface LostMessages {
+  readonly topic: string
+  readonly queueId: number
+  readonly from: number
+  readonly to: number
+}
+
+export interface Damage {
+  readonly kind: DamageKind
+  /** The path of the damaged or missing file. */
+  readonly file: string
+  /** For a record or a log file, the commit log offsets [from, to). For a queue, its offsets. Absent for a whole file. */
+  readonly from?: number
+  readonly to?: number
+}
+
+export interface OpenDamage extends Damage {
+  /** Whether no intact copy was found. The store keeps looking for one. */
+  readonly isLost: boolean
+  /** The messages that cannot be delivered, as far as the consume queues name them. */
+  readonly messages: readonly LostMessages[]
+}
+
+/** Further damage is counted, but not listed. */
+const LISTED_MAX = 1000
+
+/**
+ * Collects the damage that any part of a broker has found since the start, for metrics and diagnosis. The finder logs the
+ * damage and repairs it. A damage is identified by its kind, file and `from`, and counts once while it is open.
+ */
+export class DamageReport {
+  readonly foundByKind: Record<DamageKind, number> = zeroCounts()
+  readonly repairedByKind: Record<DamageKind, number> = zeroCounts()
+  /** The number of times that damage was found while the list was full. */
+  unlisted = 0
+  private readonly listed = new Map<string, OpenDamage>()
+
+  /** The damage that is not repaired, oldest first. */
+  get open(): OpenDamage[] {
+    return [...this.listed.values()]
+  }
+
+  get lostMessages(): number {
+    let count = 0
+    for (const { messages } of this.listed.values()) {
+      for (const { from, to } of messages) count += to - from
+    }
+    return count
+  }
+
+  /** Returns whether the damage is new. */
+  found(damage: Damage): boolean {
+    const key = keyOf(damage)
+    if (this.listed.has(key)) return false
+    this.foundByKind[damage.kind]++
+    if (this.listed.size >= LISTED_MAX) this.unlisted++
+    else this.listed.set(key, { ...damage, isLost: false, messages: [] })
+    return true
+  }
+
+  /** Records that no intact copy exists. Returns false if that was known. */
+  lost(damage: Damage, messages: readonly LostMessages[] = []): boolean {
+    this.found(damage)
+    const key = keyOf(damage)
+    const before = this.listed.get(key)
+    if (before !== undefined) this.listed.set(key, { ...damage, isLost: true, messages })
+    return before?.isLost !== true
+  }
+
+  /** Does nothing unless the damage is open. */
+  repaired(damage: Damage): void {
+    if (this.listed.delete(keyOf(damage))) this.repairedByKind[damage.kind]++
+  }
+
+  /** Drops damage that no longer matters without counting a repair, for example after retention has deleted its file. */
+  forget(isObsolete: (damage: OpenDamage) => boolean): void {
+    for (const [key, damage] of this.listed) if (isObsolete(damage)) this.listed.delete(key)
+  }
+}
+
+function keyOf({ file, from, kind }: Damage): string {
+  return `${kind} ${from ?? ''} ${file}`
+}
+
+function zeroCounts(): Record<DamageKind, number> {
+  return { record: 0, log_file: 0, queue: 0, index: 0, table: 0, raft_state: 0 }
+}

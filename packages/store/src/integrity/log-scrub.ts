@@ -1,0 +1,45 @@
+import type { LogFiles } from '../commit-log/log-files.ts'
+import type { LogScan } from '../read/log-scan.ts'
+import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
+import type { StoreLogger } from '../store-logger.ts'
+import type { Pace, ScrubbedLog } from './scrub.ts'
+
+interface LogScrubDeps {
+  files: LogFiles
+  scan: LogScan
+  skippedRanges: SkippedRanges
+  log: StoreLogger
+  /** The end of the records that are on disk and dispatched. No Raft group truncates them. */
+  end: () => number
+}
+
+/** Checks the records of the commit log, and hands damaged ranges to the repair. */
+export class LogScrub implements ScrubbedLog {
+  private readonly deps: LogScrubDeps
+
+  constructor(deps: LogScrubDeps) {
+    this.deps = deps
+  }
+
+  range(): { from: number; to: number } {
+    const { end, files } = this.deps
+    const to = end()
+    return { from: files.empty ? to : files.minOffset, to }
+  }
+
+  async step(from: number, to: number, pace: Pace): Promise<number> {
+    const { files, log, scan, skippedRanges } = this.deps
+    const next = await scan.step(from, to, () => {})
+    if (next > from) return next
+    const known = skippedRanges.missing.find((range) => range[0] <= from && from < range[1])
+    if (known !== undefined) return known[1]
+    const end = await scan.search(from, to, pace)
+    if (from < files.minOffset || !(await pace(0))) return from
+    log.error(
+      { event: 'log_damaged', from, to: end },
+      'The commit log has a damaged range; its messages are unavailable until a replica provides a copy',
+    )
+    skippedRanges.add(from, end)
+    return end
+  }
+}

@@ -1,0 +1,149 @@
+import { readInt64 } from '@apogee/base'
+import { asPromise, type DiskFile } from '@apogee/env'
+import {
+  inspectRecord,
+  RECORD_BLANK,
+  RECORD_OK,
+  RECORD_PHYSICAL_OFFSET,
+  RECORD_SHORT,
+  RecordView,
+} from '@apogee/protocol'
+import type { LogFiles } from '../commit-log/log-files.ts'
+import { hasPlace, RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
+import { isBadPlace } from './unreadable-records.ts'
+
+/** The bytes of one step. They are checked in one turn of the event loop, so a send may have to wait for them. */
+const STEP_BYTES = 64 << 10
+const PAGE_SIZE = 4096
+const MAGIC_PREFIX = Buffer.from([0xda, 0xa3, 0x20])
+const MAGIC_AT = 4
+/** The bytes at the start of a record that include its physical offset. */
+const HEAD_SIZE = 36
+
+/** The arguments are valid only during the call. */
+export type VisitRecord = (buffer: Buffer, view: RecordView) => void
+
+export interface LogScanDeps {
+  files: Pick<LogFiles, 'fileSize' | 'readable' | 'startOf'>
+  /** Whether the checksums of a record match. */
+  holds: (view: RecordView, buffer: Uint8Array) => boolean
+  /** Runs a task when traffic allows it. */
+  whenFree: (task: () => void) => void
+}
+
+/**
+ * Reads the records of a running store from the disk, without blocking and without the block cache, which may hide damage
+ * and belongs to consumers. Unreadable and missing bytes count as damage. One call may be pending at a time. Calls reject
+ * with a DiskError when a file cannot be opened for the moment.
+ */
+export class LogScan {
+  private readonly deps: LogScanDeps
+  private readonly view = new RecordView()
+  private readonly window = Buffer.allocUnsafeSlow(STEP_BYTES)
+
+  constructor(deps: LogScanDeps) {
+    this.deps = deps
+  }
+
+  /**
+   * Visits some intact records from `from` on, and resolves to the offset behind the last one. That is `from` if no intact
+   * record begins there. The log must be written up to `to`.
+   */
+  async step(from: number, to: number, visit: VisitRecord): Promise<number> {
+    let bytes = await this.read(from, to, STEP_BYTES)
+    const isShort = inspectRecord(bytes, 0, bytes.length, this.view) === RECORD_SHORT
+    const { totalSize } = this.view
+    if (isShort && totalSize > bytes.length && totalSize <= Math.min(RECORD_SIZE_MAX, to - from)) {
+      bytes = await this.read(from, to, totalSize)
+    }
+    return await new Promise((resolve, reject) =>
+      this.deps.whenFree(() => {
+        try {
+          resolve(this.visitAll(bytes, from, visit))
+        } catch (error) {
+          reject(error as Error)
+        }
+      }),
+    )
+  }
+
+  /**
+   * Searches for the next intact record behind a damaged one at `from`. Resolves to its offset, to the end of the file, or
+   * to `to`. It also ends there when `isWanted` resolves to false; that function gets the bytes read since its last call.
+   */
+  async search(
+    from: number,
+    to: number,
+    isWanted: (bytes: number) => Promise<boolean>,
+  ): Promise<number> {
+    const end = Math.min(to, this.fileEnd(from))
+    for (let at = from + 1; at + HEAD_SIZE <= end; at += STEP_BYTES - HEAD_SIZE) {
+      for (const head of headsIn(await this.read(at, end, STEP_BYTES), at)) {
+        if ((await this.step(head, end, ignore)) > head) return head
+      }
+      if (!(await isWanted(STEP_BYTES))) break
+    }
+    return end
+  }
+
+  private visitAll(bytes: Buffer, start: number, visit: VisitRecord): number {
+    const { deps, view } = this
+    for (let at = 0; ; at += view.totalSize) {
+      const offset = start + at
+      const status = inspectRecord(bytes, at, bytes.length, view)
+      const isFileEnd = status === RECORD_BLANK && offset + view.totalSize === this.fileEnd(offset)
+      if (isFileEnd) return offset + view.totalSize
+      const isHere = status === RECORD_OK && view.physicalOffset === offset
+      if (!isHere || !hasPlace(bytes, view) || !deps.holds(view, bytes)) return offset
+      visit(bytes, view)
+    }
+  }
+
+  private fileEnd(offset: number): number {
+    const { files } = this.deps
+    return files.startOf(offset) + files.fileSize
+  }
+
+  private async read(from: number, to: number, sizeMax: number): Promise<Buffer> {
+    const size = Math.min(sizeMax, to - from, this.fileEnd(from) - from)
+    const bytes = size > STEP_BYTES ? Buffer.allocUnsafe(size) : this.window.subarray(0, size)
+    if (await this.readInto(bytes, from)) return bytes
+    for (let at = 0; at < size; ) {
+      const position = from + at - this.deps.files.startOf(from)
+      const page = bytes.subarray(at, at + PAGE_SIZE - (position % PAGE_SIZE))
+      await this.readInto(page, from + at)
+      at += page.length
+    }
+    return bytes
+  }
+
+  /** Returns false when the disk cannot read the range. Bytes that were not read become zeros. */
+  private async readInto(bytes: Buffer, offset: number): Promise<boolean> {
+    const { files } = this.deps
+    try {
+      const file = files.readable(offset)
+      bytes.fill(0, file === null ? 0 : await readFile(file, bytes, offset - files.startOf(offset)))
+      return true
+    } catch (error) {
+      if (!isBadPlace(error)) throw error
+      bytes.fill(0)
+      return false
+    }
+  }
+}
+
+function readFile(file: DiskFile, bytes: Buffer, position: number): Promise<number> {
+  return asPromise((done) => file.read(bytes, 0, bytes.length, position, done))
+}
+
+/** Returns the offsets at which `bytes` has a magic and states that very offset. */
+function headsIn(bytes: Buffer, start: number): number[] {
+  const heads: number[] = []
+  for (let at = 0; ; at++) {
+    at = bytes.indexOf(MAGIC_PREFIX, at + MAGIC_AT) - MAGIC_AT
+    if (at < 0 || at + HEAD_SIZE > bytes.length) return heads
+    if (readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === start + at) heads.push(start + at)
+  }
+}
+
+function ignore(): void {}
