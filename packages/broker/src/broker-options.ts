@@ -93,6 +93,8 @@ export function runtimeStoreOptions(
   | 'flushThoroughMs'
   | 'checkpointIntervalMs'
   | 'scalesCheckpointInterval'
+  | 'scrubBytesPerSecond'
+  | 'scrubIntervalMs'
 > {
   const { values } = config
   return {
@@ -101,6 +103,8 @@ export function runtimeStoreOptions(
     flushThoroughMs: values.flushCommitLogThoroughInterval,
     checkpointIntervalMs: values.flushIntervalConsumeQueue,
     scalesCheckpointInterval: !config.isSet('flushIntervalConsumeQueue'),
+    scrubBytesPerSecond: values.scrubBytesPerSecond,
+    scrubIntervalMs: values.scrubIntervalMs,
   }
 }
 

@@ -1,4 +1,4 @@
-import { deepEqual, equal } from 'node:assert/strict'
+import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import { RequestCode, UpdateConsumerOffsetRequestHeader } from '@apogee/protocol'
@@ -51,5 +51,25 @@ test('intervals and waiting times that change at runtime are those of store and 
   equal(isSaved(), false)
   await world.pass(541_000)
   equal(isSaved(), true)
+  await world.stop()
+})
+
+test('the scrub can be turned on, accelerated and turned off at runtime', async () => {
+  const world = new BrokerWorld(3, { scrubBytesPerSecond: 0 })
+  const broker = await world.start()
+  const { scrub } = broker.services!.store
+  const update = (key: string, value: string): number =>
+    broker.config.update(new Map([[key, value]])).length
+  const passesAfter = async (ms: number): Promise<number> => {
+    await world.pass(ms)
+    return scrub.status.passes
+  }
+  equal(await passesAfter(30_000), 0)
+  equal(update('scrubBytesPerSecond', '1048576'), 0)
+  equal(await passesAfter(30_000), 1)
+  equal(update('scrubIntervalMs', '1000'), 0)
+  ok((await passesAfter(30_000)) > 10)
+  equal(update('scrubBytesPerSecond', '0'), 0)
+  equal(scrub.status.state, 'off')
   await world.stop()
 })

@@ -82,6 +82,22 @@ export const storeKeys = {
     min: 2,
     help: 'Maximum number of keys per index file. If unset, it is smaller on a small volume.',
   },
+  scrubBytesPerSecond: {
+    type: 'long',
+    default: 10_485_760,
+    min: 0,
+    unit: 'bytes/s',
+    reloadable: true,
+    help: 'Maximum amount of data that the background scrub reads per second to find and repair damaged files. 0 turns the scrub off.',
+  },
+  scrubIntervalMs: {
+    type: 'long',
+    default: 21_600_000,
+    min: 100,
+    unit: 'ms',
+    reloadable: true,
+    help: 'Minimum time between the starts of two scrub passes. A pass also begins or resumes 10 s after the broker starts.',
+  },
 } as const
 
 /** Keys about how long messages are kept, and what happens when the disk fills up. */
