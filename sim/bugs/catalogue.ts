@@ -288,7 +288,7 @@ export const BUGS: readonly PlantedBug[] = [
       name: 'a restarted member does not serve a message that was never committed',
     },
     what: 'a node that starts shows what may not be committed',
-    file: `${RAFT_DRIVER}/raft-node.ts`,
+    file: `${RAFT_DRIVER}/raft-status.ts`,
     find: 'return this.fitness.isRepairOver(this.nowMs, isKnown) && isKnown',
     replace: 'return true',
   },

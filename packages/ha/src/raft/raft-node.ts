@@ -1,4 +1,4 @@
-import type { Logger } from '@apogee/base'
+import { assert, type Logger } from '@apogee/base'
 import type { DiskError, Env } from '@apogee/env'
 import type {
   Addresses,
@@ -7,12 +7,11 @@ import type {
   RaftAction,
   RaftCore,
   RaftMessage,
-  RaftRole,
   Refusal,
-  TermStart,
 } from '@apogee/raft'
-import { isBadPlace, type LogReplication } from '@apogee/store'
+import { isBadPlace, type LogReplication, type RaftLog } from '@apogee/store'
 import { type PeerTrust, trustOf } from '../peer-trust.ts'
+import { ActionLoop } from './action-loop.ts'
 import { Admission } from './admission.ts'
 import { DeadlineTimer } from './deadline-timer.ts'
 import { Eligibility } from './eligibility.ts'
@@ -23,25 +22,22 @@ import { LogComparison } from './log-comparison.ts'
 import { MemberEdits } from './member-edits.ts'
 import type { NodeHost } from './node-host.ts'
 import type { RaftNodeDeps, RaftNodeOptions } from './node-options.ts'
-import type { PeerContact } from './peer-link.ts'
-import { type PeerStatus, Peers } from './peers.ts'
+import { Peers } from './peers.ts'
 import { RaftRecords } from './raft-records.ts'
+import { RaftStatus } from './raft-status.ts'
 import { restoreCore } from './restore-core.ts'
-import { RoleLog } from './role-log.ts'
+import { RoleTracker } from './role-tracker.ts'
 import { TableOrigin } from './table-origin.ts'
 import { transfereeOf } from './transferee.ts'
-
-/** Further messages are dropped while the node waits for its disk. Their senders repeat them. */
-const WAITING_INPUTS_MAX = 256
 
 const DOUBTFUL =
   'The commit log may have lost synced records; until this member has caught up, its vote counts only in a unanimous election'
 
 /**
  * A running node of a Raft group: drives the core (RaftCore), which decides. The core's actions go to the log (FollowerLog,
- * RaftRecords) and to the other nodes (Peers). Inputs are handled one at a time. They wait for truncations and saves.
+ * RaftRecords) and to the other nodes (Peers). ActionLoop orders them, and RoleTracker applies the changes of role.
  */
-export class RaftNode implements NodeHost {
+export class RaftNode extends RaftStatus implements NodeHost {
   readonly env: Env
   readonly log: Logger
   readonly replication: LogReplication
@@ -50,56 +46,42 @@ export class RaftNode implements NodeHost {
   readonly admission: Admission
   readonly edits: MemberEdits
   readonly tables: TableOrigin
-  /** Whether this node takes messages. A new leader does so only once its queues hold everything that is committed. */
-  isLeading = false
   /** Whether another node is about to take over from this one, which takes no messages meanwhile. */
   isTransferring = false
-  private readonly options: RaftNodeOptions
+  protected readonly options: RaftNodeOptions
+  protected readonly core: RaftCore
+  protected readonly raftLog: RaftLog
+  protected readonly others: Peers
+  protected readonly eligibility: Eligibility
+  protected readonly fitness: LeaderFitness
+  protected readonly roles: RoleTracker
+  protected readonly openedEnd: number
   private readonly deps: RaftNodeDeps
-  private readonly core: RaftCore
   private readonly records: RaftRecords
   private readonly copy: FollowerLog
-  private readonly others: Peers
-  /** End of the log when the store was opened. The queues hold everything below it, committed or not. */
-  private readonly openedEnd: number
-  private members: Members
-  /** Actions of the core that are still to be performed, and inputs that wait until they are. */
-  private actions: RaftAction[] = []
-  private readonly inputs: (() => void)[] = []
-  private isActing = false
-  private isStopped = false
-  /** End of what this node has written as the leader, and may have sent to others. */
-  private ledEnd = -1
-  private leaseUntilMs = Number.NEGATIVE_INFINITY
-  private readonly eligibility: Eligibility
-  private wasShort = false
-  private readonly fitness: LeaderFitness
-  private wasSettled = false
-  private readonly roleLog: RoleLog
-  private lastRole: RaftRole = 'follower'
-  private lastLeader: NodeId | null = null
+  private readonly loop: ActionLoop
   private readonly timer: DeadlineTimer
+  private members: Members
+  private leaseUntilMs = Number.NEGATIVE_INFINITY
+  private wasShort = false
+  private wasSettled = false
   private endProgress: () => void = () => {}
-  /** The write whose time to commit is being measured. */
-  private measured: { readonly end: number; readonly atMs: number } | null = null
-  /** How often this node has stood for election, and how often the leader has changed. */
-  elections = 0
-  leaderChanges = 0
 
   /** Throws a DiskError. */
   constructor(options: RaftNodeOptions, deps: RaftNodeDeps) {
+    super()
     const { env, raftLog, log } = deps
     this.options = options
     this.deps = deps
     this.env = env
     this.log = log
+    this.raftLog = raftLog
     this.replication = raftLog.replication
     this.trust = trustOf(options)
     this.openedEnd = raftLog.confirmed
     this.fitness = new LeaderFitness(raftLog, deps.diskWatch, env.clock.monotonicMs())
     const { core, persistent } = restoreCore(options, env, raftLog)
     this.core = core
-    this.roleLog = new RoleLog(log)
     this.edits = new MemberEdits(core, persistent, options.peers)
     const { appended: end } = this.replication
     if (core.isDoubtful && end > 0) log.warn({ event: 'raft_log_doubtful', end }, DOUBTFUL)
@@ -109,25 +91,36 @@ export class RaftNode implements NodeHost {
       diverged: this.afterStop(deps.diverged),
       reseed: this.afterStop(deps.reseed),
     }
-    const onSaved = (): void => this.performActions()
+    const onSaved = (): void => this.loop.resume()
     const records = new RaftRecords({ core, raftLog, persistent, failed, onSaved })
     this.records = records
-    const onTruncated = (): void => this.performActions()
+    const onTruncated = (): void => this.loop.resume()
     const isCompared = (id: NodeId): boolean => this.others.linkTo(id)?.isCompared === true
     this.copy = new FollowerLog({ core, raftLog, log, records, onTruncated, isCompared, ...ends })
+    this.loop = new ActionLoop({
+      core,
+      copy: this.copy,
+      records,
+      replication: this.replication,
+      perform: (action) => this.perform(action),
+      paused: () => this.loopPaused(),
+    })
     this.logs = new LogComparison({
       replication: this.replication,
       terms: () => core.terms,
       end: () => core.end,
     })
     this.others = new Peers(options, this)
-    const run = (input: () => void): void => this.run(input)
+    const run = (input: () => void): void => this.loop.run(input)
     const parts = { clock: env.clock, core, identity: deps.identity, persistent, log, run }
     const changed = (): void => this.tablesChanged()
     this.tables = new TableOrigin(options.id, { core, persistent, node: this, changed })
     this.admission = new Admission(options, { ...parts, peers: this.others, tables: this.tables })
     const { admission, fitness, logs, others: peers, tables } = this
     this.eligibility = new Eligibility({ admission, core, fitness, log, logs, peers, tables })
+    const { copy, eligibility } = this
+    const driven = { admission, copy, core, eligibility, peers, records }
+    this.roles = new RoleTracker({ ...deps, ...driven, id: options.id })
     this.timer = new DeadlineTimer(env.clock, () => this.tick())
     this.members = core.members
     this.others.applyMembers(this.members)
@@ -146,12 +139,12 @@ export class RaftNode implements NodeHost {
     await this.logs.load()
     await this.others.start()
     this.endProgress = this.replication.onProgress(() => this.progressed())
-    this.run(() => {})
+    this.loop.run(() => {})
   }
 
   stop(): void {
-    this.isStopped = true
-    this.isLeading = false
+    this.loop.isStopped = true
+    this.roles.isLeading = false
     this.endProgress()
     this.timer.cancel()
     this.others.stop()
@@ -161,101 +154,10 @@ export class RaftNode implements NodeHost {
     return this.copy.version
   }
 
-  get term(): number {
-    return this.core.term
-  }
-
-  /** The term of each part of the log. */
-  get terms(): readonly TermStart[] {
-    return this.core.terms
-  }
-
-  get role(): RaftRole {
-    return this.core.role
-  }
-
-  /** The leader, as far as this node knows. */
-  get leader(): NodeId | null {
-    return this.core.leader
-  }
-
-  /** host:port where clients find the leader; null while it is not known. */
-  get leaderAddress(): string | null {
-    const { leader } = this
-    if (leader === this.options.id) return this.options.clientAddress
-    return leader === null ? null : this.others.clientAddress(leader)
-  }
-
-  get commit(): number {
-    return this.core.commit
-  }
-
-  /** Highest commit that a leader has told. This node's log may not reach that far. */
-  get heardCommit(): number {
-    return this.core.heardCommit
-  }
-
-  /** Whether the queues hold exactly what is committed. Until they do, clients must not read from this node. */
-  get isSettled(): boolean {
-    const isKnown = this.core.commit >= this.openedEnd
-    return this.fitness.isRepairOver(this.nowMs, isKnown) && isKnown
-  }
-
-  /** Whether this node's store may lack what the group has committed, as an empty or a restored one does. */
-  get isDoubtful(): boolean {
-    return this.core.isDoubtful
-  }
-
-  /** Why the disk or the log of this node keeps it from leading; null if neither does. */
-  get unfitness(): string | null {
-    return this.eligibility.unfitness
-  }
-
-  /** Whether another node may be taking messages that this one cannot store, because its disk hangs or is full. */
-  get isStranded(): boolean {
-    const { leader, members, role } = this.core
-    if (role === 'leader' || members.voters.length === 1) return false
-    // A node with a hung disk cannot save the next term, and so never learns who leads.
-    return this.fitness.isHung || (leader !== null && this.deps.raftLog.isStuck)
-  }
-
-  /** Whether this node has left the group, according to the others. What it shows then is out of date. */
-  get hasLeft(): boolean {
-    return this.core.leader === null && this.others.isRefused
-  }
-
-  /** The other data members. */
-  get peers(): PeerStatus[] {
-    return this.others
-      .status(this.core.matches)
-      .filter(({ id }) => !this.admission.witnesses.has(id))
-  }
-
-  /** The witnesses, whose `stored` is their mark. */
-  get witnesses(): PeerStatus[] {
-    return this.others
-      .status(this.core.matches)
-      .filter(({ id }) => this.admission.witnesses.has(id))
-  }
-
-  lastContact(id: NodeId): PeerContact | null {
-    return this.others.lastContact(id)
-  }
-
-  /** The members of the group, and those that it is to have. */
-  get membership(): Members {
-    return this.core.members
-  }
-
-  /** Whether the record that names the current members is committed, so that no crash can undo the change. */
-  get isMembershipCommitted(): boolean {
-    return this.core.isMembershipCommitted
-  }
-
   /** On the leader: lets nodes join and leave, one at a time, until the members are those of `goal`. */
   reconfigure(goal: Addresses): Refusal | null {
     let refusal: Refusal | null = null
-    this.run(() => {
+    this.loop.run(() => {
       refusal = this.core.reconfigure(goal, this.nowMs)
     })
     return refusal
@@ -270,23 +172,18 @@ export class RaftNode implements NodeHost {
     return isInTime ? null : 'a quorum of the Raft group is unreachable'
   }
 
-  /** Whether a node with this IP address may be a member of the group. */
-  isAllowed(address: string): boolean {
-    return this.others.isAllowed(address)
-  }
-
   /** On the leader: appends a control record. Returns false when the log takes none at the moment. */
   append(body: Buffer): boolean {
     const isTaken =
       this.core.role === 'leader' &&
       !this.core.isTransferring &&
-      (this.isLeading || !this.isWaiting)
-    return isTaken && this.deps.raftLog.append(body)
+      (this.isLeading || !this.loop.isWaiting)
+    return isTaken && this.raftLog.append(body)
   }
 
   /** See RaftNodeOptions.preferredLeaders. */
   prefer(ids: readonly NodeId[]): void {
-    this.run(() => this.core.prefer(ids))
+    this.loop.run(() => this.core.prefer(ids))
   }
 
   /**
@@ -298,7 +195,7 @@ export class RaftNode implements NodeHost {
     const to = transfereeOf(this.peers.filter(({ id }) => core.isPeerFit(id)))
     if (to === null) return false
     if (!core.isTransferring && this.deps.beforeTransfer())
-      this.run(() => core.transferTo(to, this.nowMs))
+      this.loop.run(() => core.transferTo(to, this.nowMs))
     return true
   }
 
@@ -308,7 +205,7 @@ export class RaftNode implements NodeHost {
    */
   retire(): void {
     this.eligibility.isRetiring = true
-    this.run(() => this.eligibility.check(this.nowMs))
+    this.loop.run(() => this.eligibility.check(this.nowMs))
   }
 
   /** Tells the other nodes that `clientAddress` has changed: they connect anew, and get it with the greeting. */
@@ -329,7 +226,7 @@ export class RaftNode implements NodeHost {
       { event: 'raft_peer_reached', peer: id, clientAddress },
       'This member has connected to another member of the Raft group',
     )
-    this.run(() => this.eligibility.check(this.nowMs))
+    this.loop.run(() => this.eligibility.check(this.nowMs))
     this.deps.changed()
   }
 
@@ -344,16 +241,16 @@ export class RaftNode implements NodeHost {
 
   disconnected(id: NodeId): void {
     this.others.disconnected(id)
-    this.run(() => this.core.disconnected(id))
+    this.loop.run(() => this.core.disconnected(id))
   }
 
   receive(from: NodeId, message: RaftMessage, bytes: Buffer): void {
-    if (!this.others.isCurrent(from) || this.inputs.length >= WAITING_INPUTS_MAX) return
+    if (!this.others.isCurrent(from) || this.loop.isFull) return
     // This message can discard the log, so this node must have admitted its sender, too. The leader repeats it.
     if (message.kind === 'restart' && this.others.clientAddress(from) === null) return
     // The caller reuses the memory of `bytes`: an input that has to wait needs a copy.
-    const held = this.isWaiting || this.isActing ? Buffer.from(bytes) : bytes
-    this.run(() => {
+    const held = this.loop.isBusy ? Buffer.from(bytes) : bytes
+    this.loop.run(() => {
       this.copy.hold(message, held)
       this.core.receive(from, message, this.nowMs)
     })
@@ -368,57 +265,14 @@ export class RaftNode implements NodeHost {
     if (error.code !== 'ENOENT' && isBadPlace(error)) this.fitness.readFailed(this.nowMs)
   }
 
-  private get nowMs(): number {
-    return this.env.clock.monotonicMs()
-  }
-
-  private get isWaiting(): boolean {
-    return this.copy.isTruncating || this.records.isSaving
-  }
-
-  private run(input: () => void): void {
-    if (this.isStopped) return
-    if (this.isWaiting || this.isActing) {
-      this.inputs.push(input)
-      return
-    }
-    this.step(input)
-    this.performActions()
-  }
-
-  private step(input: () => void): void {
-    this.core.setAcceptedEnd(this.replication.appended)
-    input()
-  }
-
-  /** Performs the core's actions in order. Inputs that arrive in the meantime are handled by this loop, not recursively. */
-  private performActions(): void {
-    if (this.isActing || this.isStopped) return
-    this.isActing = true
-    while (!this.copy.isTruncating && !this.isStopped) {
-      if (!this.records.prepare(this.actions[0])) {
-        this.copy.keepBytes()
-        break
-      }
-      const action = this.actions.shift()
-      if (action !== undefined) {
-        this.perform(action)
-        continue
-      }
-      this.actions = this.core.takeActions()
-      if (this.actions.length > 0) continue
-      const input = this.inputs.shift()
-      if (input === undefined) break
-      this.step(input)
-    }
-    this.isActing = false
+  private loopPaused(): void {
     this.leaseUntilMs = this.core.leaseUntilMs
     this.followMembers()
     this.armTimer()
     // From now on the broker refuses sends. Those in flight must not be acknowledged with too few copies either.
     const { wasShort } = this
     this.wasShort = this.admission.witnesses.reducedCopies < this.options.copiesMin
-    if (this.wasShort && !wasShort) this.deps.raftLog.abandonSenders()
+    if (this.wasShort && !wasShort) this.raftLog.abandonSenders()
     const { isTransferring } = this.core
     if (isTransferring === this.isTransferring) return
     this.isTransferring = isTransferring
@@ -453,9 +307,11 @@ export class RaftNode implements NodeHost {
         this.others.send(action.to, action.message)
         break
       case 'truncate':
+        assert(!this.isLeading, 'a serving leader truncates its log', action.to)
         this.copy.truncate(action.to)
         break
       case 'append':
+        assert(!this.isLeading, 'a serving leader copies another log', action.offset)
         this.copy.append(action.offset, action.skip, this.nowMs)
         break
       case 'restart':
@@ -464,8 +320,7 @@ export class RaftNode implements NodeHost {
         this.tablesChanged()
         break
       case 'lead':
-        this.ledEnd = this.replication.appended
-        this.records.appendTerm(action.term, this.options.id, this.nowMs, this.env.clock.wallMs())
+        this.roles.beginTerm(action.term, this.nowMs, this.env.clock.wallMs())
         break
       case 'change':
         this.records.appendMembers(action.members)
@@ -475,56 +330,22 @@ export class RaftNode implements NodeHost {
         this.others.refuse(action.peer, action)
         break
       case 'committed':
-        this.deps.raftLog.commit(action.offset)
-        this.measure(action.offset)
+        this.raftLog.commit(action.offset)
+        this.roles.committed(action.offset, this.nowMs)
         this.deps.changed()
         break
       case 'role':
-        this.roleChanged(action)
+        this.roles.change(action, this.nowMs)
+        this.deps.changed()
     }
-  }
-
-  private measure(commit: number): void {
-    const { measured } = this
-    if (measured === null || commit < measured.end) return
-    this.measured = null
-    this.deps.committedIn(this.nowMs - measured.atMs)
-  }
-
-  private roleChanged({ leader, reason, role, term }: RaftAction & { kind: 'role' }): void {
-    const wasLeader = this.lastRole === 'leader'
-    this.lastRole = role
-    this.measured = null
-    if (role === 'candidate') this.elections++
-    if (leader !== null && leader !== this.lastLeader) {
-      this.lastLeader = leader
-      this.leaderChanges++
-    }
-    if (leader !== null) {
-      this.others.ledBy(leader)
-      this.admission.ledBy(leader)
-    }
-    this.copy.version++
-    this.others.dropQueued()
-    this.records.forgetChange()
-    this.roleLog.write({ role, term, leader, reason })
-    if (wasLeader) {
-      this.isLeading = false
-      this.deps.raftLog.follow()
-      // Only written bytes were sent to other nodes. The rest exists nowhere else, and is cut off.
-      if (this.replication.appended > this.ledEnd) this.copy.truncateNow(this.ledEnd)
-    } else this.replication.replica.reset()
-    const { isDeferring, isRetiring } = this.eligibility
-    if ((isRetiring || isDeferring) && role === 'follower') this.eligibility.check(this.nowMs)
-    this.deps.changed()
   }
 
   /** Called when the log has grown, was synced, or has lost its first files. */
   private progressed(): void {
-    this.run(() => {
+    this.loop.run(() => {
       const { core, nowMs, replication } = this
       const { minOffset, replica, stored } = replication
-      if (core.role === 'leader') this.reportWritten()
+      if (core.role === 'leader') this.roles.reportWritten(this.nowMs)
       else if (replica.received < core.end) core.dropped(replication.appended)
       core.stored(stored, nowMs)
       core.maybeCompact(minOffset)
@@ -535,15 +356,6 @@ export class RaftNode implements NodeHost {
     this.notifySettled()
   }
 
-  private reportWritten(): void {
-    const { core, nowMs } = this
-    const { written } = this.replication
-    if (written <= this.ledEnd || !core.mayGrow) return
-    this.ledEnd = written
-    this.measured ??= { end: written, atMs: nowMs }
-    core.appended(written, nowMs, this.records.takeWrittenChange(written))
-  }
-
   private notifySettled(): void {
     if (this.isSettled === this.wasSettled) return
     this.wasSettled = this.isSettled
@@ -551,17 +363,17 @@ export class RaftNode implements NodeHost {
   }
 
   private tablesChanged(): void {
-    if (this.isStopped) return
+    if (this.loop.isStopped) return
     this.records.startSave(this.core)
     this.core.setHasTables(this.tables.isComplete)
     // The broker may be applying a control record, and must not change its role in the middle of it.
-    this.env.clock.soon(() => this.isStopped || this.deps.changed())
+    this.env.clock.soon(() => this.loop.isStopped || this.deps.changed())
   }
 
   private lead(): void {
     if (!this.tables.isComplete) return
-    if (!this.core.mayServe(this.nowMs) || !this.isSettled || !this.deps.raftLog.lead()) return
-    this.isLeading = true
+    if (!this.core.mayServe(this.nowMs) || !this.isSettled || !this.raftLog.lead()) return
+    this.roles.isLeading = true
     this.deps.changed()
   }
 
@@ -575,18 +387,18 @@ export class RaftNode implements NodeHost {
   }
 
   private armTimer(): void {
-    // During a truncation or a save, everything that is due waits; performActions() calls armTimer() again afterwards.
-    if (!this.isStopped && !this.isWaiting) this.timer.arm(this.core.nextDeadlineMs)
+    // During a truncation or a save, everything that is due waits; loopPaused() calls armTimer() again afterwards.
+    if (!this.loop.isStopped && !this.loop.isWaiting) this.timer.arm(this.core.nextDeadlineMs)
   }
 
   private tick(): void {
     const mayTransfer = !this.core.willTransfer(this.nowMs) || this.deps.beforeTransfer()
-    this.run(() => {
+    this.loop.run(() => {
       this.eligibility.check(this.nowMs)
       this.core.tick(this.nowMs, mayTransfer)
       // Later writes were not reported while another node was to take over. It may have failed to do so.
       if (this.core.role !== 'leader') return
-      this.reportWritten()
+      this.roles.reportWritten(this.nowMs)
       this.core.stored(this.replication.stored, this.nowMs)
     })
     if (this.eligibility.isRetiring && this.isLeading) this.transferLeadership()
