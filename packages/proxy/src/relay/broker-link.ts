@@ -1,4 +1,4 @@
-import { isMalformed } from '@apogee/base'
+import { assert, isMalformed } from '@apogee/base'
 import { type Frame, OUTCOME_UNKNOWN, ResponseCode } from '@apogee/protocol'
 import {
   type Answer,
@@ -242,14 +242,17 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
   }
 
   private hold(request: LinkRequest): void {
+    assert(request.bytes !== null, 'a request waits without a copy of its frame', request.code)
     this.held.hold(request)
     if (this.held.length === 1) this.advance()
   }
 
   private send(frame: FrameBytes, request: LinkRequest | null): void {
+    assert(this.connection.unanswered !== null, 'a request is relayed without a connection')
     if (request !== null) {
+      assert(!request.isOneway, 'a one-way request awaits a response', request.code)
       request.sends++
-      const sameOpaque = this.connection.unanswered!.get(request.opaque)
+      const sameOpaque = this.connection.unanswered.get(request.opaque)
       if (sameOpaque !== undefined)
         this.fail(sameOpaque, this.unavailable('the client has reused an opaque'))
     }
@@ -318,6 +321,7 @@ export class BrokerLink implements ConnectionUser<LinkRequest> {
   private move(request: LinkRequest, answer: Refusal): boolean {
     const { host, owner } = this
     if (!request.isOneway && owner.client.peerTraits.refreshesRouteOnFailure) return false
+    assert(!request.isMoved, 'a send is moved to another master twice', request.opaque)
     const queue = host.unordered.movableQueue(request.bytes!)
     if (queue === null) return false
     const moved = { ...request, isMoved: true }
