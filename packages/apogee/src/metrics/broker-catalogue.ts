@@ -216,4 +216,44 @@ const STORAGE: MetricSection = {
   ],
 }
 
-export const BROKER_SECTIONS: readonly MetricSection[] = [STATE, TRAFFIC, LAG, WAITING, STORAGE]
+const INTEGRITY: MetricSection = {
+  title: 'Scrub and damage',
+  introduction:
+    '`kind` is `record`, `log_file`, `queue`, `index`, `table` or `raft_state`. A damaged place is a file or a range in one. See [Monitoring](../operating/monitoring.md#scrub-and-damage).',
+  families: [
+    ...families('gauge', [], {
+      apogee_storage_scrub_enabled: '1 unless scrubBytesPerSecond is 0.',
+      apogee_storage_scrub_progress_ratio:
+        'Share of the commit log that the current scrub pass has checked; 0 between passes.',
+      apogee_storage_scrub_last_pass_timestamp_seconds:
+        'Time at which the last scrub pass completed, also before a restart; 0 if none has.',
+      apogee_storage_scrub_overdue:
+        '1 if the scrub is enabled and has not completed a pass in the expected time, otherwise 0.',
+      apogee_storage_lost_messages:
+        'Messages that cannot be delivered because no intact copy was found.',
+    }),
+    ...families('counter', [], {
+      apogee_storage_scrub_read_bytes_total: 'Bytes that the scrub has read.',
+      apogee_storage_scrub_passes_total: 'Completed scrub passes.',
+    }),
+    ...families('counter', ['kind'], {
+      apogee_storage_damage_found_total:
+        'Damaged places that were found at startup, by a read or by the scrub.',
+      apogee_storage_damage_repaired_total: 'Damaged places that were repaired or rebuilt.',
+    }),
+    ...families('gauge', ['kind'], {
+      apogee_storage_damage_unrepaired:
+        'Damaged places that are not repaired, including the lost ones.',
+      apogee_storage_damage_lost: 'Damaged places for which no intact copy was found.',
+    }),
+  ],
+}
+
+export const BROKER_SECTIONS: readonly MetricSection[] = [
+  STATE,
+  TRAFFIC,
+  LAG,
+  WAITING,
+  STORAGE,
+  INTEGRITY,
+]

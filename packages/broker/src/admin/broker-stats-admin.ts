@@ -3,6 +3,8 @@ import { type Clock, inSlices } from '@apogee/env'
 import {
   BrokerStatsData,
   type BrokerStatsItem,
+  DAMAGE_SUMMARY_KEY,
+  DamageSummary,
   DUPLICATE_CLIENTS_KEY,
   encodeBody,
   GetBrokerRuntimeInfoRequestHeader,
@@ -13,13 +15,15 @@ import {
   UnreadReport,
   ViewBrokerStatsDataRequestHeader,
 } from '@apogee/protocol'
-import { CLUSTER_GET, type Handler, handler, refuse, success } from '@apogee/remoting'
+import { type Caller, CLUSTER_GET, type Handler, handler, refuse, success } from '@apogee/remoting'
+import type { MessageStore } from '@apogee/store'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { UnreadMessages } from '../lag/unread-messages.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { WindowCounter } from '../stats/window-counter.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
+import { damageSummary } from './damage-summary.ts'
 
 /** Most duplicate client ids that the runtime information names. */
 const DUPLICATES_MAX = 20
@@ -31,6 +35,7 @@ export interface BrokerStatsAdminDeps {
   config: BrokerConfig
   topics: TopicConfigManager
   stats: BrokerStats
+  store: MessageStore
   /** The lines of the answer to GET_BROKER_RUNTIME_INFO. */
   runtimeInfo: (header: GetBrokerRuntimeInfoRequestHeader) => Promise<Map<string, string>>
 }
@@ -47,7 +52,7 @@ export function brokerStatsHandlers(deps: BrokerStatsAdminDeps): Handler[] {
       handle: async ({ caller, header }) =>
         // Slaves send this field, which makes the master write records anew.
         (header.releaseBelow === null ? null : caller.superRefusal()) ??
-        success(encodeBody(KVTable, { table: await runtimeTable(deps, header) })),
+        success(encodeBody(KVTable, { table: await runtimeTable(deps, header, caller) })),
     }),
     handler({
       code: RequestCode.VIEW_BROKER_STATS_DATA,
@@ -116,10 +121,13 @@ function counted(counter: WindowCounter | undefined): WindowCounter | undefined 
 async function runtimeTable(
   deps: BrokerStatsAdminDeps,
   header: GetBrokerRuntimeInfoRequestHeader,
+  caller: Caller,
 ): Promise<Map<string, string>> {
   const table = await deps.runtimeInfo(header)
   const duplicates = await inSlices(deps.clock, duplicateClients(deps.consumers))
   if (duplicates.length > 0) table.set(DUPLICATE_CLIENTS_KEY, duplicates.join('; '))
+  const damage = damageSummary(deps.store.damageReport, caller)
+  if (damage !== null) table.set(DAMAGE_SUMMARY_KEY, encodeBody(DamageSummary, damage).toString())
   if (header.withUnread !== true) return table
   return table.set(
     UNREAD_REPORT_KEY,

@@ -94,6 +94,25 @@ test('after a restart a loss is not counted again, and is reported while the gro
   await scene.stop()
 })
 
+test('messages that were lost to damage are not reported as deleted by retention', async () => {
+  const scene = await slowScene()
+  await deleteAll(scene)
+  await scene.master.stop()
+  await scene.master.start()
+  const { damageReport } = scene.master.services.store
+  const file = { kind: 'log_file', file: 'first', from: 0, to: 1 } as const
+  const lost = (from: number, to: number, queueId = 0) => ({ topic: 'orders', queueId, from, to })
+  damageReport.found(file)
+  deepEqual(await reportOf(scene), [])
+  damageReport.lost(file, [lost(8, 12), lost(0, 5), lost(9, 10), lost(0, 10, 1)])
+  deepEqual(await reportOf(scene), [
+    { group: 'slow', topic: 'orders', deleted: 3, expiry: undefined },
+  ])
+  damageReport.lost(file, [lost(0, 10)])
+  deepEqual(await reportOf(scene), [])
+  await scene.stop()
+})
+
 test('the messages of a deleted topic are no loss, also when its name is used again', async () => {
   const scene = await slowScene()
   const { cluster, master } = scene

@@ -17,6 +17,7 @@ import type { SubscriptionGroupManager } from '../subscription/subscription-grou
 import type { RetryOwners } from '../topic/retry-owners.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import type { ConsumerLag } from './consumer-lag.ts'
+import { expiredCounter } from './expired-counter.ts'
 
 const DAY_MS = 86_400_000
 /** Most pairs of topic and group whose losses are remembered. The pair with the oldest loss is forgotten first. */
@@ -57,7 +58,7 @@ export interface UnreadLoss extends Pair {
 export interface UnreadOutlook extends Pair {
   /** The deletion of the oldest unread message; null when none is in sight. */
   expiry: FileExpiry | null
-  /** The number of messages by which the group's offsets lie before the beginnings of their queues. */
+  /** The number of messages between the group's offsets and the beginnings of their queues, except those lost to damage. */
   behind: number
 }
 
@@ -140,10 +141,12 @@ export class UnreadMessages {
   private async outlooks(): Promise<UnreadOutlook[]> {
     const { store } = this.deps
     const all = new Map<string, UnreadOutlook>()
+    const expired = expiredCounter(store.damageReport.open, store.minPhysicalOffset)
     const examine = ({ group, offset, queueId, topic }: Place): void => {
       if (Math.max(0, offset) >= store.maxOffset(topic, queueId)) return
       const expiry = expiryAt(store, topic, queueId, offset)
-      const behind = offset < 0 ? 0 : Math.max(0, store.minOffset(topic, queueId) - offset)
+      const first = store.minOffset(topic, queueId)
+      const behind = offset < 0 ? 0 : expired({ topic, queueId, from: offset, to: first })
       if (expiry === null && behind === 0) return
       const name = topicOfLiteQueue(topic)
       const outlook = all.get(`${name}@${group}`) ?? { topic: name, group, expiry, behind: 0 }

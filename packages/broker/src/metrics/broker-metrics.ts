@@ -26,6 +26,7 @@ import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import type { TopicConfigManager } from '../topic/topic-config-manager.ts'
 import type { TransactionalMessageService } from '../transaction/transactional-message-service.ts'
 import { actsAsMaster, type HealthDeps, healthNumbers } from './health-numbers.ts'
+import { integrityNumbers } from './integrity-numbers.ts'
 import { groupLabels, LagNumbers } from './lag-numbers.ts'
 import { popNumbers } from './pop-numbers.ts'
 import { replicationNumbers } from './replication-numbers.ts'
@@ -142,6 +143,8 @@ export class BrokerMetrics {
     yield* this.timers()
     yield* this.deduplication()
     yield* this.storage()
+    for (const { labels, name, type, value } of integrityNumbers(this.deps))
+      yield this.one(name, type, labels, value)
     yield* this.replication()
     yield* this.rpc()
     yield* this.leftOut()

@@ -7,6 +7,7 @@ import type { BrokerStats } from '../stats/broker-stats.ts'
 import { rateText } from '../stats/rate-ring.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
+import { scrubInfo } from './scrub-health.ts'
 
 export interface RuntimeInfoDeps extends ReplicationInfoDeps {
   clock: Clock
@@ -46,6 +47,7 @@ export async function runtimeInfo(deps: RuntimeInfoDeps): Promise<Map<string, st
     ['startAcceptSendRequestTimeStamp', String(config.values.startAcceptSendRequestTimeStamp)],
     ...space(deps),
     ['unrepairedRecords', String(store.damage.found - store.damage.repaired)],
+    ...scrubInfo(deps),
     ...timerInfo(deps),
     ...pools(),
     ...replicationInfo(deps),

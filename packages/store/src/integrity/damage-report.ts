@@ -27,6 +27,7 @@ export interface OpenDamage extends Damage {
 
 /** Further damage is counted, but not listed. */
 const LISTED_MAX = 1000
+const REPAIRS_MAX = 10
 
 /**
  * Collects the damage that any part of a broker has found since the start, for metrics and diagnosis. The finder logs the
@@ -37,6 +38,8 @@ export class DamageReport {
   readonly repairedByKind: Record<DamageKind, number> = zeroCounts()
   /** The number of times that damage was found while the list was full. */
   unlisted = 0
+  /** The latest repairs, newest first. */
+  readonly latestRepairs: Damage[] = []
   private readonly listed = new Map<string, OpenDamage>()
 
   /** The damage that is not repaired, oldest first. */
@@ -73,7 +76,9 @@ export class DamageReport {
 
   /** Does nothing unless the damage is open. */
   repaired(damage: Damage): void {
-    if (this.listed.delete(keyOf(damage))) this.repairedByKind[damage.kind]++
+    if (!this.listed.delete(keyOf(damage))) return
+    this.repairedByKind[damage.kind]++
+    if (this.latestRepairs.unshift(damage) > REPAIRS_MAX) this.latestRepairs.pop()
   }
 
   /** Drops damage that no longer matters without counting a repair, for example after retention has deleted its file. */
