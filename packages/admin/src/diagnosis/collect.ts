@@ -4,6 +4,8 @@ import {
   dlqTopicOf,
   isReadable,
   isRetryTopic,
+  KVTable,
+  RequestCode,
   retryTopicOf,
   SilentFailureSummaries,
   SilentFailuresHeader,
@@ -16,6 +18,7 @@ import { ClientOperations, type ConnectedClient } from '../operations/client-ope
 import { ClusterOperations } from '../operations/cluster-operations.ts'
 import { type QueueLag, queueKey, totalsOf } from '../operations/group-lag.ts'
 import { GroupOperations } from '../operations/group-operations.ts'
+import { damageOf } from '../operations/integrity-status.ts'
 import type { RunningInfo } from '../operations/running-info.ts'
 import { TopicOperations } from '../operations/topic/topic-operations.ts'
 import type { Where } from '../operations/where.ts'
@@ -92,6 +95,7 @@ export class Collector {
       retryMessages: withPopRetries(group, retryMessages, progress.retryLags),
       dlqMessages,
       silentFailures,
+      missingLogFiles: await this.missingLogFiles(reads, where),
       problems: unique([
         ...connections.problems,
         ...switches.problems,
@@ -113,6 +117,27 @@ export class Collector {
       async ({ address, brokerName }) => {
         const failures = await this.sparing.callBody(address, request, SilentFailureSummaries)
         return failures.map((failure) => ({ ...failure, brokerName }))
+      },
+    )
+    return results.flat()
+  }
+
+  /** Asks only brokers with a queue that has lost its beginning, and only with permission to view their cluster. */
+  private async missingLogFiles(reads: readonly TopicRead[], where: Where): Promise<string[]> {
+    const trimmed = reads.flatMap(({ queues }) => queues).filter(({ minOffset }) => minOffset > 0)
+    if (trimmed.length === 0) return []
+    const names = new Set(trimmed.map(({ brokerName }) => brokerName))
+    const brokers = (await this.cluster.readers(where)).filter((one) => names.has(one.brokerName))
+    const clusters = [...new Set(brokers.map(({ clusterName }) => clusterName))]
+    const visible = await viewable(this.transport, 'Cluster', clusters)
+    const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO, header: {}, values: {} }
+    const { results } = await tryEach(
+      brokers.filter(({ clusterName }) => visible.includes(clusterName)),
+      ({ address }) => address,
+      async ({ address, brokerName }) => {
+        const damage = damageOf((await this.sparing.callBody(address, request, KVTable)).table)
+        const unrepaired = damage === null || damage === 'malformed' ? [] : damage.unrepaired
+        return unrepaired.some(({ kind }) => kind === 'log_file') ? [brokerName] : []
       },
     )
     return results.flat()

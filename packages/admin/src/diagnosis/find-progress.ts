@@ -25,7 +25,8 @@ export function findProgress(
   ]
 }
 
-function offsetsOutOfRange({ group, topics, lags }: GroupSnapshot): Finding[] {
+function offsetsOutOfRange(snapshot: GroupSnapshot): Finding[] {
+  const { group, lags, missingLogFiles = [], topics } = snapshot
   const bounds = new Map(
     topics.flatMap(({ queues }) => queues).map((queue) => [queueKey(queue), queue]),
   )
@@ -53,9 +54,14 @@ function offsetsOutOfRange({ group, topics, lags }: GroupSnapshot): Finding[] {
       (consumerOffset === lag.committedOffset || lag.lastConsumedMs > 0) &&
       consumerOffset >= 0
     ) {
-      const message = `The group's offset ${consumerOffset} in queue ${queueId} of ${topic} on ${brokerName} is below the minimum offset ${minOffset}: ${minOffset - consumerOffset} messages expired unread.`
-      const hint =
-        'Consumers continue from the oldest message. Increase retention (fileReservedTime) or consume faster.'
+      const isDamaged = missingLogFiles.includes(brokerName)
+      const fate = isDamaged
+        ? 'are gone, and the broker is missing commit log data'
+        : 'expired unread'
+      const message = `The group's offset ${consumerOffset} in queue ${queueId} of ${topic} on ${brokerName} is below the minimum offset ${minOffset}: ${minOffset - consumerOffset} messages ${fate}.`
+      const hint = isDamaged
+        ? 'Run `apogee doctor` to see which messages were lost to damage.'
+        : 'Consumers continue from the oldest message. Increase retention (fileReservedTime) or consume faster.'
       return [
         { code: FindingCode.OFFSET_OUT_OF_RANGE, severity: 'warning', message, hint, ...place },
       ]

@@ -51,6 +51,8 @@ export interface GroupSnapshot {
   readonly dlqMessages: number | null
   /** Only Apogee brokers report these. */
   readonly silentFailures?: readonly BrokerFailure[]
+  /** The names of the brokers that report a missing or truncated commit log file. */
+  readonly missingLogFiles?: readonly string[]
   /** The brokers and consumers that did not answer. */
   readonly problems: readonly Problem[]
 }

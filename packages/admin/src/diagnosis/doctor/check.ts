@@ -1,3 +1,4 @@
+import type { UnrepairedDamage } from '@apogee/protocol'
 import type { BrokerTarget } from '../../operations/where.ts'
 
 export interface ConfiguredBroker extends BrokerTarget {
@@ -20,6 +21,8 @@ export interface Check {
   readonly message: string
   /** Advice on what to do about the problem, or what the check matters for. */
   readonly hint?: string
+  /** For a check of one damaged place: the facts of its message, for scripts. */
+  readonly damage?: UnrepairedDamage
 }
 
 type CheckId =
@@ -37,6 +40,7 @@ type CheckId =
   | 'clock'
   | 'disk'
   | 'damage'
+  | 'scrub'
   | 'retention'
   | 'client-ids'
   | 'write-permission'

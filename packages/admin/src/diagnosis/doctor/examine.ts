@@ -43,18 +43,13 @@ import {
 } from './check.ts'
 import { checkClientIds } from './client-checks.ts'
 import { checkReplicaSets, conflictCheck, conflictsOf } from './identity-checks.ts'
+import { checkDamage, checkScrub } from './integrity-checks.ts'
 import { checkAbsent, checkSlaveCounts } from './missing-checks.ts'
 import { checkPeriods } from './period-checks.ts'
 import { clusterBehindProxy, examineBrokerProxies, examineProxy } from './proxy-checks.ts'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 import { checkRetention } from './retention-checks.ts'
-import {
-  checkClock,
-  checkDamage,
-  checkDisk,
-  checkVersions,
-  type RuntimeInfo,
-} from './runtime-checks.ts'
+import { checkClock, checkDisk, checkVersions, type RuntimeInfo } from './runtime-checks.ts'
 import { examineStableAddresses } from './stable-address-checks.ts'
 
 const START_NAMESERVER =
@@ -291,7 +286,8 @@ async function examineBroker(deps: ExamineDeps, broker: AddressedBroker): Promis
   const config = await configOf(deps, address)
   checks.push(checkClock(target, runtime, (beganMs + endedMs) / 2))
   checks.push(checkDisk(target, runtime, config), ...(await examineRetention(deps, broker)))
-  checks.push(...checkDamage(target, runtime), ...checkClientIds(target, runtime))
+  checks.push(...checkDamage(target, runtime), ...checkScrub(broker, runtime))
+  checks.push(...checkClientIds(target, runtime))
   const software = softwareOf(runtime)
   if (software !== null) checks.push(ok('versions', target, `runs ${software}`))
   return { checks, runtime, config }

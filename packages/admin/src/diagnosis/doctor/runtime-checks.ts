@@ -109,16 +109,6 @@ function diskRemedy(
   return 'lower fileReservedTime'
 }
 
-/** Reports damaged records that no replica has repaired. The broker counts them from its start. */
-export function checkDamage(target: string, runtime: RuntimeInfo): Check[] {
-  const count = Number(runtime.get('unrepairedRecords') ?? 0)
-  if (count === 0) return []
-  const text = `has found ${count} damaged record${count === 1 ? '' : 's'} that no replica has repaired`
-  const hint =
-    'consumers skip these messages: start any replica that is down, check the disk, and search the log for record_damaged'
-  return [warning('damage', target, text, hint)]
-}
-
 /** Checks that all brokers run the same build. `versions` has the software of each broker by its name. */
 export function checkVersions(versions: ReadonlyMap<string, string>): Check | null {
   if (versions.size < 2) return null

@@ -1,0 +1,151 @@
+import { deepEqual, doesNotMatch, equal, match } from 'node:assert/strict'
+import { test } from 'node:test'
+import { credentialsFor, SECURED } from '@apogee/broker/testing'
+import { DAMAGE_SUMMARY_KEY } from '@apogee/protocol'
+import { AdminWorld, BROKER_1, NAMESRV } from '../../testing/admin-world.ts'
+import type { Check } from './check.ts'
+import { examine } from './examine.ts'
+import { checkDamage, checkScrub } from './integrity-checks.ts'
+
+const LOG = `/store/commitlog/${'0'.repeat(20)}`
+const BROKER = { clusterName: 'c', brokerName: 'a', brokerId: 0, address: BROKER_1 }
+
+async function checksOf(world: AdminWorld, id: Check['id'], admin = world.admin): Promise<Check[]> {
+  const now = (): number => admin.transport.clock.wallMs()
+  const deps = { admin, nameservers: [NAMESRV], timeoutMs: 3000, now, ownHosts: [] }
+  return (await world.settle(examine(deps))).filter((one) => one.id === id)
+}
+
+function linesOf(checks: readonly Check[]): string[] {
+  return checks.map(({ message, status }) => `${status}: ${message}`)
+}
+
+test("doctor names a slave's lost, unrepaired and repaired data while its master is down", async () => {
+  const world = new AdminWorld(1)
+  await world.startNameServer()
+  const master = world.node('10.0.0.1', { brokerName: 'broker-1' })
+  await master.start()
+  const slave = await world.startBroker(2, {
+    brokerName: 'broker-1',
+    brokerId: 1,
+    brokerRole: 'SLAVE',
+  })
+  await world.pass(5000)
+  const report = slave.services!.store.damageReport
+  const queue = { kind: 'queue', file: '/store/consumequeue/orders/0', from: 0, to: 10 } as const
+  const record = { kind: 'record', file: LOG, from: 100, to: 400 } as const
+  const messages = [
+    { topic: 'orders', queueId: 0, from: 4, to: 6 },
+    { topic: 'bills', queueId: 3, from: 9, to: 10 },
+  ]
+  report.found({ kind: 'table', file: '/store/config/topics.json' })
+  report.found(queue)
+  report.repaired(queue)
+  report.lost(record, messages)
+  master.kill()
+  const checks = await checksOf(world, 'damage')
+  deepEqual(linesOf(checks), [
+    `problem: has no intact copy of commit log ${LOG} (log offsets 100 to 399); 3 messages lost: orders queue 0 offsets 4 to 5, bills queue 3 offset 9`,
+    'warning: has not yet repaired table /store/config/topics.json',
+    'warning: has repaired 1 damaged place since its start: consume queue /store/consumequeue/orders/0 (queue offsets 0 to 9)',
+  ])
+  equal(checks[0]!.target, 'broker-1/1 10.0.0.2:10911')
+  deepEqual(checks[0]!.damage, { ...record, isLost: true, lostMessages: 3, messages })
+})
+
+test('long lists are truncated, and the rest is counted', async () => {
+  const world = new AdminWorld(2)
+  await world.startNameServer()
+  const report = (await world.startBroker(1)).services!.store.damageReport
+  const at = (from: number) => ({ kind: 'record', file: LOG, from, to: from + 1 }) as const
+  const messages = Array.from({ length: 25 }, (_, queueId) => ({
+    topic: 't',
+    queueId,
+    from: 0,
+    to: 2,
+  }))
+  for (let from = 0; from < 1012; from++) report.found(at(from))
+  for (let from = 0; from < 12; from++) report.repaired(at(from))
+  for (let from = 500; from < 522; from++) report.lost(at(from), messages)
+  const lines = linesOf(await checksOf(world, 'damage'))
+  equal(lines.length, 22)
+  match(lines[0]!, /offset 500\); 50 messages lost: .* t queue 19 offsets 0 to 1 and 10 more$/)
+  equal(
+    lines[20],
+    'problem: has found 980 more damaged places, 2 without an intact copy; 1100 messages lost in total',
+  )
+  match(lines[21]!, /repaired 12 damaged places .*offset 11\), .*offset 2\) and 2 more$/)
+})
+
+test('doctor names only the topics that the user may view', async () => {
+  const keys = credentialsFor('admin')
+  const world = new AdminWorld(3, SECURED, undefined, { keys, namesrv: SECURED })
+  await world.startNameServer()
+  const report = (await world.startBroker(1)).services!.store.damageReport
+  const viewer = credentialsFor('viewer')
+  const password = viewer.secretKey
+  await world.settle(world.admin.access.grant('viewer', { observes: true }, { password }))
+  const denial = { user: 'viewer', resources: 'Topic:secret', actions: 'All', decision: 'Deny' }
+  await world.run('acl set', denial)
+  const ranges = ['secret', '%LMQ%$secret$one', 'orders'].map((topic) => ({
+    topic,
+    queueId: 0,
+    from: 0,
+    to: 1,
+  }))
+  report.lost({ kind: 'log_file', file: LOG }, ranges)
+  report.lost({ kind: 'record', file: LOG, from: 7, to: 9 }, ranges.slice(0, 1))
+  const queue = { kind: 'queue', file: '/store/consumequeue/secret/0' } as const
+  report.found(queue)
+  report.repaired(queue)
+  report.found(queue)
+  const checks = await checksOf(world, 'damage', world.adminWith(viewer))
+  doesNotMatch(JSON.stringify(checks), /secret/)
+  match(checks[0]!.message, /3 messages lost: orders queue 0 offset 0 and 2 more$/)
+  match(checks[1]!.message, /1 message lost, in topics that you may not view$/)
+  match(checks[2]!.message, /\/store\/consumequeue\/\*\/0$/)
+  match((await checksOf(world, 'damage'))[0]!.message, /: secret queue 0 offset 0, /)
+})
+
+test('doctor reports a scrub that is healthy, overdue or turned off', async (t) => {
+  const world = new AdminWorld(4)
+  await world.startNameServer()
+  const { config, services } = await world.startBroker(1)
+  const line = async (): Promise<string> => linesOf(await checksOf(world, 'scrub')).join()
+  equal(await line(), 'ok: the scrub is idle; no pass has completed yet')
+  await world.pass(15_000)
+  match(await line(), /^ok: the scrub is idle; the last pass completed at \d{4}-.+:\d\dZ$/)
+  const status = { state: 'running', progress: 0.257, checkedBytes: 1, passes: 0, lastPassMs: 0 }
+  const stalled = t.mock.getter(services!.store.scrub, 'status', () => status)
+  Object.assign(services!.stats, { startedMs: services!.stats.startedMs - 31 * 3_600_000 })
+  equal(await line(), 'warning: the scrub is overdue and is at 25 %; no pass has completed yet')
+  stalled.mock.restore()
+  config.update(new Map([['scrubBytesPerSecond', '0']]))
+  equal(await line(), 'warning: the scrub is turned off')
+})
+
+test('a broker without these fields gets no check, and a malformed report is not ignored', () => {
+  deepEqual([...checkDamage('a', new Map()), ...checkScrub(BROKER, new Map())], [])
+  deepEqual(linesOf(checkDamage('a', new Map([[DAMAGE_SUMMARY_KEY, '{"unrepaired":7}']]))), [
+    'skipped: returned a malformed damage report',
+  ])
+})
+
+test('group why does not blame retention while a commit log file is missing', async (t) => {
+  const world = new AdminWorld(5)
+  await world.startNameServer()
+  const { store } = (await world.startBroker(1)).services!
+  await world.topic('orders', 1)
+  await world.send('orders', 5)
+  await world.settle(world.admin.groups.create('billing'))
+  const [queue] = await world.settle(world.admin.offsets.queues('orders'))
+  await world.settle(world.admin.offsets.commit('billing', queue!, 1))
+  t.mock.method(store, 'minOffset', (topic: string) => (topic === 'orders' ? 4 : 0))
+  const why = async (): Promise<string> =>
+    JSON.stringify(
+      (await world.settle(world.admin.groups.why('billing', { intervalMs: 0 }))).findings,
+    )
+  match(await why(), /3 messages expired unread/)
+  store.damageReport.lost({ kind: 'log_file', file: LOG, from: 0, to: 1000 })
+  match(await why(), /3 messages are gone, and the broker is missing commit log data/)
+})
