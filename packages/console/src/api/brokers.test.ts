@@ -1,7 +1,9 @@
 import { deepEqual } from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Admin } from '@apogee/admin'
+import { ConsoleWorld } from '../testing/console-world.ts'
 import { replicaViews } from './brokers.ts'
+import type { ReplicaView } from './views.ts'
 
 test('a witness is up while a member is connected to it, although it is not registered', async () => {
   for (const raftWitnessesConnected of ['n2', '']) {
@@ -16,4 +18,18 @@ test('a witness is up while a member is connected to it, although it is not regi
       ['leader true', 'null false', `witness ${raftWitnessesConnected !== ''}`],
     )
   }
+})
+
+test("the API returns each broker's scrub and damage", async () => {
+  const world = await ConsoleWorld.open(76_001, false)
+  const replica = async (): Promise<ReplicaView> =>
+    (await world.call<{ results: ReplicaView[] }>('cluster.replicas', {})).value.results[0]!
+  deepEqual((await replica()).damage, null)
+  const place = { kind: 'record', file: '/store/commitlog/0', from: 10, to: 20 } as const
+  const messages = [{ topic: 'orders', queueId: 1, from: 2, to: 4 }]
+  world.master.services.store.damageReport.lost(place, messages)
+  world.master.services.config.update(new Map([['scrubBytesPerSecond', '0']]))
+  const { damage, scrub } = await replica()
+  deepEqual(damage?.unrepaired, [{ ...place, isLost: true, lostMessages: 2, messages }])
+  deepEqual([scrub?.state, scrub?.isOverdue], ['off', false])
 })

@@ -3,12 +3,14 @@ import {
   AdminError,
   AdminErrorCode,
   type BrokerStatus,
+  damageOf,
   diskUsed,
   type Problem,
   raftMembers,
   replicaStatuses,
   runtimeNumber,
   runtimeRate,
+  scrubOf,
   softwareOf,
   witnessStates,
 } from '@apogee/admin'
@@ -39,6 +41,7 @@ export async function replicaViews(
   const statuses = await brokerStatuses(admin)
   const views = replicaStatuses(statuses.results).map((replica, index): ReplicaView => {
     const { runtime } = statuses.results[index]!
+    const damage = damageOf(runtime)
     return {
       ...replica,
       memberId: /\/(n\d+)$/.exec(replica.name)?.[1] ?? null,
@@ -47,6 +50,9 @@ export async function replicaViews(
       startedAtMs: runtimeNumber(runtime, 'bootTimestamp'),
       diskUsed: diskUsed(runtime),
       sendTps: runtimeRate(runtime, 'putTps'),
+      scrub: scrubOf(runtime),
+      // The checks on the overview report a malformed summary.
+      damage: damage === 'malformed' ? null : damage,
     }
   })
   // A leader that has just stepped down is registered under two ids.
@@ -77,6 +83,8 @@ function unregistered({ brokerName, clusterName }: ReplicaView, memberId: string
   return {
     ...replicaStatuses([broker])[0]!,
     ...unknown,
+    scrub: null,
+    damage: null,
     name: `${brokerName}/${memberId}`,
     memberId,
   }

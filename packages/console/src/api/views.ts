@@ -1,6 +1,6 @@
 // The results of the API that differ from those of `admin`, or that `admin` does not have.
-import type { Check, FoundMessage, ReplicaStatus } from '@apogee/admin'
-import { MessageConst, sentTopicOf } from '@apogee/protocol'
+import type { Check, FoundMessage, ReplicaStatus, ScrubState } from '@apogee/admin'
+import { type DamageSummary, MessageConst, sentTopicOf } from '@apogee/protocol'
 
 export interface SessionView {
   /** Whether the cluster has access control. */
@@ -52,6 +52,10 @@ export interface ReplicaView extends Omit<ReplicaStatus, 'raftRole'> {
   readonly diskUsed: number | null
   /** Messages a second in the last ten seconds. */
   readonly sendTps: number | null
+  /** Null for Apache brokers, earlier versions, and brokers that do not respond. */
+  readonly scrub: ScrubState | null
+  /** Null unless the broker reports damage. */
+  readonly damage: DamageSummary | null
   /** Present for a Raft member that is down. */
   readonly lastContact?: LastContact
 }

@@ -6,6 +6,7 @@ import { type Text, t } from '../lib/i18n.ts'
 import { currentRoute, href } from '../lib/route.ts'
 import { Change, Opener } from '../parts/dialog.tsx'
 import { Badge, Card, Facts, Page, Tabs } from '../parts/frame.tsx'
+import { DamageNotices, scrubFacts } from '../parts/integrity.tsx'
 import { Await, Sentence } from '../parts/notices.tsx'
 import { Disk, Figure, Time } from '../parts/values.tsx'
 
@@ -114,6 +115,7 @@ function ReplicaSet({ members, name }: { name: string; members: readonly Replica
           </ul>
         )}
       </div>
+      {[head, ...others].map((one) => one && <DamageNotices key={one.name} replica={one} />)}
       <div role="log">
         {failovers.map(({ atMs, from, to }) => (
           <p key={atMs}>
@@ -182,6 +184,7 @@ function Node({
               ? [[t('Sent per second'), <Figure key="rate" value={sendTps} />] as const]
               : []),
             [t('Disk'), <Disk key="disk" used={diskUsed} />],
+            ...scrubFacts(replica),
             [t('Uptime'), <Figure key="uptime" value={uptimeMs} format={formatSpan} />],
           ]}
         />
