@@ -15,7 +15,7 @@ const HEALTHY_SCRAPES = 4
 const STARVED_NS = 0.5e9
 
 /** The shared cluster cannot have these faults. */
-const ONLY_IN_PROMTOOL = ['ApogeeBackupStale', 'ApogeeRaftSingleCopy']
+const ONLY_IN_PROMTOOL = ['ApogeeBackupStale', 'ApogeeRaftSingleCopy', 'ApogeeScrubOverdue']
 
 interface Dashboard {
   panels: { targets?: { expr: string }[] }[]

@@ -75,7 +75,16 @@ function raftFaults([first, second, leader]: readonly WatchedServer[]): Fault[] 
 function pairFaults(cluster: WatchedCluster): Fault[] {
   const { master, slave } = cluster.servers
   const { instance } = slave
+  const damageSlave = async (): Promise<void> => {
+    const body = 'a message that the slave must repair'
+    const file = join(cluster.storeOf('slave'), 'commitlog', '0'.repeat(20))
+    await cluster.send(master, 'orders', body)
+    await until('the slave has the message', WAIT_MS, () => readFileSync(file).includes(body))
+    damage(file, body)
+    await cluster.ask(slave, RequestCode.UPDATE_BROKER_CONFIG, {}, 'scrubIntervalMs=1000')
+  }
   return [
+    { raises: { ApogeeDamageRepaired: { instance } }, cause: damageSlave },
     {
       raises: { ApogeeSlaveBehind: { node_id: 'pair' } },
       cause: () => {
@@ -98,13 +107,16 @@ function damageFault(cluster: WatchedCluster): Fault {
   const { single } = cluster.servers
   const cause = (): Promise<unknown> => {
     const folder = join(cluster.smallVolume.path, 'store', 'commitlog')
-    const file = join(folder, String(OLD_FILE_SIZE).padStart(20, '0'))
-    const descriptor = openSync(file, 'r+')
-    writeSync(descriptor, 'damage', readFileSync(file).indexOf(OLD_BODY))
-    closeSync(descriptor)
+    damage(join(folder, String(OLD_FILE_SIZE).padStart(20, '0')), OLD_BODY)
     return cluster.pull(single, 'reader', 'later', 0)
   }
   return { raises: { ApogeeDamagedRecords: { instance: single.instance } }, cause }
+}
+
+function damage(file: string, body: string): void {
+  const descriptor = openSync(file, 'r+')
+  writeSync(descriptor, 'damage', readFileSync(file).indexOf(body))
+  closeSync(descriptor)
 }
 
 function retentionFaults(cluster: WatchedCluster): Fault[] {

@@ -24,6 +24,8 @@ const LAG = `rocketmq_consumer_lag_latency_milliseconds{${GROUP},is_system="fals
 const EXPIRY = `apogee_retention_unread_expiry_seconds{${GROUP}}`
 const DELETED = `apogee_retention_unread_deleted_messages_total{${GROUP}}`
 const BACKED_UP = `apogee_backup_last_success_timestamp_seconds{${LEADER}}`
+const ofKind = (name: string, kind: string): string =>
+  `apogee_storage_damage_${name}{${LEADER},kind="${kind}"}`
 const GONE = '1x60 stale'
 const IN_SYNC = 'apogee_replication_slave_in_sync{job="mq",instance="master",node_id="b",slave="1"}'
 
@@ -55,6 +57,10 @@ const HEALTHY: Series = {
   [of('apogee_storage_sync_duration_seconds_sum')]: rising(1),
   [of('apogee_storage_sync_duration_seconds_count')]: rising(100),
   [of('apogee_storage_damaged_records_total')]: always(0),
+  [ofKind('found_total', 'record')]: always(0),
+  [ofKind('repaired_total', 'record')]: always(0),
+  [ofKind('unrepaired', 'record')]: always(0),
+  [of('apogee_storage_scrub_overdue')]: always(0),
   [of('apogee_raft_has_leader')]: always(1),
   [of('apogee_raft_voters')]: always(3),
   [of('apogee_raft_voters_in_sync')]: always(3),
@@ -117,7 +123,21 @@ const FAULTS: Readonly<Record<string, readonly Series[]>> = {
       [of('apogee_storage_damaged_records_total')]: then('_', 1),
       [ofProcess('process_start_time_seconds')]: then('_', 3600),
     },
+    { [ofKind('found_total', 'table')]: always(1), [ofKind('unrepaired', 'table')]: always(1) },
   ],
+  ApogeeDamageRepaired: [
+    {
+      [of('apogee_storage_damaged_records_total')]: then(0, 1),
+      [ofKind('found_total', 'record')]: then(0, 1),
+      [ofKind('unrepaired', 'record')]: briefly(0, 1),
+      [ofKind('repaired_total', 'record')]: '0x63 1x27',
+    },
+    {
+      [ofKind('repaired_total', 'queue')]: then('_', 1),
+      [ofProcess('process_start_time_seconds')]: then('_', 3600),
+    },
+  ],
+  ApogeeScrubOverdue: [{ [of('apogee_storage_scrub_overdue')]: then(0, 1) }],
   ApogeeRaftSingleCopy: [{ [of('apogee_raft_single_copy')]: then(0, 1) }],
   ApogeeRaftNoLeader: [{ [of('apogee_raft_has_leader')]: then(1, 0) }],
   ApogeeRaftQuorumAtRisk: [
@@ -181,6 +201,7 @@ const HARMLESS: Readonly<Record<string, Series>> = {
   'a start time that varies slightly': {
     [ofProcess('process_start_time_seconds')]: '-9000+0.001x90',
   },
+  'a repair that is more than a day old': { [ofKind('repaired_total', 'record')]: always(1) },
   'a cluster without backups': { [BACKED_UP]: '_' },
   'an old backup from a former leader': {
     [BACKED_UP]: GONE,

@@ -143,6 +143,11 @@ export class WatchedCluster {
     return this.ask(server, codes.updateConsumerOffset, fields)
   }
 
+  /** The store directory of any broker but the single master. */
+  storeOf(name: Name): string {
+    return join(this.volume.path, name)
+  }
+
   async dispose(): Promise<void> {
     await endAllProcesses()
     await Promise.all([this.volume.dispose(), this.smallVolume.dispose()])
@@ -177,7 +182,7 @@ export class WatchedCluster {
     return {
       brokerIP1: '127.0.0.1',
       listenPort: this.port(name),
-      storePathRootDir: join(this.volume.path, name),
+      storePathRootDir: this.storeOf(name),
       mappedFileSizeCommitLog: 16 << 20,
       registerNameServerPeriod: 10_000,
     }

@@ -150,16 +150,43 @@ groups:
           runbook: docs/operating/clusters.md#what-an-acknowledgement-means
 
       - alert: ApogeeDamagedRecords
-        # Damage that a start finds is in the counter before the first scrape, so that increase() does not see it.
+        # The second half covers brokers of earlier versions, which only count records. Damage that a start finds is in
+        # the counter before the first scrape, so that increase() does not see it.
         expr: >-
-          increase(apogee_storage_damaged_records_total[1h]) > 0
-          or (apogee_storage_damaged_records_total > 0 and on (namespace, job, installation, instance) time() - process_start_time_seconds < 3600)
+          sum without (kind) (apogee_storage_damage_unrepaired) > 0
+          or (
+            increase(apogee_storage_damaged_records_total[1h]) > 0
+            or (apogee_storage_damaged_records_total > 0 and on (namespace, job, installation, instance) time() - process_start_time_seconds < 3600)
+          ) unless on (namespace, job, installation, instance) max_over_time(apogee_storage_damage_found_total[1h]) > 0
+        for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.node_id }} ({{ $labels.instance }}) found corrupt records in its commit log."
-          description: "Check the disk. The broker log shows whether the records were repaired from a replica or skipped by consumers."
+          summary: "{{ $labels.node_id }} ({{ $labels.instance }}) has damaged data that is lost or not yet repaired."
+          description: "Run `apogee doctor` to list the files and lost messages. Start any replica that is down, and check the disk."
           runbook: docs/operating/recovery.md#messages-are-damaged
+
+      - alert: ApogeeDamageRepaired
+        # A repair at startup is in the counter before the first scrape.
+        expr: >-
+          sum without (kind) (increase(apogee_storage_damage_repaired_total[1d])) > 0
+          or (sum without (kind) (apogee_storage_damage_repaired_total) > 0 and on (namespace, job, installation, instance) time() - process_start_time_seconds < 86400)
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.node_id }} ({{ $labels.instance }}) repaired damaged data in the last day."
+          description: "Run `apogee doctor` to list the files. Check the disk, and replace it unless the damage has another known cause."
+          runbook: docs/operating/recovery.md#messages-are-damaged
+
+      - alert: ApogeeScrubOverdue
+        expr: apogee_storage_scrub_overdue == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The scrub of {{ $labels.node_id }} ({{ $labels.instance }}) has not completed a pass in the expected time."
+          description: "Search the broker log for scrub_failed, or raise scrubBytesPerSecond."
+          runbook: docs/operating/monitoring.md#scrub-and-damage
 
       - alert: ApogeeBackupStale
         # Only the replica that served a backup reports it, and that replica may be down. The join omits retired brokers.
