@@ -2,6 +2,8 @@ const CHECK_DISK = "Check `err` and the store's free disk space, file permission
 const RETRIED = 'The store retries automatically. If this repeats, check `err` and the disk.'
 const STRAY_FILE = 'Move the file `name` out of `folder`, which is reserved for the store.'
 const AFTER_CRASH = 'Expected after a crash or commit log truncation.'
+const REPAIRED =
+  'No message is lost. Check disk health, and whether another program changes the store.'
 const NEEDS_COPY =
   'Start every replica that may have an intact copy, and plan to replace the disk. See [Messages are damaged](../operating/recovery.md#messages-are-damaged).'
 
@@ -21,8 +23,12 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
   consume_queue_hole: `The messages between queue offsets \`from\` and \`to\` are in a corrupt part of the commit log. ${NEEDS_COPY}`,
   consume_queue_load_failed: `${CHECK_DISK} For EMFILE, raise the open file limit.`,
   consume_queue_min_offset_failed: RETRIED,
+  consume_queue_offset_reused:
+    'The master has lost the end of this consume queue, and runs Apache RocketMQ or an earlier version. Stop it, remove its `consumequeue/` directory, and start it again. The record can still be read by its message ID.',
   consume_queue_offset_damaged:
     'Check disk health. The message is still delivered, at the queue offset shown in `at`.',
+  consume_queue_rebuild_failed: RETRIED,
+  consume_queue_repaired: REPAIRED,
   consume_queue_stray_file: STRAY_FILE,
   consume_queue_sync_failed:
     'Check disk health, then restart the broker. The longer you wait, the more of the commit log it must replay at startup.',
@@ -68,7 +74,7 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
   log_truncated:
     'The removed records are saved in the file shown in `keep`. Delete it if you do not need them.',
   queue_unit_damaged:
-    'Check disk health. To rebuild the queues from the commit log, stop the broker, remove `consumequeue/`, and start it again.',
+    'Check disk health. The store rebuilds the entries, and then logs `consume_queue_repaired`.',
   queues_rebuilt:
     'Expect a slower startup. If you did not remove files under `consumequeue/`, find out what did.',
   record_copy_awaited: 'Start the replicas that are down, or restore the connection to them.',
@@ -77,6 +83,8 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
   record_repaired: 'Check the health of the disk, and replace it if more records need repair.',
   replica_stuck:
     "Check the master's log and disk. Replication resumes automatically once the master logs `record_repaired` or `log_hole`.",
+  queue_checksums_damaged: `${REPAIRED} This start takes longer than usual.`,
+  queue_checksums_rewritten: REPAIRED,
   scrub_failed: RETRIED,
   scrub_position_failed: RETRIED,
   store_is_copy:

@@ -96,6 +96,8 @@ export async function holdsFrom(
     const queue = queueOf(store, topic, queueId)
     if (queue === null) return true
     if (queue.maxOffset <= queue.minOffset()) continue
+    if (queue.lastPosition >= logOffset) return true
+    if (queue.lastPosition >= 0) continue
     const newest = await new Promise<number>((resolve) => {
       const units = new QueueUnits(1)
       queue.read(queue.maxOffset - 1, 1, units, (error) => {

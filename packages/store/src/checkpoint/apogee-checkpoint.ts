@@ -11,7 +11,8 @@ import { SmallFile } from './small-file.ts'
 //   {"sequence":7,"dispatchedThrough":…,"flushedThrough":…,"indexedThrough":…,"logEnd":null,"apache":[…,…,…]}
 //   0f3c81aa
 //
-// After `logEnd`, `"missing":[[from,to],…]` follows while there are such parts of the log.
+// After `logEnd`, `"missing":[[from,to],…]` follows while there are such parts of the log, and `"queueSums":n` once
+// a queue has checksums.
 //
 // Apache's broker does not know this file. `apache` repeats the three times of Apache's checkpoint: if they differ from
 // those in the file `checkpoint`, an Apache broker has used the store since, and the slot is void.
@@ -35,6 +36,8 @@ export interface ApogeeCheckpointValues {
   logEnd: number | null
   /** Damaged parts of the log below `dispatchedThrough`. Their messages are in no queue; see SkippedRanges. */
   missing: readonly LogRange[]
+  /** The sequence number that apogee.queues must have reached; see SumsFile. Absent when that file is not valid. */
+  queueSums?: number
 }
 
 interface Slot extends Omit<ApogeeCheckpointValues, 'missing'> {
@@ -63,7 +66,8 @@ export class ApogeeCheckpoint {
     }
     if (best === null) return null
     const { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing = [] } = best
-    return { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing }
+    const sums = best.queueSums === undefined ? {} : { queueSums: best.queueSums }
+    return { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing, ...sums }
   }
 
   /**

@@ -1,5 +1,7 @@
 import { RingQueue } from '@apogee/base'
-import type { Disk, DiskError, DiskFile } from '@apogee/env'
+import { asPromise, type Disk, type DiskError, type DiskFile } from '@apogee/env'
+import { isBadPlace } from '../read/unreadable-records.ts'
+import { type BlockExpectation, isBlockIntact, rebuilding } from './block-check.ts'
 
 /** A block of a queue file as it was when it was read. `units` of its units were on disk then. */
 export interface Block {
@@ -9,7 +11,7 @@ export interface Block {
 }
 
 /** Position of a block on disk. */
-export interface BlockPlace {
+export interface BlockPlace extends BlockExpectation {
   /** The serial number of the queue, and the queue offset of the block's first unit. */
   serial: number
   start: number
@@ -18,6 +20,8 @@ export interface BlockPlace {
   length: number
   /** Number of the block's units that are on disk now. */
   units: number
+  /** Whether a read fails when the block is not as expected. */
+  isChecked: boolean
 }
 
 type BlockDone = (error: DiskError | null, block: Block | null) => void
@@ -78,7 +82,9 @@ export class BlockCache {
     const block = this.take(place)
     const file = this.disk.open(place.path)
     try {
-      this.finishLoad(block, place, file.readNow(block.bytes, 0, place.length, place.position))
+      const bytesRead = file.readNow(block.bytes, 0, place.length, place.position)
+      const error = this.finishLoad(block, place, bytesRead)
+      if (error !== null) throw error
     } finally {
       file.close()
     }
@@ -106,10 +112,10 @@ export class BlockCache {
     }
     this.reads++
     const block = this.take(place)
-    file.read(block.bytes, 0, place.length, place.position, (error, bytesRead) => {
+    file.read(block.bytes, 0, place.length, place.position, (failure, bytesRead) => {
       file.close()
       this.reads--
-      if (error === null) this.finishLoad(block, place, bytesRead)
+      const error = failure ?? this.finishLoad(block, place, bytesRead)
       this.finish(waiting, error, error === null ? block : null)
       const next = this.line.shift()
       if (next !== undefined) this.start(next)
@@ -128,12 +134,13 @@ export class BlockCache {
   }
 
   /**
-   * Marks the block as read. A file can end before its last unit only after damage; missing bytes read as zeros, like a
-   * hole.
+   * Marks the block as read, and returns an error if it is damaged. A file can end before its last unit only after damage;
+   * missing bytes read as zeros, like a hole.
    */
-  private finishLoad(block: Block, place: BlockPlace, bytesRead: number): void {
+  private finishLoad(block: Block, place: BlockPlace, bytesRead: number): DiskError | null {
     block.bytes.fill(0, bytesRead, place.length)
     block.units = place.units
+    return place.isChecked && !isBlockIntact(place, block.bytes) ? rebuilding(place.path) : null
   }
 
   private store(key: string, block: Block): void {
@@ -147,6 +154,25 @@ export class BlockCache {
 
   private take(place: BlockPlace): Block {
     return { place, bytes: new Uint8Array(this.blockBytes), units: 0 }
+  }
+}
+
+/**
+ * Reads a block without the cache and without checking it. Bytes that are missing or unreadable become zeros. Rejects with a
+ * DiskError when the file cannot be opened for the moment.
+ */
+export async function readBlock(disk: Disk, place: BlockPlace): Promise<Buffer> {
+  const bytes = Buffer.alloc(place.length)
+  try {
+    const file = disk.open(place.path, { readOnly: true })
+    const read = asPromise<number>((done) =>
+      file.read(bytes, 0, place.length, place.position, done),
+    )
+    await read.finally(() => file.close())
+    return bytes
+  } catch (error) {
+    if (!isBadPlace(error)) throw error
+    return bytes.fill(0)
   }
 }
 

@@ -1,13 +1,18 @@
 import { assert, writeInt32, writeInt64 } from '@apogee/base'
-import type { DiskError } from '@apogee/env'
+import { type DiskError, within } from '@apogee/env'
 import { isReviveTopic } from '@apogee/protocol'
 import type { Block, BlockPlace } from './block-cache.ts'
+import { isRebuilding, needsRebuild, rebuilding } from './block-check.ts'
 import { FILLER_SIZE, UNIT_SIZE } from './layout.ts'
 import type { QueueContext } from './queue-context.ts'
 import type { QueueRange } from './queue-files.ts'
+import { type QueueSums, sumOf } from './queue-sums.ts'
 import type { QueueUnits } from './queue-units.ts'
 
 export { QueueUnits } from './queue-units.ts'
+
+/** How long a read waits for the rebuild of a damaged block. It then fails, and its caller tries again. */
+const REBUILD_WAIT_MS = 3000
 
 /** Waits for new units of a queue, on behalf of long polls. Called by the dispatcher. */
 export interface QueueWaiter {
@@ -50,6 +55,8 @@ export class ConsumeQueue {
   readonly serial: number
   /** @internal */
   readonly context: QueueContext<ConsumeQueue>
+  /** @internal Null while the queue has no units, and in recovery while its end is not certain. */
+  sums: QueueSums | null = null
   /** @internal Offset behind the newest unit. */
   end = 0
   /** @internal Units below this offset are written to their files. */
@@ -95,6 +102,16 @@ export class ConsumeQueue {
     return this.end
   }
 
+  /** Units below this offset have no checksums. */
+  get checkedFrom(): number {
+    return this.sums?.checkedFrom ?? 0
+  }
+
+  /** The highest log offset of the queue's records, if that is known without reading its files; otherwise −1. */
+  get lastPosition(): number {
+    return this.sums?.lastPlace ?? -1
+  }
+
   /**
    * Lowest offset whose record is still in the log; maxOffset when there is none. Reads the disk only after the log lost
    * its oldest file. When that read fails the last known value stands.
@@ -138,6 +155,14 @@ export class ConsumeQueue {
     writeInt64(buffer, at, physicalOffset)
     writeInt32(buffer, at + 8, size)
     writeInt64(buffer, at + 12, tagsCode)
+    const table = this.context.sums
+    this.sums ??= table.create(
+      this.topic,
+      this.queueId,
+      Math.min(this.lowest(), this.end),
+      this.end,
+    )
+    this.sums.add(table, buffer, at, physicalOffset)
     this.end++
     this.context.dirtyUnits++
     if (this.dirtySince === -1) this.markDirty()
@@ -174,10 +199,20 @@ export class ConsumeQueue {
     if (offset >= this.written) return false
     const start = this.context.blockStart(offset)
     const block =
-      this.context.blocks.find(this.serial, start, offset - start + 1) ??
-      this.context.blocks.readNow(this.blockPlace(start))
+      this.context.blocks.find(this.serial, start, offset - start + 1) ?? this.readBlockNow(start)
     this.context.unit.take(block.bytes, (offset - start) * UNIT_SIZE)
     return true
+  }
+
+  /**
+   * Compares the block of a unit with the log if the unit has no checksum, because it does not match its record. Returns
+   * null for a unit that is known to be right, and otherwise resolves to whether the block was rewritten.
+   */
+  suspect(offset: number): Promise<boolean> | null {
+    const { context } = this
+    if (offset >= this.checkedFrom) return null
+    const repair = context.repairs?.repair(this, context.blockStart(offset), true)
+    return repair === undefined ? null : within(context.clock, REBUILD_WAIT_MS, repair, true)
   }
 
   /** @internal Sets the queue to what its files contain. */
@@ -200,6 +235,7 @@ export class ConsumeQueue {
   /** @internal Makes the queue start at `offset`: forgets its files, and puts fillers before `offset` in the new one. */
   startAt(offset: number): void {
     const context = this.context
+    this.dropSums()
     this.truncateTo(Math.min(offset, this.end))
     this.dropBuffer()
     this.firstFile = -1
@@ -213,6 +249,12 @@ export class ConsumeQueue {
     this.fillerEnd = offset
     this.min = offset
     this.minVersion = context.logMinVersion
+  }
+
+  /** @internal */
+  dropSums(): void {
+    if (this.sums !== null) this.context.sums.remove(this.sums)
+    this.sums = null
   }
 
   /** @internal Notes that no unit up to the end refers to a record. */
@@ -231,6 +273,7 @@ export class ConsumeQueue {
   truncateTo(offset: number): void {
     const context = this.context
     context.truncations++
+    if (offset < this.end) this.sums?.uncheck(context.sums, this.sums.start, offset)
     context.dirtyUnits -= this.unwritten()
     if (this.buffer !== null && offset < this.memoryStart) this.dropBuffer()
     this.end = offset
@@ -314,7 +357,13 @@ export class ConsumeQueue {
     if (this.unsyncedIndex === -1) this.unsyncedIndex = this.context.unsynced.push(this) - 1
   }
 
-  private fill(to: number, into: QueueUnits, done: (error: DiskError | null) => void): void {
+  /** `rebuilt` is the start of the block for whose rebuild this read has waited already. */
+  private fill(
+    to: number,
+    into: QueueUnits,
+    done: (error: DiskError | null) => void,
+    rebuilt = -1,
+  ): void {
     for (;;) {
       const at = into.firstOffset + into.count
       if (at >= to || this.deleted) break
@@ -327,7 +376,7 @@ export class ConsumeQueue {
       const stop = Math.min(to, this.context.blockEnd(start), this.written)
       const block = this.context.blocks.find(this.serial, start, stop - start)
       if (block === null) {
-        this.fillFromDisk(start, to, into, done)
+        this.fillFromDisk(start, to, into, done, rebuilt)
         return
       }
       into.append(block.bytes, (at - start) * UNIT_SIZE, stop - at)
@@ -340,16 +389,34 @@ export class ConsumeQueue {
     to: number,
     into: QueueUnits,
     done: (error: DiskError | null) => void,
+    rebuilt: number,
   ): void {
-    this.context.blocks.read(this.blockPlace(start), (error, block) => {
+    const { blocks, clock, repairs } = this.context
+    blocks.read(this.blockPlace(start), (error, block) => {
       // The file was removed by retention or with its topic: the reader needs none of its units.
       if (error !== null && (start < this.lowest() || this.deleted)) done(null)
-      else if (error !== null) done(error)
-      else {
+      else if (error === null) {
         this.takeFromBlock(block!, start, to, into)
         this.fill(to, into, done)
+      } else if (repairs === null || !needsRebuild(error)) done(error)
+      else if (start === rebuilt) done(rebuilding(this.blockPlace(start).path))
+      else {
+        const repair = within(clock, REBUILD_WAIT_MS, repairs.repair(this, start), false)
+        void repair.then(() => this.fill(Math.min(to, this.end), into, done, start))
       }
     })
+  }
+
+  private readBlockNow(start: number): Block {
+    const { blocks, repairs } = this.context
+    const place = this.blockPlace(start)
+    try {
+      return blocks.readNow(place)
+    } catch (error) {
+      if (repairs === null || !needsRebuild(error)) throw error
+      void repairs.repair(this, start)
+      throw rebuilding(place.path)
+    }
   }
 
   /** Takes at least one unit, so that `fill` makes progress even when the cache is too small to keep the block. */
@@ -359,25 +426,36 @@ export class ConsumeQueue {
     into.append(block.bytes, (at - start) * UNIT_SIZE, stop - at)
   }
 
-  private blockPlace(start: number): BlockPlace {
-    const file = this.context.fileOf(start)
-    const stop = Math.min(this.context.blockEnd(start), this.written)
-    return {
-      serial: this.serial,
-      start,
-      path: this.context.pathOf(this.topic, this.queueId, file),
-      position: (start - file * this.context.unitsPerFile) * UNIT_SIZE,
-      length: (stop - start) * UNIT_SIZE,
-      units: stop - start,
-    }
+  /** @internal Returns the place of the written units of a block, and their checksum. */
+  blockPlace(start: number): BlockPlace {
+    const { context, sums } = this
+    const end = Math.min(context.blockEnd(start), this.end)
+    const stop = Math.min(end, this.written)
+    const place = context.placeOf(this.topic, this.queueId, sums, start, stop)
+    const from = Math.max(stop, place.checkedFrom)
+    const at = (from - this.memoryStart) * UNIT_SIZE
+    const unwritten = sums === null || from >= end ? 0 : sumOf(this.buffer!, at, from, end)
+    return { ...place, serial: this.serial, sum: (place.sum - unwritten) | 0 }
+  }
+
+  /** Returns the minimum if the checksums' log offsets tell it, otherwise −1. */
+  private knownMinOffset(): number {
+    const { context, sums } = this
+    if (sums === null || sums.lastPlace < 0) return -1
+    if (sums.lastPlace < context.logMin) return this.end
+    const isWhole =
+      sums.checkedFrom === sums.start && sums.firstPlace >= Math.max(1, context.logMin)
+    return isWhole ? sums.start : -1
   }
 
   private findMinOffset(): void {
     const version = this.context.logMinVersion
     try {
-      let low = Math.max(this.min, this.lowest())
+      const known = this.knownMinOffset()
+      let low = Math.max(this.min, this.lowest(), this.sums?.start ?? 0, known)
       let high = this.end
-      if (low < high && !this.isInLog(low)) {
+      this.min = low
+      if (known === -1 && low < high && !this.isInLog(low)) {
         low++
         // Check the last unit first: most queues that come here have no record left in the log.
         if (low < high && !this.isInLog(high - 1)) low = high
@@ -390,6 +468,7 @@ export class ConsumeQueue {
       this.min = low
       this.minVersion = version
     } catch (error) {
+      if (isRebuilding(error)) return
       const { topic, queueId } = this
       this.context.log.warn(
         { event: 'consume_queue_min_offset_failed', topic, queueId, err: error },

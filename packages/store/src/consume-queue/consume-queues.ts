@@ -3,15 +3,26 @@ import { DiskFailure, type Done } from '@apogee/env'
 import { RECORD_MIN_SIZE } from '@apogee/protocol'
 import { AbsentQueues } from './absent-queues.ts'
 import { advanceQueue } from './advance-queue.ts'
+import { isRebuilding } from './block-check.ts'
 import { ConsumeQueue } from './consume-queue.ts'
 import { FlushRun, updateDirtyLists } from './flush-run.ts'
 import { checkTopic, queueOfName, UNIT_SIZE } from './layout.ts'
 import { type ConsumeQueuesDeps, type ConsumeQueuesOptions, QueueContext } from './queue-context.ts'
 import { QueueExpiry } from './queue-expiry.ts'
-import { clearTail, placeOnDisk, readRange } from './queue-files.ts'
-import { beginAnew, finishRecovery, isDoubtful, prepare, resolveDoubts } from './queue-recovery.ts'
+import { placeOnDisk } from './queue-files.ts'
+import {
+  beginAnew,
+  finishRecovery,
+  isDoubtful,
+  loadFiles,
+  prepare,
+  resolveDoubts,
+} from './queue-recovery.ts'
+import type { QueueRepairs } from './queue-repairs.ts'
 import { QueueTable } from './queue-table.ts'
 import type { QueueUnit } from './queue-units.ts'
+import { rewindSums } from './rewind-sums.ts'
+import type { SumsTable } from './sums-table.ts'
 import { TopicNames } from './topic-names.ts'
 
 /** Queues used within this time are the last to lose the newest units that they hold in memory. */
@@ -49,6 +60,15 @@ export class ConsumeQueues {
   /** The unit that `ConsumeQueue.unitNow` has read. */
   get unit(): QueueUnit {
     return this.context.unit
+  }
+
+  get sums(): SumsTable {
+    return this.context.sums
+  }
+
+  /** All records below this log offset have their units. */
+  get dispatchedThrough(): number {
+    return this.context.dispatchedOffset
   }
 
   /** Bytes of units that are not written yet. */
@@ -110,6 +130,22 @@ export class ConsumeQueues {
   }
 
   /**
+   * Prepares the loaded checksums for a recovery that starts at `from`; see rewindSums. A crash can also have left those of
+   * deleted topics.
+   */
+  rewindSums(from: number): string | null {
+    const { sums } = this.context
+    for (const [topic, end] of this.deletedEnds) {
+      for (const one of sums.ofTopic(topic)) if (one.placeMax < end) sums.remove(one)
+    }
+    return rewindSums(this.context, from)
+  }
+
+  repairWith(repairs: Pick<QueueRepairs, 'repair'>): void {
+    this.context.repairs = repairs
+  }
+
+  /**
    * Returns the queue, and loads it from disk on first use. A queue that does not exist yet is returned empty. Throws a
    * DiskError, or an ApogeeError when the topic is no valid folder name or the files do not have the configured size.
    */
@@ -150,6 +186,7 @@ export class ConsumeQueues {
     const queue = this.table.get(topic, queueId)
     if (queue !== null) return queue
     if (this.absent.has(topic, queueId)) return null
+    if (this.sums.get(topic, queueId) !== null) return this.load(topic, queueId)
     checkTopic(topic)
     if (this.lacksFolder(topic)) {
       this.absent.add(topic, queueId, () => false)
@@ -172,6 +209,8 @@ export class ConsumeQueues {
     const isDeleted =
       this.context.isStale(topic) || physicalOffset < (this.deletedEnds.get(topic) ?? 0)
     if (isDeleted) return true
+    if (this.sums.get(topic, queueId) !== null)
+      return this.hasUnit(topic, queueId, queueOffset, physicalOffset)
     if (!this.context.disk.exists(this.context.folderOf(topic, queueId))) {
       // The topic was deleted long ago, unless the queue of another topic has the record: then its name is damaged.
       return !this.topics().some((other) =>
@@ -183,7 +222,7 @@ export class ConsumeQueues {
 
   /** Lists the folder of every topic. A running server uses `topicNames` instead. */
   topics(): string[] {
-    const names = new Set(this.table.topicNames())
+    const names = new Set([...this.table.topicNames(), ...this.sums.topicNames()])
     for (const name of this.context.disk.list(this.context.options.folder)) {
       if (!names.has(name) && this.queuesOnDisk(name).length > 0) names.add(name)
     }
@@ -196,6 +235,7 @@ export class ConsumeQueues {
     if (this.isListed) return names
     for (const topic of context.disk.list(context.options.folder))
       if (!context.isStale(topic)) names.add(topic)
+    for (const topic of this.sums.topicNames()) names.add(topic)
     this.isListed = true
     return names
   }
@@ -281,6 +321,7 @@ export class ConsumeQueues {
     this.names.delete(topic)
     this.absent.forget(topic)
     for (const queue of this.table.removeTopic(topic)) this.discard(queue)
+    for (const sums of this.sums.ofTopic(topic)) this.sums.remove(sums)
     const folder = `${this.context.options.folder}/${topic}`
     if (this.run !== null || this.context.disk.exists(folder)) this.context.remove(folder)
   }
@@ -305,12 +346,19 @@ export class ConsumeQueues {
     this.context.options.holeUnitsMax += Math.ceil(bytes / RECORD_MIN_SIZE)
   }
 
-  /** Whether a queue has the record at `physicalOffset` at this offset. Loads no queue. Throws a DiskError. */
+  /** Whether a queue has the record at `physicalOffset` at this offset. Truncates no queue. Throws a DiskError. */
   hasUnit(topic: string, queueId: number, queueOffset: number, physicalOffset: number): boolean {
-    const queue = this.table.get(topic, queueId)
-    if (queue !== null)
+    const hasSums = this.sums.get(topic, queueId) !== null
+    const queue = hasSums ? this.queue(topic, queueId) : this.table.get(topic, queueId)
+    if (queue === null)
+      return placeOnDisk(this.context, topic, queueId, queueOffset) === physicalOffset
+    try {
       return queue.unitNow(queueOffset) && this.unit.physicalOffset === physicalOffset
-    return placeOnDisk(this.context, topic, queueId, queueOffset) === physicalOffset
+    } catch (error) {
+      // A damaged unit says nothing against the record.
+      if (isRebuilding(error)) return true
+      throw error
+    }
   }
 
   /** See advanceQueue. Throws as `queue` does. */
@@ -441,11 +489,7 @@ export class ConsumeQueues {
     const queue = new ConsumeQueue(topic, queueId, this.serial++, this.context)
     queue.recordsFrom = this.deletedEnds.get(topic) ?? 0
     // If the topic is being deleted, the files on disk still belong to the deleted one.
-    if (!this.context.isStale(topic) && !this.lacksFolder(topic)) {
-      const range = readRange(this.context, topic, queueId)
-      if (range.junk) clearTail(this.context, topic, queueId, range)
-      queue.adopt(range)
-    }
+    if (!this.context.isStale(topic) && !this.lacksFolder(topic)) loadFiles(queue)
     this.absent.forget(topic)
     this.table.add(queue)
     this.names.add(topic)
@@ -456,6 +500,7 @@ export class ConsumeQueues {
     this.context.dirtyUnits -= queue.unwritten()
     queue.dropBuffer()
     queue.deleted = true
+    queue.dropSums()
     queue.fillerEnd = 0
     queue.written = queue.end
     queue.synced = queue.end
@@ -472,9 +517,10 @@ export class ConsumeQueues {
 
   private queuesOnDisk(topic: string): number[] {
     if (this.context.isStale(topic) || this.lacksFolder(topic)) return []
-    return this.context.disk
+    const listed = this.context.disk
       .list(`${this.context.options.folder}/${topic}`)
       .map(queueOfName)
       .filter((queueId) => queueId !== -1)
+    return [...new Set([...listed, ...this.sums.ofTopic(topic).map(({ queueId }) => queueId)])]
   }
 }

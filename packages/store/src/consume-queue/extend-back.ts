@@ -46,6 +46,8 @@ export function extendBack(queue: ConsumeQueue, offset: number, physicalOffset: 
   queue.fillerEnd = 0
   context.dirtyUnits += queue.unwritten()
   updateDirtyLists(context, queue)
+  queue.sums?.uncheck(context.sums, Math.min(offset, queue.sums.start), queue.end)
+  context.truncations++
   queue.forgetMin()
 }
 

@@ -1,7 +1,9 @@
 import { writeInt32, writeInt64 } from '@apogee/base'
+import { isRebuilding } from './block-check.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
 import { extendBack } from './extend-back.ts'
 import { FILLER_SIZE, UNIT_SIZE } from './layout.ts'
+import { sumOf } from './queue-sums.ts'
 
 /**
  * Adds the unit of a repaired record. The record was damaged during recovery, which put a filler in its place, or
@@ -23,19 +25,40 @@ export function fillHole(
   if (missing > 0 && missing <= context.options.holeUnitsMax && physicalOffset >= context.logMin) {
     extendBack(queue, queueOffset, physicalOffset)
   }
-  if (!queue.unitNow(queueOffset) || context.unit.size !== FILLER_SIZE) return
+  if (!isFiller(queue, queueOffset)) return
   const bytes = Buffer.alloc(UNIT_SIZE)
+  writeInt64(bytes, 0, context.unit.physicalOffset)
+  writeInt32(bytes, 8, FILLER_SIZE)
+  writeInt64(bytes, 12, context.unit.tagsCode)
+  const fillerSum = sumOf(bytes, 0, queueOffset, queueOffset + 1)
   writeInt64(bytes, 0, physicalOffset)
   writeInt32(bytes, 8, size)
   writeInt64(bytes, 12, tagsCode)
+  if (queueOffset < queue.written) writeUnit(queue, queueOffset, bytes)
   if (queue.buffer !== null && queueOffset >= queue.memoryStart) {
     queue.buffer.set(bytes, (queueOffset - queue.memoryStart) * UNIT_SIZE)
-    // A flush under way may have copied the filler already. Counting this as a cut makes the next flush write the unit
-    // again.
-    context.truncations++
   }
-  if (queueOffset >= queue.written) return
-  const { queueId, topic } = queue
+  // A flush or a rebuild under way may have copied the filler already. Counting this as a cut makes it start again.
+  context.truncations++
+  const { sums } = queue
+  if (sums === null || queueOffset < sums.checkedFrom) return
+  const difference = sumOf(bytes, 0, queueOffset, queueOffset + 1) - fillerSum
+  sums.adjust(context.sums, queueOffset, difference | 0)
+  sums.lowerPlaces(context.sums, queueOffset, physicalOffset)
+}
+
+/** Reads the unit into `context.unit`. A damaged block has no filler: its rebuild finds the repaired record. */
+function isFiller(queue: ConsumeQueue, queueOffset: number): boolean {
+  try {
+    return queue.unitNow(queueOffset) && queue.context.unit.size === FILLER_SIZE
+  } catch (error) {
+    if (isRebuilding(error)) return false
+    throw error
+  }
+}
+
+function writeUnit(queue: ConsumeQueue, queueOffset: number, bytes: Buffer): void {
+  const { context, queueId, topic } = queue
   const file = context.fileOf(queueOffset)
   const disk = context.disk.open(context.pathOf(topic, queueId, file))
   try {

@@ -16,6 +16,8 @@ import { MessageSysFlag } from '@apogee/protocol'
 // broker would take zeros for the end of the queue.
 
 export const UNIT_SIZE = 20
+/** Units in one block, which is read, cached and checksummed as a whole. A file of Apache's default size has 375 blocks. */
+export const BLOCK_UNITS = 800
 /** Size field of a filler, a unit that refers to no record. */
 export const FILLER_SIZE = 0x7fffffff
 

@@ -1,10 +1,13 @@
 import { ApogeeError, assert } from '@apogee/base'
 import type { Clock, Disk } from '@apogee/env'
+import type { DamageReport } from '../integrity/damage-report.ts'
 import { Removals } from '../removals.ts'
 import type { StoreLogger } from '../store-logger.ts'
-import { BlockCache } from './block-cache.ts'
-import { fileName, UNIT_SIZE } from './layout.ts'
+import { BlockCache, type BlockPlace } from './block-cache.ts'
+import { BLOCK_UNITS, fileName, UNIT_SIZE } from './layout.ts'
+import type { QueueSums } from './queue-sums.ts'
 import { QueueUnit } from './queue-units.ts'
+import { SumsTable } from './sums-table.ts'
 import { UnitBuffers } from './unit-buffers.ts'
 
 export interface ConsumeQueuesOptions {
@@ -49,6 +52,7 @@ export interface ConsumeQueuesDeps {
   disk: Disk
   clock: Clock
   log: StoreLogger
+  damage?: DamageReport
   /**
    * Whether the log has a record of `size` bytes at `physicalOffset` that belongs to this queue and queueOffset. Called
    * for the last unit of each queue that is loaded, since bytes torn by a crash can look like a unit. The arguments can
@@ -79,8 +83,6 @@ interface PlacingRules<Queue> {
   prepare(queue: Queue, queueOffset: number, physicalOffset: number): boolean
 }
 
-/** Units in one block of the cache. A file of Apache's default size has 375 blocks. */
-const BLOCK_UNITS = 800
 const TICK_MS = 100
 
 /** State that all queues of a store share. Files and folders are handled without knowing what a `Queue` is. */
@@ -94,6 +96,11 @@ export class QueueContext<Queue = unknown> {
   readonly unitsPerFile: number
   readonly buffers: UnitBuffers
   readonly blocks: BlockCache
+  readonly sums: SumsTable
+  readonly damage: DamageReport | undefined
+  /** See QueueRepairs.repair. Null during recovery, which rebuilds all queues instead. */
+  repairs: { repair(queue: Queue, start: number, isSuspect?: boolean): Promise<boolean> } | null =
+    null
   /** Result of the last `unitNow` of any queue. */
   readonly unit: QueueUnit = new QueueUnit()
   /** Queues with units that are not synced. Each queue knows its index here. */
@@ -163,6 +170,8 @@ export class QueueContext<Queue = unknown> {
     this.verify = deps.verify
     this.placing = placing
     this.unitsPerFile = this.options.fileSize / UNIT_SIZE
+    this.sums = new SumsTable(this.unitsPerFile)
+    this.damage = deps.damage
     this.buffers = new UnitBuffers()
     this.blocks = new BlockCache(
       {
@@ -218,6 +227,29 @@ export class QueueContext<Queue = unknown> {
   blockEnd(blockStart: number): number {
     const fileEnd = (this.fileOf(blockStart) + 1) * this.unitsPerFile
     return Math.min(blockStart + BLOCK_UNITS, fileEnd)
+  }
+
+  /** Returns where the units [start, stop) of a block are on disk. With `sums`, they must be all units of the block. */
+  placeOf(
+    topic: string,
+    queueId: number,
+    sums: QueueSums | null,
+    start: number,
+    stop: number,
+  ): BlockPlace {
+    const file = this.fileOf(start)
+    return {
+      serial: -1,
+      start,
+      path: this.pathOf(topic, queueId, file),
+      position: (start - file * this.unitsPerFile) * UNIT_SIZE,
+      length: (stop - start) * UNIT_SIZE,
+      units: stop - start,
+      isChecked: sums !== null,
+      fillersBelow: sums?.start ?? 0,
+      checkedFrom: sums?.checkedFrom ?? stop,
+      sum: sums?.sumAt(this.sums, start) ?? 0,
+    }
   }
 
   /** Drops the cached blocks of a queue, from the one that contains `offset` on. */

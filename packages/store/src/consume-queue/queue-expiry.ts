@@ -89,16 +89,23 @@ export class QueueExpiry {
       .map((name) => fileOfName(name, context.options.fileSize))
       .filter((file) => file !== -1)
     const last = files.length - 1
+    const sums = context.sums.get(topic, queueId)
     let removed = 0
     while (removed < last && this.isExpired(topic, queueId, files[removed]!)) {
       context.remove(context.pathOf(topic, queueId, files[removed]!))
       removed++
-      if (queue !== null) queue.firstFile = Math.max(queue.firstFile, files[removed]!)
+      // With checksums, a missing file is rebuilt and not skipped.
+      const first = sums === null ? files[removed]! : files[removed - 1]! + 1
+      sums?.dropBelow(context.sums, first * context.unitsPerFile)
+      if (queue !== null) queue.firstFile = Math.max(queue.firstFile, first)
     }
     return removed
   }
 
   private isExpired(topic: string, queueId: number, file: number): boolean {
+    const { logMin, sums } = this.context
+    const isExpired = sums.get(topic, queueId)?.isExpired(sums, file, logMin) ?? null
+    if (isExpired !== null) return isExpired
     try {
       return lastOffsetOfFile(this.context, topic, queueId, file) < this.context.logMin
     } catch (error) {

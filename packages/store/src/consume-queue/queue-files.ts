@@ -3,6 +3,7 @@ import type { DiskError, DiskFile } from '@apogee/env'
 import { otherSize } from './check-file-size.ts'
 import { FILLER_SIZE, fileOfName, isFileName, isUnit, UNIT_SIZE } from './layout.ts'
 import type { QueueContext } from './queue-context.ts'
+import type { QueueSums } from './queue-sums.ts'
 
 /** The range of units that the files of a queue contain. */
 export interface QueueRange {
@@ -42,6 +43,24 @@ export function readRange(context: QueueContext, topic: string, queueId: number)
   const found = range.end
   range.end = verifiedEnd(context, topic, queueId, range)
   range.junk = range.end < found || hasJunk(context, topic, queueId, range)
+  return range
+}
+
+/**
+ * Returns the range that a queue's checksums describe, whatever its files contain. Throws as `readRange` does.
+ */
+export function rangeOfSums(context: QueueContext, sums: QueueSums): QueueRange {
+  const { end, queueId, topic } = sums
+  const files = fileNumbers(context, topic, queueId)
+  // A crash can follow the deletion of expired files before the checksums are saved.
+  for (let file = context.fileOf(sums.start); !files.includes(file); file++) {
+    if (sums.isExpired(context.sums, file, context.logMin) !== true) break
+    sums.dropBelow(context.sums, (file + 1) * context.unitsPerFile)
+  }
+  const { start } = sums
+  const lastFile = Math.max(files.at(-1) ?? -1, context.fileOf(Math.max(start, end - 1)))
+  const range = { firstFile: context.fileOf(start), lastFile, end, junk: false }
+  range.junk = files.includes(context.fileOf(end)) && hasJunk(context, topic, queueId, range)
   return range
 }
 
@@ -87,9 +106,8 @@ function clearFiles(
   }
 }
 
-function listFiles(context: QueueContext, topic: string, queueId: number): QueueRange {
+function fileNumbers(context: QueueContext, topic: string, queueId: number): number[] {
   const folder = context.folderOf(topic, queueId)
-  const range: QueueRange = { firstFile: -1, lastFile: -1, end: 0, junk: false }
   const files: number[] = []
   for (const name of context.disk.list(folder)) {
     if (context.removals.pending.has(`${folder}/${name}`)) continue
@@ -103,6 +121,12 @@ function listFiles(context: QueueContext, topic: string, queueId: number): Queue
         'A consume queue directory contains an unknown file, which is ignored',
       )
   }
+  return files
+}
+
+function listFiles(context: QueueContext, topic: string, queueId: number): QueueRange {
+  const range: QueueRange = { firstFile: -1, lastFile: -1, end: 0, junk: false }
+  const files = fileNumbers(context, topic, queueId)
   if (files.length === 0) return range
   range.lastFile = files[files.length - 1]!
   range.firstFile = range.lastFile

@@ -1,8 +1,9 @@
 import { ApogeeError, assert } from '@apogee/base'
+import { needsRebuild } from './block-check.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
 import { FILLER_SIZE, fileOfName } from './layout.ts'
 import type { DoubtfulUnit, QueueContext } from './queue-context.ts'
-import { clearTail, readRange } from './queue-files.ts'
+import { clearTail, rangeOfSums, readRange } from './queue-files.ts'
 
 // After a crash, the log is dispatched again from the last offset below which all units were synced. Units above that
 // cannot be trusted: the crash may have kept, lost or torn unsynced writes. So the first record put into a queue again
@@ -57,6 +58,47 @@ function resolveDoubt(
   queue.place(isMisplaced ? queue.end : queueOffset, physicalOffset, size, tagsCode)
 }
 
+/** Sets a queue to the end that its checksums state, or without them to the end of its files. Throws as `readRange` does. */
+export function loadFiles(queue: ConsumeQueue): void {
+  const { context, queueId, topic } = queue
+  const sums = context.sums.get(topic, queueId)
+  const range = sums === null ? readRange(context, topic, queueId) : rangeOfSums(context, sums)
+  // Recovery usually writes the same units again.
+  if (range.junk && context.recovering) context.truncated.set(queue, Number.POSITIVE_INFINITY)
+  else if (range.junk) clearTail(context, topic, queueId, range)
+  queue.adopt(range)
+  queue.sums = sums
+  if (sums !== null || context.recovering || range.end <= queue.lowest()) return
+  queue.sums = context.sums.create(topic, queueId, queue.lowest(), range.end)
+  queue.sums.firstPlace = Math.min(context.loadEnd, context.dispatchedOffset) - 1
+}
+
+/**
+ * Whether a new record claims an offset at which the queue has a message. A queue that was deleted and created again starts
+ * at 0, so another offset means that the master has lost the end of its queue. The queue keeps its messages.
+ */
+function isOffsetReused(queue: ConsumeQueue, queueOffset: number, physicalOffset: number): boolean {
+  const { context, lastPosition, queueId, topic } = queue
+  const isNewer = lastPosition < physicalOffset && (lastPosition >= 0 || !context.recovering)
+  if (queueOffset === 0 || queueOffset >= queue.end || !isNewer) return false
+  if (queue.minOffset() === queue.end) return false
+  const file = context.folderOf(topic, queueId)
+  const range = { from: queueOffset, to: queueOffset + 1 }
+  context.damage?.lost({ kind: 'queue', file, ...range }, [{ topic, queueId, ...range }])
+  context.log.error(
+    {
+      event: 'consume_queue_offset_reused',
+      topic,
+      queueId,
+      queueOffset,
+      physicalOffset,
+      end: queue.end,
+    },
+    'A record has the queue offset of an earlier message; this broker keeps the earlier one, and does not deliver the record',
+  )
+  return true
+}
+
 /** Prepares the queue to take `queueOffset` as its next unit. Returns false when it must not. */
 export function prepare(queue: ConsumeQueue, queueOffset: number, physicalOffset: number): boolean {
   const { context, end } = queue
@@ -78,6 +120,8 @@ function prepareInRecovery(
   if (first) context.putAgain.add(queue)
   if (queueOffset <= queue.end) {
     if (queueOffset === queue.end && !first) return true
+    if (isOffsetReused(queue, queueOffset, physicalOffset)) return false
+    if (queueOffset === queue.end && queue.sums !== null) return true
     const lowest = queue.lowest()
     const fits = queueOffset <= lowest || hasUnitBefore(queue, queueOffset - 1, physicalOffset)
     if (fits && queueOffset >= lowest) {
@@ -112,7 +156,10 @@ function prepareAsMaster(
 ): boolean {
   const context = queue.context
   // A record is dispatched again after the key index could not take it.
-  if (queue.unitNow(queueOffset) && context.unit.physicalOffset === physicalOffset) return false
+  const mayBeKnown = queue.lastPosition === -1 || queue.lastPosition >= physicalOffset
+  if (mayBeKnown && queue.unitNow(queueOffset) && context.unit.physicalOffset === physicalOffset)
+    return false
+  if (isOffsetReused(queue, queueOffset, physicalOffset)) return false
   const hole = queueOffset - queue.end
   const isEmpty = queue.minOffset() === queue.end && !beginsAtZero(queue)
   if (!isEmpty && hole > 0 && hole <= context.options.holeUnitsMax) {
@@ -173,11 +220,7 @@ export function finishRecovery(
   queues: Iterable<ConsumeQueue>,
 ): void {
   for (const queue of queues) {
-    if (queue.buffer === null && !context.putAgain.has(queue)) {
-      const range = readRange(context, queue.topic, queue.queueId)
-      if (range.junk) clearTail(context, queue.topic, queue.queueId, range)
-      queue.adopt(range)
-    }
+    if (queue.buffer === null && !context.putAgain.has(queue)) loadFiles(queue)
     queue.nextOffset = queue.end
     queue.openedEnd = queue.end
   }
@@ -243,7 +286,12 @@ function removeAllFiles({ context, queueId, topic }: ConsumeQueue): boolean {
 
 /** Whether the unit at `offset` can belong to a record that stands before `physicalOffset`. */
 function hasUnitBefore(queue: ConsumeQueue, offset: number, physicalOffset: number): boolean {
-  if (!queue.unitNow(offset)) return false
+  try {
+    if (!queue.unitNow(offset)) return false
+  } catch (error) {
+    if (needsRebuild(error)) return false
+    throw error
+  }
   const { physicalOffset: before, size } = queue.context.unit
   return size > 0 && before >= 0 && before < physicalOffset
 }

@@ -2,8 +2,11 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
 import { runCount } from '@apogee/base/testing'
+import type { DiskError } from '@apogee/env'
 import { powerCut, processKill, SimClock } from '@apogee/env/sim'
+import { isRebuilding } from './block-check.ts'
 import type { ConsumeQueues } from './consume-queues.ts'
+import { QueueUnits } from './queue-units.ts'
 import {
   flush,
   ModelLog,
@@ -299,7 +302,11 @@ test('garbage in the folders gives queues or coded errors, never anything else',
     try {
       const queue = queues.queue('T', 0)
       ok(queue.minOffset() <= queue.maxOffset, `seed ${seed}`)
-      unitsOf(world, queues, 'T', 0)
+      const units = new QueueUnits(300)
+      const error = wait<DiskError | null>(world, (done) =>
+        queue.read(queue.minOffset(), 300, units, done),
+      )
+      ok(error === null || isRebuilding(error), `seed ${seed}`)
       queue.put(queue.maxOffset, 2 ** 40, 100, 1)
       queues.deleteExpired(prng.below(2 ** 31))
       equal(flush(world, queues), null)

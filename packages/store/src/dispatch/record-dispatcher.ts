@@ -81,7 +81,7 @@ export class RecordDispatcher {
     if (hasQueue(view.sysFlag)) {
       const queue = this.queueOf(buffer, view)
       const { physicalOffset, queueOffset, totalSize: size } = view
-      const tagsCode = queue === null ? 0 : this.codeOf(queue, buffer, view)
+      const tagsCode = queue === null ? 0 : this.codeOf(queue.topic, buffer, view)
       if (queue !== null) fillHole(queue, queueOffset, { physicalOffset, size, tagsCode })
     }
     this.putKeys(buffer, view)
@@ -105,18 +105,22 @@ export class RecordDispatcher {
   }
 
   private putUnit(queue: ConsumeQueue, buffer: Buffer, view: RecordView): void {
-    const tagsCode = this.codeOf(queue, buffer, view)
+    const tagsCode = this.codeOf(queue.topic, buffer, view)
     queue.put(view.queueOffset, view.physicalOffset, view.totalSize, tagsCode)
     if (queue.waiter === null) return
     const start = view.propertiesEnd - view.totalSize
     queue.waiter.arrived(queue, view.queueOffset, tagsCode, buffer, start, view.totalSize)
   }
 
-  private codeOf(queue: ConsumeQueue, buffer: Buffer, view: RecordView): number {
-    if (queue.topic === SystemTopic.SCHEDULE) return this.deliveryTime(buffer, view)
-    return queue.topic === SystemTopic.TIMER
-      ? timerCodeOf(buffer, this.spans)
-      : this.tagsCode(buffer)
+  /** Returns the last field of a record's unit, without dispatching the record. */
+  readonly unitCode = (topic: string, buffer: Buffer, view: RecordView): number => {
+    scanProperties(buffer, view.propertiesStart, view.propertiesEnd, this.spans)
+    return this.codeOf(topic, buffer, view)
+  }
+
+  private codeOf(topic: string, buffer: Buffer, view: RecordView): number {
+    if (topic === SystemTopic.SCHEDULE) return this.deliveryTime(buffer, view)
+    return topic === SystemTopic.TIMER ? timerCodeOf(buffer, this.spans) : this.tagsCode(buffer)
   }
 
   /** Adds only the keys to the index, which catches up on its own after a crash. */

@@ -3,10 +3,12 @@ import type { LogScan } from '../read/log-scan.ts'
 import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import type { StoreLogger } from '../store-logger.ts'
 import type { Pace, ScrubbedLog } from './scrub.ts'
+import type { UnitAudit } from './unit-audit.ts'
 
 interface LogScrubDeps {
   files: LogFiles
   scan: LogScan
+  audit: UnitAudit
   skippedRanges: SkippedRanges
   log: StoreLogger
   /** The end of the records that are on disk and dispatched. No Raft group truncates them. */
@@ -28,9 +30,15 @@ export class LogScrub implements ScrubbedLog {
   }
 
   async step(from: number, to: number, pace: Pace): Promise<number> {
+    const { audit, scan } = this.deps
+    const intactEnd = await scan.step(from, to, audit.visit)
+    const next = intactEnd > from ? intactEnd : await this.skipDamage(from, to, pace)
+    await audit.compare(next >= to)
+    return next
+  }
+
+  private async skipDamage(from: number, to: number, pace: Pace): Promise<number> {
     const { files, log, scan, skippedRanges } = this.deps
-    const next = await scan.step(from, to, () => {})
-    if (next > from) return next
     const known = skippedRanges.missing.find((range) => range[0] <= from && from < range[1])
     if (known !== undefined) return known[1]
     const end = await scan.search(from, to, pace)

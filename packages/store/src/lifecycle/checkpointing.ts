@@ -1,4 +1,4 @@
-import { asPromise } from '@apogee/env'
+import { asPromise, type Done } from '@apogee/env'
 import type { ApogeeCheckpointValues, LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { IndexCatchUp } from '../dispatch/index-catch-up.ts'
@@ -40,12 +40,7 @@ export class Checkpointing {
   /** Writes a checkpoint if anything has moved since the last one, and calls `done` in any case. */
   run(done: () => void): void {
     this.running = this.runOnce()
-      .catch((error: unknown) => {
-        this.stored.deps.log.warn(
-          { event: 'checkpoint_failed', err: error },
-          'The checkpoint could not be written; recovery after a crash takes longer until one succeeds',
-        )
-      })
+      .catch((error: unknown) => this.logFailure(error))
       .then(() => {
         this.running = null
         done()
@@ -60,7 +55,7 @@ export class Checkpointing {
   /** Writes both checkpoints. `logEnd` is the end of a closed log, or `null` while the log still grows. */
   async save(logEnd: number | null): Promise<void> {
     const { log, tailDispatcher } = this
-    const { checkpoint, index, sidecar } = this.stored
+    const { checkpoint, index, sidecar, sumsFile } = this.stored
     if (logEnd !== null) this.missing = this.skippedRanges.missing
     const values: ApogeeCheckpointValues = {
       dispatchedThrough: this.dispatchedThrough(),
@@ -68,6 +63,7 @@ export class Checkpointing {
       indexedThrough: index.syncedThrough,
       logEnd,
       missing: this.missing,
+      ...(sumsFile.sequence > 0 ? { queueSums: sumsFile.sequence } : {}),
     }
     if (logEnd !== null) {
       checkpoint.physicMsgTimestamp = tailDispatcher.lastStoreTimestamp
@@ -79,20 +75,44 @@ export class Checkpointing {
     this.saved = values
   }
 
+  /** Runs a flush of all queues, and saves their checksums if it was complete. Resolves to whether it was. */
+  async saveQueues(flush: (done: Done) => void): Promise<boolean> {
+    const { queues, sumsFile } = this.stored
+    await sumsFile.capture(() => queues.dispatchedThrough)
+    const { wholeFlushes } = queues
+    await asPromise(flush)
+    if (queues.wholeFlushes === wholeFlushes) return false
+    try {
+      await sumsFile.save()
+      return true
+    } catch (err) {
+      this.logFailure(err)
+      return false
+    }
+  }
+
+  private logFailure(err: unknown): void {
+    this.stored.deps.log.warn(
+      { event: 'checkpoint_failed', err },
+      'The checkpoint could not be written; recovery after a crash takes longer until one succeeds',
+    )
+  }
+
   private async runOnce(): Promise<void> {
     const { catchUp, log, skippedRanges } = this
-    const { checkpoint, index, options, queues } = this.stored
+    const { checkpoint, index, options, queues, sumsFile } = this.stored
     if (log.failure !== null) return
     const { dispatched, lastStoreTimestamp } = this.tailDispatcher
     const indexBehind = options.indexEnabled && index.syncedThrough < index.endPhysicalOffset
     const { missing } = skippedRanges
     const isRepaired = !isSame(missing, this.missing)
-    if (queues.syncedThrough === dispatched && !indexBehind && !isRepaired && this.isSaved()) return
+    const areQueuesSaved =
+      Math.min(queues.syncedThrough, sumsFile.savedThrough) === dispatched && sumsFile.isSaved
+    if (areQueuesSaved && !indexBehind && !isRepaired && this.isSaved()) return
     await new Promise<void>((resolve) => log.flush(resolve))
-    const { wholeFlushes } = queues
-    await asPromise((finished) => queues.flush({ sync: true, all: true }, finished))
+    const isWhole = await this.saveQueues((done) => queues.flush({ sync: true, all: true }, done))
     // Only now are the units of repaired records on disk.
-    if (queues.wholeFlushes > wholeFlushes) this.missing = missing
+    if (isWhole) this.missing = missing
     if (indexBehind) await asPromise((finished) => index.flush(finished))
     if (index.stalled && index.resume()) catchUp.start()
     if (log.flushed >= dispatched) checkpoint.physicMsgTimestamp = lastStoreTimestamp
@@ -103,8 +123,9 @@ export class Checkpointing {
 
   /** Returns the log offset below which queues, and the tables that control records fill, are on disk. */
   private dispatchedThrough(): number {
-    const { deps, queues } = this.stored
-    return Math.min(queues.syncedThrough, deps.controlsKept?.() ?? Number.POSITIVE_INFINITY)
+    const { deps, queues, sumsFile } = this.stored
+    const controlsKept = deps.controlsKept?.() ?? Number.POSITIVE_INFINITY
+    return Math.min(queues.syncedThrough, sumsFile.savedThrough, controlsKept)
   }
 
   /** Excludes records that a Raft group may truncate: after a crash, recovery would keep the erased range as damage. */
@@ -117,6 +138,7 @@ export class Checkpointing {
     return (
       saved !== null &&
       saved.logEnd === null &&
+      (saved.queueSums ?? 0) === this.stored.sumsFile.sequence &&
       saved.dispatchedThrough === this.dispatchedThrough() &&
       saved.flushedThrough === this.flushedThrough() &&
       saved.indexedThrough === this.stored.index.syncedThrough &&

@@ -1,5 +1,4 @@
 import { ApogeeError } from '@apogee/base'
-import { asPromise } from '@apogee/env'
 import { prepareFolders } from '../folders.ts'
 import type { DamageReport } from '../integrity/damage-report.ts'
 import type { MessageStoreOptions } from '../options.ts'
@@ -51,7 +50,7 @@ export async function closeStore(parts: OpenStore): Promise<void> {
   parts.skippedRanges.stop()
   const holesSaved = parts.holes.stop()
   parts.damaged.repairFrom(null)
-  await Promise.all([parts.maintenance.stop(), parts.scrub.stop()])
+  await Promise.all([parts.maintenance.stop(), parts.scrub.stop(), parts.queueRepairs.stop()])
   await holesSaved
   await parts.checkpointing.whenWritten()
   try {
@@ -72,7 +71,7 @@ export async function closeStore(parts: OpenStore): Promise<void> {
 async function closeDerived(parts: OpenStore): Promise<void> {
   // Write the queues even if the index fails: the next start then has less to recover.
   const indexError = await new Promise<Error | null>((resolve) => parts.index.close(resolve))
-  await asPromise((finished) => parts.queues.close(finished))
+  await parts.checkpointing.saveQueues((done) => parts.queues.close(done))
   if (indexError !== null) throw indexError
   await parts.checkpointing.save(parts.log.flushed)
   parts.abort.remove()

@@ -1,11 +1,11 @@
 import type { ApogeeCheckpointValues, LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
-import { checkFileSize } from '../consume-queue/check-file-size.ts'
 import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { checkCopy, lacksLastFiles, startBeforeZeros } from '../recovery/incomplete-copy.ts'
 import { planRecovery, type RecoveryPlan } from '../recovery/plan-recovery.ts'
 import { type RecoveredLog, recoverLog } from '../recovery/recover-log.ts'
 import { storeTimeNow } from '../recovery/verify-record.ts'
+import { loadSums } from './load-sums.ts'
 import { LoweredCheckpoint } from './lowered-checkpoint.ts'
 import type { StoredParts } from './store-parts.ts'
 
@@ -79,7 +79,6 @@ export function planOf(
  */
 export function recoverStore(parts: StoredParts): Recovered {
   const { abort, checkpoint, deps, files, index, lock, options, queues, sidecar } = parts
-  checkFileSize(deps.disk, `${options.root}/consumequeue`, options.consumeQueueFileSize)
   checkpoint.load()
   const own = sidecar.load(checkpoint)
   const last = abort.read()
@@ -91,10 +90,10 @@ export function recoverStore(parts: StoredParts): Recovered {
     )
   }
   logIfIncomplete(parts, own, last.isCopy)
-  const plan = planOf(parts, own, crashed)
+  queues.setLogRange(files.minOffset, files.endOffset)
+  const plan = loadSums(parts, own, planOf(parts, own, crashed))
   // With SYNC_FLUSH, recovered records must be synced before they become visible.
   const sync = options.flushDiskType === 'SYNC_FLUSH'
-  queues.setLogRange(files.minOffset, files.endOffset)
   queues.startFrom(plan.from)
   const lowered = new LoweredCheckpoint(parts, own)
   if (plan.whole) lowered.forQueues()

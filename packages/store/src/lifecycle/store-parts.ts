@@ -4,6 +4,7 @@ import { ApogeeCheckpoint } from '../checkpoint/apogee-checkpoint.ts'
 import { Checkpoint } from '../checkpoint/checkpoint.ts'
 import { LogFiles } from '../commit-log/log-files.ts'
 import { ConsumeQueues } from '../consume-queue/consume-queues.ts'
+import { SumsFile } from '../consume-queue/sums-file.ts'
 import type { ControlListener } from '../dispatch/record-dispatcher.ts'
 import { IndexService } from '../index-file/index-service.ts'
 import { DamageReport } from '../integrity/damage-report.ts'
@@ -39,6 +40,7 @@ export interface StoredParts {
   readonly damage: DamageReport
   readonly files: LogFiles
   readonly queues: ConsumeQueues
+  readonly sumsFile: SumsFile
   readonly index: IndexService
   readonly checkpoint: Checkpoint
   readonly sidecar: ApogeeCheckpoint
@@ -76,7 +78,7 @@ export function createStoredParts(
       cacheBytesMax: options.queueCacheBytesMax,
       isReplica: () => options.replica,
     },
-    { ...deps, verify: recordVerifier(files, (...unit) => queues.hasUnit(...unit)) },
+    { ...deps, damage, verify: recordVerifier(files, (...unit) => queues.hasUnit(...unit)) },
   )
   const index = new IndexService(
     {
@@ -89,6 +91,7 @@ export function createStoredParts(
   )
   const checkpoint = new Checkpoint(`${root}/checkpoint`, disk)
   const sidecar = new ApogeeCheckpoint(`${root}/apogee.checkpoint`, disk)
-  const parts = { files, queues, index, checkpoint, sidecar, abort }
+  const sumsFile = new SumsFile(root, queues.sums, deps)
+  const parts = { files, queues, sumsFile, index, checkpoint, sidecar, abort }
   return { options, deps, lock, damage, ...parts, writers: [] }
 }

@@ -2,6 +2,7 @@ import { ApogeeError } from '@apogee/base'
 import { asPromise, type Disk, type DiskFile } from '@apogee/env'
 import type { Checkpoint } from '../checkpoint/checkpoint.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
+import { SUMS_FILE } from '../consume-queue/sums-file.ts'
 import { folderOf, removeTree } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { storeTimeNow } from '../recovery/verify-record.ts'
@@ -63,7 +64,8 @@ export async function discardClosedLog(
     const { abort, files } = createStoredParts(options, deps, lock)
     if (kept !== null) await backUpTail(disk, files, kept).finally(() => files.closeAll())
     if (!abort.read().crashed) abort.write(options.processId, false)
-    for (const name of ['apogee.checkpoint', 'checkpoint']) disk.remove(`${root}/${name}`)
+    for (const name of ['apogee.checkpoint', 'checkpoint', SUMS_FILE])
+      disk.remove(`${root}/${name}`)
     disk.syncDirectory(root)
     for (const name of ['index', 'consumequeue']) discardFolder(disk, `${root}/${name}`)
     for (const start of files.fileStarts()) {
@@ -159,6 +161,7 @@ async function lowerCheckpoints(parts: StoredParts, at: number): Promise<void> {
     while (time > 0 && sidecar.load(checkpoint) !== null) capTimes(checkpoint, --time)
   } else {
     const values = {
+      ...own,
       dispatchedThrough: Math.min(own.dispatchedThrough, at),
       flushedThrough: Math.min(own.flushedThrough, at),
       indexedThrough: Math.min(own.indexedThrough, at),

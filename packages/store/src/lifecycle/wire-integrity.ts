@@ -1,32 +1,64 @@
 import { recordCrcHolds } from '@apogee/protocol'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { ConfigFile } from '../config-file/config-file.ts'
+import { QueueRepairs } from '../consume-queue/queue-repairs.ts'
+import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { LogScrub } from '../integrity/log-scrub.ts'
+import { scrubQueues } from '../integrity/queue-scrub.ts'
 import { Scrub } from '../integrity/scrub.ts'
+import { UnitAudit } from '../integrity/unit-audit.ts'
 import type { ReadDeps } from '../read/get-message.ts'
 import { LogScan } from '../read/log-scan.ts'
 import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import type { StoredParts } from './store-parts.ts'
 
 interface LogParts {
+  dispatcher: RecordDispatcher
   log: CommitLog
   readDeps: ReadDeps
   skippedRanges: SkippedRanges
 }
 
 /** Creates the parts that find and repair damage in the background. */
-export function wireIntegrity({ deps, files, options }: StoredParts, parts: LogParts): Scrub {
+export function wireIntegrity(
+  stored: StoredParts,
+  parts: LogParts,
+): { scrub: Scrub; queueRepairs: QueueRepairs } {
+  const { damage, deps, files, options, queues } = stored
   const { clock, log } = deps
   const { readDeps, skippedRanges } = parts
   const whenFree = (task: () => void): void => readDeps.coldReads.run(task)
-  const scan = new LogScan({ files, holds: recordCrcHolds, whenFree })
+  const newScan = (): LogScan => new LogScan({ files, holds: recordCrcHolds, whenFree })
   const end = (): number => Math.min(parts.log.dispatched, parts.log.written)
-  const scrubbed = new LogScrub({ files, scan, skippedRanges, log, end })
+  const common = { clock, log, damage, queues, codeOf: parts.dispatcher.unitCode }
+  const repairLog = async (from: number, to: number): Promise<boolean> => {
+    skippedRanges.add(from, to)
+    await skippedRanges.repairAt(from)
+    return true
+  }
+  const queueRepairs = new QueueRepairs({ ...common, logEnd: end, newScan, repairLog })
+  queues.repairWith(queueRepairs)
+  const audit = new UnitAudit(common)
+  const scrubbed = new LogScrub({ files, scan: newScan(), audit, skippedRanges, log, end })
   const onError = (err: Error): void =>
     log.warn(
       { event: 'scrub_position_failed', err },
       'config/scrub.json is damaged or could not be saved; the scrub may repeat a part of its pass',
     )
   const file = new ConfigFile(`${options.root}/config/scrub.json`, { ...deps, onError })
-  return new Scrub({ options, clock, log, scrubbed, file })
+  const scrub = new Scrub({ options, clock, log, scrubbed, file })
+  scrub.addCheck(() => scrubSumsFile(stored))
+  scrub.addCheck((pace) => scrubQueues(queues, pace))
+  return { scrub, queueRepairs }
+}
+
+async function scrubSumsFile({ damage, deps, sumsFile }: StoredParts): Promise<void> {
+  if (await sumsFile.verify()) return
+  const file = sumsFile.path
+  deps.log.warn(
+    { event: 'queue_checksums_rewritten', file },
+    'The file with the checksums of the consume queues is damaged; the next checkpoint rewrites it',
+  )
+  damage.found({ kind: 'queue', file })
+  damage.repaired({ kind: 'queue', file })
 }

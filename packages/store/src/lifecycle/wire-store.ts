@@ -4,6 +4,7 @@ import { RECORD_OVERHEAD_MAX } from '../commit-log/commit-log-options.ts'
 import { Tail } from '../commit-log/tail.ts'
 import { ConfigFile } from '../config-file/config-file.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
+import type { QueueRepairs } from '../consume-queue/queue-repairs.ts'
 import { DispatchLoop } from '../dispatch/dispatch-loop.ts'
 import { IndexCatchUp } from '../dispatch/index-catch-up.ts'
 import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
@@ -46,6 +47,7 @@ export interface OpenStore extends StoredParts {
   readonly skippedRanges: SkippedRanges
   readonly holes: LogHoles
   readonly scrub: Scrub
+  readonly queueRepairs: QueueRepairs
   readonly checkpointing: Checkpointing
   readonly maintenance: Maintenance
   readonly replication: StoreReplication
@@ -98,8 +100,8 @@ export function wireStore(
   const parts = { tail, log, damaged, holes, tailDispatcher, maintenance }
   const replication = wireReplication(stored, parts, listeners)
   const others = { report, reader, readDeps, catchUp, dispatchLoop, skippedRanges, checkpointing }
-  const scrub = wireIntegrity(stored, { log, readDeps, skippedRanges })
-  return { ...stored, ...parts, ...others, probe, replication, scrub }
+  const integrity = wireIntegrity(stored, { dispatcher, log, readDeps, skippedRanges })
+  return { ...stored, ...parts, ...others, probe, replication, ...integrity }
 }
 
 function wireHoles(

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { Prng } from '@apogee/base'
 import { testSeed } from '@apogee/base/testing'
 import { powerCut } from '@apogee/env/sim'
+import { readAwaited } from '../testing/queue-damage.ts'
 import { killed, nextWorld, openNew, ROOT, type Sent, TestStore } from '../testing/store-fixture.ts'
 
 const SEED = testSeed(40_100)
@@ -123,7 +124,7 @@ test('readers wait for whoever may have a copy and does not answer', async () =>
   equal(asked, 3)
 })
 
-test('a queue that names a place where no record can be goes on behind it', async () => {
+test('a queue entry that names a place where no record can be is rebuilt', async () => {
   for (const [field, at] of [
     ['the place', 3],
     ['the size', 8],
@@ -131,7 +132,7 @@ test('a queue that names a place where no record can be goes on behind it', asyn
     const { it } = await written((store) =>
       change(store, `${ROOT}/consumequeue/T/0/00000000000000000000`, 5 * 20 + at),
     )
-    deepEqual(it.bodies(), expected(5), field)
+    equal((await readAwaited(it)).length, COUNT, field)
     equal(it.events('queue_unit_damaged').length, 1, field)
   }
 })

@@ -318,10 +318,10 @@ test('a queue whose units cannot be read is OFFSET_FOUND_NULL and skips nothing'
     call.kind === 'read' && /consumequeue/.test(call.path)
   again.store.maxOffset('T', 0)
   again.world.disk.faults.failWhen(isQueueRead, { code: 'EIO' })
-  const got = again.get({ offset: 7 })
+  const got = await again.getAwaited({ offset: 7 })
   deepEqual([got.status, got.nextBeginOffset, got.count], ['OFFSET_FOUND_NULL', 7, 0])
   again.world.disk.faults.clear()
-  equal(again.get({ offset: 7 }).messages[0]?.queueOffset, 7)
+  equal((await again.getAwaited({ offset: 7 })).messages[0]?.queueOffset, 7)
 })
 
 test('a log file that cannot be opened is a failed read, not an exception', async () => {

@@ -77,6 +77,8 @@ export class GetResult {
   private failure: DiskError | null = null
   /** Whether ColdReads has let this read go on. */
   private granted = false
+  /** Whether the units were compared with the log, so that a mismatch is the fault of the record. */
+  private areUnitsVerified = false
 
   constructor(deps: ReadDeps, release: (result: GetResult) => void) {
     this.deps = deps
@@ -161,7 +163,32 @@ export class GetResult {
       this.nextBeginOffset = Math.max(this.query.offset, this.queue!.minOffset())
       return this.finish('OFFSET_FOUND_NULL')
     }
-    this.step()
+    if (this.query.offset >= this.queue!.checkedFrom || !this.suspectsUnplaced()) this.step()
+  }
+
+  /** Looks for a unit without a checksum that points to no place in the log. */
+  private suspectsUnplaced(): boolean {
+    const { deps, reader, units } = this
+    for (let i = 0; i < units.count; i++) {
+      const offset = units.physicalOffset[i]!
+      const isPlaced = offset >= deps.minPhysicalOffset() && reader.hasPlace(offset, units.size[i]!)
+      if (units.hasRecord(i) && !isPlaced) return this.suspects(i)
+    }
+    return false
+  }
+
+  /** Returns true when the unit may be damaged: the read then starts over after it was compared with the log. */
+  private suspects(unit: number): boolean {
+    const offset = this.units.firstOffset + unit
+    const comparing = this.areUnitsVerified ? null : this.queue!.suspect(offset)
+    void comparing?.then((isRewritten) => {
+      this.areUnitsVerified = !isRewritten
+      this.reader.unpin(this.pins)
+      this.matched.length = 0
+      this.granted = false
+      this.run(this.query, this.done)
+    })
+    return comparing !== null
   }
 
   private readonly step = (): void => {
@@ -333,6 +360,7 @@ export class GetResult {
         this.chosen[kept++] = unit
         continue
       }
+      if (this.suspects(unit)) return false
       const about = { topic, queueId, queueOffset: units.firstOffset + unit }
       const size = units.size[unit]!
       const repairing = deps.damaged.report(units.physicalOffset[unit]!, size, about)
@@ -418,7 +446,7 @@ export class GetResult {
     this.query = NO_QUERY
     this.done = ignore
     this.failure = null
-    this.granted = false
+    this.granted = this.areUnitsVerified = false
     this.release(this)
   }
 }

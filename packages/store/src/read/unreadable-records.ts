@@ -21,6 +21,8 @@ const TRIED_AGAIN_MS = 60_000
  */
 const ERRORS_OF_OPENING: ReadonlySet<string> = new Set([
   'EACCES',
+  // A consume queue is being rebuilt.
+  'EAGAIN',
   'EMFILE',
   'ENFILE',
   'ENOMEM',

@@ -2,6 +2,7 @@ import { deepEqual, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '@apogee/base'
 import { processKill, SimClock } from '@apogee/env/sim'
+import { dropQueueSums } from '../testing/queue-damage.ts'
 import { killed, openNew, ROOT, TestStore, type World } from '../testing/store-fixture.ts'
 
 const TOPICS = ['A', 'B', 'C']
@@ -41,6 +42,8 @@ for (const isApache of [false, true]) {
       const world = killed(it.world)
       for (const topic of lost) removeQueue(world, topic)
       if (isApache) world.disk.remove(`${ROOT}/apogee.checkpoint`)
+      // With checksums, a single queue is rebuilt after the start instead.
+      else if (lost.length === 1) dropQueueSums(world.disk)
       world.disk.syncDirectory(ROOT)
       world.disk.startRecording()
       const rebuilt = new TestStore(world, { flushDiskType: 'SYNC_FLUSH' })

@@ -116,6 +116,8 @@ class ImageChecker {
     const messages: MessageExt[] = []
     let offset = it.store.minOffset(topic, queueId)
     while (offset < it.store.maxOffset(topic, queueId)) {
+      // This throws if the crash has damaged the queue, which a read would hide by rebuilding it.
+      it.store.positionOf(topic, queueId, offset)
       const got = it.get({ topic, queueId, offset })
       demand(got.nextBeginOffset > offset, got.status, topic, queueId, offset)
       const maySkip = this.crash.garbled && it.store.damage.found > 0

@@ -100,7 +100,7 @@ const sabotages: [name: string, found: RegExp, options: Partial<EnumerationOptio
   ],
   [
     'consume queues are not synced before the checkpoint says so',
-    /lost|not dense/,
+    /lost|not dense|damaged consume queue/,
     { sabotage: (disk) => tamper(disk, /consumequeue/, noSync) },
   ],
   [

@@ -1,0 +1,157 @@
+import { asPromise, type Clock, type Disk, type DiskChange, TimeSlices } from '@apogee/env'
+import { folderOf, folderSync } from '../folders.ts'
+import { isBadPlace } from '../read/unreadable-records.ts'
+import { applyFrame, EntryWriter, framesOf } from './sums-format.ts'
+import type { SumsTable } from './sums-table.ts'
+
+export const SUMS_FILE = 'apogee.queues'
+/** The file is rewritten when its later frames are larger than its first by this much. */
+const GROWTH_BYTES = 256 << 10
+
+/** `absent`: the queues have no valid checksums, for example after Apache's broker has used the store. */
+export type SumsState = 'absent' | 'loaded' | 'damaged'
+
+/**
+ * Saves the checksums of the queues at each checkpoint, in two steps around the flush of the queues: `capture` and `save`.
+ * So the file never describes units that are not synced. It is valid only while apogee.checkpoint names its sequence
+ * number, which Apache's broker and earlier versions do not preserve.
+ */
+export class SumsFile {
+  readonly path: string
+  /** The sequence number of the last frame that was saved or loaded; 0 when the file is not valid. */
+  sequence = 0
+  /** The saved checksums include the units of all records below this log offset. */
+  savedThrough = 0
+  private readonly table: SumsTable
+  private readonly deps: { disk: Disk; clock: Clock }
+  private captured = new EntryWriter()
+  private capturedThrough = 0
+  /** Whether `captured` has all entries, and so replaces the file. */
+  private isWhole = false
+  private needsWhole = true
+  private size = 0
+  private firstFrameSize = 0
+
+  constructor(root: string, table: SumsTable, deps: SumsFile['deps']) {
+    this.path = `${root}/${SUMS_FILE}`
+    this.table = table
+    this.deps = deps
+  }
+
+  get isSaved(): boolean {
+    const isMissing = this.needsWhole && this.sequence > 0
+    return this.table.changed.length === 0 && this.captured.bytes === 0 && !isMissing
+  }
+
+  /** Fills the table. `sequence` is that of apogee.checkpoint. Throws a DiskError when the file cannot be opened for now. */
+  load(sequence: number): SumsState {
+    if (sequence === 0) return 'absent'
+    const frames = framesOf(this.readNow())
+    const last = frames.at(-1)
+    if (last === undefined || last.sequence < sequence) {
+      this.sequence = sequence
+      return 'damaged'
+    }
+    if (last.unitsPerFile !== this.table.unitsPerFile) return 'absent'
+    for (const frame of frames) applyFrame(frame, this.table)
+    this.sequence = last.sequence
+    this.size = last.end
+    this.firstFrameSize = frames[0]!.end
+    this.needsWhole = false
+    return 'loaded'
+  }
+
+  /** Whether the file on disk is as it was saved. If not, the next checkpoint rewrites it. Rejects with a DiskError. */
+  async verify(): Promise<boolean> {
+    const { sequence, size } = this
+    if (this.needsWhole) return true
+    const bytes = Buffer.alloc(size)
+    try {
+      const file = this.deps.disk.open(this.path, { readOnly: true })
+      await asPromise<number>((done) => file.read(bytes, 0, size, 0, done)).finally(() =>
+        file.close(),
+      )
+    } catch (error) {
+      if (!isBadPlace(error)) throw error
+    }
+    // A checkpoint may have replaced the file meanwhile.
+    if (this.sequence !== sequence || this.isWhole) return true
+    this.needsWhole ||= framesOf(bytes).at(-1)?.sequence !== sequence
+    return !this.needsWhole
+  }
+
+  /** Takes the changes. `dispatched` returns the log offset below which all records have their units. */
+  async capture(dispatched: () => number): Promise<void> {
+    const { table } = this
+    const isLarge = this.size + this.captured.bytes > 2 * this.firstFrameSize + GROWTH_BYTES
+    if (this.needsWhole || isLarge) await this.captureAll()
+    for (const sums of table.changed) {
+      this.captured.add(sums, sums.savedBelow)
+      sums.savedBelow = -1
+    }
+    table.changed = []
+    this.capturedThrough = dispatched()
+  }
+
+  /** Writes the captured changes. Call this once their units are synced. Rejects with a DiskError. */
+  async save(): Promise<void> {
+    const { captured, isWhole } = this
+    if (captured.bytes > 0 || (isWhole && this.sequence > 0)) {
+      const chunks = captured.frame(this.sequence + 1, this.table.unitsPerFile)
+      const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
+      this.captured = new EntryWriter()
+      try {
+        await asPromise((done) => this.deps.disk.apply(this.changesFor(chunks), done))
+      } catch (error) {
+        // After a failed sync, no part of the file can be trusted.
+        this.needsWhole = true
+        throw error
+      } finally {
+        this.isWhole = false
+      }
+      this.sequence++
+      this.size = isWhole ? bytes : this.size + bytes
+      if (isWhole) this.firstFrameSize = bytes
+    }
+    this.savedThrough = this.capturedThrough
+  }
+
+  /** Entries may change between the slices. They are then among the changes that follow in the same frame. */
+  private async captureAll(): Promise<void> {
+    const slices = new TimeSlices(this.deps.clock)
+    this.captured = new EntryWriter()
+    this.isWhole = true
+    this.needsWhole = false
+    for (const sums of this.table.all()) {
+      if (sums.savedBelow !== 0) this.captured.add(sums, 0)
+      if (slices.isOver()) await slices.next()
+    }
+  }
+
+  private changesFor(chunks: Buffer[]): DiskChange[] {
+    const { path } = this
+    if (!this.isWhole) return [{ kind: 'replace', path, position: this.size, chunks }]
+    const temporary = `${path}.tmp`
+    return [
+      { kind: 'remove', path: temporary },
+      { kind: 'replace', path: temporary, chunks },
+      { kind: 'rename', path: temporary, to: path },
+      folderSync(folderOf(path)),
+    ]
+  }
+
+  private readNow(): Buffer {
+    try {
+      const file = this.deps.disk.open(this.path, { readOnly: true })
+      try {
+        const bytes = Buffer.allocUnsafe(file.size())
+        return bytes.subarray(0, file.readNow(bytes, 0, bytes.length, 0))
+      } finally {
+        file.close()
+      }
+    } catch (error) {
+      if (isBadPlace(error)) return Buffer.alloc(0)
+      throw error
+    }
+  }
+}

@@ -1,0 +1,44 @@
+import { type Clock, TimeSlices } from '@apogee/env'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
+import { FILLER_SIZE } from '../consume-queue/layout.ts'
+import { unitAt } from '../read/find-offset.ts'
+import type { LostMessages } from './damage-report.ts'
+
+/** Returns the messages that the queues place in the log range [from, to). Rejects with a DiskError. */
+export async function messagesIn(
+  { clock, queues }: { clock: Clock; queues: ConsumeQueues },
+  from: number,
+  to: number,
+): Promise<LostMessages[]> {
+  const found: LostMessages[] = []
+  const slices = new TimeSlices(clock)
+  for (const topic of [...queues.topicNames().all]) {
+    for (const queueId of queues.queuesOf(topic)) {
+      if (slices.isOver()) await slices.next()
+      const lastPlace = queues.sums.get(topic, queueId)?.lastPlace ?? -1
+      if (lastPlace >= 0 && lastPlace < from) continue
+      const queue = queues.find(topic, queueId)
+      if (queue === null) continue
+      const first = await firstFrom(queue, from, queue.lowest())
+      let end = await firstFrom(queue, to, first)
+      // Recovery gives the messages of a damaged range fillers, which point to the next intact record of their queue.
+      while ((await unitAt(queue, end))?.size === FILLER_SIZE) end++
+      if (end > first) found.push({ topic, queueId, from: first, to: end })
+    }
+  }
+  return found
+}
+
+/** Returns the first offset from `low` on whose unit points to `logOffset` or behind it. */
+async function firstFrom(queue: ConsumeQueue, logOffset: number, low: number): Promise<number> {
+  let [first, last] = [low, queue.maxOffset]
+  while (first < last) {
+    const middle = Math.floor((first + last) / 2)
+    const unit = await unitAt(queue, middle)
+    const isExpired = unit === null || (unit.size === FILLER_SIZE && unit.physicalOffset === 0)
+    if (!isExpired && unit.physicalOffset >= logOffset) last = middle
+    else first = middle + 1
+  }
+  return first
+}
