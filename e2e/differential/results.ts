@@ -7,7 +7,8 @@ import { temporaryFolder } from '../harness/processes.ts'
 import { commandOf, inputsOf, type Program, programsOf } from '../programs/clients.ts'
 import { Driver, type Observations } from '../programs/driver.ts'
 import { PROGRAM_CONF, type Site } from '../programs/operator.ts'
-import { RELEASES, type Server } from './compare.ts'
+import { type FixedServer, listedDifferences, RELEASES, type Server } from './compare.ts'
+import { DIFFERENCES } from './differences.ts'
 import { sourceTreeOf, startSite } from './servers.ts'
 
 const VERSIONS = { java: rocketmqVersions.current, go: '2.1.2' } as const
@@ -34,6 +35,12 @@ function cacheFileOf(server: Server, one: Case): string {
   for (const file of [...inputsOf(one.library, one), ...setup]) hash.update(readFileSync(file))
   const name = `${one.library}-${one.name}-${hash.digest('hex').slice(0, 12)}.json`
   return join(cacheFolder, 'differential', server, name)
+}
+
+/** Such a timeout can come from a busy machine. Cached, it would fail every later run. */
+function hasUnlistedTimeout(server: FixedServer, { title }: Case, seen: Observations): boolean {
+  const listed = listedDifferences(title, DIFFERENCES)[`${title}: timeout`]?.[server]
+  return 'timeout' in seen && seen['timeout'] !== listed
 }
 
 /** Node.js programs use the client of the release under test, and that of the checkout with Apache RocketMQ. */
@@ -64,7 +71,7 @@ export async function resultsOn(
   // The checkout's files are only for inspection.
   const record = (one: Case, seen: Observations): void => {
     results.set(one, seen)
-    if ('error' in seen) return
+    if ('error' in seen || (server !== 'checkout' && hasUnlistedTimeout(server, one, seen))) return
     mkdirSync(dirname(files.get(one)!), { recursive: true })
     writeFileSync(files.get(one)!, JSON.stringify(seen, null, 2))
   }
