@@ -16,6 +16,8 @@ export class BrokerProcess {
   witness: Witness | null = null
   /** Replaced when the machine gets another address. */
   node: BrokerNode
+  /** Called when a start fails, before the process ends. */
+  onStartError: (error: Error) => void = () => {}
   private readonly clock: Clock
   private readonly trace: Trace
   /** Incremented at each start and each end. A late callback of an earlier life compares it and does nothing. */
@@ -71,18 +73,22 @@ export class BrokerProcess {
     if (this.holds > 0 || this.host.isRunning) return
     const life = ++this.life
     this.isStopping = false
+    const refused = (error: Error): void => {
+      if (life === this.life) this.onStartError(error)
+      this.ended(life, error.message)
+    }
     const { dLegerSelfId, dLegerWitnesses = null } = this.values
     if (dLegerSelfId === dLegerWitnesses) {
       const failed = (error: Error): void => this.ended(life, error.message)
       this.witness = this.node.bootWitness(failed, this.trace.logger(this.name))
-      this.witness.start().catch(failed)
+      this.witness.start().catch(refused)
       return
     }
     const broker = this.node.boot(this.trace.logger(this.name))
     this.broker = broker
     broker.onRestartNeeded(() => this.ended(life, 'it must start again'))
     broker.onFailure((error) => this.ended(life, error.code))
-    broker.start().catch((error: Error) => this.ended(life, error.message))
+    broker.start().catch(refused)
   }
 
   /** Ends the process or the machine. It stays down until `release`. */

@@ -1,6 +1,12 @@
 import { Admin } from '@apogee/admin'
 import type { BrokerConfigValues } from '@apogee/broker'
-import { brokerHost, NAMESRV_PORT, nameServerHost, ServerWorld } from '@apogee/broker/testing'
+import {
+  brokerHost,
+  NAMESRV_PORT,
+  nameServerHost,
+  type ServerOptions,
+  ServerWorld,
+} from '@apogee/broker/testing'
 import type { Aged, Aging } from './aging.ts'
 import { BrokerProcess } from './broker-process.ts'
 import type { Plan } from './plan.ts'
@@ -47,10 +53,14 @@ export class Cluster extends ServerWorld {
   /** Size of the body of the next message that any producer sends; 0: the producer decides. */
   nextBodyBytes = 0
 
-  constructor(plan: Servers, changes: Partial<BrokerConfigValues> = {}) {
+  constructor(
+    plan: Servers,
+    changes: Partial<BrokerConfigValues> = {},
+    namesrv: ServerOptions['namesrv'] = {},
+  ) {
     const sizes = { mappedFileSizeCommitLog: plan.fileSize, maxMessageSize: plan.messageMax }
     const values = { ...VALUES, ...sizes, ...changes }
-    super(plan.seed, { nameServers: [nameServerHost(1), nameServerHost(2)], values })
+    super(plan.seed, { nameServers: [nameServerHost(1), nameServerHost(2)], namesrv, values })
     this.hasNames = plan.hasNames
     const { clock } = this.world
     this.aging = plan.aging

@@ -17,15 +17,16 @@ ${SIMULATOR_NAMES.map((name) => `  ${name}`).join('\n')}`
 
 /** The simulators of `all`, with their shares of the time. `cluster` itself draws the topologies that are missing here. */
 const SHARES: readonly (readonly [SimulatorName, number])[] = [
-  ['cluster', 0.225],
+  ['cluster', 0.175],
   ['cluster:witness', 0.125],
-  ['groups', 0.175],
+  ['groups', 0.15],
   ['failover', 0.1],
   ['failover:timed', 0.025],
   ['failover:proxy', 0.05],
   ['failover:proxy-timed', 0.025],
   ['dedup', 0.05],
   ['combinations', 0.075],
+  ['damage', 0.075],
   ['raft', 0.025],
   ['raft:witness', 0.025],
   ['replication', 0.05],

@@ -327,3 +327,15 @@ test('the same seed gives the same disk', () => {
   }
   equal(run(), run())
 })
+
+test('overwrite changes a file durably and for its open handles, but keeps its modification time', () => {
+  const { clock, disk, prng } = settled()
+  const { modifiedMs } = disk.stat('/d/a')!
+  const file = disk.open('/d/a')
+  clock.runFor(5000)
+  disk.overwrite('/d/a', text('xy'))
+  equal(file.size(), 2)
+  equal(disk.stat('/d/a')!.modifiedMs, modifiedMs)
+  equal(readAll(disk.crash(allLost(prng)), '/d/a'), 'xy')
+  throws(() => disk.overwrite('/d/missing', text('x')), { code: 'ENOENT' })
+})

@@ -238,6 +238,16 @@ export class SimDisk implements Disk {
     if (node instanceof Inode) node.corrupt(position, mask)
   }
 
+  /** Replaces the content of a file in place, as a faulty device does: durably, and without a new modification time. */
+  overwrite(path: string, bytes: Uint8Array): void {
+    const name = normalPath(path)
+    const node = this.engine.state.find(name)
+    if (!(node instanceof Inode)) throw this.missing('overwrite', name)
+    node.setSize(bytes.length)
+    node.write(bytes, 0)
+    node.synced(node.startSync())
+  }
+
   /** Returns the whole content of every file, by path. Only for small disks. */
   contents(): Map<string, Uint8Array> {
     const contents = new Map<string, Uint8Array>()

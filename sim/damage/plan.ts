@@ -1,0 +1,63 @@
+import { Prng } from '@apogee/base'
+import { TOPOLOGIES, type Topology } from './site.ts'
+
+export const DAMAGE_KINDS = ['bit', 'sector', 'truncate', 'delete', 'revert'] as const
+export type DamageKind = (typeof DAMAGE_KINDS)[number]
+
+export const STATES = ['running', 'stopped', 'killed', 'power-cut'] as const
+
+/** The file and the position are drawn from `seed` during the run, because they depend on the directory listing. */
+export interface Fault {
+  /** The index of the member, or `all` for the same record on every broker. */
+  readonly member: number | 'all'
+  readonly kind: DamageKind
+  readonly seed: number
+}
+
+export interface Plan {
+  readonly seed: number
+  readonly topology: Topology
+  /** The state of the damaged members at the time of the damage. */
+  readonly state: (typeof STATES)[number]
+  /** Whether the undamaged members go down too. */
+  readonly isOutage: boolean
+  /** Whether the scrub may find the damage before any client reads. Otherwise it is off until clients have read everything. */
+  readonly scrubsFirst: boolean
+  /** Whether retention has deleted the first log file. */
+  readonly hasExpired: boolean
+  /** The delay of the messages that are waiting at the time of the damage. */
+  readonly waitMs: number
+  readonly faults: readonly Fault[]
+}
+
+const MEMBERS: Readonly<Record<Topology, number>> = { single: 1, pair: 2, raft: 3, witness: 3 }
+
+/** Any four consecutive seeds cover the topologies, and any sixteen combine them with the states. */
+export function drawPlan(seed: number): Plan {
+  const prng = new Prng(seed)
+  const topology = TOPOLOGIES[seed % TOPOLOGIES.length]!
+  return {
+    seed,
+    topology,
+    state: STATES[Math.floor(seed / TOPOLOGIES.length) % STATES.length]!,
+    isOutage: prng.chance(0.4),
+    scrubsFirst: prng.chance(0.3),
+    hasExpired: prng.chance(0.25),
+    waitMs: 1000 * (6 + prng.below(8)),
+    faults: drawFaults(prng, MEMBERS[topology]),
+  }
+}
+
+function drawFaults(prng: Prng, members: number): Fault[] {
+  const draw = (member: number): Fault => {
+    const kind = prng.chance(0.3) ? 'bit' : DAMAGE_KINDS[prng.below(DAMAGE_KINDS.length)]!
+    return { member, kind, seed: prng.below(1e9) }
+  }
+  const first = prng.below(members)
+  const share = prng.below(100)
+  if (share < 8) return []
+  if (share < 14) return [{ member: 'all', kind: 'bit', seed: prng.below(1e9) }]
+  if (share < 65 || members === 1) return [draw(first)]
+  if (share < 80) return [draw(first), draw(first), draw(first)]
+  return Array.from({ length: members }, (_, member) => draw(member))
+}
