@@ -3,6 +3,7 @@ import './candidates/use-built-package.ts'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { RELEASES } from '../e2e/differential/compare.ts'
 import { endAllProcesses } from '../e2e/harness/processes.ts'
 import { candidateNames } from './candidates/candidate.ts'
 import { CEILING } from './ceilings/experiment.ts'
@@ -20,6 +21,7 @@ import { dedup } from './scenarios/dedup.ts'
 import { fixedRateScenarios } from './scenarios/fixed-rate.ts'
 import { grpcIdle } from './scenarios/grpc-idle.ts'
 import { grpcTransport } from './scenarios/grpc-transport.ts'
+import { integrity } from './scenarios/integrity.ts'
 import { memory } from './scenarios/memory.ts'
 import { pop } from './scenarios/pop.ts'
 import { production } from './scenarios/production.ts'
@@ -48,6 +50,7 @@ const scenarios: readonly Scenario[] = [
   security,
   dedup,
   aged,
+  integrity,
   proxy,
   grpcIdle,
   grpcTransport,
@@ -90,9 +93,11 @@ Options:
   --ceilings          also measure Apogee without some required work (see bench/README.md)
   --pin               server on core 0, load on core 1 (needs taskset)
   --minutes M         length of the memory scenario (10)
-  --sizes LIST        sizes of the restart and convert scenarios in GB; catch-up uses the first (2,10)
-  --rate N            messages per second of the Java application; skips the peak (half of the peak)
+  --sizes LIST        sizes of the restart and convert scenarios in GB; catch-up and integrity use the first (2,10)
+  --rate N            messages per second of the Java application, or of integrity; skips the peak (half of the peak)
   --topics N          topics of 100 queues in the queues scenario (100)
+  --baseline COMMIT   what the integrity scenario compares with (${RELEASES['0.7.0']})
+  --start-topics N    topics with messages in the second start of the integrity scenario (10000)
   --folder DIR        where the stores go (.cache/bench)
   --profile           profile Apogee and list its hottest functions (implies --no-write)
   --results DIR       where the results go (.cache/bench-results)
@@ -121,6 +126,8 @@ const { values, positionals } = parseArgs({
     sizes: { type: 'string', default: '2,10' },
     rate: { type: 'string' },
     topics: { type: 'string', default: '100' },
+    baseline: { type: 'string', default: RELEASES['0.7.0'] },
+    'start-topics': { type: 'string', default: '10000' },
     folder: { type: 'string', default: join(import.meta.dirname, '..', '.cache', 'bench') },
     profile: { type: 'boolean', default: false },
     write: { type: 'boolean', default: true },
@@ -158,6 +165,8 @@ function benchOptions(): BenchOptions {
     sizesGb: values.sizes.split(',').map((size) => positive(size, 'sizes')),
     rate: values.rate === undefined ? null : positive(values.rate, 'rate'),
     topics: positive(values.topics, 'topics'),
+    baseline: values.baseline,
+    startTopics: positive(values['start-topics'], 'start-topics'),
   }
 }
 

@@ -18,6 +18,8 @@ export interface CandidateOptions {
   profileFolder: string | null
   /** Further settings for broker.conf, Kafka's server.properties or the NATS stream. */
   conf?: BrokerConf
+  /** The program of another build of Apogee. */
+  bin?: string
 }
 
 /** Name of the broker of each candidate. */

@@ -86,7 +86,7 @@ async function startApogeeBroker(options: CandidateOptions): Promise<Candidate> 
   const file = writeConf(options.folder, 'broker.conf', conf)
   const startedMs = performance.now()
   const { running } = await withProfile(options.profileFolder, () =>
-    startApogeeProcess('broker', ['-c', file], options.folder),
+    startApogeeProcess('broker', ['-c', file], options.folder, options.bin),
   )
   return new Candidate('apogee', port, running, performance.now() - startedMs)
 }

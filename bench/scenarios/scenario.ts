@@ -44,6 +44,9 @@ export interface BenchOptions {
   rate: number | null
   /** Number of topics in the queues scenario. */
   topics: number
+  /** The commit with which the integrity scenario compares, and the number of topics in its second start. */
+  baseline: string
+  startTopics: number
 }
 
 export interface Outcome {

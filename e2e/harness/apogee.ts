@@ -39,12 +39,13 @@ function launch(
   args: readonly string[],
   dir: string,
   inside: readonly string[] = [],
+  bin: string = apogeeBin,
 ): { running: RunningProcess; portsFile: string } {
   mkdirSync(dir, { recursive: true })
   const portsFile = join(dir, `${command}-ports.json`)
   rmSync(portsFile, { force: true })
   // The Node that runs this suite is the one that the project has pinned.
-  const words = [...inside, process.execPath, apogeeBin]
+  const words = [...inside, process.execPath, bin]
   const running = new RunningProcess({
     name: `apogee ${command}`,
     command: words[0]!,
@@ -60,8 +61,9 @@ export async function startApogeeProcess(
   command: 'start' | 'namesrv' | 'broker' | 'proxy' | 'console',
   args: readonly string[],
   dir: string,
+  bin?: string,
 ): Promise<ApogeeProcess> {
-  return await untilReady(launch(command, args, dir))
+  return await untilReady(launch(command, args, dir, [], bin))
 }
 
 async function untilReady(launched: {

@@ -26,7 +26,7 @@ async function ask(
 }
 
 /** Returns the table of GET_BROKER_RUNTIME_INFO. */
-async function runtimeInfo(address: string): Promise<Readonly<Record<string, string>>> {
+export async function runtimeInfo(address: string): Promise<Readonly<Record<string, string>>> {
   const { code, remark, body } = await ask(address, CODES.runtimeInfo)
   if (code !== 0) throw new Error(`runtime info of ${address}: ${code} ${remark}`)
   return (JSON.parse(body.toString()) as { table: Record<string, string> }).table
