@@ -92,7 +92,6 @@ async function compareTraffic(
   }
   const { server } = running.at(-1)!.client
   await until('the scrub has begun', SCRUB_TIMEOUT_MS, async () => (await scrubbed(server)) > 0)
-  // Each queue must have its share, and the consumer may read ahead in some.
   const count = Math.ceil(Math.min(options.seconds * CONSUMED_PER_SECOND, bytes / LOAD.size / 2))
   const consume = async ({ client, name }: Running, round: number): Promise<void> => {
     const skipped = Math.ceil(count * SKIPPED_SHARE)
