@@ -375,7 +375,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 25,
     what: 'a damaged message is served',
     file: `${STORE}/read/record-check.ts`,
-    find: 'return bodyCrc(buffer, bodyStart, bodyEnd) === readInt32(buffer, at + RECORD_BODY_CRC)',
+    find: 'return this.checksumsHold(buffer, at, end, physicalOffset)',
     replace: 'return true',
   },
   {

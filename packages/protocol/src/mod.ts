@@ -193,7 +193,7 @@ export {
   writeBatch,
   writeBatchEntry,
 } from './message/batch.ts'
-export { bodyCrc } from './message/body-crc.ts'
+export { bodyCrc, combineCrcs, rangeCrc } from './message/body-crc.ts'
 export {
   compress,
   compressionProblem,
@@ -285,6 +285,17 @@ export {
   type MessageExt,
   offsetMsgIdOf,
 } from './message/record-codec.ts'
+export {
+  dropTrailer,
+  endsWithTrailer,
+  isTrailerAt,
+  TRAILER_PROBE_SIZE,
+  TRAILER_SIZE,
+  trailerHolds,
+  trailerValue,
+  withoutTrailer,
+  writeTrailer,
+} from './message/record-trailer.ts'
 export * from './message/retry-owner.ts'
 export { compareQueues, shareAveragely, shareByCircle } from './message/share-queues.ts'
 export {

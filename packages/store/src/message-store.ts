@@ -19,7 +19,7 @@ import { offsetByTime, storeTimeAt, unitAt } from './read/find-offset.ts'
 import { GetResult } from './read/get-message.ts'
 import type { GetQuery } from './read/get-query.ts'
 import { type KeyQueryResult, queryByKey, queryByTag } from './read/query-messages.ts'
-import { isInQueue, recordAt } from './read/read-record.ts'
+import { isInQueue, recordAt, storedRecordAt } from './read/read-record.ts'
 import { type RecordPlaces, recordsAt } from './read/read-records.ts'
 import type { LogReplication } from './replication/log-replication.ts'
 import { type FindLogUser, referenceText } from './retention/log-references.ts'
@@ -227,17 +227,18 @@ export class MessageStore {
   /**
    * Returns a copy of the record that starts at `physicalOffset`; `null` when there is none (any more), or it is damaged.
    * `size` is the record's size as its queue states it, or 0 when unknown. With a size, a damaged record is logged, and
-   * repaired from a copy if there is one, unless `isRepaired` is false. Rejects with a DiskError when the record cannot be
-   * read now.
+   * repaired from a copy if there is one. Rejects with a DiskError when the record cannot be read now. The copy has no
+   * trailer. With `asStored`, it has the stored bytes, and no repair is tried.
    *
    * A producer can name its record between the acknowledgement and the dispatch. The result then waits for that dispatch,
    * so that the caller also finds the record in its queue.
    */
-  async readRecord(physicalOffset: number, size = 0, isRepaired = true): Promise<Buffer | null> {
+  async readRecord(physicalOffset: number, size = 0, asStored = false): Promise<Buffer | null> {
     const { log, readDeps } = this.openParts
     if (physicalOffset < 0 || physicalOffset >= log.confirmed) return null
-    const source = isRepaired ? readDeps : { ...readDeps, damaged: { report: () => null } }
-    const record = recordAt(source, physicalOffset, size)
+    const record = asStored
+      ? storedRecordAt({ ...readDeps, damaged: { report: () => null } }, physicalOffset, size)
+      : recordAt(readDeps, physicalOffset, size)
     if (physicalOffset < log.dispatched) return record
     const dispatch = new Promise<void>((resolve) => this.deps.clock.soon(resolve))
     const [bytes] = await Promise.all([record, dispatch])
@@ -259,7 +260,7 @@ export class MessageStore {
   }
 
   /**
-   * Like `readRecord`, but reads from the disk, not from cached blocks, and verifies the record in full. For comparing
+   * Returns the stored bytes of a record from the disk, not from cached blocks, and verifies the record in full. For comparing
    * copies of the log: another copy has a record of `size` bytes here that differs from ours. If a record begins at
    * `physicalOffset` but cannot be read, it is reported as damaged, and repaired from a copy.
    */
@@ -271,10 +272,10 @@ export class MessageStore {
     const isPlaced = async (record: Buffer, view: RecordView): Promise<boolean> =>
       !isDispatched || (await isInQueue(queues, record, view))
     const source = { ...readDeps, isTrusted: () => false, isPlaced }
-    const record = await recordAt(source, physicalOffset, 0)
+    const record = await storedRecordAt(source, physicalOffset, 0)
     if (record !== null) return record
     const isBoundary = (await replication.boundaryAtOrBelow(physicalOffset)) === physicalOffset
-    return isBoundary ? await recordAt(source, physicalOffset, size) : null
+    return isBoundary ? await storedRecordAt(source, physicalOffset, size) : null
   }
 
   /**

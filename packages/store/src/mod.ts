@@ -9,6 +9,7 @@ export {
   STORED_NO_SLAVE,
   STORED_SLAVE_TIMEOUT,
 } from './commit-log/ack-queue.ts'
+export { type CheckedRanges, readCheckedRanges } from './commit-log/checked-ranges.ts'
 export {
   APPEND_BUSY,
   APPEND_DISK_FULL,
@@ -81,6 +82,7 @@ export {
   REPLICA_UNAVAILABLE,
   type ReplicaStatus,
   type ReplicaWriter,
+  readForCopy,
 } from './replication/log-replication.ts'
 export type { FileExpiry } from './retention/forecast.ts'
 export type { LogReference, LogUser } from './retention/log-references.ts'

@@ -11,6 +11,7 @@ const NEEDS_COPY =
 export const STORE_ADVICE: Readonly<Record<string, string>> = {
   abort_file_write_failed:
     'Replace or repair the disk. Reboot the machine before starting the broker, so that recovery reads from disk instead of the page cache.',
+  checked_ranges_save_failed: RETRIED,
   checkpoint_failed: RETRIED,
   checkpoint_rewind_failed: `${CHECK_DISK} Do not kill the broker while it rebuilds.`,
   consume_queue_advance_failed: CHECK_DISK,

@@ -105,7 +105,7 @@ async function viewMessage(
   const forbidden = differentSize === null ? null : caller.superRefusal()
   if (forbidden !== null) return forbidden
   const record = await (differentSize === null
-    ? store.readRecord(offset, 0, isForCopy !== true)
+    ? store.readRecord(offset, 0, isForCopy === true)
     : store.readRecordAnew(offset, differentSize))
   if (record === null) {
     return refuse(ResponseCode.SYSTEM_ERROR, `can not find message by the offset, ${offset}`)

@@ -16,6 +16,7 @@ import {
   succeedWith,
   success,
 } from '@apogee/remoting'
+import { readForCopy } from '@apogee/store'
 import { type SnapshotDeps, takeSnapshot } from './snapshot.ts'
 
 /** Bytes in one answer. A backup asks for the next ones when it has these, so it has one read under way. */
@@ -130,7 +131,7 @@ class Snapshots {
     const { replication } = this.deps.store
     const bytes = Buffer.allocUnsafe(Math.min(length, replication.fileSize))
     return new Promise((resolve) => {
-      replication.read(offset, bytes, 0, bytes.length, (error, count) => {
+      readForCopy(replication, offset, bytes, 0, bytes.length, (error, count) => {
         if (error === null) resolve(answerWith(bytes.subarray(0, count)))
         else if (offset < replication.minOffset) resolve(GONE)
         else resolve(busy(`the commit log cannot be read at offset ${offset}: ${error.message}`))

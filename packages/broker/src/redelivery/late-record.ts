@@ -1,5 +1,5 @@
 import { type Clock, sleep } from '@apogee/env'
-import { inspectRecord, RECORD_OK, RecordView } from '@apogee/protocol'
+import { inspectRecord, RECORD_OK, RecordView, TRAILER_SIZE } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 
 /** How often to look whether a late record is stored by now. */
@@ -53,5 +53,6 @@ export async function awaitAppendOutcome(
 function isSame(record: Buffer, { size, storeTimestamp }: AppendedRecord): boolean {
   const view = new RecordView()
   const isRecord = inspectRecord(record, 0, record.length, view) === RECORD_OK
-  return isRecord && record.length === size && view.storeTimestamp === storeTimestamp
+  const isSameSize = record.length === size || record.length + TRAILER_SIZE === size
+  return isRecord && isSameSize && view.storeTimestamp === storeTimestamp
 }

@@ -24,7 +24,7 @@ export async function lacksEndOf(
   const last = await new LogRecords(log).before(written, minOffset)
   if (last === undefined || !(Number(master.runtime.get('commitLogMinOffset')) <= last.offset))
     return false
-  const fields = encodeHeader(ViewMessageRequestHeader, { offset: last.offset })
+  const fields = encodeHeader(ViewMessageRequestHeader, { offset: last.offset, isForCopy: true })
   const request = { code: RequestCode.VIEW_MESSAGE_BY_ID, fields }
   const { body, code, remark } = await client.invoke(master.address, request, TIMEOUT_MS)
   if (code !== ResponseCode.SUCCESS) return remark?.startsWith(NO_RECORD) === true

@@ -292,7 +292,7 @@ export class TimerMessageService {
       encodeCheckpoint({ dueMs, queueOffset: readTo, logEnd }, this.dataVersion)
     if (delivery.waiting.size === 0) return this.apache.forget(checkpoint(0))
     const position = store.positionOf(SystemTopic.TIMER, 0, readTo - 1)
-    const last = await store.readRecord(position).catch(() => null)
+    const last = await store.readRecord(position, 0, true).catch(() => null)
     if (last === null) return this.forgetApacheFiles()
     this.forgetApacheFiles()
     const { mappedFileSizeTimerLog: fileSize, timerPrecisionMs: precisionMs } = this.config.values

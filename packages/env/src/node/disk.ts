@@ -149,10 +149,13 @@ export class NodeDisk implements Disk {
         "the broker's store is not supported on Windows: run it in WSL 2 or in a container"
       throw new ApogeeError('STORE_PLATFORM_UNSUPPORTED', text)
     }
-    // Write the same four bytes as Apache's broker.
+    // Write the same four bytes as Apache's broker, durably: a later write is the sign that such a broker has run.
     const file = this.open(path, { create: true })
     try {
-      if (file.size() === 0) file.writeNow(Buffer.from('lock'), 0)
+      if (file.size() === 0) {
+        file.writeNow(Buffer.from('lock'), 0)
+        file.syncNow()
+      }
     } finally {
       file.close()
     }

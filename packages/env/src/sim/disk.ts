@@ -193,8 +193,14 @@ export class SimDisk implements Disk {
     const name = normalPath(path)
     if (this.locks.has(name)) return null
     const file = this.open(name, { create: true })
-    if (file.size() === 0) file.writeNow(Buffer.from('lock'), 0)
-    file.close()
+    try {
+      if (file.size() === 0) {
+        file.writeNow(Buffer.from('lock'), 0)
+        file.syncNow()
+      }
+    } finally {
+      file.close()
+    }
     this.locks.add(name)
     let held = true
     return {

@@ -6,6 +6,7 @@ import {
   writeApacheTransferHeader,
 } from '@apogee/protocol'
 import type { LogReplication } from '@apogee/store'
+import { readForCopy } from '@apogee/store'
 import { FrameThrottle } from '../frame-throttle.ts'
 import type { MasterCore } from './core/master-core.ts'
 import type { Peer } from './core/peer.ts'
@@ -98,7 +99,7 @@ export class LogSender {
     const buffer = size > 0 ? this.takeBuffer() : null
     if (buffer === null) return false
     this.reading = buffer
-    replication.read(peer.sent, buffer.bytes, this.headSize, size, this.readDone)
+    readForCopy(replication, peer.sent, buffer.bytes, this.headSize, size, this.readDone)
     return this.reading === null
   }
 

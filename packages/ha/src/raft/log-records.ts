@@ -71,7 +71,7 @@ export class LogRecords {
 
   /**
    * Whether this log has another record than `record` at its place only because one of the two is damaged. To be called
-   * when the records before them are the same. No checksum covers hosts and times, so records that differ in a single byte
+   * when the records before them are the same. Hosts and times may have no checksum, so records that differ in a single byte
    * count as one record: two messages that were stored at different times differ in more.
    */
   async isDamage(record: LogRecord): Promise<boolean> {
@@ -92,7 +92,8 @@ export class LogRecords {
     if (status !== RECORD_SHORT || totalSize > Math.min(fileLeft, SEARCH_BYTES)) return false
     const bytes = await this.read(offset, totalSize)
     const isRecord = inspectRecord(bytes, 0, bytes.length, view) === RECORD_OK
-    return isRecord && view.physicalOffset === offset && recordCrcHolds(view, bytes)
+    if (!isRecord || view.physicalOffset !== offset) return false
+    return this.log.holds?.(view, bytes) ?? recordCrcHolds(view, bytes)
   }
 
   /**

@@ -8,6 +8,7 @@ import {
   splitHaWelcome,
 } from '@apogee/protocol'
 import type { NodeId, RaftMessage, Refusal } from '@apogee/raft'
+import { readForCopy } from '@apogee/store'
 import { FrameThrottle } from '../frame-throttle.ts'
 import { type PeerConnection, SECRET_KEYS, UNPROVEN } from '../peer-trust.ts'
 import { haProof } from '../proof.ts'
@@ -400,7 +401,7 @@ export class PeerLink {
     const replication = this.host.replication!
     const { socket } = this
     this.isReading = true
-    replication.read(offset, frame, at, end - at, (error, bytesRead) => {
+    readForCopy(replication, offset, frame, at, end - at, (error, bytesRead) => {
       this.isReading = false
       // After a cut or a change of role, the bytes at this offset may be of another term than the frame says.
       const isOld = socket !== this.socket || logVersion !== this.host.logVersion

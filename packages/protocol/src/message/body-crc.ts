@@ -1,8 +1,11 @@
 import { crc32 } from 'node:zlib'
 import { WordCache } from '@apogee/base'
 
+const POLYNOMIAL = 0xedb88320
 /** Eight tables of 256 entries. Table n has the checksum of a byte that n zero bytes follow (slicing by eight). */
 const TABLES: Int32Array = crcTables()
+/** Four tables of 256 entries. Entry i of table n is x^(8 · i · 256^n) modulo the polynomial. */
+const POWERS: Int32Array = powerTables()
 const cache = new WordCache()
 
 /** For fewer bytes, calling into zlib takes longer than computing the checksum here. */
@@ -13,9 +16,16 @@ const NATIVE_FROM_SIZE = 256
  * int.
  */
 export function bodyCrc(buffer: Uint8Array, start: number, end: number): number {
-  if (end - start >= NATIVE_FROM_SIZE) return crc32(cache.range(buffer, start, end)) & 0x7fffffff
+  return rangeCrc(buffer, start, end, 0) & 0x7fffffff
+}
+
+/** Returns all 32 bits of the CRC-32 of a range, as a signed number. `before` is the result for the preceding bytes, or 0. */
+export function rangeCrc(buffer: Uint8Array, start: number, end: number, before: number): number {
+  if (end - start >= NATIVE_FROM_SIZE) {
+    return crc32(cache.range(buffer, start, end), before >>> 0) | 0
+  }
   const words = cache.of(buffer)
-  let crc = -1
+  let crc = ~before
   let at = start
   for (; at + 8 <= end; at += 8) {
     const low = words.getInt32(at, true) ^ crc
@@ -31,14 +41,47 @@ export function bodyCrc(buffer: Uint8Array, start: number, end: number): number 
       TABLES[high >>> 24]!
   }
   for (; at < end; at++) crc = (crc >>> 8) ^ TABLES[(crc ^ words.getUint8(at)) & 0xff]!
-  return ~crc & 0x7fffffff
+  return ~crc
+}
+
+/** Returns the `rangeCrc` of two consecutive ranges from that of each, without reading them again. */
+export function combineCrcs(first: number, second: number, secondSize: number): number {
+  let crc = first
+  for (let size = secondSize, table = 0; size !== 0; size >>>= 8, table += 256) {
+    if ((size & 0xff) !== 0) crc = multiply(POWERS[table | (size & 0xff)]!, crc)
+  }
+  return crc ^ second
+}
+
+/** Multiplies two polynomials modulo the CRC's. The sign bit is the coefficient of x^0. */
+function multiply(a: number, b: number): number {
+  let product = 0
+  for (let bits = a, term = b; bits !== 0; bits <<= 1) {
+    product ^= term & (bits >> 31)
+    term = (term >>> 1) ^ (POLYNOMIAL & -(term & 1))
+  }
+  return product
+}
+
+function powerTables(): Int32Array {
+  const tables = new Int32Array(4 * 256)
+  let factor = 1 << 23
+  for (let table = 0; table < tables.length; table += 256) {
+    let power = 1 << 31
+    for (let i = 0; i < 256; i++) {
+      tables[table + i] = power
+      power = multiply(power, factor)
+    }
+    factor = power
+  }
+  return tables
 }
 
 function crcTables(): Int32Array {
   const tables = new Int32Array(8 * 256)
   for (let n = 0; n < 256; n++) {
     let c = n
-    for (let bit = 0; bit < 8; bit++) c = (c & 1) === 0 ? c >>> 1 : (c >>> 1) ^ 0xedb88320
+    for (let bit = 0; bit < 8; bit++) c = (c & 1) === 0 ? c >>> 1 : (c >>> 1) ^ POLYNOMIAL
     tables[n] = c
   }
   for (let n = 256; n < tables.length; n++) {

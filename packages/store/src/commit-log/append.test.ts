@@ -2,6 +2,7 @@ import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { javaHash } from '@apogee/base'
 import { type DiskCall, drainPromises, powerCut } from '@apogee/env/sim'
+import { TRAILER_SIZE } from '@apogee/protocol'
 import { killed, nextWorld, openNew, type Sent, TestStore } from '../testing/store-fixture.ts'
 import {
   isStored,
@@ -128,7 +129,7 @@ test('a sync that takes too long gives FLUSH_DISK_TIMEOUT, and the message becom
 
 /** Size of a record of topic T with a body of this many bytes and no properties. */
 function bodyFor(size: number): string {
-  return 'r'.repeat(size - 92)
+  return 'r'.repeat(size - 92 - TRAILER_SIZE)
 }
 
 for (const [name, over] of [

@@ -1,6 +1,7 @@
 import type { ApogeeError } from '@apogee/base'
 import type { Clock, Disk } from '@apogee/env'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
+import type { CheckedRanges } from './checked-ranges.ts'
 import type { LogFiles } from './log-files.ts'
 import type { Tail } from './tail.ts'
 
@@ -59,6 +60,7 @@ export interface CommitLogDeps {
   disk: Disk
   clock: Clock
   files: LogFiles
+  checked: CheckedRanges
   tail: Tail
   queues: ConsumeQueues
   /** Called when `written` or `flushed` has moved, or a full device takes writes again. */

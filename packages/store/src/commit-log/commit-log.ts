@@ -16,7 +16,13 @@ import {
   ROOM_MESSAGES,
 } from './commit-log-options.ts'
 import { LogPipeline } from './log-pipeline.ts'
-import { draftSize, encodeDraft, RecordDraft } from './record-draft.ts'
+import {
+  draftSize,
+  dropOldTrailers,
+  encodeDraft,
+  RecordDraft,
+  trailerSize,
+} from './record-draft.ts'
 
 const { TRANSACTION_PREPARED } = MessageSysFlag
 
@@ -46,7 +52,7 @@ export class CommitLog extends LogPipeline {
 
   /**
    * Appends `draft`. `sink.stored(token, …)` follows; see AckSink. This is a hot path: it allocates nothing but one view
-   * of a large body. `crc` is the body's checksum, if the caller has computed it.
+   * of a large body. `crc` is the unsigned `rangeCrc` of the body, if the caller has computed it.
    *
    * A batch is a run of records without a sink and a last one with it, all in one event. A device without room for all of
    * them stores none.
@@ -58,6 +64,7 @@ export class CommitLog extends LogPipeline {
     crc = -1,
   ): AppendStatus {
     const draft = this.draft
+    dropOldTrailers(draft)
     const size = draftSize(draft, this.options.storeHost.length)
     this.beginEvent()
     const refused = this.admit(size, room)
@@ -107,8 +114,14 @@ export class CommitLog extends LogPipeline {
     queue.nextOffset = consumedTo(queue.topic, queue.queueId)
   }
 
-  /** Encodes the draft at the end of the log, or at the start of the next file when this one has no room. */
-  private place(draft: RecordDraft, size: number, crc = -1): void {
+  /**
+   * Encodes the draft at the end of the log, or at the start of the next file when this one has no room. The trailer does
+   * not count against any limit: a record without room for it is stored without one.
+   */
+  private place(draft: RecordDraft, bareSize: number, crc = -1): void {
+    const { checked, files } = this.deps
+    const size = bareSize + trailerSize(draft, files.fileSize - RECORD_BLANK_MIN_SIZE - bareSize)
+    checked.appendChecked(this.appended)
     if (size + RECORD_BLANK_MIN_SIZE > this.left) this.roll()
     const chunk = this.room(size)
     draft.size = size

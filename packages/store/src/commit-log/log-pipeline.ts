@@ -381,11 +381,15 @@ export class LogPipeline {
     if (isWaiting || this.written === this.appended) return
     if (this.unsynced) return this.refuseWaiting()
     const from = this.written
-    const { files, tail } = this.deps
+    const { checked, files, tail } = this.deps
+    if (checked.blocksWrites) {
+      this.busy = true
+      return checked.save(this.prepared)
+    }
     const start = files.startOf(from)
     if (start >= files.endOffset) {
       this.busy = true
-      return files.create(start, this.fileCreated)
+      return files.create(start, this.prepared)
     }
     const limit = Math.min(this.appended, start + files.fileSize)
     this.batchEnd = tail.views(from, limit, this.options.batchBytesMax, this.pieces)
@@ -406,7 +410,7 @@ export class LogPipeline {
     file.write(this.pieces, from - start, this.batchWritten)
   }
 
-  private readonly fileCreated = (error: DiskError | null): void => {
+  private readonly prepared = (error: DiskError | null): void => {
     this.busy = false
     if (error === null) this.startBatch()
     else this.writeFailed(error)

@@ -1,11 +1,16 @@
 import { assert, copyBytes, setInt64, WordCache, WordCopier, writeInt32 } from '@apogee/base'
 import {
-  bodyCrc,
+  combineCrcs,
+  isTrailerAt,
   MessageSysFlag,
+  PROPERTIES_MAX_SIZE,
   RECORD_MAGIC_BLANK,
   RECORD_MAGIC_V1,
   RECORD_MAGIC_V2,
   RECORD_V1_TOPIC_MAX_SIZE,
+  rangeCrc,
+  TRAILER_SIZE,
+  writeTrailer,
 } from '@apogee/protocol'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 
@@ -16,6 +21,7 @@ const { BORN_HOST_V6, STORE_HOST_V6 } = MessageSysFlag
  */
 const FIXED_SIZE = 48 + 8 + 4 + 8 + 4 + 2
 
+const SEPARATOR = 0x02
 const NOTHING = new Uint8Array(0)
 const cache = new WordCache()
 const bodyCopier = new WordCopier()
@@ -77,6 +83,28 @@ export class RecordDraft {
   }
 }
 
+/** Removes the trailers that the properties have brought along from another record. */
+export function dropOldTrailers(draft: RecordDraft): void {
+  const { properties, propertiesStart } = draft
+  for (let at = draft.propertiesEnd - TRAILER_SIZE; at >= propertiesStart; at -= TRAILER_SIZE) {
+    const isEntry = at === propertiesStart || properties[at - 1] === SEPARATOR
+    if (!isEntry || !isTrailerAt(properties, at)) return
+    draft.propertiesEnd = at
+  }
+}
+
+/**
+ * Returns the bytes that the trailer adds to the draft, including a separator that its last property lacks. Returns 0 if
+ * that is more than `room`, or than the properties can take.
+ */
+export function trailerSize(draft: RecordDraft, room: number): number {
+  const { properties, propertiesEnd, propertiesStart } = draft
+  const isClosed = propertiesEnd === propertiesStart || properties[propertiesEnd - 1] === SEPARATOR
+  const size = isClosed ? TRAILER_SIZE : TRAILER_SIZE + 1
+  return size <= room && propertiesEnd - propertiesStart + size <= PROPERTIES_MAX_SIZE ? size : 0
+}
+
+/** Returns the size of the record without a trailer. */
 export function draftSize(draft: RecordDraft, storeHostSize: number): number {
   const topicSize = draft.topicBytes.length
   return (
@@ -94,7 +122,7 @@ export function draftSize(draft: RecordDraft, storeHostSize: number): number {
 /**
  * Writes the draft as a stored record, `size` bytes at `at` (MessageExtEncoder; layout in
  * protocol/src/message/record.ts). `storeHost` is this broker's address and port in the form of the record: 8 or 20
- * bytes.
+ * bytes. If `size` includes the `trailerSize`, the record gets a trailer. `crc` is the unsigned `rangeCrc` of the body, or −1.
  */
 export function encodeDraft(
   draft: RecordDraft,
@@ -132,12 +160,19 @@ export function encodeDraft(
   words.setInt32(p + 12, bodyEnd - bodyStart)
   const bodyAt = p + 16
   p = bodyCopier.copy(into, bodyAt, draft.body, bodyStart, bodyEnd)
-  words.setInt32(at + 8, crc < 0 ? bodyCrc(into, bodyAt, p) : crc)
+  const topicAt = p
+  const ofBody = crc < 0 ? rangeCrc(into, bodyAt, topicAt, 0) : crc | 0
+  words.setInt32(at + 8, ofBody & 0x7fffffff)
   if (wideTopic) into[p++] = topicBytes.length >> 8
   into[p++] = topicBytes.length
   p = copyBytes(into, p, topicBytes, 0, topicBytes.length)
-  words.setInt16(p, propertiesEnd - propertiesStart)
-  propertyCopier.copy(into, p + 2, draft.properties, propertiesStart, propertiesEnd)
+  const end = at + size
+  words.setInt16(p, end - p - 2)
+  p = propertyCopier.copy(into, p + 2, draft.properties, propertiesStart, propertiesEnd)
+  if (p === end) return
+  if (end - p > TRAILER_SIZE) into[p++] = SEPARATOR
+  const upToTopic = combineCrcs(rangeCrc(into, at, bodyAt, 0), ofBody, topicAt - bodyAt)
+  writeTrailer(into, p, rangeCrc(into, topicAt, p, upToTopic))
 }
 
 /** Writes the head of the blank record that fills the last `left` bytes of a file. The rest of it stays unwritten. */

@@ -1,5 +1,13 @@
 import { InternedText, readInt64, writeInt64 } from '@apogee/base'
-import { RECORD_PHYSICAL_OFFSET, RECORD_QUEUE_OFFSET, SystemTopic } from '@apogee/protocol'
+import {
+  bodyCrc,
+  RECORD_PHYSICAL_OFFSET,
+  RECORD_QUEUE_OFFSET,
+  SystemTopic,
+  TRAILER_SIZE,
+  trailerHolds,
+  writeTrailer,
+} from '@apogee/protocol'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { hasQueue } from '../consume-queue/layout.ts'
 import { damage, readInto } from './source-files.ts'
@@ -25,10 +33,14 @@ export class RecordMover {
   move(log: SourceLog, offset: number): boolean {
     const { buffer, view } = log
     if (hasQueue(view.sysFlag) && !this.place(log)) return false
+    const start = view.propertiesEnd - view.totalSize
+    const isWhole = trailerHolds(buffer, start, view.propertiesEnd)
     if (view.preparedTransactionOffset > 0) this.linkHalf(log, view.preparedTransactionOffset)
     view.physicalOffset = offset
-    writeInt64(buffer, view.propertiesEnd - view.totalSize + RECORD_PHYSICAL_OFFSET, offset)
-    writeInt64(buffer, view.propertiesEnd - view.totalSize + RECORD_QUEUE_OFFSET, view.queueOffset)
+    writeInt64(buffer, start + RECORD_PHYSICAL_OFFSET, offset)
+    writeInt64(buffer, start + RECORD_QUEUE_OFFSET, view.queueOffset)
+    const trailerAt = view.propertiesEnd - TRAILER_SIZE
+    if (isWhole) writeTrailer(buffer, trailerAt, bodyCrc(buffer, start, trailerAt))
     return true
   }
 

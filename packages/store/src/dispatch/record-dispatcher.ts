@@ -4,6 +4,7 @@ import {
   PropertySlot,
   PropertySpans,
   type RecordView,
+  recordCrcHolds,
   SystemTopic,
   scanProperties,
 } from '@apogee/protocol'
@@ -34,7 +35,7 @@ const UNKNOWN_LEVEL_DELAY_MS = 1000
 export type ControlListener = (body: Buffer, from: number, end: number) => void
 
 export class RecordDispatcher {
-  /** Called for each hole record, with the part of the log that it stands for. */
+  /** Called for each hole record and damaged control record, with the part of the log that it stands for. */
   onHole: (from: number, to: number) => void = () => {}
   private readonly queues: ConsumeQueues
   private readonly index: IndexService | null
@@ -99,6 +100,9 @@ export class RecordDispatcher {
   private notifyControl(control: ControlListener, buffer: Buffer, view: RecordView): void {
     if (this.names.at(buffer, view.topicStart, view.topicEnd) !== CONTROL_TOPIC) return
     const { bodyEnd, bodyStart, physicalOffset, totalSize } = view
+    // A leader hands on a record with a damaged body that it cannot repair.
+    if (!recordCrcHolds(view, buffer))
+      return this.onHole(physicalOffset, physicalOffset + totalSize)
     // The listener may keep the body, but the log's memory is reused: pass a copy.
     const body = Buffer.from(buffer.subarray(bodyStart, bodyEnd))
     control(body, physicalOffset, physicalOffset + totalSize)

@@ -6,6 +6,7 @@ import type { Disk } from '@apogee/env'
 //   <process id>
 //   boot=<id of the machine's boot>   where the system has one
 //   lock=<id of the file `lock`>      where files have ids
+//   checked=<sequence>,<time>;        see `vouchFor`
 //   end-missing                       while the end of the log may be missing
 //   log-failed                        once a write or sync of the log has failed
 //
@@ -13,6 +14,7 @@ import type { Disk } from '@apogee/env'
 
 const BOOT = '\nboot='
 const LOCK = '\nlock='
+const CHECKED = '\nchecked='
 const END_MISSING = '\nend-missing'
 const FAILED = '\nlog-failed'
 const SIZE_MAX = 256
@@ -45,6 +47,7 @@ export class AbortFile {
   private readonly disk: Disk
   private readonly root: string
   private readonly path: string
+  private checkedLine = ''
 
   constructor(disk: Disk, root: string) {
     this.disk = disk
@@ -55,22 +58,31 @@ export class AbortFile {
   /** Returns how the last run ended. Throws a DiskError. */
   read(): LastRun {
     if (!this.disk.exists(this.path)) return CLEAN
-    const file = this.disk.open(this.path)
-    try {
-      const bytes = Buffer.alloc(SIZE_MAX)
-      const text = bytes.toString('latin1', 0, file.readNow(bytes, 0, bytes.length, 0))
-      const boot = this.disk.bootId()
-      const onlyKilled = boot !== null && text.split('\n').includes(`boot=${boot}`)
-      const endMissing = !onlyKilled || text.includes(END_MISSING)
-      // A crash can have cut the line short.
-      const [, written] = text.split(LOCK)
-      const lock = this.lockId()
-      const isCopy =
-        written !== undefined && lock !== null && !lock.startsWith(written.split(/[\n\0]/)[0]!)
-      return { crashed: true, onlyKilled, failed: text.endsWith(FAILED), endMissing, isCopy }
-    } finally {
-      file.close()
-    }
+    const text = this.text()
+    const boot = this.disk.bootId()
+    const onlyKilled = boot !== null && text.split('\n').includes(`boot=${boot}`)
+    const endMissing = !onlyKilled || text.includes(END_MISSING)
+    // A crash can have cut the line short.
+    const [, written] = text.split(LOCK)
+    const lock = this.lockId()
+    const isCopy =
+      written !== undefined && lock !== null && !lock.startsWith(written.split(/[\n\0]/)[0]!)
+    return { crashed: true, onlyKilled, failed: text.endsWith(FAILED), endMissing, isCopy }
+  }
+
+  /**
+   * Makes `write` state that the checked ranges describe the log, from their version `sequence` on. Earlier versions and
+   * Apache 5 replace the file when they start. Apache 4 keeps it, but writes to the file `lock`, whose time is included.
+   */
+  vouchFor(sequence: number): void {
+    this.checkedLine = `${CHECKED}${sequence},${this.lockTime()};`
+  }
+
+  /** Returns the sequence of `vouchFor`, or Infinity if another broker may have run since. Throws a DiskError. */
+  vouchedSequence(): number {
+    const line = this.disk.exists(this.path) ? this.text().split(CHECKED)[1] : undefined
+    const [, sequence, time] = /^(\d+),(\d+);/.exec(line ?? '') ?? []
+    return Number(time) === this.lockTime() ? Number(sequence) : Number.POSITIVE_INFINITY
   }
 
   /** Marks the store as in use. The file is synced before anything else in the store changes. Throws a DiskError. */
@@ -83,6 +95,7 @@ export class AbortFile {
       const lines = [
         boot === null ? '' : BOOT + boot,
         lock === null ? '' : LOCK + lock,
+        this.checkedLine,
         endMissing ? END_MISSING : '',
       ]
       file.writeNow(Buffer.from(`${processId}${lines.join('')}`), 0)
@@ -110,7 +123,22 @@ export class AbortFile {
     this.disk.syncDirectory(this.root)
   }
 
-  /** The file `lock` stands for the store, because it is never replaced or changed. */
+  private text(): string {
+    const file = this.disk.open(this.path)
+    try {
+      const bytes = Buffer.alloc(SIZE_MAX)
+      return bytes.toString('latin1', 0, file.readNow(bytes, 0, bytes.length, 0))
+    } finally {
+      file.close()
+    }
+  }
+
+  /** Returns when the store was created, or an Apache broker last started on it, ms. */
+  private lockTime(): number {
+    return Math.floor(this.disk.stat(`${this.root}/lock`)?.modifiedMs ?? 0)
+  }
+
+  /** The file `lock` stands for the store, because it is never replaced. */
   private lockId(): string | null {
     return this.disk.fileId?.(`${this.root}/lock`) ?? null
   }

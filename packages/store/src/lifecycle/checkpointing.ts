@@ -102,6 +102,7 @@ export class Checkpointing {
     const { catchUp, log, skippedRanges } = this
     const { checkpoint, index, options, queues, sumsFile } = this.stored
     if (log.failure !== null) return
+    await asPromise((finished) => this.stored.checked.save(finished))
     const { dispatched, lastStoreTimestamp } = this.tailDispatcher
     const indexBehind = options.indexEnabled && index.syncedThrough < index.endPhysicalOffset
     const { missing } = skippedRanges

@@ -28,13 +28,14 @@ export function closedLogRange(
   const lock = lockStore(disk, options.root)
   try {
     const parts = createStoredParts(options, deps, lock)
-    const { abort, checkpoint, files, sidecar } = parts
+    const { abort, checked, checkpoint, files, sidecar } = parts
     try {
+      checked.load()
       checkpoint.load()
       const last = abort.read()
       const plan = planOf(parts, sidecar.load(checkpoint), last.crashed)
       const isSynced = options.flushDiskType === 'SYNC_FLUSH'
-      const ending = { ...plan, onlyKilled: last.onlyKilled, isSynced }
+      const ending = { ...plan, checked, onlyKilled: last.onlyKilled, isSynced }
       const { end } = recoverLog(files, NO_QUEUES, NO_DISPATCHER, ending, log)
       return { min: files.minOffset, end }
     } finally {

@@ -74,12 +74,30 @@ async function closeDerived(parts: OpenStore): Promise<void> {
   await parts.checkpointing.saveQueues((done) => parts.queues.close(done))
   if (indexError !== null) throw indexError
   await parts.checkpointing.save(parts.log.flushed)
+  const { checked, log, tailDispatcher } = parts
+  const { lastStoreTimestamp } = tailDispatcher
+  await asPromise((done) => checked.closeAt(log.flushed, lastStoreTimestamp, done))
+    .catch((error: unknown) => logUnsavedRanges(parts, error))
+    .finally(() => parts.files.closeAll())
   parts.abort.remove()
+}
+
+function logUnsavedRanges({ deps }: OpenStore, err: unknown): void {
+  deps.log.warn(
+    { event: 'checked_ranges_save_failed', err },
+    'apogee.checked could not be saved; after a restart, only the bodies of some records may be verified until the scrub has read them',
+  )
 }
 
 /** Starts the work that follows the recovery. From here on the log takes records. */
 function start(parts: OpenStore, recovered: Recovered): void {
   const { abort, catchUp, dispatchLoop, log, maintenance, options, reader } = parts
+  try {
+    parts.checked.openAt(recovered.end)
+  } catch (error) {
+    logUnsavedRanges(parts, error)
+  }
+  abort.vouchFor(parts.checked.version)
   abort.write(options.processId, recovered.endMissing)
   log.openAt(recovered.end, recovered.flushed, recovered.wasTruncated, {
     confirmed: dispatchLoop.schedule,

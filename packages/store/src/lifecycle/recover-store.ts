@@ -78,7 +78,8 @@ export function planOf(
  * fails.
  */
 export function recoverStore(parts: StoredParts): Recovered {
-  const { abort, checkpoint, deps, files, index, lock, options, queues, sidecar } = parts
+  const { abort, checked, checkpoint, deps, files, index, lock, options, queues, sidecar } = parts
+  checked.load()
   checkpoint.load()
   const own = sidecar.load(checkpoint)
   const last = abort.read()
@@ -105,9 +106,16 @@ export function recoverStore(parts: StoredParts): Recovered {
     files,
     queues,
     dispatcher,
-    { ...plan, onlyKilled: last.onlyKilled, isSynced: sync, beforeWhole: lowered.forQueues },
+    {
+      ...plan,
+      checked,
+      onlyKilled: last.onlyKilled,
+      isSynced: sync,
+      beforeWhole: lowered.forQueues,
+    },
     deps.log,
   )
+  checked.confirm(recovered.damaged[0]?.from ?? recovered.end)
   if (last.isCopy) checkCopy(parts, own, recovered)
   if (last.failed) rewriteIntactParts(files, plan.durableThrough, recovered)
   const wasTruncated = crashed || own?.logEnd !== recovered.end

@@ -2,6 +2,7 @@ import { ApogeeError } from '@apogee/base'
 import type { Clock, Disk, DiskLock } from '@apogee/env'
 import { ApogeeCheckpoint } from '../checkpoint/apogee-checkpoint.ts'
 import { Checkpoint } from '../checkpoint/checkpoint.ts'
+import { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { LogFiles } from '../commit-log/log-files.ts'
 import { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { SumsFile } from '../consume-queue/sums-file.ts'
@@ -39,6 +40,7 @@ export interface StoredParts {
   readonly lock: DiskLock
   readonly damage: DamageReport
   readonly files: LogFiles
+  readonly checked: CheckedRanges
   readonly queues: ConsumeQueues
   readonly sumsFile: SumsFile
   readonly index: IndexService
@@ -92,6 +94,7 @@ export function createStoredParts(
   const checkpoint = new Checkpoint(`${root}/checkpoint`, disk)
   const sidecar = new ApogeeCheckpoint(`${root}/apogee.checkpoint`, disk)
   const sumsFile = new SumsFile(root, queues.sums, deps)
-  const parts = { files, queues, sumsFile, index, checkpoint, sidecar, abort }
+  const checked = new CheckedRanges(root, disk, files)
+  const parts = { files, checked, queues, sumsFile, index, checkpoint, sidecar, abort }
   return { options, deps, lock, damage, ...parts, writers: [] }
 }

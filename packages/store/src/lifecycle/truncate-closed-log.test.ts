@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { ApogeeError, Prng } from '@apogee/base'
 import { byForm, seeds } from '@apogee/base/testing'
 import { processKill, SimClock, type SimDisk } from '@apogee/env/sim'
+import { TRAILER_SIZE } from '@apogee/protocol'
 import { TearingPrng } from '../testing/crash-enumeration.ts'
 import { crashOptions } from '../testing/crash-workload.ts'
 import { contentOf } from '../testing/replica-pair.ts'
@@ -39,7 +40,7 @@ async function madeStore(seed: number, clean: boolean): Promise<Before> {
   it.store.open()
   const keys: Before['keys'] = []
   for (let i = 0; i < 60; i++) {
-    const body = `m${i}`.padEnd(prng.below(500))
+    const body = `m${i}`.padEnd(prng.below(500) - TRAILER_SIZE)
     const message = { topic: `T${prng.below(2)}`, queueId: prng.below(2), keys: `k${i}`, body }
     const { topic } = message
     keys.push({ topic, key: `k${i}`, at: it.sendAndWait(message).physicalOffset })

@@ -149,7 +149,8 @@ function readSome(file: DiskFile, into: Buffer, length: number, position: number
  * with newer entries. Our own checkpoint then covers the log up to `at`, which is true before the cut as well.
  */
 async function lowerCheckpoints(parts: StoredParts, at: number): Promise<void> {
-  const { abort, checkpoint, files, options, sidecar } = parts
+  const { abort, checked, checkpoint, files, options, sidecar } = parts
+  if (checked.load()) abort.vouchFor(checked.version)
   if (!abort.read().crashed) abort.write(options.processId, false)
   checkpoint.load()
   const own = sidecar.load(checkpoint)

@@ -1,4 +1,3 @@
-import { recordCrcHolds } from '@apogee/protocol'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { ConfigFile } from '../config-file/config-file.ts'
 import { QueueRepairs } from '../consume-queue/queue-repairs.ts'
@@ -24,11 +23,11 @@ export function wireIntegrity(
   stored: StoredParts,
   parts: LogParts,
 ): { scrub: Scrub; queueRepairs: QueueRepairs } {
-  const { damage, deps, files, options, queues } = stored
+  const { checked, damage, deps, files, options, queues } = stored
   const { clock, log } = deps
   const { readDeps, skippedRanges } = parts
   const whenFree = (task: () => void): void => readDeps.coldReads.run(task)
-  const newScan = (): LogScan => new LogScan({ files, holds: recordCrcHolds, whenFree })
+  const newScan = (): LogScan => new LogScan({ files, holds: checked.holds, whenFree })
   const end = (): number => Math.min(parts.log.dispatched, parts.log.written)
   const common = { clock, log, damage, queues, codeOf: parts.dispatcher.unitCode }
   const repairLog = async (from: number, to: number): Promise<boolean> => {
@@ -39,7 +38,8 @@ export function wireIntegrity(
   const queueRepairs = new QueueRepairs({ ...common, logEnd: end, newScan, repairLog })
   queues.repairWith(queueRepairs)
   const audit = new UnitAudit(common)
-  const scrubbed = new LogScrub({ files, scan: newScan(), audit, skippedRanges, log, end })
+  const scan = new LogScan({ files, holds: checked.learn, whenFree })
+  const scrubbed = new LogScrub({ files, scan, audit, skippedRanges, log, end })
   const onError = (err: Error): void =>
     log.warn(
       { event: 'scrub_position_failed', err },

@@ -65,14 +65,14 @@ export function wireStore(
   { lastStoreTimestamp, missing }: Pick<Recovered, 'lastStoreTimestamp' | 'missing'>,
   failed: (error: ApogeeError) => void,
 ): OpenStore {
-  const { deps, files, index, options, queues } = stored
+  const { checked, deps, files, index, options, queues } = stored
   const listeners = new ProgressListeners()
   const progress = listeners.callAll
   const tail = new Tail(options.tailChunkSize, options.tailBytes)
   const log = wireLog(stored, tail, progress, failed)
   const { readBlockSize: blockSize, readBlocksMax: blocksMax } = options
   const reader = new LogReader({ blockSize, blocksMax }, files, tail, () => log.written)
-  const common = { files, tail, reader, clock: deps.clock, log: deps.log }
+  const common = { files, checked, tail, reader, clock: deps.clock, log: deps.log }
   const damaged = new DamagedRecords(common)
   const probe = new LogProbe(files, () => log.written)
   const readDeps = wireReads(stored, report, log, reader, damaged, probe)
@@ -105,7 +105,7 @@ export function wireStore(
 }
 
 function wireHoles(
-  { deps, files, options }: StoredParts,
+  { checked, deps, files, options }: StoredParts,
   parts: Pick<OpenStore, 'tail' | 'log' | 'reader' | 'probe' | 'skippedRanges'>,
   dispatcher: RecordDispatcher,
 ): LogHoles {
@@ -123,11 +123,19 @@ function wireHoles(
       'config/logHoles.json is damaged or could not be saved; some gaps in the commit log may be unknown after a restart',
     )
   const file = new ConfigFile(`${options.root}/config/logHoles.json`, { ...deps, onError })
-  return new LogHoles({ ...parts, clock, log, files, file, written: () => parts.log.written })
+  return new LogHoles({
+    ...parts,
+    checked,
+    clock,
+    log,
+    files,
+    file,
+    written: () => parts.log.written,
+  })
 }
 
 function wireLog(
-  { abort, deps, files, options, queues }: StoredParts,
+  { abort, checked, deps, files, options, queues }: StoredParts,
   tail: Tail,
   progress: () => void,
   failed: (error: ApogeeError) => void,
@@ -144,6 +152,7 @@ function wireLog(
       disk,
       clock,
       files,
+      checked,
       tail,
       queues,
       progress,
@@ -161,7 +170,7 @@ function wireLog(
 }
 
 function wireReads(
-  { deps, files, options, queues }: StoredParts,
+  { checked, deps, files, options, queues }: StoredParts,
   report: RecoveryReport,
   log: CommitLog,
   reader: LogReader,
@@ -177,10 +186,11 @@ function wireReads(
     physicalOffset >= Math.max(report.end, log.ownFrom) &&
     isRecent(log, physicalOffset, options.recentBytes)
   const alone = { fetch: reader.fetchAlone.bind(reader) }
-  const source = { damaged, isTrusted, reader: alone }
+  const source = { checked, damaged, isTrusted, reader: alone }
   const badPlaces = new BadPlaces({ clock, probe, source })
   return {
     badPlaces,
+    checked,
     damaged,
     reader,
     queues,
@@ -225,7 +235,7 @@ function wireMaintenance(
 }
 
 function wireReplication(
-  { deps, files, options, queues }: StoredParts,
+  { checked, deps, files, options, queues }: StoredParts,
   parts: Pick<OpenStore, 'tail' | 'log' | 'damaged' | 'holes' | 'tailDispatcher' | 'maintenance'>,
   listeners: ProgressListeners,
 ): StoreReplication {
@@ -239,6 +249,7 @@ function wireReplication(
     },
     {
       log,
+      checked,
       queuesFull: () => queues.full,
       startAt: (offset) => startAt(log, tailDispatcher, queues, offset),
       damaged: (offset, size) => void damaged.report(offset, size, { at: 'master' }),
@@ -246,6 +257,9 @@ function wireReplication(
     },
   )
   return new StoreReplication({
+    clock: deps.clock,
+    checked,
+    damaged,
     files,
     tail,
     log,

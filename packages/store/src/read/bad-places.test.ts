@@ -1,7 +1,9 @@
 // Pulls of messages on a place of the disk that gives nothing back.
+
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import type { DiskCall } from '@apogee/env/sim'
+import { TRAILER_SIZE } from '@apogee/protocol'
 import { killed, openNew, type Sent, TestStore } from '../testing/store-fixture.ts'
 import type { MessageFilter } from './get-query.ts'
 
@@ -125,7 +127,7 @@ test('a bad place is written anew from another copy of the log, and no message i
   await scene.spoil(9)
   const { physicalOffset, size } = scene.sent[9]!
   const record = await it.resolve(it.store.readRecord(physicalOffset, size))
-  equal(record?.length, size)
+  equal(record?.length, size - TRAILER_SIZE)
   await it.close()
 })
 

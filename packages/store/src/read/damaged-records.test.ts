@@ -10,7 +10,7 @@ const SEED = testSeed(40_100)
 const LOG = `${ROOT}/commitlog/00000000000000000000`
 const COUNT = 40
 
-const bodyOf = (i: number): string => `${i}:`.padEnd(100, String(i % 10))
+const bodyOf = (i: number): string => `${i}:`.padEnd(80, String(i % 10))
 
 /** Messages that only the disk has, since the store was opened again after them. */
 async function written(
@@ -46,14 +46,7 @@ test('a record that was changed on the disk is never delivered; the queue goes o
     let at = 0
     const { it, sent } = await written((store, all) => {
       const { physicalOffset, size } = all[place]!
-      // Hosts and times are covered by nothing; nor would the text of properties be.
-      const parts = [
-        [0, 16],
-        [20, 16],
-        [84, size - 84 - 2],
-      ] as const
-      const [start, length] = parts[prng.below(parts.length)]!
-      at = start + prng.below(length)
+      at = prng.below(size)
       change(store, LOG, physicalOffset + at)
     })
     const about = `seed ${SEED}, round ${round}: byte ${at} of message ${place}`
@@ -65,7 +58,7 @@ test('a record that was changed on the disk is never delivered; the queue goes o
     const { physicalOffset } = sent[place]!
     deepEqual([file, offset, queueOffset], [LOG, physicalOffset, place], about)
     deepEqual(it.store.damage, { found: 1, repaired: 0 })
-    const isInBody = at >= 88 && at < 188
+    const isInBody = at >= 88 && at < 168
     if (isInBody) equal(await it.resolve(it.store.readRecord(physicalOffset)), null, about)
   }
 })

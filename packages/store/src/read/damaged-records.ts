@@ -1,5 +1,6 @@
 import { type Clock, sleep } from '@apogee/env'
-import { RecordView, recordCrcHolds } from '@apogee/protocol'
+import { RecordView } from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { holeEndOf } from '../commit-log/hole-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import type { Tail } from '../commit-log/tail.ts'
@@ -31,6 +32,7 @@ const SILENT_AGAIN_MS = 1000
 
 interface DamagedRecordsDeps {
   files: LogFiles
+  checked: CheckedRanges
   tail: Tail
   reader: LogReader
   clock: Clock
@@ -140,7 +142,7 @@ export class DamagedRecords {
   private async ask(fetch: FetchRecord, offset: number, size: number): Promise<Uint8Array | null> {
     const { clock, log } = this.deps
     const isIntact = (record: Uint8Array): boolean =>
-      record.length === size && isIntactRecord(record, offset)
+      record.length === size && isIntactRecord(this.deps.checked, record, offset)
     while (this.fetch !== null) {
       try {
         const record = await fetch(offset, size, isIntact)
@@ -173,14 +175,15 @@ export class DamagedRecords {
   }
 }
 
-/** Whether these bytes are the record at `offset`, and its checksum is right. A hole record is no copy of a record. */
+/** Whether these bytes are the record at `offset`, and its checksums hold. A hole record is no copy of a record. */
 export function isIntactRecord(
+  checked: Pick<CheckedRanges, 'holds'>,
   record: Uint8Array,
   offset: number,
   view: RecordView = new RecordView(),
 ): boolean {
   if (!isRecordOf(record, 0, record.length, offset, view)) return false
-  return recordCrcHolds(view, record) && holeEndOf(record, view) < 0
+  return checked.holds(view, record) && holeEndOf(record, view) < 0
 }
 
 /** Replaces a damaged record with good bytes, on disk and in memory. */

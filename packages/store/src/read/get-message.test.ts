@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { javaHash } from '@apogee/base'
 import type { DiskCall } from '@apogee/env/sim'
-import { reviveTopicOf } from '@apogee/protocol'
+import { reviveTopicOf, TRAILER_SIZE } from '@apogee/protocol'
 import { messageStoreDefaults } from '../options.ts'
 import { killed, onlyTag, openNew, TestStore } from '../testing/store-fixture.ts'
 import type { MessageFilter } from './get-query.ts'
@@ -83,7 +83,7 @@ test('the limits of count and bytes hold, near and far; the first message always
   const tailStart = it.readAll().length - 5
   const near = it.get({ offset: tailStart, maxCount: 3 })
   deepEqual([near.count, near.nextBeginOffset, near.fromMemory], [3, tailStart + 3, true])
-  const size = 92 + 7 + 50
+  const size = 92 + 7 + 50 + TRAILER_SIZE
   equal(it.get({ offset: tailStart, maxBytes: 2 * size }).count, 2)
   equal(it.get({ offset: tailStart, maxBytes: 2 * size - 1 }).count, 1)
   equal(it.get({ offset: tailStart, maxBytes: 1 }).count, 1)
@@ -235,7 +235,8 @@ test('concurrent reads of scattered records load no more than the cache and the 
   }
   deepEqual(numbers, new Set(Array.from({ length: 40 }, (_, i) => i)))
   const { readBlockSize, readBlocksMax } = it.store.options
-  ok(loadedBytes <= readBlocksMax * readBlockSize + records.length, `${loadedBytes} bytes`)
+  const storedBytes = records.length + numbers.size * TRAILER_SIZE
+  ok(loadedBytes <= readBlocksMax * readBlockSize + storedBytes, `${loadedBytes} bytes`)
 })
 
 test('records that leave the tail while others of the same get are on their way are read too', () => {

@@ -1,9 +1,12 @@
 import { assert } from '@apogee/base'
 import type { DiskError } from '@apogee/env'
+import { withoutTrailer } from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { type ConsumeQueue, QueueUnits } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { FILLER_SIZE } from '../consume-queue/layout.ts'
 import type { BadPlaces } from './bad-places.ts'
+import { clientSize, copyForClient } from './client-records.ts'
 import type { ColdReads } from './cold-reads.ts'
 import type { DamagedRecords } from './damaged-records.ts'
 import { type GetQuery, type GetStatus, NO_QUERY } from './get-query.ts'
@@ -14,6 +17,7 @@ import { isBadPlace } from './unreadable-records.ts'
 /** The parts of the store that a read uses. */
 export interface ReadDeps {
   reader: LogReader
+  checked: CheckedRanges
   coldReads: ColdReads
   queues: ConsumeQueues
   minPhysicalOffset: () => number
@@ -49,7 +53,7 @@ export class GetResult {
   minOffset = 0
   maxOffset = 0
   count = 0
-  /** Bytes of the chosen records. */
+  /** Bytes of the chosen records. In the result they have no trailers. */
   bytes = 0
   fromMemory = true
   /** Physical offset behind the last chosen record. */
@@ -57,10 +61,12 @@ export class GetResult {
 
   private readonly deps: ReadDeps
   private readonly reader: LogReader
-  private readonly check = new RecordCheck()
+  private readonly check: RecordCheck
   private readonly release: (result: GetResult) => void
   private readonly units = new QueueUnits(UNITS_MAX)
   private readonly chosen = new Int32Array(UNITS_MAX)
+  /** The sizes of the chosen records without their trailers. */
+  private readonly clientSizes = new Int32Array(UNITS_MAX)
   private readonly pins: LogBlock[] = []
   /** The units of the current step: [stepStart, stepEnd). */
   private stepStart = 0
@@ -83,6 +89,7 @@ export class GetResult {
   constructor(deps: ReadDeps, release: (result: GetResult) => void) {
     this.deps = deps
     this.reader = deps.reader
+    this.check = new RecordCheck(deps.checked)
     this.release = release
   }
 
@@ -113,10 +120,10 @@ export class GetResult {
     }
     if (this.matched.length > 0) return
     for (let i = 0; i < this.count; i++) {
-      const unit = this.chosen[i]!
-      const size = this.units.size[unit]!
-      const whole = this.reader.copy(this.units.physicalOffset[unit]!, size, into, p, this.pins)
-      assert(whole, 'a chosen record is gone', this.units.physicalOffset[unit])
+      const offset = this.units.physicalOffset[this.chosen[i]!]!
+      const size = this.clientSizes[i]!
+      const whole = copyForClient(this.reader, offset, size, into, p, this.pins)
+      assert(whole, 'a chosen record is gone', offset)
       p += size
     }
   }
@@ -269,9 +276,7 @@ export class GetResult {
     if (!this.holdsAll())
       return this.attempts < LOAD_ATTEMPTS_MAX ? this.loadChosen() : this.unreadable(null)
     if (!this.areTrusted() && !this.leaveOutDamaged()) return
-    if (this.query.filter?.needsRecord !== true) {
-      return this.finish(this.count === 0 ? 'NO_MATCHED_MESSAGE' : 'FOUND')
-    }
+    if (this.query.filter?.needsRecord !== true) return this.finishChosen()
     const isFull = this.filterRecords()
     this.scannedBytes += this.bytes
     if (isFull || this.stepEnd >= this.units.count || this.scannedBytes >= SCANNED_BYTES_MAX) {
@@ -404,7 +409,7 @@ export class GetResult {
       const size = units.size[unit]!
       const record = Buffer.allocUnsafe(size)
       if (!reader.copy(units.physicalOffset[unit]!, size, record, 0, this.pins)) continue
-      if (this.addIfMatching(record, unit)) return true
+      if (this.addIfMatching(withoutTrailer(record), unit)) return true
     }
     return false
   }
@@ -428,6 +433,17 @@ export class GetResult {
     if (isRoom && matched.length < query.maxCount) return false
     this.nextBeginOffset = units.firstOffset + unit + (isRoom ? 1 : 0)
     return true
+  }
+
+  private finishChosen(): void {
+    const { chosen, clientSizes, deps, pins, units } = this
+    this.bytes = 0
+    for (let i = 0; i < this.count; i++) {
+      const unit = chosen[i]!
+      clientSizes[i] = clientSize(deps, units.physicalOffset[unit]!, units.size[unit]!, pins)
+      this.bytes += clientSizes[i]!
+    }
+    this.finish(this.count === 0 ? 'NO_MATCHED_MESSAGE' : 'FOUND')
   }
 
   private finishMatched(skipped: GetStatus): void {

@@ -2,7 +2,7 @@ import { deepEqual, equal, notEqual, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMalformed } from '@apogee/base'
 import type { DiskCall } from '@apogee/env/sim'
-import { decodeRecords } from '@apogee/protocol'
+import { decodeRecords, TRAILER_SIZE } from '@apogee/protocol'
 import { killed, openNew, TestStore } from '../testing/store-fixture.ts'
 
 test('an offset by time has the boundaries of ConsumeQueue.getOffsetInQueueByTime', async () => {
@@ -43,8 +43,8 @@ test('a record is read by its physical offset, and only where one starts', async
   for (let i = 0; i < 40; i++) it.sendAndWait({ body: 'push it out of the tail'.padEnd(300) })
   const last = it.sendAndWait({ body: 'last' })
   const read = (offset: number): Promise<Buffer | null> => it.resolve(it.store.readRecord(offset))
-  equal((await read(sent.physicalOffset))?.length, sent.size)
-  equal((await read(last.physicalOffset))?.length, last.size)
+  equal((await read(sent.physicalOffset))?.length, sent.size - TRAILER_SIZE)
+  equal((await read(last.physicalOffset))?.length, last.size - TRAILER_SIZE)
   for (const offset of [-1, 1, sent.size - 1, last.physicalOffset + last.size, 1e12]) {
     equal(await read(offset), null, String(offset))
   }
@@ -68,7 +68,7 @@ test('a record that the disk cannot read now is not taken for one that is gone',
 test('how far back a message counts as recent is told by the machine', () => {
   const it = openNew(9, { recentBytes: 1000 })
   const first = it.sendAndWait({ body: 'first' })
-  it.sendAndWait({ topic: 'Other', body: 'x'.repeat(1000 - first.size - 96) })
+  it.sendAndWait({ topic: 'Other', body: 'x'.repeat(1000 - first.size - 96 - TRAILER_SIZE) })
   equal(it.store.maxPhysicalOffset, 1000)
   equal(it.store.isRecent(0), true)
   it.sendAndWait({ topic: 'Other' })

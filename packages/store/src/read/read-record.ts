@@ -5,8 +5,9 @@ import {
   RECORD_MAGIC_V2,
   RECORD_MIN_SIZE,
   RecordView,
-  recordCrcHolds,
+  withoutTrailer,
 } from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { hasQueue } from '../consume-queue/layout.ts'
@@ -19,10 +20,21 @@ import { isBadPlace } from './unreadable-records.ts'
 export interface RecordSource {
   reader: Pick<LogReader, 'fetch'>
   damaged: Pick<DamagedRecords, 'report'>
+  checked: Pick<CheckedRanges, 'holds'>
   /** See ReadDeps. */
   isTrusted: (physicalOffset: number) => boolean
-  /** Whether the record's queue has it at the offset that the record states; no checksum covers these fields. */
+  /** Whether the record's queue has it at the offset that the record states; these fields may have no checksum. */
   isPlaced?: (record: Buffer, view: RecordView) => Promise<boolean>
+}
+
+/** Like `storedRecordAt`, but returns the record as clients receive it: without its trailer. */
+export async function recordAt(
+  source: RecordSource,
+  physicalOffset: number,
+  size: number,
+): Promise<Buffer | null> {
+  const record = await storedRecordAt(source, physicalOffset, size)
+  return record === null ? null : withoutTrailer(record)
 }
 
 /**
@@ -30,7 +42,7 @@ export interface RecordSource {
  * is the size that the record's queue states, or 0 when it is unknown: then a record counts as damaged only if all but
  * its checksum and place in the queue is right. Rejects with a DiskError when it cannot be read now.
  */
-export async function recordAt(
+export async function storedRecordAt(
   source: RecordSource,
   physicalOffset: number,
   size: number,
@@ -54,7 +66,7 @@ export async function recordAt(
     if (record === null) return null
     const view = new RecordView()
     const isHere = isRecordOf(record, 0, wanted, physicalOffset, view)
-    const holds = isHere && (isTrusted || recordCrcHolds(view, record))
+    const holds = isHere && (isTrusted || source.checked.holds(view, record))
     if (holds && ((await source.isPlaced?.(record, view)) ?? true)) return record
     // Without a size, the offset may come from any client and need not be that of a record: that is no damage.
     if (!isHere && size === 0) return null
@@ -73,8 +85,8 @@ async function sizeAt(reader: RecordSource['reader'], physicalOffset: number): P
 }
 
 /**
- * Whether a record's queue has it at the queue offset that the record states. No checksum covers these fields, so this is
- * how a change of them on disk is noticed. Returns true for records that belong to no queue, and when the queue cannot be
+ * Whether a record's queue has it at the queue offset that the record states. Without a trailer, this is how a change
+ * of these fields on disk is noticed. Returns true for records that belong to no queue, and when the queue cannot be
  * read now.
  */
 export async function isInQueue(

@@ -1,5 +1,5 @@
 import type { DiskError } from '@apogee/env'
-import { RecordView, recordCrcHolds } from '@apogee/protocol'
+import { RecordView, withoutTrailer } from '@apogee/protocol'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import type { LogReader } from './log-reader.ts'
 import { type RecordSource, recordAt } from './read-record.ts'
@@ -32,7 +32,7 @@ export interface RecordsSource extends RecordSource {
 
 /**
  * Reads many records from anywhere in the log, with as few reads as possible and without reading what lies between records
- * that are far apart. Returns them in the order of the places; `null` for one that is gone or damaged. Rejects with a
+ * that are far apart. Returns them without trailers, in the order of the places; `null` for one that is gone or damaged. Rejects with a
  * DiskError when one cannot be read now.
  */
 export async function recordsAt(
@@ -50,9 +50,9 @@ export async function recordsAt(
       const at = position - start
       const record = bytes?.subarray(at, at + size) ?? null
       const isHere = record !== null && isRecordOf(record, 0, size, position, view)
-      const holds = isHere && (source.isTrusted(position) || recordCrcHolds(view, record))
+      const holds = isHere && (source.isTrusted(position) || source.checked.holds(view, record))
       // The careful way also finds records that are still in memory, and repairs damaged ones.
-      records[i] = holds ? record : await recordAt(source, position, size)
+      records[i] = holds ? withoutTrailer(record) : await recordAt(source, position, size)
     }
   }
   return records

@@ -1,9 +1,7 @@
 import { readInt16, readInt32, readInt64 } from '@apogee/base'
 import {
-  bodyCrc,
   bodySizeOffset,
   inspectRecord,
-  RECORD_BODY_CRC,
   RECORD_BORN_TIMESTAMP,
   RECORD_MAGIC,
   RECORD_MAGIC_V1,
@@ -14,23 +12,31 @@ import {
   RECORD_QUEUE_ID,
   RECORD_QUEUE_OFFSET,
   RECORD_SYS_FLAG,
-  type RecordView,
+  RecordView,
   storeTimestampOffset,
+  trailerHolds,
 } from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 
 /** Prefix of queues that refer to records of other topics (Apache's light message queues). */
 const LIGHT_QUEUE_PREFIX = '%LMQ%'
 
 /**
- * Checks that the bytes read from disk are the record that a queue's unit refers to. The checksum covers the body, and
- * the queue knows topic, queue and offsets. Hosts, times and the text of properties have no checksum, so only values that
- * no client could decode are noticed there. This runs for every old message that is read, so it checks nothing else.
+ * Checks that the bytes read from disk are the record that a queue's unit refers to. The queue knows topic, queue and
+ * offsets. Outside the checked ranges only the body has a checksum, so in hosts, times and properties only values that no
+ * client could decode are noticed. This runs for every old message that is read, so it checks nothing else.
  */
 export class RecordCheck {
   private topic = ''
   private topicBytes: Uint8Array = new Uint8Array(0)
   private queueId = 0
   private anyTopic = false
+  private readonly checked: CheckedRanges
+  private readonly view = new RecordView()
+
+  constructor(checked: CheckedRanges) {
+    this.checked = checked
+  }
 
   /** Sets the queue to which the next records must belong. */
   expect(topic: string, queueId: number): void {
@@ -65,8 +71,14 @@ export class RecordCheck {
       (readInt32(buffer, at + RECORD_QUEUE_ID) === this.queueId &&
         readInt64(buffer, at + RECORD_QUEUE_OFFSET) === queueOffset)
     if (!isOfQueue || !this.endHolds(buffer, bodyEnd, end, magic === RECORD_MAGIC_V2)) return false
-    if (bodyEnd === bodyStart) return true
-    return bodyCrc(buffer, bodyStart, bodyEnd) === readInt32(buffer, at + RECORD_BODY_CRC)
+    return this.checksumsHold(buffer, at, end, physicalOffset)
+  }
+
+  /** Most records need no view. */
+  private checksumsHold(buffer: Uint8Array, at: number, end: number, offset: number): boolean {
+    const { checked, view } = this
+    if (checked.has(offset) && trailerHolds(buffer, at, end)) return true
+    return inspectRecord(buffer, at, end, view) === RECORD_OK && checked.holds(view, buffer)
   }
 
   /** Whether topic and properties exactly fill the rest of the record. */

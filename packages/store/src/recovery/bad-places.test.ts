@@ -117,7 +117,7 @@ for (const end of ['kill', 'power cut'] as const) {
 test('a message whose properties are padded with zeros is not taken for the end of the log before a bad place', async () => {
   for (const end of ['kill', 'power cut'] as const) {
     const scene = await Scene.make(end, {
-      properties: `name\x01${'Smith'.padEnd(951, '\0')}`,
+      properties: `name\x01${'Smith'.padEnd(930, '\0')}`,
     })
     const { again, sent } = scene
     const { physicalOffset } = sent[6]!

@@ -1,4 +1,5 @@
 import type { Clock, DiskError } from '@apogee/env'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { HEAD_BYTES, type Hole } from '../commit-log/hole-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { LogWalker } from './log-walker.ts'
@@ -13,13 +14,14 @@ export interface FoundHole extends Hole {
 
 interface FindHolesDeps {
   files: LogFiles
+  checked: CheckedRanges
   clock: Clock
   isStopped: () => boolean
 }
 
 /**
  * Finds the parts of one file of the log, which begins at `start`, in which no record can be found below `end`. A record
- * with a wrong checksum is no hole, because replicas can copy it as it is. Rejects with a DiskError when too much of the
+ * with a damaged body is no hole, because replicas can copy it as it is. Rejects with a DiskError when too much of the
  * file cannot be read.
  */
 export async function findHoles(
@@ -31,7 +33,7 @@ export async function findHoles(
   const holes: FoundHole[] = []
   let storeMs = clock.wallMs()
   if (isLost(files, start)) return [{ from: start, to: end, storeMs, isUnreadable: false }]
-  const walker = new LogWalker(files, start, {
+  const walker = new LogWalker(files, deps.checked, start, {
     durableThrough: end,
     onlyKilled: false,
     isSynced: true,

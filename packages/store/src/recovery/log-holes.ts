@@ -1,6 +1,7 @@
 import { readInt32 } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { RECORD_MAGIC, RECORD_MAGIC_BLANK, RecordView } from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { Hole } from '../commit-log/hole-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { hasPlace, RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
@@ -26,6 +27,7 @@ interface LogHolesDeps {
   clock: Clock
   log: StoreLogger
   files: LogFiles
+  checked: CheckedRanges
   tail: Tail
   reader: LogReader
   probe: Pick<LogProbe, 'isReadable'>
@@ -148,7 +150,7 @@ export class LogHoles {
     const end = Math.min(start + files.fileSize, written())
     const before = this.last
     this.last = { start, foundMs: Infinity, againMs: clock.monotonicMs() + SEARCH_AGAIN_MS }
-    const all = await findHoles({ clock, files, isStopped: () => this.isStopped }, start, end)
+    const all = await findHoles({ ...this.deps, isStopped: () => this.isStopped }, start, end)
     const found = all.filter(({ from, to }) => (this.next(from)?.from ?? to) > from)
     if (found.length === 0 || this.isStopped) return
     for (const { from, to } of found) skippedRanges.add(from, to)

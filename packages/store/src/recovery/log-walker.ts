@@ -1,6 +1,7 @@
 import { assert } from '@apogee/base'
 import type { DiskError } from '@apogee/env'
 import {
+  endsWithTrailer,
   inspectRecord,
   RECORD_BLANK,
   RECORD_OK,
@@ -8,6 +9,7 @@ import {
   RecordView,
   recordCrcHolds,
 } from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import {
   endsInZeros,
@@ -39,8 +41,8 @@ export interface LogEnding {
 
 /**
  * Reads the log on disk record by record, for recovery. Works synchronously, since nothing else runs yet. Checks each
- * record in full: its shape, that its physicalOffset is where it stands, the checksum of its body, and whether a crash
- * has torn the rest. A record of which the disk does not give back everything is not valid.
+ * record in full: its shape, that its physicalOffset is where it stands, its checksums, and, if it has no trailer, whether
+ * a crash has torn it. A record of which the disk does not give back everything is not valid.
  */
 export class LogWalker {
   readonly view: RecordView = new RecordView()
@@ -50,11 +52,13 @@ export class LogWalker {
   at: number
   private readonly files: LogFiles
   private readonly ending: LogEnding
+  private readonly checked: CheckedRanges
   private readonly unreadable = new UnreadablePieces()
   private windowStart = 0
   private windowLength = 0
 
-  constructor(files: LogFiles, from: number, ending: LogEnding) {
+  constructor(files: LogFiles, checked: CheckedRanges, from: number, ending: LogEnding) {
+    this.checked = checked
     this.files = files
     this.buffer = Buffer.allocUnsafeSlow(Math.min(WINDOW_SIZE, files.fileSize))
     this.at = from
@@ -75,7 +79,7 @@ export class LogWalker {
         this.at = end
         continue
       }
-      if (status !== RECORD_OK || !this.genuine(this.at)) return false
+      if (status !== RECORD_OK || !this.genuine(this.at, this.checked.learn)) return false
       this.at += this.view.totalSize
       return true
     }
@@ -86,14 +90,14 @@ export class LogWalker {
     for (let offset = from; offset < limit; ) {
       const index = this.findMagic(offset, limit)
       if (index < 0) return -1
-      if (this.inspect(index) === RECORD_OK && this.genuine(index)) return index
+      if (this.inspect(index) === RECORD_OK && this.genuine(index, this.checked.holds)) return index
       offset = index + 1
     }
     return -1
   }
 
   /**
-   * Returns where the record at `at` ends if only a sector of its topic or properties was lost and the log continues
+   * Returns where the record at `at` ends if its body is intact and the log continues
    * right behind it; −1 otherwise.
    */
   endOfDamaged(): number {
@@ -103,8 +107,8 @@ export class LogWalker {
   }
 
   /**
-   * Returns where the record or the blank end of a file at `at` ends, if a replica can copy it, whatever its checksum says;
-   * −1 otherwise.
+   * Returns where the record or the blank end of a file at `at` ends, if a replica can copy it; −1 otherwise. A replica
+   * notices a damaged body, but takes any other damage for a stale trailer.
    */
   endOfCopyable(): number {
     const { at, files, unreadable, view } = this
@@ -115,7 +119,8 @@ export class LogWalker {
       return isRead && end === files.startOf(at) + files.fileSize ? end : -1
     }
     if (status !== RECORD_OK || view.physicalOffset !== at) return -1
-    return unreadable.errorIn(at, end) === null && hasPlace(this.buffer, view) ? end : -1
+    if (unreadable.errorIn(at, end) !== null || !hasPlace(this.buffer, view)) return -1
+    return this.checked.holds(view, this.buffer) || !recordCrcHolds(view, this.buffer) ? end : -1
   }
 
   /**
@@ -138,20 +143,28 @@ export class LogWalker {
     return head.every((byte) => byte === 0)
   }
 
-  private genuine(offset: number): boolean {
-    return this.holds(offset) && (offset < this.ending.durableThrough || this.isIntact(offset))
+  private genuine(offset: number, holds: CheckedRanges['holds']): boolean {
+    const { buffer, checked, ending, view } = this
+    if (!this.isPlaced(offset) || !holds(view, buffer)) return false
+    const isCovered = checked.has(offset) && endsWithTrailer(buffer, view.propertiesEnd)
+    return isCovered || offset < ending.durableThrough || this.isIntact(offset)
   }
 
-  /** Whether the record has its right place, a matching body checksum, and a possible topic, queue and time. */
+  /** Whether the record is placed and has a matching body checksum, whatever its trailer says. */
   private holds(offset: number): boolean {
+    return this.isPlaced(offset) && recordCrcHolds(this.view, this.buffer)
+  }
+
+  /** Whether the record was read whole, and has its right place and a possible topic, queue and time. */
+  private isPlaced(offset: number): boolean {
     const { buffer, unreadable, view } = this
     if (view.physicalOffset !== offset) return false
     const isRead = unreadable.errorIn(offset, offset + view.totalSize) === null
-    return isRead && recordCrcHolds(view, buffer) && hasPlace(buffer, view)
+    return isRead && hasPlace(buffer, view)
   }
 
   /**
-   * Whether topic and properties, which no checksum covers, have survived the crash.
+   * Whether the topic and properties of a record without a trailer, which no checksum covers, have survived the crash.
    *
    * Zeros in them suggest a sector that never reached the disk, but a message may contain zeros too. A valid record right
    * behind this one decides: its head lies in the same sector as the end of this one, and was written later. If the machine

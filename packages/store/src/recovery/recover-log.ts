@@ -1,3 +1,4 @@
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
@@ -21,6 +22,7 @@ const DOUBT_BYTES = 8 << 20
  * ended.
  */
 interface RecoverLogOptions extends LogEnding {
+  checked: CheckedRanges
   /** Log offset to start at: a record boundary. Everything below is dispatched and synced. */
   from: number
   /** See RecoveryPlan. */
@@ -65,7 +67,7 @@ export function recoverLog(
   options: RecoverLogOptions,
   log: StoreLogger,
 ): RecoveredLog {
-  const walker = new LogWalker(files, options.from, options)
+  const walker = new LogWalker(files, options.checked, options.from, options)
   const result: RecoveredLog = {
     end: options.from,
     records: 0,

@@ -11,7 +11,7 @@ for (const isClean of [true, false]) {
     const bodies = Array.from({ length: 9 }, (_, i) => `${i}:`.padEnd(50, 'd'))
     const sent = bodies.map((body) => it.sendAndWait({ body }))
     const { physicalOffset, size } = sent[4]!
-    const whole = await it.resolve(it.store.readRecord(physicalOffset, size))
+    const whole = await it.resolve(it.store.readRecord(physicalOffset, size, true))
     it.world.disk.corrupt(LOG, physicalOffset + 100, 0xff)
     const open = (before: TestStore): TestStore => {
       const store = new TestStore(killed(before.world))
@@ -62,7 +62,7 @@ test('the last message of a log file comes back, and then nothing is missing', a
   const sent = Array.from({ length: 40 }, () => it.sendAndWait({ body: 'x'.repeat(300) }))
   const next = sent.findIndex(({ physicalOffset }) => physicalOffset >= 8192)
   const { physicalOffset, size } = sent[next - 1]!
-  const whole = await it.resolve(it.store.readRecord(physicalOffset, size))
+  const whole = await it.resolve(it.store.readRecord(physicalOffset, size, true))
   it.world.disk.corrupt(LOG, physicalOffset + 100, 0xff)
   const again = new TestStore(killed(it.world))
   again.store.open()

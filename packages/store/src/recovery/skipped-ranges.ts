@@ -8,6 +8,7 @@ import {
   RecordView,
 } from '@apogee/protocol'
 import type { LogRange } from '../checkpoint/apogee-checkpoint.ts'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { hasPlace, isTorn, RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
 import type { Tail } from '../commit-log/tail.ts'
@@ -22,6 +23,7 @@ const RETRY_MAX_MS = 60_000
 interface SkippedRangesDeps {
   clock: Clock
   files: LogFiles
+  checked: CheckedRanges
   tail: Tail
   reader: LogReader
   dispatcher: RecordDispatcher
@@ -147,7 +149,7 @@ export class SkippedRanges {
     const { from: offset, to } = range
     const view = new RecordView()
     const isIntact = (copy: Uint8Array): boolean =>
-      copy.length <= to - offset && isIntactRecord(copy, offset, view)
+      copy.length <= to - offset && isIntactRecord(this.deps.checked, copy, offset, view)
     const own = await this.readOwn(offset, to)
     const bytes = own !== null && isIntact(own) ? own : await fetch(offset, to - offset, isIntact)
     if (bytes === null || !isIntact(bytes) || this.isStopped) return false
@@ -169,7 +171,7 @@ export class SkippedRanges {
 
   /** Returns the bytes on this broker's disk that claim to be a record at `offset`. A disk may recover from read errors. */
   private async readOwn(offset: number, to: number): Promise<Buffer | null> {
-    const { reader } = this.deps
+    const { checked, files, reader } = this.deps
     const head = await reader.fetchAlone(offset, 4).catch(() => null)
     const size = head === null || this.isStopped ? 0 : readInt32(head, 0)
     if (size < RECORD_MIN_SIZE || size > Math.min(to - offset, RECORD_SIZE_MAX)) return null
@@ -177,8 +179,10 @@ export class SkippedRanges {
     // Recovery has stepped over records with zeros in their properties, although their checksums are right.
     const view = new RecordView()
     const isIntact =
-      record !== null && isIntactRecord(record, offset, view) && hasPlace(record, view)
-    return isIntact && !isTorn(record, view, offset % this.deps.files.fileSize) ? record : null
+      record !== null && isIntactRecord(checked, record, offset, view) && hasPlace(record, view)
+    if (!isIntact) return null
+    const isCovered = checked.requiresTrailer(offset, size)
+    return isCovered || !isTorn(record, view, offset % files.fileSize) ? record : null
   }
 
   /** Moves the range to the next file of the log when only the padding of a file is left in front of it. */

@@ -59,7 +59,7 @@ export function recordVerifier(files: LogFiles, hasUnit: HasUnit): VerifyRecord 
       ]
       const differences = same.filter((isSame) => !isSame).length
       if (differences !== 1 || found.size !== size) return differences === 0
-      // No checksum covers these fields. The record is another one only if the queue that it names has it.
+      // These fields may be damaged. The record is another one only if the queue that it names has it.
       if (found.topic === null || found.queueId < 0) return true
       return !hasUnit(found.topic, found.queueId, found.queueOffset, physicalOffset)
     } catch (error) {

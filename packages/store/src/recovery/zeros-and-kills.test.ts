@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { Prng } from '@apogee/base'
 import { powerCut } from '@apogee/env/sim'
 import { STORED } from '../commit-log/ack-queue.ts'
+import { copyForeign } from '../testing/foreign-records.ts'
 import {
   killed,
   nextWorld,
@@ -45,6 +46,27 @@ test('zeros in properties cost no synced message, after a kill or a power cut', 
   }
 })
 
+test('zeros in properties without a trailer cost no synced message', () => {
+  for (let seed = 1; seed <= 60; seed++) {
+    const it = openNew(seed, { ...SYNC, replica: true })
+    const width = [16, 64, 600, 1500][seed % 4]!
+    copyForeign(it, { body: 'x'.repeat(new Prng(seed).below(600)) })
+    copyForeign(it, { body: 'padded', properties: padded(width, false) })
+    copyForeign(it, { body: 'after' })
+    const again = new TestStore(seed % 3 > 0 ? killed(it.world) : afterPowerCut(it.world), SYNC)
+    deepEqual(again.store.open().damaged, [], `seed ${seed}`)
+    equal(again.readAll().length, 3, `seed ${seed}, width ${width}`)
+  }
+})
+
+test('the last record survives a power cut although its properties are padded with zeros', () => {
+  const it = openNew(1, SYNC)
+  it.sendAndWait({ body: 'padded', properties: padded(1500, true) })
+  const again = new TestStore(afterPowerCut(it.world), SYNC)
+  again.store.open()
+  deepEqual(again.bodies(), ['padded'])
+})
+
 test('after a mere kill a record that does not hold is damage, and those behind it stay', () => {
   for (const flushDiskType of ['ASYNC_FLUSH', 'SYNC_FLUSH'] as const) {
     for (const at of [2, 30, 150]) {
@@ -68,7 +90,7 @@ test('the abort file names the boot behind the process id; without it a power cu
   const it = openNew(6, { processId: 4711 })
   const path = `${ROOT}/abort`
   const text = Buffer.from(it.world.disk.contents().get(path)!).toString()
-  equal(text, `4711\nboot=${it.world.disk.bootId()}`)
+  deepEqual(text.split('\n', 2), ['4711', `boot=${it.world.disk.bootId()}`])
   it.sendAndWait({ body: 'kept' })
   const torn = it.sendAndWait({ body: 'T'.repeat(300) })
   it.sendAndWait({ body: 'behind' })
@@ -87,10 +109,10 @@ for (const [title, behind, isKept] of [
   ['are kept at the end of the log', '0000000000000000', true],
   ['are kept before a torn record', '00000100daa30000', true],
 ] as const) {
-  test(`after a power cut, properties with invalid UTF-8 ${title}`, () => {
-    const it = openNew(7, SYNC)
-    it.sendAndWait({ body: 'first' })
-    const last = it.sendAndWait({ body: 'last', properties: 'name\x01Smith\x02' })
+  test(`after a power cut, properties with invalid UTF-8 and no trailer ${title}`, () => {
+    const it = openNew(7, { ...SYNC, replica: true })
+    copyForeign(it, { body: 'first' })
+    const last = copyForeign(it, { body: 'last', properties: 'name\x01Smith\x02' })
     const file = it.world.disk.open(LOG)
     file.writeNow(Buffer.from(`fffe${behind}`, 'hex'), last.physicalOffset + last.size - 2)
     file.syncNow()

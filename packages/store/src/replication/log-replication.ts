@@ -1,4 +1,5 @@
 import type { DiskError } from '@apogee/env'
+import type { RecordView } from '@apogee/protocol'
 
 /**
  * A store's log as replication sees it, on masters and slaves. Offsets are physical offsets of the log. While the store
@@ -39,6 +40,14 @@ export interface LogReplication {
     length: number,
     done: (error: DiskError | null, bytesRead: number) => void,
   ): void
+  /**
+   * Like `read`, for bytes that another copy of the log will keep. It ends before a damaged record, and tries to repair it.
+   * Until that has succeeded, or hole records stand for it, `done` gets EIO there. Only a record with a damaged body is
+   * given as it is, because every reader notices that.
+   */
+  readVerified?: LogReplication['read']
+  /** Whether the checksums of a record of this log hold; see CheckedRanges. */
+  holds?(view: RecordView, buffer: Uint8Array): boolean
   /** Returns the highest record boundary at or below `offset`: the log can be cut there. Reads the file from its start. */
   boundaryAtOrBelow(offset: number): Promise<number>
 
@@ -66,6 +75,19 @@ export interface LogReplication {
 
   // For the slave:
   readonly replica: ReplicaWriter
+}
+
+/** Reads with `readVerified` if the log has it. */
+export function readForCopy(
+  log: Pick<LogReplication, 'read' | 'readVerified'>,
+  offset: number,
+  into: Buffer,
+  at: number,
+  length: number,
+  done: (error: DiskError | null, bytesRead: number) => void,
+): void {
+  if (log.readVerified === undefined) log.read(offset, into, at, length, done)
+  else log.readVerified(offset, into, at, length, done)
 }
 
 export const REPLICA_OK = 0

@@ -13,7 +13,9 @@ import {
   RECORD_SHORT,
   RecordView,
   recordCrcHolds,
+  trailerHolds,
 } from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { LogPipeline } from '../commit-log/log-pipeline.ts'
 import { hasPlace } from '../commit-log/plausible-record.ts'
 import type { TailChunk } from '../commit-log/tail.ts'
@@ -36,6 +38,7 @@ interface ReplicaAppenderOptions {
 
 interface ReplicaAppenderDeps {
   log: LogPipeline
+  checked: Pick<CheckedRanges, 'appendCopy'>
   /** Whether the queues have too many units that are not written yet. */
   queuesFull: () => boolean
   /** Makes the log and everything derived from it begin at `offset`. */
@@ -245,7 +248,12 @@ export class ReplicaAppender implements ReplicaWriter {
   ): boolean {
     if (view.physicalOffset !== place || !this.fits(view.totalSize, left)) return false
     if (!hasPlace(buffer, view)) return false
-    return !verify || recordCrcHolds(view, buffer) || this.isDamagedThere(buffer, view, place)
+    // A trailer that does not match may be stale. The master knows, and sends no record whose trailer is damaged.
+    const isWhole = trailerHolds(buffer, view.propertiesEnd - view.totalSize, view.propertiesEnd)
+    const isTaken =
+      isWhole || !verify || recordCrcHolds(view, buffer) || this.isDamagedThere(buffer, view, place)
+    if (isTaken) this.deps.checked.appendCopy(view, buffer, isWhole)
+    return isTaken
   }
 
   /**

@@ -1,6 +1,8 @@
+import type { RecordView } from '@apogee/protocol'
 import type { LogPipeline } from '../commit-log/log-pipeline.ts'
 import type { LogReplication, ReplicaWriter } from './log-replication.ts'
-import { boundaryAtOrBelow, type RawLog, type ReadDone, readLog } from './read-log.ts'
+import { boundaryAtOrBelow, type ReadDone, readLog } from './read-log.ts'
+import { VerifiedReads, type VerifiedReadsDeps } from './verified-reads.ts'
 
 /** Those who wait for the log to make progress; see LogReplication.onProgress. */
 export class ProgressListeners {
@@ -20,7 +22,7 @@ export class ProgressListeners {
   }
 }
 
-interface StoreReplicationDeps extends RawLog {
+interface StoreReplicationDeps extends VerifiedReadsDeps {
   log: LogPipeline
   replica: ReplicaWriter
   listeners: ProgressListeners
@@ -34,10 +36,12 @@ export class StoreReplication implements LogReplication {
   readonly replica: ReplicaWriter
   private readonly deps: StoreReplicationDeps
   private readonly log: LogPipeline
+  private readonly verified: VerifiedReads
 
   constructor(deps: StoreReplicationDeps) {
     this.deps = deps
     this.log = deps.log
+    this.verified = new VerifiedReads(deps)
     this.replica = deps.replica
     this.fileSize = deps.files.fileSize
   }
@@ -68,6 +72,14 @@ export class StoreReplication implements LogReplication {
 
   read(offset: number, into: Buffer, at: number, length: number, done: ReadDone): void {
     readLog(this.deps, offset, into, at, length, done)
+  }
+
+  readVerified(offset: number, into: Buffer, at: number, length: number, done: ReadDone): void {
+    this.verified.read(offset, into, at, length, done)
+  }
+
+  holds(view: RecordView, buffer: Uint8Array): boolean {
+    return this.deps.checked.holds(view, buffer)
   }
 
   resumeAt(offset: number): void {

@@ -116,7 +116,7 @@ test('a device that fills up refuses messages at 90 % and takes them again below
 test('a disk that cannot remove costs space, not the broker', async () => {
   const retention = { ...defaults, reservedMs: 1000 }
   const it = openNew(3, { retention })
-  for (let i = 0; i < 100; i++) it.sendAndWait({ body: 'x'.repeat(300) })
+  for (let i = 0; i < 100; i++) it.sendAndWait({ body: 'x'.repeat(280) })
   await it.runFor(2000)
   it.sendAndWait()
   it.world.disk.faults.failWhen((call) => call.kind === 'remove', { code: 'EIO' }, 3)

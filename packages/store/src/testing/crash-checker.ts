@@ -1,6 +1,6 @@
 import { isMalformed, type Prng } from '@apogee/base'
 import { powerCut, processKill, SimClock, type SimDisk } from '@apogee/env/sim'
-import { decodeRecord, type MessageExt } from '@apogee/protocol'
+import { decodeRecord, type MessageExt, TRAILER_SIZE } from '@apogee/protocol'
 import type { MessageStoreOptions } from '../options.ts'
 import {
   type Attempt,
@@ -150,11 +150,7 @@ class ImageChecker {
     demand(place, 'at another physical offset', id, message.physicalOffset)
     demand(Buffer.from(message.body).toString() === attempt.body, 'another body', id)
     demand(message.topic === attempt.topic, 'another topic', id, message.topic)
-    // Only the body has a checksum, so properties can come back garbled from a dying disk.
-    if (this.crash.garbled) return
     const key = message.properties.get('KEYS') ?? null
-    // A tear of a few bytes looks like text, so it is not detected. It can only be in a message that was never promised.
-    if (!this.isPromised(attempt) && /\0/.test([...message.properties].join())) return
     demand(key === attempt.key, 'another key', id, key)
     demand(message.properties.has('TAGS'), 'no tag', id)
   }
@@ -294,7 +290,7 @@ class ImageChecker {
   private sizeOfLost(end: number): number {
     const lost = this.ledger.attempts.find((attempt) => attempt.physicalOffset === end)
     if (lost === undefined || lost.appendedAt > this.at) return 0
-    const size = lost.end - end - 91 - 'Orders'.length
+    const size = lost.end - end - 91 - 'Orders'.length - TRAILER_SIZE
     return size < 8 ? 0 : size
   }
 

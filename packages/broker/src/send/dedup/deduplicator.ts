@@ -1,10 +1,10 @@
 import {
-  bodyCrc,
   type Frame,
   OUTCOME_UNKNOWN,
   PropertySlot,
   parseProperties,
   ResponseCode,
+  rangeCrc,
 } from '@apogee/protocol'
 import type { Connection } from '@apogee/remoting'
 import { type AckSink, APPEND_OK, type AppendStatus } from '@apogee/store'
@@ -89,7 +89,7 @@ export class Deduplicator {
     const { key, seed } = request.topic!.dedup!
     // `dedup.key` may have changed while the send was held.
     const known = this.released?.topic === request.topic ? this.released.messages[this.index] : null
-    this.crc = known?.crc ?? bodyCrc(body, bodyStart, bodyEnd)
+    this.crc = known?.crc ?? rangeCrc(body, bodyStart, bodyEnd, 0) >>> 0
     this.hash =
       known?.hash ??
       hashOf(properties.bytes, 0, properties.contentEnd, this.crc, isHalf ? null : key, seed)

@@ -16,6 +16,7 @@ const IGNORED: readonly string[] = [
   MessageConst.REAL_QUEUE_ID,
   MessageConst.TIMER_OUT_MS,
   MessageConst.INNER_MULTI_QUEUE_OFFSET,
+  MessageConst.CRC32,
 ]
 const IGNORED_NAMES = new PropertyNameSet(IGNORED)
 const ID_NAME = new PropertyNameSet([MessageConst.UNIQ_KEY])
@@ -34,7 +35,7 @@ export function hashOf(
   const words = cache.of(bytes)
   const hasKey = key !== null && findProperty(bytes, start, end, key, span)
   if (hasKey) return seed + hashBytes(words, span.start, span.end)
-  let sum = seed + crc
+  let sum = seed + (crc & 0x7fffffff)
   let hasId = false
   for (let at = start; at < end; ) {
     const nameEnd = findByte(words, at, end, 1)

@@ -1,0 +1,164 @@
+import { readInt32, readInt64 } from '@apogee/base'
+import { asPromise, type Clock, type DiskError, within } from '@apogee/env'
+import {
+  inspectRecord,
+  RECORD_OK,
+  RECORD_PHYSICAL_OFFSET,
+  RECORD_SHORT,
+  RecordView,
+  recordCrcHolds,
+} from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
+import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
+import type { DamagedRecords } from '../read/damaged-records.ts'
+import { boundaryAtOrBelow, type RawLog, type ReadDone, readLog } from './read-log.ts'
+
+/** How long a read waits for a repair. A Raft leader sends the reader no heartbeat meanwhile. */
+const REPAIR_WAIT_MS = 200
+/** Remembered record boundaries: one for each reader. When there are more, all are forgotten. */
+const BOUNDARIES_MAX = 64
+const MAGIC_PREFIX = Buffer.from([0xda, 0xa3, 0x20])
+const MAGIC_AT = 4
+/** The bytes at the start of a record that include its physical offset. */
+const HEAD_SIZE = RECORD_PHYSICAL_OFFSET + 8
+
+export interface VerifiedReadsDeps extends RawLog {
+  clock: Clock
+  checked: Pick<CheckedRanges, 'holds'>
+  damaged: Pick<DamagedRecords, 'report'>
+}
+
+interface DamagedRecord {
+  offset: number
+  size: number
+  /** Whether the body's checksum fails, which every broker checks before it serves a record. */
+  isEvident: boolean
+}
+
+/**
+ * Reads the log for a replica or a backup, and checks the records that come from the disk. The receiver cannot tell a
+ * damaged record from one with a stale trailer, so such a record is never handed on: it is repaired, or becomes a hole.
+ * Bytes that are not a record at all are handed on, because the receiver rejects them.
+ */
+export class VerifiedReads {
+  private readonly deps: VerifiedReadsDeps
+  private readonly view = new RecordView()
+  /** For the end of a read: the next record boundary. The record across that end is verified. */
+  private readonly boundaries = new Map<number, number>()
+
+  constructor(deps: VerifiedReadsDeps) {
+    this.deps = deps
+  }
+
+  /** See LogReplication.readVerified. */
+  read(offset: number, into: Buffer, at: number, length: number, done: ReadDone): void {
+    const { deps } = this
+    if (offset >= deps.tail.startOr(Number.POSITIVE_INFINITY)) {
+      return readLog(deps, offset, into, at, length, done)
+    }
+    this.readFromDisk(offset, into.subarray(at, at + length)).then(
+      (size) => done(null, size),
+      (error: unknown) => done(error as DiskError, 0),
+    )
+  }
+
+  private async readFromDisk(offset: number, into: Buffer): Promise<number> {
+    const { clock, damaged, holes } = this.deps
+    let known: DamagedRecord | null = null
+    for (;;) {
+      const isHole = (holes?.next(offset)?.from ?? Number.POSITIVE_INFINITY) <= offset
+      const size = await this.readRaw(offset, into)
+      const passed: number = known?.isEvident === true ? known.offset : -1
+      const found: DamagedRecord | null = isHole
+        ? null
+        : await this.firstDamaged(offset, into.subarray(0, size), passed)
+      if (found === null) return size
+      if (found.offset > offset) return found.offset - offset
+      if (known !== null) {
+        holes?.check(offset, true)
+        throw damagedError(offset)
+      }
+      known = found
+      const repairing = damaged.report(found.offset, found.size)
+      if (repairing !== null) await within(clock, REPAIR_WAIT_MS, repairing, undefined)
+    }
+  }
+
+  /** Checks the records that begin in `bytes`, except for the one at `passed`. */
+  private async firstDamaged(
+    start: number,
+    bytes: Buffer,
+    passed: number,
+  ): Promise<DamagedRecord | null> {
+    const { boundaries, deps, view } = this
+    const end = start + bytes.length
+    let offset = boundaries.get(start) ?? start
+    boundaries.delete(start)
+    let isBoundary = true
+    while (offset < end) {
+      let buffer = bytes
+      let status = inspectRecord(bytes, offset - start, bytes.length, view)
+      if (status === RECORD_SHORT) {
+        buffer = await this.readRecord(offset)
+        status = inspectRecord(buffer, 0, buffer.length, view)
+      }
+      const size = view.totalSize
+      const isRecord = status === RECORD_OK && view.physicalOffset === offset
+      if (isRecord && (offset === passed || deps.checked.holds(view, buffer))) {
+        offset += size
+        continue
+      }
+      const isEvident = isRecord && !recordCrcHolds(view, buffer)
+      if (isRecord && (isBoundary || !(await this.isInBody(offset)))) {
+        return { offset, size, isEvident }
+      }
+      // The read began inside a record, or this is padding or damage.
+      offset = nextHead(bytes, start, offset + 1)
+      isBoundary = false
+    }
+    if (boundaries.size >= BOUNDARIES_MAX) boundaries.clear()
+    if (offset > end) boundaries.set(end, offset)
+    return null
+  }
+
+  /** Whether `offset` lies inside an earlier record, whose body may look like a record. */
+  private async isInBody(offset: number): Promise<boolean> {
+    const boundary = await boundaryAtOrBelow(this.deps, offset)
+    if (boundary === offset) return false
+    const record = await this.readRecord(boundary)
+    const isRecord = inspectRecord(record, 0, record.length, this.view) === RECORD_OK
+    return isRecord && boundary + record.length > offset
+  }
+
+  /** Returns as many bytes at `offset` as its size field states, if that is possible. */
+  private async readRecord(offset: number): Promise<Buffer> {
+    const head = Buffer.alloc(MAGIC_AT)
+    await this.readRaw(offset, head)
+    const size = readInt32(head, 0)
+    if (size <= 0 || size > Math.min(RECORD_SIZE_MAX, this.deps.written() - offset)) return head
+    const record = Buffer.allocUnsafe(size)
+    return record.subarray(0, await this.readRaw(offset, record))
+  }
+
+  private readRaw(offset: number, into: Buffer): Promise<number> {
+    return asPromise((done) => readLog(this.deps, offset, into, 0, into.length, done))
+  }
+}
+
+/**
+ * Returns the next offset from `from` on at which a record may begin, or the end of `bytes`. They stand at `start`.
+ */
+function nextHead(bytes: Buffer, start: number, from: number): number {
+  for (let at = from - start; ; at++) {
+    const magicAt = bytes.indexOf(MAGIC_PREFIX, at + MAGIC_AT)
+    if (magicAt < 0) return start + bytes.length
+    at = magicAt - MAGIC_AT
+    const isCut = at + HEAD_SIZE > bytes.length
+    if (isCut || readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === start + at) return start + at
+  }
+}
+
+function damagedError(offset: number): DiskError {
+  const error = new Error(`the record at offset ${offset} is damaged, and is not repaired yet`)
+  return Object.assign(error, { code: 'EIO' })
+}
