@@ -1,4 +1,5 @@
 import { ApogeeError } from '@apogee/base'
+import { asPromise } from '@apogee/env'
 import { prepareFolders } from '../folders.ts'
 import type { DamageReport } from '../integrity/damage-report.ts'
 import type { MessageStoreOptions } from '../options.ts'
