@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import type { BrokerNode } from '../../embedded/nodes/broker-node.ts'
 import { startCluster } from '../../embedded/start-cluster.ts'
 import { runCli } from '../../testing/run-cli.ts'
 import type { DoctorJson } from './doctor.ts'
@@ -64,4 +65,23 @@ test('a stopped master fails the check until it is retired', async () => {
   ok(!err.includes('incomplete'), err)
   equal((await runCli([...retire, '--accept-loss', '--yes'])).code, 0)
   equal((await doctor(cluster.nameservers)).code, 0)
+})
+
+test('lost data on a Raft follower fails the command, and a pending repair does not', async () => {
+  await using cluster = await startCluster({ mode: 'raft' })
+  const stores = cluster.brokers.map((broker) => (broker as BrokerNode).services!.store)
+  const { damageReport } = stores.find(({ options }) => options.replica)!
+  const place = { kind: 'record', file: '/store/commitlog/0', from: 10, to: 20 } as const
+  const messages = [{ topic: 'orders', queueId: 1, from: 2, to: 4 }]
+  damageReport.found(place)
+  equal((await doctor(cluster.nameservers)).code, 0)
+  damageReport.lost(place, messages)
+  const { code, result } = await doctor(cluster.nameservers)
+  const problems = result.checks.filter(({ status }) => status === 'problem')
+  deepEqual(
+    [code, problems.map(({ damage }) => damage)],
+    [1, [{ ...place, isLost: true, lostMessages: 2, messages }]],
+  )
+  const { out } = await runCli(['doctor', '-n', cluster.nameservers.join(';')])
+  match(out, /^problem +broker-a\/n\d .+ 2 messages lost: orders queue 1 offsets 2 to 3\n +start /m)
 })
