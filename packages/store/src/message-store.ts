@@ -271,7 +271,7 @@ export class MessageStore {
     const isDispatched = physicalOffset < tailDispatcher.dispatched
     const isPlaced = async (record: Buffer, view: RecordView): Promise<boolean> =>
       !isDispatched || (await isInQueue(queues, record, view))
-    const source = { ...readDeps, isTrusted: () => false, isPlaced }
+    const source = { ...readDeps, isPlaced }
     const record = await storedRecordAt(source, physicalOffset, 0)
     if (record !== null) return record
     const isBoundary = (await replication.boundaryAtOrBelow(physicalOffset)) === physicalOffset

@@ -2,6 +2,7 @@ import { deepEqual, equal, match } from 'node:assert/strict'
 import { test } from 'node:test'
 import {
   ApogeeRequestCode,
+  bodyCrc,
   decodeBody,
   encodeBody,
   encodeRecord,
@@ -11,6 +12,8 @@ import {
   ResolveResults,
   ResponseCode,
   SystemTopic,
+  TRAILER_SIZE,
+  writeTrailer,
 } from '@apogee/protocol'
 import { readMessage } from '../redelivery/read-message.ts'
 import { PopConsumer } from '../testing/pop.ts'
@@ -45,11 +48,13 @@ test('bytes in a body that read as a record are no message', async () => {
   const it = await RightsScene.start()
   const { store } = it.services
   const { offset } = await it.stored(it.shop, 'orders')
-  const first = (await it.settle(store.readRecord(offset)))!
+  const first = (await it.settle(store.readRecord(offset, 0, true)))!
   const physicalOffset = store.maxPhysicalOffset + first.indexOf('of orders')
   const inner = encodeRecord({ ...readMessage(first)!, physicalOffset })
+  const trailerAt = inner.length - TRAILER_SIZE
+  writeTrailer(inner, trailerAt, bodyCrc(inner, 0, trailerAt))
   await it.ask(it.shop, sendRequest({}, inner))
-  deepEqual(await it.settle(store.readRecord(physicalOffset)), inner)
+  deepEqual(await it.settle(store.readRecord(physicalOffset, 0, true)), inner)
   const fields = { offset: physicalOffset, group: 'g', delayLevel: -1 }
   for (const code of [VIEW, SEND_BACK]) {
     const refusal = await it.request(it.shop, code, fields)

@@ -40,6 +40,7 @@ export class Checkpointing {
   /** Writes a checkpoint if anything has moved since the last one, and calls `done` in any case. */
   run(done: () => void): void {
     this.running = this.runOnce()
+      .then(() => asPromise((finished) => this.stored.checked.save(finished)))
       .catch((error: unknown) => this.logFailure(error))
       .then(() => {
         this.running = null
@@ -102,7 +103,6 @@ export class Checkpointing {
     const { catchUp, log, skippedRanges } = this
     const { checkpoint, index, options, queues, sumsFile } = this.stored
     if (log.failure !== null) return
-    await asPromise((finished) => this.stored.checked.save(finished))
     const { dispatched, lastStoreTimestamp } = this.tailDispatcher
     const indexBehind = options.indexEnabled && index.syncedThrough < index.endPhysicalOffset
     const { missing } = skippedRanges

@@ -73,7 +73,7 @@ export function wireStore(
   const { readBlockSize: blockSize, readBlocksMax: blocksMax } = options
   const reader = new LogReader({ blockSize, blocksMax }, files, tail, () => log.written)
   const common = { files, checked, tail, reader, clock: deps.clock, log: deps.log }
-  const damaged = new DamagedRecords(common)
+  const damaged = new DamagedRecords({ ...common, damage: stored.damage })
   const probe = new LogProbe(files, () => log.written)
   const readDeps = wireReads(stored, report, log, reader, damaged, probe)
 
@@ -186,7 +186,7 @@ function wireReads(
     physicalOffset >= Math.max(report.end, log.ownFrom) &&
     isRecent(log, physicalOffset, options.recentBytes)
   const alone = { fetch: reader.fetchAlone.bind(reader) }
-  const source = { checked, damaged, isTrusted, reader: alone }
+  const source = { checked, damaged, reader: alone }
   const badPlaces = new BadPlaces({ clock, probe, source })
   return {
     badPlaces,

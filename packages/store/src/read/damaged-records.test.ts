@@ -58,6 +58,8 @@ test('a record that was changed on the disk is never delivered; the queue goes o
     const { physicalOffset } = sent[place]!
     deepEqual([file, offset, queueOffset], [LOG, physicalOffset, place], about)
     deepEqual(it.store.damage, { found: 1, repaired: 0 })
+    const lost = it.store.damageReport.open.flatMap(({ messages }) => messages)
+    deepEqual(lost, [{ topic: 'T', queueId: 0, from: place, to: place + 1 }], about)
     const isInBody = at >= 88 && at < 168
     if (isInBody) equal(await it.resolve(it.store.readRecord(physicalOffset)), null, about)
   }
@@ -79,6 +81,7 @@ test('a damaged record is written anew from a copy, for good, and delivered', as
   deepEqual(bodies, expected(-1))
   deepEqual(asked, [sent[7]!.physicalOffset, sent[8]!.physicalOffset])
   deepEqual(it.store.damage, { found: 2, repaired: 2 })
+  deepEqual([it.store.damageReport.repairedByKind.record, it.store.damageReport.open], [2, []])
   const after = new TestStore(
     nextWorld(it.world, (clock) => it.world.disk.crash(powerCut(it.world.prng.fork()), clock)),
   )

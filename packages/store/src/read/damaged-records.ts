@@ -4,6 +4,7 @@ import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { holeEndOf } from '../commit-log/hole-record.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import type { Tail } from '../commit-log/tail.ts'
+import type { Damage, DamageReport, LostMessages } from '../integrity/damage-report.ts'
 import type { StoreLogger } from '../store-logger.ts'
 import type { LogReader } from './log-reader.ts'
 import { isRecordOf } from './record-check.ts'
@@ -30,7 +31,19 @@ const FETCH_AGAIN_MS = 60_000
 /** Pause before a node that does not answer is asked again. */
 const SILENT_AGAIN_MS = 1000
 
+/** What the finder knows about a damaged record. All of it is logged. */
+interface About {
+  readonly topic?: string
+  readonly queueId?: number
+  readonly queueOffset?: number
+  readonly [field: string]: unknown
+}
+
+/** For an offset from a client, which may point into a body that looks like a record. Only a repair confirms the damage. */
+export const UNCONFIRMED: About = {}
+
 interface DamagedRecordsDeps {
+  damage: DamageReport
   files: LogFiles
   checked: CheckedRanges
   tail: Tail
@@ -71,7 +84,7 @@ export class DamagedRecords {
    * Reports that the record at `offset` is damaged. Returns a promise that settles when it is repaired or cannot be: then
    * read it again. Returns `null` when there is no better copy: then continue without the record.
    */
-  report(offset: number, size: number, about: object = {}): Promise<void> | null {
+  report(offset: number, size: number, about: About = {}): Promise<void> | null {
     const now = this.deps.clock.monotonicMs()
     const askAgainMs = this.known.get(offset)
     if (askAgainMs === undefined) {
@@ -85,9 +98,14 @@ export class DamagedRecords {
         )
       }
     }
+    const damage = about === UNCONFIRMED ? null : this.damageAt(offset, size)
+    if (damage !== null) this.deps.damage.found(damage)
     const running = this.repairing.get(offset)
     if (running !== undefined) return running
-    if (this.fetch === null || now < (askAgainMs ?? 0)) return null
+    if (this.fetch === null || now < (askAgainMs ?? 0)) {
+      if (damage !== null) this.noteLost(damage, about)
+      return null
+    }
     const repairing = this.repair(this.fetch, offset, size).finally(() =>
       this.repairing.delete(offset),
     )
@@ -118,6 +136,8 @@ export class DamagedRecords {
       if (bytes !== null) {
         await rewriteRecord(this.deps, offset, bytes)
         this.repaired++
+        this.deps.damage.found(this.damageAt(offset, size))
+        this.deps.damage.repaired(this.damageAt(offset, size))
         log.warn(
           { event: 'record_repaired', ...this.place(offset), size },
           'A damaged record was repaired with a copy from a replica',
@@ -158,6 +178,17 @@ export class DamagedRecords {
       }
     }
     return null
+  }
+
+  private damageAt(offset: number, size: number): Damage {
+    return { kind: 'record', file: this.place(offset).file, from: offset, to: offset + size }
+  }
+
+  /** Only a reader of the record's queue can name the message. */
+  private noteLost(damage: Damage, { queueId, queueOffset, topic }: About): void {
+    if (topic === undefined || queueId === undefined || queueOffset === undefined) return
+    const message: LostMessages = { topic, queueId, from: queueOffset, to: queueOffset + 1 }
+    this.deps.damage.lost(damage, [message])
   }
 
   private place(offset: number): { offset: number; file: string } {

@@ -347,7 +347,11 @@ export class GetResult {
 
   /** Whether no chosen record needs a check. The first one is the oldest, so it decides for all. */
   private areTrusted(): boolean {
-    return this.count === 0 || this.deps.isTrusted(this.units.physicalOffset[this.chosen[0]!]!)
+    return this.count === 0 || this.isTrusted(this.units.physicalOffset[this.chosen[0]!]!)
+  }
+
+  private isTrusted(offset: number): boolean {
+    return this.query.verifiesAll !== true && this.deps.isTrusted(offset)
   }
 
   /**
@@ -389,7 +393,7 @@ export class GetResult {
   private isIntact(unit: number): boolean {
     const { check, pins, reader, units } = this
     const offset = units.physicalOffset[unit]!
-    if (this.deps.isTrusted(offset)) return true
+    if (this.isTrusted(offset)) return true
     const size = units.size[unit]!
     const queueOffset = units.firstOffset + unit
     const block = reader.blockOf(offset, size, pins)

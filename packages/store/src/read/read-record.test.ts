@@ -8,9 +8,7 @@ test('an offset inside a record causes no large read', async () => {
     sizes.push(size)
     return Buffer.alloc(size, 1)
   }
-  const source = { reader: { fetch }, isTrusted: () => true } as unknown as Parameters<
-    typeof recordAt
-  >[0]
+  const source = { reader: { fetch } } as unknown as Parameters<typeof recordAt>[0]
   equal(await recordAt(source, 100, 0), null)
   deepEqual(sizes, [8])
 })

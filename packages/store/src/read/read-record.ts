@@ -11,18 +11,17 @@ import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { hasQueue } from '../consume-queue/layout.ts'
-import type { DamagedRecords } from './damaged-records.ts'
+import { type DamagedRecords, UNCONFIRMED } from './damaged-records.ts'
 import { unitAt } from './find-offset.ts'
 import type { LogReader } from './log-reader.ts'
 import { isRecordOf } from './record-check.ts'
 import { isBadPlace } from './unreadable-records.ts'
 
+/** These reads verify every record, also a recent one, because copies are made from them. */
 export interface RecordSource {
   reader: Pick<LogReader, 'fetch'>
   damaged: Pick<DamagedRecords, 'report'>
   checked: Pick<CheckedRanges, 'holds'>
-  /** See ReadDeps. */
-  isTrusted: (physicalOffset: number) => boolean
   /** Whether the record's queue has it at the offset that the record states; these fields may have no checksum. */
   isPlaced?: (record: Buffer, view: RecordView) => Promise<boolean>
 }
@@ -51,7 +50,6 @@ export async function storedRecordAt(
   for (;;) {
     const wanted = size > 0 ? size : await sizeAt(reader, physicalOffset)
     if (wanted < RECORD_MIN_SIZE || wanted > RECORD_SIZE_MAX) return null
-    const isTrusted = source.isTrusted(physicalOffset)
     let record: Buffer | null
     try {
       record = await reader.fetch(physicalOffset, wanted)
@@ -66,11 +64,11 @@ export async function storedRecordAt(
     if (record === null) return null
     const view = new RecordView()
     const isHere = isRecordOf(record, 0, wanted, physicalOffset, view)
-    const holds = isHere && (isTrusted || source.checked.holds(view, record))
+    const holds = isHere && source.checked.holds(view, record)
     if (holds && ((await source.isPlaced?.(record, view)) ?? true)) return record
     // Without a size, the offset may come from any client and need not be that of a record: that is no damage.
     if (!isHere && size === 0) return null
-    const repairing = damaged.report(physicalOffset, wanted)
+    const repairing = damaged.report(physicalOffset, wanted, size === 0 ? UNCONFIRMED : {})
     if (repairing === null) return null
     await repairing
   }

@@ -50,7 +50,7 @@ export async function recordsAt(
       const at = position - start
       const record = bytes?.subarray(at, at + size) ?? null
       const isHere = record !== null && isRecordOf(record, 0, size, position, view)
-      const holds = isHere && (source.isTrusted(position) || source.checked.holds(view, record))
+      const holds = isHere && source.checked.holds(view, record)
       // The careful way also finds records that are still in memory, and repairs damaged ones.
       records[i] = holds ? withoutTrailer(record) : await recordAt(source, position, size)
     }

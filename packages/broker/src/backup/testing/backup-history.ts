@@ -161,7 +161,7 @@ export class BackupHistory {
     const collect = async (): Promise<void> => {
       while (this.recordsEnd < end) {
         const at = this.recordsEnd
-        const record = await store!.readRecord(at)
+        const record = await store!.readRecord(at, 0, true)
         if (record !== null) this.records.set(at, record)
         this.recordsEnd += record?.length ?? FILE_SIZE - (at % FILE_SIZE)
       }
@@ -193,7 +193,7 @@ export class BackupHistory {
       for (const [offset, record] of this.records) {
         if (offset >= end) return
         if (offset >= min) {
-          const restored = await node.services.store.readRecord(offset)
+          const restored = await node.services.store.readRecord(offset, 0, true)
           ok(restored?.equals(record), `the record at ${offset} differs`)
           continue
         }
