@@ -30,9 +30,9 @@ const cwd = temporaryFolder('backup-remote')
 const s3 = await S3Server.start()
 const nameservers = `127.0.0.1:${await freePorts(1)}`
 const page = readFileSync(join(rootFolder, 'docs/operating/backup.md'), 'utf8')
-const [BACK_UP_AND_UPLOAD, DOWNLOAD_AND_VERIFY] = [...page.matchAll(/```sh\n([^`]+)```/g)]
+const [BACK_UP_AND_UPLOAD, DOWNLOAD_AND_VERIFY, CHECK] = [...page.matchAll(/```sh\n([^`]+)```/g)]
   .map((found) => found[1]!.replaceAll('/backups', 'backups').replace('ns1:9876', nameservers))
-  .filter((block) => block.includes('backup-remote.sh')) as [string, string]
+  .filter((block) => block.includes('backup-remote.sh')) as [string, string, string]
 const [BACK_UP, UPLOAD] = BACK_UP_AND_UPLOAD.trim().split(' && ') as [string, string]
 const env = {
   PATH: `${cwd}/bin:${dirname(await condaProgram('rclone', 'conda-s3'))}:${process.env['PATH']}`,
@@ -247,6 +247,16 @@ test('an upload sends only changes, replaces lost objects, and keeps only the la
   deepEqual(unused, [])
 })
 
+test('a check finds an emptied object, and the next upload replaces it', async () => {
+  match(await run(CHECK), /is intact/)
+  const object = (await run('rclone lsf -R --include users.json --files-only vault:mq')).split('\n')
+  const name = (await run(`rclone backend encode vault: mq/${object[0]}`)).trim()
+  await run(`: >empty; rclone copyto empty s3:mq-backups/${name}`)
+  await refused(CHECK, /^BACKUP_DAMAGED.*users\.json/m)
+  await run(`${UPLOAD}; ${CHECK}`)
+  await assertDownload()
+})
+
 test('no name, body or password is readable in the bucket', async () => {
   await run('rclone copy s3:mq-backups raw')
   equal(filesOf('raw').size, filesOf('decrypted').size)
@@ -280,6 +290,10 @@ test("the chart's containers continue the backup on an empty volume, although an
   match(stdout, /^Uploaded .*broker-a/)
   doesNotMatch(stderr, /broker-a/)
   equal(code, 1)
+  const checked = await runCommand(shell(`${transfer} check`))
+  match(checked.stderr, /^BACKUP_NOT_FOUND.*broker-x/m)
+  match(checked.stdout, /broker-a is intact/)
+  equal(checked.code, 1)
   notEqual(checksumsOf(LOCAL)['/manifest'], uploaded['/manifest'])
   uploaded = checksumsOf(LOCAL)
 })

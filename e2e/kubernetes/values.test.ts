@@ -237,6 +237,21 @@ test("rclone runs the unchanged script before and after the backup, without the 
     equal(find(objects, 'ConfigMap', '-config').data[name]!.trim(), fileOf(name).trim())
 })
 
+test('a scheduled check of the bucket mounts neither the backups nor the passwords', async () => {
+  const settings = [...BACKUP, ...REMOTE_BACKUP]
+  equal(find(await render(settings), 'CronJob', '-check'), undefined)
+  const objects = await render([...settings, 'backup.remote.checkSchedule=@weekly'])
+  const { spec } = find(objects, 'CronJob', '-check')
+  equal(spec['schedule'], '@weekly')
+  const pod = (spec['jobTemplate'] as Manifest).spec.template.spec
+  equal(pod['initContainers'], undefined)
+  deepEqual(pod.containers[0]!.command, ['sh', '/etc/apogee/backup-transfer', 'check'])
+  deepEqual(pod.containers[0]!.env, backupPod(objects).containers[0]!.env)
+  for (const list of [pod['volumes'] as { name: string }[], pod.containers[0]!.volumeMounts]) {
+    deepEqual(list.map(({ name }) => name).sort(), ['config', 'rclone', 'tmp'])
+  }
+})
+
 test('backups need a claim only without a remote, and a remote needs its Secret', async () => {
   const temporary = 'backup.remote.temporaryVolume.emptyDir.sizeLimit=1Gi'
   for (const [source, ...settings] of [

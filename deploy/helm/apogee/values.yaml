@@ -75,6 +75,10 @@ backup:
     resources: {}
     # The volume source for the local copy if there is no existingClaim, such as {ephemeral: …}. Defaults to an emptyDir.
     temporaryVolume: {}
+    # When to read and check the whole bucket, such as "0 3 * * 0". The next upload repairs what it finds. Empty means never.
+    checkSchedule: ""
+    # A check is stopped after this long.
+    checkTimeoutSeconds: 86400
 
 clusterDomain: cluster.local
 

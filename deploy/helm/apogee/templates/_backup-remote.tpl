@@ -24,3 +24,20 @@
 {{- $_ = set $pod "volumes" (append $pod.volumes (dict "name" "rclone" "secret" (dict "secretName" $secret "defaultMode" 0440))) -}}
 {{- toYaml $pod -}}
 {{- end -}}
+
+{{/* Turns the spec of a pod with transfers into one that only checks the bucket, and so needs no backup volume. */}}
+{{- define "apogee.checkPod" -}}
+{{- $pod := fromYaml . -}}
+{{- $check := first $pod.containers -}}
+{{- $needed := list "rclone" "tmp" "config" -}}
+{{- $mounts := list -}}
+{{- range $check.volumeMounts }}{{ if has .name $needed }}{{ $mounts = append $mounts . }}{{ end }}{{ end -}}
+{{- /* A check copies a damaged log file to /tmp. */ -}}
+{{- $volumes := list (dict "name" "tmp" "emptyDir" (dict "sizeLimit" "512Mi")) -}}
+{{- range $pod.volumes }}{{ if has .name (without $needed "tmp") }}{{ $volumes = append $volumes . }}{{ end }}{{ end -}}
+{{- $_ := set $check "name" "check" -}}
+{{- $_ = set $check "command" (list "sh" "/etc/apogee/backup-transfer" "check") -}}
+{{- $_ = set $check "volumeMounts" $mounts -}}
+{{- $_ = set $pod "volumes" $volumes -}}
+{{- toYaml (omit $pod "initContainers") -}}
+{{- end -}}

@@ -52,7 +52,7 @@ backup.existingClaim has no effect without backup.enabled=true. No backups are t
 {{- $remote := ($v.backup).remote | default dict }}
 {{- if and $remote.path (not $v.backup.enabled) }}
 backup.remote has no effect without backup.enabled=true. No backups are taken.
-{{- else if and (not $remote.path) (or $remote.existingSecret $remote.temporaryVolume $remote.env) }}
+{{- else if and (not $remote.path) (or $remote.existingSecret $remote.temporaryVolume $remote.env $remote.checkSchedule) }}
 The values under backup.remote have no effect without backup.remote.path. No backups are uploaded.
 {{- else if and $remote.temporaryVolume $v.backup.existingClaim }}
 backup.remote.temporaryVolume has no effect with backup.existingClaim.

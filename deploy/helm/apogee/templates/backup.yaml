@@ -15,21 +15,28 @@
 {{- with $remote.path }}{{ $_ := set $env "REMOTE" (trimSuffix "/" .) }}{{ end }}
 {{- $pod := include "apogee.scriptPod" (dict "root" . "script" "backup" "isEarly" false "env" $env "volumes" (dict "/backups" $volume)) }}
 {{- if $remote.path }}{{ $pod = include "apogee.withTransfers" (list . $pod) }}{{ end }}
+{{- $jobs := list (dict "name" "backup" "schedule" ($backup.schedule | default "*/15 * * * *") "retries" 1 "seconds" ($backup.timeoutSeconds | default 3600) "pod" $pod) }}
+{{- if and $remote.path $remote.checkSchedule }}
+{{- $jobs = append $jobs (dict "name" "check" "schedule" $remote.checkSchedule "retries" 0 "seconds" ($remote.checkTimeoutSeconds | default 86400) "pod" (include "apogee.checkPod" $pod)) }}
+{{- end }}
+{{- range $jobs }}
+---
 apiVersion: batch/v1
 kind: CronJob
-metadata: {{- include "apogee.metadata" (list . "backup" (print (include "apogee.name" .) "-backup")) | nindent 2 }}
+metadata: {{- include "apogee.metadata" (list $ "backup" (print (include "apogee.name" $) "-" .name)) | nindent 2 }}
 spec:
-  schedule: {{ $backup.schedule | default "*/15 * * * *" | quote }}
+  schedule: {{ quote .schedule }}
   concurrencyPolicy: Forbid
   jobTemplate:
     metadata:
-      labels: {{- include "apogee.labels" (list . "backup") | nindent 8 }}
+      labels: {{- include "apogee.labels" (list $ "backup") | nindent 8 }}
     spec:
-      backoffLimit: 1
+      backoffLimit: {{ .retries }}
       # A pod that cannot start would otherwise block all later runs.
-      activeDeadlineSeconds: {{ $backup.timeoutSeconds | default 3600 | int }}
+      activeDeadlineSeconds: {{ int .seconds }}
       template:
-        metadata: {{- include "apogee.jobPodMetadata" (list . "backup") | nindent 10 }}
+        metadata: {{- include "apogee.jobPodMetadata" (list $ "backup") | nindent 10 }}
         spec:
-          {{- $pod | nindent 10 }}
+          {{- .pod | nindent 10 }}
+{{- end }}
 {{- end }}

@@ -161,7 +161,9 @@ async function copyLog(
     const damaged = await readBackup(folder, manifest, work, sink).next()
     if (damaged.done !== true) {
       await unexpired(folder, [{ ...manifest, damagedFiles: [damaged.value] }], work)
-      throw new BackupError('BACKUP_DAMAGED', `${damaged.value.file} ${damaged.value.problem}`)
+      const { file: path, problem } = damaged.value
+      const advice = manifest.earlier.length > 0 ? '; select an intact restore point with --at' : ''
+      throw new BackupError('BACKUP_DAMAGED', `${path} ${problem}${advice}`)
     }
     await syncFile(file)
   } finally {
