@@ -214,7 +214,7 @@ export async function startApacheProxy(
   return await startJava('proxy', dir, 'org.apache.rocketmq.proxy.ProxyStartup', args, fixedHeap)
 }
 
-const apache: Omit<Product, 'startBroker'> = {
+export const apache: Omit<Product, 'startBroker'> = {
   kind: 'apache',
   bootTimeoutMs: BOOT_TIMEOUT_MS,
   startNamesrv: startApacheNamesrv,

@@ -16,7 +16,7 @@ const SLOW = [
   '{sim,scripts,bench}/**/*.test.ts',
   'packages/*/src/**/simulator/*.test.ts',
   'packages/*/src/**/*{histories,crash,fuzz,random,sweep}*.test.ts',
-  'packages/store/src/{testing,recovery,replication,convert}/*.test.ts',
+  'packages/store/src/{testing,recovery,replication,convert,check}/*.test.ts',
   // Real processes, sockets and timers.
   'packages/apogee/src/{commands,console,http,process,tls}/**/*.test.ts',
   'packages/apogee/src/embedded/{faults,nodes,raft-group,replication,time,users}.test.ts',

@@ -16,6 +16,7 @@ export {
   type FlushDiskType,
 } from './config/config-table.ts'
 export { isWitness, ownRaftHost, witnessIds } from './config/raft-group.ts'
+export { checkStoppedStore } from './persist/check-stopped-store.ts'
 export { replicaDiskProblem } from './replication/replica-disk.ts'
 export { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 export { type StoppedLog, stoppedLog } from './stopped-log.ts'

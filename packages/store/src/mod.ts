@@ -1,3 +1,6 @@
+export { checkStore, type StoreCheckJob, type StoreCheckResult } from './check/check-store.ts'
+export type { Finding } from './check/findings.ts'
+export { readOnlyDisk } from './check/read-only-disk.ts'
 export {
   type AckSink,
   isStored,

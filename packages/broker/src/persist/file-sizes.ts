@@ -77,7 +77,7 @@ function encodeFileSizes(sizes: Partial<FileSizes>): string {
   return JSON.stringify(sizes, [...SIZE_KEYS], '\t')
 }
 
-function decodeFileSizes(text: string): Partial<FileSizes> {
+export function decodeFileSizes(text: string): Partial<FileSizes> {
   const found = JSON.parse(text) as Record<string, unknown>
   const sizes: Partial<FileSizes> = {}
   for (const key of SIZE_KEYS) {

@@ -1,4 +1,4 @@
-import { lstatSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
+import { existsSync, lstatSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
 import { DiskFailure, diskFailure, errorField } from '../failures.ts'
@@ -42,6 +42,26 @@ export function takeLock(path: string): DiskLock | null {
       held.delete(owner)
       database.close()
     },
+  }
+}
+
+/** Tells whether a live process holds the lock of `path`, as far as `takeLock` would notice. Modifies no file. */
+export function isLockHeld(path: string): boolean {
+  if (existsSync(path) && isLockedByOther(path)) return true
+  const owner = `${path}.owner`
+  if (!existsSync(owner)) return false
+  const sqlite = process.getBuiltinModule('node:sqlite')
+  if (sqlite === undefined) throw new DiskFailure('ENOSYS', 'lock', owner)
+  let database: DatabaseSync | null = null
+  try {
+    database = new sqlite.DatabaseSync(owner, { readOnly: true, timeout: 0 })
+    database.exec('PRAGMA schema_version')
+    return false
+  } catch (error) {
+    // The owner of a lock that cannot be tested still shows in /proc/locks.
+    return errorField(error, 'errcode') === SQLITE_BUSY || isLockedByOther(owner)
+  } finally {
+    database?.close()
   }
 }
 

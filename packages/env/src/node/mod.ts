@@ -23,4 +23,4 @@ export function nodeEnv(options: { disk?: WriteManyOptions; net?: NodeNetOptions
     net: new NodeNet(options.net),
   }
 }
-export { isLockedByOther } from './disk-lock.ts'
+export { isLockedByOther, isLockHeld } from './disk-lock.ts'

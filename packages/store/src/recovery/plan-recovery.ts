@@ -3,6 +3,8 @@ import type { LogFiles } from '../commit-log/log-files.ts'
 /** Like Apache's broker, recovery starts this much before the checkpoint times (StoreCheckpoint.getMinTimestamp). */
 const CHECKPOINT_SLACK_MS = 3000
 
+type LogExtent = Pick<LogFiles, 'endOffset' | 'fileStarts' | 'minOffset'>
+
 interface RecoveryInput {
   /** Values of apogee.checkpoint; `null` when there is none, or when an Apache broker has used the store since. */
   sidecar: { dispatchedThrough: number; flushedThrough: number } | null
@@ -32,7 +34,7 @@ export interface RecoveryPlan {
 }
 
 /** Decides where recovery starts, and which part of the log it may take as being on disk. */
-export function planRecovery(files: LogFiles, input: RecoveryInput): RecoveryPlan {
+export function planRecovery(files: LogExtent, input: RecoveryInput): RecoveryPlan {
   const first = files.minOffset
   const { sidecar } = input
   if (sidecar !== null) {
@@ -52,7 +54,7 @@ export function planRecovery(files: LogFiles, input: RecoveryInput): RecoveryPla
  * Returns the start of the newest file whose first record is older than both checkpoint times
  * (CommitLog.recoverAbnormally).
  */
-function startByTime(files: LogFiles, input: RecoveryInput): number {
+function startByTime(files: LogExtent, input: RecoveryInput): number {
   const { physicMsgTimestamp, logicsMsgTimestamp } = input
   const limit = Math.min(physicMsgTimestamp, logicsMsgTimestamp) - CHECKPOINT_SLACK_MS
   const starts = files.fileStarts()

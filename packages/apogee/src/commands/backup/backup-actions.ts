@@ -44,6 +44,7 @@ const MIB = 1 << 20
 /** How often the progress is shown: a terminal overwrites one line, and the log of a job gets a new one. */
 const TERMINAL_PROGRESS_MS = 500
 const LOGGED_PROGRESS_MS = 10_000
+const BAR_WIDTH = 20
 /** The keys that a restored broker must share with the original. */
 const STORE_KEYS = ['brokerName', 'messageDelayLevel'] as const
 
@@ -160,7 +161,10 @@ export async function withProgress<T>(
     shownMs = io.now()
     const rate = grouped((1000 * done) / MIB / (shownMs - startedMs))
     const text = `${grouped(done / MIB)} of ${grouped(total / MIB)} MiB (${Math.floor((100 * done) / total)} %), ${rate} MiB/s`
-    if (io.err.isTerminal) line.show(text)
+    if (io.err.isTerminal)
+      line.show(
+        `[${'#'.repeat(BAR_WIDTH * Math.min(1, done / total)).padEnd(BAR_WIDTH, '-')}] ${text}`,
+      )
     else if (output !== 'json') void io.err.write(`${text}\n`)
   }
   const { clock, disk } = nodeEnv()

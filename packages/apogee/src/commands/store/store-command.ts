@@ -2,13 +2,40 @@ import { type Command, Option } from 'commander'
 import { examples } from '../../cli/options.ts'
 import { addOutputOptions } from '../../cli/output/output-options.ts'
 import type { Session } from '../../cli/session.ts'
+import type { CheckFlags } from './check.ts'
 import type { ConvertFlags } from './convert.ts'
 
+const CHECK_EXAMPLE = 'apogee store check /var/lib/apogee/store'
+const CONVERT_EXAMPLE = 'apogee store convert -c broker.conf --to /var/lib/apogee/store'
+
 export function addStoreCommand(program: Command, session: Session): void {
-  const example = examples('apogee store convert -c broker.conf --to /var/lib/apogee/store')
-  const store = program.command('store').description('convert an Apache DLedger store')
+  const store = program
+    .command('store')
+    .description('check a stopped store, or convert an Apache DLedger store')
+    .addHelpText('after', examples(CHECK_EXAMPLE, CONVERT_EXAMPLE))
+  addCheck(store, session)
+  addConvert(store, session)
+}
+
+function addCheck(store: Command, session: Session): void {
   const command = store
-    .addHelpText('after', example)
+    .command('check')
+    .description('check every file of a stopped Apogee or Apache store, without modifying it')
+    .argument('[dir]', "the broker's storePathRootDir")
+    .option('-c, --config <file>', 'take the directories and file sizes from a broker.conf')
+  addOutputOptions(command)
+    .addOption(new Option('--json', 'the same as -o json').implies({ output: 'json' }))
+    .addHelpText('after', examples(CHECK_EXAMPLE, 'apogee store check -c broker.conf -o json'))
+    .action((path: string | undefined, flags: CheckFlags) =>
+      session.perform(async (signal) => {
+        const { check } = await import('./check.ts')
+        return await check(session.io, path, flags, signal)
+      }),
+    )
+}
+
+function addConvert(store: Command, session: Session): void {
+  const command = store
     .command('convert')
     .description('copy a stopped DLedger store into a new store, without modifying it')
     .requiredOption('-c, --config <file>', "the broker.conf of the group's last leader")
@@ -16,7 +43,7 @@ export function addStoreCommand(program: Command, session: Session): void {
     .option('--assume-stopped', 'accept a store that was not shut down cleanly')
   addOutputOptions(command)
     .addOption(new Option('--json', 'the same as -o json').implies({ output: 'json' }))
-    .addHelpText('after', example)
+    .addHelpText('after', examples(CONVERT_EXAMPLE))
     .action((flags: ConvertFlags) =>
       session.perform(async (signal) => {
         const { convert } = await import('./convert.ts')

@@ -1,0 +1,36 @@
+import type { Disk } from '@apogee/env'
+import { ApogeeCheckpoint, type ApogeeCheckpointValues } from '../checkpoint/apogee-checkpoint.ts'
+import { Checkpoint } from '../checkpoint/checkpoint.ts'
+import { AbortFile } from '../lifecycle/abort-file.ts'
+import { planRecovery } from '../recovery/plan-recovery.ts'
+import type { StoppedLog } from './stopped-log.ts'
+
+/** What the last broker has promised about the files. Nothing beyond these promises counts as damage. */
+export interface LastRun {
+  /** The values of apogee.checkpoint; null if an Apache broker has used the store last. */
+  readonly own: ApogeeCheckpointValues | null
+  readonly checkpoint: Checkpoint
+  readonly crashed: boolean
+  readonly onlyKilled: boolean
+  /** The consume queues must have the entries of all records below this log offset. */
+  readonly dispatchedThrough: number
+}
+
+/** Throws a DiskError. */
+export function readLastRun(disk: Disk, root: string, log: StoppedLog): LastRun {
+  const checkpoint = new Checkpoint(`${root}/checkpoint`, disk)
+  checkpoint.load()
+  const own = new ApogeeCheckpoint(`${root}/apogee.checkpoint`, disk).load(checkpoint)
+  const abort = new AbortFile(disk, root).read()
+  const crashed = abort.crashed || own?.logEnd === null
+  const { from } = planRecovery(log, {
+    sidecar: own,
+    physicMsgTimestamp: checkpoint.physicMsgTimestamp,
+    logicsMsgTimestamp: checkpoint.logicsMsgTimestamp,
+    hasQueues: !abort.isCopy,
+    crashed,
+    firstStoreTime: (start) => log.recordAt(start)?.view.storeTimestamp ?? -1,
+  })
+  const dispatchedThrough = own === null && !crashed ? Number.POSITIVE_INFINITY : from
+  return { own, checkpoint, crashed, onlyKilled: abort.onlyKilled, dispatchedThrough }
+}

@@ -1,0 +1,92 @@
+import { ApogeeError } from '@apogee/base'
+import type { Disk, DiskFile } from '@apogee/env'
+import { inspectRecord, RECORD_MIN_SIZE, RECORD_OK, RecordView } from '@apogee/protocol'
+import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
+import { isFileName } from '../consume-queue/layout.ts'
+import { isBadPlace } from '../read/unreadable-records.ts'
+
+const HEAD_SIZE = 36
+
+/** The files of a commit log that may have gaps and truncated files, for reading. Its methods throw DiskErrors. */
+export class StoppedLog {
+  readonly fileSize: number
+  readonly minOffset: number
+  readonly endOffset: number
+  private readonly disk: Disk
+  private readonly folder: string
+  private readonly sizes = new Map<number, number>()
+  private open: { start: number; file: DiskFile } | null = null
+
+  /** Throws STORE_CONFIG_MISMATCH if the names do not fit `fileSize`. */
+  constructor(disk: Disk, folder: string, fileSize: number) {
+    this.disk = disk
+    this.folder = folder
+    this.fileSize = fileSize
+    for (const name of disk.list(folder).filter(isFileName)) {
+      const size = disk.stat(`${folder}/${name}`)?.size ?? 0
+      if (Number(name) % fileSize !== 0) {
+        const text = `the name of ${folder}/${name} does not fit a file size of ${fileSize}: set mappedFileSizeCommitLog in the file that --config names`
+        throw new ApogeeError('STORE_CONFIG_MISMATCH', text)
+      }
+      this.sizes.set(Number(name), size)
+    }
+    const starts = this.fileStarts()
+    this.minOffset = starts[0] ?? 0
+    this.endOffset = (starts.at(-1) ?? -fileSize) + fileSize
+  }
+
+  fileStarts(): number[] {
+    return [...this.sizes.keys()]
+  }
+
+  startOf(offset: number): number {
+    return offset - (offset % this.fileSize)
+  }
+
+  pathOf(offset: number): string {
+    return `${this.folder}/${String(this.startOf(offset)).padStart(20, '0')}`
+  }
+
+  /** Returns the size of the file that holds `offset`; −1 if it is missing. */
+  sizeOf(offset: number): number {
+    return this.sizes.get(this.startOf(offset)) ?? -1
+  }
+
+  /** The file is valid until the next call. */
+  readable(offset: number): DiskFile | null {
+    const start = this.startOf(offset)
+    if (!this.sizes.has(start)) return null
+    if (this.open?.start !== start) {
+      this.close()
+      this.open = { start, file: this.disk.open(this.pathOf(start)) }
+    }
+    return this.open.file
+  }
+
+  /** Reads the record that begins at `offset`, whatever its checksum says. Returns null if there is none. */
+  recordAt(offset: number): { bytes: Buffer; view: RecordView } | null {
+    if (!Number.isSafeInteger(offset) || offset < 0) return null
+    const head = this.read(offset, HEAD_SIZE)
+    const size = head.readInt32BE(0)
+    const isHead = head.readBigInt64BE(HEAD_SIZE - 8) === BigInt(offset)
+    if (!isHead || size < RECORD_MIN_SIZE || size > RECORD_SIZE_MAX) return null
+    const [bytes, view] = [this.read(offset, size), new RecordView()]
+    return inspectRecord(bytes, 0, size, view) === RECORD_OK ? { bytes, view } : null
+  }
+
+  close(): void {
+    this.open?.file.close()
+    this.open = null
+  }
+
+  private read(offset: number, size: number): Buffer {
+    const bytes = Buffer.alloc(size)
+    try {
+      this.readable(offset)?.readNow(bytes, 0, size, offset % this.fileSize)
+    } catch (error) {
+      if (!isBadPlace(error)) throw error
+      bytes.fill(0)
+    }
+    return bytes
+  }
+}
