@@ -16,9 +16,12 @@ for (const [commit, names] of Object.entries(FIXTURES)) {
       const roots = globSync(`${folder}/**/commitlog`).map(dirname)
       ok(roots.length > 0)
       for (const root of roots) {
-        const { crashed, damage, entries } = await checkStoppedStore({ ...nodeEnv(), root })
+        const { crashed, damage, entries, records } = await checkStoppedStore({
+          ...nodeEnv(),
+          root,
+        })
         deepEqual(damage, [])
-        equal(entries > 0 || crashed, true, root)
+        equal(entries > 0 || records === 0 || crashed, true, root)
       }
     })
   }

@@ -198,6 +198,28 @@ test('entries of expired records are no damage', async () => {
   deepEqual([damage, minOffset], [[], 2 * LOG_SIZE])
 })
 
+test('the checksums reveal damage that no record does, and are checked themselves', async () => {
+  const { world } = await filled((store) => store.store.advanceQueue('V', 0, 77))
+  flip(world, queuePath(1, 'V/0'), 26 * UNIT_SIZE + 19)
+  deepEqual(await damageOf(world), [['queue', queuePath(1, 'V/0'), 50, 77]])
+  world.disk.remove(queuePath(1, 'V/0'))
+  world.disk.remove(`${ROOT}/consumequeue/V/0`)
+  deepEqual(await damageOf(world), [['queue', `${ROOT}/consumequeue/V/0`, 76, 77]])
+  flip(world, `${ROOT}/apogee.queues`, 30)
+  deepEqual(await damageOf(world), [['queue', `${ROOT}/apogee.queues`, undefined, undefined]])
+})
+
+test("entries that a power failure has left behind a queue's end are damage only for Apache", async () => {
+  const { sent, world } = await filled()
+  edit(world, queuePath(0, 'U/1'), 12 * UNIT_SIZE, UNIT_SIZE, (bytes) => {
+    bytes.writeBigInt64BE(BigInt(sent[119]!.physicalOffset))
+    bytes.writeInt32BE(sent[119]!.size, 8)
+  })
+  deepEqual(await damageOf(world), [])
+  asApache(world)
+  deepEqual(await damageOf(world), [['queue', queuePath(0, 'U/1'), 12, 13]])
+})
+
 test('deleted and recreated topics are no damage, with or without a record of the deletion', async () => {
   const deletedEnds = new Map<string, number>()
   const { world } = await filled(async (store) => {

@@ -1,9 +1,11 @@
 import { type Clock, type Disk, TimeSlices } from '@apogee/env'
 import { recordCrcHolds } from '@apogee/protocol'
 import { UNIT_SIZE } from '../consume-queue/layout.ts'
+import type { SumsTable } from '../consume-queue/sums-table.ts'
 import { checkRestoreEnded } from '../lifecycle/restored-store.ts'
 import { messageStoreDefaults } from '../options.ts'
 import { LogCheck } from './check-log.ts'
+import { checkBlocks, readSums } from './check-sums.ts'
 import { DamagedRanges } from './damaged-ranges.ts'
 import { inferFileSize } from './file-sizes.ts'
 import { type Finding, Findings } from './findings.ts'
@@ -73,8 +75,9 @@ async function checkFiles(job: StoreCheckJob, log: StoppedLog): Promise<StoreChe
   const findings = new Findings()
   const ranges = new DamagedRanges(log, findings)
   const listed = listQueues({ disk, folder: `${root}/consumequeue` })
-  const layout = layoutOf(job, listed)
-  const queues = new QueueCheck({ layout, log, last, ranges, findings, topics }, listed)
+  const sums = readSums(disk, root, last, findings)
+  const layout = layoutOf(job, listed, sums)
+  const queues = new QueueCheck({ layout, log, last, ranges, findings, topics, sums }, listed)
 
   const { minOffset } = log
   const total = Math.max(last.own?.flushedThrough ?? log.endOffset, minOffset) - minOffset
@@ -91,7 +94,10 @@ async function checkFiles(job: StoreCheckJob, log: StoppedLog): Promise<StoreChe
     if (slices.isOver()) await slices.next()
     reached(log.endOffset)
     queues.finish(queue)
-    if (!last.crashed) checkQueueSizes(queue, layout, findings)
+    if (last.crashed) continue
+    checkQueueSizes(queue, layout, findings)
+    const expected = queue.hasFolder && findings.unlisted === 0 ? queues.sumsOf(queue) : null
+    if (expected !== null) checkBlocks(queue, expected, sums!, minOffset, findings)
   }
   queues.finishOrphans()
 
@@ -116,8 +122,14 @@ async function checkFiles(job: StoreCheckJob, log: StoppedLog): Promise<StoreChe
   return { crashed: last.crashed, ...range, ...counts, damage, unlisted, lostMessages, notes }
 }
 
-function layoutOf(job: StoreCheckJob, queues: readonly [string, number][]): QueueLayout {
-  const { consumeQueueFileSize, disk, root } = job
+function layoutOf(
+  job: StoreCheckJob,
+  queues: readonly [string, number][],
+  sums: SumsTable | null,
+): QueueLayout {
+  const { disk, root } = job
+  const consumeQueueFileSize =
+    sums === null ? job.consumeQueueFileSize : sums.unitsPerFile * UNIT_SIZE
   const folder = `${root}/consumequeue`
   const folders = queues.map(([topic, queueId]) => `${folder}/${topic}/${queueId}`)
   const size =

@@ -1,6 +1,8 @@
 import { InternedText } from '@apogee/base'
-import { isLiteQueue, type RecordView, topicOfLiteQueue } from '@apogee/protocol'
+import { isLiteQueue, RECORD_MIN_SIZE, type RecordView, topicOfLiteQueue } from '@apogee/protocol'
 import { hasQueue, queueOfName, UNIT_SIZE } from '../consume-queue/layout.ts'
+import type { QueueSums } from '../consume-queue/queue-sums.ts'
+import type { SumsTable } from '../consume-queue/sums-table.ts'
 import { type DamagedRanges, includes } from './damaged-ranges.ts'
 import { EntryCodes } from './entry-codes.ts'
 import { FINDINGS_MAX, type Findings, type OpenFinding } from './findings.ts'
@@ -28,6 +30,7 @@ interface QueueCheckDeps {
   readonly ranges: DamagedRanges
   readonly findings: Findings
   readonly topics: KnownTopics
+  readonly sums: SumsTable | null
 }
 
 interface CheckedTopic {
@@ -62,6 +65,18 @@ export class QueueCheck {
     this.deps = deps
     this.codes = new EntryCodes(deps.layout.disk.exists(`${deps.layout.folder}_ext`))
     for (const [topic, queueId] of queues) this.add(topic, queueId)
+    // After a crash, the checksums may still list the queues of a deleted topic.
+    for (const sums of deps.last.crashed ? [] : (deps.sums?.all() ?? [])) {
+      const { end, queueId, start, topic } = sums
+      if (this.topics.get(topic)?.queues.has(queueId) || this.sumsOf(sums) === null) continue
+      this.orphans.set(this.add(topic, queueId), { from: start, to: end, lastPlace: -1 })
+    }
+  }
+
+  sumsOf({ queueId, topic }: { topic: string; queueId: number }): QueueSums | null {
+    const sums = this.deps.sums?.get(topic, queueId) ?? null
+    const deletedEnd = this.deps.topics.deletedEnds.get(topic) ?? 0
+    return sums !== null && sums.placeMax >= deletedEnd ? sums : null
   }
 
   *all(): Generator<QueueCursor> {
@@ -120,6 +135,7 @@ export class QueueCheck {
     const lastFile = queue.files.findLast((file) => queue.read(queue.startOf(file))) ?? 0
     let end = Math.max(queue.next, queue.startOf(lastFile))
     while (queue.read(end)) end++
+    while (end > queue.next && this.isStale(queue, end - 1)) end--
     this.judgeUnclaimed(queue, end, !crashed)
     queue.next = end
   }
@@ -145,6 +161,28 @@ export class QueueCheck {
         )
       }
     }
+  }
+
+  /**
+   * A power failure can take records whose entries were written. Apogee's broker ignores these entries, and erases them
+   * only when it next uses their queue.
+   */
+  private isStale(queue: QueueCursor, offset: number): boolean {
+    const { last, log, ranges } = this.deps
+    if (last.own === null || offset < (this.sumsOf(queue)?.end ?? 0)) return false
+    if (!queue.read(offset) || queue.isFiller) return false
+    const { matchedPlace, place, size } = queue
+    if (place <= matchedPlace || place < log.minOffset || size < RECORD_MIN_SIZE) return false
+    if (ranges.overlapping(place, place + 1) !== undefined) return false
+    const record = log.recordAt(place)
+    return record?.view.totalSize !== size || this.isPlaced(record)
+  }
+
+  private isPlaced({ bytes, view }: { bytes: Buffer; view: RecordView }): boolean {
+    const topic = this.names.at(bytes, view.topicStart, view.topicEnd)
+    const owner = this.topics.get(topic)?.queues.get(view.queueId)
+    if (!hasQueue(view.sysFlag) || owner?.read(view.queueOffset) !== true) return false
+    return owner.place === view.physicalOffset
   }
 
   private add(name: string, queueId: number): QueueCursor {
@@ -243,13 +281,10 @@ export class QueueCheck {
       isLiteQueue(queue.topic) || bytes.includes('INNER_MULTI_DISPATCH\x01', view.propertiesStart)
     const topic = this.names.at(bytes, view.topicStart, view.topicEnd)
     if (isLight && topic !== queue.topic) return
-    const owner = this.topics.get(topic)?.queues.get(view.queueId)
-    const isPlaced =
-      hasQueue(view.sysFlag) &&
-      owner?.read(view.queueOffset) === true &&
-      owner.place === view.physicalOffset
-    if (!isPlaced) this.deps.findings.addMessage(this.reportRecord(view), queue, offset)
-    else if (owner !== queue || view.queueOffset !== offset) this.report(queue, offset, SURPLUS)
+    if (!this.isPlaced(record))
+      this.deps.findings.addMessage(this.reportRecord(view), queue, offset)
+    else if (!this.isRecordOf(queue, offset, view.physicalOffset))
+      this.report(queue, offset, SURPLUS)
   }
 
   /** Only the queues reveal a damaged topic, queue or offset in a record whose checksum covers only its body. */

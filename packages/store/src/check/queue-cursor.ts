@@ -76,20 +76,32 @@ export class QueueCursor {
     return isUnit(block, at)
   }
 
+  /** Returns `units` entries of one file. */
+  readBlock(offset: number, units: number): Buffer {
+    return this.fill(Buffer.alloc(units * UNIT_SIZE), offset)
+  }
+
   private load(offset: number): void {
-    const { blockUnits, disk } = this.layout
-    const file = this.fileOf(offset)
+    const { blockUnits } = this.layout
     // A slice of Node's pool would keep the whole pool alive.
-    this.block ??= Buffer.allocUnsafeSlow(blockUnits * UNIT_SIZE)
+    this.block = this.fill(this.block ?? Buffer.allocUnsafeSlow(blockUnits * UNIT_SIZE), offset)
     this.blockFrom = offset
-    this.blockTo = Math.min(offset + blockUnits, this.startOf(file + 1))
-    this.block.fill(0)
-    if (!this.files.includes(file)) return
+    this.blockTo = Math.min(offset + blockUnits, this.startOf(this.fileOf(offset) + 1))
+  }
+
+  private fill(block: Buffer, offset: number): Buffer {
+    const file = this.fileOf(offset)
+    if (!this.files.includes(file)) return block.fill(0)
     try {
-      readInto(disk, this.pathOf(file), (offset - this.startOf(file)) * UNIT_SIZE, this.block)
+      return readInto(
+        this.layout.disk,
+        this.pathOf(file),
+        (offset - this.startOf(file)) * UNIT_SIZE,
+        block,
+      )
     } catch (error) {
       if (!isBadPlace(error)) throw error
-      this.block.fill(0)
+      return block.fill(0)
     }
   }
 }

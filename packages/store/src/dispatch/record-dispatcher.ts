@@ -15,6 +15,7 @@ import { fillHole } from '../consume-queue/fill-hole.ts'
 import { hasQueue } from '../consume-queue/layout.ts'
 import type { IndexService } from '../index-file/index-service.ts'
 import { indexKeyHash } from '../index-file/layout.ts'
+import { tagsCodeOf } from './tags-code.ts'
 import { timerCodeOf } from './timer-code.ts'
 
 // Derives from each record of the log its unit in a consume queue and its entries in the key index. Running stores and
@@ -124,7 +125,9 @@ export class RecordDispatcher {
 
   private codeOf(topic: string, buffer: Buffer, view: RecordView): number {
     if (topic === SystemTopic.SCHEDULE) return this.deliveryTime(buffer, view)
-    return topic === SystemTopic.TIMER ? timerCodeOf(buffer, this.spans) : this.tagsCode(buffer)
+    return topic === SystemTopic.TIMER
+      ? timerCodeOf(buffer, this.spans)
+      : tagsCodeOf(buffer, this.spans)
   }
 
   /** Adds only the keys to the index, which catches up on its own after a crash. */
@@ -133,25 +136,17 @@ export class RecordDispatcher {
     this.putKeys(buffer, view)
   }
 
-  private tagsCode(buffer: Buffer): number {
-    const { spans } = this
-    if (!spans.has(PropertySlot.TAGS)) return 0
-    const start = spans.start(PropertySlot.TAGS)
-    const end = spans.end(PropertySlot.TAGS)
-    return javaHashAscii(buffer, start, end) ?? javaHash(buffer.toString('utf8', start, end))
-  }
-
   /** Returns the delivery time, which the units of the schedule topic have in place of the tag's hash. */
   private deliveryTime(buffer: Buffer, view: RecordView): number {
     const { spans } = this
-    if (!spans.has(PropertySlot.DELAY)) return this.tagsCode(buffer)
+    if (!spans.has(PropertySlot.DELAY)) return tagsCodeOf(buffer, this.spans)
     const text = buffer.toString(
       'latin1',
       spans.start(PropertySlot.DELAY),
       spans.end(PropertySlot.DELAY),
     )
     const level = Math.min(Number.parseInt(text, 10), this.delayMs.length)
-    if (!(level > 0)) return this.tagsCode(buffer)
+    if (!(level > 0)) return tagsCodeOf(buffer, this.spans)
     return view.storeTimestamp + (this.delayMs[level - 1] ?? UNKNOWN_LEVEL_DELAY_MS)
   }
 
