@@ -1,6 +1,7 @@
 import type { RecordView } from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { holeEndOf } from '../commit-log/hole-record.ts'
-import { LogScan, type LogScanDeps } from '../read/log-scan.ts'
+import { LogScan } from '../read/log-scan.ts'
 import type { DamagedRanges } from './damaged-ranges.ts'
 import type { LastRun } from './last-run.ts'
 import type { QueueCheck } from './queue-check.ts'
@@ -14,7 +15,7 @@ interface LogCheckDeps {
   readonly last: LastRun
   readonly ranges: DamagedRanges
   readonly queues: QueueCheck
-  readonly holds: LogScanDeps['holds']
+  readonly checked: Pick<CheckedRanges, 'has' | 'holds'>
   /** Called regularly with the offset that was reached. It throws to cancel the check. */
   readonly reached: (offset: number) => void
 }
@@ -22,13 +23,18 @@ interface LogCheckDeps {
 /** Reads every record of a stopped log once, and tells damage from the end of the log. */
 export class LogCheck {
   records = 0
+  bodyOnlyRecords = 0
   private readonly deps: LogCheckDeps
   private readonly scan: LogScan
   private lastStoreMs = 0
 
   constructor(deps: LogCheckDeps) {
     this.deps = deps
-    this.scan = new LogScan({ files: deps.log, holds: deps.holds, whenFree: (task) => task() })
+    this.scan = new LogScan({
+      files: deps.log,
+      holds: deps.checked.holds,
+      whenFree: (task) => task(),
+    })
   }
 
   /** Resolves to the end of the log. Rejects with a DiskError. */
@@ -48,6 +54,7 @@ export class LogCheck {
 
   private readonly visit = (buffer: Buffer, view: RecordView): void => {
     this.records++
+    if (!this.deps.checked.has(view.physicalOffset)) this.bodyOnlyRecords++
     this.lastStoreMs = view.storeTimestamp
     const holeEnd = holeEndOf(buffer, view)
     if (holeEnd > view.physicalOffset) this.deps.ranges.addHole(view.physicalOffset, holeEnd)

@@ -164,6 +164,18 @@ test('a damaged record is reported with its message, also as the last one of an 
   }
 })
 
+test('a changed key is damage only where records were written with a checksum of all bytes', async () => {
+  const { sent, world } = await filled()
+  const { physicalOffset: from, size } = sent[3]!
+  edit(world, logPath(0), from, size, (bytes) => bytes.write('KEY', bytes.indexOf('key3')))
+  deepEqual(await damageOf(world), [['record', logPath(0), from, from + size]])
+  equal((await check(world)).bodyOnlyRecords, 0)
+  flip(world, `${ROOT}/checkpoint`, 7)
+  const { bodyOnlyRecords, damage, notes } = await check(world)
+  deepEqual([bodyOnlyRecords, damage], [132, []])
+  match(notes.join(), /^apogee.checkpoint does not apply/)
+})
+
 test('a missing or truncated log file is reported with its messages', async () => {
   for (const isApache of [false, true]) {
     for (const start of [LOG_SIZE, 3 * LOG_SIZE]) {

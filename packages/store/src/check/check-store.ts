@@ -1,5 +1,5 @@
 import { type Clock, type Disk, TimeSlices } from '@apogee/env'
-import { recordCrcHolds } from '@apogee/protocol'
+import { readCheckedRanges } from '../commit-log/checked-ranges.ts'
 import { UNIT_SIZE } from '../consume-queue/layout.ts'
 import type { SumsTable } from '../consume-queue/sums-table.ts'
 import { checkRestoreEnded } from '../lifecycle/restored-store.ts'
@@ -41,6 +41,8 @@ export interface StoreCheckResult {
   readonly minOffset: number
   readonly maxOffset: number
   readonly records: number
+  /** The records of which only the body could be verified. */
+  readonly bodyOnlyRecords: number
   readonly queues: number
   /** The queue entries that were compared with their records. */
   readonly entries: number
@@ -85,7 +87,8 @@ async function checkFiles(job: StoreCheckJob, log: StoppedLog): Promise<StoreChe
     signal?.throwIfAborted()
     if (total > 0) progress?.(Math.min(offset - minOffset, total), total)
   }
-  const logCheck = new LogCheck({ log, last, ranges, queues, holds: recordCrcHolds, reached })
+  const checked = readCheckedRanges(root, disk, log)
+  const logCheck = new LogCheck({ log, last, ranges, queues, checked, reached })
   const maxOffset = await logCheck.run(minOffset)
   checkLogSizes(log, last, findings)
 
@@ -101,9 +104,31 @@ async function checkFiles(job: StoreCheckJob, log: StoppedLog): Promise<StoreChe
   }
   queues.finishOrphans()
 
-  if (log.endOffset === 0 && listed.length > 0) {
+  addNotes(findings, last, ranges, {
+    lacksLog: log.endOffset === 0 && listed.length > 0,
+    hasOwnFiles: disk.exists(`${root}/apogee.checkpoint`),
+  })
+  const { listed: damage, lostMessages, notes, unlisted } = findings
+  const { bodyOnlyRecords, records } = logCheck
+  const counts = { records, bodyOnlyRecords, queues: listed.length, entries: queues.entries }
+  const range = { commitLogFileSize: log.fileSize, minOffset, maxOffset }
+  return { crashed: last.crashed, ...range, ...counts, damage, unlisted, lostMessages, notes }
+}
+
+function addNotes(
+  findings: Findings,
+  last: LastRun,
+  ranges: DamagedRanges,
+  { hasOwnFiles, lacksLog }: { hasOwnFiles: boolean; lacksLog: boolean },
+): void {
+  if (lacksLog) {
     findings.note(
       'the commit log has no files: if the broker sets storePathCommitLog, check with --config',
+    )
+  }
+  if (last.own === null && hasOwnFiles) {
+    findings.note(
+      "apogee.checkpoint does not apply, because Apache's broker has used the store since, or a checkpoint file is damaged: the store was checked as one of Apache's",
     )
   }
   for (const [from, to] of ranges.holes) {
@@ -116,10 +141,6 @@ async function checkFiles(job: StoreCheckJob, log: StoppedLog): Promise<StoreChe
       `the store was not closed cleanly: the next start rebuilds the queue entries from commit log offset ${last.dispatchedThrough} on, so those were not checked`,
     )
   }
-  const { listed: damage, lostMessages, notes, unlisted } = findings
-  const counts = { records: logCheck.records, queues: listed.length, entries: queues.entries }
-  const range = { commitLogFileSize: log.fileSize, minOffset, maxOffset }
-  return { crashed: last.crashed, ...range, ...counts, damage, unlisted, lostMessages, notes }
 }
 
 function layoutOf(

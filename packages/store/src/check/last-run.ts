@@ -5,7 +5,7 @@ import { AbortFile } from '../lifecycle/abort-file.ts'
 import { planRecovery } from '../recovery/plan-recovery.ts'
 import type { StoppedLog } from './stopped-log.ts'
 
-/** What the last broker has promised about the files. Nothing beyond these promises counts as damage. */
+/** The guarantees that the last broker has recorded about the files. Nothing beyond them counts as damage. */
 export interface LastRun {
   /** The values of apogee.checkpoint; null if an Apache broker has used the store last. */
   readonly own: ApogeeCheckpointValues | null

@@ -16,7 +16,7 @@ const MISSING = 'lacks entries'
 const WRONG_PLACE = 'has entries with a wrong commit log offset'
 const SURPLUS = 'has entries that match no record'
 
-/** What the broker's tables say about topics. */
+/** The topics according to the broker's tables. */
 export interface KnownTopics {
   /** The end of the log at the last deletion of each topic. Apache's broker records none. */
   readonly deletedEnds: ReadonlyMap<string, number>

@@ -40,7 +40,7 @@ export async function check(
   const outcome = withProgress(io, flags, signal, (work) =>
     checkStoppedStore({ ...work, ...target }),
   )
-  // Whatever a check finds in a store that was opened meanwhile is void.
+  // The findings are void if a broker has opened the store meanwhile.
   const { damage, notes, ...summary } = await outcome.finally(() => {
     if (runMarks(root) !== before) throw inUse(root)
   })
