@@ -11,7 +11,7 @@ import type { Scrub } from './integrity/scrub.ts'
 import { closeStore, openStore } from './lifecycle/open-store.ts'
 import type { RecoveryReport } from './lifecycle/recover-store.ts'
 import type { StoreDeps } from './lifecycle/store-parts.ts'
-import { isRecent, type OpenStore } from './lifecycle/wire-store.ts'
+import type { OpenStore } from './lifecycle/wire-store.ts'
 import type { MessageStoreOptions } from './options.ts'
 import { RaftLog } from './raft-log.ts'
 import type { FetchRecord } from './read/damaged-records.ts'
@@ -371,7 +371,7 @@ export class MessageStore {
    * is, a new consumer group may start with it.
    */
   isRecent(physicalOffset: number): boolean {
-    return isRecent(this.openParts.log, physicalOffset, this.options.recentBytes)
+    return this.openParts.log.appended - physicalOffset <= this.options.recentBytes
   }
 
   /** See offsetByTime. */

@@ -79,7 +79,7 @@ export class ReviveReader {
     const disk = { diskMaxCount: COUNT_MAX, diskMaxBytes: BYTES_MAX }
     const query = { ...this.place, offset: this.offset, ...limits, ...disk, filter: null }
     const { body, next } = await new Promise<{ body: Buffer | null; next: number }>((resolve) => {
-      this.deps.store.getMessage({ ...query, verifiesAll: true }, (result) => {
+      this.deps.store.getMessage(query, (result) => {
         resolve({ body: result.body, next: result.nextBeginOffset })
       })
     })

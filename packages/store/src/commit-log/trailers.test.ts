@@ -91,7 +91,7 @@ test('a change of any byte of a record is detected and repaired', async () => {
   }
 })
 
-test('a recent record is verified before the broker copies it or acts on it', async () => {
+test('a recent record is verified when it is read from the disk', async () => {
   const it = openNew(6)
   const { size } = it.sendAndWait({ properties: 'REAL_TOPIC\x01Orders\x02' })
   for (let i = 0; i < 20; i++) it.sendAndWait({ topic: 'Other', body: 'x'.repeat(500) })
@@ -100,5 +100,5 @@ test('a recent record is verified before the broker copies it or acts on it', as
   equal(await it.resolve(it.store.readRecord(0, 0, true)), null)
   const places = { count: 1, position: [0], size: [size] }
   deepEqual(await it.resolve(it.store.readRecords(places)), [null])
-  equal((await it.getAwaited({ verifiesAll: true })).count, 0)
+  equal((await it.getAwaited()).count, 0)
 })

@@ -178,13 +178,9 @@ function wireReads(
   probe: LogProbe,
 ): ReadDeps {
   const { clock } = deps
-  // Recent records that this process has written come from its memory or the page cache, so no disk can have damaged them,
-  // and a checksum for each message would cost readers a fifth of their speed. No copied record is trusted: the master
-  // may have read it from a damaged disk.
+  // No copied record is trusted, because the master may have read it from a damaged disk.
   const isTrusted = (physicalOffset: number): boolean =>
-    !options.replica &&
-    physicalOffset >= Math.max(report.end, log.ownFrom) &&
-    isRecent(log, physicalOffset, options.recentBytes)
+    !options.replica && physicalOffset >= Math.max(report.end, log.ownFrom, reader.tailStart())
   const alone = { fetch: reader.fetchAlone.bind(reader) }
   const source = { checked, damaged, reader: alone }
   const badPlaces = new BadPlaces({ clock, probe, source })
@@ -199,11 +195,6 @@ function wireReads(
     minPhysicalOffset: () => files.minOffset,
     soon: (task) => clock.soon(task),
   }
-}
-
-/** See MessageStore.isRecent. */
-export function isRecent(log: CommitLog, physicalOffset: number, recentBytes: number): boolean {
-  return log.appended - physicalOffset <= recentBytes
 }
 
 function wireMaintenance(

@@ -25,7 +25,7 @@ export interface ReadDeps {
   soon: (task: () => void) => void
   damaged: DamagedRecords
   badPlaces: Pick<BadPlaces, 'read'>
-  /** Whether the record at an offset needs no check: this process wrote it lately, so no disk can have damaged it. */
+  /** Whether the record at an offset needs no check: this process wrote it, and still has it in memory. */
   isTrusted: (physicalOffset: number) => boolean
 }
 
@@ -350,8 +350,9 @@ export class GetResult {
     return this.count === 0 || this.isTrusted(this.units.physicalOffset[this.chosen[0]!]!)
   }
 
+  /** A unit without a checksum may point to the wrong record. */
   private isTrusted(offset: number): boolean {
-    return this.query.verifiesAll !== true && this.deps.isTrusted(offset)
+    return this.query.offset >= this.queue!.checkedFrom && this.deps.isTrusted(offset)
   }
 
   /**

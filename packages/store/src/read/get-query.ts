@@ -31,8 +31,6 @@ export interface GetQuery {
   diskMaxCount: number
   diskMaxBytes: number
   filter: MessageFilter | null
-  /** Whether recent records are verified too, because the broker acts on them. See ReadDeps.isTrusted. */
-  verifiesAll?: boolean
   /**
    * Asked before records are loaded, with the size that the result can have with them. When it returns false, the read ends
    * before these records.
