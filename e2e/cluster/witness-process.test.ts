@@ -46,7 +46,7 @@ test('a witness serves only its Raft and HTTP ports [full]', async (t) => {
   await witness.stop()
   deepEqual(
     readdirSync(witness.storeDir).filter((name) => !name.startsWith('lock')),
-    ['raft'],
+    ['apogee.raft', 'raft'],
   )
   await rejects(
     apogeeCommand(['start', '--namesrv-port', '0', '-c', witness.writeConf()]),

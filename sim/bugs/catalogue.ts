@@ -27,8 +27,8 @@ export const BUGS: readonly PlantedBug[] = [
     },
     what: 'a node forgets its vote when it starts again',
     file: `${RAFT_DRIVER}/state-files.ts`,
-    find: 'newest = found.state',
-    replace: 'newest = { ...found.state, vote: null }',
+    find: 'null : newest.state',
+    replace: 'null : { ...newest.state, vote: null }',
   },
   {
     name: 'two-votes-in-a-term',

@@ -30,7 +30,11 @@ export class UserService {
   private readonly file: UserFile | null
   private waiting: Timer | null = null
 
-  constructor(control: AccessControl, paths: UserPaths, deps: Pick<UserFileDeps, 'disk' | 'File'>) {
+  constructor(
+    control: AccessControl,
+    paths: UserPaths,
+    deps: Pick<UserFileDeps, 'disk' | 'openFile'>,
+  ) {
     const all = { ...control.deps, ...deps }
     this.control = control
     this.records = new UserRecords(control.table)

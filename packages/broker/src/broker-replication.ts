@@ -1,8 +1,8 @@
 // Connects the parts of a broker with its replication, between a master and its slaves or within a Raft group.
 
-import type { Logger } from '@apogee/base'
+import { ApogeeError, type Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import { DiskWatch, isInRaftGroup, type StoreRole } from '@apogee/ha'
+import { DiskWatch, isInRaftGroup, type StoreRole, type TableDamage } from '@apogee/ha'
 import type { RemotingClient } from '@apogee/remoting'
 import type { RecoveryReport } from '@apogee/store'
 import type { StartDeps } from './broker-deps.ts'
@@ -41,7 +41,11 @@ export async function reconcileTables(
   { answer, env, log }: StartDeps,
 ): Promise<TailRecoveryResult> {
   const { config, files, identity, replicaState, slaveOffsets, store, timers, topics } = base
+  const { repairs } = base
   identity.open()
+  // No replica has a copy of these.
+  const isRaft = config.values.enableDLegerCommitLog
+  await repairs.end(false, ['slaveOffsets', ...(isRaft ? [] : ['queueLocks', 'offsetResets'])])
   const isMaster = config.values.brokerRole !== 'SLAVE'
   let result: TailRecoveryResult = { recoversTail: false, truncation: null, haPort: null }
   // A master that has discarded its side of a divergence fills the rest of its log with other messages.
@@ -57,6 +61,7 @@ export async function reconcileTables(
     const flush = (): Promise<Error[]> => flushTables(files)
     const deps = { ...base, answer, env, log, flush, endMissing }
     result = await new TailRecovery(config, deps).run()
+    if (result.truncation === null) await giveUpRepairs(base)
     advanceToProgress(base, log)
     boundOffsets(base.offsets, store)
   }
@@ -75,7 +80,7 @@ export async function reconcileTables(
   timers.addApacheProgress()
   // Apache's checkpoint is replaced, so what it says must be in a file of this broker.
   if ((await files.timers.saveSoon()) === null) timers.forgetApacheFiles()
-  if (config.values.enableDLegerCommitLog) {
+  if (isRaft) {
     slaveOffsets.join(isInRaftGroup(raftFolder(config.values.storePathRootDir), env.disk))
     await files.slaveOffsets.saveSoon()
   } else replicaState.started(!isMaster, identity.replicaSetId !== null)
@@ -84,6 +89,14 @@ export async function reconcileTables(
     [files.replicaState, files.identity, files.logBreaks].map((one) => one.saveSoon()),
   )
   return result
+}
+
+/** Ends the repairs that no slave has completed. Rejects with CONFIG_FILE_DAMAGED instead of serving without a table. */
+async function giveUpRepairs({ repairs }: BaseServices): Promise<void> {
+  const [path] = repairs.unusable
+  if (path === undefined) return await repairs.end(false)
+  const message = `${path} is damaged, and no slave has provided its copy: start a slave first, restore the file, or remove it to start without it`
+  throw new ApogeeError('CONFIG_FILE_DAMAGED', message)
 }
 
 /** Makes the replication for this broker's role. Nothing listens or connects yet. */
@@ -109,7 +122,7 @@ export function replicationServices(
           agreesAfterRepair,
           truncateAndRestart,
         })
-      : joinRaftGroup(base, opened.raftTables, opened.committed, { ...deps, diskWatch })
+      : joinRaftGroup(base, opened.raftTables, opened, { ...deps, diskWatch })
   const { raft } = ha
   const masterWatch = new MasterWatch(ha)
   const copies = new RecordCopies(config, { client, replicas: replicasOf(base), outer, raft })
@@ -126,7 +139,7 @@ export function replicasOf(base: BaseServices): Pick<RemotingClient, 'invoke'> {
 function joinRaftGroup(
   base: BaseServices,
   tables: RaftTables,
-  committed: OpenedStore['committed'],
+  { committed, report }: OpenedStore,
   deps: StartDeps & { diskWatch: DiskWatch },
 ): RaftMember {
   const { advertised, config, files, identity, offsets, schedule, slaveOffsets, store, timers } =
@@ -143,13 +156,18 @@ function joinRaftGroup(
     firstTerm,
     storeRole: storeRoleOf(base),
     trust: base.trust,
+    wasStoppedCleanly: !report.crashed,
+    tableDamage: tableDamageOf(base, report),
   }
+  if (report.damaged.length > 0) tables.skipped(report.damaged[0]!.from)
   const member = new RaftMember(config, { ...deps, ...parts })
   // The store's previous role is overwritten only now that the Raft state has it.
   base.replicaState.started(true, identity.replicaSetId !== null)
   // Save changed topics and groups, and answer their requests, only once every later master has the change.
   committed.ready = (done) => member.whenCommitted(done)
   const { node } = member
+  // A founder has no other copy of its tables.
+  const isRepairable = node.tables.current.source !== 'master'
   const common = { client: replicasOf(base), clock: env.clock, log, node }
   const applied = (): number => store.watermarks.dispatched
   tables.open({
@@ -167,11 +185,21 @@ function joinRaftGroup(
       saveCommitted: () => files.slaveOffsets.saveSoon(),
     }),
     save: async () => {
+      const { current, wasAccepted } = node.tables
+      if (current.source === 'group') await base.repairs.end(isRepairable && !wasAccepted)
       const [failed] = await flushTables(files)
       if (failed) throw failed
     },
   })
   return member
+}
+
+function tableDamageOf(
+  { repairs }: BaseServices,
+  { damaged }: RecoveryReport,
+): TableDamage | undefined {
+  const skippedTo = damaged.at(-1)?.to ?? 0
+  return repairs.isDue || skippedTo > 0 ? { hasDamagedFile: repairs.isDue, skippedTo } : undefined
 }
 
 function storeRoleOf({ groups, replicaState, store, topics }: BaseServices): StoreRole {

@@ -197,6 +197,8 @@ export class BrokerShutdown {
 
 /** Writes all tables, then closes the store. Returns an error for each part that could not be written. */
 async function writeAll({ files, ha, store, timers, users }: BrokerServices): Promise<Error[]> {
+  // A file that was damaged while the broker ran must be rewritten even if its table has not changed.
+  await store.configChecksums.verify()
   const unwritten = await flushTables(files)
   await timers.saveForApache().catch((error: Error) => unwritten.push(error))
   if (unwritten.length === 0) ha.raft?.tables.stop()

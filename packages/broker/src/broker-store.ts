@@ -1,5 +1,7 @@
 // Opens the store of a broker, and makes the services that a master needs before it takes back what its slaves have.
 
+import type { Disk } from '@apogee/env'
+import { isInRaftGroup, raftSnapshotFrom } from '@apogee/ha'
 import type { DelayLevels } from '@apogee/protocol'
 import { RemotingClient } from '@apogee/remoting'
 import { MessageStore, type RecoveryReport } from '@apogee/store'
@@ -8,13 +10,17 @@ import type { MemoryServices } from './broker-memory.ts'
 import { clientOptions, storeOptions } from './broker-options.ts'
 import { STARTING } from './broker-retention.ts'
 import { loadTable, loadTables, type TableDeps, type TableFiles } from './broker-tables.ts'
+import { raftFolder } from './config/raft-group.ts'
 import { DecodeGuard } from './delivery/decode-guard.ts'
 import { MessageExpiry } from './limits/message-expiry.ts'
 import { type DeliveryLimits, ReceiveLimits } from './limits/receive-limits.ts'
 import { BrokerOuterApi } from './name-servers/broker-outer-api.ts'
 import { OwnClaim } from './name-servers/own-claim.ts'
 import { PeerClient } from './peers/peer-client.ts'
-import type { Ready, TableFile } from './persist/table-file.ts'
+import type { RepairRole } from './persist/damage-policy.ts'
+import { checkFileSizes } from './persist/file-sizes.ts'
+import type { Ready } from './persist/table-file.ts'
+import { TableRepairs } from './persist/table-repairs.ts'
 import { SnapshotPlace } from './replication/raft/raft-references.ts'
 import { RaftTables } from './replication/raft/raft-tables.ts'
 import { ScheduleMessageService } from './schedule/schedule-message-service.ts'
@@ -26,6 +32,7 @@ export interface BaseServices extends MemoryServices, DeliveryLimits {
   schedule: ScheduleMessageService
   timers: TimerMessageService
   files: TableFiles
+  repairs: TableRepairs
   /** For requests to NameServers. Requests to other brokers go through `peers`. */
   client: RemotingClient
   peers: PeerClient
@@ -38,7 +45,8 @@ export interface OpenedStore {
   store: MessageStore
   report: RecoveryReport
   levels: DelayLevels
-  deletedFile: TableFile
+  /** The tables that were loaded before the store opened. */
+  earlyFiles: Partial<TableFiles>
   tableDeps: TableDeps
   /** Null unless the broker belongs to a Raft group. */
   raftTables: RaftTables | null
@@ -59,29 +67,52 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
   const raftTables = isRaft ? new RaftTables(memory, { clock, log }) : null
   const snapshot = new SnapshotPlace()
   const raftHooks = raftTables && {
-    control: (body: Buffer, from: number, end: number) => {
+    control: (body: Buffer, from: number, end: number, isRepaired = false) => {
+      if (isRepaired) return raftTables.onRepairedRecord(body, from, end)
       snapshot.onControlRecord(body, from)
       raftTables.onControlRecord(body, from, end)
     },
     controlsKept: raftTables.savedBelow,
+    controlsFrom: (): number => replayFrom(store, disk),
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),
   }
-  const store = new MessageStore(options, { disk, clock, log, ...raftHooks })
+  const store: MessageStore = new MessageStore(options, { disk, clock, log, ...raftHooks })
   const committed: { ready: Ready } = { ready: (done) => done(true) }
   const ready: Ready = (done) => committed.ready(done)
-  const tableDeps = { config, clock, log, store, committed: ready }
+  const common = { config, clock, log, store, committed: ready, repairs: new TableRepairs() }
+  const replicaState = loadTable('replicaState', memory.replicaState, { ...common, role: 'single' })
+  const tableDeps = { ...common, role: repairRole(memory, disk) }
   // Load deleted topics before the store opens: its recovery must not take their records for those of new topics.
-  const deletedFile = loadTable('deleted', memory.deleted, tableDeps)
+  const earlyFiles = { replicaState, deleted: loadTable('deleted', memory.deleted, tableDeps) }
+  checkFileSizes(store, log)
   const report = store.open(memory.deleted.entries())
   store.releaseBy(() => STARTING)
   log.info({ event: 'store_open', ...report }, 'The store is open and recovered')
-  return { store, report, levels, deletedFile, tableDeps, raftTables, snapshot, committed }
+  return { store, report, levels, earlyFiles, tableDeps, raftTables, snapshot, committed }
+}
+
+function repairRole({ config: { values }, replicaState }: MemoryServices, disk: Disk): RepairRole {
+  if (values.enableDLegerCommitLog)
+    return isInRaftGroup(raftFolder(values.storePathRootDir), disk) ? 'member' : 'single'
+  if (values.brokerRole === 'SLAVE') return 'slave'
+  return replicaState.slaves?.length ? 'master' : 'single'
+}
+
+/** A member that cannot verify all its files applies the control records again, from its last snapshot on. */
+function replayFrom({ configChecksums, options }: MessageStore, disk: Disk): number {
+  const isVerified = (name: string): boolean => {
+    const path = `${options.root}/config/${name}`
+    const isAwaited = configChecksums.recordOf(path)?.awaits !== undefined
+    return !isAwaited && ['intact', 'advanced'].includes(configChecksums.stateOf(path))
+  }
+  const isAll = configChecksums.names.every(isVerified) && !configChecksums.wasDamaged
+  return raftSnapshotFrom(raftFolder(options.root), disk, isAll)
 }
 
 /** Loads the tables. Throws what ConfigFile.load throws. */
 export function baseServices(
   memory: MemoryServices,
-  { deletedFile, levels, store, tableDeps }: OpenedStore,
+  { earlyFiles, levels, store, tableDeps }: OpenedStore,
   { clientTls, env, log }: BrokerDeps,
 ): BaseServices {
   const { config, deleted, fences, stats, topics } = memory
@@ -89,7 +120,7 @@ export function baseServices(
   const common = { store, clock, log, stats, topics, deleted, fences }
   const timers = new TimerMessageService(config, { ...common, disk: env.disk })
   const schedule = new ScheduleMessageService(config, { ...common, levels, timers })
-  const files = loadTables({ ...memory, schedule, timers }, { deleted: deletedFile }, tableDeps)
+  const files = loadTables({ ...memory, schedule, timers }, earlyFiles, tableDeps)
   const signer = memory.access?.signer ?? null
   const client = new RemotingClient(clientOptions(config.values, clientTls), { env, log, signer })
   const peers = new PeerClient({ client, clock, log })
@@ -98,5 +129,18 @@ export function baseServices(
   const expiry = new MessageExpiry({ ...memory, store, clock })
   const decodeGuard = new DecodeGuard({ ...memory, store, clock, log })
   const limits = { decodeGuard, expiry, receiveLimits: new ReceiveLimits(memory.groups, clock) }
-  return { ...memory, ...limits, store, schedule, timers, files, client, peers, claim, outer }
+  const { repairs } = tableDeps
+  return {
+    ...memory,
+    ...limits,
+    store,
+    schedule,
+    timers,
+    files,
+    repairs,
+    client,
+    peers,
+    claim,
+    outer,
+  }
 }

@@ -5,8 +5,10 @@ import type { Clock } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from './config/broker-config.ts'
 import { offsetSaveDelayMs } from './offset/save-delay.ts'
+import { damagePolicy, type RepairRole, type TableScope } from './persist/damage-policy.ts'
 import type { LastBackup } from './persist/last-backup.ts'
 import { type Ready, TableFile } from './persist/table-file.ts'
+import type { TableRepairs } from './persist/table-repairs.ts'
 import {
   delayTable,
   deletedTopicTable,
@@ -58,6 +60,7 @@ export type TableFiles = Readonly<Record<keyof AllOwners, TableFile>>
 interface Table<Owner> {
   /** The name and the format of the file. */
   readonly format: (owner: Owner) => PersistedTable
+  readonly scope: TableScope
   /** Makes the owner call `changed` after each change. */
   readonly watch: (owner: Owner, changed: () => void) => void
   /** How long a change may stay unsaved. By default, each change is saved at once. */
@@ -90,26 +93,27 @@ const DELAYS = {
  * deleted topic that topics.json has dropped is already in deletedTopics.json, and recovery does not make it again.
  */
 const TABLES: { readonly [Name in keyof AllOwners]: Table<AllOwners[Name]> } = {
-  schedule: { format: delayTable, ...DELAYS, after: 'durable' },
-  timers: { format: timerTable, ...DELAYS, after: 'durable' },
-  slaveOffsets: { format: slaveOffsetTable, ...OFFSETS },
+  schedule: { format: delayTable, scope: 'shared', ...DELAYS, after: 'durable' },
+  timers: { format: timerTable, scope: 'replicated', ...DELAYS, after: 'durable' },
+  slaveOffsets: { format: slaveOffsetTable, scope: 'volatile', ...OFFSETS },
   offsets: {
     format: offsetTable,
+    scope: 'shared',
     watch: byProperty,
     delayMs: ({ values }, { size }) => offsetSaveDelayMs(values, size),
     after: 'durable',
   },
-  lockOwners: { format: lockOwnerTable, ...OFFSETS },
-  offsetResets: { format: offsetResetTable, ...OFFSETS },
-  lastBackup: { format: (table) => table, watch: byProperty },
-  logBreaks: { format: (table) => table, watch: byProperty },
-  replicaState: { format: replicaStateTable, watch: byProperty },
-  identity: { format: identityTable, watch: byProperty },
-  modes: { format: modeTable, watch: byListener, after: 'committed' },
-  deletedGroups: { format: deletedGroupTable, watch: byProperty },
-  groups: { format: groupTable, watch: byListener, after: 'committed' },
-  deleted: { format: deletedTopicTable, watch: byProperty },
-  topics: { format: topicTable, watch: byListener, after: 'committed' },
+  lockOwners: { format: lockOwnerTable, scope: 'volatile', ...OFFSETS },
+  offsetResets: { format: offsetResetTable, scope: 'volatile', ...OFFSETS },
+  lastBackup: { format: (table) => table, scope: 'own', watch: byProperty },
+  logBreaks: { format: (table) => table, scope: 'raft', watch: byProperty },
+  replicaState: { format: replicaStateTable, scope: 'own', watch: byProperty },
+  identity: { format: identityTable, scope: 'own', watch: byProperty },
+  modes: { format: modeTable, scope: 'shared', watch: byListener, after: 'committed' },
+  deletedGroups: { format: deletedGroupTable, scope: 'replicated', watch: byProperty },
+  groups: { format: groupTable, scope: 'shared', watch: byListener, after: 'committed' },
+  deleted: { format: deletedTopicTable, scope: 'replicated', watch: byProperty },
+  topics: { format: topicTable, scope: 'shared', watch: byListener, after: 'committed' },
 }
 
 const NAMES = Object.keys(TABLES) as (keyof AllOwners)[]
@@ -121,28 +125,36 @@ export interface TableDeps {
   store: MessageStore
   /** Calls back when the Raft group has committed what the tables say; outside of a group, at once. */
   committed: Ready
+  role: RepairRole
+  repairs: TableRepairs
 }
 
 /** Loads one table into its owner. From then on, the table is saved after each change. */
 export function loadTable<Name extends keyof AllOwners>(
   name: Name,
   owner: AllOwners[Name],
-  { clock, committed, config, log, store }: TableDeps,
+  { clock, committed, config, log, repairs, role, store }: TableDeps,
 ): TableFile {
-  const { after, delayMs, format, watch } = TABLES[name]
+  const { after, delayMs, format, scope, watch } = TABLES[name]
   const table = format(owner)
-  const file = store.configFile(table.name, (error) => {
+  const onError = (error: Error): void => {
     log.error(
       { event: 'table_file_failed', table: table.name, err: error },
       'A table file in config/ could not be written, or was corrupt and its .bak copy was loaded',
     )
-  })
+  }
+  const file = store.configFile(table.name, onError, damagePolicy(scope, role))
   const durable: Ready = (done) => store.whenDurable(done)
   const ready = after && { ready: { committed, durable }[after] }
   const currentDelayMs = (): number => delayMs?.(config, owner) ?? 0
   const tableFile = new TableFile(table, file, currentDelayMs, { clock, log, ...ready })
   tableFile.load()
   watch(owner, tableFile.changed)
+  repairs.add({ file, table: tableFile })
+  file.rewrite = () => {
+    tableFile.changed()
+    return tableFile.saveSoon()
+  }
   return tableFile
 }
 

@@ -33,7 +33,11 @@ export class BrokerUsers {
     this.deps = deps
     if (access === null) return
     const paths = userPathsOfStore(values.storePathRootDir)
-    const users = new UserService(access, paths, { disk: env.disk, File: ConfigFile })
+    const checksums = base.store.configChecksums
+    const users = new UserService(access, paths, {
+      disk: env.disk,
+      openFile: (path, options) => new ConfigFile(path, { ...options, checksums }),
+    })
     // This client sends no pings, because it is connected to every broker after a change.
     const { liveness: _pings, ...options } = clientOptions(values, clientTls)
     const client = new RemotingClient(options, { env, log, signer: access.signer })

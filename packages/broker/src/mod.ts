@@ -8,6 +8,7 @@ export type { BrokerDeps } from './broker-deps.ts'
 export { type BrokerMachine, storeOptions } from './broker-options.ts'
 export { startRefusals } from './broker-role.ts'
 export type { BrokerServices } from './broker-services.ts'
+export { checkStoredTables, type TableCheck } from './check-tables.ts'
 export { BrokerConfig, configKey, type MachineFacts } from './config/broker-config.ts'
 export {
   type BrokerConfigValues,

@@ -22,11 +22,14 @@ export type { Edits, MemberEdits } from './raft/member-edits.ts'
 export type { PeerStatus } from './raft/peers.ts'
 export { RaftNode } from './raft/raft-node.ts'
 export { addMemberCommand } from './raft/raft-problems.ts'
+export { checkRaftState, RAFT_STATE_MIRROR } from './raft/state-copies.ts'
 export {
   isInRaftGroup,
   type LastPart,
   lastPartOf,
   leaveRaftGroup,
+  raftSnapshotFrom,
   type StoreRole,
 } from './raft/state-files.ts'
+export type { TableDamage } from './raft/table-origin.ts'
 export { WitnessNode, type WitnessOptions } from './raft/witness-node.ts'

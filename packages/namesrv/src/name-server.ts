@@ -24,7 +24,7 @@ import {
   serverLimits,
   UnsupportedCodes,
 } from '@apogee/remoting'
-import { ConfigFile } from '@apogee/store'
+import { ConfigChecksums, ConfigFile } from '@apogee/store'
 import type { NamesrvConfig } from './config/namesrv-keys.ts'
 import { NamesrvSettings } from './config/namesrv-settings.ts'
 import { SettingsFile } from './config/settings-file.ts'
@@ -96,6 +96,8 @@ export class NameServer {
   private readonly external: RemotingServer | null
   private readonly client: RemotingClient
   private readonly requests = new RequestCounts()
+  /** Undefined for a NameServer that writes no files. */
+  private readonly checksums: ConfigChecksums | undefined
   private saveRoster = async (): Promise<boolean> => true
   private startedMs = 0
   private scan: Timer | null = null
@@ -115,14 +117,23 @@ export class NameServer {
       notify: (notice) => void this.notify(notice),
     })
     const kvOptions = { path: values.kvConfigPath, bytesMax: values.kvConfigBytesMax }
-    this.kv = new KvStore(kvOptions, { env, log })
+    const stem = stemOf(values.kvConfigPath)
+    const checksums =
+      stem === '' ? undefined : new ConfigChecksums(`${stem}.checksums`, { ...env, log })
+    this.checksums = checksums
+    this.kv = new KvStore(kvOptions, { env, log, checksums })
     this.settingsFile = new SettingsFile(values.configStorePath, env)
     const clusterNames = (): string[] => this.clusterNames()
     this.access = values.authenticationEnabled
       ? new AccessControl(values, { clock: env.clock, log, clusterNames })
       : null
     const paths = userPathsBeside(values.kvConfigPath)
-    this.users = this.access && new UserService(this.access, paths, { ...env, File: ConfigFile })
+    this.users =
+      this.access &&
+      new UserService(this.access, paths, {
+        ...env,
+        openFile: (path, options) => new ConfigFile(path, { ...options, checksums }),
+      })
     this.registry = namesrvRegistry(this.services())
     this.registry.add(...accessHandlers({ users: this.users, facts: () => this.accessFacts() }))
     this.registry.add(this.events.handler)
@@ -229,9 +240,14 @@ export class NameServer {
     this.kv.load()
     const { roster } = this.routes.table
     const { kvConfigPath } = this.config
-    if (kvConfigPath !== '') this.saveRoster = openRoster(roster, kvConfigPath, this.deps)
+    if (kvConfigPath !== '')
+      this.saveRoster = openRoster(roster, kvConfigPath, {
+        ...this.deps,
+        checksums: this.checksums,
+      })
     roster.onChange = () => void this.saveRoster()
     const lacksUsers = this.users?.load() === false
+    this.checksums?.open()
     if (!lacksUsers) this.users?.watchSources()
     if (lacksUsers && this.access?.innerUser !== null) this.users?.awaitUsers(USERS_WAIT_MS)
     else await this.users?.save()
@@ -261,9 +277,11 @@ export class NameServer {
     this.routes.stop()
     await Promise.all([this.server.stop(graceMs), this.external?.stop(graceMs)])
     await this.client.close()
+    await this.checksums?.verify()
     await this.users?.close()
     await this.kv.settled()
     if (this.routes.table.roster.known.size > 0) await this.saveRoster()
+    await this.checksums?.close()
     await this.settingsFile.settled()
     await this.events.close()
   }

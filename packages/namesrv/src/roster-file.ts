@@ -1,6 +1,7 @@
 import type { Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import { decodeBody, encodeBody, KnownBrokers } from '@apogee/protocol'
+import type { ConfigChecksums } from '@apogee/store'
 import type { BrokerRoster } from './core/broker-roster.ts'
 import { TextFile } from './text-file.ts'
 import { stemOf } from './user-files.ts'
@@ -11,10 +12,10 @@ const BYTES_MAX = 16 * 1024 * 1024
 export function openRoster(
   { known }: BrokerRoster,
   kvConfigPath: string,
-  { env, log }: { env: Env; log: Logger },
+  { checksums, env, log }: { env: Env; log: Logger; checksums?: ConfigChecksums | undefined },
 ): () => Promise<boolean> {
   const path = `${stemOf(kvConfigPath)}.brokers.json`
-  const file = new TextFile(path, { bytesMax: BYTES_MAX }, env)
+  const file = new TextFile(path, { bytesMax: BYTES_MAX, checksums }, env)
   const failed = (err: unknown): false => {
     log.warn({ event: 'broker_roster_failed', path, err }, 'The broker list was not read or saved')
     return false

@@ -1,11 +1,16 @@
 import { ApogeeError, type Decoded, isMalformed } from '@apogee/base'
 import { asPromise, type Env } from '@apogee/env'
-import { ConfigFile } from '@apogee/store'
+import { type ConfigChecksums, ConfigFile } from '@apogee/store'
+
+/** NameServers do not replicate their files, and an operator may edit them. */
+const POLICY = { edits: 'all', repair: 'local' } as const
 
 interface TextFileOptions {
   readonly bytesMax: number
   /** Default `utf8`. With `latin1` each character is one byte. */
   readonly encoding?: 'utf8' | 'latin1'
+  /** Left out for a file that belongs to the operator. */
+  readonly checksums?: ConfigChecksums | undefined
 }
 
 /**
@@ -27,7 +32,8 @@ export class TextFile {
     }
     const { disk, clock } = env
     this.encoding = options.encoding ?? 'utf8'
-    this.file = new ConfigFile(path, { disk, clock, onError, encoding: this.encoding })
+    const checked = { checksums: options.checksums, policy: POLICY }
+    this.file = new ConfigFile(path, { disk, clock, onError, encoding: this.encoding, ...checked })
   }
 
   /**

@@ -4,7 +4,9 @@ import type { AckSink } from './commit-log/ack-queue.ts'
 import type { CommitLog } from './commit-log/commit-log.ts'
 import { type AppendRoom, type AppendStatus, ROOM_FLOOR } from './commit-log/commit-log-options.ts'
 import type { RecordDraft } from './commit-log/record-draft.ts'
+import { CONFIG_CHECKSUMS, ConfigChecksums } from './config-file/config-checksums.ts'
 import { ConfigFile } from './config-file/config-file.ts'
+import type { DamagePolicy } from './config-file/file-state.ts'
 import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
 import { DamageReport } from './integrity/damage-report.ts'
 import type { Scrub } from './integrity/scrub.ts'
@@ -35,6 +37,8 @@ export class MessageStore {
   readonly options: MessageStoreOptions
   /** Damage in any file of the broker. It can be used before the store is open. */
   readonly damageReport: DamageReport = new DamageReport()
+  /** The checksums of the files in config/. */
+  readonly configChecksums: ConfigChecksums
   private readonly deps: StoreDeps
   private parts: OpenStore | null = null
   private readonly failureListeners: ((error: ApogeeError) => void)[] = []
@@ -42,7 +46,9 @@ export class MessageStore {
 
   constructor(options: MessageStoreOptions, deps: StoreDeps) {
     this.options = options
-    this.deps = deps
+    const path = `${options.root}/${CONFIG_CHECKSUMS}`
+    this.configChecksums = new ConfigChecksums(path, { ...deps, damage: this.damageReport })
+    this.deps = { ...deps, checksums: this.configChecksums }
   }
 
   /**
@@ -54,6 +60,9 @@ export class MessageStore {
       for (const listener of this.failureListeners) listener(error)
     }
     this.parts = openStore(this.options, this.deps, deletedTopics, failed, this.damageReport)
+    this.configChecksums.open()
+    this.parts.scrub.addCheck(this.configChecksums.verify)
+    this.parts.writers.push((done) => void this.configChecksums.close().then(done))
     return this.parts.report
   }
 
@@ -513,9 +522,9 @@ export class MessageStore {
   }
 
   /** Returns config/<name>.json of this store. It may be read before the store is open, but not written. */
-  configFile(name: string, onError: (error: Error) => void): ConfigFile {
-    const { clock, disk } = this.deps
-    return new ConfigFile(`${this.options.root}/config/${name}.json`, { disk, clock, onError })
+  configFile(name: string, onError: (error: Error) => void, policy?: DamagePolicy): ConfigFile {
+    const path = `${this.options.root}/config/${name}.json`
+    return new ConfigFile(path, { ...this.deps, onError, policy })
   }
 
   /** Measures the device that holds the log. */

@@ -30,10 +30,15 @@ export const HA_ADVICE: Readonly<Record<string, string>> = {
     'Depending on `reason`, add the broker with `apogee broker add-member`, or stop it and correct its `dLegerPeers`.',
   raft_peer_connection_failed: `For RAFT_PEER_AWAY or RAFT_PEER_SILENT, check that \`peer\` is running and reachable at its \`dLegerPeers\` address. Otherwise see \`reason\` and ${CODES}.`,
   raft_peer_refused: `If \`address\` belongs to a member, correct the setting identified in \`reason\`; see ${CODES}. Otherwise find out what is connecting to the Raft port.`,
+  raft_state_damaged: 'Check the disk. The member rewrites `path` from its other copies.',
+  raft_state_lost:
+    'Check the disk. The member catches up by itself; keep the other members running until it has.',
   raft_store_lost:
     'Expected if you replaced the disk or emptied the store; keep the other members running until this one has caught up. Otherwise check `storePathRootDir` and its volume.',
   raft_store_older:
     'Expected if you restored a backup; keep the other members running until this one has caught up. Otherwise check that the disk honors fsync.',
+  raft_tables_unverified:
+    'Check the disks of all members. Verify the topics, groups and consumer offsets, and repeat the changes that are missing.',
   raft_waits_for_members:
     'Start the members listed in `reason`. Set `dLegerBootstrap=true` only if the Raft group is new and must start without them.',
 }

@@ -9,6 +9,13 @@ const NEEDS_COPY =
 
 /** The advice to an operator for each warning and error of `packages/store`. */
 export const STORE_ADVICE: Readonly<Record<string, string>> = {
+  config_checksums_failed: `${CHECK_DISK} The metadata files themselves are not affected.`,
+  config_file_changed:
+    'If you edited `path`, restart the server to clear the finding. Otherwise check the disk, compare the file with its `.bak` copy, and correct the entries with the admin commands.',
+  config_file_damaged:
+    'Check the disk. `config_file_repaired` or `config_file_lost` follows. A file that the server did not use is kept with the suffix `.damaged`.',
+  config_file_lost:
+    'Check the disk, and the topics, groups, offsets or users in `path`. Repeat the missing changes or restore a backup, and restart the server to clear the finding.',
   abort_file_write_failed:
     'Replace or repair the disk. Reboot the machine before starting the broker, so that recovery reads from disk instead of the page cache.',
   checked_ranges_save_failed: RETRIED,

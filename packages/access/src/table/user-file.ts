@@ -5,19 +5,33 @@ import { decodeDocument, encodeDocument, type UserDocument } from './user-docume
 import type { UserRecords } from './user-records.ts'
 
 /** The store's ConfigFile, which this package may not import: a file that is replaced as a whole and has a backup. */
-export type ReplacedFileClass = new (
-  path: string,
-  deps: { disk: Disk; clock: Clock; onError: (error: Error) => void; ownerOnly: boolean },
-) => {
+export interface ReplacedFile {
   load<T>(decode: (text: string) => T): T | null
   save(text: readonly Buffer[], done: Done): void
+  /** Called when the file was damaged while the server runs. */
+  rewrite: () => Promise<unknown>
 }
+
+/**
+ * An earlier version of the users could bring back a revoked permission, so the backup is a second copy of the latest one.
+ * A change that does not match the checksum is never used, because it would spread to all servers.
+ */
+const FILE_OPTIONS = {
+  ownerOnly: true,
+  isMirrored: true,
+  policy: { edits: 'none', repair: 'local' },
+} as const
+
+export type OpenUserFile = (
+  path: string,
+  options: typeof FILE_OPTIONS & { disk: Disk; clock: Clock; onError: (error: Error) => void },
+) => ReplacedFile
 
 export interface UserFileDeps {
   disk: Disk
   clock: Clock
   log: Logger
-  File: ReplacedFileClass
+  openFile: OpenUserFile
 }
 
 /** Pause after a failed save. */
@@ -31,7 +45,7 @@ export class UserFile {
   private readonly table: UserTable
   private readonly records: UserRecords
   private readonly deps: UserFileDeps
-  private readonly file: InstanceType<ReplacedFileClass>
+  private readonly file: ReplacedFile
   private isDirty = true
   private isClosed = false
   private last: Promise<Error | null> = Promise.resolve(null)
@@ -45,7 +59,11 @@ export class UserFile {
     this.records = records
     this.deps = deps
     // `load` and `write` report their errors themselves.
-    this.file = new deps.File(path, { ...deps, onError: () => {}, ownerOnly: true })
+    this.file = deps.openFile(path, { ...deps, ...FILE_OPTIONS, onError: () => {} })
+    this.file.rewrite = () => {
+      this.isDirty = true
+      return this.save()
+    }
   }
 
   /**
@@ -120,8 +138,9 @@ export class UserFile {
         throw new Error(problems[0])
       })
     } catch (error) {
-      if (error instanceof ApogeeError && error.code === 'CONFIG_FILE_DAMAGED') return null
-      throw error
+      if (!(error instanceof ApogeeError) || error.code !== 'CONFIG_FILE_DAMAGED') throw error
+      problems.push('it does not match its checksum')
+      return null
     }
   }
 

@@ -1,6 +1,8 @@
 import { ApogeeError, silentLogger } from '@apogee/base'
 import type { Disk, DiskFile, Random } from '@apogee/env'
+import { RAFT_STATE_MIRROR } from '@apogee/ha'
 import {
+  CONFIG_CHECKSUMS,
   MessageStore,
   markLogSynced,
   messageStoreDefaults,
@@ -125,6 +127,8 @@ async function build(
     disk.rename(`${staging}/access.conf`, `${root}/${ACCESS_TABLE}`)
     disk.syncDirectory(`${root}/secrets`)
   }
+  // These describe the store that was in this folder before.
+  for (const name of [CONFIG_CHECKSUMS, RAFT_STATE_MIRROR]) disk.remove(`${root}/${name}`)
   for (const name of RESTORED) disk.rename(`${staging}/${name}`, `${root}/${name}`)
   disk.syncDirectory(staging)
   disk.syncDirectory(root)

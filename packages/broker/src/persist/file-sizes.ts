@@ -1,8 +1,14 @@
 // config/fileSizes.json: the file sizes of a store that are neither configured nor the defaults. A store without such sizes
 // has no file.
-import { ApogeeError, type Logger } from '@apogee/base'
+import { ApogeeError, type Logger, silentLogger } from '@apogee/base'
 import type { Env } from '@apogee/env'
-import { ConfigFile, prepareFolders } from '@apogee/store'
+import {
+  CONFIG_CHECKSUMS,
+  ConfigChecksums,
+  ConfigFile,
+  type MessageStore,
+  prepareFolders,
+} from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerConfigValues } from '../config/config-table.ts'
 import {
@@ -20,6 +26,11 @@ type Deps = Pick<Env, 'clock' | 'disk'> & { log: Logger }
 /** Applies the store's sizes to the settings that are not configured. Throws CONFIG_FILE_DAMAGED or a DiskError. */
 export function loadFileSizes(config: BrokerConfig, deps: Deps): void {
   config.setFileSizes(storedSizes(config.values.storePathRootDir, deps))
+}
+
+/** Makes the store report and repair damage to the file, which was read before the store existed. */
+export function checkFileSizes(store: MessageStore, log: Logger): void {
+  store.configFile('fileSizes', errorLogger(log)).load(decodeFileSizes)
 }
 
 /** Returns the sizes that are not configured, are not stored, and have no files yet. */
@@ -96,12 +107,17 @@ function storedSizes(root: string, deps: Deps): Partial<FileSizes> {
 }
 
 function fileOf(root: string, { clock, disk, log }: Deps): ConfigFile {
-  const onError = (err: Error): void =>
+  const checksums = new ConfigChecksums(`${root}/${CONFIG_CHECKSUMS}`, { disk, log: silentLogger })
+  const onError = errorLogger(log)
+  return new ConfigFile(`${root}/${FILE_SIZES_PATH}`, { clock, disk, onError, checksums })
+}
+
+function errorLogger(log: Logger): (err: Error) => void {
+  return (err) =>
     log.error(
       { event: 'table_file_failed', table: 'fileSizes', err },
       'A table file in config/ could not be written, or was corrupt and its .bak copy was loaded',
     )
-  return new ConfigFile(`${root}/${FILE_SIZES_PATH}`, { clock, disk, onError })
 }
 
 function hasFiles(values: BrokerConfigValues, key: SizeKey, { disk }: Deps): boolean {

@@ -148,6 +148,7 @@ for (const version of ['this', 'an earlier'] as const) {
       for (const name of disk.list('/store/config')) {
         if (name.startsWith('identity')) disk.remove(`/store/config/${name}`)
       }
+      disk.remove('/store/apogee.tables')
     }
     await slave.start()
     await pair.restartWish(slave)()

@@ -1,4 +1,5 @@
 import type { SubscriptionGroupConfig, TopicConfig } from '@apogee/protocol'
+import type { TableRepairs } from '../persist/table-repairs.ts'
 import { offsetEntries } from '../persist/tables.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import { TimerProgress } from '../timer/core/timer-progress.ts'
@@ -12,6 +13,8 @@ import type { FetchedTable, MasterTables } from './slave/master-tables.ts'
 export interface TailRecoveryOwners extends ReplicaOwners {
   schedule: ScheduleMessageService
   timers: TimerMessageService
+  /** The slave's rows replace those of a table whose file was damaged. */
+  repairs: TableRepairs
 }
 
 export interface SlaveTables {
@@ -51,23 +54,34 @@ export async function recoverTablesFromSlave(
   const isReplaced =
     standing === 'replaced' || (standing === 'expired' && !isNewer(loaded, topics.version))
   const slaveWins = isReplaced || isOlder || isNewer(topics.version, loaded)
-  if (slaveWins || isNewer(groups.version, owners.groups.dataVersion)) {
+  const lacks = (...names: string[]): boolean => names.some((name) => owners.repairs.has(name))
+  const lacksGroups = lacks('subscriptionGroup', 'deletedGroups')
+  if (slaveWins || lacksGroups || isNewer(groups.version, owners.groups.dataVersion)) {
     mergeGroups(owners, groups, records?.groups ?? new Map(), isReplaced)
   } else if (standing === 'equal') return false
   const deletions = records?.topics ?? topics.deletions
-  mergeTopics(owners, { ...topics, deletions }, slaveWins, isReplaced)
+  mergeTopics(owners, { ...topics, deletions }, slaveWins || lacks('topics'), isReplaced)
+  if (lacks('deletedTopics')) restoreDeletions(owners, deletions)
   // After a deletion of which the slave has not heard, its offsets count messages of the deleted topic.
   const isStale = (topic: string): boolean =>
     !slaveWins && (owners.deleted.endOf(topic) ?? -1) > (deletions.get(topic) ?? -1)
   await mergeOffsets(owners, slave, isReplaced, isStale)
   await mergeProgress(owners, slave, isReplaced)
-  const modes = slaveWins ? await slave.modes() : null
+  const modes = slaveWins || lacks('messageRequestMode') ? await slave.modes() : null
   if (modes !== null) owners.modes.replaceAll(modes)
   const starts = new QueueStarts(owners)
   while (!(await starts.copy((topic) => slave.stats(topic), owners.store.maxPhysicalOffset))) {
     // Each call copies some of the topics.
   }
   return true
+}
+
+function restoreDeletions(
+  { deleted }: TailRecoveryOwners,
+  deletions: DeletionRecords['topics'],
+): void {
+  for (const [topic, end] of deletions)
+    if (end > (deleted.endOf(topic) ?? -1)) deleted.add(topic, end)
 }
 
 function isNewer(version: DataVersionFields, than: DataVersionFields): boolean {
@@ -122,16 +136,18 @@ function mergeTopics(
 }
 
 async function mergeOffsets(
-  { offsets }: TailRecoveryOwners,
+  { offsets, repairs }: TailRecoveryOwners,
   slave: MasterTables,
   isReplaced: boolean,
   isStale: (topic: string) => boolean,
 ): Promise<void> {
   const entries = offsetEntries((await slave.offsets(true))!.table.offsetTable)
   if (isReplaced) return offsets.replaceAll(entries, null)
+  // An earlier version of the table may predate a reset to a lower offset.
+  const isDamaged = repairs.has('consumerOffset')
   const higher = entries.flatMap(({ group, offsets: theirs, topic }) => {
     if (isStale(topic)) return []
-    const own = new Map(offsets.entryOf(group, topic)[0]?.offsets)
+    const own = new Map(isDamaged ? [] : offsets.entryOf(group, topic)[0]?.offsets)
     const ahead = [...theirs].filter(([queueId, offset]) => offset > (own.get(queueId) ?? -1))
     return [{ group, topic, offsets: ahead }]
   })

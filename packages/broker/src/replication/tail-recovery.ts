@@ -141,7 +141,15 @@ export class TailRecovery {
     this.warnOfApache(survey)
     const hasReplicaSet = deps.identity.replicaSetId !== null
     const facts = { ...deps, known: replicaState.slaves, end: this.startEnd, hasReplicaSet }
-    const plan = planTailRecovery(config.values, { ...facts, pending, survey, waitMs: this.waitMs })
+    // A master with a damaged table waits for its slaves as if it had lost the end of its log.
+    const endMissing = deps.endMissing || deps.repairs.isDue
+    const plan = planTailRecovery(config.values, {
+      ...facts,
+      endMissing,
+      pending,
+      survey,
+      waitMs: this.waitMs,
+    })
     const missing = plan === null ? [] : await this.copyLog(plan)
     const source = this.tableSource(survey)
     if (source !== null) await this.copyTables(source)
@@ -232,13 +240,14 @@ export class TailRecovery {
   }
 
   private tableSource({ slaves }: Survey): TableSource | null {
-    const { identity, store } = this.deps
+    const { identity, repairs, store } = this.deps
     const end = store.maxPhysicalOffset
+    const hasLostTables = identity.replicaSetId === null || repairs.isDue
     // An empty slave that has never followed a master has no tables to give.
     const compared =
       this.held.find((one) => one.end === end && (end > 0 || one.store?.replicaSetId)) ??
       // For a master that has lost its tables, those of a slave that lags are better than none.
-      this.held.find((one) => identity.replicaSetId === null && one.store?.replicaSetId)
+      this.held.find((one) => hasLostTables && one.store?.replicaSetId)
     if (compared !== undefined) {
       const { brokerId, store: note } = compared
       const listed = slaves.filter((one) => one.brokerId === brokerId).map((one) => one.address)
@@ -258,7 +267,7 @@ export class TailRecovery {
   }
 
   private standingTo({ store }: TableSource): TableStanding {
-    const { endMissing, identity } = this.deps
+    const { endMissing, identity, repairs } = this.deps
     if (this.pending?.isChosen) return 'replaced'
     const { replicaSetId } = identity
     const hasSkippedLog = this.startEnd < this.deps.store.minPhysicalOffset
@@ -266,7 +275,7 @@ export class TailRecovery {
       return 'expired'
     if (this.pending !== null) return 'older'
     if ((store?.replicaSetId ?? replicaSetId) !== replicaSetId) return 'older'
-    if (!this.hasCopied) return 'equal'
+    if (!this.hasCopied) return repairs.isDue ? 'lost-end' : 'equal'
     return endMissing ? 'lost-end' : 'older'
   }
 
@@ -285,6 +294,7 @@ export class TailRecovery {
           standing,
           this.loaded,
         )
+        await this.deps.repairs.end(true)
         if (isMerged)
           log.info(
             { event: 'ha_tables_recovered', brokerId, standing },
@@ -333,7 +343,8 @@ export class TailRecovery {
       await new Promise((resolve) => store.whenDurable(resolve))
       if ((await this.deps.flush()).length > 0) return result
     }
-    replicaState.endTailRecovery(missing)
+    // Without a table this start fails, and the next one must wait for the same slaves.
+    replicaState.endTailRecovery(this.deps.repairs.unusable.length > 0 ? [] : missing)
     if ((await files.replicaState.saveSoon()) === null) store.clearEndMissing()
     return result
   }

@@ -10,7 +10,7 @@ import {
 } from '@apogee/access'
 import { ApogeeError, silentLogger } from '@apogee/base'
 import type { Disk, Env } from '@apogee/env'
-import { ConfigFile } from '@apogee/store'
+import { CONFIG_CHECKSUMS, ConfigChecksums, ConfigFile } from '@apogee/store'
 import { BrokerConfig } from '../config/broker-config.ts'
 
 /** The file with the users, their passwords and their rules. `root` is storePathRootDir. */
@@ -27,10 +27,17 @@ export function apacheUserFolders(root: string, disk: Disk): string[] {
   return [`${root}/config/users`, `${root}/config/acls`].filter((path) => disk.stat(path)?.isFolder)
 }
 
-function usersOfStore(root: string, { clock, disk }: Pick<Env, 'clock' | 'disk'>): UserService {
+function usersOfStore(
+  root: string,
+  { clock, disk }: Pick<Env, 'clock' | 'disk'>,
+  checksums?: ConfigChecksums,
+): UserService {
   const deps = { clock, log: silentLogger, clusterNames: () => [] }
   const control = new AccessControl(BrokerConfig.of({}).values, deps)
-  return new UserService(control, userPathsOfStore(root), { disk, File: ConfigFile })
+  return new UserService(control, userPathsOfStore(root), {
+    disk,
+    openFile: (path, options) => new ConfigFile(path, { ...options, checksums }),
+  })
 }
 
 /** Reads the keys of an enabled Super user from a store that may be in use, and the digest of AccessStatus. */
@@ -67,7 +74,8 @@ export async function resetPassword(
   const lock = disk.lock(`${root}/lock`)
   if (lock === null)
     throw new ApogeeError('STORE_LOCKED', `a broker is running on ${root}: stop it first`)
-  const users = usersOfStore(root, { clock, disk })
+  const checksums = new ConfigChecksums(`${root}/${CONFIG_CHECKSUMS}`, { disk, log: silentLogger })
+  const users = usersOfStore(root, { clock, disk }, checksums)
   const { control } = users
   try {
     users.load()

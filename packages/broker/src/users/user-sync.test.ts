@@ -39,8 +39,8 @@ test('every server has an acknowledged change, also after a power cut of all', a
       Buffer.from(bytes).includes('password-of-shop'),
     )
     deepEqual(
-      withPassword.map(([path]) => path.endsWith('users.json')),
-      [true],
+      withPassword.map(([path]) => /users\.json(\.bak)?$/.test(path)),
+      [true, true],
       host,
     )
   }

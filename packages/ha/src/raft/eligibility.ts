@@ -40,7 +40,7 @@ export class Eligibility {
     const { admission, core, fitness, log, logs, peers, tables } = this.deps
     const { witnesses } = admission
     const { isFounder } = tables
-    core.setHasTables(tables.isComplete)
+    core.setHasTables(tables.isSufficient)
     witnesses.check(nowMs, isFounder)
     const obstacle =
       peers.leadershipObstacle(core.end, () => isApart(logs.summary)) ?? admission.unheardMember

@@ -1,12 +1,13 @@
 import type { ApogeeError, Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import type { NodeId } from '@apogee/raft'
-import type { RaftLog } from '@apogee/store'
+import type { DamageReport, RaftLog } from '@apogee/store'
 import type { DiskWatch } from '../disk-watch.ts'
 import type { TrustOptions } from '../peer-trust.ts'
 import type { AdmissionOptions } from './admission.ts'
 import type { ReplicaSetIdentity } from './replica-set.ts'
 import type { StoreRole } from './state-files.ts'
+import type { TableDamage } from './table-origin.ts'
 
 export interface RaftNodeOptions extends AdmissionOptions, TrustOptions {
   /** dLegerGroup. */
@@ -23,6 +24,9 @@ export interface RaftNodeOptions extends AdmissionOptions, TrustOptions {
   /** How many takeovers this store has seen as a master's or a slave's, before the group. Terms begin above that. */
   readonly firstTerm: number
   readonly storeRole: StoreRole
+  readonly wasStoppedCleanly?: boolean
+  /** Set if a table file was damaged, or recovery has skipped records: see TableOrigin.distrust. */
+  readonly tableDamage?: TableDamage | undefined
   /** minInSyncReplicas, which matters only with a witness. It may change at any time. */
   readonly copiesMin: number
   /** Returns the time that is added to the election timeout. See RaftOptions. */
@@ -35,6 +39,7 @@ export interface RaftNodeDeps {
   readonly env: Env
   readonly log: Logger
   readonly raftLog: RaftLog
+  readonly damage: DamageReport
   readonly diskWatch: Pick<DiskWatch, 'problem'>
   readonly identity: ReplicaSetIdentity
   /**

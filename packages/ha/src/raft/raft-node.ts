@@ -27,6 +27,7 @@ import { RaftRecords } from './raft-records.ts'
 import { RaftStatus } from './raft-status.ts'
 import { restoreCore } from './restore-core.ts'
 import { RoleTracker } from './role-tracker.ts'
+import { StateGuard } from './state-guard.ts'
 import { TableOrigin } from './table-origin.ts'
 import { transfereeOf } from './transferee.ts'
 
@@ -46,6 +47,7 @@ export class RaftNode extends RaftStatus implements NodeHost {
   readonly admission: Admission
   readonly edits: MemberEdits
   readonly tables: TableOrigin
+  readonly stateGuard: StateGuard
   /** Whether another node is about to take over from this one, which takes no messages meanwhile. */
   isTransferring = false
   protected readonly options: RaftNodeOptions
@@ -114,7 +116,11 @@ export class RaftNode extends RaftStatus implements NodeHost {
     const run = (input: () => void): void => this.loop.run(input)
     const parts = { clock: env.clock, core, identity: deps.identity, persistent, log, run }
     const changed = (): void => this.tablesChanged()
-    this.tables = new TableOrigin(options.id, { core, persistent, node: this, changed })
+    this.tables = new TableOrigin(options.id, { core, log, persistent, node: this, changed })
+    const { tableDamage, wasStoppedCleanly = false } = options
+    if (tableDamage !== undefined && this.tables.distrust(tableDamage)) persistent.save(core)
+    this.stateGuard = new StateGuard(persistent.files, log, deps.damage)
+    this.stateGuard.started(wasStoppedCleanly)
     this.admission = new Admission(options, { ...parts, peers: this.others, tables: this.tables })
     const { admission, fitness, logs, others: peers, tables } = this
     this.eligibility = new Eligibility({ admission, core, fitness, log, logs, peers, tables })
@@ -365,7 +371,7 @@ export class RaftNode extends RaftStatus implements NodeHost {
   private tablesChanged(): void {
     if (this.loop.isStopped) return
     this.records.startSave(this.core)
-    this.core.setHasTables(this.tables.isComplete)
+    this.core.setHasTables(this.tables.isSufficient)
     // The broker may be applying a control record, and must not change its role in the middle of it.
     this.env.clock.soon(() => this.loop.isStopped || this.deps.changed())
   }
@@ -403,6 +409,7 @@ export class RaftNode extends RaftStatus implements NodeHost {
     })
     if (this.eligibility.isRetiring && this.isLeading) this.transferLeadership()
     this.notifySettled()
+    if (this.tables.isDamaged) this.tables.acceptIfBest(this.peers, this.isSettled, this.nowMs)
     this.retainLogForPeers()
     this.armTimer()
     if (this.core.role === 'leader' && !this.isLeading) this.lead()

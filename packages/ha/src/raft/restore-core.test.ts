@@ -1,5 +1,6 @@
-import { equal, throws } from 'node:assert/strict'
+import { equal, ok, throws } from 'node:assert/strict'
 import { test } from 'node:test'
+import { applyNow } from '@apogee/env'
 import { simEnv } from '@apogee/env/sim'
 import { restoreCore } from './restore-core.ts'
 
@@ -40,4 +41,35 @@ test('a node does not start when it cannot write down that its log is doubtful',
   env.disk.makeFolder('/raft')
   env.disk.faults.failWhen(({ kind }) => kind === 'sync', { code: 'EIO' })
   throws(() => restoreCore(OPTIONS, env, { ...LOG, isDoubtful: true }), { code: 'EIO' })
+})
+
+const FILES = ['/raft/state-0', '/raft/state-1', '/apogee.raft']
+
+test('damage to any one or two state files never lets a node forget its vote unawares', () => {
+  for (const harm of ['flip', 'truncate', 'delete', 'revert']) {
+    for (let subset = 1; subset < 14; subset++) {
+      // Odd and even numbers of saves put the latest state into either file.
+      const victims = FILES.filter((_, at) => (subset % 7) & (1 << at))
+      const env = simEnv(1)
+      const { disk } = env
+      const { persistent } = restoreCore(OPTIONS, env, LOG)
+      const before = disk.contents()
+      for (let term = subset < 7 ? 6 : 7; term <= 9; term++)
+        persistent.save({ isDoubtful: false, isNew: false, term, vote: 'n1' })
+      for (const path of victims) {
+        if (harm === 'flip') disk.corrupt(path, 30, 1)
+        else if (harm === 'delete') disk.remove(path)
+        else {
+          const bytes = before.get(path)!.subarray(0, harm === 'revert' ? undefined : 9)
+          applyNow(disk, [{ kind: 'replace', path, chunks: [bytes] }])
+        }
+      }
+      const restored = restoreCore({ ...OPTIONS, wasStoppedCleanly: true }, env, LOG)
+      const { isDoubtful, term, vote } = restored.core
+      const about = `${harm} ${victims.join()}`
+      ok(isDoubtful || (term === 9 && vote === 'n1'), about)
+      if (victims.length < 2) equal(isDoubtful, false, about)
+      equal(restored.persistent.files.damagedAtLoad.length > 0, victims.length > 0, about)
+    }
+  }
 })

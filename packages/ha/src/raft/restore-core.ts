@@ -23,6 +23,7 @@ interface CoreOptions {
   readonly firstTerm: number
   readonly storeRole: StoreRole
   readonly graceMs?: () => number
+  readonly wasStoppedCleanly?: boolean
 }
 
 /**
@@ -30,7 +31,16 @@ interface CoreOptions {
  * say so from here on, however often the node starts again. Throws a DiskError.
  */
 export function restoreCore(
-  { firstTerm, folder, graceMs, id, peers, preferredLeaders, storeRole }: CoreOptions,
+  {
+    firstTerm,
+    folder,
+    graceMs,
+    id,
+    peers,
+    preferredLeaders,
+    storeRole,
+    wasStoppedCleanly,
+  }: CoreOptions,
   { clock, disk, random }: Env,
   raftLog: Pick<RaftLog, 'isDoubtful'> & {
     readonly replication: Pick<LogReplication, 'appended' | 'minOffset'>
@@ -46,6 +56,7 @@ export function restoreCore(
     nowMs,
     peers,
     storeRole,
+    wasStoppedCleanly,
   })
   persistent.witness = witness
   const hasTakenPart = witness?.hasTakenPart === true
@@ -71,8 +82,8 @@ export function restoreCore(
     clock.monotonicMs(),
     () => random.below(1 << 30) / (1 << 30),
   )
-  // A store that has met this node was another member's: it lacks the votes and acknowledgements of this one.
-  if (persistent.storeOf(id) !== undefined) {
+  // A store that has met this node was another member's. Like an earlier state, it lacks votes and acknowledgements.
+  if (persistent.storeOf(id) !== undefined || persistent.files.isLost) {
     core.markStoreOlder(clock.monotonicMs())
     persistent.forget(id)
   }

@@ -1,13 +1,23 @@
-import { crc32 } from 'node:zlib'
 import { assert } from '@apogee/base'
-import { applyNow, type Disk, type DiskChange, type DiskFile, type Done } from '@apogee/env'
+import { applyNow, type Disk, type DiskChange, type DiskError, type Done } from '@apogee/env'
 import type { Addresses, MembersAt, NodeId, RaftCore, TermStart } from '@apogee/raft'
 import { isTermAlone, termAlone } from './log-summary.ts'
+import {
+  encodeState,
+  mayLackLatest,
+  mirrorPath,
+  newestOf,
+  outdatedOf,
+  readCopies,
+  statePath,
+} from './state-copies.ts'
 
 /** The source of a node's tables, and the log offset at which they were complete: see TableOrigin. */
 export interface TablesAt {
   readonly source: 'group' | 'master' | 'slave' | 'none'
   readonly at: number
+  /** With `none`: the tables were complete, but a damaged file or record has made them unverifiable. */
+  readonly isDamaged?: boolean
 }
 
 /** The role in which a store has last written its tables; `empty`: it has neither messages nor topics nor groups. */
@@ -57,16 +67,19 @@ type Stores = Readonly<Record<NodeId, number>>
 const STARTS_MAX = 32
 const FORMER_MAX = 64
 
-const NAMES = ['state-0', 'state-1'] as const
-
-/**
- * Keeps a node's state in two files that are written in turn: when a crash destroys one of them, the other still has the
- * state before. A file is a line of JSON with a number that rises, and a line with its checksum.
- */
+/** Loads and saves a node's state. For its files, see state-copies.ts. */
 export class StateFiles {
+  /** The files that `load` has found invalid, missing or outdated. */
+  damagedAtLoad: readonly string[] = []
+  /** Whether `load` may have returned an earlier state than the last one that was saved. */
+  isLost = false
   private readonly folder: string
   private readonly disk: Disk
   private number = 0
+  /** Whether the last write has succeeded. */
+  private isKnown = false
+  /** The state that was passed to `save` last. */
+  private latest: StoredState | null = null
   /** The newest state that waits for the write under way, and the callbacks of all states that it includes. */
   private next: StoredState | null = null
   private readonly waiting: Done[] = []
@@ -78,17 +91,34 @@ export class StateFiles {
   }
 
   /** Returns the newest state; null: this node has never been in a group. Throws a DiskError. */
-  load(): StoredState | null {
-    let newest: StoredState | null = null
-    for (const name of NAMES) {
-      const path = `${this.folder}/${name}`
-      if (!this.disk.exists(path)) continue
-      const found = read(this.disk.open(path))
-      if (found === null || found.number <= this.number) continue
-      this.number = found.number
-      newest = found.state
+  load(wasStoppedCleanly = false): StoredState | null {
+    const copies = readCopies<StoredState>(this.folder, this.disk)
+    const newest = newestOf(copies)
+    this.number = newest?.number ?? 0
+    this.damagedAtLoad = outdatedOf(copies, newest ?? { number: 0 })
+    this.isLost = mayLackLatest(copies, wasStoppedCleanly)
+    return newest === null ? null : newest.state
+  }
+
+  /** Returns the files that no longer have what was written; none while that is not known. */
+  damaged(): string[] {
+    const { disk, folder, number } = this
+    if (this.isWriting || !this.isKnown) return []
+    try {
+      return outdatedOf(readCopies(folder, disk), { number, isMirrored: true })
+    } catch {
+      // Several files are unreadable.
+      return [statePath(folder, 0), statePath(folder, 1), mirrorPath(folder)]
     }
-    return newest
+  }
+
+  /** Saves the latest state twice, which replaces all files. */
+  rewrite(done: Done): void {
+    if (this.latest === null) return
+    this.save(this.latest, (error) => {
+      if (error === null) this.save(this.latest!, done)
+      else done(error)
+    })
   }
 
   /**
@@ -98,11 +128,15 @@ export class StateFiles {
   save(state: StoredState, done?: Done): void {
     if (done === undefined) {
       assert(!this.isWriting, 'two writes of the Raft state at once')
-      applyNow(this.disk, this.changesFor(state))
+      this.isKnown = false
+      applyNow(this.disk, this.changesFor(state).flat())
+      this.isKnown = true
       this.number++
       this.next = null
+      this.latest = state
       return
     }
+    this.latest = state
     this.next = state
     this.afterWrites(done)
   }
@@ -120,34 +154,36 @@ export class StateFiles {
       this.isWriting = false
       // After a failure, the next state goes to the same file again, because only the other one is sure to be whole.
       if (error === null && next !== null) this.number++
+      if (next !== null) this.isKnown = error === null
       for (const done of callbacks) done(error)
       if (this.waiting.length > 0 && !this.isWriting) this.writeNext()
     }
     this.next = null
     this.isWriting = true
     if (next === null) ended(null)
-    else this.disk.apply(this.changesFor(next), ended, true)
+    else this.writeBoth(next, ended)
   }
 
-  private changesFor(state: StoredState): DiskChange[] {
+  private writeBoth(state: StoredState, done: Done): void {
+    const errors: (DiskError | null)[] = []
+    for (const changes of this.changesFor(state)) {
+      const ended: Done = (error) => {
+        if (errors.push(error) === 2) done(errors[0] ?? error)
+      }
+      this.disk.apply(changes, ended, true)
+    }
+  }
+
+  /** Returns the changes for the state file, and those for the mirror. */
+  private changesFor(state: StoredState): DiskChange[][] {
     const number = this.number + 1
-    const text = JSON.stringify({ number, state })
-    const path = `${this.folder}/${NAMES[number % 2]}`
-    const chunks = [Buffer.from(`${text}\n${crc32(text)}\n`)]
-    const changes: DiskChange[] = [{ kind: 'replace', path, chunks }]
-    if (!this.disk.exists(path)) changes.push({ kind: 'syncDirectory', path: this.folder })
-    return changes
-  }
-}
-
-function read(file: DiskFile): { number: number; state: StoredState } | null {
-  try {
-    const bytes = Buffer.alloc(file.size())
-    file.readNow(bytes, 0, bytes.length, 0)
-    const [text = '', sum] = bytes.toString().split('\n')
-    return String(crc32(text)) === sum ? JSON.parse(text) : null
-  } finally {
-    file.close()
+    const chunks = [encodeState(number, state)]
+    return [statePath(this.folder, number), mirrorPath(this.folder)].map((path) => {
+      const changes: DiskChange[] = [{ kind: 'replace', path, chunks }]
+      const folder = path.slice(0, path.lastIndexOf('/')) || '/'
+      if (!this.disk.exists(path)) changes.push({ kind: 'syncDirectory', path: folder })
+      return changes
+    })
   }
 }
 
@@ -167,6 +203,17 @@ export function leaveRaftGroup(folder: string, disk: Disk, end: number): void {
 export function isInRaftGroup(folder: string, disk: Disk): boolean {
   const found = new StateFiles(folder, disk).load()
   return found !== null && found.alone === undefined
+}
+
+/**
+ * Returns the log offset from which a starting member must apply the control records again; Infinity if it need not.
+ * `areFilesVerified` tells whether all its table files match their checksums. Throws a DiskError.
+ */
+export function raftSnapshotFrom(folder: string, disk: Disk, areFilesVerified: boolean): number {
+  const found = new StateFiles(folder, disk).load()
+  const { at, isDamaged, source } = found?.tables ?? { source: 'group', at: 0 }
+  const isDue = isDamaged === true || (source === 'group' && !areFilesVerified)
+  return found !== null && found.alone === undefined && isDue ? at : Number.POSITIVE_INFINITY
 }
 
 /** The last part of the log of a stopped node. */
@@ -257,9 +304,17 @@ export class PersistentState {
       nowMs,
       peers,
       storeRole,
-    }: { end: number; firstTerm: number; nowMs: number; peers: Addresses; storeRole: StoreRole },
+      wasStoppedCleanly = false,
+    }: {
+      end: number
+      firstTerm: number
+      nowMs: number
+      peers: Addresses
+      storeRole: StoreRole
+      wasStoppedCleanly?: boolean | undefined
+    },
   ) {
-    const loaded = files.load()
+    const loaded = files.load(wasStoppedCleanly)
     const found = loaded ?? { term: firstTerm, vote: null, terms: [], isNew: true }
     const hasReturned = found.alone !== undefined
     const stored = hasReturned ? stateAfterStandalone(found, end) : found
@@ -370,7 +425,9 @@ export class PersistentState {
 /** `member` is null for a store that has last run outside the group. */
 function tablesOf(member: StoredState | null, role: StoreRole, end: number): TablesAt {
   if (member === null) return { source: role === 'empty' ? 'group' : role, at: end }
-  const { source, at } = member.tables ?? { source: 'group', at: end }
+  const { source, at, isDamaged } = member.tables ?? { source: 'group', at: end }
+  // The damage may have been in a part of the log that was truncated since.
+  if (isDamaged === true) return { source, at: Math.min(at, end), isDamaged }
   if (source === 'none') return { source, at }
   // Tables whose log was discarded may be as stale as those of a slave.
   if (end === 0 && at > 0 && role !== 'empty') return { source: 'slave', at: 0 }

@@ -1,10 +1,22 @@
+import type { Logger } from '@apogee/base'
 import type { NodeId, RaftCore, Refusal } from '@apogee/raft'
 import type { NodeGreeting } from './greeting.ts'
 import { isBehind, isEmpty, keptOf, lastPlaceOf } from './log-summary.ts'
 import type { PersistentState, TablesAt } from './state-files.ts'
 
+/** A leader with damaged tables waits this long for a member that has complete ones. */
+const ACCEPT_MS = 3000
+
+export interface TableDamage {
+  /** Whether a table file could not be verified. */
+  readonly hasDamagedFile: boolean
+  /** The end of the last log range that recovery has skipped, which may hold control records; 0 without one. */
+  readonly skippedTo: number
+}
+
 interface TableOriginDeps {
   readonly core: RaftCore
+  readonly log: Logger
   readonly persistent: PersistentState
   readonly node: { readonly isLeading: boolean; readonly replication: { minOffset: number } }
   /** Saves `persistent`, and reports the change to the broker. */
@@ -19,9 +31,17 @@ interface TableOriginDeps {
 export class TableOrigin {
   /** On the leader: another node needs a snapshot that begins at this offset or later. */
   wantedFrom = 0
+  /** Whether this node has led with tables that it could not verify, because no member had better ones. */
+  wasAccepted = false
   private readonly id: NodeId
   private readonly deps: TableOriginDeps
   private readonly heard: Set<NodeId>
+  /** The members whose last greeting said that they lack the tables. */
+  private readonly lacking = new Set<NodeId>()
+  /** The origin that applies again if the skipped records are repaired in time. */
+  private beforeSkip: TablesAt | null = null
+  /** The time since which this node leads and no member is known to have complete tables. */
+  private stuckSinceMs: number | null = null
 
   constructor(id: NodeId, deps: TableOriginDeps) {
     this.id = id
@@ -50,6 +70,10 @@ export class TableOrigin {
   get problem(): Refusal | null {
     const { id } = this
     if (this.isComplete || (this.deps.core.leader ?? id) !== id) return null
+    if (this.isDamaged) {
+      const message = `${id} cannot verify its topics, groups and offsets after disk damage, and does not serve as the leader. Start all members. If the others are lost, start ${id} once as a single master to accept its tables`
+      return { code: 'RAFT_TABLES_MISSING', message }
+    }
     const message = `${id} lacks the topics, groups and offsets that belong to its commit log, and does not serve as the leader. Start all members, including the one whose store founded the Raft group. If that store is lost, restore a backup, or start ${id} once as a single master to accept its incomplete tables`
     return { code: 'RAFT_TABLES_MISSING', message }
   }
@@ -62,6 +86,8 @@ export class TableOrigin {
     const { core, node } = this.deps
     const { id, tables } = other
     this.heard.add(id)
+    if (tables?.source === 'none') this.lacking.add(id)
+    else this.lacking.delete(id)
     if (tables === undefined) return
     if (node.isLeading) {
       if (tables.source !== 'group') this.wantedFrom = core.end
@@ -74,7 +100,63 @@ export class TableOrigin {
   /** The tables are incomplete until a snapshot that begins at `at` or later, or in the current term, is applied. */
   invalidate(at: number): void {
     const { persistent } = this.deps
+    this.beforeSkip = null
     persistent.tables = { source: 'none', at: Math.max(at, persistent.tables.at) }
+  }
+
+  /**
+   * Called at the start. The tables are incomplete until a snapshot is applied that begins after all skipped records, from
+   * the own log or from the leader. A founder keeps its tables, because no other copy exists. Returns whether `persistent`
+   * has changed.
+   */
+  distrust({ hasDamagedFile, skippedTo }: TableDamage): boolean {
+    const { persistent } = this.deps
+    const { tables } = persistent
+    if (this.current.source !== 'group' && tables.isDamaged !== true) return false
+    this.beforeSkip = hasDamagedFile ? { source: 'none', at: tables.at, isDamaged: true } : tables
+    persistent.tables = { source: 'none', at: Math.max(skippedTo, tables.at), isDamaged: true }
+    return true
+  }
+
+  /** Must be called before the control records of the start are applied. `areRepaired`: none is missing any more. */
+  endSkip(areRepaired: boolean): void {
+    const { beforeSkip, deps } = this
+    this.beforeSkip = null
+    if (beforeSkip === null || !areRepaired) return
+    deps.persistent.tables = beforeSkip
+    deps.changed()
+  }
+
+  /** Must be called regularly. A leader accepts its damaged tables if all other data members run and lack theirs too. */
+  acceptIfBest(
+    peers: readonly { id: NodeId; isConnected: boolean }[],
+    isSettled: boolean,
+    nowMs: number,
+  ): void {
+    const { changed, core, log, persistent } = this.deps
+    const lacks = ({ id, isConnected }: (typeof peers)[number]): boolean =>
+      isConnected && this.lacking.has(id) && !core.isPeerFit(id)
+    const voters = peers.filter(({ id }) => core.members.voters.includes(id))
+    const isStuck = isSettled && core.role === 'leader' && voters.every(lacks)
+    this.stuckSinceMs = isStuck ? (this.stuckSinceMs ?? nowMs) : null
+    if (this.stuckSinceMs === null || nowMs < this.stuckSinceMs + ACCEPT_MS) return
+    log.error(
+      { event: 'raft_tables_unverified' },
+      'No member can verify its topics, groups and offsets, and the commit log has no intact snapshot of them; the Raft group continues with the tables of this leader, which may lack recent changes',
+    )
+    this.wasAccepted = true
+    this.stuckSinceMs = null
+    persistent.tables = { source: 'group', at: Math.max(persistent.tables.at, this.kept) }
+    changed()
+  }
+
+  /** Whether the tables are complete, or will be once the skipped records are repaired. A leader then keeps its role. */
+  get isSufficient(): boolean {
+    return this.isComplete || this.beforeSkip?.source === 'group'
+  }
+
+  get isDamaged(): boolean {
+    return this.deps.persistent.tables.isDamaged === true
   }
 
   /** The group has committed a complete snapshot that begins at `from`, and the tables contain it. */
@@ -82,8 +164,9 @@ export class TableOrigin {
     const { changed, core, persistent } = this.deps
     const { at, source } = this.current
     const last = core.terms.at(-1)
-    const isOfThisTerm = last?.term === core.term && from >= last.from
+    const isOfThisTerm = last?.term === core.term && from >= last.from && !this.isDamaged
     if (from < this.kept || (from < at && !isOfThisTerm)) return
+    this.beforeSkip = null
     persistent.tables = { source: 'group', at: from }
     if (source !== 'group') changed()
   }

@@ -12,9 +12,12 @@ import { Peers } from './peers.ts'
 import { restoreWitness } from './restore-core.ts'
 import { RoleLog } from './role-log.ts'
 import type { PersistentState, WitnessState } from './state-files.ts'
+import { StateGuard } from './state-guard.ts'
 
 /** Further messages are dropped while this many answers wait for the disk. Their senders repeat them. */
 const WAITING_ANSWERS_MAX = 256
+/** A witness has no scrub, so it checks its files this often. */
+const VERIFY_MS = 10_000
 
 /** A witness has no records to compare, so every log fits. */
 const NO_LOG: NodeHost['logs'] = {
@@ -43,6 +46,8 @@ export class WitnessNode implements NodeHost {
   private readonly others: Peers
   private readonly timer: DeadlineTimer
   private readonly roleLog: RoleLog
+  private readonly stateGuard: StateGuard
+  private verifiedMs: number
   private members: Members
   /** See WitnessGreeting. */
   private committed: LogPlace[] = []
@@ -62,6 +67,9 @@ export class WitnessNode implements NodeHost {
     this.persistent = persistent
     this.state = state
     this.roleLog = new RoleLog(log)
+    this.stateGuard = new StateGuard(persistent.files, log)
+    this.stateGuard.started(false)
+    this.verifiedMs = env.clock.monotonicMs()
     this.timer = new DeadlineTimer(env.clock, () => this.tick())
     this.others = new Peers(options, this)
     const identity = {
@@ -88,6 +96,7 @@ export class WitnessNode implements NodeHost {
 
   /** Resolves when no write is in progress any more. */
   stop(): Promise<void> {
+    if (!this.isStopped) this.stateGuard.verify()
     this.isStopped = true
     this.timer.cancel()
     this.others.stop()
@@ -192,6 +201,14 @@ export class WitnessNode implements NodeHost {
       this.others.applyMembers(this.members, core.leader)
     }
     this.timer.arm(core.nextDeadlineMs)
+    this.verifyIfDue()
+  }
+
+  private verifyIfDue(): void {
+    const nowMs = this.env.clock.monotonicMs()
+    if (nowMs < this.verifiedMs + VERIFY_MS || this.persistent.files.isWriting) return
+    this.verifiedMs = nowMs
+    this.stateGuard.verify()
   }
 
   private roleChanged({ leader, reason, role, term }: RaftAction & { kind: 'role' }): void {

@@ -1,5 +1,6 @@
 import { ApogeeError, type Logger } from '@apogee/base'
 import type { Env } from '@apogee/env'
+import type { ConfigChecksums } from '@apogee/store'
 import { TextFile } from '../text-file.ts'
 import { KvTable } from './kv-table.ts'
 
@@ -21,11 +22,19 @@ export class KvStore {
   private saving: Promise<unknown> = Promise.resolve()
   private waiting = 0
 
-  constructor(options: KvStoreOptions, deps: { env: Pick<Env, 'disk' | 'clock'>; log: Logger }) {
+  constructor(
+    options: KvStoreOptions,
+    deps: {
+      env: Pick<Env, 'disk' | 'clock'>
+      log: Logger
+      checksums?: ConfigChecksums | undefined
+    },
+  ) {
     this.options = options
     this.log = deps.log
     const { path, bytesMax } = options
-    this.file = path === '' ? null : new TextFile(path, { bytesMax }, deps.env)
+    this.file =
+      path === '' ? null : new TextFile(path, { bytesMax, checksums: deps.checksums }, deps.env)
   }
 
   get table(): KvTable {

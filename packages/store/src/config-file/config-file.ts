@@ -1,6 +1,17 @@
 import { ApogeeError } from '@apogee/base'
 import type { Clock, Disk, DiskChange, DiskError, Done } from '@apogee/env'
 import { folderOf, folderSync } from '../folders.ts'
+import type { ConfigChecksums } from './config-checksums.ts'
+import { FileChecker } from './file-checker.ts'
+import {
+  type Candidate,
+  candidatesOf,
+  type DamagePolicy,
+  type FileOnDisk,
+  type Substitute,
+  stateOf,
+} from './file-state.ts'
+import { type Pace, readWithBackup } from './read-config.ts'
 
 interface ConfigFileDeps {
   disk: Disk
@@ -11,10 +22,15 @@ interface ConfigFileDeps {
   encoding?: 'utf8' | 'latin1'
   /** Whether only the owner may read the file, its copy and the temporary file. */
   ownerOnly?: boolean
+  /** Whether the copy gets the new content instead of the previous one, for a file whose earlier versions are unsafe. */
+  isMirrored?: boolean
+  /** Left out only for a file that belongs to the operator, and by a reader of a running server's file. */
+  checksums?: ConfigChecksums | undefined
+  policy?: DamagePolicy | undefined
 }
 
-/** A larger file was not written by a broker. */
-const FILE_BYTES_MAX = 256 * 1024 * 1024
+const DEFAULT_POLICY: DamagePolicy = { edits: 'larger', repair: 'local', keepsCopy: true }
+
 /** A longer text is not kept in memory for comparison, so it is written again even if it has not changed. */
 const KEPT_LENGTH_MAX = 1 << 20
 
@@ -27,10 +43,16 @@ export type ConfigText = string | readonly Buffer[]
  *
  * A save writes and syncs a temporary file, renames the old file to the copy, and renames the temporary file to the real
  * name. At every moment the file or its copy is whole. If a save is under way, only the newest text waits for it to end;
- * older ones are skipped.
+ * older ones are skipped. The checksum is recorded last: see file-state.ts.
  */
 export class ConfigFile {
   readonly path: string
+  /** Saves the content again from the owner's memory. By default, the last text is saved again if it was short. */
+  rewrite: () => Promise<unknown> = () => this.saveKept()
+  private readonly checksums: ConfigChecksums | undefined
+  private readonly checker: FileChecker | undefined
+  private readonly policy: DamagePolicy
+  private readonly isMirrored: boolean
   private readonly disk: Disk
   private readonly clock: Clock
   private readonly onError: (error: Error) => void
@@ -40,6 +62,11 @@ export class ConfigFile {
   private current: string | null = null
   /** Whether the file was unusable: then it must not replace the copy. */
   private damaged = false
+  /** The content that a load has found elsewhere than in the file, until it is saved. */
+  private recovered: string | null = null
+  /** Whether a load has rejected the file. It is then renamed to <name>.json.damaged instead of being overwritten. */
+  private isRejected = false
+  private saves = 0
   /** Whether this process has synced the name of the folder. */
   private folderNamed = false
   private saving = false
@@ -54,35 +81,72 @@ export class ConfigFile {
     this.onError = deps.onError
     this.encoding = deps.encoding ?? 'utf8'
     this.ownerOnly = deps.ownerOnly ?? false
+    this.isMirrored = deps.isMirrored ?? false
+    this.policy = deps.policy ?? DEFAULT_POLICY
+    this.checksums = deps.checksums
+    this.checker = deps.checksums && new FileChecker(path, deps.checksums, this.policy, deps.disk)
+  }
+
+  /** The content that was loaded in place of the damaged file; undefined if no repair from a replica is due. */
+  get substitute(): Substitute | undefined {
+    return this.checker?.awaits
+  }
+
+  /** Must be called when the content from a replica is saved, or, with false, when no replica can provide it. */
+  endRepair(isRepaired: boolean): void {
+    this.checker?.endRepair(isRepaired)
+    this.checksums?.save()
   }
 
   /**
    * Reads the file and returns what `decode` makes of its text. Uses the copy when the file is missing or empty, or
-   * `decode` throws. Returns `null` when neither exists. Throws a DiskError, or CONFIG_FILE_DAMAGED when there is a file
-   * but none can be decoded.
+   * `decode` throws. The DamagePolicy applies to a file that does not match its checksum. Returns `null` when there is no
+   * content. Throws a DiskError, or CONFIG_FILE_DAMAGED when there is a file but nothing can be used, unless a replica is
+   * to repair it.
    */
   load<T>(decode: (text: string) => T): T | null {
-    let failure: unknown = null
-    for (const path of [this.path, `${this.path}.bak`]) {
-      const text = this.read(path)
-      if (text === null) {
-        if (path === this.path) this.damaged = this.disk.exists(path)
-        continue
-      }
+    const { checker, path, policy } = this
+    const file = readWithBackup(this.disk, path, { ownerOnly: this.ownerOnly })
+    const record = checker?.recordToLoad
+    const state = stateOf(file, record)
+    let failure: Error | null = null
+    let found: { used: Candidate; value: T } | null = null
+    for (const used of candidatesOf(file, state, record, policy)) {
       try {
-        const value = decode(text)
-        if (path === this.path) this.rememberCurrent(text)
-        if (failure !== null) this.onError(failure as Error)
-        return value
-      } catch (error) {
-        failure = new ApogeeError('CONFIG_FILE_DAMAGED', `${path} cannot be decoded`, {
-          cause: error,
-        })
-        if (path === this.path) this.damaged = true
+        found = { used, value: decode(used.bytes.toString(this.encoding)) }
+        break
+      } catch (cause) {
+        const name = used.isBackup ? `${path}.bak` : path
+        failure = new ApogeeError('CONFIG_FILE_DAMAGED', `${name} cannot be decoded`, { cause })
       }
     }
-    if (failure !== null) throw failure
-    return null
+    this.remember(file, found?.used ?? null)
+    if (found === null && policy.repair === 'local' && (file.bytes ?? file.backupBytes) !== null) {
+      checker?.loadFailed(state)
+      throw failure ?? new ApogeeError('CONFIG_FILE_DAMAGED', `${path} does not match its checksum`)
+    }
+    if (failure !== null && found?.used.kind === 'older') this.onError(failure)
+    checker?.loaded(file, state, found?.used ?? null)
+    this.checksums?.register(path, this)
+    return found === null ? null : found.value
+  }
+
+  /** See CheckedFile. */
+  writeBack(): void {
+    if (this.recovered !== null) this.save(this.recovered)
+  }
+
+  /** Compares the file with its checksum, and rewrites it from memory if they differ. */
+  async verify(pace: Pace): Promise<void> {
+    const { checker, saves } = this
+    if (checker === undefined || this.saving || checker.hasFailed) return
+    // A file that is known to be damaged needs no further report.
+    const isDue = this.damaged || (await checker.verify(pace, () => this.saves !== saves))
+    if (!isDue || checker.record === undefined) return
+    this.recovered ??= this.current
+    this.current = null
+    this.damaged = true
+    await this.rewrite()
   }
 
   /** Saves `text` outside the event loop. An error goes to `done` and to `onError`; the save is not repeated. */
@@ -105,33 +169,65 @@ export class ConfigFile {
     else this.callbacks.push(() => done())
   }
 
+  private remember({ bytes }: FileOnDisk, used: Candidate | null): void {
+    const isFile = used !== null && used.bytes === bytes && used.kind !== 'older'
+    const text = (): string => used!.bytes.toString(this.encoding)
+    this.current = isFile && used.bytes.length <= KEPT_LENGTH_MAX ? text() : null
+    this.recovered = !isFile && used !== null && this.checker !== undefined ? text() : null
+    this.damaged = !isFile && (this.disk.exists(this.path) || this.checker?.record !== undefined)
+    this.isRejected = !isFile && bytes !== null && this.checker !== undefined
+  }
+
+  private saveKept(): Promise<unknown> {
+    const text = this.recovered
+    return text === null ? Promise.resolve() : new Promise((done) => this.save(text, done))
+  }
+
   private rememberCurrent(text: ConfigText): void {
     const isShort = typeof text === 'string' && text.length <= KEPT_LENGTH_MAX
     this.current = isShort ? text : null
   }
 
   private writeNew(text: ConfigText): void {
-    const { disk, ownerOnly, path, temporary } = this
+    const { checker, disk, path } = this
     const chunks = typeof text === 'string' ? [Buffer.from(text, this.encoding)] : text
+    const exists = disk.exists(path)
+    const backup = !this.damaged && exists ? 'previous' : 'same'
+    const oldPath = backup === 'previous' ? `${path}.bak` : `${path}.damaged`
+    const isKept = backup === 'previous' || (exists && this.isRejected)
+    this.saves++
+    this.recovered = null
+    disk.apply(this.changesFor(chunks, isKept ? oldPath : null), (error) => {
+      if (error !== null) {
+        checker?.saveFailed()
+        this.finish(error)
+        return
+      }
+      this.rememberCurrent(text)
+      this.damaged = this.isRejected = false
+      this.folderNamed = true
+      if (checker === undefined) this.finish(null)
+      else checker.saved(chunks, this.isMirrored ? 'new' : backup, () => this.finish(null))
+    })
+  }
+
+  /** `oldPath` is the new name of the current file; with null, that file is overwritten. */
+  private changesFor(chunks: readonly Buffer[], oldPath: string | null): DiskChange[] {
+    const { disk, ownerOnly, path, temporary } = this
     const write = { kind: 'replace', path: temporary, ownerOnly } as const
     // A failed sync may have lost the size of the temporary file, which only a truncation restores.
     const changes: DiskChange[] = disk.exists(temporary) ? [{ ...write, chunks: [] }] : []
     changes.push({ ...write, chunks })
-    if (!this.damaged && disk.exists(path))
-      changes.push({ kind: 'rename', path, to: `${path}.bak` })
-    changes.push({ kind: 'rename', path: temporary, to: path }, folderSync(folderOf(path)))
+    if (oldPath !== null) changes.push({ kind: 'rename', path, to: oldPath })
+    changes.push({ kind: 'rename', path: temporary, to: path })
+    if (this.isMirrored)
+      changes.push({ ...write, chunks }, { kind: 'rename', path: temporary, to: `${path}.bak` })
+    changes.push(folderSync(folderOf(path)))
     for (let at = folderOf(folderOf(path)); !this.folderNamed; at = folderOf(at)) {
       changes.push(folderSync(at))
       if (at === '/' || disk.exists(at)) break
     }
-    disk.apply(changes, (error) => {
-      if (error === null) {
-        this.rememberCurrent(text)
-        this.damaged = false
-        this.folderNamed = true
-      }
-      this.finish(error)
-    })
+    return changes
   }
 
   private finish(error: DiskError | null): void {
@@ -155,22 +251,6 @@ export class ConfigFile {
 
   private get temporary(): string {
     return `${this.path}.tmp`
-  }
-
-  private read(path: string): string | null {
-    if (!this.disk.exists(path)) return null
-    const file = this.disk.open(path, { ownerOnly: this.ownerOnly })
-    try {
-      const size = file.size()
-      if (size > FILE_BYTES_MAX) {
-        throw new ApogeeError('CONFIG_FILE_TOO_LARGE', `${path} has ${size} bytes`)
-      }
-      const bytes = Buffer.alloc(size)
-      const length = file.readNow(bytes, 0, size, 0)
-      return length === 0 ? null : bytes.toString(this.encoding, 0, length)
-    } finally {
-      file.close()
-    }
   }
 }
 

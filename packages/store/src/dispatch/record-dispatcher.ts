@@ -32,8 +32,16 @@ const HASH_SIGN = 0x23
 /** Delay that Apache's broker uses for a level that its table does not have. */
 const UNKNOWN_LEVEL_DELAY_MS = 1000
 
-/** Receives the control records in log order: the body, and the log offsets at which the record begins and ends. */
-export type ControlListener = (body: Buffer, from: number, end: number) => void
+/**
+ * Receives the control records in log order: the body, and the log offsets at which the record begins and ends. A record
+ * that recovery has skipped comes out of order, with `isRepaired`.
+ */
+export type ControlListener = (
+  body: Buffer,
+  from: number,
+  end: number,
+  isRepaired?: boolean,
+) => void
 
 export class RecordDispatcher {
   /** Called for each hole record and damaged control record, with the part of the log that it stands for. */
@@ -74,8 +82,7 @@ export class RecordDispatcher {
 
   /**
    * Dispatches a record that was damaged when the log was recovered, and has been repaired since: its unit replaces the
-   * filler in its queue. Control records are not passed on, because they hold whole tables: newer ones have come since,
-   * and an old one would undo their changes.
+   * filler in its queue.
    */
   dispatchRepaired(buffer: Buffer, view: RecordView): void {
     const { spans } = this
@@ -85,7 +92,7 @@ export class RecordDispatcher {
       const { physicalOffset, queueOffset, totalSize: size } = view
       const tagsCode = queue === null ? 0 : this.codeOf(queue.topic, buffer, view)
       if (queue !== null) fillHole(queue, queueOffset, { physicalOffset, size, tagsCode })
-    }
+    } else if (this.control !== null) this.notifyControl(this.control, buffer, view, true)
     this.putKeys(buffer, view)
   }
 
@@ -98,7 +105,12 @@ export class RecordDispatcher {
     return this.queues.queueOfRecord(topic, view.queueId, view.physicalOffset)
   }
 
-  private notifyControl(control: ControlListener, buffer: Buffer, view: RecordView): void {
+  private notifyControl(
+    control: ControlListener,
+    buffer: Buffer,
+    view: RecordView,
+    isRepaired = false,
+  ): void {
     if (this.names.at(buffer, view.topicStart, view.topicEnd) !== CONTROL_TOPIC) return
     const { bodyEnd, bodyStart, physicalOffset, totalSize } = view
     // A leader hands on a record with a damaged body that it cannot repair.
@@ -106,7 +118,7 @@ export class RecordDispatcher {
       return this.onHole(physicalOffset, physicalOffset + totalSize)
     // The listener may keep the body, but the log's memory is reused: pass a copy.
     const body = Buffer.from(buffer.subarray(bodyStart, bodyEnd))
-    control(body, physicalOffset, physicalOffset + totalSize)
+    control(body, physicalOffset, physicalOffset + totalSize, isRepaired)
   }
 
   private putUnit(queue: ConsumeQueue, buffer: Buffer, view: RecordView): void {

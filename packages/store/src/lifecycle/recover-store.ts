@@ -55,10 +55,19 @@ export function planOf(
   // delete the topics, groups and offsets of the others.
   const lacksTables =
     deps.control !== undefined && deps.disk.list(`${options.root}/config`).length === 0
+  // A snapshot of the tables follows soon after the start of each file. Without one, the leader provides the tables.
+  const controlsFrom = Math.max(
+    deps.controlsFrom?.() ?? Infinity,
+    files.endOffset - 3 * files.fileSize,
+  )
   return planRecovery(files, {
     sidecar: own && {
       ...own,
-      dispatchedThrough: Math.min(own.dispatchedThrough, startBeforeZeros(files, own)),
+      dispatchedThrough: Math.min(
+        own.dispatchedThrough,
+        startBeforeZeros(files, own),
+        controlsFrom,
+      ),
     },
     physicMsgTimestamp: checkpoint.physicMsgTimestamp,
     logicsMsgTimestamp: checkpoint.logicsMsgTimestamp,

@@ -4,6 +4,7 @@ import { ApogeeCheckpoint } from '../checkpoint/apogee-checkpoint.ts'
 import { Checkpoint } from '../checkpoint/checkpoint.ts'
 import { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { LogFiles } from '../commit-log/log-files.ts'
+import type { ConfigChecksums } from '../config-file/config-checksums.ts'
 import { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { SumsFile } from '../consume-queue/sums-file.ts'
 import type { ControlListener } from '../dispatch/record-dispatcher.ts'
@@ -25,6 +26,10 @@ export interface StoreDeps {
    * records from there on.
    */
   controlsKept?: () => number
+  /** Log offset from which this start must repeat the control records although they were saved; Infinity for none. */
+  controlsFrom?: () => number
+  /** Set by the MessageStore, for its ConfigFiles. */
+  checksums?: ConfigChecksums
   /**
    * For a Raft group: highest offset up to which consumers have read a queue. A node that has copied the log anew knows no
    * queue whose messages are all deleted. Such a queue must not begin at 0 again, because its consumers would wait for the

@@ -1,4 +1,4 @@
-import type { PeerTrust, RaftNode, StoreRole } from '@apogee/ha'
+import type { PeerTrust, RaftNode, StoreRole, TableDamage } from '@apogee/ha'
 import type { BrokerConfigValues } from '../../config/config-table.ts'
 import { allowedNetworks } from '../../config/contradictions.ts'
 import {
@@ -21,12 +21,14 @@ interface NodeFacts {
   advertised?: { readonly brokerAddr: string }
   firstTerm?: number
   storeRole?: StoreRole
+  wasStoppedCleanly?: boolean
+  tableDamage?: TableDamage | undefined
 }
 
 /** Returns the options of a Raft node. A witness has only `trust` of the facts. */
 export function nodeOptions(
   values: BrokerConfigValues,
-  { advertised, firstTerm = 0, storeRole = 'empty', tables, trust }: NodeFacts,
+  { advertised, firstTerm = 0, storeRole = 'empty', tables, trust, ...past }: NodeFacts,
 ): ConstructorParameters<typeof RaftNode>[0] {
   const { brokerName, dLegerPeers, dLegerSelfId } = values
   return {
@@ -45,6 +47,8 @@ export function nodeOptions(
     folder: raftFolder(values.storePathRootDir),
     firstTerm,
     storeRole,
+    wasStoppedCleanly: past.wasStoppedCleanly ?? false,
+    tableDamage: past.tableDamage,
     graceMs: () => graceMs(tables?.rowCount ?? 0),
     get witnesses() {
       return witnessIds(values)

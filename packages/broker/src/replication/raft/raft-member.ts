@@ -9,6 +9,7 @@ import {
   type PeerTrust,
   RaftNode,
   type StoreRole,
+  type TableDamage,
 } from '@apogee/ha'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../../config/broker-config.ts'
@@ -41,6 +42,8 @@ export interface RaftMemberDeps {
   /** Number of takeovers that the store has seen: see RaftNodeOptions.firstTerm. */
   firstTerm: number
   storeRole: StoreRole
+  wasStoppedCleanly: boolean
+  tableDamage: TableDamage | undefined
   keepConfig: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
   diverged: (truncation: LogTruncation) => void
   failed: (error: ApogeeError) => void
@@ -88,6 +91,7 @@ export class RaftMember {
       log,
       raftLog: store.joinRaftGroup(values.slaveTimeout),
       diskWatch: deps.diskWatch,
+      damage: store.damageReport,
       identity,
       changed: () => {
         this.followConfig()
@@ -100,6 +104,7 @@ export class RaftMember {
       beforeTransfer: () => this.flushBeforeTransfer(),
       committedIn: (tookMs) => this.commits.add(tookMs),
     })
+    store.scrub.addCheck(async () => this.verifyState())
     this.edits = new PeerEdits(config, { log, node: this.node })
     this.peers = new RaftPeers(config, {
       edits: { isOpen: () => this.edits.isOpen, written: (all) => this.node.edits.written(all) },
@@ -214,6 +219,7 @@ export class RaftMember {
 
   /** Ends this node's part in the group: it takes no messages, copies no log, and takes part in no election. */
   stop(): void {
+    this.verifyState()
     this.isStopped = true
     this.node.stop()
     this.tables.leave()
@@ -256,6 +262,10 @@ export class RaftMember {
     this.node.stop()
     this.reseed(true)
     return null
+  }
+
+  private verifyState(): void {
+    if (!this.isStopped) this.node.stateGuard.verify()
   }
 
   private get leaderlessReason(): HaSlaveStatus['problem'] {

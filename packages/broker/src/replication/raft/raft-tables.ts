@@ -143,6 +143,7 @@ export class RaftTables {
    */
   private savingFrom = Number.POSITIVE_INFINITY
   private unsavedFrom = Number.POSITIVE_INFINITY
+  private skippedFrom = Number.POSITIVE_INFINITY
 
   constructor(memory: Memory, { clock, log }: { clock: Clock; log: Logger }) {
     this.memory = memory
@@ -236,6 +237,21 @@ export class RaftTables {
     else this.apply(control, true)
   }
 
+  /** Gets a control record that recovery has skipped, once it is repaired. */
+  onRepairedRecord(body: Buffer, from: number, end: number): void {
+    // An older record is in the files. A late one would undo later changes, so the tables wait for a snapshot instead.
+    if (from < this.skippedFrom || this.recovery !== null) return
+    this.onControlRecord(body, from, end)
+    this.held!.sort((a, b) => a.from - b.from)
+  }
+
+  /** Must be called at the start if recovery has skipped damaged records from this log offset on. */
+  skipped(from: number): void {
+    this.skippedFrom = from
+    this.unsavedFrom = Math.min(this.unsavedFrom, from)
+    this.saveLater()
+  }
+
   /**
    * The table files contain all control records below this log offset; the next start reads the rest from the log again.
    */
@@ -270,8 +286,10 @@ export class RaftTables {
   /** Records that are committed between the steps are appended to `held`. */
   private *applyHeld(): Steps {
     const held = this.held!
+    const { origin, store } = this.deps!
+    if (Number.isFinite(this.skippedFrom)) origin.endSkip(!store.lacksRecords)
     // The tables of a former master are more recent than the control records from before it joined.
-    const { at, source } = this.deps!.origin.current
+    const { at, source } = origin.current
     const first = source === 'master' ? at : 0
     for (let next = 0; ; ) {
       if (next < held.length) {

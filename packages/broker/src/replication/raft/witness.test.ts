@@ -19,7 +19,7 @@ test('a send waits for both data members, with or without the witness', async ()
   }
   deepEqual(
     group.third.simHost.disk.list('/store').filter((name) => name !== 'lock'),
-    ['raft'],
+    ['apogee.raft', 'raft'],
   )
 })
 

@@ -22,6 +22,10 @@ export class HeldProgress {
     this.logEnd = logEnd
   }
 
+  get isWaiting(): boolean {
+    return this.first !== null
+  }
+
   offer(progress: Progress): void {
     // The master's log ends earlier than before, so it has lost its end, and older progress may refer to lost messages.
     if (this.first === null || progress.logEnd < this.first.logEnd) {

@@ -3,6 +3,7 @@ import { type Clock, inSlices, runInSlices, type Timer } from '@apogee/env'
 import { RemotingError } from '@apogee/remoting'
 import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { LoadedOffsets } from '../../offset/consumer-offset-manager.ts'
+import type { TableRepairs } from '../../persist/table-repairs.ts'
 import type { ScheduleMessageService } from '../../schedule/schedule-message-service.ts'
 import type { TimerMessageService } from '../../timer/timer-message-service.ts'
 import { QueueStarts } from '../queue-starts.ts'
@@ -22,6 +23,7 @@ export interface SlaveSynchronizeDeps extends TableCopyDeps, Pick<MasterSessionD
   clock: Clock
   schedule: ScheduleMessageService
   timers: TimerMessageService
+  repairs: Pick<TableRepairs, 'end' | 'isDue'>
   /** Called when the master's main port has answered, or failed to. `isSilent`: a request timed out. */
   answering: (isAnswering: boolean, isSilent: boolean) => void
 }
@@ -187,6 +189,8 @@ export class SlaveSynchronize {
       if (session.isOver) return true
     }
     this.report(session, failure)
+    const isApplied = [sync.delays, sync.timers, sync.progress].every((one) => !one.isWaiting)
+    if (this.deps.repairs.isDue && failure === '' && isApplied) await this.deps.repairs.end(true)
     return true
   }
 

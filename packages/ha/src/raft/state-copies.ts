@@ -1,0 +1,141 @@
+// The three files of a node's state. Save number n goes to raft/state-(n mod 2), and at the same time to apogee.raft beside
+// that folder, which earlier versions ignore. A crash can tear both, and leaves save n − 1 in the other state file. Damage
+// to either of them, or to the whole folder, leaves save n.
+//
+//     {"number":7,"isMirrored":true,"state":{…}}
+//     3735928559                                      CRC-32 of the first line
+import { crc32 } from 'node:zlib'
+import type { Disk } from '@apogee/env'
+import type { FileCheck } from '@apogee/store'
+
+/** The name of the mirror in the root of a store. */
+export const RAFT_STATE_MIRROR = 'apogee.raft'
+
+export interface SavedState<State> {
+  readonly number: number
+  /** Absent in the files of earlier versions. */
+  readonly isMirrored?: boolean
+  readonly state: State
+}
+
+export interface StateCopy<State> {
+  readonly path: string
+  readonly exists: boolean
+  /** Null if the file is missing or invalid. */
+  readonly saved: SavedState<State> | null
+}
+
+/** state-0, state-1 and the mirror. */
+export type StateCopies<State> = readonly [StateCopy<State>, StateCopy<State>, StateCopy<State>]
+
+export function statePath(folder: string, number: number): string {
+  return `${folder}/state-${number % 2}`
+}
+
+export function mirrorPath(folder: string): string {
+  return `${folder.slice(0, folder.lastIndexOf('/'))}/${RAFT_STATE_MIRROR}`
+}
+
+export function encodeState(number: number, state: object): Buffer {
+  const text = JSON.stringify({ number, isMirrored: true, state })
+  return Buffer.from(`${text}\n${crc32(text)}\n`)
+}
+
+/** An unreadable file counts as invalid. Throws its DiskError if no other file is valid. */
+export function readCopies<State>(folder: string, disk: Disk): StateCopies<State> {
+  const errors: unknown[] = []
+  const copyAt = (path: string): StateCopy<State> => {
+    if (!disk.exists(path)) return { path, exists: false, saved: null }
+    try {
+      return { path, exists: true, saved: readSaved(path, disk) }
+    } catch (error) {
+      errors.push(error)
+      return { path, exists: true, saved: null }
+    }
+  }
+  const copies = [
+    copyAt(statePath(folder, 0)),
+    copyAt(statePath(folder, 1)),
+    copyAt(mirrorPath(folder)),
+  ] as const
+  // One unreadable file cannot hide the latest state, unless an earlier version has written it.
+  const isSafe = errors.length === 1 && newestOf(copies)?.isMirrored === true
+  if (errors.length > 0 && !isSafe) throw errors[0]
+  return copies
+}
+
+function readSaved<State>(path: string, disk: Disk): SavedState<State> | null {
+  const file = disk.open(path, { readOnly: true })
+  try {
+    const bytes = Buffer.alloc(file.size())
+    file.readNow(bytes, 0, bytes.length, 0)
+    const [text = '', sum] = bytes.toString().split('\n')
+    return String(crc32(text)) === sum ? JSON.parse(text) : null
+  } finally {
+    file.close()
+  }
+}
+
+export function newestOf<State>(copies: StateCopies<State>): SavedState<State> | null {
+  const valid = copies.flatMap(({ saved }) => saved ?? [])
+  // An earlier version that has lost the folder counts from 1 again, so a mirror that it has left may be of another store.
+  const own = copies.slice(0, 2).flatMap(({ saved }) => saved ?? [])
+  const isLeftOver = own.length > 0 && own.every(({ isMirrored }) => isMirrored !== true)
+  const isOfOtherStore = isLeftOver && valid.some((one) => storeOf(one) !== storeOf(own[0]!))
+  return (isOfOtherStore ? own : valid).toSorted((a, b) => b.number - a.number)[0] ?? null
+}
+
+function storeOf({ state }: SavedState<unknown>): number | undefined {
+  return (state as { store?: number }).store
+}
+
+/** Returns the files that lack what save `number` has left in them. `isMirrored`: whether that save wrote the mirror. */
+export function outdatedOf(
+  copies: StateCopies<unknown>,
+  { isMirrored, number }: Omit<SavedState<unknown>, 'state'>,
+): string[] {
+  const expected = [number - (number % 2), number - ((number + 1) % 2), isMirrored ? number : 0]
+  const isOutdated = ({ exists, saved }: StateCopy<unknown>, at: number): boolean =>
+    saved === null ? exists || expected[at]! > 0 : saved.number < expected[at]!
+  return copies.filter(isOutdated).map(({ path }) => path)
+}
+
+/**
+ * Whether the node may have forgotten votes or acknowledgements. After a crash, one invalid state file and the mirror are a
+ * torn write of a state that nobody has relied on.
+ */
+export function mayLackLatest(copies: StateCopies<unknown>, wasStoppedCleanly: boolean): boolean {
+  const [first, second, mirror] = copies
+  const newest = newestOf(copies)
+  const outdated = outdatedOf(copies, newest ?? { number: 0 })
+  const damaged = [first, second].filter(({ path }) => outdated.includes(path))
+  // The log may have been reverted together with the folder.
+  if (damaged.length === 2 && damaged.every(({ saved }) => saved !== null)) return true
+  if (mirror.saved !== null && mirror.saved.number === newest?.number) return false
+  return damaged.length > (wasStoppedCleanly ? 0 : 1)
+}
+
+/** Checks the state files of a stopped node. Returns nothing for a store that was never in a Raft group. */
+export function checkRaftState(
+  folder: string,
+  disk: Disk,
+  wasStoppedCleanly: boolean,
+): FileCheck[] {
+  try {
+    const copies = readCopies(folder, disk)
+    const damaged = outdatedOf(copies, newestOf(copies) ?? { number: 0 })
+    const isTorn = !wasStoppedCleanly && damaged.length > 0 && mayBeTorn(copies, damaged)
+    return copies.flatMap(({ exists, path: file }): FileCheck[] => {
+      if (!damaged.includes(file)) return exists ? [{ file, result: 'intact' }] : []
+      const reason = exists ? 'the file is invalid or outdated' : 'the file is missing'
+      return [isTorn ? { file, result: 'unchecked' } : { file, result: 'damaged', reason }]
+    })
+  } catch (error) {
+    return [{ file: folder, result: 'damaged', reason: (error as Error).message }]
+  }
+}
+
+/** One interrupted save affects the mirror and one state file at most. */
+function mayBeTorn([first, second]: StateCopies<unknown>, damaged: readonly string[]): boolean {
+  return !damaged.includes(first.path) || !damaged.includes(second.path)
+}
