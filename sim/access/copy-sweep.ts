@@ -20,7 +20,7 @@ const ALLOWED = [
 ]
 const DENIED = [FOREIGN.topic, FOREIGN.liteParent].map((name) => `Topic:${name}=All=Deny`)
 /** Optional fields whose generated values would keep a request from reading. */
-const OMITTED = new Set(['differentSize', 'maxMsgBytes', 'liteTopic'])
+const OMITTED = new Set(['copyEnd', 'differentSize', 'maxMsgBytes', 'liteTopic'])
 
 /** Names the topic that stores the target. Each request has its own client id, and a group that has consumed nothing. */
 class CopyDraw extends Draw {

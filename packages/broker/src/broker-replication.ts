@@ -59,7 +59,10 @@ export async function reconcileTables(
       await files.logBreaks.saveSoon()
     }
     const flush = (): Promise<Error[]> => flushTables(files)
-    const deps = { ...base, answer, env, log, flush, endMissing }
+    // Logs can be compared only after a lost file is repaired, which takes too long record by record.
+    const isRepairing = store.damageReport.open.some(({ kind }) => kind === 'log_file')
+    if (isRepairing) recordCopies(base, env, null).serve(store)
+    const deps = { ...base, answer, env, log, flush, endMissing, isRepairing }
     result = await new TailRecovery(config, deps).run()
     if (result.truncation === null) await giveUpRepairs(base)
     advanceToProgress(base, log)
@@ -106,7 +109,7 @@ export function replicationServices(
   { haPort, recoversTail }: TailRecoveryResult,
   deps: StartDeps,
 ): ReplicationServices {
-  const { client, config, outer, store } = base
+  const { config, store } = base
   const { diverged: truncateAndRestart, env, log } = deps
   const agreesAfterRepair = (at: number): Promise<boolean> => copies.agreesAfterRepair(store, at)
   const probePath = `${config.values.storePathRootDir}/apogee.probe`
@@ -125,9 +128,13 @@ export function replicationServices(
       : joinRaftGroup(base, opened.raftTables, opened, { ...deps, diskWatch })
   const { raft } = ha
   const masterWatch = new MasterWatch(ha)
-  const copies = new RecordCopies(config, { client, replicas: replicasOf(base), outer, raft })
-  store.repairFrom(copies.fetch, () => raft?.node.commit ?? Number.POSITIVE_INFINITY)
+  const copies = recordCopies(base, env, raft)
+  copies.serve(store)
   return { ha, masterWatch, diskWatch, copies }
+}
+
+function recordCopies(base: BaseServices, { clock }: Env, raft: RaftMember | null): RecordCopies {
+  return new RecordCopies(base.config, { ...base, clock, replicas: replicasOf(base), raft })
 }
 
 /** Returns a client whose requests reach only the replicas of this broker. */

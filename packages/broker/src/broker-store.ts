@@ -76,7 +76,8 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
     controlsFrom: (): number => replayFrom(store, disk),
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),
   }
-  const store: MessageStore = new MessageStore(options, { disk, clock, log, ...raftHooks })
+  const hasSlaves = (): boolean => memory.replicaState.copyHolders.length > 0
+  const store: MessageStore = new MessageStore(options, { disk, clock, log, hasSlaves, ...raftHooks })
   const committed: { ready: Ready } = { ready: (done) => done(true) }
   const ready: Ready = (done) => committed.ready(done)
   const common = { config, clock, log, store, committed: ready, repairs: new TableRepairs() }

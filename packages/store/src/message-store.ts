@@ -23,6 +23,7 @@ import type { GetQuery } from './read/get-query.ts'
 import { type KeyQueryResult, queryByKey, queryByTag } from './read/query-messages.ts'
 import { isInQueue, recordAt, storedRecordAt } from './read/read-record.ts'
 import { type RecordPlaces, recordsAt } from './read/read-records.ts'
+import { type FetchRange, type LogPiece, recordByRecord } from './recovery/range-copies.ts'
 import type { LogReplication } from './replication/log-replication.ts'
 import { type FindLogUser, referenceText } from './retention/log-references.ts'
 import type { RetentionWatch } from './retention/retention-watch.ts'
@@ -292,10 +293,19 @@ export class MessageStore {
    * written in its place. Without a copy, the reader skips the record. `null` means that there is no one to ask. Other
    * nodes have the same log as this one below the offset that `sameBelow` returns, and maybe a different one above it.
    */
-  repairFrom(fetch: FetchRecord | null, sameBelow: () => number = () => Infinity): void {
+  repairFrom(
+    fetch: FetchRecord | null,
+    sameBelow: () => number = () => Infinity,
+    fetchRange: FetchRange | null = fetch && recordByRecord(fetch),
+  ): void {
     const { damaged, skippedRanges } = this.openParts
     damaged.repairFrom(fetch)
-    if (fetch !== null) skippedRanges.repairFrom(fetch, sameBelow)
+    skippedRanges.repairFrom(fetchRange && { fetch: fetchRange, sameBelow })
+  }
+
+  /** Reads the first intact records of [from, to) for a replica that repairs its log. Rejects with a DiskError. */
+  readPiece(from: number, to: number): Promise<LogPiece> {
+    return this.openParts.skippedRanges.readPiece(from, to)
   }
 
   /**

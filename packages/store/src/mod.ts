@@ -80,6 +80,8 @@ export {
   UnreadableRecords,
   UnreadableWait,
 } from './read/unreadable-records.ts'
+export { findDamagedLogFiles, type LogFileDamage } from './recovery/missing-files.ts'
+export type { FetchRange } from './recovery/range-copies.ts'
 export {
   type LogReplication,
   REPLICA_GAP,

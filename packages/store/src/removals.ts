@@ -12,6 +12,9 @@ export class Removals {
   /** The callbacks of the pass that is under way. */
   private waiting: (() => void)[] | null = null
 
+  /** Runs before each removal, which waits for `then`. */
+  prepare: (then: () => void) => void = (then) => then()
+
   constructor(disk: Disk, failed: Removals['failed']) {
     this.disk = disk
     this.failed = failed
@@ -45,10 +48,12 @@ export class Removals {
         // A retry for a file inside the folder must not remove a later file of the same name.
         for (const inside of changes.slice(0, -1)) this.pending.delete(inside.path)
         if (this.disk.exists(folder)) changes.push(folderSync(folder))
-        this.disk.apply(changes, (error) => {
-          ended(error)
-          this.next(paths, failedFolders)
-        })
+        this.prepare(() =>
+          this.disk.apply(changes, (error) => {
+            ended(error)
+            this.next(paths, failedFolders)
+          }),
+        )
         return
       } catch (error) {
         ended(error as DiskError)

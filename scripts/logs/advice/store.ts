@@ -72,8 +72,14 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
     'Free disk space on this broker. The lagging replica discards its commit log and recopies it; an Apache slave must be restarted with an empty store.',
   log_file_referenced:
     'If this persists, free disk space by other means. See [Retention](../operating/servers.md#retention) for what delays the deletion of a file.',
+  log_file_check_failed: RETRIED,
+  log_file_restored: 'No message was lost. Find out what deleted or replaced the file.',
+  log_file_truncated: `Find out what truncated the file or replaced it with an older version. ${NEEDS_COPY}`,
   log_files_missing:
-    'If the files still exist elsewhere, for example under another `storePathCommitLog`, stop the broker immediately and recopy the whole store. A broker with replicas recovers the messages from them.',
+    'If the files still exist elsewhere, for example under another `storePathCommitLog`, stop the broker immediately and copy them back. A broker with replicas recovers the messages from them. To free disk space, lower `fileReservedTime` instead of deleting files.',
+  log_range_lost: NEEDS_COPY,
+  log_start_moved:
+    'Expected if you deleted the oldest files. Otherwise, see `log_files_missing`. Consumers that had not read these messages skip them.',
   log_hole: NEEDS_COPY,
   log_hole_copied: "Check the master's disk, and start every replica that may have an intact copy.",
   log_hole_search_failed: CHECK_DISK,

@@ -1,5 +1,6 @@
 import {
   ApogeeRequestCode,
+  CopyRangeResponseHeader,
   encodeHeader,
   HOLDING_TOPICS,
   ListWaitingRequestHeader,
@@ -100,7 +101,8 @@ async function viewMessage(
   { caller, header }: Request<ViewMessageRequestHeader>,
 ): Promise<Answer> {
   const { store } = deps
-  const { asWaiting, differentSize, isForCopy, offset } = header
+  const { asWaiting, copyEnd, differentSize, isForCopy, offset } = header
+  if (copyEnd !== null) return caller.superRefusal() ?? (await copyRange(deps, offset, copyEnd))
   // Replicas that compare their logs send this field. It can make the broker replace a record.
   const forbidden = differentSize === null ? null : caller.superRefusal()
   if (forbidden !== null) return forbidden
@@ -116,6 +118,21 @@ async function viewMessage(
   const answer = success(waiting === null ? record : waitingRecord(store, waiting))
   const count = deps.stats.duplicates.get(offset)
   return count ? { ...answer, fields: new Map([['duplicates', String(count)]]) } : answer
+}
+
+/** Answers a replica that repairs a range of its log. */
+async function copyRange({ store }: QueryMessageDeps, from: number, to: number): Promise<Answer> {
+  if (from < 0 || to <= from) {
+    return refuse(ResponseCode.SYSTEM_ERROR, `copyEnd ${to} must be above the offset ${from}`)
+  }
+  try {
+    const piece = await store.readPiece(from, to)
+    const fields = encodeHeader(CopyRangeResponseHeader, { copyFrom: piece.from })
+    return { code: ResponseCode.SUCCESS, fields, body: Buffer.from(piece.bytes) }
+  } catch (error) {
+    const remark = `the commit log cannot be read now: ${(error as Error).message}`
+    return refuse(ResponseCode.SERVICE_NOT_AVAILABLE, remark)
+  }
 }
 
 async function queryMessage(

@@ -1,6 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { testSeed } from '@apogee/base/testing'
+import { SimClock } from '@apogee/env/sim'
 import { ResponseCode } from '@apogee/protocol'
 import type { Response } from '@apogee/remoting'
 import { BrokerConfig } from '../config/broker-config.ts'
@@ -114,6 +115,8 @@ test('a copy with the same damage does not end the search for a whole one', asyn
   const outer = { master: { addresses: null } } as unknown as BrokerOuterApi
   const client = { invoke }
   const copies = new RecordCopies(BrokerConfig.of({}), {
+    clock: new SimClock(),
+    replicaState: { copyHolders: [] },
     client,
     replicas: client,
     outer,

@@ -1,23 +1,35 @@
+import { isMalformed, readInt32 } from '@apogee/base'
+import type { Clock } from '@apogee/env'
 import {
+  CopyRangeResponseHeader,
+  decodeHeader,
   encodeHeader,
   type HeaderInput,
   RequestCode,
   ResponseCode,
   ViewMessageRequestHeader,
 } from '@apogee/protocol'
-import type { RemotingClient } from '@apogee/remoting'
-import type { FetchRecord, MessageStore } from '@apogee/store'
+import type { RemotingClient, Response } from '@apogee/remoting'
+import type { FetchRange, FetchRecord, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import { queryMembers } from '../peers/queries.ts'
 import type { RaftMember } from './raft/raft-member.ts'
+import type { ReplicaState } from './replica-state.ts'
 
 /** How long a reader waits for a copy, for each broker that may have one. */
 const TIMEOUT_MS = 2000
-/** How many of its slaves a master asks at most. */
-const SLAVES_MAX = 3
+const RANGE_TIMEOUT_MS = 5000
+/** How many slaves are asked at most. */
+const SLAVES_MAX = 8
+/** How long a master or slave that no NameServer lists still counts as one that may return with a copy. */
+const ABSENT_MAX_MS = 600_000
+
+type ViewHeader = HeaderInput<typeof ViewMessageRequestHeader>
 
 export interface RecordCopiesDeps {
+  clock: Clock
+  replicaState: Pick<ReplicaState, 'copyHolders'>
   /** For requests to NameServers. */
   client: Pick<RemotingClient, 'invoke'>
   /** For requests to brokers: it reaches only those of this broker's replica set. */
@@ -28,7 +40,7 @@ export interface RecordCopiesDeps {
 }
 
 /**
- * Fetches records from brokers that have the same log: a slave's master, a master's slaves, or the other members of a Raft
+ * Fetches records from brokers that have the same log: the master and the slaves of a replica set, or the other members of a Raft
  * group. Apache's brokers and Apogee's both answer VIEW_MESSAGE_BY_ID with the bytes at an offset of the log.
  */
 export class RecordCopies {
@@ -36,34 +48,127 @@ export class RecordCopies {
   slaveIds: ReadonlyMap<string, number> = new Map()
   private readonly config: BrokerConfig
   private readonly deps: RecordCopiesDeps
+  /** The broker that has provided the last copy. It is asked first, so that a silent one does not delay every piece. */
+  private lastSource: string | null = null
+  /** When a replica was first and last found to be absent. */
+  private absence = { sinceMs: 0, lastMs: Number.NEGATIVE_INFINITY }
 
   constructor(config: BrokerConfig, deps: RecordCopiesDeps) {
     this.config = config
     this.deps = deps
   }
 
-  /** See FetchRecord. */
-  readonly fetch: FetchRecord = (offset, _size, isIntact) =>
-    this.ask({ offset, isForCopy: true }, isIntact)
+  /** Makes `store` repair its log with these copies. */
+  serve(store: Pick<MessageStore, 'repairFrom'>): void {
+    const sameBelow = (): number => this.deps.raft?.node.commit ?? Number.POSITIVE_INFINITY
+    store.repairFrom(this.fetch, sameBelow, this.fetchRange)
+  }
 
-  private async ask(
-    header: HeaderInput<typeof ViewMessageRequestHeader>,
-    isIntact: (record: Uint8Array) => boolean = () => true,
-  ): Promise<Uint8Array | null> {
-    let silent = 0
-    for (const address of await this.holders()) {
-      const fields = encodeHeader(ViewMessageRequestHeader, header)
-      const request = { code: RequestCode.VIEW_MESSAGE_BY_ID, fields }
-      const answer =
-        address === ''
-          ? null
-          : await this.deps.replicas.invoke(address, request, TIMEOUT_MS).catch(() => null)
-      if (answer?.code === ResponseCode.SUCCESS && isIntact(answer.body)) return answer.body
-      if (answer === null) silent++
-    }
-    if (silent > 0)
+  /** See FetchRecord. */
+  readonly fetch: FetchRecord = async (offset, _size, isIntact) => {
+    const { copy, silent } = await this.askAll({ offset, isForCopy: true }, TIMEOUT_MS, (answer) =>
+      isIntact(answer.body),
+    )
+    if (copy === null && silent > 0)
       throw new Error(`${silent} of the replicas that may have a copy did not respond`)
-    return null
+    return copy
+  }
+
+  /** See FetchRange. */
+  readonly fetchRange: FetchRange = async (offset, copyEnd, isUsable) => {
+    let from = Number.POSITIVE_INFINITY
+    const isWanted = ({ body, fields }: Response): boolean => {
+      if (isUsable(body)) return true
+      const header = decodeHeader(CopyRangeResponseHeader, fields)
+      const copyFrom = isMalformed(header) ? null : header.copyFrom
+      // The first record of a body can be damaged in a way that only this broker notices.
+      const unusable = body.length >= 4 ? readInt32(body, 0) : 0
+      if (copyFrom !== null) from = Math.min(from, copyFrom + unusable)
+      return false
+    }
+    const request = { offset, isForCopy: true, copyEnd }
+    const { copy, silent } = await this.askAll(request, RANGE_TIMEOUT_MS, isWanted)
+    if (copy !== null) return { from: offset, bytes: copy, isFinal: true }
+    return { from, bytes: new Uint8Array(0), isFinal: silent === 0 }
+  }
+
+  /** Asks one replica after the other. `silent` counts those that may have a copy, but have not answered. */
+  private async askAll(
+    header: ViewHeader,
+    timeoutMs: number,
+    isWanted: (answer: Response) => boolean,
+  ): Promise<{ copy: Uint8Array | null; silent: number }> {
+    const answered = new Map<string, boolean>()
+    const askOnce = async (address: string): Promise<Uint8Array | null> => {
+      if (answered.has(address)) return null
+      const answer = await this.ask(address, header, timeoutMs)
+      answered.set(address, answer !== null)
+      const isCopy = answer?.code === ResponseCode.SUCCESS && isWanted(answer)
+      this.lastSource = isCopy ? address : null
+      return isCopy ? answer.body : null
+    }
+    const first = this.lastSource === null ? null : await askOnce(this.lastSource)
+    if (first !== null) return { copy: first, silent: 0 }
+    const holders = await this.holders()
+    for (const address of holders) {
+      const copy = await askOnce(address)
+      if (copy !== null) return { copy, silent: 0 }
+    }
+    const siblings = await this.siblings()
+    for (const address of siblings) {
+      const copy = await askOnce(address)
+      if (copy !== null) return { copy, silent: 0 }
+    }
+    const silent = [...holders, ...siblings].filter((address) => answered.get(address) !== true)
+    return { copy: null, silent: silent.length + this.awaitedCount(holders) }
+  }
+
+  /** Resolves to null when the broker does not answer, or cannot look for the record now. */
+  private async ask(
+    address: string,
+    header: ViewHeader,
+    timeoutMs: number,
+  ): Promise<Response | null> {
+    if (address === '') return null
+    const fields = encodeHeader(ViewMessageRequestHeader, header)
+    const request = { code: RequestCode.VIEW_MESSAGE_BY_ID, fields }
+    const answer = await this.deps.replicas.invoke(address, request, timeoutMs).catch(() => null)
+    const isPutOff =
+      answer?.code === ResponseCode.SERVICE_NOT_AVAILABLE ||
+      answer?.code === ResponseCode.SYSTEM_BUSY
+    return isPutOff ? null : answer
+  }
+
+  /** Returns how many replicas have no known address, but may still return: a slave's master, or a master's slaves. */
+  private awaitedCount(holders: readonly string[]): number {
+    const { clock, raft, replicaState } = this.deps
+    if (raft !== null) return 0
+    const listed = holders.map((address) => this.slaveIds.get(address))
+    const absent = this.isSlave
+      ? 1 - holders.length
+      : replicaState.copyHolders.filter((brokerId) => !listed.includes(brokerId)).length
+    const nowMs = clock.monotonicMs()
+    const isOngoing = absent > 0 && nowMs - this.absence.lastMs < ABSENT_MAX_MS
+    const sinceMs = isOngoing ? this.absence.sinceMs : nowMs
+    this.absence = { sinceMs, lastMs: absent > 0 ? nowMs : Number.NEGATIVE_INFINITY }
+    return nowMs - sinceMs < ABSENT_MAX_MS ? absent : 0
+  }
+
+  private get isSlave(): boolean {
+    return this.config.values.brokerRole === 'SLAVE'
+  }
+
+  /** Resolves to the addresses of the other slaves of a slave's master. */
+  private async siblings(): Promise<string[]> {
+    if (this.deps.raft !== null || !this.isSlave) return []
+    const slaves = await this.slaves()
+    return slaves.filter((address) => this.slaveIds.get(address) !== this.config.values.brokerId)
+  }
+
+  private async askMaster(header: ViewHeader): Promise<Uint8Array | null> {
+    const [master = ''] = await this.holders()
+    const answer = await this.ask(master, header, TIMEOUT_MS)
+    return answer?.code === ResponseCode.SUCCESS ? answer.body : null
   }
 
   /**
@@ -79,13 +184,12 @@ export class RecordCopies {
       store.readRecordAnew(offset, size).catch(() => null)
     // When the head of the record is damaged here, only the other copy tells its size.
     const readBySize = async (): Promise<Buffer | null> => {
-      const copy = await this.ask({ offset, isForCopy: true }).catch(() => null)
+      const copy = await this.askMaster({ offset, isForCopy: true })
       return copy && (await read(copy.length))
     }
     const ours = (await read(0)) ?? (await readBySize())
     // `differentSize` makes the master read its disk, as the comparison did. Its memory may still have a good copy.
-    const theirs =
-      ours && (await this.ask({ offset, differentSize: ours.length }).catch(() => null))
+    const theirs = ours && (await this.askMaster({ offset, differentSize: ours.length }))
     return ours !== null && theirs !== null && Buffer.compare(ours, theirs) === 0
   }
 
@@ -96,7 +200,7 @@ export class RecordCopies {
       const { leader, peers } = raft.node
       return peers.sort((a) => (a.id === leader ? -1 : 1)).map(({ address }) => address)
     }
-    if (this.config.values.brokerRole !== 'SLAVE') return await this.slaves()
+    if (!this.isSlave) return await this.slaves()
     const master = this.deps.outer.master.addresses?.masterAddr
     return master === undefined ? [] : [master]
   }

@@ -27,6 +27,7 @@ export class ReplicaState {
   tailRecovery: PendingTailRecovery | null = null
   origin: LogOrigin = 'unproven'
   private known: Set<number> | null = null
+  private missedAtStart: readonly number[] = []
 
   /**
    * The brokerIds of the slaves that have followed this master, without those that were missing at its last start. Null
@@ -34,6 +35,11 @@ export class ReplicaState {
    */
   get slaves(): readonly number[] | null {
     return this.known === null ? null : [...this.known]
+  }
+
+  /** The brokerIds of the slaves that may have a copy of the log, including those that were missing at this start. */
+  get copyHolders(): readonly number[] {
+    return [...(this.known ?? []), ...this.missedAtStart]
   }
 
   load(wasSlave: boolean, slaves: readonly number[] | null): void {
@@ -70,6 +76,7 @@ export class ReplicaState {
 
   /** Records that the end of the log is settled. A `missing` slave is waited for again only after it has followed again. */
   endTailRecovery(missing: readonly number[]): void {
+    this.missedAtStart = missing
     const known = this.slaves?.filter((id) => !missing.includes(id)) ?? []
     if (this.tailRecovery === null && known.length === this.known?.size) return
     this.known = new Set(known)

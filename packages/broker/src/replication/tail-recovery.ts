@@ -1,5 +1,5 @@
 import type { Logger } from '@apogee/base'
-import { type Clock, type Env, sleep } from '@apogee/env'
+import { type Env, sleep } from '@apogee/env'
 import { type PeerTrust, TailFetcher, type TailSource } from '@apogee/ha'
 import { encodeBody, HA_VERSION, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
 import {
@@ -13,7 +13,7 @@ import {
   refuse,
   success,
 } from '@apogee/remoting'
-import type { MessageStore } from '@apogee/store'
+import type { FetchRange } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { BrokerAddresses } from '../name-servers/registration.ts'
@@ -68,6 +68,8 @@ export interface TailRecoveryDeps extends TailRecoveryOwners {
   }
   /** See RecoveryReport. */
   endMissing: boolean
+  /** Whether the store already repairs its log from the slaves' main ports. */
+  isRepairing: boolean
   /**
    * Serves the handlers on the main port, where slaves ask which protocol the master speaks. Resolves to a function that
    * ends this.
@@ -225,7 +227,7 @@ export class TailRecovery {
       log,
       replication: store.replication,
       storeNote: () => storeNoteOf(identity, '', false),
-      repair: (copies) => repairRecords({ clock: env.clock, store }, copies),
+      repair: (copies) => repairRecords(this.deps, copies),
       onListening: (port) => {
         this.haPort = port
         outer.announce(this.deps.advertised.registered(port))
@@ -343,8 +345,10 @@ export class TailRecovery {
       await new Promise((resolve) => store.whenDurable(resolve))
       if ((await this.deps.flush()).length > 0) return result
     }
-    // Without a table this start fails, and the next one must wait for the same slaves.
-    replicaState.endTailRecovery(this.deps.repairs.unusable.length > 0 ? [] : missing)
+    // Without a table this start fails, and the next one must wait for the same slaves. They may also have the only copy
+    // of a damaged range.
+    const needsSlaves = this.deps.repairs.unusable.length > 0 || store.lacksRecords
+    replicaState.endTailRecovery(needsSlaves ? [] : missing)
     if ((await files.replicaState.saveSoon()) === null) store.clearEndMissing()
     return result
   }
@@ -352,10 +356,21 @@ export class TailRecovery {
 
 /** See TailFetcherDeps. */
 async function repairRecords(
-  { clock, store }: { clock: Clock; store: MessageStore },
+  { env: { clock }, isRepairing, store }: TailRecoveryDeps,
   copies: ReadonlyMap<number, Buffer>,
 ): Promise<void> {
-  store.repairFrom((offset) => Promise.resolve(copies.get(offset) ?? null))
+  // Other records are not lost only because this slave has not sent them.
+  const fetchRange: FetchRange = (offset) => {
+    const bytes = copies.get(offset) ?? new Uint8Array(0)
+    const from = [...copies.keys()].reduce(
+      (min, at) => (at >= offset ? Math.min(min, at) : min),
+      Infinity,
+    )
+    return Promise.resolve({ from, bytes, isFinal: false })
+  }
+  const fetch = (offset: number): Promise<Buffer | null> =>
+    Promise.resolve(copies.get(offset) ?? null)
+  if (!isRepairing) store.repairFrom(fetch, undefined, fetchRange)
   const offsets = [...copies.keys()].sort((a, b) => a - b)
   // From the first one on: the store finds no record behind one whose size is damaged.
   for (const offset of offsets) {
@@ -366,7 +381,7 @@ async function repairRecords(
   while (store.lacksRecords && clock.monotonicMs() < endMs) {
     await sleep(clock, POLL_MS)
   }
-  store.repairFrom(null)
+  if (!isRepairing) store.repairFrom(null)
 }
 
 /** Returns handlers that tell slaves which protocol the master speaks, and ask everybody else to try again later. */

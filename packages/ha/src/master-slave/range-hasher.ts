@@ -26,6 +26,12 @@ export class RangeHasher {
 
   /** Hashes [from, from + length). `done` may be called before this returns. */
   start(from: number, length: number, done: RangeHashed): void {
+    if (this.replication.awaitsRepair?.(from, from + length) === true) {
+      const message = `the commit log is damaged between the offsets ${from} and ${from + length}, and is compared after its repair`
+      this.stop()
+      done(Object.assign(new Error(message), { code: 'EAGAIN' }), null)
+      return
+    }
     this.hash = createHash('sha256')
     this.at = from
     this.end = from + length

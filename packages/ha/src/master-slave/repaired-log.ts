@@ -64,6 +64,10 @@ export class RepairedLog implements LogReplication {
     return true
   }
 
+  awaitsRepair(from: number, to: number): boolean {
+    return this.log.awaitsRepair?.(from, to) ?? false
+  }
+
   onProgress(listener: () => void): () => void {
     return this.log.onProgress(listener)
   }

@@ -161,7 +161,9 @@ export class TailFetcher {
    */
   private wait(idleMs = 0): void {
     const { waitMs, shortWaitMs = waitMs } = this.options
-    const arrived = (): number => this.deps.replication.appended + this.log.copies.size
+    const { replication } = this.deps
+    const arrived = (): number =>
+      replication.appended + (replication.repairedBytes ?? 0) + this.log.copies.size
     const before = arrived()
     const stepMs = Math.min(shortWaitMs, waitMs - idleMs)
     this.timer = this.deps.env.clock.after(stepMs, () => {

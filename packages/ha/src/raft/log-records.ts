@@ -58,13 +58,14 @@ export class LogRecords {
 
   /**
    * Whether a record of another log is in this one, too. Null: this log does not have its offset (any more), or one of the
-   * logs has a hole there.
+   * logs has a hole there, or this one has known damage there.
    */
   async has(record: LogRecord | undefined): Promise<boolean | null> {
     if (record === undefined || record.offset < this.log.minOffset) return null
     const own = await this.at(record.offset)
     if (own === null) return null
     if (own.bytes === record.bytes) return true
+    if (this.log.isDamaged?.(record.offset, record.offset + PRINT_SIZE) === true) return null
     const around = await this.before(record.offset + PRINT_SIZE, this.log.minOffset)
     return [record, around].some((one) => holeEndOf(one) > record.offset) ? null : false
   }

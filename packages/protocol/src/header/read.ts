@@ -77,10 +77,21 @@ export const ViewMessageRequestHeader = {
    * not wait for a repair of its own copy by others.
    */
   isForCopy: 'boolean?',
+  /**
+   * Apogee only: a replica needs the records from `offset` up to this offset. The body has the first of them, as many as
+   * are intact in a row, up to about 1 MiB. Brokers that ignore the field answer with one record.
+   */
+  copyEnd: 'long?',
   /** Apogee only: a message that still waits is shown under its own topic, as QUERY_MESSAGE shows it. */
   asWaiting: 'boolean?',
 } as const
 export type ViewMessageRequestHeader = HeaderOf<typeof ViewMessageRequestHeader>
+
+/** The answer to a request with `copyEnd`. */
+export const CopyRangeResponseHeader = {
+  /** The receiver has no intact record from `offset` up to this offset. The body is empty if that is beyond `offset`. */
+  copyFrom: 'long?',
+} as const
 
 /** GET_BROKER_RUNTIME_INFO (28). */
 export const GetBrokerRuntimeInfoRequestHeader = {

@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib'
 import { assert } from '@apogee/base'
 import type { Disk, Done } from '@apogee/env'
 import type { Checkpoint } from './checkpoint.ts'
+import { coarsened } from './log-ranges.ts'
 import { SmallFile } from './small-file.ts'
 
 // apogee.checkpoint, 8192 bytes: two slots of 4096 bytes that are written in turn. Whatever a crash does to one slot, the
@@ -13,12 +14,13 @@ import { SmallFile } from './small-file.ts'
 //
 // After `logEnd`, `"missing":[[from,to],…]` follows while there are such parts of the log, and `"queueSums":n` once
 // a queue has checksums.
+// Earlier versions do not keep `"files":{"start":…,"size":…}`, so it is absent after one of them has used the store.
 //
 // Apache's broker does not know this file. `apache` repeats the three times of Apache's checkpoint: if they differ from
 // those in the file `checkpoint`, an Apache broker has used the store since, and the slot is void.
 
 const SLOT_SIZE = 4096
-/** Parts of the log in `missing`: as many as surely fit into a slot. The later ones are left out. */
+/** Parts of the log in `missing`: as many as surely fit into a slot. More are joined with their neighbors. */
 const MISSING_MAX = 64
 
 /** Log offsets at which a part of the log begins and ends. */
@@ -38,6 +40,8 @@ export interface ApogeeCheckpointValues {
   missing: readonly LogRange[]
   /** The sequence number that apogee.queues must have reached; see SumsFile. Absent when that file is not valid. */
   queueSums?: number
+  /** The offset at which the log starts, saved before retention deletes a file, and the size of its files. */
+  files?: { readonly start: number; readonly size: number }
 }
 
 interface Slot extends Omit<ApogeeCheckpointValues, 'missing'> {
@@ -67,7 +71,8 @@ export class ApogeeCheckpoint {
     if (best === null) return null
     const { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing = [] } = best
     const sums = best.queueSums === undefined ? {} : { queueSums: best.queueSums }
-    return { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing, ...sums }
+    const files = best.files === undefined ? {} : { files: best.files }
+    return { dispatchedThrough, flushedThrough, indexedThrough, logEnd, missing, ...sums, ...files }
   }
 
   /**
@@ -99,7 +104,7 @@ export class ApogeeCheckpoint {
     const slot: Slot = {
       sequence: this.sequence,
       ...others,
-      ...(missing.length > 0 ? { missing: missing.slice(0, MISSING_MAX) } : {}),
+      ...(missing.length > 0 ? { missing: coarsened(missing, MISSING_MAX) } : {}),
       apache: timesOf(checkpoint),
     }
     return { bytes: encodeSlot(slot), position: (this.sequence % 2) * SLOT_SIZE }

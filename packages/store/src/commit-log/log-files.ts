@@ -6,6 +6,7 @@ import {
   type DiskError,
   type DiskFile,
   type Done,
+  type OpenOptions,
 } from '@apogee/env'
 import { folderSync } from '../folders.ts'
 
@@ -21,6 +22,12 @@ const REWRITE_BYTES = 1 << 20
 export class LogFiles {
   readonly folder: string
   readonly fileSize: number
+  /** Called when a file of the log cannot be opened because it is missing. It may recreate the file. */
+  onMissing: () => void = () => {}
+  /** Tasks that run before the next write begins, when no other write is under way. */
+  readonly beforeWrite: Set<() => void> = new Set()
+  /** Whether `truncate` is under way, so that the files on disk may differ from the log's. */
+  isTruncating = false
   private readonly disk: Disk
   /** Whether each write is synced (SYNC_FLUSH). */
   private readonly isSynced: boolean
@@ -30,6 +37,9 @@ export class LogFiles {
   private writerStart = -1
   private readonly retiredFiles: DiskFile[] = []
   private readonly readers = new Map<number, DiskFile>()
+  /** Handles that stay open until `release`, each with whether it is to be closed then. */
+  private readonly held = new Map<DiskFile, boolean>()
+  private readonly recreatedStarts = new Set<number>()
 
   constructor(folder: string, fileSize: number, disk: Disk, isSynced: boolean) {
     this.folder = folder
@@ -45,11 +55,11 @@ export class LogFiles {
   load(crashed: boolean): void {
     this.disk.makeFolder(this.folder)
     this.starts = []
-    const names = this.disk.list(this.folder).filter((name) => /^\d{20}$/.test(name))
-    for (const [i, name] of names.entries()) {
-      const start = Number(name)
+    const found = logFileStarts(this.disk, this.folder)
+    for (const [i, start] of found.entries()) {
+      const name = logFileName(start)
       const size = this.disk.stat(this.pathOf(start))?.size ?? 0
-      const last = i === names.length - 1
+      const last = i === found.length - 1
       // A crash between creating a file and setting its size leaves a short last file. Any other difference is another
       // config. If such a file were accepted, it would get the new size, and the right config would not open it any more.
       const mayBeShort = last && (crashed || size === 0)
@@ -96,18 +106,81 @@ export class LogFiles {
     return offset - (offset % this.fileSize)
   }
 
+  /** Returns the first offsets of the log's files that are not in the folder. */
+  missingStarts(): number[] {
+    const found = new Set(logFileStarts(this.disk, this.folder))
+    return this.starts.filter((start) => !found.has(start))
+  }
+
+  /** Notes that a missing file was replaced with zeros. */
+  recreated(start: number): void {
+    this.recreatedStarts.add(start)
+    this.closeReader(start)
+  }
+
+  /** Whether the file that holds `offset` was replaced with zeros since the start, so that it has only repaired records. */
+  isRecreated(offset: number): boolean {
+    return this.recreatedStarts.has(this.startOf(offset))
+  }
+
+  /** Returns an open handle of a file, which still reads the file after it was deleted or replaced. */
+  handleOf(start: number): DiskFile | null {
+    return start === this.writerStart ? this.writer : (this.readers.get(start) ?? null)
+  }
+
+  /** Keeps a handle open until `release`, unless the log is truncated or closed. */
+  hold(file: DiskFile): void {
+    this.held.set(file, false)
+  }
+
+  isHeld(file: DiskFile): boolean {
+    return this.held.has(file)
+  }
+
+  release(file: DiskFile): void {
+    if (this.held.get(file) === true) file.close()
+    this.held.delete(file)
+  }
+
+  /** Uses the file that now has this name. No write may be under way. */
+  reopen(start: number): void {
+    this.closeReader(start)
+    const { writer } = this
+    if (start !== this.writerStart || writer === null) return
+    this.writer = this.openWriter(start)
+    this.close(writer)
+  }
+
   /** Returns the file to write at `offset`, which must be below `endOffset`. */
   writable(offset: number): DiskFile {
+    if (this.beforeWrite.size > 0) for (const task of this.beforeWrite) task()
     const start = this.startOf(offset)
     if (start === this.writerStart && this.writer !== null) return this.writer
-    const file = this.disk.open(this.pathOf(start), {
-      size: this.fileSize,
-      syncedAppends: this.isSynced,
-    })
+    const file = this.openWriter(start)
     if (this.writer !== null) this.retiredFiles.push(this.writer)
     this.writer = file
     this.writerStart = start
     return file
+  }
+
+  private openWriter(start: number): DiskFile {
+    return this.open(start, { size: this.fileSize, syncedAppends: this.isSynced })
+  }
+
+  private open(start: number, options?: OpenOptions): DiskFile {
+    try {
+      return this.disk.open(this.pathOf(start), options)
+    } catch (error) {
+      if ((error as DiskError).code !== 'ENOENT') throw error
+      this.onMissing()
+      if (!this.isRecreated(start)) throw error
+      return this.disk.open(this.pathOf(start), options)
+    }
+  }
+
+  private close(file: DiskFile): void {
+    if (this.held.has(file)) this.held.set(file, true)
+    else file.close()
   }
 
   /** Creates the next file. Syncs its size before its name, so that a crash can leave only the last file short. */
@@ -154,7 +227,7 @@ export class LogFiles {
       if (error !== null) return done(error)
       assert(this.retiredFiles[0] === retired, 'retired files are synced in order')
       this.retiredFiles.shift()
-      retired.close()
+      this.close(retired)
       this.syncWritten(done)
     })
   }
@@ -167,7 +240,7 @@ export class LogFiles {
     const open = this.readers.get(start)
     if (open !== undefined) return open
     if (this.readers.size >= READ_HANDLES_MAX) this.closeReader(this.readers.keys().next().value!)
-    const file = this.disk.open(this.pathOf(start))
+    const file = this.open(start)
     this.readers.set(start, file)
     return file
   }
@@ -221,7 +294,7 @@ export class LogFiles {
   overwrite(offset: number, bytes: Uint8Array): Promise<void> {
     const start = this.startOf(offset)
     return new Promise((resolve, reject) => {
-      const file = this.disk.open(this.pathOf(start))
+      const file = this.open(start)
       const end = (error: DiskError | null): void => {
         file.close()
         if (error === null) resolve()
@@ -240,6 +313,7 @@ export class LogFiles {
     assert(start !== undefined && this.starts.length > 1, 'the last log file stays')
     this.closeReader(start)
     this.starts.shift()
+    this.recreatedStarts.delete(start)
     return this.pathOf(start)
   }
 
@@ -281,7 +355,12 @@ export class LogFiles {
     const last = this.starts.at(-1)!
     const path = this.pathOf(last)
     changes.push({ kind: 'replace', path, position: end - last, chunks: [], size: this.fileSize })
-    this.disk.apply(changes, done, true)
+    const ended: Done = (error) => {
+      this.isTruncating = false
+      done(error)
+    }
+    this.isTruncating = true
+    this.disk.apply(changes, ended, true)
   }
 
   /** Takes the files from `end` on out of the log, and returns the changes that remove them. */
@@ -292,6 +371,7 @@ export class LogFiles {
       const start = this.starts[i]!
       if (start < end || (start === end && i === 0)) break
       this.starts.pop()
+      this.recreatedStarts.delete(start)
       // Sync after each removal: a power cut may bring removed files back, but must not leave a gap between files.
       changes.push({ kind: 'remove', path: this.pathOf(start) }, folderSync(this.folder))
     }
@@ -299,21 +379,39 @@ export class LogFiles {
   }
 
   closeAll(): void {
+    for (const file of this.held.keys()) this.release(file)
     this.writer?.close()
     this.writer = null
     this.writerStart = -1
     for (const file of this.retiredFiles.splice(0)) file.close()
+    this.closeReaders()
+  }
+
+  closeReaders(): void {
     for (const start of this.readers.keys()) this.closeReader(start)
   }
 
   private closeReader(start: number): void {
-    this.readers.get(start)?.close()
+    const file = this.readers.get(start)
+    if (file !== undefined) this.close(file)
     this.readers.delete(start)
   }
 
   pathOf(start: number): string {
-    return `${this.folder}/${String(start).padStart(20, '0')}`
+    return `${this.folder}/${logFileName(start)}`
   }
+}
+
+export function logFileName(start: number): string {
+  return String(start).padStart(20, '0')
+}
+
+/** Returns the first offsets of the commit log files in a folder, ascending. */
+export function logFileStarts(disk: Disk, folder: string): number[] {
+  return disk
+    .list(folder)
+    .filter((name) => /^\d{20}$/.test(name))
+    .map(Number)
 }
 
 /** Returns the error of a read at an offset that the log does not have (any more). */

@@ -20,7 +20,9 @@ export class Checkpointing {
   /** Values of the last checkpoint that was saved. */
   private saved: ApogeeCheckpointValues | null = null
   /** The checkpoint that is being written, if any. */
-  private running: Promise<void> | null = null
+  private running: Promise<boolean> | null = null
+  /** The start of the log that both slots of apogee.checkpoint are known to have. */
+  private savedStart = -1
 
   constructor(
     stored: StoredParts,
@@ -39,13 +41,43 @@ export class Checkpointing {
 
   /** Writes a checkpoint if anything has moved since the last one, and calls `done` in any case. */
   run(done: () => void): void {
-    this.running = this.runOnce()
-      .then(() => asPromise((finished) => this.stored.checked.save(finished)))
-      .catch((error: unknown) => this.logFailure(error))
-      .then(() => {
-        this.running = null
-        done()
+    void this.enqueue(async () => {
+      await this.runOnce()
+      await asPromise((finished) => this.stored.checked.save(finished))
+    }).then(done)
+  }
+
+  /** Saves the current values without syncing the derived data first. Resolves to whether that has succeeded. */
+  saveSoon(): Promise<boolean> {
+    return this.enqueue(async () => {
+      // Both slots, because a start uses the older one if the newer one is damaged.
+      await this.save(null)
+      await this.save(null)
+    })
+  }
+
+  /** See MaintenanceDeps. */
+  readonly saveLogStart = (done: () => void): void => {
+    const start = this.logStart()
+    if (start === this.savedStart) return done()
+    void this.saveSoon().then((isSaved) => {
+      if (isSaved) this.savedStart = start
+      done()
+    })
+  }
+
+  private enqueue(task: () => Promise<void>): Promise<boolean> {
+    const running: Promise<boolean> = (this.running === null ? task() : this.running.then(task))
+      .then(() => true)
+      .catch((error: unknown) => {
+        this.logFailure(error)
+        return false
       })
+      .finally(() => {
+        if (this.running === running) this.running = null
+      })
+    this.running = running
+    return running
   }
 
   /** Resolves when the checkpoint that is being written is complete. */
@@ -65,6 +97,7 @@ export class Checkpointing {
       logEnd,
       missing: this.missing,
       ...(sumsFile.sequence > 0 ? { queueSums: sumsFile.sequence } : {}),
+      files: { start: this.logStart(), size: this.stored.files.fileSize },
     }
     if (logEnd !== null) {
       checkpoint.physicMsgTimestamp = tailDispatcher.lastStoreTimestamp
@@ -134,12 +167,19 @@ export class Checkpointing {
     return Math.min(this.log.flushed, this.log.gate.truncatableFrom)
   }
 
+  /** An empty log has no file yet, wherever it begins. */
+  private logStart(): number {
+    const { files } = this.stored
+    return files.empty ? this.log.written : files.minOffset
+  }
+
   private isSaved(): boolean {
     const { saved } = this
     return (
       saved !== null &&
       saved.logEnd === null &&
       (saved.queueSums ?? 0) === this.stored.sumsFile.sequence &&
+      saved.files?.start === this.logStart() &&
       saved.dispatchedThrough === this.dispatchedThrough() &&
       saved.flushedThrough === this.flushedThrough() &&
       saved.indexedThrough === this.stored.index.syncedThrough &&
@@ -149,5 +189,8 @@ export class Checkpointing {
 }
 
 function isSame(some: readonly LogRange[], others: readonly LogRange[]): boolean {
-  return some.length === others.length && some.every(([from], i) => from === others[i]![0])
+  return (
+    some.length === others.length &&
+    some.every(([from, to], i) => from === others[i]![0] && to === others[i]![1])
+  )
 }

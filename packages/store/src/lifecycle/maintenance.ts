@@ -51,6 +51,8 @@ interface MaintenanceDeps {
   agesFile: ConfigFile
   /** Syncs the derived data, writes the checkpoints, and calls back. */
   checkpoint: (done: () => void) => void
+  /** Saves the start of the log in the checkpoint if it has moved, and calls back even if that fails. */
+  saveLogStart: (done: () => void) => void
   /** Called when old log files were removed or space came back, so that replication can continue. */
   progress: () => void
 }
@@ -60,6 +62,8 @@ export class Maintenance {
   readonly room: DiskRoom
   readonly references: LogReferences
   readonly watch: RetentionWatch
+  /** Called at each `cleanIntervalMs`. */
+  readonly fileChecks: (() => void)[] = []
   private readonly deps: MaintenanceDeps
   private readonly timers = new Set<Timer>()
   private stopped = false
@@ -79,6 +83,8 @@ export class Maintenance {
     this.deps = deps
     this.ages = new FileAges(deps.clock, deps.files)
     this.removals = new Removals(deps.disk, (error) => this.cleanupFailed(error))
+    // Without this record, the next start would take the deleted files for lost ones.
+    this.removals.prepare = deps.saveLogStart
     this.room = new DiskRoom(deps)
     this.references = new LogReferences(deps)
     this.watch = new RetentionWatch(deps, this.ages)
@@ -98,6 +104,7 @@ export class Maintenance {
     this.every(EVICT_MS, () => this.deps.queues.evictIdle(EVICT_MS))
     this.room.check()
     this.every(options.cleanIntervalMs, () => {
+      for (const check of this.fileChecks) check()
       this.room.check()
       this.withAges(() => this.ages.measure())
     })
@@ -176,6 +183,20 @@ export class Maintenance {
     return (files.minOffset - before) / files.fileSize
   }
 
+  /** Removes the log files below `offset`, whose records are lost. Retention does not count their messages. */
+  dropLost(offset: number): void {
+    const { commitLog, files, log, progress, queues, reader } = this.deps
+    log.warn(
+      { event: 'log_start_moved', from: files.minOffset, to: offset },
+      'The commit log now starts after its missing oldest files, whose messages are lost on this broker',
+    )
+    while (files.minOffset < offset) this.removals.pending.add(files.dropFirst())
+    reader.forget(files.minOffset)
+    queues.setLogRange(files.minOffset, commitLog.confirmed)
+    this.removals.run(() => this.afterRemoval())
+    progress()
+  }
+
   /** Derived files are removed last, because a crash must not leave log files without them. */
   private afterRemoval(): void {
     if (this.stopped || this.removals.pending.size > 0) return
@@ -200,7 +221,7 @@ export class Maintenance {
 
   /**
    * Removes the files that are due, up to the first one that is referenced. Returns whether all of them are gone. This is
-   * the only place that deletes from the beginning of the log.
+   * the only place that deletes records from the beginning of the log.
    */
   private removeUnreferenced({ forced, remove }: RetentionDecision): boolean {
     const { commitLog, files, options } = this.deps

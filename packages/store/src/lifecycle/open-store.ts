@@ -3,6 +3,8 @@ import { asPromise } from '@apogee/env'
 import { prepareFolders } from '../folders.ts'
 import type { DamageReport } from '../integrity/damage-report.ts'
 import type { MessageStoreOptions } from '../options.ts'
+import { recreateLogFiles } from '../recovery/missing-files.ts'
+import { AbortFile } from './abort-file.ts'
 import { type Recovered, recoverStore } from './recover-store.ts'
 import { checkRestoreEnded } from './restored-store.ts'
 import { createStoredParts, lockStore, type StoreDeps } from './store-parts.ts'
@@ -24,15 +26,19 @@ export function openStore(
   prepareFolders(disk, [options.root, options.commitLogFolder ?? options.root, ...inside])
   const lock = lockStore(disk, options.root)
   try {
+    const last = new AbortFile(disk, options.root).read()
+    const hasReplicas = options.replica || deps.control !== undefined || deps.hasSlaves?.() === true
+    // A copy that lacks files is refused, because a better copy can be made.
+    const lostFiles = last.isCopy ? [] : recreateLogFiles(deps, options, { ...last, hasReplicas })
     const stored = createStoredParts(options, deps, lock, damage)
     stored.queues.setDeletedTopics(deletedTopics)
-    const recovered = recoverStore(stored)
+    for (const { flaw, start } of lostFiles) if (flaw === 'missing') stored.files.recreated(start)
+    const recovered = recoverStore(stored, lostFiles)
     const { crashed, damaged, end, endDoubtful, endMissing, from, records } = recovered
     const tookMs = Math.round(clock.monotonicMs() - startedMs)
     const report = { crashed, endMissing, from, end, records, damaged, endDoubtful, tookMs }
     const lastStoreTimestamp = recovered.lastStoreTimestamp || stored.checkpoint.logicsMsgTimestamp
-    const { missing } = recovered
-    const parts = wireStore(stored, report, { lastStoreTimestamp, missing }, failed)
+    const parts = wireStore(stored, report, { ...recovered, lastStoreTimestamp }, failed)
     start(parts, recovered)
     return parts
   } catch (error) {
@@ -46,13 +52,14 @@ export function openStore(
  * checkpoint. Rejects with STORE_CLOSE_INCOMPLETE when something could not be written: the abort file then stays.
  */
 export async function closeStore(parts: OpenStore): Promise<void> {
+  const filesChecked = parts.fileCheck.stop()
   parts.dispatchLoop.stop()
   parts.catchUp.stop()
   parts.skippedRanges.stop()
   const holesSaved = parts.holes.stop()
   parts.damaged.repairFrom(null)
   await Promise.all([parts.maintenance.stop(), parts.scrub.stop(), parts.queueRepairs.stop()])
-  await holesSaved
+  await Promise.all([holesSaved, filesChecked])
   await parts.checkpointing.whenWritten()
   try {
     await new Promise<void>((resolve) => parts.log.close(resolve))
@@ -102,9 +109,13 @@ function start(parts: OpenStore, recovered: Recovered): void {
   abort.write(options.processId, recovered.endMissing)
   log.openAt(recovered.end, recovered.flushed, recovered.wasTruncated, {
     confirmed: dispatchLoop.schedule,
-    truncatedFrom: (offset) => reader.forgetRange(offset, Number.POSITIVE_INFINITY),
+    truncatedFrom: (offset) => {
+      reader.forgetRange(offset, Number.POSITIVE_INFINITY)
+      parts.skippedRanges.truncatedFrom(offset)
+    },
   })
   if (options.indexEnabled) catchUp.start()
   maintenance.start()
+  parts.fileCheck.start()
   parts.scrub.start()
 }

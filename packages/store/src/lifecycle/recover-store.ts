@@ -1,7 +1,9 @@
 import type { ApogeeCheckpointValues, LogRange } from '../checkpoint/apogee-checkpoint.ts'
+import { below } from '../checkpoint/log-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
-import { checkCopy, lacksLastFiles, startBeforeZeros } from '../recovery/incomplete-copy.ts'
+import { checkCopy, findZeroedEnd, lacksLastFiles } from '../recovery/incomplete-copy.ts'
+import type { LogFileDamage } from '../recovery/missing-files.ts'
 import { planRecovery, type RecoveryPlan } from '../recovery/plan-recovery.ts'
 import { type RecoveredLog, recoverLog } from '../recovery/recover-log.ts'
 import { storeTimeNow } from '../recovery/verify-record.ts'
@@ -31,6 +33,8 @@ export interface RecoveryReport {
 export interface Recovered extends RecoveredLog {
   /** Damaged parts whose messages are in no queue: those that were found now, and those of earlier starts. */
   missing: readonly LogRange[]
+  /** Those of them that a missing, truncated or outdated file has caused at this start. */
+  ofFiles: readonly LogRange[]
   crashed: boolean
   endMissing: boolean
   from: number
@@ -61,14 +65,7 @@ export function planOf(
     files.endOffset - 3 * files.fileSize,
   )
   return planRecovery(files, {
-    sidecar: own && {
-      ...own,
-      dispatchedThrough: Math.min(
-        own.dispatchedThrough,
-        startBeforeZeros(files, own),
-        controlsFrom,
-      ),
-    },
+    sidecar: own && { ...own, dispatchedThrough: Math.min(own.dispatchedThrough, controlsFrom) },
     physicMsgTimestamp: checkpoint.physicMsgTimestamp,
     logicsMsgTimestamp: checkpoint.logicsMsgTimestamp,
     hasQueues:
@@ -86,7 +83,10 @@ export function planOf(
  * Finds the end of the log, and brings the queues and the index up to what the log has. Throws a DiskError when the disk
  * fails.
  */
-export function recoverStore(parts: StoredParts): Recovered {
+export function recoverStore(
+  parts: StoredParts,
+  lostFiles: readonly LogFileDamage[] = [],
+): Recovered {
   const { abort, checked, checkpoint, deps, files, index, lock, options, queues, sidecar } = parts
   checked.load()
   checkpoint.load()
@@ -102,6 +102,7 @@ export function recoverStore(parts: StoredParts): Recovered {
   logIfIncomplete(parts, own, last.isCopy)
   queues.setLogRange(files.minOffset, files.endOffset)
   const plan = loadSums(parts, own, planOf(parts, own, crashed))
+  const zeroed = own === null ? [] : findZeroedEnd(parts, own, plan.from)
   // With SYNC_FLUSH, recovered records must be synced before they become visible.
   const sync = options.flushDiskType === 'SYNC_FLUSH'
   queues.startFrom(plan.from)
@@ -110,7 +111,14 @@ export function recoverStore(parts: StoredParts): Recovered {
   const holes: LogRange[] = []
   const dispatcher = new RecordDispatcher(queues, null, options.delayMs, deps.control)
   dispatcher.onHole = (from, to) => holes.push([from, to])
-  for (const [from, to] of own?.missing ?? []) queues.allowGaps(to - from)
+  const ofFiles = [...lostFiles, ...zeroed].map(({ from, to }): LogRange => [from, to])
+  for (const [from, to] of [...(own?.missing ?? []), ...ofFiles]) queues.allowGaps(to - from)
+  for (const range of zeroed) {
+    deps.log.error(
+      { event: 'log_damaged', ...range },
+      'The commit log has a damaged range; its messages are unavailable until a replica provides a copy',
+    )
+  }
   const recovered = recoverLog(
     files,
     queues,
@@ -141,9 +149,21 @@ export function recoverStore(parts: StoredParts): Recovered {
     beforeDrop: lowered.forIndex,
   })
   const flushed = sync ? recovered.end : Math.min(plan.durableThrough, recovered.end)
-  const missing = [...missingOf(recovered, own?.missing ?? []), ...holes]
-  const { endMissing } = last
-  return { ...recovered, crashed, endMissing, from: plan.from, flushed, wasTruncated, missing }
+  const found = recovered.damaged.map(({ from, to }): LogRange => [from, to])
+  // A damaged last file may also have had records behind the checkpoint.
+  const mayBeShort = crashed && ofFiles.some(([, to]) => to >= (own?.dispatchedThrough ?? 0))
+  return {
+    ...recovered,
+    damaged: [...zeroed, ...recovered.damaged],
+    endDoubtful: recovered.endDoubtful || mayBeShort,
+    endMissing: last.endMissing || mayBeShort,
+    crashed,
+    from: plan.from,
+    flushed,
+    wasTruncated,
+    missing: [...below(own?.missing ?? [], recovered.end), ...found, ...holes],
+    ofFiles: below(ofFiles, recovered.end),
+  }
 }
 
 function logIfIncomplete(
@@ -174,14 +194,4 @@ function rewriteIntactParts(files: LogFiles, from: number, { damaged, end }: Rec
     at = Math.max(at, part.to)
   }
   files.rewrite(at, end)
-}
-
-/**
- * Returns the damage that recovery has found now, and what earlier starts have found. Recovery may have found some of it
- * twice.
- */
-function missingOf({ damaged, end }: RecoveredLog, earlier: readonly LogRange[]): LogRange[] {
-  const isNew = ([from, to]: LogRange): boolean =>
-    to <= end && !damaged.some((part) => part.from < to && from < part.to)
-  return [...earlier.filter(isNew), ...damaged.map(({ from, to }): LogRange => [from, to])]
 }

@@ -36,6 +36,8 @@ export interface StoreDeps {
    * offset where they were.
    */
   consumedTo?: (topic: string, queueId: number) => number
+  /** For a master: whether a slave may have a copy of the log. Asked when the store opens. */
+  hasSlaves?: () => boolean
 }
 
 /** The parts that stand for the files of a store. Recovery works with them alone. */

@@ -1,6 +1,7 @@
 import { ApogeeError } from '@apogee/base'
 import { asPromise, type Disk, type DiskFile } from '@apogee/env'
 import type { Checkpoint } from '../checkpoint/checkpoint.ts'
+import { below } from '../checkpoint/log-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { SUMS_FILE } from '../consume-queue/sums-file.ts'
 import { folderOf, removeTree } from '../folders.ts'
@@ -167,7 +168,8 @@ async function lowerCheckpoints(parts: StoredParts, at: number): Promise<void> {
       flushedThrough: Math.min(own.flushedThrough, at),
       indexedThrough: Math.min(own.indexedThrough, at),
       logEnd: null,
-      missing: own.missing.filter(([, to]) => to <= at),
+      missing: below(own.missing, at),
+      ...(own.files && { files: own.files }),
     }
     await asPromise((done) => sidecar.save(values, checkpoint, done))
   }

@@ -9,6 +9,7 @@ import { DispatchLoop } from '../dispatch/dispatch-loop.ts'
 import { IndexCatchUp } from '../dispatch/index-catch-up.ts'
 import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { TailDispatcher } from '../dispatch/tail-dispatcher.ts'
+import type { LogFileCheck } from '../integrity/log-file-check.ts'
 import type { Scrub } from '../integrity/scrub.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { BadPlaces } from '../read/bad-places.ts'
@@ -18,7 +19,7 @@ import type { ReadDeps } from '../read/get-message.ts'
 import { LogProbe } from '../read/log-probe.ts'
 import { LogReader } from '../read/log-reader.ts'
 import { LogHoles } from '../recovery/log-holes.ts'
-import { SkippedRanges } from '../recovery/skipped-ranges.ts'
+import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import { ReplicaAppender } from '../replication/replica-appender.ts'
 import { ProgressListeners, StoreReplication } from '../replication/store-replication.ts'
 import type { StoreLogger } from '../store-logger.ts'
@@ -28,6 +29,7 @@ import { Maintenance } from './maintenance.ts'
 import type { Recovered, RecoveryReport } from './recover-store.ts'
 import type { StoredParts } from './store-parts.ts'
 import { wireIntegrity } from './wire-integrity.ts'
+import { wireFileCheck, wireSkippedRanges } from './wire-repair.ts'
 
 /** A master may allow larger messages than its slave is configured for, but never more than 16 MB. */
 const BODY_SIZE_MAX = 16 << 20
@@ -46,6 +48,7 @@ export interface OpenStore extends StoredParts {
   readonly dispatchLoop: DispatchLoop
   readonly skippedRanges: SkippedRanges
   readonly holes: LogHoles
+  readonly fileCheck: LogFileCheck
   readonly scrub: Scrub
   readonly queueRepairs: QueueRepairs
   readonly checkpointing: Checkpointing
@@ -62,7 +65,7 @@ export interface OpenStore extends StoredParts {
 export function wireStore(
   stored: StoredParts,
   report: RecoveryReport,
-  { lastStoreTimestamp, missing }: Pick<Recovered, 'lastStoreTimestamp' | 'missing'>,
+  { lastStoreTimestamp, ...ranges }: Pick<Recovered, 'lastStoreTimestamp' | 'missing' | 'ofFiles'>,
   failed: (error: ApogeeError) => void,
 ): OpenStore {
   const { checked, deps, files, index, options, queues } = stored
@@ -91,17 +94,23 @@ export function wireStore(
     catchUp,
     progress,
   })
-  const skippedRanges = new SkippedRanges(missing, { ...common, dispatcher, repaired: progress })
+  const skippedRanges = wireSkippedRanges(
+    stored,
+    { tail, log, reader, dispatcher },
+    ranges,
+    progress,
+  )
   const holes = wireHoles(stored, { tail, log, reader, probe, skippedRanges }, dispatcher)
 
   const checkpointing = new Checkpointing(stored, log, tailDispatcher, catchUp, skippedRanges)
   const maintenance = wireMaintenance(stored, log, reader, checkpointing, progress)
   maintenance.watch.passListeners.push((logStart) => holes.expire(logStart))
-  const parts = { tail, log, damaged, holes, tailDispatcher, maintenance }
+  const parts = { tail, log, damaged, holes, skippedRanges, tailDispatcher, maintenance }
   const replication = wireReplication(stored, parts, listeners)
-  const others = { report, reader, readDeps, catchUp, dispatchLoop, skippedRanges, checkpointing }
+  const others = { report, reader, readDeps, catchUp, dispatchLoop, checkpointing }
   const integrity = wireIntegrity(stored, { dispatcher, log, readDeps, skippedRanges })
-  return { ...stored, ...parts, ...others, probe, replication, ...integrity }
+  const fileCheck = wireFileCheck(stored, { ...parts, ...others, ...integrity })
+  return { ...stored, ...parts, ...others, fileCheck, probe, replication, ...integrity }
 }
 
 function wireHoles(
@@ -221,13 +230,17 @@ function wireMaintenance(
         ),
     }),
     checkpoint: (done) => checkpointing.run(done),
+    saveLogStart: checkpointing.saveLogStart,
     progress,
   })
 }
 
 function wireReplication(
   { checked, deps, files, options, queues }: StoredParts,
-  parts: Pick<OpenStore, 'tail' | 'log' | 'damaged' | 'holes' | 'tailDispatcher' | 'maintenance'>,
+  parts: Pick<
+    OpenStore,
+    'tail' | 'log' | 'damaged' | 'holes' | 'skippedRanges' | 'tailDispatcher' | 'maintenance'
+  >,
   listeners: ProgressListeners,
 ): StoreReplication {
   const { damaged, log, maintenance, tail, tailDispatcher } = parts
@@ -256,6 +269,7 @@ function wireReplication(
     log,
     replica,
     holes: parts.holes,
+    skippedRanges: parts.skippedRanges,
     listeners,
     // An empty log that begins at a later offset has no file yet.
     minOffset: () => (files.empty ? log.written : files.minOffset),

@@ -4,8 +4,10 @@
 import { ApogeeError } from '@apogee/base'
 import type { ApogeeCheckpointValues } from '../checkpoint/apogee-checkpoint.ts'
 import type { Checkpoint } from '../checkpoint/checkpoint.ts'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { isBadPlace } from '../read/unreadable-records.ts'
+import { LogWalker } from './log-walker.ts'
 import type { RecoveredLog } from './recover-log.ts'
 
 /** Only records with padded properties end with so many zeros, and none begins with them. */
@@ -23,10 +25,32 @@ export function lacksLastFiles(files: LogFiles, own: ApogeeCheckpointValues): bo
 }
 
 /**
- * Returns an offset from which recovery must read to find the zeros that the log has where its checkpoint promises the last
- * records; Infinity when there are none, or when they are known damage. It costs an intact store one read.
+ * Returns the damage that the log has in front of `below` if it has zeros where its checkpoint promises the last records.
+ * The consume queues keep their entries for these records, so that no offset is used twice. It costs an intact store one
+ * read.
  */
-export function startBeforeZeros(files: LogFiles, own: ApogeeCheckpointValues): number {
+export function findZeroedEnd(
+  { checked, files }: { checked: CheckedRanges; files: LogFiles },
+  own: ApogeeCheckpointValues,
+  below: number,
+): { from: number; to: number }[] {
+  const start = startBeforeZeros(files, own)
+  if (start >= below) return []
+  const ending = { durableThrough: below, onlyKilled: false, isSynced: true }
+  const walker = new LogWalker(files, checked, start, ending)
+  const damaged: { from: number; to: number }[] = []
+  while (walker.at < below) {
+    const before = walker.at
+    if (walker.next() || walker.at > before) continue
+    const next = walker.search(before + 1, below)
+    walker.at = next < 0 ? below : next
+    damaged.push({ from: before, to: walker.at })
+  }
+  return damaged
+}
+
+/** Returns the start of the file in which the zeros begin; Infinity when there are none, or when they are known damage. */
+function startBeforeZeros(files: LogFiles, own: ApogeeCheckpointValues): number {
   const end = promisedEnd(own)
   const isKnown = own.missing.some(([from, to]) => from < end && end <= to)
   const canProbe =

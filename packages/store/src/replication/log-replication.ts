@@ -51,6 +51,16 @@ export interface LogReplication {
   /** Returns the highest record boundary at or below `offset`: the log can be cut there. Reads the file from its start. */
   boundaryAtOrBelow(offset: number): Promise<number>
 
+  /** Whether a part of [from, to) is known to be damaged. */
+  isDamaged?(from: number, to: number): boolean
+  /**
+   * Whether a part of [from, to) is damaged, and a replica may still repair it. A comparison of logs must wait for that,
+   * because it would take the damage for a divergence.
+   */
+  awaitsRepair?(from: number, to: number): boolean
+  /** Bytes of damaged ranges that were repaired since the start. */
+  readonly repairedBytes?: number
+
   // For the master:
   /**
    * Makes acknowledgements and visibility wait for replicas (SYNC_MASTER with inSyncReplicas above 1). A sender that

@@ -1,5 +1,6 @@
 import type { RecordView } from '@apogee/protocol'
 import type { LogPipeline } from '../commit-log/log-pipeline.ts'
+import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import type { LogReplication, ReplicaWriter } from './log-replication.ts'
 import { boundaryAtOrBelow, type ReadDone, readLog } from './read-log.ts'
 import { VerifiedReads, type VerifiedReadsDeps } from './verified-reads.ts'
@@ -26,6 +27,7 @@ interface StoreReplicationDeps extends VerifiedReadsDeps {
   log: LogPipeline
   replica: ReplicaWriter
   listeners: ProgressListeners
+  skippedRanges: Pick<SkippedRanges, 'awaitRepair' | 'overlaps' | 'repairedBytes'>
   /** Keeps retention from deleting the log from `offset` on. */
   retainFrom: (offset: number) => void
 }
@@ -80,6 +82,18 @@ export class StoreReplication implements LogReplication {
 
   holds(view: RecordView, buffer: Uint8Array): boolean {
     return this.deps.checked.holds(view, buffer)
+  }
+
+  isDamaged(from: number, to: number): boolean {
+    return this.deps.skippedRanges.overlaps(from, to)
+  }
+
+  awaitsRepair(from: number, to: number): boolean {
+    return this.deps.skippedRanges.awaitRepair(from, to)
+  }
+
+  get repairedBytes(): number {
+    return this.deps.skippedRanges.repairedBytes
   }
 
   resumeAt(offset: number): void {

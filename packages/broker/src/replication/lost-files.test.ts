@@ -1,0 +1,127 @@
+import { deepEqual, equal } from 'node:assert/strict'
+import { test } from 'node:test'
+import { RaftBrokers } from './raft/testing/raft-brokers.ts'
+import type { BrokerNode, ClusterWorld } from './slave/testing/cluster-world.ts'
+import { ReplicaPair } from './testing/replica-pair.ts'
+
+const SEED = 84_100
+const FILE_SIZE = 65_536
+const FILES = { mappedFileSizeCommitLog: FILE_SIZE, flushDiskType: 'SYNC_FLUSH' } as const
+/** Three files of the log. */
+const TEXTS = Array.from({ length: 30 }, (_, i) => `${i}`.padEnd(5000))
+
+function remove(node: BrokerNode, ...files: number[]): void {
+  for (const file of files) {
+    node.simHost.disk.remove(`/store/commitlog/${String(file * FILE_SIZE).padStart(20, '0')}`)
+  }
+}
+
+async function fill(cluster: ClusterWorld, node: BrokerNode): Promise<void> {
+  for (const text of TEXTS) await cluster.send(node, 'orders', text)
+  await cluster.pass(2500)
+}
+
+async function filledPair(seed: number): Promise<ReplicaPair> {
+  const pair = await new ReplicaPair(seed, FILES, FILES).start()
+  await fill(pair.cluster, pair.master)
+  return pair
+}
+
+async function assertHealed(
+  cluster: ClusterWorld,
+  nodes: readonly BrokerNode[],
+  texts: string[],
+): Promise<void> {
+  for (const node of nodes) {
+    const { store } = node.services
+    await cluster.until(() => !store.lacksRecords && store.maxOffset('orders', 0) >= texts.length)
+    deepEqual(store.damageReport.open, [])
+    deepEqual(await cluster.allTexts(node, 'orders'), texts)
+    equal(node.simHost.disk.exists('/store/diverged'), false)
+  }
+}
+
+const LOSSES: Record<string, { master: number[]; slave: number[] }> = {
+  'the master loses its first file': { master: [0], slave: [] },
+  'the master loses its middle file': { master: [1], slave: [] },
+  'the master loses all files': { master: [0, 1, 2], slave: [] },
+  'the slave loses all files': { master: [], slave: [0, 1, 2] },
+  'both lose different files': { master: [0, 2], slave: [1] },
+}
+
+for (const [loss, files] of Object.entries(LOSSES)) {
+  test(`a pair heals after ${loss}, although the slave starts late`, async () => {
+    const pair = await filledPair(SEED)
+    const { cluster, master, slave } = pair
+    await pair.stop()
+    remove(master, ...files.master)
+    remove(slave, ...files.slave)
+    await master.start()
+    await cluster.pass(3000)
+    await slave.start()
+    await pair.untilInSync()
+    equal((await pair.send('next')).fields.get('queueOffset'), '30')
+    await assertHealed(cluster, [master, slave], [...TEXTS, 'next'])
+    await pair.stop()
+  })
+}
+
+test('a killed master that has lost its last file also recovers the messages behind its checkpoint', async () => {
+  const pair = await filledPair(SEED + 1)
+  const { cluster, master, slave } = pair
+  await pair.send('latest')
+  await pair.untilSame()
+  master.kill()
+  remove(master, 2)
+  await pair.masterReturns()
+  await pair.untilInSync()
+  await pair.send('next')
+  await assertHealed(cluster, [master, slave], [...TEXTS, 'latest', 'next'])
+  await pair.stop()
+})
+
+test('a slave takes a file from another slave while the master is down', async () => {
+  const pair = await filledPair(SEED + 2)
+  const { cluster, slave } = pair
+  const sibling = cluster.slave('10.0.0.3', { ...FILES, brokerId: 2 })
+  await sibling.start()
+  await assertHealed(cluster, [sibling], TEXTS)
+  await pair.stop()
+  remove(slave, 1)
+  await slave.start()
+  await assertHealed(cluster, [slave], TEXTS)
+})
+
+for (const end of ['stop', 'kill'] as const) {
+  test(`a Raft group heals when each member has lost a different file after a ${end}`, async () => {
+    const group = await new RaftBrokers(SEED + 3, 3, FILES).start()
+    const { cluster, nodes } = group
+    await cluster.createTopic(await group.leader(), 'orders', 1)
+    await fill(cluster, await group.leader())
+    for (const [file, node] of nodes.entries()) {
+      await node[end]()
+      remove(node, file)
+    }
+    await Promise.all(nodes.map((node) => node.start()))
+    await cluster.pass(16_000)
+    const leader = await group.leader()
+    await cluster.send(leader, 'orders', 'next')
+    await assertHealed(cluster, nodes, [...TEXTS, 'next'])
+    await group.stop()
+  })
+}
+
+test('a running Raft leader gets its deleted files back', async () => {
+  const group = await new RaftBrokers(SEED + 4, 3, FILES).start()
+  const { cluster, nodes } = group
+  const leader = await group.leader()
+  await cluster.createTopic(leader, 'orders', 1)
+  await fill(cluster, leader)
+  remove(leader, 0, 1, 2)
+  await cluster.pass(11_000)
+  equal(leader.simHost.disk.list('/store/commitlog').length, 3)
+  await leader.stop()
+  await leader.start()
+  await assertHealed(cluster, nodes, TEXTS)
+  await group.stop()
+})

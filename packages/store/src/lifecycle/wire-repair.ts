@@ -1,0 +1,54 @@
+import type { CommitLog } from '../commit-log/commit-log.ts'
+import type { Tail } from '../commit-log/tail.ts'
+import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
+import { LogFileCheck } from '../integrity/log-file-check.ts'
+import type { Scrub } from '../integrity/scrub.ts'
+import type { LogReader } from '../read/log-reader.ts'
+import { LogScan } from '../read/log-scan.ts'
+import { SkippedRanges } from '../recovery/skipped-ranges.ts'
+import type { Maintenance } from './maintenance.ts'
+import type { Recovered } from './recover-store.ts'
+import type { StoredParts } from './store-parts.ts'
+
+interface RepairParts {
+  tail: Tail
+  log: CommitLog
+  reader: LogReader
+  dispatcher: RecordDispatcher
+}
+
+export function wireSkippedRanges(
+  { checked, damage, deps, files }: StoredParts,
+  { log: commitLog, ...parts }: RepairParts,
+  { missing, ofFiles }: Pick<Recovered, 'missing' | 'ofFiles'>,
+  repaired: () => void,
+): SkippedRanges {
+  // Readers wait for a repair, so it does not yield to traffic.
+  const newScan = (): LogScan =>
+    new LogScan({ files, holds: checked.holds, whenFree: (task) => task() })
+  const end = (): number => Math.min(commitLog.dispatched, commitLog.written)
+  const { clock, log } = deps
+  const others = { clock, log, checked, damage, files, newScan, end, repaired }
+  return new SkippedRanges(missing, ofFiles, { ...parts, ...others })
+}
+
+interface FileCheckParts {
+  log: CommitLog
+  reader: LogReader
+  skippedRanges: SkippedRanges
+  maintenance: Maintenance
+  scrub: Scrub
+}
+
+/** Creates the check of the log's files, which runs with the periodic work and in each pass of the scrub. */
+export function wireFileCheck(stored: StoredParts, parts: FileCheckParts): LogFileCheck {
+  const { damage, deps, files, options } = stored
+  const { log: commitLog, maintenance, reader, scrub, skippedRanges } = parts
+  const dropBelow = (offset: number): void => maintenance.dropLost(offset)
+  const others = { options, damage, files, reader, skippedRanges, commitLog, dropBelow }
+  const check = new LogFileCheck({ ...deps, checked: stored.checked, ...others })
+  maintenance.fileChecks.push(() => check.checkSome())
+  maintenance.watch.passListeners.push((logStart) => check.expire(logStart))
+  scrub.addCheck(() => check.checkAll())
+  return check
+}

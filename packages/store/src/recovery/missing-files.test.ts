@@ -1,0 +1,280 @@
+import { deepEqual, equal, ok, throws } from 'node:assert/strict'
+import { test } from 'node:test'
+import type { SimDisk } from '@apogee/env/sim'
+import type { MessageStoreOptions } from '../options.ts'
+import { killed, openNew, ROOT, TestStore, testOptions } from '../testing/store-fixture.ts'
+import { findDamagedLogFiles } from './missing-files.ts'
+import { NO_BYTES } from './range-copies.ts'
+
+const SIZE = 8192
+const BODIES = Array.from({ length: 60 }, (_, i) => `${i}`.padEnd(400, '.'))
+const pathOf = (file: number): string =>
+  `${ROOT}/commitlog/${String(file * SIZE).padStart(20, '0')}`
+
+/** A store with four log files, all covered by its checkpoint. Each call gives the same log. */
+async function filled(): Promise<TestStore> {
+  const it = openNew(1)
+  for (const body of BODIES) it.sendAndWait({ body })
+  await it.runFor(3000)
+  equal(Math.floor(it.store.maxPhysicalOffset / SIZE), 3)
+  return it
+}
+
+function reopened(
+  before: TestStore,
+  damage: (disk: SimDisk) => void,
+  options: Partial<MessageStoreOptions> = {},
+): TestStore {
+  const it = new TestStore(killed(before.world), options)
+  damage(it.world.disk)
+  it.store.open()
+  return it
+}
+
+/** Makes `it` repair its log from `replica`. Returns the offsets of the requests. */
+function connect(it: TestStore, replica: TestStore): number[] {
+  const requests: number[] = []
+  it.store.repairFrom(
+    (offset) => replica.resolve(replica.store.readRecord(offset)),
+    undefined,
+    async (from, to) => {
+      requests.push(from)
+      return { ...(await replica.resolve(replica.store.readPiece(from, to))), isFinal: true }
+    },
+  )
+  return requests
+}
+
+function zero(disk: SimDisk, file: number, from: number, to = SIZE): void {
+  const handle = disk.open(pathOf(file))
+  handle.writeNow(Buffer.alloc(to - from), from)
+  handle.close()
+}
+
+function truncate(disk: SimDisk, file: number, size: number): void {
+  const handle = disk.open(pathOf(file))
+  handle.truncate(size)
+  handle.close()
+}
+
+function bytesOf({ world }: TestStore, file: number): Buffer {
+  const bytes = Buffer.alloc(SIZE)
+  const handle = world.disk.open(pathOf(file))
+  equal(handle.readNow(bytes, 0, SIZE, 0), SIZE)
+  handle.close()
+  return bytes
+}
+
+const NO_REPLICA = (): Promise<null> => Promise.resolve(null)
+const FAULTS: Record<string, (disk: SimDisk) => void> = {
+  'a deleted first file': (disk) => disk.remove(pathOf(0)),
+  'a deleted middle file': (disk) => disk.remove(pathOf(1)),
+  'a deleted last file': (disk) => disk.remove(pathOf(3)),
+  'a deleted folder': (disk) => {
+    for (const file of [0, 1, 2, 3]) disk.remove(pathOf(file))
+    disk.remove(`${ROOT}/commitlog`)
+  },
+  'a truncated middle file': (disk) => truncate(disk, 2, 3000),
+  'a truncated last file': (disk) => truncate(disk, 3, 1200),
+  'an older version of the last file': (disk) => zero(disk, 3, 1200),
+}
+
+for (const [fault, damage] of Object.entries(FAULTS)) {
+  for (const state of ['stopped', 'killed', 'running']) {
+    test(`${fault} of a ${state} store is reported and repaired in large pieces`, async () => {
+      const [before, replica] = [await filled(), await filled()]
+      if (state === 'stopped') await before.close()
+      if (state === 'running') damage(before.world.disk)
+      const it = state === 'running' ? before : reopened(before, damage, { replica: true })
+      const requests = connect(it, replica)
+      await it.runFor(9000)
+      const { damageReport } = it.store
+      ok(damageReport.foundByKind.log_file > 0)
+      deepEqual(damageReport.open, [])
+      ok(requests.length <= 4, `${requests.length} requests`)
+      for (const file of [0, 1, 2, 3]) deepEqual(bytesOf(it, file), bytesOf(replica, file))
+      await it.close()
+      const next = reopened(it, () => {})
+      deepEqual(next.bodies(), BODIES)
+      deepEqual(next.store.damageReport.open, [])
+    })
+  }
+
+  test(`${fault} is found without changing the stopped store`, async () => {
+    const it = await filled()
+    await it.close()
+    deepEqual(findDamagedLogFiles(it.world.disk, testOptions()), [])
+    damage(it.world.disk)
+    const names = it.world.disk.list(`${ROOT}/commitlog`)
+    // Only a check of the records finds zeros in a file of the right size.
+    equal(findDamagedLogFiles(it.world.disk, testOptions()).length > 0, !fault.includes('older'))
+    deepEqual(it.world.disk.list(`${ROOT}/commitlog`), names)
+  })
+}
+
+for (const fault of [
+  'a deleted last file',
+  'a deleted folder',
+  'an older version of the last file',
+]) {
+  test(`a store without replicas reuses no queue offset after ${fault}`, async () => {
+    const before = await filled()
+    const end = before.store.maxPhysicalOffset
+    await before.close()
+    const it = reopened(before, FAULTS[fault]!)
+    it.store.repairFrom(NO_REPLICA)
+    await it.runFor(1000)
+    deepEqual(
+      it.store.damageReport.open.map(({ isLost, kind, to }) => [kind, to, isLost]),
+      [['log_file', end, true]],
+    )
+    equal(it.sendAndWait().queueOffset, BODIES.length)
+  })
+}
+
+test('a store without replicas still refuses a truncated file, and changes nothing', async () => {
+  const before = await filled()
+  await before.close()
+  const it = new TestStore(killed(before.world))
+  truncate(it.world.disk, 2, 3000)
+  it.world.disk.remove(pathOf(0))
+  throws(() => it.store.open(), { code: 'STORE_CONFIG_MISMATCH' })
+  equal(it.world.disk.exists(pathOf(0)), false)
+})
+
+test('deleted oldest files are reported once, and the log then starts behind them', async () => {
+  const before = await filled()
+  await before.close()
+  const it = reopened(before, (disk) => {
+    for (const file of [0, 1]) disk.remove(pathOf(file))
+  })
+  it.store.repairFrom(NO_REPLICA)
+  await it.runFor(120_000)
+  deepEqual(
+    it.store.damageReport.open.map(({ from, isLost, to }) => [from, to, isLost]),
+    [[0, 2 * SIZE, true]],
+  )
+  equal(it.store.minPhysicalOffset, 2 * SIZE)
+  equal(it.world.disk.exists(pathOf(1)), false)
+  equal(it.store.lacksRecords, false)
+  const next = reopened(it, () => {})
+  equal(next.events('log_files_missing').length, 0)
+  deepEqual(next.store.damageReport.open, [])
+})
+
+test('the oldest files are kept as long as a replica has not answered', async () => {
+  const it = reopened(await filled(), FAULTS['a deleted first file']!)
+  it.store.repairFrom(() => Promise.reject(new Error('no answer')))
+  await it.runFor(5000)
+  equal(it.store.minPhysicalOffset, 0)
+  equal(it.store.damageReport.open[0]?.isLost, false)
+  const next = reopened(it, () => {})
+  connect(next, await filled())
+  await next.runFor(1000)
+  deepEqual(next.bodies(), BODIES)
+})
+
+test('deleted oldest files are not fetched again onto a nearly full disk', async () => {
+  const retention = { ...testOptions().retention, forcedRatio: 0 }
+  const it = reopened(await filled(), FAULTS['a deleted first file']!, { retention })
+  const requests = connect(it, await filled())
+  await it.runFor(1000)
+  equal(it.store.minPhysicalOffset, SIZE)
+  deepEqual(requests, [])
+})
+
+test('a crash at any moment of retention raises no alarm', async () => {
+  for (let steps = 0, isDone = false; !isDone; steps++) {
+    const it = await filled()
+    it.store.options.retention = { ...it.store.options.retention, reservedMs: 100 }
+    equal(it.store.deleteExpiredNow(), 3)
+    for (let i = 0; i < steps; i++) {
+      it.world.clock.step()
+      await new Promise(setImmediate)
+    }
+    isDone = !it.world.disk.exists(pathOf(2))
+    deepEqual(reopened(it, () => {}).store.damageReport.open, [])
+  }
+})
+
+test('files that another broker has deleted raise no alarm', async () => {
+  const before = await filled()
+  await before.close()
+  await before.runFor(90_000)
+  // Apache's broker rewrites its checkpoint, with the same times if it gets no message.
+  const checkpoint = before.world.disk.open(`${ROOT}/checkpoint`)
+  checkpoint.writeNow(Buffer.alloc(8), 40)
+  checkpoint.close()
+  const it = reopened(before, FAULTS['a deleted first file']!)
+  deepEqual(it.store.damageReport.open, [])
+  equal(it.store.minPhysicalOffset, SIZE)
+})
+
+test('the last file is restored from its handle while messages are written to it', async () => {
+  const it = await filled()
+  it.store.repairFrom(NO_REPLICA)
+  it.world.disk.remove(pathOf(3))
+  const bodies = [...BODIES]
+  for (let i = 0; i < 12; i++) {
+    bodies.push(`late ${i}`)
+    it.send({ body: bodies.at(-1)! })
+    await it.runFor(1000)
+  }
+  equal(it.events('log_file_restored').length, 1)
+  deepEqual(reopened(it, () => {}).bodies(), bodies)
+})
+
+test('a last file that is deleted just before a clean stop is restored', async () => {
+  const it = await filled()
+  it.world.disk.remove(pathOf(3))
+  await it.close()
+  deepEqual(reopened(it, () => {}).bodies(), BODIES)
+})
+
+test('a record that no replica has costs only that record', async () => {
+  const replica = await filled()
+  const [from, to] = [20, 21].map((offset) => replica.store.positionOf('T', 0, offset))
+  zero(replica.world.disk, 1, from! - SIZE, from! - SIZE + 50)
+  const it = reopened(await filled(), FAULTS['a deleted middle file']!, { replica: true })
+  connect(it, replica)
+  await it.runFor(5000)
+  deepEqual(
+    it.store.damageReport.open.map((damage) => [damage.from, damage.to, damage.isLost]),
+    [[from, to, true]],
+  )
+  equal(it.events('log_range_lost').length, 1)
+  deepEqual(bytesOf(it, 1).subarray(to! - SIZE), bytesOf(replica, 1).subarray(to! - SIZE))
+})
+
+test('a replica that serves single records repairs whole files with their padding', async () => {
+  const replica = await filled()
+  const it = reopened(await filled(), FAULTS['a deleted folder']!, { replica: true })
+  it.store.repairFrom((offset) => replica.resolve(replica.store.readRecord(offset)))
+  await it.runFor(5000)
+  deepEqual(it.store.damageReport.open, [])
+  for (const file of [0, 1, 2, 3]) deepEqual(bytesOf(it, file), bytesOf(replica, file))
+})
+
+test('more damaged ranges than the checkpoint can list all survive a restart', async () => {
+  const fill = (): [TestStore, number[]] => {
+    const store = openNew(2, { checkpointIntervalMs: 60_000 })
+    const sent = Array.from({ length: 200 }, () => store.sendAndWait({ body: 'x'.repeat(50) }))
+    return [store, sent.map(({ physicalOffset }) => physicalOffset)]
+  }
+  const [[before, places], [replica]] = [fill(), fill()]
+  const damaged = reopened(before, (disk) => {
+    for (const at of places.filter((_, i) => i % 2 === 0))
+      disk.corrupt(pathOf(Math.floor(at / SIZE)), (at % SIZE) + 100, 0xff)
+  })
+  const fetchRange = (): Promise<{ from: number; bytes: Uint8Array; isFinal: boolean }> =>
+    Promise.resolve({ from: Infinity, bytes: NO_BYTES, isFinal: false })
+  damaged.store.repairFrom(NO_REPLICA, undefined, fetchRange)
+  await damaged.runFor(3000)
+  equal(damaged.store.damageReport.open.length, 100)
+  await damaged.close()
+  const it = reopened(damaged, () => {})
+  connect(it, replica)
+  await it.runFor(5000)
+  equal(it.store.lacksRecords, false)
+  equal(it.bodies().length, 200)
+})

@@ -1,0 +1,231 @@
+import { readInt32 } from '@apogee/base'
+import {
+  inspectRecord,
+  RECORD_BLANK_MIN_SIZE,
+  RECORD_MAGIC,
+  RECORD_MAGIC_V1,
+  RECORD_MAGIC_V2,
+  RECORD_MIN_SIZE,
+  RecordView,
+} from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
+import type { LogFiles } from '../commit-log/log-files.ts'
+import { hasPlace, isTorn } from '../commit-log/plausible-record.ts'
+import type { Tail } from '../commit-log/tail.ts'
+import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
+import { isIntactRecord } from '../read/damaged-records.ts'
+import type { LogReader } from '../read/log-reader.ts'
+import type { LogScan } from '../read/log-scan.ts'
+import type { StoreLogger } from '../store-logger.ts'
+import type { DamagedRange } from './damaged-ranges.ts'
+import { blankHead, type FetchRange, isBlankHead, readPiece } from './range-copies.ts'
+
+export interface RangeRepairDeps {
+  files: LogFiles
+  checked: CheckedRanges
+  tail: Tail
+  reader: LogReader
+  dispatcher: Pick<RecordDispatcher, 'dispatchRepaired'>
+  log: StoreLogger
+  newScan: () => LogScan
+}
+
+interface RepairHost {
+  fetch: FetchRange
+  isStopped: () => boolean
+  /** Called for each part that is intact on disk and dispatched. */
+  repaired: (from: number, to: number) => void
+}
+
+/** The intact records at the start of some bytes. */
+interface Run {
+  records: Buffer[]
+  /** These records, and the head of the blank record if they reach the end of their file. */
+  bytes: Buffer
+  /** The log offset at which the next record begins. */
+  end: number
+}
+
+/** One attempt to repair one range, piece by piece. It continues behind records of which it gets no copy. */
+export class RangeRepair {
+  private readonly deps: RangeRepairDeps
+  private readonly host: RepairHost
+  private readonly range: DamagedRange
+  private readonly scan: LogScan
+  private readonly view = new RecordView()
+  private at: number
+  /** Whether a record or the padding of a file is known to begin at `at`. */
+  private isBoundary = true
+  private isFinal = true
+  /** The consecutive records that were repaired and are not logged yet. */
+  private unlogged = { offset: 0, size: 0, records: 0, isCopied: false }
+
+  constructor(range: DamagedRange, deps: RangeRepairDeps, host: RepairHost) {
+    this.deps = deps
+    this.host = host
+    this.range = range
+    this.scan = deps.newScan()
+    this.at = range.from
+  }
+
+  /** Resolves to whether no replica has the parts that remain. Rejects with a DiskError or CONSUME_QUEUE_BUSY. */
+  async run(): Promise<boolean> {
+    try {
+      for (;;) {
+        this.at = Math.max(this.at, this.deps.files.minOffset)
+        if (this.host.isStopped()) return false
+        if (this.at >= this.range.to) return this.isFinal
+        await this.step()
+      }
+    } finally {
+      this.logRepaired()
+    }
+  }
+
+  private async step(): Promise<void> {
+    const { at, host, range } = this
+    // A reader may have repaired the record, and a disk may recover from read errors.
+    const ownPiece = await readPiece(this.scan, at, range.to)
+    const own = this.runOf(ownPiece.bytes, true)
+    if (own.end > at) return this.accept(own, false)
+    if (host.isStopped()) return
+    const copy = await host.fetch(at, range.to, (bytes) => this.runOf(bytes, false).end > at)
+    if (host.isStopped()) return
+    const copied = this.runOf(copy.bytes, false)
+    if (copied.end > at) return await this.write(copied)
+    const left = this.fileEnd - at
+    const isUnexplained = copy.isFinal && copy.from === Number.POSITIVE_INFINITY
+    if (await this.isPadding(isUnexplained)) {
+      return await this.write(this.runOf(blankHead(left), false))
+    }
+    this.logRepaired()
+    this.isFinal &&= copy.isFinal
+    const limit = Math.min(Math.max(copy.from, at + 1), range.to, at + left)
+    this.at = ownPiece.from > at ? Math.min(ownPiece.from, limit) : await this.nextOwn(limit)
+    this.isBoundary = false
+  }
+
+  private get fileEnd(): number {
+    const { files } = this.deps
+    return files.startOf(this.at) + files.fileSize
+  }
+
+  /** Returns the offset of the next intact record on this disk, or `limit`. */
+  private async nextOwn(limit: number): Promise<number> {
+    const { at, host, range } = this
+    // A lost range has been searched before.
+    if (range.isLost || this.deps.files.isRecreated(at) || host.isStopped()) return limit
+    // A record that begins below the limit may end above it.
+    let searched = 0
+    const isWanted = (bytes: number): Promise<boolean> => {
+      searched += bytes
+      return Promise.resolve(!host.isStopped() && searched / 2 < limit - at)
+    }
+    return Math.min(limit, await this.scan.search(at, range.to, isWanted))
+  }
+
+  private runOf(source: Uint8Array, isOwn: boolean): Run {
+    const { at, fileEnd, range, view } = this
+    const { checked, files } = this.deps
+    const all = Buffer.from(source.buffer, source.byteOffset, source.length)
+    const records: Buffer[] = []
+    let size = 0
+    while (size + RECORD_BLANK_MIN_SIZE <= all.length) {
+      const rest = all.subarray(size)
+      const offset = at + size
+      if (fileEnd <= range.to && isBlankHead(rest, fileEnd - offset)) {
+        return { records, bytes: all.subarray(0, size + RECORD_BLANK_MIN_SIZE), end: fileEnd }
+      }
+      const record = rest.subarray(0, Math.max(0, readInt32(rest, 0)))
+      const fits = offset + record.length <= Math.min(range.to, fileEnd)
+      if (!fits || !isIntactRecord(checked, record, offset, view) || !hasPlace(record, view)) break
+      // Recovery skips records with zeros in their properties, although their body checksums match.
+      const mayBeTorn = isOwn && !checked.requiresTrailer(offset, record.length)
+      if (mayBeTorn && isTorn(record, view, offset % files.fileSize)) break
+      records.push(record)
+      size += record.length
+    }
+    return { records, bytes: all.subarray(0, size), end: at + size }
+  }
+
+  private async write(run: Run): Promise<void> {
+    const { at } = this
+    const { files, reader, tail } = this.deps
+    if (at < files.minOffset || this.host.isStopped()) return
+    await files.overwrite(at, run.bytes)
+    reader.forgetRange(at, run.bytes.length)
+    let offset = at
+    for (const record of run.records) {
+      const chunk = tail.holding(offset)
+      chunk?.buffer.set(record.subarray(0, chunk.end - offset), offset - chunk.start)
+      offset += record.length
+    }
+    this.accept(run, true)
+  }
+
+  private accept({ end, records }: Run, isCopied: boolean): void {
+    const { at, host, unlogged, view } = this
+    // The store may have closed its queues meanwhile.
+    if (host.isStopped()) return
+    let offset = at
+    for (const record of records) {
+      inspectRecord(record, 0, record.length, view)
+      this.deps.dispatcher.dispatchRepaired(record, view)
+      offset += record.length
+    }
+    if (unlogged.records === 0) unlogged.offset = at
+    unlogged.size = offset - unlogged.offset
+    unlogged.records += records.length
+    unlogged.isCopied ||= isCopied
+    host.repaired(at, end)
+    this.at = end
+    this.isBoundary = true
+  }
+
+  /**
+   * Whether only the padding of the file is left. Behind its head a padding has zeros, and a record never has. If the head
+   * is zeros too, a record may have been lost. `isUnexplained`: the replicas serve single records only, and have none
+   * here. The rest of a recreated file is then padding if the next record would not have fit.
+   */
+  private async isPadding(isUnexplained: boolean): Promise<boolean> {
+    const { at, fileEnd, isBoundary, range } = this
+    const { reader } = this.deps
+    const left = fileEnd - at
+    if (range.to < fileEnd || !isBoundary) return false
+    if (left < RECORD_MIN_SIZE) return left >= RECORD_BLANK_MIN_SIZE
+    const start = await reader.fetchAlone(at, RECORD_MIN_SIZE).catch(() => null)
+    if (start === null || !isZeros(start.subarray(RECORD_BLANK_MIN_SIZE))) return false
+    if (!isZeros(start)) {
+      const magic = readInt32(start, RECORD_MAGIC)
+      return magic !== RECORD_MAGIC_V1 && magic !== RECORD_MAGIC_V2
+    }
+    const follows = this.unlogged.isCopied || range.isLost
+    return isUnexplained && follows && left < (await this.sizeAt(fileEnd)) + RECORD_BLANK_MIN_SIZE
+  }
+
+  /** Returns the size of the record at the start of a file; 0 if no copy has it. */
+  private async sizeAt(offset: number): Promise<number> {
+    if (this.host.isStopped()) return 0
+    const head = await this.deps.reader.fetchAlone(offset, 4).catch(() => null)
+    if (head !== null && readInt32(head, 0) > 0) return readInt32(head, 0)
+    const end = offset + this.deps.files.fileSize
+    const { bytes } = await this.host.fetch(offset, end, (copy) => isIntactRecord(this.deps.checked, copy, offset))
+    return bytes.length
+  }
+
+  private logRepaired(): void {
+    const { isCopied, ...place } = this.unlogged
+    this.unlogged = { offset: 0, size: 0, records: 0, isCopied: false }
+    if (place.records === 0) return
+    this.deps.log.warn(
+      { event: 'record_repaired', ...place },
+      isCopied
+        ? 'A damaged record was repaired with a copy from a replica'
+        : 'A record that recovery had skipped is readable again, and is back in its consume queue',
+    )
+  }
+}
+
+function isZeros(bytes: Buffer): boolean {
+  return bytes.every((byte) => byte === 0)
+}
