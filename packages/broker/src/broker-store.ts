@@ -77,7 +77,13 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
     consumedTo: (topic: string, queueId: number) => memory.offsets.highestOffset(topic, queueId),
   }
   const hasSlaves = (): boolean => memory.replicaState.copyHolders.length > 0
-  const store: MessageStore = new MessageStore(options, { disk, clock, log, hasSlaves, ...raftHooks })
+  const store: MessageStore = new MessageStore(options, {
+    disk,
+    clock,
+    log,
+    hasSlaves,
+    ...raftHooks,
+  })
   const committed: { ready: Ready } = { ready: (done) => done(true) }
   const ready: Ready = (done) => committed.ready(done)
   const common = { config, clock, log, store, committed: ready, repairs: new TableRepairs() }

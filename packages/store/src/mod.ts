@@ -45,6 +45,7 @@ export {
   timerOutMs,
 } from './dispatch/timer-code.ts'
 export { prepareFolders, removeTree } from './folders.ts'
+export { findDamagedIndexFiles, type IndexFileDamage } from './index-file/check-closed-index.ts'
 export {
   DAMAGE_KINDS,
   type Damage,

@@ -51,7 +51,10 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
   file_ages_read_failed: RETRIED,
   file_ages_save_failed: RETRIED,
   index_catch_up_failed: RETRIED,
+  index_check_failed: RETRIED,
   index_cleanup_failed: RETRIED,
+  index_damaged:
+    'No message is lost. Check the health of the disk, and find out whether something else changes the files in `index/`.',
   index_file_dropped: `${AFTER_CRASH} With the reason \`size-mismatch\`, check whether \`maxHashSlotNum\` or \`maxIndexNum\` was changed.`,
   index_file_read_failed: `${CHECK_DISK} Queries by key may miss the messages of that file.`,
   index_file_truncated: `${AFTER_CRASH} The store reindexes the keys from the commit log.`,

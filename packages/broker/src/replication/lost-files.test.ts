@@ -122,6 +122,8 @@ test('a running Raft leader gets its deleted files back', async () => {
   equal(leader.simHost.disk.list('/store/commitlog').length, 3)
   await leader.stop()
   await leader.start()
+  await group.leader()
+  await cluster.pass(2000)
   await assertHealed(cluster, nodes, TEXTS)
   await group.stop()
 })

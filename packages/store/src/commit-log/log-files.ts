@@ -22,7 +22,7 @@ const REWRITE_BYTES = 1 << 20
 export class LogFiles {
   readonly folder: string
   readonly fileSize: number
-  /** Called when a file of the log cannot be opened because it is missing. It may recreate the file. */
+  /** Called when a file of the log may be missing. It may recreate the file. */
   onMissing: () => void = () => {}
   /** Tasks that run before the next write begins, when no other write is under way. */
   readonly beforeWrite: Set<() => void> = new Set()
@@ -156,6 +156,8 @@ export class LogFiles {
     if (this.beforeWrite.size > 0) for (const task of this.beforeWrite) task()
     const start = this.startOf(offset)
     if (start === this.writerStart && this.writer !== null) return this.writer
+    // If the previous file was deleted, its handle is about to be closed with the only copy.
+    if (this.writer !== null && !this.disk.exists(this.writer.path)) this.onMissing()
     const file = this.openWriter(start)
     if (this.writer !== null) this.retiredFiles.push(this.writer)
     this.writer = file

@@ -1,6 +1,13 @@
-import { ApogeeError } from '@apogee/base'
+import { ApogeeError, readInt64 } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import { inspectRecord, RECORD_BLANK, RECORD_OK, RecordView } from '@apogee/protocol'
+import {
+  inspectRecord,
+  RECORD_BLANK,
+  RECORD_MAGIC,
+  RECORD_OK,
+  RECORD_PHYSICAL_OFFSET,
+  RecordView,
+} from '@apogee/protocol'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { hasPlace } from '../commit-log/plausible-record.ts'
 import type { IndexService } from '../index-file/index-service.ts'
@@ -9,11 +16,14 @@ import type { StoreLogger } from '../store-logger.ts'
 import type { RecordDispatcher } from './record-dispatcher.ts'
 
 const STEP_BYTES = 1 << 20
-/** Bytes to skip before the search for the next record continues, where the log is damaged. */
+/** Bytes to skip where the log cannot be read. */
 const SKIP_BYTES = 4096
 /** Number of attempts to read a place of the log before the index skips it. */
 const READS_MAX = 20
 const UNREAD = -1
+const MAGIC_PREFIX = Buffer.from([0xda, 0xa3, 0x20])
+/** The bytes at the start of a record that include its physical offset. */
+const HEAD_SIZE = RECORD_PHYSICAL_OFFSET + 8
 /** Pause before the index tries again to read the log, ms. */
 const RETRY_MS = 500
 
@@ -24,6 +34,8 @@ const RETRY_MS = 500
 export class IndexCatchUp {
   /** Whether the dispatcher feeds the index directly. */
   live = false
+  /** Called whenever the index has caught up. */
+  onLive: () => void = () => {}
   private running = false
   private isStopped = false
   /** The place that could not be read last, and the number of failed attempts there. */
@@ -69,6 +81,10 @@ export class IndexCatchUp {
     })
   }
 
+  get isRunning(): boolean {
+    return this.running
+  }
+
   stop(): void {
     this.isStopped = true
   }
@@ -98,6 +114,7 @@ export class IndexCatchUp {
       index.indexed(at)
     }
     this.live = !this.isStopped && !index.stalled
+    if (this.live) this.onLive()
   }
 
   /**
@@ -129,8 +146,8 @@ export class IndexCatchUp {
   }
 
   /**
-   * Returns where to continue when `step` made no progress: behind a record larger than a step, or further on in damaged
-   * bytes.
+   * Returns where to continue when `step` made no progress: behind a record larger than a step, or at the next record behind
+   * damaged bytes.
    */
   private async skip(from: number, size: number, fileEnd: number): Promise<number> {
     const head = await this.deps.reader.read(from, 4)
@@ -139,6 +156,14 @@ export class IndexCatchUp {
       const next = await this.step(from, claimed)
       if (next > from) return next
     }
-    return Math.min(from + Math.max(1, Math.min(size, SKIP_BYTES)), fileEnd)
+    const bytes = await this.deps.reader.read(from, size)
+    if (bytes === null) return from + Math.min(size, SKIP_BYTES)
+    for (let at = 1; ; at++) {
+      at = bytes.indexOf(MAGIC_PREFIX, at + RECORD_MAGIC) - RECORD_MAGIC
+      if (at < 0 || at + HEAD_SIZE > size) break
+      if (readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === from + at) return from + at
+    }
+    // The head of a record may lie across the end of these bytes.
+    return from + (size === STEP_BYTES ? size - HEAD_SIZE : size)
   }
 }

@@ -93,7 +93,10 @@ export class RecordDispatcher {
       const tagsCode = queue === null ? 0 : this.codeOf(queue.topic, buffer, view)
       if (queue !== null) fillHole(queue, queueOffset, { physicalOffset, size, tagsCode })
     } else if (this.control !== null) this.notifyControl(this.control, buffer, view, true)
-    this.putKeys(buffer, view)
+    const hasKeys = spans.has(PropertySlot.UNIQ_KEY) || spans.has(PropertySlot.KEYS)
+    if (hasKeys && (view.sysFlag & TRANSACTION_MASK) !== TRANSACTION_ROLLBACK) {
+      this.index?.onRepaired(view.physicalOffset)
+    }
   }
 
   /**

@@ -1,10 +1,12 @@
 import { assert, readInt32, readInt64 } from '@apogee/base'
 import type { Disk, DiskFile } from '@apogee/env'
+import { type EntrySum, sumOfEntries } from './index-sums.ts'
 import { ENTRY_SIZE, entryPosition, HEADER_SIZE, IndexHeader, type IndexSizes } from './layout.ts'
 import { RecentEntries } from './recent-entries.ts'
 import { PAGE_SIZE, SlotTable } from './slot-table.ts'
 
 const SECONDS_MAX = 0x7fffffff
+const STEP_ENTRIES = 3276
 
 /**
  * One index file. A sealed file has only its header in memory. The file being written also has its slots there, and the
@@ -27,6 +29,10 @@ export class IndexFile {
    * overwritten.
    */
   repaired = false
+  /** The header that the disk has; null until a new file is flushed. */
+  syncedHeader: Buffer | null = null
+  /** Covers the entries below `syncedCount`. */
+  entrySum: EntrySum = { from: 1, sum: 0 }
   private readonly disk: Disk
   /** Kept open while slots may still have to be read. */
   private reader: DiskFile | null = null
@@ -46,6 +52,11 @@ export class IndexFile {
 
   get isEmpty(): boolean {
     return this.header.indexCount <= 1
+  }
+
+  /** The number behind the last synced entry. */
+  get syncedCount(): number {
+    return this.recent?.start ?? this.header.indexCount
   }
 
   /** Bytes of entries that are not synced. */
@@ -122,6 +133,38 @@ export class IndexFile {
     return false
   }
 
+  /** Whether an entry leads to the record at this offset. Reads the disk synchronously. */
+  hasRecord(physicalOffset: number): boolean {
+    const { beginPhysicalOffset, endPhysicalOffset, indexCount } = this.header
+    if (physicalOffset < beginPhysicalOffset || physicalOffset > endPhysicalOffset) return false
+    const bytes = Buffer.alloc(ENTRY_SIZE)
+    try {
+      for (let low = 1, high = indexCount; low < high; ) {
+        const middle = (low + high) >>> 1
+        this.entryNow(middle, bytes)
+        const found = readInt64(bytes, 4)
+        if (found === physicalOffset) return true
+        if (found < physicalOffset) low = middle + 1
+        else high = middle
+      }
+      return false
+    } finally {
+      this.closeReader()
+    }
+  }
+
+  /** Returns the checksum of the entries [from, to) on disk, synchronously. */
+  sumNow(from: number, to: number): number {
+    let sum = 0
+    for (let first = from; first < to; first += STEP_ENTRIES) {
+      const count = Math.min(STEP_ENTRIES, to - first)
+      const bytes = Buffer.allocUnsafe(count * ENTRY_SIZE)
+      this.entriesNow(first, bytes, bytes.length)
+      sum = (sum + sumOfEntries(bytes, first, count)) | 0
+    }
+    return sum
+  }
+
   /** Copies an entry from memory, or reads it from disk synchronously. */
   entryNow(entry: number, into: Buffer): void {
     if (this.recent?.holds(entry) === true) {
@@ -142,6 +185,7 @@ export class IndexFile {
   readHeader(handle: DiskFile): boolean {
     const bytes = Buffer.alloc(HEADER_SIZE)
     handle.readNow(bytes, 0, HEADER_SIZE, 0)
+    this.syncedHeader = bytes
     return this.header.read(bytes, this.sizes)
   }
 
@@ -153,6 +197,7 @@ export class IndexFile {
     try {
       handle.writeNow(bytes, 0)
       handle.syncNow()
+      this.syncedHeader = bytes
     } finally {
       handle.close()
     }

@@ -1,6 +1,7 @@
 import { wordsOf, writeInt32 } from '@apogee/base'
 import type { Disk, DiskPiece, Done } from '@apogee/env'
 import type { IndexFile } from './index-file.ts'
+import { sumOfEntries } from './index-sums.ts'
 import { ENTRY_SIZE, entryPosition, fileSizeOf, HEADER_SIZE } from './layout.ts'
 import { PAGE_SIZE } from './slot-table.ts'
 
@@ -31,6 +32,8 @@ export class IndexFlush {
   private readonly header = Buffer.alloc(HEADER_SIZE)
   private readonly written: number[] = []
   private entry: number
+  /** The checksum of the entries that this flush has written. */
+  private sum = 0
   private page = 0
   private unsynced = false
 
@@ -61,6 +64,7 @@ export class IndexFlush {
     const recent = this.file.recent!
     const count = recent.copy(this.entry, this.count, this.staging)
     const position = entryPosition(this.file.sizes, this.entry)
+    this.sum = (this.sum + sumOfEntries(this.staging, this.entry, count)) | 0
     this.entry += count
     const last = this.entry === this.count
     const bytes = this.staging.subarray(0, count * ENTRY_SIZE)
@@ -82,6 +86,9 @@ export class IndexFlush {
 
   private writeHeader(): void {
     this.send([this.piece(0, this.header)], true, () => {
+      const { from, sum } = this.file.entrySum
+      this.file.entrySum = { from, sum: (sum + this.sum) | 0 }
+      this.file.syncedHeader = this.header
       this.file.exists = true
       this.file.recent!.dropBelow(this.count)
       this.done(null)

@@ -4,7 +4,8 @@ import type { StoreLogger } from '../store-logger.ts'
 import { isIndexName } from './file-name.ts'
 import { IndexFile } from './index-file.ts'
 import { repairIndexFile } from './index-repair.ts'
-import { fileSizeOf, type IndexSizes } from './layout.ts'
+import { headerOf, type SavedIndexFile } from './index-sums.ts'
+import { fileSizeOf, IndexHeader, type IndexSizes } from './layout.ts'
 
 export interface IndexLoadOptions {
   /** The last run did not stop cleanly. */
@@ -18,21 +19,26 @@ export interface IndexLoadOptions {
   indexMsgTimestamp: number
   /** End of the log: entries that lead beyond it are removed. Without it, none are. */
   logEnd?: number
+  /** The start of the log, if apogee.index is valid. Files below it may have expired. */
+  logStart?: number | undefined
   /** Called before files with entries are removed, with the offset of the last record whose keys are left. */
   beforeDrop?: (indexedThrough: number) => void
 }
 
 /**
  * Returns the usable index files of a folder, oldest first. The first unusable file is removed with all later ones; their
- * entries are built again from the log. `complete` is false when a file with entries was removed.
+ * entries are built again from the log. `complete` is false when a file with entries was removed or is missing.
+ * `damaged` has the paths of the `listed` files that no crash can have left as they are.
  */
 export function loadIndexFiles(
   folder: string,
   sizes: IndexSizes,
-  options: IndexLoadOptions,
+  options: IndexLoadOptions & { listed: readonly SavedIndexFile[] },
   disk: Disk,
   log: StoreLogger,
-): { files: IndexFile[]; complete: boolean } {
+): { files: IndexFile[]; complete: boolean; damaged: string[] } {
+  const { crashed, listed, logStart = 0 } = options
+  const damaged: string[] = []
   const files: IndexFile[] = []
   const dropped: IndexFile[] = []
   let reason: string | null = null
@@ -45,7 +51,9 @@ export function loadIndexFiles(
     dropped.push(file)
     if (why !== 'empty') complete = false
   }
-  for (const name of disk.list(folder)) {
+  const present = disk.list(folder)
+  const expected = listed.filter((one) => headerOf(one, sizes).endPhysicalOffset >= logStart)
+  for (const name of [...new Set([...present, ...expected.map((one) => one.name)])].sort()) {
     if (!isIndexName(name)) {
       log.warn(
         { event: 'index_stray_file', folder, name },
@@ -54,7 +62,12 @@ export function loadIndexFiles(
       continue
     }
     const file = new IndexFile(folder, name, sizes, disk, true)
-    reason = reason === null ? flawOf(file, options, disk) : 'follows-a-dropped-file'
+    const saved = listed.find((one) => one.name === name)
+    if (reason !== null) reason = 'follows-a-dropped-file'
+    else reason = present.includes(name) ? flawOf(file, saved, options, disk) : 'missing'
+    // A crash can interrupt the flush or the recovery of the newest files.
+    const isExcused = crashed && !present.some((other) => isIndexName(other) && other > name)
+    if (saved !== undefined && DAMAGE.has(reason) && !isExcused) damaged.push(file.path)
     if (reason === null) files.push(file)
     else drop(file, reason)
   }
@@ -64,11 +77,52 @@ export function loadIndexFiles(
   if (last !== undefined && !repairedLast(last, files.at(-2) ?? null, options, log)) {
     drop(files.pop()!, 'damaged')
   }
+  for (const file of files)
+    adoptSum(
+      file,
+      listed.find((one) => one.name === file.name),
+    )
   if (!complete) options.beforeDrop?.(files.at(-1)?.header.endPhysicalOffset ?? 0)
   for (const file of dropped) disk.remove(file.path)
   // Sync the removal: a file that a power cut brought back would look as if it belonged to the log.
   if (dropped.length > 0) disk.syncDirectory(folder)
-  return { files, complete }
+  return { files, complete, damaged }
+}
+
+const DAMAGE: ReadonlySet<string | null> = new Set([
+  'damaged',
+  'missing',
+  'size-mismatch',
+  'unreadable',
+])
+
+/** Compares a header with the one that the file had when it was listed. Entries may have been added since. */
+export function headerFlawOf(
+  bytes: Buffer,
+  saved: SavedIndexFile | undefined,
+  sizes: IndexSizes,
+): 'damaged' | null {
+  if (saved === undefined || bytes.toString('hex') === saved.header) return null
+  const before = headerOf(saved, sizes)
+  const header = new IndexHeader()
+  header.read(bytes, sizes)
+  const hasGrown =
+    header.indexCount > before.indexCount &&
+    header.beginTimestamp === before.beginTimestamp &&
+    header.beginPhysicalOffset === before.beginPhysicalOffset
+  return hasGrown ? null : 'damaged'
+}
+
+/** Moves the saved checksum to the file's count, which a crash or its recovery may have changed. Throws a DiskError. */
+function adoptSum(file: IndexFile, saved: SavedIndexFile | undefined): void {
+  const count = file.header.indexCount
+  if (saved === undefined || count < saved.from) file.entrySum = { from: count, sum: 0 }
+  else {
+    const savedCount = headerOf(saved, file.sizes).indexCount
+    const change = file.sumNow(savedCount, count) - file.sumNow(count, savedCount)
+    file.entrySum = { from: saved.from, sum: (saved.sum + change) | 0 }
+    file.closeReader()
+  }
 }
 
 /**
@@ -85,16 +139,26 @@ function trustedEnd(options: IndexLoadOptions): number {
  * Returns why a file is unusable, or null. An unreadable file is treated like a damaged one: it is built again from the
  * log.
  */
-function flawOf(file: IndexFile, options: IndexLoadOptions, disk: Disk): string | null {
+function flawOf(
+  file: IndexFile,
+  saved: SavedIndexFile | undefined,
+  options: IndexLoadOptions,
+  disk: Disk,
+): string | null {
   try {
-    return findFlaw(file, options, disk)
+    return findFlaw(file, saved, options, disk)
   } catch (error) {
     if (error instanceof DiskFailure) return 'unreadable'
     throw error
   }
 }
 
-function findFlaw(file: IndexFile, options: IndexLoadOptions, disk: Disk): string | null {
+function findFlaw(
+  file: IndexFile,
+  saved: SavedIndexFile | undefined,
+  options: IndexLoadOptions,
+  disk: Disk,
+): string | null {
   const handle = disk.open(file.path)
   try {
     const size = handle.size()
@@ -106,7 +170,8 @@ function findFlaw(file: IndexFile, options: IndexLoadOptions, disk: Disk): strin
       )
     }
     const { header } = file
-    if (!file.readHeader(handle)) return 'damaged'
+    if (!file.readHeader(handle) || headerFlawOf(file.syncedHeader!, saved, file.sizes) !== null)
+      return 'damaged'
     // A header is written to a whole file only. With other sizes configured than before, the entries stand elsewhere.
     if (!file.isEmpty && size < expected) return 'size-mismatch'
     const { crashed, indexMsgTimestamp, sidecar } = options

@@ -25,6 +25,8 @@ export class IndexQuery {
   readonly offsets: number[] = []
   /** Number of entries looked at. */
   steps = 0
+  /** A file that is missing, or has a slot or an entry that an intact file cannot have. */
+  suspect: IndexFile | null = null
   private readonly files: readonly IndexFile[]
   private readonly options: IndexQueryOptions
   private readonly disk: Disk
@@ -86,6 +88,7 @@ export class IndexQuery {
   }
 
   private follow(file: IndexFile, newest: number): void {
+    if (newest < 0 || newest >= file.header.indexCount) this.suspect = file
     let entry = newest < file.header.indexCount ? newest : 0
     while (entry > 0 && !this.isEnough()) {
       const recent = file.recent?.holds(entry) === true
@@ -104,6 +107,9 @@ export class IndexQuery {
   private visitEntry(file: IndexFile, entry: number, bytes: Uint8Array, at: number): number {
     this.steps++
     const seconds = readInt32(bytes, at + 12)
+    const { slots } = file.sizes
+    const isOfSlot = readInt32(bytes, at) % slots === this.options.keyHash % slots
+    if (!isOfSlot || readInt32(bytes, at + 16) >= entry) this.suspect = file
     if (seconds < 0) return 0
     // An entry has only the second of the store time: the record was stored within the 1,000 ms from `time` on.
     const time = file.header.beginTimestamp + seconds * 1000
@@ -161,14 +167,16 @@ export class IndexQuery {
         this.failed(file, error)
         return
       }
+      if (bytesRead < length) this.suspect = file
       into.fill(0, bytesRead, length)
       then()
     })
   }
 
-  /** Continues with the other files, which may have the key too. A missing file is no error: retention removed it. */
+  /** Continues with the other files, which may have the key too. A missing file is no error if retention removed it. */
   private failed(file: IndexFile, error: DiskError): void {
     if (error.code !== 'ENOENT') this.failure = error
+    else this.suspect = file
     this.leave(file)
   }
 

@@ -1,5 +1,13 @@
 import { ApogeeError, assert, RingQueue } from '@apogee/base'
-import { type Clock, type Disk, type DiskError, DiskFailure, type Done } from '@apogee/env'
+import {
+  applyNow,
+  type Clock,
+  type Disk,
+  type DiskChange,
+  type DiskError,
+  DiskFailure,
+  type Done,
+} from '@apogee/env'
 import { folderOf, folderSync } from '../folders.ts'
 import { Removals } from '../removals.ts'
 import type { StoreLogger } from '../store-logger.ts'
@@ -8,6 +16,7 @@ import { IndexFile } from './index-file.ts'
 import { IndexFlush } from './index-flush.ts'
 import { type IndexLoadOptions, loadIndexFiles } from './index-load.ts'
 import { IndexQuery, type IndexQueryOptions } from './index-query.ts'
+import { readIndexSums, type SavedIndexFile, sumsChanges, sumsPathOf } from './index-sums.ts'
 import type { IndexSizes } from './layout.ts'
 import { SlotLoader } from './slot-loader.ts'
 
@@ -56,7 +65,7 @@ export type QueryDone = (
   error: DiskError | ApogeeError | null,
   offsets: number[],
   lastUpdate: IndexLastUpdate,
-  /** Whether the search has ended early, because of an error or a limit other than the number of results. */
+  /** Whether the search has ended early, because of an error, a rebuild, or a limit other than the number of results. */
   isGivenUp: boolean,
 ) => void
 
@@ -65,6 +74,14 @@ export type QueryDone = (
  * order.
  */
 export class IndexService {
+  /** Called when a query has met something in a file that an intact file cannot have. */
+  onSuspect: (file: IndexFile) => void = () => {}
+  /** Called for each repaired record that has keys. Keys can only be added in log order. */
+  onRepaired: (physicalOffset: number) => void = () => {}
+  /** Whether keys that were indexed before are missing until the index has caught up. */
+  isRebuilding = false
+  /** The paths of the damaged files that `load` has dropped. */
+  damagedAtLoad: readonly string[] = []
   private readonly options: Required<IndexServiceOptions>
   private readonly deps: IndexServiceDeps
   private readonly sizes: IndexSizes
@@ -78,6 +95,8 @@ export class IndexService {
   /** Offset of the last record that was indexed before the start. Some of its keys may be in the index already. */
   private redo = -1
   private isStalled = false
+  /** Whether `discardFrom` waits for its files to be released. */
+  private isHeld = false
   /** Whether the index is off until the next start, because the disk failed while it was loaded. */
   private isOff = false
   private lastFlushMs: number
@@ -89,6 +108,10 @@ export class IndexService {
   private queries = 0
   private readonly waiting = new RingQueue<() => void>()
   private readonly removals: Removals
+  /** Files that must be gone before a new one is written. */
+  private discarded: string[] = []
+  /** The list that apogee.index has, as JSON. */
+  private savedSums = '[]'
 
   constructor(options: IndexServiceOptions, deps: IndexServiceDeps) {
     this.options = withDefaults(options)
@@ -123,6 +146,15 @@ export class IndexService {
     return this.isStalled
   }
 
+  /** The files, oldest first. */
+  get list(): readonly IndexFile[] {
+    return this.files
+  }
+
+  get isFlushing(): boolean {
+    return this.flushDone !== null
+  }
+
   /** Bytes of entries that are only in memory. */
   get pendingBytes(): number {
     let bytes = 0
@@ -151,8 +183,17 @@ export class IndexService {
 
   private loadFiles(options: IndexLoadOptions): void {
     const { disk, log } = this.deps
-    const { files, complete } = loadIndexFiles(this.options.folder, this.sizes, options, disk, log)
+    const { folder } = this.options
+    const path = sumsPathOf(folder)
+    const isListValid = options.logStart !== undefined || !disk.exists(path)
+    const listed = isListValid ? readIndexSums(disk, path, this.sizes) : null
+    const all = { ...options, listed: listed ?? [] }
+    const { files, complete, damaged } = loadIndexFiles(folder, this.sizes, all, disk, log)
     this.files = files
+    this.damagedAtLoad = damaged
+    this.isRebuilding = !complete
+    this.savedSums = JSON.stringify(listed)
+    this.saveSumsNow()
     const last = this.files.at(-1)
     this.end = last?.header.endPhysicalOffset ?? 0
     this.redo = this.end
@@ -167,6 +208,52 @@ export class IndexService {
     last.unseal()
     this.current = last
     new SlotLoader(last, disk, this.deps.clock, log).start()
+  }
+
+  /** Entries that recovery has truncated will be overwritten, so their checksum must not stay on disk. */
+  private saveSumsNow(): void {
+    const { disk } = this.deps
+    const { changes, text } = this.unsavedSums()
+    try {
+      applyNow(disk, changes)
+      this.savedSums = text
+    } catch (error) {
+      // A removal also works on a full disk.
+      if (!(error instanceof DiskFailure)) throw error
+      disk.remove(sumsPathOf(this.options.folder))
+      this.savedSums = '[]'
+    }
+  }
+
+  private unsavedSums(): { changes: DiskChange[]; text: string } {
+    const files = this.files.flatMap(({ entrySum, name, syncedHeader }): SavedIndexFile[] =>
+      syncedHeader === null ? [] : [{ name, header: syncedHeader.toString('hex'), ...entrySum }],
+    )
+    const text = JSON.stringify(files)
+    const isSaved = text === this.savedSums || this.isOff || this.discarded.length > 0
+    if (isSaved) return { changes: [], text: this.savedSums }
+    return { changes: sumsChanges(sumsPathOf(this.options.folder), this.sizes, files), text }
+  }
+
+  /**
+   * Takes `first` and all later files out of the index, which stalls, and ends at the last key of the other files. No flush
+   * may be under way. Returns a function that removes the files; `resume` succeeds only after that.
+   */
+  discardFrom(first: IndexFile | null): () => Promise<void> {
+    const dropped = first === null ? [] : this.files.splice(this.files.indexOf(first))
+    for (const file of dropped) file.closeReader()
+    if (first !== null) this.current = null
+    const header = this.files.at(-1)?.header
+    this.end = this.redo = header?.endPhysicalOffset ?? 0
+    this.synced = Math.min(this.synced, this.end)
+    this.syncedTime = Math.min(this.syncedTime, header?.endTimestamp ?? 0)
+    this.isStalled = this.isRebuilding = this.isHeld = true
+    this.discarded.push(...dropped.map(({ path }) => path))
+    return () => {
+      this.isHeld = false
+      for (const path of this.discarded) this.removals.pending.add(path)
+      return new Promise((resolve) => this.removals.run(resolve))
+    }
   }
 
   /**
@@ -199,7 +286,12 @@ export class IndexService {
    * too many entries still wait.
    */
   resume(): boolean {
-    if (this.isOff || this.pendingBytes >= this.options.pendingBytesMax) return false
+    if (this.isOff || this.isHeld || this.pendingBytes >= this.options.pendingBytesMax) return false
+    this.discarded = this.discarded.filter((path) => this.removals.pending.has(path))
+    if (this.discarded.length > 0) {
+      this.removals.run()
+      return false
+    }
     this.isStalled = false
     return true
   }
@@ -289,8 +381,10 @@ export class IndexService {
   private flushFiles(dirty: IndexFile[], through: number, time: number): void {
     const file = dirty[0]
     if (file === undefined) {
+      const { changes, text } = this.unsavedSums()
       const ended: Done = (failure) => {
         if (failure === null) {
+          this.savedSums = text
           this.namesToSync = false
           this.synced = through
           this.syncedTime = time
@@ -298,7 +392,8 @@ export class IndexService {
         this.endFlush(failure)
       }
       const { folder } = this.options
-      if (this.namesToSync) this.deps.disk.apply([folder, folderOf(folder)].map(folderSync), ended)
+      if (this.namesToSync) changes.unshift(...[folder, folderOf(folder)].map(folderSync))
+      if (changes.length > 0) this.deps.disk.apply(changes, ended)
       else ended(null)
       return
     }
@@ -371,6 +466,7 @@ export class IndexService {
 
   private runQuery(options: IndexQueryOptions, done: QueryDone): void {
     this.queries++
+    const { isRebuilding } = this
     const query = new IndexQuery([...this.files], options, this.deps.disk, (error) => {
       this.queries--
       if (error !== null)
@@ -386,7 +482,10 @@ export class IndexService {
           'A query by key has reached the limit of index entries to examine; its result may be incomplete',
         )
       }
-      done(error, query.offsets, this.lastUpdate(), isTruncated || error !== null)
+      const suspect = this.files.find((file) => file === query.suspect)
+      if (suspect !== undefined) this.onSuspect(suspect)
+      const isPartial = isTruncated || isRebuilding || suspect !== undefined
+      done(error, query.offsets, this.lastUpdate(), isPartial || error !== null)
       this.waiting.shift()?.()
     })
     query.next()

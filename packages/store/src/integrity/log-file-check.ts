@@ -11,7 +11,7 @@ import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import type { StoreLogger } from '../store-logger.ts'
 import type { DamageReport } from './damage-report.ts'
 
-/** The number of files whose size one periodic check reads, besides the newest. */
+/** The number of files whose size one periodic check reads, besides the oldest and the newest. */
 const SIZES_PER_CHECK = 32
 /** Only records with padded properties end with so many zeros. */
 const PROBE_BYTES = 64
@@ -47,6 +47,8 @@ export class LogFileCheck {
   /** The end of the log at the last probe, and the last end in front of which zeros were found. */
   private probed = 0
   private zerosAt = -1
+  /** The modification time of the file at the last probe. An idle store does not read it again. */
+  private probedMs = -1
   private droppedMs = Number.NEGATIVE_INFINITY
   private isStopped = false
 
@@ -68,17 +70,18 @@ export class LogFileCheck {
     })
   }
 
-  /** Checks that all files exist, the sizes of some, and the end of the log. */
+  /** Checks the sizes of some files, and the end of the log. */
   checkSome(): void {
     const starts = this.deps.files.fileStarts()
     if (this.nextIndex >= starts.length) this.nextIndex = 0
     const some = starts.slice(this.nextIndex, this.nextIndex + SIZES_PER_CHECK)
     this.nextIndex += SIZES_PER_CHECK
-    this.check([...some, ...starts.slice(-1)])
+    this.check([...starts.slice(0, 1), ...some, ...starts.slice(-1)])
   }
 
   /** Checks all files. Afterwards they are opened again, because a handle still reads a file that was replaced. */
   async checkAll(): Promise<void> {
+    this.probedMs = -1
     this.check(this.deps.files.fileStarts())
     await Promise.all(this.busy.values())
     this.deps.files.closeReaders()
@@ -86,7 +89,8 @@ export class LogFileCheck {
 
   /** Restores what only an open handle still has. */
   async stop(): Promise<void> {
-    this.check([])
+    this.probedMs = -1
+    this.check(this.deps.files.fileStarts().slice(-2))
     this.isStopped = true
     await Promise.all(this.busy.values())
   }
@@ -105,7 +109,7 @@ export class LogFileCheck {
   private check(starts: readonly number[]): void {
     this.attempt(() => {
       const { commitLog, disk, files } = this.deps
-      this.findMissing()
+      if (starts.some((start) => !disk.exists(files.pathOf(start)))) this.findMissing()
       for (const start of starts) {
         if (this.busy.has(start) || start >= commitLog.written) continue
         const size = disk.stat(files.pathOf(start))?.size ?? files.fileSize
@@ -174,6 +178,9 @@ export class LogFileCheck {
       const isInFile = start >= files.minOffset && end - start >= PROBE_BYTES
       const isKnown = end === this.zerosAt || skippedRanges.overlaps(end - 1, end)
       if (!isInFile || end > commitLog.written || isKnown || this.busy.has(start)) continue
+      const modifiedMs = files.modifiedMs(start)
+      if (ends.size === 1 && modifiedMs === this.probedMs) continue
+      this.probedMs = modifiedMs
       const file = disk.open(files.pathOf(start), { readOnly: true })
       try {
         if (!endsInZeros(file, end - start)) continue

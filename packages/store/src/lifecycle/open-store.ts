@@ -52,7 +52,7 @@ export function openStore(
  * checkpoint. Rejects with STORE_CLOSE_INCOMPLETE when something could not be written: the abort file then stays.
  */
 export async function closeStore(parts: OpenStore): Promise<void> {
-  const filesChecked = parts.fileCheck.stop()
+  const filesChecked = Promise.all([parts.fileCheck.stop(), parts.indexCheck.stop()])
   parts.dispatchLoop.stop()
   parts.catchUp.stop()
   parts.skippedRanges.stop()

@@ -64,12 +64,19 @@ export function planOf(
     deps.controlsFrom?.() ?? Infinity,
     files.endOffset - 3 * files.fileSize,
   )
+  // Only apogee.checkpoint says which control records the tables had saved before a crash.
+  const mayLackControls =
+    crashed &&
+    own === null &&
+    deps.control !== undefined &&
+    deps.disk.exists(`${options.root}/raft`)
   return planRecovery(files, {
     sidecar: own && { ...own, dispatchedThrough: Math.min(own.dispatchedThrough, controlsFrom) },
     physicMsgTimestamp: checkpoint.physicMsgTimestamp,
     logicsMsgTimestamp: checkpoint.logicsMsgTimestamp,
     hasQueues:
       !lacksTables &&
+      !mayLackControls &&
       // The queues of a copy may be older than its checkpoint, and its log may have holes anywhere.
       !abort.read().isCopy &&
       deps.disk.list(`${options.root}/consumequeue`).length > 0 &&
@@ -146,6 +153,7 @@ export function recoverStore(
     sidecar: own,
     indexMsgTimestamp: checkpoint.indexMsgTimestamp,
     logEnd: recovered.end,
+    logStart: own?.files && files.minOffset,
     beforeDrop: lowered.forIndex,
   })
   const flushed = sync ? recovered.end : Math.min(plan.durableThrough, recovered.end)
@@ -156,7 +164,8 @@ export function recoverStore(
     ...recovered,
     damaged: [...zeroed, ...recovered.damaged],
     endDoubtful: recovered.endDoubtful || mayBeShort,
-    endMissing: last.endMissing || mayBeShort,
+    // Without the abort file, nothing shows that the machine has stayed up.
+    endMissing: last.endMissing || mayBeShort || crashed !== last.crashed,
     crashed,
     from: plan.from,
     flushed,

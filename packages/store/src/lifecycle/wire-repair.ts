@@ -1,11 +1,14 @@
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { Tail } from '../commit-log/tail.ts'
+import type { IndexCatchUp } from '../dispatch/index-catch-up.ts'
 import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
+import { IndexCheck } from '../integrity/index-check.ts'
 import { LogFileCheck } from '../integrity/log-file-check.ts'
 import type { Scrub } from '../integrity/scrub.ts'
 import type { LogReader } from '../read/log-reader.ts'
 import { LogScan } from '../read/log-scan.ts'
 import { SkippedRanges } from '../recovery/skipped-ranges.ts'
+import type { Checkpointing } from './checkpointing.ts'
 import type { Maintenance } from './maintenance.ts'
 import type { Recovered } from './recover-store.ts'
 import type { StoredParts } from './store-parts.ts'
@@ -38,10 +41,31 @@ interface FileCheckParts {
   skippedRanges: SkippedRanges
   maintenance: Maintenance
   scrub: Scrub
+  catchUp: IndexCatchUp
+  checkpointing: Checkpointing
 }
 
-/** Creates the check of the log's files, which runs with the periodic work and in each pass of the scrub. */
-export function wireFileCheck(stored: StoredParts, parts: FileCheckParts): LogFileCheck {
+/** Creates the checks of the log's files and of the index, which run with the periodic work and in each pass of the scrub. */
+export function wireFileChecks(
+  stored: StoredParts,
+  parts: FileCheckParts,
+): { fileCheck: LogFileCheck; indexCheck: IndexCheck } {
+  return { fileCheck: wireFileCheck(stored, parts), indexCheck: wireIndexCheck(stored, parts) }
+}
+
+function wireIndexCheck(stored: StoredParts, parts: FileCheckParts): IndexCheck {
+  const { damage, deps, index, options } = stored
+  const { catchUp, checkpointing, maintenance, scrub, skippedRanges } = parts
+  const saveCheckpoint = (): Promise<boolean> => checkpointing.saveSoon()
+  const check = new IndexCheck({ ...deps, damage, index, catchUp, skippedRanges, saveCheckpoint })
+  if (options.indexEnabled) {
+    maintenance.fileChecks.push(() => check.checkQuickly())
+    scrub.addCheck((pace) => check.checkAll(pace))
+  } else damage.forget(({ kind }) => kind === 'index')
+  return check
+}
+
+function wireFileCheck(stored: StoredParts, parts: FileCheckParts): LogFileCheck {
   const { damage, deps, files, options } = stored
   const { log: commitLog, maintenance, reader, scrub, skippedRanges } = parts
   const dropBelow = (offset: number): void => maintenance.dropLost(offset)

@@ -9,6 +9,7 @@ import { DispatchLoop } from '../dispatch/dispatch-loop.ts'
 import { IndexCatchUp } from '../dispatch/index-catch-up.ts'
 import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { TailDispatcher } from '../dispatch/tail-dispatcher.ts'
+import type { IndexCheck } from '../integrity/index-check.ts'
 import type { LogFileCheck } from '../integrity/log-file-check.ts'
 import type { Scrub } from '../integrity/scrub.ts'
 import type { MessageStoreOptions } from '../options.ts'
@@ -29,7 +30,7 @@ import { Maintenance } from './maintenance.ts'
 import type { Recovered, RecoveryReport } from './recover-store.ts'
 import type { StoredParts } from './store-parts.ts'
 import { wireIntegrity } from './wire-integrity.ts'
-import { wireFileCheck, wireSkippedRanges } from './wire-repair.ts'
+import { wireFileChecks, wireSkippedRanges } from './wire-repair.ts'
 
 /** A master may allow larger messages than its slave is configured for, but never more than 16 MB. */
 const BODY_SIZE_MAX = 16 << 20
@@ -49,6 +50,7 @@ export interface OpenStore extends StoredParts {
   readonly skippedRanges: SkippedRanges
   readonly holes: LogHoles
   readonly fileCheck: LogFileCheck
+  readonly indexCheck: IndexCheck
   readonly scrub: Scrub
   readonly queueRepairs: QueueRepairs
   readonly checkpointing: Checkpointing
@@ -109,8 +111,8 @@ export function wireStore(
   const replication = wireReplication(stored, parts, listeners)
   const others = { report, reader, readDeps, catchUp, dispatchLoop, checkpointing }
   const integrity = wireIntegrity(stored, { dispatcher, log, readDeps, skippedRanges })
-  const fileCheck = wireFileCheck(stored, { ...parts, ...others, ...integrity })
-  return { ...stored, ...parts, ...others, fileCheck, probe, replication, ...integrity }
+  const checks = wireFileChecks(stored, { ...parts, ...others, ...integrity })
+  return { ...stored, ...parts, ...others, ...checks, probe, replication, ...integrity }
 }
 
 function wireHoles(

@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok, throws } from 'node:assert/strict'
 import { test } from 'node:test'
-import type { SimDisk } from '@apogee/env/sim'
+import { processKill, type SimDisk } from '@apogee/env/sim'
+import type { MessageStore } from '../message-store.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { killed, openNew, ROOT, TestStore, testOptions } from '../testing/store-fixture.ts'
 import { findDamagedLogFiles } from './missing-files.ts'
@@ -31,15 +32,25 @@ function reopened(
   return it
 }
 
+/** Opens the files of `source` on the clock of `it`. */
+function beside(it: TestStore, source: TestStore): MessageStore {
+  const { clock, prng } = it.world
+  const disk = source.world.disk.crash(processKill(prng.fork()), clock)
+  const { store } = new TestStore({ ...it.world, disk }, { scrubBytesPerSecond: 0 })
+  store.open()
+  return store
+}
+
 /** Makes `it` repair its log from `replica`. Returns the offsets of the requests. */
 function connect(it: TestStore, replica: TestStore): number[] {
+  const store = beside(it, replica)
   const requests: number[] = []
   it.store.repairFrom(
-    (offset) => replica.resolve(replica.store.readRecord(offset)),
+    (offset) => store.readRecord(offset, 0, true),
     undefined,
     async (from, to) => {
       requests.push(from)
-      return { ...(await replica.resolve(replica.store.readPiece(from, to))), isFinal: true }
+      return { ...(await store.readPiece(from, to)), isFinal: true }
     },
   )
   return requests
@@ -107,7 +118,10 @@ for (const [fault, damage] of Object.entries(FAULTS)) {
     damage(it.world.disk)
     const names = it.world.disk.list(`${ROOT}/commitlog`)
     // Only a check of the records finds zeros in a file of the right size.
-    equal(findDamagedLogFiles(it.world.disk, testOptions()).length > 0, !fault.includes('older'))
+    equal(
+      findDamagedLogFiles(it.world.disk, testOptions()).length > 0,
+      !fault.includes('older version'),
+    )
     deepEqual(it.world.disk.list(`${ROOT}/commitlog`), names)
   })
 }
@@ -249,7 +263,8 @@ test('a record that no replica has costs only that record', async () => {
 test('a replica that serves single records repairs whole files with their padding', async () => {
   const replica = await filled()
   const it = reopened(await filled(), FAULTS['a deleted folder']!, { replica: true })
-  it.store.repairFrom((offset) => replica.resolve(replica.store.readRecord(offset)))
+  const store = beside(it, replica)
+  it.store.repairFrom((offset) => store.readRecord(offset, 0, true))
   await it.runFor(5000)
   deepEqual(it.store.damageReport.open, [])
   for (const file of [0, 1, 2, 3]) deepEqual(bytesOf(it, file), bytesOf(replica, file))
@@ -273,6 +288,7 @@ test('more damaged ranges than the checkpoint can list all survive a restart', a
   equal(damaged.store.damageReport.open.length, 100)
   await damaged.close()
   const it = reopened(damaged, () => {})
+  await replica.close()
   connect(it, replica)
   await it.runFor(5000)
   equal(it.store.lacksRecords, false)

@@ -209,7 +209,9 @@ export class RangeRepair {
     const head = await this.deps.reader.fetchAlone(offset, 4).catch(() => null)
     if (head !== null && readInt32(head, 0) > 0) return readInt32(head, 0)
     const end = offset + this.deps.files.fileSize
-    const { bytes } = await this.host.fetch(offset, end, (copy) => isIntactRecord(this.deps.checked, copy, offset))
+    const { bytes } = await this.host.fetch(offset, end, (copy) =>
+      isIntactRecord(this.deps.checked, copy, offset),
+    )
     return bytes.length
   }
 

@@ -178,6 +178,11 @@ export class SkippedRanges {
     const isStopped = (): boolean => this.isStopped || truncations !== this.truncations
     const repaired = (from: number, to: number): void => {
       this.ranges.remove(from, to)
+      // Readers report the records that they meet.
+      for (const open of this.deps.damage.open) {
+        const isInside = from <= (open.from ?? -1) && (open.to ?? Infinity) <= to
+        if (open.kind === 'record' && isInside) this.deps.damage.repaired(open)
+      }
       this.repairedBytes += to - from
       this.retryMs = RETRY_MIN_MS
     }
