@@ -100,6 +100,8 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
   record_repaired: 'Check the health of the disk, and replace it if more records need repair.',
   replica_stuck:
     "Check the master's log and disk. Replication resumes automatically once the master logs `record_repaired` or `log_hole`.",
+  lost_messages_unknown: `${CHECK_DISK} \`apogee store check\` lists the messages on a stopped broker.`,
+  messages_lost: `Each entry of \`messages\` names a topic, a queue and its offsets from \`from\` up to but excluding \`to\`. ${NEEDS_COPY}`,
   queue_checksums_damaged: `${REPAIRED} This start takes longer than usual.`,
   queue_checksums_rewritten: REPAIRED,
   scrub_failed: RETRIED,

@@ -47,10 +47,16 @@ export class DamageReport {
     return [...this.listed.values()]
   }
 
+  /** A message counts once, although both a reader and the scrub may have reported it. */
   get lostMessages(): number {
+    const ranges = this.open.flatMap(({ messages }) => messages).sort((a, b) => a.from - b.from)
+    const countedTo = new Map<string, number>()
     let count = 0
-    for (const { messages } of this.listed.values()) {
-      for (const { from, to } of messages) count += to - from
+    for (const { from, queueId, to, topic } of ranges) {
+      const key = `${queueId} ${topic}`
+      const before = countedTo.get(key) ?? 0
+      count += Math.max(0, to - Math.max(from, before))
+      countedTo.set(key, Math.max(before, to))
     }
     return count
   }
@@ -70,7 +76,11 @@ export class DamageReport {
     this.found(damage)
     const key = keyOf(damage)
     const before = this.listed.get(key)
-    if (before !== undefined) this.listed.set(key, { ...damage, isLost: true, messages })
+    // A reader reports one record, which may be the first of a larger range.
+    const isPart = before !== undefined && (damage.to ?? 0) < (before.to ?? 0)
+    if (before !== undefined && !(isPart && before.isLost)) {
+      this.listed.set(key, { ...damage, isLost: true, messages })
+    }
     return before?.isLost !== true
   }
 

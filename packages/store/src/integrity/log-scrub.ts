@@ -18,6 +18,8 @@ interface LogScrubDeps {
 /** Checks the records of the commit log, and hands damaged ranges to the repair. */
 export class LogScrub implements ScrubbedLog {
   private readonly deps: LogScrubDeps
+  /** The result of the last step, which is known to be a record boundary. */
+  private reached = -1
 
   constructor(deps: LogScrubDeps) {
     this.deps = deps
@@ -34,6 +36,7 @@ export class LogScrub implements ScrubbedLog {
     const intactEnd = await scan.step(from, to, audit.visit)
     const next = intactEnd > from ? intactEnd : await this.skipDamage(from, to, pace)
     await audit.compare(next >= to)
+    this.reached = next
     return next
   }
 
@@ -41,6 +44,8 @@ export class LogScrub implements ScrubbedLog {
     const { files, log, scan, skippedRanges } = this.deps
     const known = skippedRanges.missing.find((range) => range[0] <= from && from < range[1])
     if (known !== undefined) return known[1]
+    // The log may have been truncated and rewritten since the position was saved.
+    if (from !== this.reached && from > files.startOf(from)) return files.startOf(from)
     const end = await scan.search(from, to, pace)
     if (from < files.minOffset || !(await pace(0))) return from
     log.error(

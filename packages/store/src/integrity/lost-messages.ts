@@ -3,11 +3,48 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { FILLER_SIZE } from '../consume-queue/layout.ts'
 import { unitAt } from '../read/find-offset.ts'
-import type { LostMessages } from './damage-report.ts'
+import type { StoreLogger } from '../store-logger.ts'
+import type { Damage, DamageReport, LostMessages } from './damage-report.ts'
+
+/** The queues that one log line names. */
+const LOGGED_MAX = 100
+
+interface LostMessagesDeps {
+  clock: Clock
+  log: StoreLogger
+  damage: DamageReport
+  queues: ConsumeQueues
+}
+
+/** Logs the messages of a lost log range, and adds them to the damage report. */
+export async function nameLostMessages(
+  deps: LostMessagesDeps,
+  lost: Required<Damage>,
+): Promise<void> {
+  const { damage, log } = deps
+  const { file, from, to } = lost
+  try {
+    const messages = await messagesIn(deps, from, to)
+    // The range may have been repaired meanwhile.
+    const isOpen = damage.open.some((one) => one.file === file && one.from === from && one.isLost)
+    if (isOpen) damage.lost(lost, messages)
+    for (let at = 0; isOpen && at < messages.length; at += LOGGED_MAX) {
+      log.error(
+        { event: 'messages_lost', file, from, to, messages: messages.slice(at, at + LOGGED_MAX) },
+        'These messages are in a damaged range of the commit log of which no intact copy is available',
+      )
+    }
+  } catch (err) {
+    log.warn(
+      { event: 'lost_messages_unknown', file, from, to, err },
+      'The messages of a damaged range of the commit log could not be listed, because a consume queue is unreadable',
+    )
+  }
+}
 
 /** Returns the messages that the queues place in the log range [from, to). Rejects with a DiskError. */
-export async function messagesIn(
-  { clock, queues }: { clock: Clock; queues: ConsumeQueues },
+async function messagesIn(
+  { clock, queues }: LostMessagesDeps,
   from: number,
   to: number,
 ): Promise<LostMessages[]> {

@@ -135,7 +135,7 @@ export class Scrub {
       if (offset >= to) return this.endPass()
       const next = await scrubbed.step(offset, to, this.pace)
       // The unused end of a file is not read.
-      bytes = Math.min(next - offset, STEP_BYTES_MAX)
+      bytes = Math.min(Math.max(0, next - offset), STEP_BYTES_MAX)
       offset = this.offset = next
       if (clock.monotonicMs() - savedMs < SAVE_MS) continue
       savedMs = clock.monotonicMs()

@@ -3,6 +3,7 @@ import { ConfigFile } from '../config-file/config-file.ts'
 import { QueueRepairs } from '../consume-queue/queue-repairs.ts'
 import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { LogScrub } from '../integrity/log-scrub.ts'
+import { nameLostMessages } from '../integrity/lost-messages.ts'
 import { scrubQueues } from '../integrity/queue-scrub.ts'
 import { Scrub } from '../integrity/scrub.ts'
 import { UnitAudit } from '../integrity/unit-audit.ts'
@@ -33,8 +34,9 @@ export function wireIntegrity(
   const repairLog = async (from: number, to: number): Promise<boolean> => {
     skippedRanges.add(from, to)
     await skippedRanges.repairAt(from)
-    return true
+    return !skippedRanges.awaitRepair(from, to)
   }
+  skippedRanges.onLost = (lost) => nameLostMessages(common, lost)
   const queueRepairs = new QueueRepairs({ ...common, logEnd: end, newScan, repairLog })
   queues.repairWith(queueRepairs)
   const audit = new UnitAudit(common)
