@@ -37,8 +37,8 @@ import { Reviver } from './reviver.ts'
 const CATCH_UP_INTERVAL_MS = 1000
 /** At most so many requests wait until the service has learnt what is in flight. */
 const WAITING_MAX = 100_000
-/** After so many looks, the service forgets queues that nobody reads any more. */
-const CATCH_UPS_TO_FORGET = 600
+/** Interval at which the queues without messages in flight are dropped from memory. */
+const FORGET_IDLE_MS = 600_000
 
 export interface PopServiceDeps
   extends Omit<ReviveLogDeps, 'store' | 'inFlight'>,
@@ -89,11 +89,12 @@ export class PopService {
   private phase: 'resting' | 'loading' | 'ready' = 'resting'
   private waiting: ((refusal: Answer | null, parts: PopParts) => void)[] = []
   private timer: Timer | null = null
-  private catchUps = 0
+  private forgotIdleMs: number
 
   constructor(config: BrokerConfig, deps: PopServiceDeps) {
     this.config = config
     this.deps = deps
+    this.forgotIdleMs = deps.clock.monotonicMs()
     this.polling = new PopPolling(config, deps)
     const forget = (queueName: string): void => this.current.inFlight.forget(queueName)
     const liteTopics = new LiteTopics(config, { ...deps, forget })
@@ -223,7 +224,11 @@ export class PopService {
             'A revive queue could not be read; the broker retries',
           ),
       )
-      if (++this.catchUps % CATCH_UPS_TO_FORGET === 0) parts.inFlight.forgetIdle()
+      const nowMs = this.deps.clock.monotonicMs()
+      if (nowMs - this.forgotIdleMs >= FORGET_IDLE_MS) {
+        this.forgotIdleMs = nowMs
+        parts.inFlight.forgetIdle()
+      }
       this.scheduleCatchUp(parts)
     })
   }
