@@ -41,7 +41,9 @@ export function edit(node: BrokerNode, path: string, from: RegExp, to: string): 
   write(node, path, Buffer.from(text.replace(from, to)))
 }
 
-export const HARMS = {
+type SimpleHarm = (node: BrokerNode, path: string) => void
+
+export const HARMS: Record<'flipped' | 'truncated' | 'deleted', SimpleHarm> & { reverted: Harm } = {
   flipped: (node, path) => {
     const bytes = read(node, path)
     const at = Math.max(
@@ -58,7 +60,7 @@ export const HARMS = {
   reverted: (node, path, before) => {
     if (before.has(path)) write(node, path, before.get(path)!)
   },
-} satisfies Record<string, Harm>
+}
 
 /**
  * Changes the tables twice, and returns the files of `node` from in between. The second change lowers an offset, so that
