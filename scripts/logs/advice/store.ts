@@ -18,6 +18,7 @@ export const STORE_ADVICE: Readonly<Record<string, string>> = {
     'Check the disk, and the topics, groups, offsets or users in `path`. Repeat the missing changes or restore a backup, and restart the server to clear the finding.',
   abort_file_write_failed:
     'Replace or repair the disk. Reboot the machine before starting the broker, so that recovery reads from disk instead of the page cache.',
+  checked_ranges_lost: CHECK_DISK,
   checked_ranges_save_failed: RETRIED,
   checkpoint_failed: RETRIED,
   checkpoint_rewind_failed: `${CHECK_DISK} Do not kill the broker while it rebuilds.`,

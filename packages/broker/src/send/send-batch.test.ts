@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { encodeBatch, RequestCode, ResponseCode } from '@apogee/protocol'
+import { encodeBatch, RequestCode, ResponseCode, TRAILER_SIZE } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import { BrokerWorld } from '../testing/broker-world.ts'
 import {
@@ -140,7 +140,7 @@ test('a batch counts its messages and bytes, and each record by its own size', a
     batchOf([{ text: 'a' }, { text: 'b' }, { text: 'x'.repeat(100_000) }]),
   )
   const { body } = await pullWith(world, client, { topic: 'b6' })
-  deepEqual([stats.put.total - put, stats.putBytes - putBytes], [3, body.length])
+  deepEqual([stats.put.total - put, stats.putBytes - putBytes], [3, body.length + 3 * TRAILER_SIZE])
   deepEqual(
     [...topics.select('b6')!.counters.sizes!].filter((count) => count > 0),
     [2, 1],

@@ -39,6 +39,8 @@ type Files = Pick<LogFiles, 'fileSize' | 'minOffset' | 'readable' | 'startOf'>
 export class CheckedRanges {
   /** Whether the ranges must be saved before the log is written again. */
   blocksWrites = false
+  /** Whether `load` has found a file without an intact copy of the ranges. */
+  wasFileDamaged = false
   private readonly root: string
   private readonly disk: Disk
   private readonly files: Files
@@ -109,6 +111,7 @@ export class CheckedRanges {
    */
   load(): boolean {
     const saved = this.readSaved()
+    this.wasFileDamaged = saved === null && (this.disk.stat(this.file.path)?.size ?? 0) > 0
     if (saved === null) return false
     this.sequence = saved.sequence
     if (!this.wasLastToRun(saved)) {

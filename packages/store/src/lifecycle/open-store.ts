@@ -100,6 +100,12 @@ function logUnsavedRanges({ deps }: OpenStore, err: unknown): void {
 /** Starts the work that follows the recovery. From here on the log takes records. */
 function start(parts: OpenStore, recovered: Recovered): void {
   const { abort, catchUp, dispatchLoop, log, maintenance, options, reader } = parts
+  if (parts.checked.wasFileDamaged) {
+    parts.deps.log.warn(
+      { event: 'checked_ranges_lost' },
+      'apogee.checked is damaged and is rebuilt; until the scrub has read the older records, only their bodies are verified',
+    )
+  }
   try {
     parts.checked.openAt(recovered.end)
   } catch (error) {

@@ -83,7 +83,7 @@ test('the limits of count and bytes hold, near and far; the first message always
   const tailStart = it.readAll().length - 5
   const near = it.get({ offset: tailStart, maxCount: 3 })
   deepEqual([near.count, near.nextBeginOffset, near.fromMemory], [3, tailStart + 3, true])
-  const size = 92 + 7 + 50 + TRAILER_SIZE
+  const size = 92 + 7 + 50
   equal(it.get({ offset: tailStart, maxBytes: 2 * size }).count, 2)
   equal(it.get({ offset: tailStart, maxBytes: 2 * size - 1 }).count, 1)
   equal(it.get({ offset: tailStart, maxBytes: 1 }).count, 1)

@@ -1,6 +1,6 @@
 import { assert } from '@apogee/base'
 import type { DiskError } from '@apogee/env'
-import { withoutTrailer } from '@apogee/protocol'
+import { TRAILER_SIZE, withoutTrailer } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { type ConsumeQueue, QueueUnits } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
@@ -231,13 +231,16 @@ export class GetResult {
         this.deps.damaged.reportUnit({ topic, queueId, queueOffset: units.firstOffset + i })
         continue
       }
+      const sent = this.deps.checked.requiresTrailer(physicalOffset, size)
+        ? size - TRAILER_SIZE
+        : size
       const isRoom = needsRecord
-        ? fits(this.count, this.bytes, size, STEP_COUNT, STEP_BYTES)
-        : this.answerFits(this.count, this.bytes, size, physicalOffset < tailStart)
+        ? fits(this.count, this.bytes, sent, STEP_COUNT, STEP_BYTES)
+        : this.answerFits(this.count, this.bytes, sent, physicalOffset < tailStart)
       if (!isRoom) break
       if (query.filter !== null && !query.filter.matchesTags(units.tagsCode[i]!)) continue
       this.chosen[this.count++] = i
-      this.bytes += size
+      this.bytes += sent
       this.endPhysicalOffset = physicalOffset + size
     }
     this.stepEnd = i
@@ -378,7 +381,6 @@ export class GetResult {
         void repairing.then(this.chooseAgain)
         return false
       }
-      this.bytes -= size
     }
     this.count = kept
     return true
