@@ -270,7 +270,7 @@ export class MessageStore {
   }
 
   /**
-   * Returns the stored bytes of a record from the disk, not from cached blocks, and verifies the record in full. For comparing
+   * Returns a record's stored bytes from the disk, not from cached blocks, and verifies it in full. For comparing
    * copies of the log: another copy has a record of `size` bytes here that differs from ours. If a record begins at
    * `physicalOffset` but cannot be read, it is reported as damaged, and repaired from a copy.
    */

@@ -72,7 +72,7 @@ export class LogRecords {
 
   /**
    * Whether this log has another record than `record` at its place only because one of the two is damaged. To be called
-   * when the records before them are the same. Hosts and times may have no checksum, so records that differ in a single byte
+   * when the records before them are the same. Hosts and times may be unchecked, so records that differ in a single byte
    * count as one record: two messages that were stored at different times differ in more.
    */
   async isDamage(record: LogRecord): Promise<boolean> {

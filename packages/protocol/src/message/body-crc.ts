@@ -19,7 +19,7 @@ export function bodyCrc(buffer: Uint8Array, start: number, end: number): number 
   return rangeCrc(buffer, start, end, 0) & 0x7fffffff
 }
 
-/** Returns all 32 bits of the CRC-32 of a range, as a signed number. `before` is the result for the preceding bytes, or 0. */
+/** Returns all 32 bits of a range's CRC-32, as a signed number. `before` is the result for the preceding bytes, or 0. */
 export function rangeCrc(buffer: Uint8Array, start: number, end: number, before: number): number {
   if (end - start >= NATIVE_FROM_SIZE) {
     return crc32(cache.range(buffer, start, end), before >>> 0) | 0

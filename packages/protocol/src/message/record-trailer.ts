@@ -69,7 +69,7 @@ export function writeTrailer(into: Uint8Array, at: number, crc: number): void {
   into[at + DIGITS_END] = PROPERTY_SEPARATOR
 }
 
-/** Takes the trailer out of the two sizes of the well-formed record at `at`. The trailer itself need not be in the buffer. */
+/** Takes the trailer out of the two sizes of the well-formed record at `at`. The trailer need not be in the buffer. */
 export function dropTrailer(buffer: Uint8Array, at: number): void {
   const bodySizeAt = at + bodySizeOffset(readInt32(buffer, at + RECORD_SYS_FLAG))
   const bodyEnd = bodySizeAt + 4 + readInt32(buffer, bodySizeAt)

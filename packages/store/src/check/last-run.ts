@@ -1,7 +1,7 @@
 import type { Disk } from '@apogee/env'
+import { AbortFile } from '../checkpoint/abort-file.ts'
 import { ApogeeCheckpoint, type ApogeeCheckpointValues } from '../checkpoint/apogee-checkpoint.ts'
 import { Checkpoint } from '../checkpoint/checkpoint.ts'
-import { AbortFile } from '../lifecycle/abort-file.ts'
 import { planRecovery } from '../recovery/plan-recovery.ts'
 import type { StoppedLog } from './stopped-log.ts'
 

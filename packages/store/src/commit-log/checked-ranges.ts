@@ -9,9 +9,9 @@ import {
   trailerHolds,
   trailerValue,
 } from '@apogee/protocol'
+import { AbortFile } from '../checkpoint/abort-file.ts'
 import { ApogeeCheckpoint } from '../checkpoint/apogee-checkpoint.ts'
 import { Checkpoint } from '../checkpoint/checkpoint.ts'
-import { AbortFile } from '../lifecycle/abort-file.ts'
 import { CheckedRangesFile, type SavedRanges } from './checked-ranges-file.ts'
 import { holeEndOf } from './hole-record.ts'
 import type { LogFiles } from './log-files.ts'

@@ -1,7 +1,7 @@
 import { RECORD_MAGIC_BLANK, RECORD_MAGIC_V1, type RecordView } from '@apogee/protocol'
 
-// A record without a trailer has a checksum only for its body. A crash can still be seen in its topic and properties: a sector
-// that never reached the disk reads as zeros, because recovery and cuts erase everything behind the end of the log.
+// A record without a trailer has a checksum only for its body. A crash can still be seen in its topic and properties:
+// a sector that never reached the disk reads as zeros, because recovery and cuts erase everything behind the log's end.
 
 /** A larger size is garbage, not a record: memory must not be allocated for it. */
 export const RECORD_SIZE_MAX: number = 128 << 20

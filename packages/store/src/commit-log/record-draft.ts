@@ -122,7 +122,8 @@ export function draftSize(draft: RecordDraft, storeHostSize: number): number {
 /**
  * Writes the draft as a stored record, `size` bytes at `at` (MessageExtEncoder; layout in
  * protocol/src/message/record.ts). `storeHost` is this broker's address and port in the form of the record: 8 or 20
- * bytes. If `size` includes the `trailerSize`, the record gets a trailer. `crc` is the unsigned `rangeCrc` of the body, or −1.
+ * bytes. If `size` includes the `trailerSize`, the record gets a trailer. `crc` is the unsigned `rangeCrc` of the body,
+ * or −1.
  */
 export function encodeDraft(
   draft: RecordDraft,

@@ -1,5 +1,6 @@
 import { ApogeeError } from '@apogee/base'
 import type { Clock, Disk, DiskLock } from '@apogee/env'
+import { AbortFile } from '../checkpoint/abort-file.ts'
 import { ApogeeCheckpoint } from '../checkpoint/apogee-checkpoint.ts'
 import { Checkpoint } from '../checkpoint/checkpoint.ts'
 import { CheckedRanges } from '../commit-log/checked-ranges.ts'
@@ -13,7 +14,6 @@ import { DamageReport } from '../integrity/damage-report.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { recordVerifier } from '../recovery/verify-record.ts'
 import type { StoreLogger } from '../store-logger.ts'
-import { AbortFile } from './abort-file.ts'
 
 export interface StoreDeps {
   disk: Disk

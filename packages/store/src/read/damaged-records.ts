@@ -31,7 +31,7 @@ const FETCH_AGAIN_MS = 60_000
 /** Pause before a node that does not answer is asked again. */
 const SILENT_AGAIN_MS = 1000
 
-/** What the finder knows about a damaged record. All of it is logged. */
+/** The facts that the finder has about a damaged record. All of them are logged. */
 interface About {
   readonly topic?: string
   readonly queueId?: number

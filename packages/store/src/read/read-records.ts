@@ -32,8 +32,8 @@ export interface RecordsSource extends RecordSource {
 
 /**
  * Reads many records from anywhere in the log, with as few reads as possible and without reading what lies between records
- * that are far apart. Returns them without trailers, in the order of the places; `null` for one that is gone or damaged. Rejects with a
- * DiskError when one cannot be read now.
+ * that are far apart. Returns them without trailers, in the order of the places; `null` for one that is gone or
+ * damaged. Rejects with a DiskError when one cannot be read now.
  */
 export async function recordsAt(
   source: RecordsSource,
