@@ -153,7 +153,7 @@ groups:
         # The second half covers brokers of earlier versions, which only count records. Damage that a start finds is in
         # the counter before the first scrape, so that increase() does not see it.
         expr: >-
-          sum without (kind) (apogee_storage_damage_unrepaired) > 0
+          sum without (kind) (apogee_storage_damage_unrepaired{kind!="table"} or apogee_storage_damage_lost) > 0
           or (
             increase(apogee_storage_damaged_records_total[1h]) > 0
             or (apogee_storage_damaged_records_total > 0 and on (namespace, job, installation, instance) time() - process_start_time_seconds < 3600)
@@ -177,6 +177,17 @@ groups:
           summary: "{{ $labels.node_id }} ({{ $labels.instance }}) repaired damaged data in the last day."
           description: "Run `apogee doctor` to list the files. Check the disk, and replace it unless the damage has another known cause."
           runbook: docs/operating/recovery.md#messages-are-damaged
+
+      - alert: ApogeeTableChanged
+        # Not critical, because a broker without a replica cannot tell a damaged table from one that an operator edited.
+        expr: apogee_storage_damage_unrepaired{kind="table"} > apogee_storage_damage_lost
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A metadata table of {{ $labels.node_id }} ({{ $labels.instance }}) does not match its checksum."
+          description: "Run `apogee doctor` to find the file. Check its content and restart the broker. If nobody edited it, check the disk."
+          runbook: docs/operating/monitoring.md#scrub-and-damage
 
       - alert: ApogeeScrubOverdue
         expr: apogee_storage_scrub_overdue == 1

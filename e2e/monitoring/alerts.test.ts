@@ -15,7 +15,12 @@ const HEALTHY_SCRAPES = 4
 const STARVED_NS = 0.5e9
 
 /** The shared cluster cannot have these faults. */
-const ONLY_IN_PROMTOOL = ['ApogeeBackupStale', 'ApogeeRaftSingleCopy', 'ApogeeScrubOverdue']
+const ONLY_IN_PROMTOOL = [
+  'ApogeeBackupStale',
+  'ApogeeRaftSingleCopy',
+  'ApogeeScrubOverdue',
+  'ApogeeTableChanged',
+]
 
 interface Dashboard {
   panels: { targets?: { expr: string }[] }[]

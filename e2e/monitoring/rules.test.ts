@@ -123,7 +123,8 @@ const FAULTS: Readonly<Record<string, readonly Series[]>> = {
       [of('apogee_storage_damaged_records_total')]: then('_', 1),
       [ofProcess('process_start_time_seconds')]: then('_', 3600),
     },
-    { [ofKind('found_total', 'table')]: always(1), [ofKind('unrepaired', 'table')]: always(1) },
+    { [ofKind('unrepaired', 'record')]: then(0, 1) },
+    { [ofKind('unrepaired', 'table')]: always(1), [ofKind('lost', 'table')]: always(1) },
   ],
   ApogeeDamageRepaired: [
     {
@@ -136,6 +137,9 @@ const FAULTS: Readonly<Record<string, readonly Series[]>> = {
       [ofKind('repaired_total', 'queue')]: then('_', 1),
       [ofProcess('process_start_time_seconds')]: then('_', 3600),
     },
+  ],
+  ApogeeTableChanged: [
+    { [ofKind('unrepaired', 'table')]: always(1), [ofKind('lost', 'table')]: always(0) },
   ],
   ApogeeScrubOverdue: [{ [of('apogee_storage_scrub_overdue')]: then(0, 1) }],
   ApogeeRaftSingleCopy: [{ [of('apogee_raft_single_copy')]: then(0, 1) }],

@@ -39,6 +39,7 @@ test("doctor names a slave's lost, unrepaired and repaired data while its master
     { topic: 'bills', queueId: 3, from: 9, to: 10 },
   ]
   report.found({ kind: 'table', file: '/store/config/topics.json' })
+  report.found({ kind: 'index', file: '/store/index/1' })
   report.found(queue)
   report.repaired(queue)
   report.lost(record, messages)
@@ -46,11 +47,32 @@ test("doctor names a slave's lost, unrepaired and repaired data while its master
   const checks = await checksOf(world, 'damage')
   deepEqual(linesOf(checks), [
     `problem: has no intact copy of commit log ${LOG} (log offsets 100 to 399); 3 messages lost: orders queue 0 offsets 4 to 5, bills queue 3 offset 9`,
-    'warning: has not yet repaired table /store/config/topics.json',
+    'warning: has found a checksum mismatch in table /store/config/topics.json',
+    'warning: has not yet repaired key index /store/index/1',
     'warning: has repaired 1 damaged place since its start: consume queue /store/consumequeue/orders/0 (queue offsets 0 to 9)',
   ])
   equal(checks[0]!.target, 'broker-1/1 10.0.0.2:10911')
   deepEqual(checks[0]!.damage, { ...record, isLost: true, lostMessages: 3, messages })
+})
+
+test('doctor names a record that the scrub of a single master finds damaged', async () => {
+  const world = new AdminWorld(6)
+  await world.startNameServer()
+  const master = world.node('10.0.0.1', { brokerName: 'broker-1' })
+  await master.start()
+  await world.topic('orders', 1)
+  await world.send('orders', 3)
+  const [from, to] = [1, 2].map((at) => master.services.store.positionOf('orders', 0, at))
+  await world.pass(2000)
+  const { disk } = master.simHost
+  disk.corrupt(LOG, Buffer.from(disk.contents().get(LOG)!).indexOf('m-1', from), 1)
+  deepEqual(await checksOf(world, 'damage'), [])
+  await world.pass(30_000)
+  const checks = await checksOf(world, 'damage')
+  deepEqual(
+    checks.map(({ damage, status }) => [status, damage?.file, damage?.from, damage?.to]),
+    [['problem', LOG, from, to]],
+  )
 })
 
 test('long lists are truncated, and the rest is counted', async () => {

@@ -17,6 +17,8 @@ const KINDS: ReadonlyMap<string, string> = new Map([
 const RECIPE = 'see "Messages are damaged" in docs/operating/recovery.md'
 const LOST_HINT = `start any replica that is down; if none has a copy, restore a backup or resend the data, and check the disk; ${RECIPE}`
 const UNREPAIRED_HINT = `the broker keeps trying: start any replica that is down, and check the disk; ${RECIPE}`
+const TABLE_HINT =
+  'unless a replica repairs it, check its content, repeat any missing changes, and restart the broker; if nobody edited the file, check the disk'
 
 /** Apache brokers and earlier versions have no scrub, and get no check. */
 export function checkScrub(broker: BrokerTarget, runtime: RuntimeInfo): Check[] {
@@ -65,8 +67,14 @@ function checkRecordCount(target: string, runtime: RuntimeInfo): Check[] {
 
 function unrepairedCheck(target: string, damage: UnrepairedDamage): Check {
   const place = placeText(damage)
-  const check = damage.isLost
-    ? problem('damage', target, `has no intact copy of ${place}${lossText(damage)}`, LOST_HINT)
+  const isTable = damage.kind === 'table'
+  if (damage.isLost) {
+    const text = `has no intact copy of ${place}${lossText(damage)}`
+    return { ...problem('damage', target, text, isTable ? TABLE_HINT : LOST_HINT), damage }
+  }
+  // A broker without a replica cannot tell a damaged table from an edited one.
+  const check = isTable
+    ? warning('damage', target, `has found a checksum mismatch in ${place}`, TABLE_HINT)
     : warning('damage', target, `has not yet repaired ${place}`, UNREPAIRED_HINT)
   return { ...check, damage }
 }
