@@ -217,7 +217,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 1,
     what: 'a record that was damaged at a start is missing in its queue for good',
     file: `${STORE}/recovery/skipped-ranges.ts`,
-    find: 'if (this.isStopped || !this.isOpen) return',
+    find: 'if (source === null || this.isStopped || this.isRepairing || !this.isOpen) return',
     replace: 'return',
   },
   {

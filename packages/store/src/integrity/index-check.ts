@@ -81,7 +81,8 @@ export class IndexCheck {
 
   /** See ScrubCheck. */
   async checkAll(pace: Pace): Promise<void> {
-    for (const file of [...this.deps.index.list]) if (!this.isStopped) await this.check(file, pace)
+    const files = [...this.deps.index.list]
+    for (const file of files) if (!this.isStopped) await this.check(file, pace)
   }
 
   async stop(): Promise<void> {

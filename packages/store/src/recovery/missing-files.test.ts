@@ -197,6 +197,17 @@ test('deleted oldest files are not fetched again onto a nearly full disk', async
   deepEqual(requests, [])
 })
 
+test('the oldest files of a running store are reported and dropped, too', async () => {
+  const it = await filled()
+  it.store.repairFrom(NO_REPLICA)
+  equal(it.bodies().length, BODIES.length)
+  for (const file of [0, 1]) it.world.disk.remove(pathOf(file))
+  await it.runFor(11_000)
+  equal(it.store.minPhysicalOffset, 2 * SIZE)
+  equal(it.store.damageReport.lostMessages, it.store.minOffset('T', 0))
+  deepEqual(it.world.disk.list(`${ROOT}/commitlog`).length, 2)
+})
+
 test('a crash at any moment of retention raises no alarm', async () => {
   for (let steps = 0, isDone = false; !isDone; steps++) {
     const it = await filled()

@@ -46,6 +46,8 @@ export class SkippedRanges {
   /** Counts truncations of the log. An attempt that began before one must not write any more. */
   private truncations = 0
   private isRepairing = false
+  /** The calls of `onLost` that have not settled. No repair runs meanwhile, because the log may then drop lost files. */
+  private announcing = 0
   private source: Source | null = null
 
   /** `ofFiles`: the ranges of missing and truncated files, which `missing` may repeat. */
@@ -147,7 +149,9 @@ export class SkippedRanges {
       { event: 'log_range_lost', file, from, to },
       'No intact copy of a damaged range of the commit log is available; consumers skip its messages',
     )
+    this.announcing++
     await this.onLost(damage)
+    this.announcing--
     if (!this.isStopped) this.afterLost(damage)
   }
 
@@ -169,7 +173,7 @@ export class SkippedRanges {
   }
 
   private mayAsk(source: Source, to: number): boolean {
-    return to <= Math.min(source.sameBelow(), this.deps.end())
+    return this.announcing === 0 && to <= Math.min(source.sameBelow(), this.deps.end())
   }
 
   private async attempt(): Promise<void> {
