@@ -40,7 +40,7 @@ export interface RecordCopiesDeps {
 }
 
 /**
- * Fetches records from brokers that have the same log: the master and the slaves of a replica set, or the other members of a Raft
+ * Fetches records from brokers that have the same log: a master and its slaves, or the other members of a Raft
  * group. Apache's brokers and Apogee's both answer VIEW_MESSAGE_BY_ID with the bytes at an offset of the log.
  */
 export class RecordCopies {

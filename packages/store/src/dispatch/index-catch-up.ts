@@ -146,8 +146,8 @@ export class IndexCatchUp {
   }
 
   /**
-   * Returns where to continue when `step` made no progress: behind a record larger than a step, or at the next record behind
-   * damaged bytes.
+   * Returns where to continue when `step` made no progress: behind a record larger than a step, or at the next record
+   * behind damaged bytes.
    */
   private async skip(from: number, size: number, fileEnd: number): Promise<number> {
     const head = await this.deps.reader.read(from, 4)

@@ -2,13 +2,12 @@ import type { Disk } from '@apogee/env'
 import { ApogeeCheckpoint } from '../checkpoint/apogee-checkpoint.ts'
 import { Checkpoint } from '../checkpoint/checkpoint.ts'
 import { SmallFile } from '../checkpoint/small-file.ts'
-import type { Pace } from '../integrity/scrub.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { isIndexName } from './file-name.ts'
 import { headerFlawOf } from './index-load.ts'
 import { headerOf, readIndexSums, sumsPathOf } from './index-sums.ts'
 import { HEADER_SIZE, IndexHeader } from './layout.ts'
-import { type IndexFlaw, verifyIndexFile } from './verify-index-file.ts'
+import { type IndexFlaw, type Pace, verifyIndexFile } from './verify-index-file.ts'
 
 export interface IndexFileDamage {
   readonly file: string

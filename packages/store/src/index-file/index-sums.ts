@@ -7,7 +7,7 @@ import { ENTRY_SIZE, IndexHeader, type IndexSizes } from './layout.ts'
 
 // apogee.index lists the index files as their last flush has left them. It is a line of JSON and a line with its CRC-32:
 //
-//   {"slots":5000000,"entries":20000000,"files":[{"name":"20270101120000000","header":"<80 hex digits>","from":1,"sum":-7}]}
+//   {"slots":5000000,"entries":20000000,"files":[{"name":"20270101120000000","header":"<hex>","from":1,"sum":-7}]}
 //   0f3c81aa
 //
 // `sum` covers the entries from `from` up to the count in `header`. Entries below `from` were written by Apache's broker or

@@ -1,6 +1,5 @@
 import { readInt32 } from '@apogee/base'
 import { asPromise, type Disk, type DiskFile } from '@apogee/env'
-import type { Pace } from '../integrity/scrub.ts'
 import { isBadPlace } from '../read/unreadable-records.ts'
 import { type EntrySum, sumOfEntries } from './index-sums.ts'
 import { ENTRY_SIZE, entryPosition, fileSizeOf, type IndexSizes, slotPosition } from './layout.ts'
@@ -8,9 +7,12 @@ import { ENTRY_SIZE, entryPosition, fileSizeOf, type IndexSizes, slotPosition } 
 const STEP_ENTRIES = 3276
 const STEP_SLOTS = (STEP_ENTRIES * ENTRY_SIZE) / 4
 
+/** Is told the bytes that were read, and resolves to whether the check continues. */
+export type Pace = (bytes: number) => Promise<boolean>
+
 export type IndexFlaw = 'missing' | 'truncated' | 'unreadable' | 'header' | 'entries' | 'slots'
 
-/** What an index file must contain. */
+/** The expected content of an index file. */
 export interface ExpectedIndexFile extends EntrySum {
   readonly path: string
   readonly sizes: IndexSizes

@@ -45,7 +45,7 @@ interface FileCheckParts {
   checkpointing: Checkpointing
 }
 
-/** Creates the checks of the log's files and of the index, which run with the periodic work and in each pass of the scrub. */
+/** Creates the checks of the log's files and of the index, which run periodically and in each pass of the scrub. */
 export function wireFileChecks(
   stored: StoredParts,
   parts: FileCheckParts,

@@ -15,7 +15,7 @@ const PIECE_BYTES = 1 << 20
 /** Damaged bytes that are searched for one request of a replica. */
 const SEARCH_BYTES = 16 << 20
 
-/** What one copy of the log has of a range. */
+/** The start of a range, as one copy of the log has it. */
 export interface LogPiece {
   /** The copy has no intact record between the start of the range and this offset. */
   readonly from: number
@@ -26,7 +26,7 @@ export interface LogPiece {
   readonly bytes: Uint8Array
 }
 
-/** What all replicas together have of a range. `from` is Infinity if none of them knows where the next record begins. */
+/** The answers of all replicas for a range. `from` is Infinity if none of them knows where the next record begins. */
 export interface RangeCopy extends LogPiece {
   /** Whether every replica that may have a copy has answered. */
   readonly isFinal: boolean
