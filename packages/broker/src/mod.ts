@@ -8,7 +8,7 @@ export type { BrokerDeps } from './broker-deps.ts'
 export { type BrokerMachine, storeOptions } from './broker-options.ts'
 export { startRefusals } from './broker-role.ts'
 export type { BrokerServices } from './broker-services.ts'
-export { checkStoredTables, type TableCheck } from './check-tables.ts'
+export { checkStoppedStore } from './check-stopped-store.ts'
 export { BrokerConfig, configKey, type MachineFacts } from './config/broker-config.ts'
 export {
   type BrokerConfigValues,
@@ -17,7 +17,6 @@ export {
   type FlushDiskType,
 } from './config/config-table.ts'
 export { isWitness, ownRaftHost, witnessIds } from './config/raft-group.ts'
-export { checkStoppedStore } from './persist/check-stopped-store.ts'
 export { replicaDiskProblem } from './replication/replica-disk.ts'
 export { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 export { type StoppedLog, stoppedLog } from './stopped-log.ts'

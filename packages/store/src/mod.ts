@@ -32,6 +32,7 @@ export { checkConfigFiles, type FileCheck } from './config-file/check-config-fil
 export { CONFIG_CHECKSUMS, ConfigChecksums } from './config-file/config-checksums.ts'
 export { ConfigFile, type ConfigText } from './config-file/config-file.ts'
 export type { DamagePolicy } from './config-file/file-state.ts'
+export { readWhole } from './config-file/read-config.ts'
 export { ConsumeQueue, type QueueWaiter } from './consume-queue/consume-queue.ts'
 export { QueueUnits } from './consume-queue/queue-units.ts'
 export { convertStore } from './convert/convert-store.ts'

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match } from 'node:assert/strict'
+import { deepEqual, equal, fail, match, ok } from 'node:assert/strict'
 import {
   chmodSync,
   mkdirSync,
@@ -13,7 +13,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { type TestContext, test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import { NodeDisk, nodeEnv } from '@apogee/env/node'
-import { MessageStore, messageStoreDefaults } from '@apogee/store'
+import { type Finding, MessageStore, messageStoreDefaults } from '@apogee/store'
 import { testFolder } from '../../testing/apogee-process.ts'
 import { runCli } from '../../testing/run-cli.ts'
 
@@ -107,6 +107,38 @@ test('store check works on a read-only directory, and shows a progress bar on a 
   )
   equal(code, 0, err)
   match(err, /\[-{20}\].*\[#{20}\] .*100 %/s)
+})
+
+test('store check reports damaged tables and Raft state, and only warns of an edit', async (t) => {
+  const root = `${testFolder(t)}/store`
+  const store = openStore(root)
+  for (const name of ['flipped', 'edited', 'deleted']) {
+    const file = store.configFile(name, (error) => fail(error))
+    file.load(String)
+    await new Promise((done) => file.save('{"offset":2}', done))
+  }
+  await store.close()
+  writeFileSync(`${root}/config/flipped.json`, '{"offset":6}')
+  writeFileSync(`${root}/config/edited.json`, '{"offset":1234}')
+  writeFileSync(`${root}/config/foreign.json`, '{0:1')
+  for (const name of ['deleted.json', 'deleted.json.bak'])
+    rmSync(`${root}/config/${name}`, { force: true })
+  const check = async (): Promise<[string[], string]> => {
+    const { err, out } = await runCli(['store', 'check', root, '--json'])
+    const { damage } = JSON.parse(out) as { damage: Finding[] }
+    return [damage.map(({ file, repair }) => `${file.slice(root.length + 1)} ${repair}`), err]
+  }
+  const [found, warnings] = await check()
+  deepEqual(found, [
+    'config/deleted.json replica',
+    'config/flipped.json start',
+    'config/foreign.json replica',
+  ])
+  match(warnings, /edited.json has changed/)
+  mkdirSync(`${root}/raft`)
+  writeFileSync(`${root}/raft/state-0`, 'damaged')
+  const [inGroup] = await check()
+  ok(inGroup.includes('raft/state-0 replica') && inGroup.includes('config/edited.json replica'))
 })
 
 test('store check takes the directories from a configuration file', async (t) => {
