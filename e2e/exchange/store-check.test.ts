@@ -28,8 +28,8 @@ interface Checked {
   result: { entries: number; damage: { kind: string; messages: object[] }[] }
 }
 
-async function check(store: string): Promise<Checked> {
-  const args = [apogeeBin, 'store', 'check', store, '-o', 'json']
+async function check(store: string, ...more: string[]): Promise<Checked> {
+  const args = [apogeeBin, 'store', 'check', store, '-o', 'json', ...more]
   const { code, stderr, stdout } = await runCommand({
     command: process.execPath,
     args,
@@ -98,7 +98,7 @@ for (const [name, start, more] of [
     ok((await check(store)).stderr.includes('STORE_LOCKED'))
     await target.stop()
 
-    const intact = await check(store)
+    const intact = await check(store, '-c', join(dir, 'broker.conf'))
     deepEqual([intact.code, intact.result.damage], [0, []], intact.stderr)
     ok(intact.result.entries >= 30)
     for (const [path, position] of [

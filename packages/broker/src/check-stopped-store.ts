@@ -31,6 +31,8 @@ export async function checkStoppedStore(
     ...job,
     commitLogFileSize: job.commitLogFileSize ?? sizes?.mappedFileSizeCommitLog,
     consumeQueueFileSize: job.consumeQueueFileSize ?? sizes?.mappedFileSizeConsumeQueue,
+    indexSlots: job.indexSlots ?? sizes?.maxHashSlotNum,
+    indexEntries: job.indexEntries ?? sizes?.maxIndexNum,
     topics: {
       deletedEnds: new Map(deleted.entries()),
       exists: (topic) => topics?.topicConfigTable.has(topic) === true,

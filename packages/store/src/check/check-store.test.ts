@@ -202,6 +202,28 @@ test('a missing or truncated log file is reported with its messages', async () =
   }
 })
 
+test('missing first log files do not pass for retention', async () => {
+  const { sent, world } = await filled()
+  for (const path of [logPath(0), logPath(LOG_SIZE)]) world.disk.remove(path)
+  deepEqual(await damageOf(world), [
+    ['log_file', logPath(0), 0, LOG_SIZE],
+    ['log_file', logPath(LOG_SIZE), LOG_SIZE, 2 * LOG_SIZE],
+  ])
+  const lost = sent.filter(({ physicalOffset }) => physicalOffset < 2 * LOG_SIZE)
+  deepEqual(namedOffsets(await check(world)), [...lost.keys()])
+})
+
+test('a damaged key index is reported, and one of unknown sizes is noted', async () => {
+  const { world } = await filled()
+  const path = `${ROOT}/index/${world.disk.list(`${ROOT}/index`)[0]}`
+  flip(world, path, 40 + 64 * 4 + 20 + 19)
+  const found = [['index', path, undefined, undefined]]
+  deepEqual(await damageOf(world), found)
+  asApache(world)
+  deepEqual(await damageOf(world, { indexSlots: 64, indexEntries: 200 }), found)
+  match((await check(world)).notes.join(), /^the key index was not checked/)
+})
+
 test('entries of expired records are no damage', async () => {
   const { world } = await filled()
   asApache(world)
@@ -244,7 +266,11 @@ test('deleted and recreated topics are no damage, with or without a record of th
   const own = await check(world, { topics: { deletedEnds, exists } })
   deepEqual([own.damage, own.notes, own.entries], [[], [], 3])
   asApache(world)
-  const apache = await check(world, { topics: { deletedEnds: new Map(), exists } })
+  const apache = await check(world, {
+    topics: { deletedEnds: new Map(), exists },
+    indexSlots: 64,
+    indexEntries: 200,
+  })
   deepEqual([apache.damage, apache.entries], [[], 3])
   match(apache.notes.join(), /^queue 1 of T has records but no files[^,]*, unless[^,]*$/)
 })

@@ -1,15 +1,17 @@
-import { type Clock, type Disk, TimeSlices } from '@apogee/env'
+import { type Clock, TimeSlices } from '@apogee/env'
 import { readCheckedRanges } from '../commit-log/checked-ranges.ts'
 import { UNIT_SIZE } from '../consume-queue/layout.ts'
 import type { SumsTable } from '../consume-queue/sums-table.ts'
 import { checkRestoreEnded } from '../lifecycle/restored-store.ts'
 import { messageStoreDefaults } from '../options.ts'
+import { findDamagedLogFiles } from '../recovery/missing-files.ts'
+import { checkIndex, type IndexCheckJob } from './check-index.ts'
 import { LogCheck } from './check-log.ts'
 import { checkBlocks, readSums } from './check-sums.ts'
 import { DamagedRanges } from './damaged-ranges.ts'
 import { inferFileSize } from './file-sizes.ts'
 import { type Finding, Findings } from './findings.ts'
-import { type LastRun, readLastRun } from './last-run.ts'
+import { type LastRun, readCheckpoints, readLastRun } from './last-run.ts'
 import { type KnownTopics, listQueues, QueueCheck } from './queue-check.ts'
 import type { QueueCursor, QueueLayout } from './queue-cursor.ts'
 import { readOnlyDisk } from './read-only-disk.ts'
@@ -21,16 +23,13 @@ const BLOCK_UNITS_MIN = 8
 const BLOCK_UNITS_MAX = 1024
 const PAGE_SIZE = 4096
 
-export interface StoreCheckJob {
+export interface StoreCheckJob extends IndexCheckJob {
   readonly clock: Clock
-  readonly disk: Disk
-  readonly root: string
   readonly commitLogFolder?: string | undefined
   /** Sizes that are left out are derived from the files. */
   readonly commitLogFileSize?: number | undefined
   readonly consumeQueueFileSize?: number | undefined
   readonly topics: KnownTopics
-  readonly signal?: AbortSignal
   /** Called with the bytes of the log that are done, and with their total. */
   readonly progress?: (done: number, total: number) => void
 }
@@ -61,14 +60,30 @@ export interface StoreCheckResult {
 export async function checkStore(job: StoreCheckJob): Promise<StoreCheckResult> {
   const disk = readOnlyDisk(job.disk)
   checkRestoreEnded(disk, job.root)
-  const folder = job.commitLogFolder ?? `${job.root}/commitlog`
-  const fileSize = job.commitLogFileSize ?? inferFileSize(disk, [folder], 1)
-  const log = new StoppedLog(disk, folder, fileSize ?? messageStoreDefaults.commitLogFileSize)
+  const log = openLog({ ...job, disk })
   try {
     return await checkFiles({ ...job, disk }, log)
   } finally {
     log.close()
   }
+}
+
+function openLog(job: StoreCheckJob): StoppedLog {
+  const { disk, root } = job
+  const folder = job.commitLogFolder ?? `${root}/commitlog`
+  const { own } = readCheckpoints(disk, root)
+  const size =
+    own?.files?.size ??
+    job.commitLogFileSize ??
+    inferFileSize(disk, [folder], 1) ??
+    messageStoreDefaults.commitLogFileSize
+  const [first] = findDamagedLogFiles(disk, {
+    root,
+    commitLogFolder: folder,
+    commitLogFileSize: size,
+  })
+  // A log without files is empty if the checkpoint records its start and misses none.
+  return new StoppedLog(disk, folder, size, first?.start ?? (own?.files && own.flushedThrough))
 }
 
 async function checkFiles(job: StoreCheckJob, log: StoppedLog): Promise<StoreCheckResult> {
@@ -103,6 +118,7 @@ async function checkFiles(job: StoreCheckJob, log: StoppedLog): Promise<StoreChe
     if (expected !== null) checkBlocks(queue, expected, sums!, minOffset, findings)
   }
   queues.finishOrphans()
+  await checkIndex(job, minOffset, findings)
 
   addNotes(findings, last, ranges, {
     lacksLog: log.endOffset === 0 && listed.length > 0,
@@ -169,7 +185,7 @@ function checkLogSizes(log: StoppedLog, { crashed }: LastRun, findings: Findings
     const mayBeShort = start + log.fileSize === log.endOffset && (crashed || size === 0)
     if (size === log.fileSize || (mayBeShort && size < log.fileSize)) continue
     if (findings.listed.some((one) => one.file === file && one.kind === 'log_file')) continue
-    const problem = `has ${size} instead of ${log.fileSize} bytes`
+    const problem = `has ${size} instead of ${log.fileSize} bytes, but lacks no record: a broker without replicas starts only after you correct the size`
     findings.add({ kind: 'log_file', file, problem, repair: 'start' })
   }
 }

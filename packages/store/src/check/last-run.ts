@@ -17,10 +17,16 @@ export interface LastRun {
 }
 
 /** Throws a DiskError. */
-export function readLastRun(disk: Disk, root: string, log: StoppedLog): LastRun {
+export function readCheckpoints(disk: Disk, root: string): Pick<LastRun, 'checkpoint' | 'own'> {
   const checkpoint = new Checkpoint(`${root}/checkpoint`, disk)
   checkpoint.load()
   const own = new ApogeeCheckpoint(`${root}/apogee.checkpoint`, disk).load(checkpoint)
+  return { checkpoint, own }
+}
+
+/** Throws a DiskError. */
+export function readLastRun(disk: Disk, root: string, log: StoppedLog): LastRun {
+  const { checkpoint, own } = readCheckpoints(disk, root)
   const abort = new AbortFile(disk, root).read()
   const crashed = abort.crashed || own?.logEnd === null
   const { from } = planRecovery(log, {

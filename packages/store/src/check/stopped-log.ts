@@ -17,8 +17,8 @@ export class StoppedLog {
   private readonly sizes = new Map<number, number>()
   private open: { start: number; file: DiskFile } | null = null
 
-  /** Throws STORE_CONFIG_MISMATCH if the names do not fit `fileSize`. */
-  constructor(disk: Disk, folder: string, fileSize: number) {
+  /** The log begins with its first file, or at `start` if that is lower. Throws STORE_CONFIG_MISMATCH. */
+  constructor(disk: Disk, folder: string, fileSize: number, start: number | undefined) {
     this.disk = disk
     this.folder = folder
     this.fileSize = fileSize
@@ -31,7 +31,7 @@ export class StoppedLog {
       this.sizes.set(Number(name), size)
     }
     const starts = this.fileStarts()
-    this.minOffset = starts[0] ?? 0
+    this.minOffset = Math.min(starts[0] ?? start ?? 0, start ?? Number.POSITIVE_INFINITY)
     this.endOffset = (starts.at(-1) ?? -fileSize) + fileSize
   }
 

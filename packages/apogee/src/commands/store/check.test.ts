@@ -113,7 +113,7 @@ test('store check reports damaged tables and Raft state, and only warns of an ed
   const root = `${testFolder(t)}/store`
   const store = openStore(root)
   for (const name of ['flipped', 'edited', 'deleted']) {
-    const file = store.configFile(name, (error) => fail(error))
+    const file = store.configFile(name, (error) => fail(error), { edits: 'all', repair: 'local' })
     file.load(String)
     await new Promise((done) => file.save('{"offset":2}', done))
   }

@@ -64,13 +64,15 @@ function targetOf(io: CliIo, path: string | undefined, flags: CheckFlags): Targe
   }
   const { storePathCommitLog, storePathRootDir } = config.values
   const sizeOf = (
-    key: 'mappedFileSizeCommitLog' | 'mappedFileSizeConsumeQueue',
+    key: `mappedFileSize${'CommitLog' | 'ConsumeQueue'}` | 'maxHashSlotNum' | 'maxIndexNum',
   ): number | undefined => (config.isSet(key) ? config.values[key] : undefined)
   return {
     root: folderOf('the store', path ?? storePathRootDir),
     commitLogFolder: path === undefined ? storePathCommitLog : undefined,
     commitLogFileSize: sizeOf('mappedFileSizeCommitLog'),
     consumeQueueFileSize: sizeOf('mappedFileSizeConsumeQueue'),
+    indexSlots: sizeOf('maxHashSlotNum'),
+    indexEntries: sizeOf('maxIndexNum'),
   }
 }
 
