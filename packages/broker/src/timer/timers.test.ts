@@ -351,7 +351,8 @@ test('metrics tell for how long the next message has been due', async () => {
 test('a disk that is nearly full loses no waiting message, and gets its space back', async () => {
   const world = await started({ mappedFileSizeCommitLog: 128 * 1024 })
   await world.timed('waits', ['TIMER_DELAY_SEC', '200'])
-  for (let i = 0; i < 60; i++) await world.timed('x'.repeat(10_000))
+  // The free twentieth of the disk must also hold the small files that the broker has yet to write.
+  for (let i = 0; i < 60; i++) await world.timed('x'.repeat(30_000))
   const { store, timers } = world.broker!.services!
   store.options.retention = { ...store.options.retention, reservedMs: 50_000 }
   const { disk } = world.host
