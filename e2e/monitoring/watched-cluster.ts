@@ -241,8 +241,8 @@ export class WatchedCluster {
     const past = new Date(Date.now() - OLD_MS)
     const [first = ''] = readdirSync(join(store, 'commitlog')).sort()
     utimesSync(join(store, 'commitlog', first), past, past)
-    // Without the saved ages, the broker goes by the dates of the files.
-    for (const name of ['fileAges.json', 'fileAges.json.bak'])
-      rmSync(join(store, 'config', name), { force: true })
+    // Without the saved ages, the broker goes by the dates of the files. It would restore them from apogee.tables.
+    for (const name of ['config/fileAges.json', 'config/fileAges.json.bak', 'apogee.tables'])
+      rmSync(join(store, name), { force: true })
   }
 }
