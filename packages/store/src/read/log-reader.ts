@@ -123,8 +123,10 @@ export class LogReader {
       }
       const from = at
       const start = this.blockStart(at)
-      at = Math.min(start + blockSize, this.files.startOf(start) + this.files.fileSize)
-      const block = this.pin(from, Math.min(end, at, chunk?.start ?? end))
+      const fileEnd = this.files.startOf(start) + this.files.fileSize
+      // The block may continue behind the chunk, with the padding of its file, which the tail lacks.
+      at = Math.min(start + blockSize, fileEnd, chunk?.start ?? end, end)
+      const block = this.pin(from, at)
       pins.push(block)
       if (!block.loading) continue
       missing++
