@@ -1,9 +1,10 @@
 import { InternedText, javaHash, javaHashAscii } from '@apogee/base'
 import {
+  inspectRecord,
   MessageSysFlag,
   PropertySlot,
   PropertySpans,
-  type RecordView,
+  RecordView,
   recordCrcHolds,
   SystemTopic,
   scanProperties,
@@ -93,6 +94,20 @@ export class RecordDispatcher {
       const tagsCode = queue === null ? 0 : this.codeOf(queue.topic, buffer, view)
       if (queue !== null) fillHole(queue, queueOffset, { physicalOffset, size, tagsCode })
     } else if (this.control !== null) this.notifyControl(this.control, buffer, view, true)
+    this.reportRepairedKeys(view)
+  }
+
+  /** Tells the index about a record that a reader has repaired. The index may have skipped it while it was damaged. */
+  noteRepaired(record: Uint8Array): void {
+    const view = new RecordView()
+    const buffer = Buffer.from(record.buffer, record.byteOffset, record.length)
+    inspectRecord(buffer, 0, buffer.length, view)
+    scanProperties(buffer, view.propertiesStart, view.propertiesEnd, this.spans)
+    this.reportRepairedKeys(view)
+  }
+
+  private reportRepairedKeys(view: RecordView): void {
+    const { spans } = this
     const hasKeys = spans.has(PropertySlot.UNIQ_KEY) || spans.has(PropertySlot.KEYS)
     if (hasKeys && (view.sysFlag & TRANSACTION_MASK) !== TRANSACTION_ROLLBACK) {
       this.index?.onRepaired(view.physicalOffset)

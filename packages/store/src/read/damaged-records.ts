@@ -61,6 +61,8 @@ export class DamagedRecords {
   found = 0
   /** Number of damaged records that were replaced by a good copy. */
   repaired = 0
+  /** Called with each record that was replaced by a good copy. */
+  onRepaired: (record: Uint8Array) => void = () => {}
   private readonly deps: DamagedRecordsDeps
   private fetch: FetchRecord | null = null
   /** Monotonic time from which on a copy may be requested again, by the record's offset. */
@@ -136,6 +138,7 @@ export class DamagedRecords {
       if (bytes !== null) {
         await rewriteRecord(this.deps, offset, bytes)
         this.repaired++
+        this.onRepaired(bytes)
         this.deps.damage.found(this.damageAt(offset, size))
         this.deps.damage.repaired(this.damageAt(offset, size))
         log.warn(
