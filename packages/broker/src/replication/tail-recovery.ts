@@ -1,7 +1,15 @@
-import type { Logger } from '@apogee/base'
+import { type Logger, readInt32 } from '@apogee/base'
 import { type Env, sleep } from '@apogee/env'
 import { type PeerTrust, TailFetcher, type TailSource } from '@apogee/ha'
-import { encodeBody, HA_VERSION, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
+import {
+  encodeBody,
+  HA_VERSION,
+  KVTable,
+  RECORD_MAGIC,
+  RECORD_MAGIC_BLANK,
+  RequestCode,
+  ResponseCode,
+} from '@apogee/protocol'
 import {
   CLUSTER_GET,
   type Handler,
@@ -374,7 +382,10 @@ async function repairRecords(
   const offsets = [...copies.keys()].sort((a, b) => a - b)
   // From the first one on: the store finds no record behind one whose size is damaged.
   for (const offset of offsets) {
-    await store.readRecordAnew(offset, copies.get(offset)!.length).catch(() => null)
+    const copy = copies.get(offset)!
+    // The padding of a file would be reported as a damaged record, which no repair could close.
+    if (readInt32(copy, RECORD_MAGIC) === RECORD_MAGIC_BLANK) continue
+    await store.readRecordAnew(offset, copy.length).catch(() => null)
   }
   // The store puts records back into their queues that it has stepped over when it was opened. It asks for them by itself.
   const endMs = clock.monotonicMs() + REDISPATCH_MS
