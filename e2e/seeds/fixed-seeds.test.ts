@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { byForm, runCount } from '@apogee/base/testing'
 import { seedsPerArray } from '../../sim/combinations/plan.ts'
+import { DAMAGE_KINDS } from '../../sim/damage/plan.ts'
 import { TIMED_PLANS, TIMED_PROXY_PLANS } from '../../sim/failover/plan.ts'
 import { STEP_KINDS } from '../../sim/groups/steps.ts'
 import { describeFailure } from '../../sim/hunt.ts'
@@ -59,6 +60,15 @@ const FIRST_SEEDS: Partial<Record<SimulatorName, FirstSeeds>> = {
   dedup: {
     count: runCount({ quick: 2, long: 40 }),
     check: (total) => ok(total['deliveries']! > 0),
+  },
+  damage: {
+    count: runCount({ quick: 8, long: 64 }),
+    check(total) {
+      ok(total['repaired or harmless']! > 0)
+      const found = ['record', 'log_file', 'queue', 'table'].map((kind) => `found ${kind}`)
+      for (const event of IS_LONG ? [...DAMAGE_KINDS, ...found, 'undamaged', 'detected'] : [])
+        ok(total[event]! > 0, event)
+    },
   },
   aged: {
     count: runCount({ quick: 8, long: 96 }),

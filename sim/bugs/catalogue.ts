@@ -1,5 +1,6 @@
 import { ACCESS_BUGS } from './access-bugs.ts'
 import { COMBINATION_BUGS } from './combination-bugs.ts'
+import { DAMAGE_BUGS } from './damage-bugs.ts'
 import { DEDUP_BUGS } from './dedup-bugs.ts'
 import { DELIVERY_BUGS } from './delivery-bugs.ts'
 import { FAILOVER_BUGS } from './failover-bugs.ts'
@@ -441,5 +442,6 @@ export const BUGS: readonly PlantedBug[] = [
   ...FAILOVER_BUGS,
   ...DEDUP_BUGS,
   ...COMBINATION_BUGS,
+  ...DAMAGE_BUGS,
   ...ACCESS_BUGS,
 ]

@@ -132,8 +132,12 @@ class Run {
       const { store } = process.broker!.services!
       const { retention } = store.options
       Object.assign(store.options, { retention: { ...retention, reservedMs: 0 } })
-      store.deleteExpiredNow()
-      if (!(await session.comesTrue(() => logFiles(files).length === 1)))
+      const [first] = logFiles(files)
+      const isDeleted = (): boolean => {
+        store.deleteExpiredNow()
+        return logFiles(files)[0] !== first
+      }
+      if (!(await session.comesTrue(isDeleted)))
         throw new Breach('stuck: retention deletes no file')
       Object.assign(store.options, { retention })
     }

@@ -1,0 +1,26 @@
+import type { PlantedBug } from './planted-bug.ts'
+
+const STORE = 'packages/store/src'
+
+export const DAMAGE_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'only-bodies-are-checked',
+    simulator: 'damage',
+    seed: 19,
+    rule: /^changed:/,
+    what: "a record's checksum covers only its body, so changed properties are delivered",
+    file: `${STORE}/commit-log/checked-ranges.ts`,
+    find: 'if (!this.set.has(view.physicalOffset)) return recordCrcHolds(view, buffer)',
+    replace: 'return recordCrcHolds(view, buffer)',
+  },
+  {
+    name: 'missing-log-file-is-ignored',
+    simulator: 'damage',
+    seed: 30,
+    rule: /^missing:/,
+    what: 'a missing or truncated commit log file is not requested from the replicas',
+    file: `${STORE}/recovery/missing-files.ts`,
+    find: 'if (damaged.length === 0 || (!hasReplicas && damaged.some(isRefused))) return []',
+    replace: 'return []',
+  },
+]
