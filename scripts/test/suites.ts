@@ -98,6 +98,7 @@ export const SUITES: readonly Suite[] = [
     ],
   }),
   e2e('exchange', { concurrency: 3 }),
+  e2e('integrity', { concurrency: 1 }),
   e2e('hostile', { concurrency: 1 }),
   e2e('monitoring', {
     concurrency: 2,
