@@ -5,6 +5,9 @@ import type { BrokerConfigValues } from './config-table.ts'
 import { parseRaftPeers, raftConfigProblem } from './raft-group.ts'
 import { brokerRefusedKeys, keysToStartWithout } from './refused-keys.ts'
 
+/** Earlier versions required these settings in startWithout, so they stay valid there. */
+const NOW_SUPPORTED = ['forceVerifyPropCRC']
+
 /** Clients that avoid the main port use the port two below it. */
 const FAST_PORT_DISTANCE = 2
 
@@ -29,7 +32,9 @@ export function contradictions(values: BrokerConfigValues): ConfigProblem[] {
 
 function consent({ startWithout }: BrokerConfigValues): ConfigProblem | null {
   const known = brokerRefusedKeys.filter((row) => row.refusedUnless !== null).map(({ key }) => key)
-  const wrong = keysToStartWithout(startWithout).find((key) => !known.includes(key))
+  const wrong = keysToStartWithout(startWithout).find(
+    (key) => !known.includes(key) && !NOW_SUPPORTED.includes(key),
+  )
   if (wrong === undefined) return null
   return problem('startWithout', startWithout, `${wrong} is not one of ${known.join(', ')}`)
 }

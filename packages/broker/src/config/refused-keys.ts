@@ -90,8 +90,4 @@ export const brokerRefusedKeys: readonly ConfigKey[] = [
     ['lockInStrictMode', 'bool', false],
     'A master does not consult its slaves before locking a queue for ordered consumption. A Raft group always replicates its locks to a quorum.',
   ),
-  ...unlessNamed(
-    ['forceVerifyPropCRC', 'bool', false],
-    'Checksums in message properties are not supported yet, so only corruption of the body would be detected. Remove this setting if that is sufficient.',
-  ),
 ]

@@ -200,9 +200,14 @@ export const storeInertKeys: readonly ConfigKey[] = [
     ['enableBatchPush', 'bool', false],
     ['isEnableBatchPush', 'bool', false],
   ]),
-  ...inertKeys('later', 'Checksums in message properties are not supported yet.', [
-    ['enabledAppendPropCRC', 'bool', false],
-  ]),
+  ...inertKeys(
+    'ignored',
+    'Every new record gets a checksum of all its bytes, which is always verified.',
+    [
+      ['enabledAppendPropCRC', 'bool', false],
+      ['forceVerifyPropCRC', 'bool', false],
+    ],
+  ),
   ...inertKeys(
     'ignored',
     'Delayed messages are always delivered concurrently, up to scheduleInFlightMax.',
