@@ -8,7 +8,7 @@ import { CONFIG_CHECKSUMS, ConfigChecksums } from './config-file/config-checksum
 import { ConfigFile } from './config-file/config-file.ts'
 import type { DamagePolicy } from './config-file/file-state.ts'
 import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
-import { DamageReport } from './integrity/damage-report.ts'
+import { DamageReport } from './damage-report.ts'
 import type { Scrub } from './integrity/scrub.ts'
 import { closeStore, openStore } from './lifecycle/open-store.ts'
 import type { RecoveryReport } from './lifecycle/recover-store.ts'

@@ -1,3 +1,4 @@
+export { isBadPlace } from './bad-place.ts'
 export { checkStore, type StoreCheckJob, type StoreCheckResult } from './check/check-store.ts'
 export type { Finding } from './check/findings.ts'
 export { readOnlyDisk } from './check/read-only-disk.ts'
@@ -37,6 +38,14 @@ export { ConsumeQueue, type QueueWaiter } from './consume-queue/consume-queue.ts
 export { QueueUnits } from './consume-queue/queue-units.ts'
 export { convertStore } from './convert/convert-store.ts'
 export {
+  DAMAGE_KINDS,
+  type Damage,
+  type DamageKind,
+  DamageReport,
+  type LostMessages,
+  type OpenDamage,
+} from './damage-report.ts'
+export {
   isTimerCode,
   TIMER_DELAYS,
   TIMER_RECALLS,
@@ -47,14 +56,6 @@ export {
 } from './dispatch/timer-code.ts'
 export { prepareFolders, removeTree } from './folders.ts'
 export { findDamagedIndexFiles, type IndexFileDamage } from './index-file/check-closed-index.ts'
-export {
-  DAMAGE_KINDS,
-  type Damage,
-  type DamageKind,
-  DamageReport,
-  type LostMessages,
-  type OpenDamage,
-} from './integrity/damage-report.ts'
 export type { Pace, ScrubCheck, ScrubStatus } from './integrity/scrub.ts'
 export { closedLogRange } from './lifecycle/closed-log-range.ts'
 export type { RecoveryReport } from './lifecycle/recover-store.ts'
@@ -76,7 +77,6 @@ export type { GetQuery, GetStatus, MessageFilter } from './read/get-query.ts'
 export type { KeyQueryResult } from './read/query-messages.ts'
 export type { RecordPlaces } from './read/read-records.ts'
 export {
-  isBadPlace,
   UNREADABLE_MAX_MS,
   UNREADABLE_START_MS,
   UnreadableRecords,

@@ -1,4 +1,4 @@
-import type { Damage, LostMessages } from '../integrity/damage-report.ts'
+import type { Damage, LostMessages } from '../damage-report.ts'
 
 /** `start`: the broker rebuilds it after its next start. `replica`: it is lost unless a replica has a copy. */
 export type Repair = 'start' | 'replica'

@@ -1,8 +1,8 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import type { Disk } from '@apogee/env'
+import { isBadPlace } from '../bad-place.ts'
 import { FILLER_SIZE, fileName, fileOfName, isUnit, UNIT_SIZE } from '../consume-queue/layout.ts'
 import { readInto } from '../convert/source-files.ts'
-import { isBadPlace } from '../read/unreadable-records.ts'
 import type { OpenFinding } from './findings.ts'
 
 export interface QueueLayout {

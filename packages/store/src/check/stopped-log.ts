@@ -1,9 +1,9 @@
 import { ApogeeError } from '@apogee/base'
 import type { Disk, DiskFile } from '@apogee/env'
 import { inspectRecord, RECORD_MIN_SIZE, RECORD_OK, RecordView } from '@apogee/protocol'
+import { isBadPlace } from '../bad-place.ts'
 import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
 import { isFileName } from '../consume-queue/layout.ts'
-import { isBadPlace } from '../read/unreadable-records.ts'
 
 const HEAD_SIZE = 36
 

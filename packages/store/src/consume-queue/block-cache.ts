@@ -1,6 +1,6 @@
 import { RingQueue } from '@apogee/base'
 import { asPromise, type Disk, type DiskError, type DiskFile } from '@apogee/env'
-import { isBadPlace } from '../read/unreadable-records.ts'
+import { isBadPlace } from '../bad-place.ts'
 import { type BlockExpectation, isBlockIntact, rebuilding } from './block-check.ts'
 
 /** A block of a queue file as it was when it was read. `units` of its units were on disk then. */
@@ -158,8 +158,8 @@ export class BlockCache {
 }
 
 /**
- * Reads a block without the cache and without checking it. Bytes that are missing or unreadable become zeros. Rejects with a
- * DiskError when the file cannot be opened for the moment.
+ * Reads a block without the cache and without checking it. Bytes that are missing or unreadable become zeros. Rejects
+ * with a DiskError when the file cannot be opened for the moment.
  */
 export async function readBlock(disk: Disk, place: BlockPlace): Promise<Buffer> {
   const bytes = Buffer.alloc(place.length)

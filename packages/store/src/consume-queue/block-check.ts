@@ -1,6 +1,6 @@
 import { readInt32, readInt64 } from '@apogee/base'
 import { type DiskError, DiskFailure } from '@apogee/env'
-import { isBadPlace } from '../read/unreadable-records.ts'
+import { isBadPlace } from '../bad-place.ts'
 import { FILLER_SIZE, isUnit, UNIT_SIZE } from './layout.ts'
 import { sumOf } from './queue-sums.ts'
 

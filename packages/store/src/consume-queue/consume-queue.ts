@@ -172,8 +172,34 @@ export class ConsumeQueue {
    * Fills `into` with up to `count` units from `from` on. There are fewer if `into` is full or the queue ends, and none
    * if `from` is outside the queue. Calls `done` before this returns if all units are in memory or in cached blocks,
    * otherwise later.
+   *
+   * The read ends before a filler whose record a replica may still provide, and fails if that is its first unit.
    */
   read(
+    from: number,
+    count: number,
+    into: QueueUnits,
+    done: (error: DiskError | null) => void,
+  ): void {
+    const { repairs } = this.context
+    if (repairs === null || !repairs.awaitsLog(Number.POSITIVE_INFINITY)) {
+      return this.readStored(from, count, into, done)
+    }
+    this.readStored(from, count, into, (error) => {
+      let end = 0
+      while (
+        end < into.count &&
+        (into.hasRecord(end) || !repairs.awaitsLog(into.physicalOffset[end]!))
+      )
+        end++
+      const isHeld = end === 0 && into.count > 0
+      into.count = end
+      done(isHeld ? rebuilding(this.context.folderOf(this.topic, this.queueId)) : error)
+    })
+  }
+
+  /** Like `read`, but includes every filler. */
+  readStored(
     from: number,
     count: number,
     into: QueueUnits,

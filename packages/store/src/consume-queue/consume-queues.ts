@@ -7,7 +7,12 @@ import { isRebuilding } from './block-check.ts'
 import { ConsumeQueue } from './consume-queue.ts'
 import { FlushRun, updateDirtyLists } from './flush-run.ts'
 import { checkTopic, queueOfName, UNIT_SIZE } from './layout.ts'
-import { type ConsumeQueuesDeps, type ConsumeQueuesOptions, QueueContext } from './queue-context.ts'
+import {
+  type ConsumeQueuesDeps,
+  type ConsumeQueuesOptions,
+  QueueContext,
+  type Repairs,
+} from './queue-context.ts'
 import { QueueExpiry } from './queue-expiry.ts'
 import { placeOnDisk } from './queue-files.ts'
 import {
@@ -18,7 +23,6 @@ import {
   prepare,
   resolveDoubts,
 } from './queue-recovery.ts'
-import type { QueueRepairs } from './queue-repairs.ts'
 import { QueueTable } from './queue-table.ts'
 import type { QueueUnit } from './queue-units.ts'
 import { rewindSums } from './rewind-sums.ts'
@@ -141,7 +145,7 @@ export class ConsumeQueues {
     return rewindSums(this.context, from)
   }
 
-  repairWith(repairs: Pick<QueueRepairs, 'repair'>): void {
+  repairWith(repairs: Repairs<ConsumeQueue>): void {
     this.context.repairs = repairs
   }
 

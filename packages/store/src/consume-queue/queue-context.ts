@@ -1,6 +1,6 @@
 import { ApogeeError, assert } from '@apogee/base'
 import type { Clock, Disk } from '@apogee/env'
-import type { DamageReport } from '../integrity/damage-report.ts'
+import type { DamageReport } from '../damage-report.ts'
 import { Removals } from '../removals.ts'
 import type { StoreLogger } from '../store-logger.ts'
 import { BlockCache, type BlockPlace } from './block-cache.ts'
@@ -83,6 +83,13 @@ interface PlacingRules<Queue> {
   prepare(queue: Queue, queueOffset: number, physicalOffset: number): boolean
 }
 
+/** See QueueRepairs. */
+export interface Repairs<Queue> {
+  repair(queue: Queue, start: number, isSuspect?: boolean): Promise<boolean>
+  /** Whether a replica may still provide damaged records below this log offset. */
+  awaitsLog(below: number): boolean
+}
+
 const TICK_MS = 100
 
 /** State that all queues of a store share. Files and folders are handled without knowing what a `Queue` is. */
@@ -98,9 +105,8 @@ export class QueueContext<Queue = unknown> {
   readonly blocks: BlockCache
   readonly sums: SumsTable
   readonly damage: DamageReport | undefined
-  /** See QueueRepairs.repair. Null during recovery, which rebuilds all queues instead. */
-  repairs: { repair(queue: Queue, start: number, isSuspect?: boolean): Promise<boolean> } | null =
-    null
+  /** Null during recovery, which rebuilds all queues instead. */
+  repairs: Repairs<Queue> | null = null
   /** Result of the last `unitNow` of any queue. */
   readonly unit: QueueUnit = new QueueUnit()
   /** Queues with units that are not synced. Each queue knows its index here. */

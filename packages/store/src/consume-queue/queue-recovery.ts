@@ -58,7 +58,7 @@ function resolveDoubt(
   queue.place(isMisplaced ? queue.end : queueOffset, physicalOffset, size, tagsCode)
 }
 
-/** Sets a queue to the end that its checksums state, or without them to the end of its files. Throws as `readRange` does. */
+/** Sets a queue to the end in its checksums, or without them to the end of its files. Throws as `readRange` does. */
 export function loadFiles(queue: ConsumeQueue): void {
   const { context, queueId, topic } = queue
   const sums = context.sums.get(topic, queueId)

@@ -1,6 +1,6 @@
 import { asPromise, type Clock, type Disk, type DiskChange, TimeSlices } from '@apogee/env'
+import { isBadPlace } from '../bad-place.ts'
 import { folderOf, folderSync } from '../folders.ts'
-import { isBadPlace } from '../read/unreadable-records.ts'
 import { applyFrame, EntryWriter, framesOf } from './sums-format.ts'
 import type { SumsTable } from './sums-table.ts'
 
@@ -43,7 +43,7 @@ export class SumsFile {
     return this.table.changed.length === 0 && this.captured.bytes === 0 && !isMissing
   }
 
-  /** Fills the table. `sequence` is that of apogee.checkpoint. Throws a DiskError when the file cannot be opened for now. */
+  /** Fills the table. `sequence` is that of apogee.checkpoint. Throws a DiskError. */
   load(sequence: number): SumsState {
     if (sequence === 0) return 'absent'
     const frames = framesOf(this.readNow())

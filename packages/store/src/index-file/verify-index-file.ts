@@ -1,6 +1,6 @@
 import { readInt32 } from '@apogee/base'
 import { asPromise, type Disk, type DiskFile } from '@apogee/env'
-import { isBadPlace } from '../read/unreadable-records.ts'
+import { isBadPlace } from '../bad-place.ts'
 import { type EntrySum, sumOfEntries } from './index-sums.ts'
 import { ENTRY_SIZE, entryPosition, fileSizeOf, type IndexSizes, slotPosition } from './layout.ts'
 

@@ -1,14 +1,14 @@
 import { type Clock, type Disk, sleep } from '@apogee/env'
+import { isBadPlace } from '../bad-place.ts'
 import { SmallFile } from '../checkpoint/small-file.ts'
+import type { DamageReport } from '../damage-report.ts'
 import type { IndexCatchUp } from '../dispatch/index-catch-up.ts'
 import type { IndexFile } from '../index-file/index-file.ts'
 import type { IndexService } from '../index-file/index-service.ts'
 import { HEADER_SIZE } from '../index-file/layout.ts'
 import { type IndexFlaw, sizeFlawOf, verifyIndexFile } from '../index-file/verify-index-file.ts'
-import { isBadPlace } from '../read/unreadable-records.ts'
 import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import type { StoreLogger } from '../store-logger.ts'
-import type { DamageReport } from './damage-report.ts'
 import type { Pace } from './scrub.ts'
 
 const IDLE_POLL_MS = 10

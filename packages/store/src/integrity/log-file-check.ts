@@ -1,6 +1,7 @@
 import { asPromise, type Clock, type Disk, type DiskFile, sleep } from '@apogee/env'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { type LogFiles, notInLog } from '../commit-log/log-files.ts'
+import type { DamageReport } from '../damage-report.ts'
 import { folderSync } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import type { LogReader } from '../read/log-reader.ts'
@@ -9,7 +10,6 @@ import { findHoles } from '../recovery/find-holes.ts'
 import { type LogFileDamage, logDamagedFiles, TEMPORARY_PREFIX } from '../recovery/missing-files.ts'
 import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import type { StoreLogger } from '../store-logger.ts'
-import type { DamageReport } from './damage-report.ts'
 
 /** The number of files whose size one periodic check reads, besides the oldest and the newest. */
 const SIZES_PER_CHECK = 32

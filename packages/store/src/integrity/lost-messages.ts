@@ -2,9 +2,9 @@ import { type Clock, TimeSlices } from '@apogee/env'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { FILLER_SIZE } from '../consume-queue/layout.ts'
+import type { Damage, DamageReport, LostMessages } from '../damage-report.ts'
 import { unitAt } from '../read/find-offset.ts'
 import type { StoreLogger } from '../store-logger.ts'
-import type { Damage, DamageReport, LostMessages } from './damage-report.ts'
 
 /** The queues that one log line names. */
 const LOGGED_MAX = 100

@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
+import { removeTree } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import { flipBit, readAwaited, scrubOnce } from '../testing/queue-damage.ts'
 import { killed, openNew, ROOT, type Sent, TestStore } from '../testing/store-fixture.ts'
@@ -102,4 +103,23 @@ test('a rate of 0 stops the scrub until it is raised', async () => {
   deepEqual([it.store.scrub.status.state, it.store.scrub.status.checkedBytes], ['off', 0])
   it.store.options.scrubBytesPerSecond = 1 << 20
   await scrubOnce(it)
+})
+
+test('a reader waits at a record that recovery has skipped, while a replica may have it', async () => {
+  const { first, sent } = await written()
+  const intact = Buffer.from(first.world.disk.contents().get(LOG)!)
+  flipBit(first.world.disk, LOG, (sent[40]!.physicalOffset + 500) * 8)
+  removeTree(first.world.disk, `${ROOT}/consumequeue`)
+  const it = reopen(first)
+  let isUp = false
+  it.store.repairFrom((offset) => {
+    const record = intact.subarray(offset, offset + intact.readInt32BE(offset))
+    return isUp ? Promise.resolve(record) : Promise.reject(new Error('the replica is down'))
+  })
+  for (const offset of [10, 20]) {
+    equal((await it.getAwaited({ topic: 'A', offset })).nextBeginOffset, 20)
+  }
+  isUp = true
+  await it.runFor(5000)
+  equal((await readAwaited(it, { topic: 'A' })).length, 50)
 })

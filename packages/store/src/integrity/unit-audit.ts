@@ -5,9 +5,9 @@ import { isRebuilding } from '../consume-queue/block-check.ts'
 import { type ConsumeQueue, QueueUnits } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { hasQueue } from '../consume-queue/layout.ts'
-import { hasOwnCodes } from '../consume-queue/rebuild-block.ts'
+import type { DamageReport } from '../damage-report.ts'
 import type { StoreLogger } from '../store-logger.ts'
-import type { DamageReport } from './damage-report.ts'
+import { hasOwnCodes } from './rebuild-block.ts'
 
 /** Consecutive records of one queue within one block. */
 interface Run {
@@ -110,7 +110,7 @@ function lastPositionOnDisk(queue: ConsumeQueue): number {
 
 async function matches({ from, hash, queue, to }: Run): Promise<boolean> {
   const units = new QueueUnits(to - from)
-  await asPromise((done) => queue.read(from, to - from, units, done))
+  await asPromise((done) => queue.readStored(from, to - from, units, done))
   const hasCodes = !hasOwnCodes(queue.topic)
   let found = 0
   for (let i = 0; i < units.count; i++) {

@@ -1,9 +1,9 @@
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { ConfigFile } from '../config-file/config-file.ts'
-import { QueueRepairs } from '../consume-queue/queue-repairs.ts'
 import type { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { LogScrub } from '../integrity/log-scrub.ts'
 import { nameLostMessages } from '../integrity/lost-messages.ts'
+import { QueueRepairs } from '../integrity/queue-repairs.ts'
 import { scrubQueues } from '../integrity/queue-scrub.ts'
 import { Scrub } from '../integrity/scrub.ts'
 import { UnitAudit } from '../integrity/unit-audit.ts'
@@ -37,7 +37,9 @@ export function wireIntegrity(
     return !skippedRanges.awaitRepair(from, to)
   }
   skippedRanges.onLost = (lost) => nameLostMessages(common, lost)
-  const queueRepairs = new QueueRepairs({ ...common, logEnd: end, newScan, repairLog })
+  const awaitsLog = (below: number): boolean =>
+    skippedRanges.isOpen && skippedRanges.awaitRepair(0, below)
+  const queueRepairs = new QueueRepairs({ ...common, logEnd: end, newScan, awaitsLog, repairLog })
   queues.repairWith(queueRepairs)
   const audit = new UnitAudit(common)
   const scan = new LogScan({ files, holds: checked.learn, whenFree })

@@ -35,7 +35,7 @@ export function unitAt(
 ): Promise<{ physicalOffset: number; size: number } | null> {
   return new Promise((resolve, reject) => {
     const units = new QueueUnits(1)
-    queue.read(queueOffset, 1, units, (error) => {
+    queue.readStored(queueOffset, 1, units, (error) => {
       if (error !== null) reject(error)
       else if (units.count === 0) resolve(null)
       else resolve({ physicalOffset: units.physicalOffset[0]!, size: units.size[0]! })

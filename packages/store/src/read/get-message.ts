@@ -1,6 +1,7 @@
 import { assert } from '@apogee/base'
 import type { DiskError } from '@apogee/env'
 import { TRAILER_SIZE, withoutTrailer } from '@apogee/protocol'
+import { isBadPlace } from '../bad-place.ts'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { type ConsumeQueue, QueueUnits } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
@@ -12,7 +13,6 @@ import type { DamagedRecords } from './damaged-records.ts'
 import { type GetQuery, type GetStatus, NO_QUERY } from './get-query.ts'
 import { LOAD_ATTEMPTS_MAX, type LogBlock, type LogReader } from './log-reader.ts'
 import { RecordCheck } from './record-check.ts'
-import { isBadPlace } from './unreadable-records.ts'
 
 /** The parts of the store that a read uses. */
 export interface ReadDeps {

@@ -8,9 +8,9 @@ import {
   RECORD_SHORT,
   RecordView,
 } from '@apogee/protocol'
+import { isBadPlace } from '../bad-place.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { hasPlace, RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
-import { isBadPlace } from './unreadable-records.ts'
 
 /** The bytes of one step. They are checked in one turn of the event loop, so a send may have to wait for them. */
 const STEP_BYTES = 64 << 10

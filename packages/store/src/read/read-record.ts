@@ -7,6 +7,7 @@ import {
   RecordView,
   withoutTrailer,
 } from '@apogee/protocol'
+import { isBadPlace } from '../bad-place.ts'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
@@ -15,7 +16,6 @@ import { type DamagedRecords, UNCONFIRMED } from './damaged-records.ts'
 import { unitAt } from './find-offset.ts'
 import type { LogReader } from './log-reader.ts'
 import { isRecordOf } from './record-check.ts'
-import { isBadPlace } from './unreadable-records.ts'
 
 /** These reads verify every record, also a recent one, because copies are made from them. */
 export interface RecordSource {

@@ -1,4 +1,5 @@
-import type { Clock, DiskError } from '@apogee/env'
+import type { Clock } from '@apogee/env'
+import { isBadPlace } from '../bad-place.ts'
 
 /** A record that cannot be read for this long is given up. */
 export const UNREADABLE_MAX_MS = 600_000
@@ -14,25 +15,6 @@ const NEXT_UNREADABLE_MS = 10_000
  * message could not be read in between.
  */
 const TRIED_AGAIN_MS = 60_000
-
-/**
- * Errors of opening a file. They say nothing about the place on the disk: they pass, or an operator removes their
- * cause.
- */
-const ERRORS_OF_OPENING: ReadonlySet<string> = new Set([
-  'EACCES',
-  // A consume queue is being rebuilt.
-  'EAGAIN',
-  'EMFILE',
-  'ENFILE',
-  'ENOMEM',
-  'EPERM',
-])
-
-/** Whether a read has failed because of the place on the disk, so that the record may never come back. */
-export function isBadPlace(error: unknown): boolean {
-  return !ERRORS_OF_OPENING.has((error as DiskError).code)
-}
 
 interface Failures {
   readonly sinceMs: number

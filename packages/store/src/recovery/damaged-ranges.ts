@@ -1,6 +1,6 @@
 import { closestPair } from '../checkpoint/log-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
-import type { Damage, DamageReport } from '../integrity/damage-report.ts'
+import type { Damage, DamageReport } from '../damage-report.ts'
 
 /** Beyond this number, the closest ranges are joined, including the intact records between them. */
 const RANGES_MAX = 512

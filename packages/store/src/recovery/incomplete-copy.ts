@@ -2,11 +2,11 @@
 // recovery that trusts the checkpoint would not read the part that is missing.
 
 import { ApogeeError } from '@apogee/base'
+import { isBadPlace } from '../bad-place.ts'
 import type { ApogeeCheckpointValues } from '../checkpoint/apogee-checkpoint.ts'
 import type { Checkpoint } from '../checkpoint/checkpoint.ts'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
-import { isBadPlace } from '../read/unreadable-records.ts'
 import { LogWalker } from './log-walker.ts'
 import type { RecoveredLog } from './recover-log.ts'
 

@@ -1,6 +1,7 @@
 import { readInt64 } from '@apogee/base'
 import { applyNow, type Disk } from '@apogee/env'
 import { RECORD_MAGIC, RECORD_PHYSICAL_OFFSET } from '@apogee/protocol'
+import { isBadPlace } from '../bad-place.ts'
 import {
   ApogeeCheckpoint,
   type ApogeeCheckpointValues,
@@ -10,7 +11,6 @@ import { Checkpoint } from '../checkpoint/checkpoint.ts'
 import { logFileName, logFileStarts } from '../commit-log/log-files.ts'
 import { folderSync } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
-import { isBadPlace } from '../read/unreadable-records.ts'
 import type { StoreLogger } from '../store-logger.ts'
 
 /** A longer gap is a stray file name rather than lost files. */

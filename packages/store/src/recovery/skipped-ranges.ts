@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@apogee/env'
 import type { LogRange } from '../checkpoint/apogee-checkpoint.ts'
-import type { DamageReport } from '../integrity/damage-report.ts'
+import type { DamageReport } from '../damage-report.ts'
 import { DamagedRanges, type LogDamage, type RangeKind } from './damaged-ranges.ts'
 import { type FetchRange, findPiece, type LogPiece, NO_BYTES } from './range-copies.ts'
 import { RangeRepair, type RangeRepairDeps } from './range-repair.ts'

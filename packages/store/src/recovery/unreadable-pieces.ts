@@ -1,5 +1,5 @@
 import type { DiskError, DiskFile } from '@apogee/env'
-import { isBadPlace } from '../read/unreadable-records.ts'
+import { isBadPlace } from '../bad-place.ts'
 
 /** Disks lose bytes in units of this size, or of a part of it. */
 const PIECE_BYTES = 4096

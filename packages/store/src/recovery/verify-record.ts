@@ -11,9 +11,9 @@ import {
   RECORD_SYS_FLAG,
   storeTimestampOffset,
 } from '@apogee/protocol'
+import { isBadPlace } from '../bad-place.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import type { ConsumeQueuesDeps } from '../consume-queue/queue-context.ts'
-import { isBadPlace } from '../read/unreadable-records.ts'
 
 /** Bytes at the start of a record that hold all fields before the body, with IPv4 and IPv6 hosts. */
 const HEAD_SIZE = 116

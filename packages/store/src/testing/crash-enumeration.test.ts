@@ -105,7 +105,7 @@ const sabotages: [name: string, found: RegExp, options: Partial<EnumerationOptio
   ],
   [
     'bytes behind the end of the log are not erased',
-    /an old message came back|not dense/,
+    /an old message came back|not dense|damage reported/,
     {
       // Few workloads show this mistake. This one does so after 23 images.
       seed: 17,

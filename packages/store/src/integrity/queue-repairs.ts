@@ -1,12 +1,12 @@
 import { RingQueue } from '@apogee/base'
 import type { Clock } from '@apogee/env'
+import { type BlockPlace, readBlock } from '../consume-queue/block-cache.ts'
+import { isBlockIntact, sumOfBlock } from '../consume-queue/block-check.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { Damage, DamageReport } from '../damage-report.ts'
 import { folderOf } from '../folders.ts'
-import type { Damage, DamageReport } from '../integrity/damage-report.ts'
 import type { LogScan } from '../read/log-scan.ts'
 import type { StoreLogger } from '../store-logger.ts'
-import { type BlockPlace, readBlock } from './block-cache.ts'
-import { isBlockIntact, sumOfBlock } from './block-check.ts'
-import type { ConsumeQueue } from './consume-queue.ts'
 import { BlockRebuild, type BlockSources } from './rebuild-block.ts'
 
 /** A long search for one block must not hold up all others. */
@@ -21,6 +21,7 @@ export interface QueueRepairsDeps extends Omit<BlockSources, 'scan' | 'isStopped
   log: StoreLogger
   damage: DamageReport
   newScan: () => LogScan
+  awaitsLog: (below: number) => boolean
   /** Asks the replicas for a damaged log range. Resolves to false while one of them may still provide it. */
   repairLog: (from: number, to: number) => Promise<boolean>
 }
@@ -45,8 +46,8 @@ export class QueueRepairs {
   }
 
   /**
-   * Rebuilds the block at `start` if it fails its check. With `isSuspect`, it is compared with the log in any case. Resolves
-   * to whether the block was rewritten; never rejects.
+   * Rebuilds the block at `start` if it fails its check. With `isSuspect`, it is compared with the log in any case.
+   * Resolves to whether the block was rewritten; never rejects.
    */
   repair(queue: ConsumeQueue, start: number, isSuspect = false): Promise<boolean> {
     const key = `${queue.serial}/${start}`
@@ -62,6 +63,10 @@ export class QueueRepairs {
     if (this.running++ < RUNNING_MAX) this.deps.clock.soon(() => void this.work())
     else this.running--
     return repair
+  }
+
+  awaitsLog(below: number): boolean {
+    return this.deps.awaitsLog(below)
   }
 
   async stop(): Promise<void> {

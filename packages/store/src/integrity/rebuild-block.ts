@@ -1,10 +1,10 @@
 import { readInt32, readInt64, writeInt32, writeInt64 } from '@apogee/base'
 import { type RecordView, SystemTopic } from '@apogee/protocol'
 import type { LogRange } from '../checkpoint/apogee-checkpoint.ts'
+import type { BlockPlace } from '../consume-queue/block-cache.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import { FILLER_SIZE, hasQueue, isUnit, UNIT_SIZE, writeFiller } from '../consume-queue/layout.ts'
 import type { LogScan } from '../read/log-scan.ts'
-import type { BlockPlace } from './block-cache.ts'
-import type { ConsumeQueue } from './consume-queue.ts'
-import { FILLER_SIZE, hasQueue, isUnit, UNIT_SIZE, writeFiller } from './layout.ts'
 
 export interface BlockSources {
   scan: LogScan

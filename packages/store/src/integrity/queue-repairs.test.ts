@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { javaHash, Prng } from '@apogee/base'
 import { seeds } from '@apogee/base/testing'
 import { SystemTopic } from '@apogee/protocol'
+import { QueueUnits } from '../consume-queue/consume-queue.ts'
 import { removeTree } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import {
@@ -15,7 +16,6 @@ import {
 } from '../testing/queue-damage.ts'
 import { openPair, settle, stream } from '../testing/replica-pair.ts'
 import { killed, onlyTag, openNew, ROOT, type Sent, TestStore } from '../testing/store-fixture.ts'
-import { QueueUnits } from './consume-queue.ts'
 
 const QUEUES = `${ROOT}/consumequeue`
 const FIRST_FILE = `${QUEUES}/T/0/00000000000000000000`
