@@ -97,6 +97,13 @@ test('a saved position inside a record is not taken for damage', async () => {
   deepEqual(it.events('log_damaged'), [])
 })
 
+test('a raised rate ends the long pause of a tiny one', async () => {
+  const it = reopen((await written()).first, { scrubBytesPerSecond: 1 })
+  await it.runFor(30_000)
+  it.store.options.scrubBytesPerSecond = 1 << 20
+  await scrubOnce(it)
+})
+
 test('a rate of 0 stops the scrub until it is raised', async () => {
   const it = reopen((await written()).first, { scrubBytesPerSecond: 0 })
   await it.runFor(30_000)

@@ -60,8 +60,9 @@ export class Scrub {
   private checkedBytes = 0
   private passes = 0
   private lastPassMs = 0
-  /** The monotonic time at which the bytes that were read so far are within the rate. */
-  private paidMs = 0
+  /** The bytes by which the scrub was ahead of its rate at the monotonic time `pacedMs`. */
+  private owedBytes = 0
+  private pacedMs = 0
   private isStopped = false
   private pause: { timer: Timer; end: () => void } | null = null
   private running: Promise<void> = Promise.resolve()
@@ -126,6 +127,7 @@ export class Scrub {
     const { clock, scrubbed } = this.deps
     let offset = this.offset ?? 0
     this.offset = offset
+    this.pacedMs = clock.monotonicMs()
     for (const check of this.checks) if (!this.isStopped) await check(this.pace)
     // Later records are left to the next pass, so that traffic cannot keep this one from ending.
     const { to } = scrubbed.range()
@@ -152,12 +154,17 @@ export class Scrub {
   private readonly pace: Pace = async (bytes) => {
     const { clock, options } = this.deps
     this.checkedBytes += bytes
-    while (this.isOff) if (!(await this.sleep(POLL_MS))) return false
-    const nowMs = clock.monotonicMs()
-    const costMs = (bytes * 1000) / options.scrubBytesPerSecond
-    this.paidMs = Math.max(this.paidMs, nowMs - PAUSE_MIN_MS) + costMs
-    const waitMs = this.paidMs - nowMs
-    return waitMs < PAUSE_MIN_MS ? !this.isStopped : await this.sleep(waitMs)
+    this.owedBytes += bytes
+    for (;;) {
+      const bytesPerMs = options.scrubBytesPerSecond / 1000
+      const nowMs = clock.monotonicMs()
+      // Time without work earns no credit, so that no burst follows a pause.
+      this.owedBytes = Math.max(0, this.owedBytes - (nowMs - this.pacedMs) * bytesPerMs)
+      this.pacedMs = nowMs
+      const waitMs = this.isOff ? POLL_MS : this.owedBytes / bytesPerMs
+      if (waitMs < PAUSE_MIN_MS) return !this.isStopped
+      if (!(await this.sleep(Math.min(waitMs, POLL_MS)))) return false
+    }
   }
 
   /** Resolves to false when the scrub has stopped. */
