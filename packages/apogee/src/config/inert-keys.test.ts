@@ -87,6 +87,7 @@ test('startWithout lets a broker start with a warning, for the keys that it name
     problemsOf('broker', keys).map(({ code, key, severity }) => `${severity} ${code} ${key}`)
   const tiered = { messageStorePlugIn: 'org.apache.rocketmq.tieredstore.TieredMessageStore' }
   match(problemsOf('broker', tiered)[0]!.message, /^Tiered storage .*migrating\.md.*startWithout/)
+  deepEqual(codes({ forceVerifyPropCRC: 'true', startWithout: 'forceVerifyPropCRC' }), [])
   deepEqual(codes({ ...tiered, timerRocksDBEnable: 'TRUE', startWithout: 'messageStorePlugIn' }), [
     'warning CONFIG_KEY_LATER messageStorePlugIn',
     'error BROKER_FEATURE_UNSUPPORTED timerRocksDBEnable',
