@@ -45,7 +45,7 @@ async function usedBytes(): Promise<number> {
 }
 
 for (const queuesPerTopic of [1, 8]) {
-  test(`80,000 queues, ${queuesPerTopic} per topic, cost under 300 bytes each once they are idle [full]`, async () => {
+  test(`80,000 queues, ${queuesPerTopic} per topic, cost under 600 bytes each, with their checksums, once they are idle [full]`, async () => {
     const clock = new SimClock()
     const seen = nullDisk(clock)
     const world = { clock, disk: seen.disk } as unknown as World
@@ -82,6 +82,6 @@ for (const queuesPerTopic of [1, 8]) {
     ok(seen.trips < COUNT / 100, `${seen.trips} trips`)
     const perQueue = ((await usedBytes()) - before - topics.length * TOPIC_BYTES) / COUNT
     equal(queues.loadedQueues, COUNT)
-    assertBound(perQueue < 300, `${perQueue.toFixed(0)} bytes per queue`)
+    assertBound(perQueue < 600, `${perQueue.toFixed(0)} bytes per queue`)
   })
 }
