@@ -13,7 +13,7 @@ export const USERS_ADVICE: Readonly<Record<string, string>> = {
   event_list_failed:
     'Free disk space, or make the file in `err` readable and writable. The server continues, but `apogee cluster events` misses events.',
   user_file_from_backup:
-    'Check the disk. The last user change is recovered from the other servers; on a standalone server, repeat it.',
+    'Check the disk. If version 0.7.0 or earlier wrote the copy, it lacks the last user change, which the other servers provide; on a standalone server, repeat it.',
   user_file_save_failed:
     'Free disk space, or make `path` writable. Until then, a restart loses any changes that have not reached another server.',
   user_rules_unreadable:
