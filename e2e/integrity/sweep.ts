@@ -54,6 +54,8 @@ export class Sweep {
     const own = {
       scrubBytesPerSecond: SCRUB_BYTES_PER_SECOND,
       messageDelayLevel: delayLevels(WAIT_MS),
+      // The workload has one master, which must lead again if a busy machine causes an election.
+      ...((topology === 'raft' || topology === 'witness') && { preferredLeaderId: 'n0' }),
     }
     const cluster = await Cluster.prepare({
       dir: temporaryFolder(`integrity-${topology}`),
@@ -72,13 +74,17 @@ export class Sweep {
 
   private async build(): Promise<void> {
     const trial = new Trial(this.site, this.ledger)
-    try {
+    const start = async (): Promise<void> => {
       await trial.start()
+      await trial.session.leader(this.members.slice(0, 1))
+    }
+    try {
+      await start()
       await trial.fill(WAIT_MS, async () => {
         // A restart makes the files of this moment complete.
         await trial.stop()
         for (const member of this.members) this.earlier.set(member, versionOf(member.files))
-        await trial.start()
+        await start()
       })
       await trial.stop()
     } finally {
@@ -148,7 +154,7 @@ function streamOf(one: Case): Stream | undefined {
 }
 
 function batchesOf(topology: Topology, cases: readonly Case[]): Case[][] {
-  // Clients cannot tell which of their messages a lost system record concerns, so that loss must not excuse a damaged queue.
+  // A lost system record excuses any missing message of its kind, so damaged queues get runs of their own.
   const isApart = ({ title }: Case): boolean => topology === 'single' && /entry|^queue/.test(title)
   const shared = cases.filter(({ stream }) => stream !== undefined)
   const batches: Case[][] = []

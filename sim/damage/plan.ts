@@ -21,7 +21,7 @@ export interface Plan {
   readonly state: (typeof STATES)[number]
   /** Whether the undamaged members go down too. */
   readonly isOutage: boolean
-  /** Whether the scrub may find the damage before any client reads. Otherwise it is off until clients have read everything. */
+  /** Whether a scrub precedes the first read. Otherwise the scrub is off until clients have read everything. */
   readonly scrubsFirst: boolean
   /** Whether retention has deleted the first log file. */
   readonly hasExpired: boolean

@@ -10,8 +10,8 @@ export const QUEUE_FILE_ENTRIES = 4
 
 /** Settings of all brokers, apart from access control. Small files give a store several of each kind. */
 export const SETTINGS = {
-  mappedFileSizeCommitLog: LOG_FILE_BYTES,
-  mappedFileSizeConsumeQueue: 20 * QUEUE_FILE_ENTRIES,
+  mappedFileSizeCommitLog: LOG_FILE_BYTES as number,
+  mappedFileSizeConsumeQueue: (20 * QUEUE_FILE_ENTRIES) as number,
   maxMessageSize: 16_384,
   maxHashSlotNum: 64,
   maxIndexNum: 128,
