@@ -55,8 +55,7 @@ export class SumsTable implements SumsOwner {
     const queues = this.topics.get(topic)
     if (queues === undefined) return
     Reflect.deleteProperty(queues, queueId)
-    for (const _ in queues) return
-    this.topics.delete(topic)
+    if (Object.keys(queues).length === 0) this.topics.delete(topic)
   }
 
   clear(): void {

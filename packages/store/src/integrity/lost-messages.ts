@@ -50,7 +50,7 @@ async function messagesIn(
 ): Promise<LostMessages[]> {
   const found: LostMessages[] = []
   const slices = new TimeSlices(clock)
-  for (const topic of [...queues.topicNames().all]) {
+  for (const topic of Array.from(queues.topicNames().all)) {
     for (const queueId of queues.queuesOf(topic)) {
       if (slices.isOver()) await slices.next()
       const lastPlace = queues.sums.get(topic, queueId)?.lastPlace ?? -1

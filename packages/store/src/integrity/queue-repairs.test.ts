@@ -27,7 +27,7 @@ const NO_DAMAGE = { record: 0, log_file: 0, queue: 0, index: 0, table: 0, raft_s
 async function restart(
   it: TestStore,
   isClean: boolean,
-  change = (_: TestStore): void => {},
+  change: (next: TestStore) => void = () => {},
   deleted: ReadonlyMap<string, number> = new Map(),
 ): Promise<TestStore> {
   if (isClean) await it.close()

@@ -9,7 +9,7 @@ const OPEN_BYTES = 16 << 10
 
 /** Checks every block of every queue against its checksum, and waits for the rebuild of each damaged one. */
 export async function scrubQueues(queues: ConsumeQueues, pace: Pace): Promise<void> {
-  for (const topic of [...queues.sums.topicNames()]) {
+  for (const topic of Array.from(queues.sums.topicNames())) {
     for (const { queueId } of queues.sums.ofTopic(topic)) {
       const queue = queues.find(topic, queueId)
       if (queue !== null && !(await scrubQueue(queue, pace))) return
