@@ -40,7 +40,7 @@ test('a Java consumer on default settings gets all 1,001 messages after a member
   await apogeeCommand(['broker', 'lead', '-b', RAFT_GROUP, '-m', victim.name, '-n', namesrvAddr])
   equal(await cluster.leader(), victim)
   const last = (await java.run('send', { topic: TOPIC, prefix: 'last', ...DEFAULTS })).sent
-  assertAcknowledged(last, 1)
+  equal(last[0]!.status, 'SEND_OK')
   equal(last[0]!.queueOffset, BACKLOG)
   await cluster.waitUntilInSync()
   await victim.kill()
