@@ -28,7 +28,7 @@ export interface Sent {
   /** The result of `contentOf`. */
   readonly content: string
   /** `never` is for a message that was rolled back, deleted or acknowledged by its consumer, or is due in a day. */
-  delivery: 'required' | 'never'
+  delivery: 'required' | 'possible' | 'never'
   /** The position of the acknowledged record. For a waiting message, the queue offset is that of a system queue. */
   readonly queueOffset: number
   readonly logOffset: number
