@@ -20,48 +20,34 @@ export function expireWithLog(deps: ExpiryDeps, clock: Clock): void {
   const { deletedGroups, positions, store } = deps
   let last = { logStart: store.minPhysicalOffset, atMaster: deletedGroups.atMaster }
   let isRunning = false
-  let isUnfinished = false
   store.retention.passListeners.push((logStart) => {
     positions.expire()
     const { atMaster } = deletedGroups
-    const isSame = !isUnfinished && logStart === last.logStart && atMaster === last.atMaster
+    const isSame = logStart === last.logStart && atMaster === last.atMaster
     if (isRunning || isSame || logStart === 0) return
-    isUnfinished = false
-    const steps = expire(deps, logStart, logStart !== last.logStart, () => (isUnfinished = true))
+    const steps =
+      logStart === last.logStart ? expireDeletions(deps, logStart) : expireAll(deps, logStart)
     last = { logStart, atMaster }
     isRunning = true
     runInSlices(clock, untilStopped(steps, store.retention), () => (isRunning = false))
   })
 }
 
-/** `postponed` is called when a record must stay until a later pass. */
-function* expire(
-  deps: ExpiryDeps,
-  logStart: number,
-  hasMoved: boolean,
-  postponed: () => void,
-): Steps {
-  if (hasMoved) yield* expireGroupState(deps, logStart)
-  yield* expireDeletions(deps, logStart, postponed)
-}
-
-function* expireGroupState(deps: ExpiryDeps, logStart: number): Steps {
+function* expireAll(deps: ExpiryDeps, logStart: number): Steps {
   yield* deps.fenceLog.expire(logStart)
   yield* dropOrphans(deps, logStart)
   yield* deps.positions.expireBreaks(logStart)
   yield* deps.lookups.expire(logStart)
   yield* deps.timers.forgetDeletedTopics()
+  yield* expireDeletions(deps, logStart)
 }
 
-function* expireDeletions(deps: ExpiryDeps, logStart: number, postponed: () => void): Steps {
+function* expireDeletions(deps: ExpiryDeps, logStart: number): Steps {
   const { config, deleted, deletedGroups, fences, store, topics } = deps
   const isSlave = config.values.brokerRole === 'SLAVE' && !config.values.enableDLegerCommitLog
   // A slave removes the queues some time after it records the deletion.
-  const hasLeftovers = (topic: string): boolean => {
-    const isLeft = isSlave && topics.select(topic) === undefined && store.topicNames().has(topic)
-    if (isLeft) postponed()
-    return isLeft
-  }
+  const hasLeftovers = (topic: string): boolean =>
+    isSlave && topics.select(topic) === undefined && store.topicNames().has(topic)
   yield* deleted.expire(logStart, hasLeftovers)
   if (isSlave && deletedGroups.atMaster === null) return
   yield* deletedGroups.expire((group) => fences.deletedAt(group) >= logStart)
