@@ -94,18 +94,13 @@ export function recoverStore(
   parts: StoredParts,
   lostFiles: readonly LogFileDamage[] = [],
 ): Recovered {
-  const { abort, checked, checkpoint, deps, files, index, lock, options, queues, sidecar } = parts
+  const { abort, checked, checkpoint, deps, files, index, options, queues, sidecar } = parts
   checked.load()
   checkpoint.load()
   const own = sidecar.load(checkpoint)
   const last = abort.read()
   const crashed = last.crashed || own?.logEnd === null
-  if (last.crashed && own === null && !files.empty && lock.seesOthers === false) {
-    deps.log.warn(
-      { event: 'store_maybe_in_use', root: options.root },
-      'This store was last used by an Apache broker that did not close it; if that broker is still running, for example in another container, stop one of the two now',
-    )
-  }
+  if (last.crashed && own === null) warnIfMaybeInUse(parts)
   logIfIncomplete(parts, own, last.isCopy)
   queues.setLogRange(files.minOffset, files.endOffset)
   const plan = loadSums(parts, own, planOf(parts, own, crashed))
@@ -120,12 +115,7 @@ export function recoverStore(
   dispatcher.onHole = (from, to) => holes.push([from, to])
   const ofFiles = [...lostFiles, ...zeroed].map(({ from, to }): LogRange => [from, to])
   for (const [from, to] of [...(own?.missing ?? []), ...ofFiles]) queues.allowGaps(to - from)
-  for (const range of zeroed) {
-    deps.log.error(
-      { event: 'log_damaged', ...range },
-      'The commit log has a damaged range; its messages are unavailable until a replica provides a copy',
-    )
-  }
+  logZeroed(parts, zeroed)
   const recovered = recoverLog(
     files,
     queues,
@@ -172,6 +162,23 @@ export function recoverStore(
     wasTruncated,
     missing: [...below(own?.missing ?? [], recovered.end), ...found, ...holes],
     ofFiles: below(ofFiles, recovered.end),
+  }
+}
+
+function warnIfMaybeInUse({ deps, files, lock, options }: StoredParts): void {
+  if (files.empty || lock.seesOthers !== false) return
+  deps.log.warn(
+    { event: 'store_maybe_in_use', root: options.root },
+    'This store was last used by an Apache broker that did not close it; if that broker is still running, for example in another container, stop one of the two now',
+  )
+}
+
+function logZeroed({ deps }: StoredParts, zeroed: RecoveredLog['damaged']): void {
+  for (const range of zeroed) {
+    deps.log.error(
+      { event: 'log_damaged', ...range },
+      'The commit log has a damaged range; its messages are unavailable until a replica provides a copy',
+    )
   }
 }
 
