@@ -97,6 +97,8 @@ test('a slave with shorter retention keeps a group record for as long as its mas
   const { cluster, master, slave } = await startPair(SEED + 1)
   await create(cluster, master)
   await remove(cluster, master)
+  // A slave records the deletion of a retry topic at the log offset at which it learns of it.
+  await cluster.until(() => slave.services.topics.select(`%RETRY%${GROUP}`) === undefined)
   const end = await fill(cluster, master)
   await expire(cluster, [slave], end)
   deepEqual(tracesAt(slave), ['deletedGroups.json'])

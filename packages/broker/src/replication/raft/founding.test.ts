@@ -126,7 +126,7 @@ for (const past of PASTS) {
 
 test('a group whose founder is lost says why it waits, and continues with a store that ran as a master', async () => {
   const stores = new Stores(1)
-  const [founder, second] = stores.nodes as [BrokerNode, BrokerNode]
+  const founder = stores.nodes[0]!
   await found(stores, 'master')
   await untilStep(stores, 0)
   founder.simHost.replaceDisk()
@@ -135,9 +135,11 @@ test('a group whose founder is lost says why it waits, and continues with a stor
   ok(!stores.nodes.some(isLeader))
   match(stores.nodes.map(problemsOf).join(), /RAFT_TABLES_MISSING/)
   ok(stores.codes.has('RAFT_TABLES_MISSING'))
-  await second.stop()
-  await stores.runAlone(second)
-  await stores.join(second)
+  // The message tells the operator to run this very member alone.
+  const waiting = stores.nodes.find((node) => problemsOf(node).includes('RAFT_TABLES_MISSING'))!
+  await waiting.stop()
+  await stores.runAlone(waiting)
+  await stores.join(waiting)
   equal(tablesOf(await stores.leader()).queues, undefined)
   stores.end()
 })
