@@ -13,6 +13,7 @@ export { QueueUnits } from './queue-units.ts'
 
 /** How long a read waits for the rebuild of a damaged block. It then fails, and its caller tries again. */
 const REBUILD_WAIT_MS = 3000
+const REPAIR_POLL_MS = 100
 
 /** Waits for new units of a queue, on behalf of long polls. Called by the dispatcher. */
 export interface QueueWaiter {
@@ -173,7 +174,8 @@ export class ConsumeQueue {
    * if `from` is outside the queue. Calls `done` before this returns if all units are in memory or in cached blocks,
    * otherwise later.
    *
-   * The read ends before a filler whose record a replica may still provide, and fails if that is its first unit.
+   * The read waits briefly for a filler whose record a replica may still provide. It then ends before that filler, or
+   * fails if that is its first unit.
    */
   read(
     from: number,
@@ -181,20 +183,32 @@ export class ConsumeQueue {
     into: QueueUnits,
     done: (error: DiskError | null) => void,
   ): void {
-    const { repairs } = this.context
-    if (repairs === null || !repairs.awaitsLog(Number.POSITIVE_INFINITY)) {
-      return this.readStored(from, count, into, done)
-    }
+    const { clock, repairs } = this.context
+    if (repairs?.awaitsLog(Number.POSITIVE_INFINITY) !== true)
+      this.readStored(from, count, into, done)
+    else this.readHeld(from, count, into, done, clock.monotonicMs() + REBUILD_WAIT_MS)
+  }
+
+  private readHeld(
+    from: number,
+    count: number,
+    into: QueueUnits,
+    done: (error: DiskError | null) => void,
+    untilMs: number,
+  ): void {
+    const { context } = this
+    const isAwaited = (unit: number): boolean =>
+      !into.hasRecord(unit) && context.repairs!.awaitsLog(into.physicalOffset[unit]!)
     this.readStored(from, count, into, (error) => {
       let end = 0
-      while (
-        end < into.count &&
-        (into.hasRecord(end) || !repairs.awaitsLog(into.physicalOffset[end]!))
-      )
-        end++
-      const isHeld = end === 0 && into.count > 0
+      while (end < into.count && !isAwaited(end)) end++
+      if (error !== null || end === into.count) return done(error)
+      if (context.clock.monotonicMs() < untilMs) {
+        context.clock.after(REPAIR_POLL_MS, () => this.readHeld(from, count, into, done, untilMs))
+        return
+      }
       into.count = end
-      done(isHeld ? rebuilding(this.context.folderOf(this.topic, this.queueId)) : error)
+      done(end === 0 ? rebuilding(context.folderOf(this.topic, this.queueId)) : null)
     })
   }
 
