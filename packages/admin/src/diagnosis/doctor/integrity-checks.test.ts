@@ -73,6 +73,7 @@ test('doctor names a record that the scrub of a single master finds damaged', as
     checks.map(({ damage, status }) => [status, damage?.file, damage?.from, damage?.to]),
     [['problem', LOG, from, to]],
   )
+  deepEqual(checks[0]!.damage?.messages, [{ topic: 'orders', queueId: 0, from: 1, to: 2 }])
 })
 
 test('long lists are truncated, and the rest is counted', async () => {
@@ -88,7 +89,13 @@ test('long lists are truncated, and the rest is counted', async () => {
   }))
   for (let from = 0; from < 1012; from++) report.found(at(from))
   for (let from = 0; from < 12; from++) report.repaired(at(from))
-  for (let from = 500; from < 522; from++) report.lost(at(from), messages)
+  for (let from = 500; from < 522; from++) {
+    const first = 2 * (from - 500)
+    report.lost(
+      at(from),
+      messages.map((one) => ({ ...one, from: first, to: first + 2 })),
+    )
+  }
   const lines = linesOf(await checksOf(world, 'damage'))
   equal(lines.length, 22)
   match(lines[0]!, /offset 500\); 50 messages lost: .* t queue 19 offsets 0 to 1 and 10 more$/)
