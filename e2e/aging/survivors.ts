@@ -22,6 +22,8 @@ const BOUNDED = [
   // Allocated at the first use of a request code or counter.
   'LatencyHistogram.counts',
   'WindowCounter.rings',
+  // The checksums of the latest versions of each table.
+  'ConfigChecksums.loaded',
   // The names in recent requests.
   'InternedText.names',
   // History for operators: the busiest topics and groups of a day, and the latest denials.
