@@ -79,7 +79,9 @@ export class Session {
       if (member.refusal !== null) return true
       try {
         response = await client.invoke(member.address, request, REQUEST_MS)
-        if (!TEMPORARY.has(response.code)) return true
+        // A member that has just restarted may not be reachable for a change of users yet.
+        const isUnconfirmed = response.remark?.includes('[USERS_NOT_CONFIRMED]') === true
+        if (!TEMPORARY.has(response.code) && !isUnconfirmed) return true
         problem = `${response.code} ${response.remark}`
       } catch (error) {
         problem = (error as Error).message
