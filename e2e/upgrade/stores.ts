@@ -25,7 +25,7 @@ export const fixtures: string = join(import.meta.dirname, 'fixtures')
 /** Names of all fixtures, by the commit that has written them. The tests fail when one is missing. */
 export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   '1791811': ['group'],
-  '233600f': ['group', 'killed', 'secured', 'single'],
+  '233600f': ['cluster', 'embedded', 'group', 'killed', 'secured', 'single'],
   '2d8f792': ['incident', 'secured'],
   '367be4b': ['secured'],
   '421effd': ['waiting'],
