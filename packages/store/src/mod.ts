@@ -59,6 +59,12 @@ export { findDamagedIndexFiles, type IndexFileDamage } from './index-file/check-
 export type { Pace, ScrubCheck, ScrubStatus } from './integrity/scrub.ts'
 export { closedLogRange } from './lifecycle/closed-log-range.ts'
 export type { RecoveryReport } from './lifecycle/recover-store.ts'
+export {
+  REHEARSAL_MARK,
+  type RehearsalMark,
+  readRehearsalMark,
+  writeRehearsalMark,
+} from './lifecycle/rehearsal-mark.ts'
 export { markLogSynced, RESTORE_FOLDER } from './lifecycle/restored-store.ts'
 export type { StoreDeps } from './lifecycle/store-parts.ts'
 export { lockStore } from './lifecycle/store-parts.ts'
