@@ -106,6 +106,20 @@ test('a slave with shorter retention keeps a group record for as long as its mas
   deepEqual(tracesAt(slave), [])
 })
 
+test('a slave does not apply a deletion again when its record expires between two syncs', async () => {
+  const { cluster, master, slave } = await startPair(SEED + 7)
+  await create(cluster, master)
+  await slave.stop()
+  await slave.start({ haMetadataIntervalMs: 60_000 })
+  await cluster.pass(3000)
+  await remove(cluster, master)
+  await expire(cluster, [master], await fill(cluster, master))
+  await cluster.until(() => slave.services.deletedGroups.has(GROUP), 120_000)
+  await expire(cluster, [master, slave], await fill(cluster, master))
+  await cluster.pass(70_000)
+  deepEqual(tracesAt(slave), [])
+})
+
 for (const messages of [3, 0]) {
   test(`a slave with ${messages} messages that was down until the records expired restores nothing`, async () => {
     const pair = await startPair(SEED + 2)

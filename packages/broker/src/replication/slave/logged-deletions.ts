@@ -35,4 +35,14 @@ export class LoggedDeletions {
       insertBounded(this.groups, fence.group, { deletion: fence.deletion, position }, groupsMax)
     }
   }
+
+  /**
+   * Drops a group's entry if the tables have its deletion, and returns whether it did. An entry that outlived the table's
+   * record would be applied again.
+   */
+  dropIfApplied(group: string): boolean {
+    const entry = this.groups.get(group)
+    if (entry === undefined) return false
+    return this.records.deletedGroups.includes(group, entry.deletion) && this.groups.delete(group)
+  }
 }

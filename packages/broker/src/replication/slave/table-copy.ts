@@ -89,15 +89,14 @@ export class TableCopy {
   /** Treats the deletions in the slave's own log like records of the master, until the tables have them. */
   private *takeLogged(): Steps {
     const { groupRecords, retryRecords, topicRecords } = this
-    const { deleted, deletedGroups, loggedDeletions: logged, retryOwners } = this.deps
+    const { deleted, loggedDeletions: logged, retryOwners } = this.deps
     for (const [topic, end] of logged.topics) {
       if (end <= deleted.voidsBelow(topic)) logged.topics.delete(topic)
       else if (!topicRecords.has(topic)) topicRecords.set(topic, end)
       yield
     }
     for (const [group, { deletion, position }] of logged.groups) {
-      if (deletedGroups.includes(group, deletion)) logged.groups.delete(group)
-      else if (!groupRecords.has(group)) {
+      if (!logged.dropIfApplied(group) && !groupRecords.has(group)) {
         groupRecords.set(group, deletion)
         for (const { config } of retryOwners.ofGroup(group))
           retryRecords.set(config.topicName, position)
@@ -156,11 +155,12 @@ export class TableCopy {
 
   private *takeGroups({ forbidden, rows, version }: FetchedTable<SubscriptionGroupConfig>): Steps {
     const { groupRecords, listedGroups, tables } = this
-    const { committed, deletedGroups, groups, modes, offsets } = this.deps
+    const { committed, deletedGroups, groups, loggedDeletions, modes, offsets } = this.deps
     const gone = yield* listedGroups.next(rows, version)
     for (const [group, deletion] of groupRecords) {
       yield
       const news = deletedGroups.merge(group, deletion)
+      loggedDeletions.dropIfApplied(group)
       if (news.group && !rows.has(group)) groups.delete(group)
       if (news.group) {
         modes.forgetGroups([group])
