@@ -6,7 +6,7 @@ import type { DataVersionFields } from './data-version.ts'
 // that it holds, in a field that Apache ignores. The master names its own version, and sends no body when both are the
 // same.
 
-/** Request: the version that the slave holds; empty for none. */
+/** Request: the version that the slave holds, or any other text if it has none. */
 export const KNOWN_VERSION_FIELD = 'knownDataVersion'
 /** Response: the version of the master's table. Only Apogee masters send it. */
 export const TABLE_VERSION_FIELD = 'tableVersion'

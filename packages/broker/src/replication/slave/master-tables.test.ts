@@ -120,7 +120,7 @@ test('offsets are asked for by the last version, unless all are wanted', async (
   equal(await tables.offsets(false), null)
   equal((await tables.offsets(true))?.table.offsetTable.size, 1)
   equal(await tables.offsets(false), null)
-  deepEqual(known, ['', 'v1', '', 'v1'])
+  deepEqual(known, ['none', 'v1', 'none', 'v1'])
   equal(tables.isApogee, true)
 })
 

@@ -37,7 +37,7 @@ import {
 const TIMEOUT_MS = 3000
 /** Timeout for a table that a master may send in one response, whatever its size. */
 const TABLE_TIMEOUT_MS = 10_000
-/** Matches no table. An empty field would be dropped from a signed request, whose response then lacks the log's end. */
+/** Matches no table. An empty field would be dropped from a signed request, and the master would respond like Apache's. */
 const NO_VERSION = 'none'
 /** Rows in one page; Apache's splitMetadataSize is the same. */
 const PAGE_ROWS = 2000
@@ -347,7 +347,7 @@ export class MasterTables {
       await this.read(take(last.body))
       const next = last.fields.get(NEXT_PAGE_FIELD)
       if (next === undefined) return { first, last }
-      last = await ask(NO_VERSION, next)
+      last = await ask('', next)
     }
   }
 
@@ -360,6 +360,7 @@ export class MasterTables {
     fields: Map<string, string>,
     timeoutMs: number,
   ): Promise<Response> {
+    if (fields.get(KNOWN_VERSION_FIELD) === '') fields.set(KNOWN_VERSION_FIELD, NO_VERSION)
     const response = await this.client.invoke(this.address, { code, fields }, timeoutMs)
     if (response.code !== ResponseCode.SUCCESS) {
       const message = `request code ${code} failed with response code ${response.code}: ${response.remark ?? ''}`
