@@ -1,15 +1,9 @@
-import { ApogeeError, readInt64 } from '@apogee/base'
+import { ApogeeError } from '@apogee/base'
 import type { Clock } from '@apogee/env'
-import {
-  inspectRecord,
-  RECORD_BLANK,
-  RECORD_MAGIC,
-  RECORD_OK,
-  RECORD_PHYSICAL_OFFSET,
-  RecordView,
-} from '@apogee/protocol'
+import { inspectRecord, RECORD_BLANK, RECORD_OK, RecordView } from '@apogee/protocol'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { hasPlace } from '../commit-log/plausible-record.ts'
+import { HEAD_SIZE, headsIn } from '../commit-log/record-heads.ts'
 import type { IndexService } from '../index-file/index-service.ts'
 import type { LogReader } from '../read/log-reader.ts'
 import type { StoreLogger } from '../store-logger.ts'
@@ -21,9 +15,6 @@ const SKIP_BYTES = 4096
 /** Number of attempts to read a place of the log before the index skips it. */
 const READS_MAX = 20
 const UNREAD = -1
-const MAGIC_PREFIX = Buffer.from([0xda, 0xa3, 0x20])
-/** The bytes at the start of a record that include its physical offset. */
-const HEAD_SIZE = RECORD_PHYSICAL_OFFSET + 8
 /** Pause before the index tries again to read the log, ms. */
 const RETRY_MS = 500
 
@@ -158,11 +149,8 @@ export class IndexCatchUp {
     }
     const bytes = await this.deps.reader.read(from, size)
     if (bytes === null) return from + Math.min(size, SKIP_BYTES)
-    for (let at = 1; ; at++) {
-      at = bytes.indexOf(MAGIC_PREFIX, at + RECORD_MAGIC) - RECORD_MAGIC
-      if (at < 0 || at + HEAD_SIZE > size) break
-      if (readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === from + at) return from + at
-    }
+    const found = headsIn(bytes, from).find((offset) => offset > from)
+    if (found !== undefined) return found
     // The head of a record may lie across the end of these bytes.
     return from + (size === STEP_BYTES ? size - HEAD_SIZE : size)
   }

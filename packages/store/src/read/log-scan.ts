@@ -1,24 +1,13 @@
-import { readInt64 } from '@apogee/base'
 import { asPromise, type DiskFile } from '@apogee/env'
-import {
-  inspectRecord,
-  RECORD_BLANK,
-  RECORD_OK,
-  RECORD_PHYSICAL_OFFSET,
-  RECORD_SHORT,
-  RecordView,
-} from '@apogee/protocol'
+import { inspectRecord, RECORD_BLANK, RECORD_OK, RECORD_SHORT, RecordView } from '@apogee/protocol'
 import { isBadPlace } from '../bad-place.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { hasPlace, RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
+import { HEAD_SIZE, headsIn } from '../commit-log/record-heads.ts'
 
 /** The bytes of one step. They are checked in one turn of the event loop, so a send may have to wait for them. */
 const STEP_BYTES = 64 << 10
 const PAGE_SIZE = 4096
-const MAGIC_PREFIX = Buffer.from([0xda, 0xa3, 0x20])
-const MAGIC_AT = 4
-/** The bytes at the start of a record that include its physical offset. */
-const HEAD_SIZE = 36
 
 /** The arguments are valid only during the call. */
 export type VisitRecord = (buffer: Buffer, view: RecordView) => void
@@ -134,16 +123,6 @@ export class LogScan {
 
 function readFile(file: DiskFile, bytes: Buffer, position: number): Promise<number> {
   return asPromise((done) => file.read(bytes, 0, bytes.length, position, done))
-}
-
-/** Returns the offsets at which `bytes` has a magic and states that very offset. */
-function headsIn(bytes: Buffer, start: number): number[] {
-  const heads: number[] = []
-  for (let at = 0; ; at++) {
-    at = bytes.indexOf(MAGIC_PREFIX, at + MAGIC_AT) - MAGIC_AT
-    if (at < 0 || at + HEAD_SIZE > bytes.length) return heads
-    if (readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === start + at) heads.push(start + at)
-  }
 }
 
 function ignore(): void {}

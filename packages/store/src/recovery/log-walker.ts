@@ -20,6 +20,7 @@ import {
   NOISE_BYTES,
   RECORD_SIZE_MAX,
 } from '../commit-log/plausible-record.ts'
+import { MAGIC_PREFIX } from '../commit-log/record-heads.ts'
 import { UnreadablePieces } from './unreadable-pieces.ts'
 
 /** Bytes read at once. A longer record is read on its own. */
@@ -260,5 +261,3 @@ export class LogWalker {
     return -1
   }
 }
-
-const MAGIC_PREFIX: Buffer = Buffer.from([0xda, 0xa3, 0x20])

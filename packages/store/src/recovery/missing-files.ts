@@ -1,6 +1,4 @@
-import { readInt64 } from '@apogee/base'
 import { applyNow, type Disk } from '@apogee/env'
-import { RECORD_MAGIC, RECORD_PHYSICAL_OFFSET } from '@apogee/protocol'
 import { isBadPlace } from '../bad-place.ts'
 import {
   ApogeeCheckpoint,
@@ -9,6 +7,7 @@ import {
 } from '../checkpoint/apogee-checkpoint.ts'
 import { Checkpoint } from '../checkpoint/checkpoint.ts'
 import { logFileName, logFileStarts } from '../commit-log/log-files.ts'
+import { headsIn } from '../commit-log/record-heads.ts'
 import { folderSync } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
 import type { StoreLogger } from '../store-logger.ts'
@@ -22,8 +21,6 @@ const FILES_MAX = 100_000
 const APACHE_RAN_MS = 30_000
 /** The search for the last record of a truncated file covers the largest message. */
 const SEARCH_BYTES = 17 << 20
-const HEAD_SIZE = RECORD_PHYSICAL_OFFSET + 8
-const MAGIC_PREFIX = Buffer.from([0xda, 0xa3, 0x20])
 
 /** Begins the name of a commit log file that is not complete yet. */
 export const TEMPORARY_PREFIX = 'restoring-'
@@ -198,10 +195,5 @@ function lastRecordOf(disk: Disk, path: string, start: number, size: number): nu
   } finally {
     file.close()
   }
-  for (let at = bytes.length - HEAD_SIZE; at >= 0; at--) {
-    at = bytes.lastIndexOf(MAGIC_PREFIX, at + RECORD_MAGIC) - RECORD_MAGIC
-    const offset = start + position + at
-    if (at >= 0 && readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === offset) return offset
-  }
-  return start
+  return headsIn(bytes, start + position).at(-1) ?? start
 }

@@ -13,6 +13,7 @@ import {
 } from '@apogee/protocol'
 import { isBadPlace } from '../bad-place.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
+import { MAGIC_PREFIX } from '../commit-log/record-heads.ts'
 import type { ConsumeQueuesDeps } from '../consume-queue/queue-context.ts'
 
 /** Bytes at the start of a record that hold all fields before the body, with IPv4 and IPv6 hosts. */
@@ -22,7 +23,6 @@ const TOPIC_SIZE_MAX = 258
 /** The search for the record in front of a place reads this much at once, and gives up behind the largest record. */
 const SEARCH_STEP = 64 << 10
 const SEARCH_BYTES_MAX = 17 << 20
-const MAGIC_PREFIX = Buffer.from([0xda, 0xa3, 0x20])
 
 type VerifyRecord = NonNullable<ConsumeQueuesDeps['verify']>
 /** See ConsumeQueues.hasUnit. */

@@ -1,15 +1,15 @@
-import { readInt32, readInt64 } from '@apogee/base'
+import { readInt32 } from '@apogee/base'
 import { asPromise, type Clock, type DiskError, within } from '@apogee/env'
 import {
   inspectRecord,
   RECORD_OK,
-  RECORD_PHYSICAL_OFFSET,
   RECORD_SHORT,
   RecordView,
   recordCrcHolds,
 } from '@apogee/protocol'
 import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import { RECORD_SIZE_MAX } from '../commit-log/plausible-record.ts'
+import { nextHead } from '../commit-log/record-heads.ts'
 import type { DamagedRecords } from '../read/damaged-records.ts'
 import { boundaryAtOrBelow, type RawLog, type ReadDone, readLog } from './read-log.ts'
 
@@ -17,10 +17,7 @@ import { boundaryAtOrBelow, type RawLog, type ReadDone, readLog } from './read-l
 const REPAIR_WAIT_MS = 200
 /** Remembered record boundaries: one for each reader. When there are more, all are forgotten. */
 const BOUNDARIES_MAX = 64
-const MAGIC_PREFIX = Buffer.from([0xda, 0xa3, 0x20])
 const MAGIC_AT = 4
-/** The bytes at the start of a record that include its physical offset. */
-const HEAD_SIZE = RECORD_PHYSICAL_OFFSET + 8
 
 export interface VerifiedReadsDeps extends RawLog {
   clock: Clock
@@ -142,19 +139,6 @@ export class VerifiedReads {
 
   private readRaw(offset: number, into: Buffer): Promise<number> {
     return asPromise((done) => readLog(this.deps, offset, into, 0, into.length, done))
-  }
-}
-
-/**
- * Returns the next offset from `from` on at which a record may begin, or the end of `bytes`. They stand at `start`.
- */
-function nextHead(bytes: Buffer, start: number, from: number): number {
-  for (let at = from - start; ; at++) {
-    const magicAt = bytes.indexOf(MAGIC_PREFIX, at + MAGIC_AT)
-    if (magicAt < 0) return start + bytes.length
-    at = magicAt - MAGIC_AT
-    const isCut = at + HEAD_SIZE > bytes.length
-    if (isCut || readInt64(bytes, at + RECORD_PHYSICAL_OFFSET) === start + at) return start + at
   }
 }
 
