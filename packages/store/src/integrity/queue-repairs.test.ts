@@ -212,6 +212,24 @@ test('entries of an earlier version are compared with the log by a read and by t
   }
 })
 
+test('a block whose rebuild is postponed does not stop the scrub', async (t) => {
+  const first = openNew(7, OPTIONS)
+  sendMany(first, 70)
+  const it = await restart(first, true, ({ world }) => {
+    dropQueueSums(world.disk)
+    const file = world.disk.open(FIRST_FILE)
+    file.writeNow(Buffer.alloc(20), 5 * 20)
+    file.close()
+  })
+  const { repairs } = it.store.consumeQueue('T', 0).context
+  const postponed = t.mock.method(repairs!, 'repair', () => Promise.resolve(false))
+  await scrubOnce(it)
+  ok(postponed.mock.callCount() > 0)
+  deepEqual(it.events('scrub_failed'), [])
+  postponed.mock.restore()
+  equal((await readAwaited(it)).length, 70)
+})
+
 test('stale checksums raise no alarm after an earlier version has recreated a topic', async () => {
   const first = openNew(4, OPTIONS)
   sendMany(first, 70)

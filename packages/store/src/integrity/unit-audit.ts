@@ -110,7 +110,13 @@ function lastPositionOnDisk(queue: ConsumeQueue): number {
 
 async function matches({ from, hash, queue, to }: Run): Promise<boolean> {
   const units = new QueueUnits(to - from)
-  await asPromise((done) => queue.readStored(from, to - from, units, done))
+  try {
+    await asPromise((done) => queue.readStored(from, to - from, units, done))
+  } catch (error) {
+    // The rebuild compares the block with the log, and may have to wait for a replica.
+    if (isRebuilding(error)) return true
+    throw error
+  }
   const hasCodes = !hasOwnCodes(queue.topic)
   let found = 0
   for (let i = 0; i < units.count; i++) {
