@@ -167,10 +167,7 @@ export async function theirSlave(t: TestContext): Promise<void> {
   try {
     await bridge.fill(9 << 20)
     await bridge.slave.start()
-    if (!selfCheck) {
-      await caughtUp(bridge.master.address, bridge.slave.address, CATCH_UP_MS)
-      equal((await logRange(bridge.slave.address)).min, 0, 'from the first message on')
-    } else await followsLastFile(bridge)
+    await assertLogStart(bridge)
     await killsAndReturns(bridge, t)
     await waitForMetadata(bridge, t)
     await assertPromisesHold(bridge, t)
@@ -192,7 +189,7 @@ async function promoteSlave(bridge: Bridge): Promise<void> {
   equal(await committedOffset(slave.address, GROUP, topic, 3), COMMITTED)
 }
 
-/** Tests Apogee's slave with Apache's master, which decides at which file the copy begins. */
+/** Tests Apogee's slave with Apache's master. */
 export async function ourSlave(t: TestContext): Promise<void> {
   const dir = temporaryFolder('our-slave')
   const bridge = await Bridge.start({
@@ -205,7 +202,7 @@ export async function ourSlave(t: TestContext): Promise<void> {
   try {
     await bridge.fill(9 << 20)
     await bridge.slave.start()
-    await followsLastFile(bridge)
+    await assertLogStart(bridge)
     await killsAndReturns(bridge, t)
     await waitForMetadata(bridge, t)
     await assertPromisesHold(bridge, t)
@@ -221,9 +218,10 @@ export async function ourSlave(t: TestContext): Promise<void> {
   }
 }
 
-async function followsLastFile({ master, slave }: Bridge): Promise<void> {
+/** Only an Apache slave of an Apache master starts at the last file. */
+async function assertLogStart({ master, slave }: Bridge): Promise<void> {
   await caughtUp(master.address, slave.address, CATCH_UP_MS)
   const { max } = await logRange(master.address)
   const fileSize = 4 << 20
-  equal((await logRange(slave.address)).min, max - (max % fileSize), 'from the last file on')
+  equal((await logRange(slave.address)).min, selfCheck ? max - (max % fileSize) : 0)
 }

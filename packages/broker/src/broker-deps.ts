@@ -29,6 +29,8 @@ export interface BrokerDeps {
   fitsVolume?: boolean
   /** Runs a DiskWatch on a slave or Raft member. Simulations omit it, like `keepsHistory`. */
   watchesDisk?: boolean
+  /** Whether namesrvAddr names only a NameServer of this process. A rehearsal store requires that. */
+  hasOwnNameServer?: boolean
   /** The facts for GET_ACCESS_STATUS that only the process knows. */
   accessFacts?: () => Partial<AccessFacts>
 }

@@ -1,7 +1,9 @@
 import type { AccessControl } from '@apogee/access'
 import { LimitedLog } from '@apogee/base'
 import type { PeerTrust } from '@apogee/ha'
+import type { RehearsalMark } from '@apogee/store'
 import { AdvertisedAddress } from './advertised-address.ts'
+import { checkRehearsal } from './backup/rehearsal-isolation.ts'
 import { accessControl } from './broker-access.ts'
 import type { BrokerDeps } from './broker-deps.ts'
 import { dayOf } from './broker-options.ts'
@@ -40,6 +42,8 @@ import { StoreIdentity } from './versions/store-identity.ts'
 export interface MemoryServices extends TableOwners {
   config: BrokerConfig
   advertised: AdvertisedAddress
+  /** Null unless the store is a copy for a rehearsal. */
+  rehearsal: RehearsalMark | null
   /** Null while access control is off. */
   access: AccessControl | null
   trust: PeerTrust
@@ -61,8 +65,9 @@ export interface MemoryServices extends TableOwners {
 
 export function memoryServices(
   config: BrokerConfig,
-  { env, log, machine }: BrokerDeps,
+  { env, hasOwnNameServer = false, log, machine }: BrokerDeps,
 ): MemoryServices {
+  const rehearsal = checkRehearsal(config.values, env.disk, hasOwnNameServer)
   const { clock } = env
   const common = { clock, log }
   const stats = new BrokerStats({ dayOf: dayOf(machine ?? {}) }, { clock })
@@ -92,6 +97,7 @@ export function memoryServices(
   const access = accessControl(config, retryOwners, { env, log })
   return {
     config,
+    rehearsal,
     advertised: new AdvertisedAddress(config, env.net, machine ?? {}),
     access,
     trust: peerTrust(config, access, env),

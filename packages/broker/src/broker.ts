@@ -92,7 +92,7 @@ export class Broker {
   private readonly failureListeners: ((error: ApogeeError) => void)[] = []
   private readonly restartListeners: (() => void)[] = []
 
-  /** Throws BROKER_ROLE_UNSUPPORTED, BROKER_FEATURE_UNSUPPORTED, BROKER_ROLE_INVALID. */
+  /** Throws BROKER_ROLE_UNSUPPORTED, BROKER_FEATURE_UNSUPPORTED, BROKER_ROLE_INVALID, and the codes of checkRehearsal. */
   constructor(config: BrokerConfig, deps: BrokerDeps) {
     checkRole(config)
     this.config = config

@@ -1,4 +1,5 @@
 export type { Manifest } from './backup/manifest.ts'
+export { checkRehearsal } from './backup/rehearsal-isolation.ts'
 export { rehearsalSettings } from './backup/rehearsal-settings.ts'
 export type { BackupSource } from './backup/remote-snapshot.ts'
 export { restoreBackup } from './backup/restore-backup.ts'

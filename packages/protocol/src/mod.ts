@@ -92,10 +92,13 @@ export {
   SIGNATURE_SIZE,
 } from './frame/send-template.ts'
 export {
+  APACHE_FIRST_BYTE,
   APACHE_REPORT_SIZE,
   APACHE_TRANSFER_HEADER_SIZE,
   ApacheReportReader,
   ApacheTransferReader,
+  apacheRequestOffset,
+  TRANSFER_BYTES,
   TRANSFER_HEADER,
   TRANSFER_NONE,
   writeApacheReport,

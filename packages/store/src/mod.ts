@@ -35,6 +35,7 @@ export { ConfigFile, type ConfigText } from './config-file/config-file.ts'
 export type { DamagePolicy } from './config-file/file-state.ts'
 export { readWhole } from './config-file/read-config.ts'
 export { ConsumeQueue, type QueueWaiter } from './consume-queue/consume-queue.ts'
+export { hasQueue } from './consume-queue/layout.ts'
 export { QueueUnits } from './consume-queue/queue-units.ts'
 export { convertStore } from './convert/convert-store.ts'
 export {

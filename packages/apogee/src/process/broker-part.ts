@@ -232,6 +232,7 @@ class RunningBroker {
         ...(hostAddress === undefined ? {} : { hostAddress }),
       },
       fastPort,
+      hasOwnNameServer: this.deps.nameServer !== undefined,
       keepsHistory: true,
       fitsVolume: true,
       watchesDisk: true,

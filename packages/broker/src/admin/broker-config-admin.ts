@@ -25,6 +25,7 @@ import {
   succeedWith,
   success,
 } from '@apogee/remoting'
+import type { RehearsalMark } from '@apogee/store'
 import { brokerConfigTable } from '../config/config-table.ts'
 import { ADDRESS_KEYS } from '../config/identity-keys.ts'
 import type { HaServices } from '../replication/ha-services.ts'
@@ -44,6 +45,7 @@ const REGISTERED_WAIT_MS = 2000
 
 export interface BrokerConfigAdminDeps extends AddressChangeDeps {
   log: Logger
+  rehearsal: RehearsalMark | null
   /** Saves changes for the next start. Resolves to null, or to the reason why it failed. */
   keep: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined
   ha: Pick<HaServices, 'raft'>
@@ -133,6 +135,10 @@ async function updateConfig(
     (isGuarded ? request.caller.superRefusal(true) : null) ??
     (isMove ? addressRefusal(request, deps.config) : null)
   if (refusal !== null) return refusal
+  if (deps.rehearsal !== null && entries.has('namesrvAddr')) {
+    const text = 'REHEARSAL_NOT_ISOLATED: namesrvAddr cannot be changed on a rehearsal copy'
+    return refuse(ResponseCode.NO_PERMISSION, text)
+  }
   const { remoteAddress } = request.connection
   const peers = entries.get(PEERS)
   const { raft } = deps.ha

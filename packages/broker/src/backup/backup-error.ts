@@ -18,7 +18,12 @@ const HINTS = {
   BACKUP_SOURCE_NOT_MASTER: 'pass the broker name to -b, which selects its master or leader',
   BACKUP_SOURCE_REFUSED:
     'run the command again to resume; raise --rate if retention deletes files before they are copied',
-  BACKUP_NOT_SUPPORTED: 'Apache brokers and earlier Apogee versions do not support backups',
+  BACKUP_NOT_SUPPORTED: 'backups require Apogee 0.4, Apache RocketMQ 4.9, or a later version',
+  BACKUP_SOURCE_DLEDGER:
+    "for a rehearsal, run `apogee store convert -c broker.conf --to DIR --rehearsal` on the leader's machine",
+  BACKUP_SOURCE_CONTROLLER: 'copy the store of a stopped slave, or take a snapshot of its volume',
+  BACKUP_REPLICATION_PORT:
+    "pass a reachable address of the master's haListenPort to --ha-address, or use --ha-address none for a slower copy through the client port",
   BACKUP_NO_PERMISSION:
     'a backup requires the credentials of a Super user: use --context, or set APOGEE_ACCESS_KEY and APOGEE_SECRET_KEY',
   RESTORE_POINT_NOT_FOUND: 'give --at a later time; `apogee verify` lists the restore points',

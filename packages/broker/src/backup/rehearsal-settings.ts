@@ -15,6 +15,7 @@ const DATA_KEYS: readonly (keyof BrokerConfigValues)[] = [
   'mappedFileSizeTimerLog',
   'appendTopicForTimerDeleteKey',
   'reviveQueueNum',
+  'enableRetryTopicV2',
   'defaultMessageRequestMode',
   'transactionTimeOut',
   'transactionCheckInterval',

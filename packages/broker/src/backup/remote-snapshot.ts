@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib'
+import type { Net } from '@apogee/env'
 import {
   ApogeeRequestCode,
   type BackupOffer,
@@ -18,6 +19,30 @@ export interface BackupSource {
   invoke(address: string, request: ClientRequest): Promise<Response>
   /** The secret key with which the requests are signed; null without one. */
   readonly password: string | null
+  /** Required if the broker may run Apache RocketMQ. */
+  readonly apache?: {
+    readonly net: Net
+    /** The replication port, if it is not haListenPort on the master's host. Null: use only the client port. */
+    readonly haAddress?: { readonly host: string; readonly port: number } | null | undefined
+    /** Resolves to the client addresses of the master's slaves. */
+    slaves(): Promise<string[]>
+  }
+}
+
+export type ApacheSource = Required<BackupSource>
+
+/** Tables and a range of the log that fit each other. Its methods reject with SourceLost or a BackupError. */
+export interface SourceSnapshot {
+  readonly address: string
+  readonly offer: Pick<BackupOffer, 'origin' | 'min' | 'end'>
+  /** Can be called once. */
+  tables(): Promise<Table[]>
+  /** Reads some bytes from `offset` on. See ReadBackupRequestHeader for `damagedSize`. */
+  log(offset: number, damagedSize?: number): Promise<Buffer>
+  /** Tells the broker that the backup is complete. */
+  end?(): Promise<void>
+  /** Releases the snapshot's own connections. */
+  close?(): void
 }
 
 /** A failure of the broker or of the network, after which a new snapshot may succeed. */
@@ -37,8 +62,8 @@ const CODES: Readonly<Record<number, BackupErrorCode>> = {
   [ResponseCode.SLAVE_NOT_AVAILABLE]: 'BACKUP_SOURCE_NOT_MASTER',
 }
 
-/** A snapshot at a broker, as a backup reads it. Its methods reject with SourceLost. */
-export class RemoteSnapshot {
+/** A snapshot at an Apogee broker. */
+export class RemoteSnapshot implements SourceSnapshot {
   readonly address: string
   readonly offer: BackupOffer
   private readonly source: BackupSource
@@ -49,13 +74,11 @@ export class RemoteSnapshot {
     this.offer = offer
   }
 
-  static async begin(source: BackupSource): Promise<RemoteSnapshot> {
-    const address = await source.locate().catch(lost)
+  static async begin(source: BackupSource, address: string): Promise<RemoteSnapshot> {
     const { body } = await ask(source, address, { code: ApogeeRequestCode.BEGIN_BACKUP })
     return new RemoteSnapshot(source, address, JSON.parse(body.toString()) as BackupOffer)
   }
 
-  /** Can be called once. */
   async tables(): Promise<Table[]> {
     const { offer, source } = this
     const total = offer.tables.reduce((sum, { bytes }) => sum + bytes, 0)
@@ -82,7 +105,6 @@ export class RemoteSnapshot {
     throw new BackupError('BACKUP_FORMAT_UNKNOWN', text)
   }
 
-  /** See ReadBackupRequestHeader for `damagedSize`. */
   log(offset: number, damagedSize = -1): Promise<Buffer> {
     return this.read(true, offset, damagedSize)
   }
@@ -112,13 +134,22 @@ async function ask(
   request: ClientRequest,
 ): Promise<Response> {
   const response = await source.invoke(address, request).catch(lost)
-  const { code, remark } = response
-  if (code === ResponseCode.SUCCESS) return response
-  const text = `${address} rejected the backup: ${remark ?? `response code ${code}`}`
-  const cause = new BackupError(CODES[code] ?? 'BACKUP_SOURCE_REFUSED', text)
-  throw new SourceLost(cause, code === ResponseCode.SYSTEM_BUSY)
+  if (response.code === ResponseCode.SUCCESS) return response
+  throw refusalOf(address, response)
 }
 
-function lost(cause: unknown): never {
+export function refusalOf(address: string, { code, remark }: Response): SourceLost {
+  // ACL 1.0 reports a denial as a system error.
+  const reason = remark?.includes('AclException') ? ResponseCode.NO_PERMISSION : code
+  const text = `${address} rejected the backup: ${remark ?? `response code ${code}`}`
+  const cause = new BackupError(CODES[reason] ?? 'BACKUP_SOURCE_REFUSED', text)
+  return new SourceLost(cause, code === ResponseCode.SYSTEM_BUSY)
+}
+
+export function interrupted(text: string): SourceLost {
+  return new SourceLost(new BackupError('BACKUP_SOURCE_REFUSED', text))
+}
+
+export function lost(cause: unknown): never {
   throw new SourceLost(cause)
 }

@@ -7,8 +7,11 @@ import {
   markLogSynced,
   messageStoreDefaults,
   prepareFolders,
+  REHEARSAL_MARK,
   RESTORE_FOLDER,
+  type RehearsalMark,
   removeTree,
+  writeRehearsalMark,
 } from '@apogee/store'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { FILE_SIZES_PATH, fileSizesText } from '../persist/file-sizes.ts'
@@ -18,10 +21,12 @@ import { identityTable } from '../replication/replica-tables.ts'
 import { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
 import { DeletedTopics } from '../topic/deleted-topics.ts'
 import { StoreIdentity } from '../versions/store-identity.ts'
+import { TopicDeletions } from './apache/topic-deletions.ts'
 import { BackupError } from './backup-error.ts'
 import { syncFile, writeAt, writeFile } from './files.ts'
 import type { Manifest } from './manifest.ts'
 import { ACCESS_TABLE, offsetName, pointsOf, QUEUES_TABLE, USERS_TABLE } from './manifest.ts'
+import { rehearsalSettings } from './rehearsal-settings.ts'
 import type { QueueRow } from './snapshot.ts'
 import type { BackupWork } from './take-backup.ts'
 import { openBackup, readBackup, unexpired } from './verify-backup.ts'
@@ -32,6 +37,8 @@ const STORE_PARTS = [...RESTORED, 'index', 'raft', 'abort']
 
 export interface RestoreWork extends BackupWork {
   readonly random: Random
+  /** Whether the store gets a rehearsal mark. By default, the backup of an Apache broker does. */
+  readonly isRehearsal?: boolean | undefined
 }
 
 /**
@@ -86,7 +93,7 @@ function pointAt(newest: Manifest, atMs: number): Manifest {
 
 /** Removes what an unfinished restore has made. */
 function discard(disk: Disk, root: string): void {
-  for (const name of RESTORED) removeTree(disk, `${root}/${name}`)
+  for (const name of [...RESTORED, REHEARSAL_MARK]) removeTree(disk, `${root}/${name}`)
   disk.syncDirectory(root)
   removeTree(disk, `${root}/${RESTORE_FOLDER}`)
 }
@@ -103,7 +110,10 @@ async function build(
   const tables = await copyLog(folder, `${staging}/commitlog`, manifest, work)
   // Each restored store gets an id of its own, because several members may be restored from one backup.
   const identity = new StoreIdentity(random)
-  identity.load(identity.newId(), manifest.origin.replicaSetId)
+  const isApache = manifest.origin.apache !== undefined
+  const isRehearsal = work.isRehearsal ?? isApache
+  // A rehearsal is a new replica set, so that its backups are not accepted as those of the original.
+  identity.load(identity.newId(), isApache || isRehearsal ? null : manifest.origin.replicaSetId)
   tables.set('config/identity.json', Buffer.from(identityTable(identity).encode()))
   const sizes = fileSizesText(manifest.origin)
   if (sizes !== null) tables.set(FILE_SIZES_PATH, Buffer.from(sizes))
@@ -128,12 +138,21 @@ async function build(
     disk.syncDirectory(`${root}/secrets`)
   }
   // These describe the store that was in this folder before.
-  for (const name of [CONFIG_CHECKSUMS, RAFT_STATE_MIRROR]) disk.remove(`${root}/${name}`)
+  for (const name of [CONFIG_CHECKSUMS, RAFT_STATE_MIRROR, REHEARSAL_MARK])
+    disk.remove(`${root}/${name}`)
+  if (isRehearsal) await writeRehearsalMark(disk, root, rehearsalMarkOf(manifest))
   for (const name of RESTORED) disk.rename(`${staging}/${name}`, `${root}/${name}`)
   disk.syncDirectory(staging)
   disk.syncDirectory(root)
   removeTree(disk, staging)
   disk.syncDirectory(root)
+}
+
+function rehearsalMarkOf({ origin }: Manifest): RehearsalMark {
+  const { brokerName, clusterName: brokerClusterName, messageDelayLevel } = origin
+  const all = { brokerName, brokerClusterName, messageDelayLevel, ...origin.settings }
+  const settings = rehearsalSettings(new Map(Object.entries(all)))
+  return { source: brokerName, copiedAtMs: origin.takenAtMs, settings }
 }
 
 /** Writes and syncs the files of the commit log, and resolves to the tables by name. */
@@ -148,6 +167,8 @@ async function copyLog(
   const open = (start: number): DiskFile =>
     disk.open(`${logFolder}/${offsetName(start)}`, { create: true, size })
   const tables = new Map<string, Buffer>()
+  const { apache } = manifest.origin
+  const deletions = apache && new TopicDeletions(apache.dispatched)
   let file = open(manifest.min)
   const sink = {
     table: (name: string, bytes: Buffer) => Promise.resolve(void tables.set(name, bytes)),
@@ -158,6 +179,7 @@ async function copyLog(
         file = open(offset)
         full.close()
       }
+      deletions?.scan(bytes)
       await writeAt(file, offset % size, bytes)
     },
   }
@@ -174,7 +196,17 @@ async function copyLog(
     file.close()
   }
   disk.syncDirectory(logFolder)
+  if (deletions !== undefined) {
+    const deleted = new DeletedTopics(() => Number.POSITIVE_INFINITY)
+    deleted.load(deletions.finish(queueRows(tables)))
+    const table = deletedTopicTable(deleted)
+    tables.set(`config/${table.name}.json`, Buffer.from(table.encode()))
+  }
   return tables
+}
+
+function queueRows(tables: ReadonlyMap<string, Buffer>): QueueRow[] {
+  return JSON.parse(tables.get(QUEUES_TABLE)?.toString() ?? '[]') as QueueRow[]
 }
 
 /** Lets recovery derive the consume queues from the log. The broker builds the key index while it runs. */
@@ -203,8 +235,11 @@ async function buildQueues(
   const store = new MessageStore(options, { clock, disk, log: silentLogger })
   const { end } = store.open(deleted.entries())
   try {
-    const rows = JSON.parse(tables.get(QUEUES_TABLE)?.toString() ?? '[]') as QueueRow[]
-    for (const [topic, queueId, offset] of rows) store.advanceQueue(topic, queueId, offset, end)
+    // Only Apogee's logs have holes, behind which a queue with records must be advanced.
+    const logOffset = manifest.origin.apache === undefined ? end : -1
+    for (const [topic, queueId, offset] of queueRows(tables)) {
+      if (offset > 0) store.advanceQueue(topic, queueId, offset, logOffset)
+    }
   } finally {
     await store.close()
   }

@@ -26,6 +26,7 @@ import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import type { StoreIdentity } from '../versions/store-identity.ts'
 import { readFile } from './files.ts'
 import { ACCESS_TABLE, QUEUES_TABLE, type Table, USERS_TABLE } from './manifest.ts'
+import { rehearsalSettings } from './rehearsal-settings.ts'
 import { sealSecrets } from './sealed-secrets.ts'
 
 /** Topics and queues that are read before the broker does other work. Each may cost a few reads of the disk. */
@@ -103,6 +104,7 @@ function originOf(deps: SnapshotDeps): BackupOrigin {
     topics: topics.size,
     groups: groups.size,
     hasUsers: users.service !== null,
+    settings: rehearsalSettings(config.dump()),
   }
 }
 

@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib'
 import { type Clock, type Disk, type DiskError, sleep } from '@apogee/env'
 import type { BackupOffer } from '@apogee/protocol'
 import { prepareFolders, removeTree } from '@apogee/store'
+import { apacheSnapshot } from './apache/apache-snapshot.ts'
 import { BackupError } from './backup-error.ts'
 import { LOCK_FILES, replaceFile, writeFile } from './files.ts'
 import {
@@ -23,7 +24,14 @@ import {
 import { completePoints, hasSegment, removeUnused, segmentsOf } from './point-files.ts'
 import { retainedPoints, timesAfter } from './point-retention.ts'
 import { markOf, RecordCursor, type RecordRun } from './record-cursor.ts'
-import { type BackupSource, RemoteSnapshot, SourceLost } from './remote-snapshot.ts'
+import {
+  type ApacheSource,
+  type BackupSource,
+  RemoteSnapshot,
+  SourceLost,
+  type SourceSnapshot,
+  lost as sourceLost,
+} from './remote-snapshot.ts'
 import { SegmentWriter } from './segment-writer.ts'
 
 /** A backup gives up after this many attempts in a row that copy nothing. They outlast a restart or an election. */
@@ -100,17 +108,17 @@ class BackupRun {
 
   /** A broker that cannot be reached at first is an error at once, so that a wrong name or address shows without a wait. */
   async run(): Promise<BackupResult> {
-    const { clock, signal, source } = this.options
+    const { clock, signal } = this.options
     let wasReached = false
     for (let attempt = 1, snapshots = 1; ; attempt++, snapshots++) {
       const before = this.copiedBytes
       try {
         signal?.throwIfAborted()
-        const snapshot = await RemoteSnapshot.begin(source)
+        const snapshot = await this.begin()
         wasReached = true
-        const manifest = await this.copy(snapshot)
+        const manifest = await this.copy(snapshot).finally(() => snapshot.close?.())
         const { copiedBytes, warnings } = this
-        await snapshot.end().catch(({ cause }: SourceLost) => {
+        await snapshot.end?.().catch(({ cause }: SourceLost) => {
           warnings.push(`the backup is complete, but its metric was not updated: ${String(cause)}`)
         })
         return { manifest, address: snapshot.address, copiedBytes, warnings }
@@ -124,7 +132,20 @@ class BackupRun {
     }
   }
 
-  private async copy(snapshot: RemoteSnapshot): Promise<Manifest> {
+  private async begin(): Promise<SourceSnapshot> {
+    const { options, warnings } = this
+    const { source } = options
+    const address = await source.locate().catch(sourceLost)
+    const warn = (text: string): void => {
+      if (!warnings.includes(text)) warnings.push(text)
+    }
+    const apache =
+      source.apache &&
+      (await apacheSnapshot(address, { ...options, source: source as ApacheSource, warn }))
+    return apache ?? (await RemoteSnapshot.begin(source, address))
+  }
+
+  private async copy(snapshot: SourceSnapshot): Promise<Manifest> {
     const { disk, folder, progress, signal } = this.options
     const { end, origin } = snapshot.offer
     const tables = await snapshot.tables()
@@ -142,6 +163,7 @@ class BackupRun {
       }
       await writer.save()
     } catch (error) {
+      snapshot.close?.()
       if (error instanceof SourceLost) await writer.save()
       throw error
     } finally {
@@ -175,7 +197,7 @@ class BackupRun {
   }
 
   /** Returns the part of the snapshot's log that the folder has already. */
-  private async startOf(snapshot: RemoteSnapshot): Promise<CopiedLog> {
+  private async startOf(snapshot: SourceSnapshot): Promise<CopiedLog> {
     const { generation, options, previous } = this
     const { disk, folder } = options
     const { min, origin } = snapshot.offer
@@ -201,7 +223,7 @@ class BackupRun {
   }
 
   /** Copies a file again, which repairs all points that share it. False if the broker's bytes have changed. */
-  private async recopy(snapshot: RemoteSnapshot, segment: Segment): Promise<boolean> {
+  private async recopy(snapshot: SourceSnapshot, segment: Segment): Promise<boolean> {
     const { disk, folder, signal } = this.options
     const bytes = Buffer.alloc(segment.bytes)
     for (let at = 0, count = -1; at < bytes.length && count !== 0; at += count) {
@@ -220,7 +242,7 @@ class BackupRun {
    * is, as a replica does; for a place without a record, the broker gives hole records after some seconds.
    */
   private async nextRun(
-    snapshot: RemoteSnapshot,
+    snapshot: SourceSnapshot,
     cursor: RecordCursor,
     damaged: Set<number>,
   ): Promise<RecordRun> {
@@ -276,7 +298,7 @@ class BackupRun {
 }
 
 /** Returns the restore point that the snapshot continues. Only a newly restored broker may lack backed-up records. */
-async function baseOf(newest: Manifest, snapshot: RemoteSnapshot): Promise<CopiedLog | null> {
+async function baseOf(newest: Manifest, snapshot: SourceSnapshot): Promise<CopiedLog | null> {
   const { min, origin } = snapshot.offer
   const isRestored = ![undefined, newest.origin.restoredAtMs].includes(origin.restoredAtMs)
   for (const point of pointsOf(newest).reverse()) {
@@ -290,7 +312,7 @@ async function baseOf(newest: Manifest, snapshot: RemoteSnapshot): Promise<Copie
 /** Returns why the log of the snapshot does not continue the one that was copied; null when it does. */
 async function conflictOf(
   { end, lastRecord, origin }: CopiedLog,
-  snapshot: RemoteSnapshot,
+  snapshot: SourceSnapshot,
 ): Promise<BackupError | null> {
   const { address, offer } = snapshot
   if (!isSameStore(origin, offer.origin)) {

@@ -1,5 +1,6 @@
 import type { Clock, Disk } from '@apogee/env'
 import { CURRENT_VERSION, Version } from '@apogee/protocol'
+import type { RehearsalMark } from '@apogee/store'
 import { smallVolume, spaceOf } from '../config/volume-size.ts'
 import { type ReplicationInfoDeps, replicationInfo } from '../replication/replication-info.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
@@ -14,6 +15,7 @@ export interface RuntimeInfoDeps extends ReplicationInfoDeps {
   disk: Disk
   /** The version and commit of the program, if it has given them. */
   build: { readonly version: string; readonly commit: string } | undefined
+  rehearsal: RehearsalMark | null
   stats: BrokerStats
   schedule: ScheduleMessageService
   timers: TimerMessageService
@@ -51,6 +53,9 @@ export async function runtimeInfo(deps: RuntimeInfoDeps): Promise<Map<string, st
     ...timerInfo(deps),
     ...pools(),
     ...replicationInfo(deps),
+    ...(deps.rehearsal
+      ? [['rehearsalCopyTimestamp', String(deps.rehearsal.copiedAtMs)] as const]
+      : []),
   ])
 }
 

@@ -5,7 +5,18 @@ import type { LogReplication } from '@apogee/store'
 
 const TIMEOUT_MS = 3000
 /** The start of the remark with which Apache's broker says that no record begins at an offset. */
-const NO_RECORD = 'can not find message'
+export const NO_RECORD = 'can not find message'
+
+/** Returns the range of a broker's log according to its runtime info. An Apache broker without files reports −1 as the start. */
+export function logRangeOf(
+  runtime: ReadonlyMap<string, string>,
+): { min: number; end: number } | undefined {
+  const min = Math.max(0, Number(runtime.get('commitLogMinOffset')))
+  const end = Number(runtime.get('commitLogMaxOffset'))
+  return Number.isSafeInteger(min) && Number.isSafeInteger(end) && min <= end
+    ? { min, end }
+    : undefined
+}
 
 /**
  * Whether the log of a master that speaks Apache's protocol lacks the end of this slave's log. That protocol compares

@@ -33,6 +33,15 @@ export interface BackupOrigin {
   readonly groups: number
   /** Whether the broker has run with access control. */
   readonly hasUsers: boolean
+  /** The settings for a rehearsal. Absent in backups of earlier versions. */
+  readonly settings?: Readonly<Record<string, string>>
+  /** Present if the broker runs Apache RocketMQ. */
+  readonly apache?: {
+    /** The backup's topics and queue offsets reflect all records below this log offset. */
+    readonly dispatched: number
+    /** The settings of enabled features whose own state the backup lacks. */
+    readonly omissions: readonly string[]
+  }
 }
 
 /** The JSON in the answer to BEGIN_BACKUP. */

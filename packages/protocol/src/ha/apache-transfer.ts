@@ -17,6 +17,17 @@ export const APACHE_TRANSFER_MAX: number = 4 * 1024 * 1024
 
 const EMPTY: Buffer = Buffer.alloc(0)
 
+/** The byte that precedes a transfer from offset 1: the highest of the first record's size, if that is below 16 MiB. */
+export const APACHE_FIRST_BYTE: Buffer = Buffer.alloc(1)
+
+/**
+ * Returns the first report that requests the log from `offset`. A report of 0 would select the master's last file, so
+ * the receiver requests 1 instead, and supplies APACHE_FIRST_BYTE itself.
+ */
+export function apacheRequestOffset(offset: number): number {
+  return Math.max(1, offset)
+}
+
 export function writeApacheReport(into: Uint8Array, at: number, offset: number): void {
   writeInt64(into, at, offset)
 }

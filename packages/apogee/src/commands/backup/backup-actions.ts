@@ -24,20 +24,25 @@ import { grouped } from '../../cli/output/message-progress.ts'
 import type { OutputFlags } from '../../cli/output/output-options.ts'
 import { ProgressLine } from '../../cli/output/progress-line.ts'
 import { writeOutput } from '../../cli/output/write-output.ts'
+import { programName } from '../../cli/runnable.ts'
 import { readPointInTime, readSpan } from '../../cli/time-expression.ts'
 import { hasAccessFile } from '../../config/access-file.ts'
+import { REHEARSAL_NAMESRV_PORT } from '../start/start-command.ts'
 
 export interface BackupFlags extends ConnectionFlags, OutputFlags {
   readonly broker: string
   readonly to: string
   readonly keep: string
   readonly rate: number
+  readonly haAddress?: string
   readonly timeout: string
 }
 
 export interface RestoreFlags extends OutputFlags {
   readonly store: string
   readonly at?: string
+  readonly rehearsal?: boolean
+  readonly forProduction?: boolean
 }
 
 const MIB = 1 << 20
@@ -47,23 +52,33 @@ const LOGGED_PROGRESS_MS = 10_000
 const BAR_WIDTH = 20
 /** The keys that a restored broker must share with the original. */
 const STORE_KEYS = ['brokerName', 'messageDelayLevel'] as const
+const NO_USERS =
+  'its users: a restored broker accepts all clients until you configure access control'
+const OMITTED: Readonly<Record<string, string>> = {
+  aclEnable: NO_USERS,
+  authenticationEnabled: NO_USERS,
+  enableLmq: 'light message queues (%LMQ%) or their offsets; other topics and groups are complete',
+}
 
 export async function backup(io: CliIo, flags: BackupFlags, signal: AbortSignal): Promise<number> {
   const folder = folderOf('--to', flags.to)
   const keepMs = readSpan('--keep', flags.keep)
   const connection = await withFetchedNameservers(resolveConnection(flags, io.environment))
+  // Apache's replication port has no TLS.
+  const haAddress = haAddressOf(flags.haAddress ?? (connection.tls === null ? undefined : 'none'))
   await using admin = connectionAdmin(connection, readSpan('--timeout', flags.timeout))
   const source = {
     locate: () => masterAddress(admin, flags.broker),
     invoke: admin.transport.invoke.bind(admin.transport),
     password: connection.credentials?.secretKey ?? null,
+    apache: { net: nodeEnv().net, haAddress, slaves: () => slaveAddresses(admin, flags.broker) },
   }
   const bytesPerSecond = flags.rate === 0 ? Number.POSITIVE_INFINITY : flags.rate * MIB
   const result = await withProgress(io, flags, signal, (work) =>
     takeBackup({ ...work, source, folder, bytesPerSecond, keepMs }),
   )
   const { address, copiedBytes, manifest } = result
-  const warnings = [...lostMessages(manifest), ...result.warnings]
+  const warnings = [...lostMessages(manifest), ...omittedState(manifest), ...result.warnings]
   const value = { ...summaryOf(folder, manifest), address, copiedBytes }
   return await writeOutput(io, { kind: 'record', value, warnings }, flags)
 }
@@ -112,18 +127,23 @@ export async function restore(
       '--store must be the directory for the new store',
     )
   }
+  if (flags.rehearsal && flags.forProduction) {
+    throw usageError('--rehearsal and --for-production cannot be used together')
+  }
+  const isRehearsal = flags.forProduction ? false : flags.rehearsal
   const atMs = flags.at === undefined ? undefined : readPointInTime('--at', flags.at, io.now())
   const manifest = await withProgress(io, flags, signal, (work) =>
-    restoreBackup(folder, store, { ...work, random: nodeEnv().random }, atMs),
+    restoreBackup(folder, store, { ...work, random: nodeEnv().random, isRehearsal }, atMs),
   )
-  const warnings = lostMessages(manifest)
+  const warnings = [...lostMessages(manifest), ...omittedState(manifest)]
   if (manifest.origin.hasUsers && !hasAccessFile(store)) {
     warnings.push(
       'the broker used access control and its users were restored, but the settings that enable it are not part of the store: without its configuration or environment variables, the broker accepts all clients',
     )
   }
-  const value = { ...summaryOf(folder, manifest), store }
-  const notes = nextSteps(store, manifest)
+  const isMarked = isRehearsal ?? manifest.origin.apache !== undefined
+  const value = { ...summaryOf(folder, manifest), store, isRehearsal: isMarked }
+  const notes = isMarked ? rehearsalSteps(io, store) : nextSteps(store, manifest)
   return await writeOutput(io, { kind: 'record', value, notes, warnings }, flags)
 }
 
@@ -143,6 +163,19 @@ async function masterAddress({ cluster }: Admin, broker: string): Promise<string
       ? `no registered broker is named ${broker}`
       : `${broker} has no master or leader at the moment`
   throw new AdminError(AdminErrorCode.BROKER_NOT_FOUND, text)
+}
+
+async function slaveAddresses({ cluster }: Admin, broker: string): Promise<string[]> {
+  if (parseAddress(broker) !== null) return []
+  const named = (await cluster.brokers()).filter(({ brokerName }) => brokerName === broker)
+  return named.filter(({ brokerId }) => brokerId !== 0).map(({ address }) => address)
+}
+
+function haAddressOf(text: string | undefined): ReturnType<typeof parseAddress> | undefined {
+  if (text === undefined) return undefined
+  const address = parseAddress(text)
+  if (address !== null || text === 'none') return address
+  throw usageError(`--ha-address must be host:port or none, not ${shellWord(text)}`)
 }
 
 /** With JSON, standard error holds nothing but the error, unless it is a terminal. */
@@ -197,6 +230,21 @@ function lostMessages({ damaged }: Manifest): string[] {
   if (damaged.length === 0) return []
   return [
     `the broker had no intact copy of ${damaged.length} of the records, the first at offset ${damaged[0]} of its commit log: a restored broker skips them`,
+  ]
+}
+
+function omittedState({ origin }: Manifest): string[] {
+  return (origin.apache?.omissions ?? []).map((key) => {
+    const omitted = OMITTED[key] ?? 'any state that this feature keeps outside the commit log'
+    return `the Apache broker uses ${key}, but the backup does not include ${omitted}`
+  })
+}
+
+function rehearsalSteps(io: CliIo, store: string): string[] {
+  return [
+    'This store is a rehearsal copy, and cannot join a cluster. Start it with:',
+    `  ${programName(io)} start --store ${shellWord(store)}`,
+    `Its NameServer listens on 127.0.0.1:${REHEARSAL_NAMESRV_PORT}. To replace a lost broker instead, restore with --for-production.`,
   ]
 }
 

@@ -22,12 +22,18 @@ function addBackup(program: Command, session: Session): void {
       `Back up the messages, topics, groups, offsets and users of a running broker over
 the network. The backup includes everything acknowledged before it started. Each
 backup to the same directory is incremental, adds a restore point, and removes the
-expired ones. With access control, a Super user is required.`,
+expired ones. With access control, a Super user is required.
+
+The broker may be an Apache RocketMQ master, for example to rehearse a migration.`,
     )
     .requiredOption('-b, --broker <name>', 'the broker name, or host:port of its master')
     .requiredOption('--to <dir>', 'backup directory; use one per broker name')
     .option('--keep <span>', 'how far back restore points reach; 0 keeps only the newest', '3d')
     .option('--rate <MiB/s>', 'maximum transfer rate; 0 means unlimited', wholeNumber(), RATE_MIB)
+    .option(
+      '--ha-address <host:port>',
+      "an Apache master's replication port, or none to use only its client port (default: its haListenPort; none with TLS)",
+    )
     .option('--timeout <span>', 'request timeout, including connection setup', '30s')
   addOutputOptions(addConnectionOptions(command))
     .addHelpText('after', examples('apogee backup -b broker-a --to /backups/broker-a'))
@@ -74,6 +80,8 @@ the broker host, as the broker's user. An existing store is never overwritten.`,
     .argument('<dir>', 'backup directory')
     .requiredOption('--store <dir>', 'the new store (storePathRootDir)')
     .option('--at <time>', 'use the newest restore point at or before this time (ISO 8601, or 2h)')
+    .option('--rehearsal', 'the store can run only in isolation (default for Apache backups)')
+    .option('--for-production', 'the store can join a cluster (default for Apogee backups)')
   addOutputOptions(command)
     .addHelpText(
       'after',

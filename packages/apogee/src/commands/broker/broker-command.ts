@@ -86,7 +86,10 @@ export async function runBroker(
     printLogEnd(settings.config)
     return
   }
-  const { isWitness } = await import('@apogee/broker')
+  const { checkRehearsal, isWitness } = await import('@apogee/broker')
+  const { nodeEnv } = await import('@apogee/env/node')
+  // The broker checks this too, but only after the address server has been asked, and not as a witness.
+  checkRehearsal(settings.config.values, nodeEnv().disk, false)
   const { startBroker } = await import('../../process/broker-part.ts')
   const { startBrokerGrpc } = await import('../../process/grpc-part.ts')
   const { ServerProcess } = await import('../../process/server-process.ts')

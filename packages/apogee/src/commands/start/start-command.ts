@@ -22,13 +22,14 @@ import type { PartDeps, ServerProcess } from '../../process/server-process.ts'
 interface StartOptions extends ServerOptions {
   config?: string
   port?: number
-  namesrvPort: number
+  namesrvPort?: number
   host?: string
   store?: string
   secure?: boolean
 }
 
 const NAMESRV_PORT = 9876
+export const REHEARSAL_NAMESRV_PORT = 29_876
 /** The one key that --set gives to the NameServer. All others are the broker's. */
 const EXTERNAL_PORT = 'externalListenPort'
 const SECURE = [
@@ -45,9 +46,8 @@ export function addStartCommand(program: Command): void {
     .option('--port <port>', 'port of the broker; 0 picks a free port (listenPort; 10911)', port)
     .option(
       '--namesrv-port <port>',
-      'port of the NameServer; 0 picks a free port',
+      `port of the NameServer; 0 picks a free port (${NAMESRV_PORT}; ${REHEARSAL_NAMESRV_PORT} for a rehearsal store)`,
       port,
-      NAMESRV_PORT,
     )
     .option('--host <address>', 'address that both listen on (bindAddress; 127.0.0.1)')
     .option('--store <dir>', 'store directory (storePathRootDir; ./store)')
@@ -73,13 +73,18 @@ export function addStartCommand(program: Command): void {
 async function run(options: StartOptions, output: ProcessLog): Promise<void> {
   const { ServerProcess: Server } = await import('../../process/server-process.ts')
   const { brokerSettings, labelOf } = await import('../../config/broker-settings.ts')
+  const { rehearsalStart } = await import('./rehearsal-start.ts')
   const sources = brokerSources(options)
+  const rehearsal = rehearsalStart(brokerSettings(sources))
+  sources.defaults = [...(sources.defaults ?? []), ...(rehearsal?.defaults ?? [])]
+  options.namesrvPort ??= rehearsal === null ? NAMESRV_PORT : REHEARSAL_NAMESRV_PORT
   const secure = options.secure === true ? await import('./secure-start.ts') : null
   const secured = (await secure?.secureStart(sources)) ?? null
   const first = brokerSettings(sources)
   const { values } = first.config
   output.node = labelOf(first)
   const server = new Server(options, output.of())
+  if (rehearsal !== null) server.notes.push({ what: 'rehearsal', text: rehearsal.note })
   // The NameServer takes keys of the broker, so it must not start when they are wrong.
   if (first.problems.some(({ key, severity }) => severity === 'error' && key !== 'namesrvAddr'))
     server.report(first.problems)

@@ -8,6 +8,7 @@ import type { MasterAddresses } from '../../name-servers/known-master.ts'
 import { mismatch } from '../../peers/addressee.ts'
 import { askIdentity } from '../../peers/peer-identity.ts'
 import { bodyOf } from '../../peers/queries.ts'
+import { logRangeOf } from '../apache-master-log.ts'
 import { APOGEE_HA_VERSION } from '../replication-info.ts'
 import {
   decideTarget,
@@ -38,6 +39,7 @@ interface MasterAnswer {
   readonly protocol: HaProtocol
   /** Why the slave must not copy this broker's log in Apache's protocol, which checks nothing itself. */
   readonly unfit: TargetFacts['unfit']
+  readonly log: HaTarget['log']
   /** Time of the answer. */
   readonly atMs: number
 }
@@ -101,7 +103,9 @@ export class MasterLink {
     this.report(decision)
     if (decision.kind === 'follow') {
       const { address, protocol } = decision
-      this.deps.replication.follow({ address, protocol })
+      const log = this.answered?.log
+      const facts = this.answered === null ? { isUnidentified: true as const } : log && { log }
+      this.deps.replication.follow({ address, protocol, ...facts })
       return
     }
     this.deps.replication.follow(null)
@@ -168,7 +172,8 @@ export class MasterLink {
     const protocol = info.table.has(APOGEE_HA_VERSION) ? 'apogee' : 'apache'
     const isChecked = protocol === 'apogee' && this.config.values.haPeerProtocol !== 'apache'
     const unfit = isChecked ? null : await this.unfitness(masterAddr, info.table)
-    return { masterAddr, protocol, unfit, atMs: clock.monotonicMs() }
+    const log = protocol === 'apache' ? logRangeOf(info.table) : undefined
+    return { masterAddr, protocol, log, unfit, atMs: clock.monotonicMs() }
   }
 
   /**

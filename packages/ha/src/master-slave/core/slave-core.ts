@@ -1,5 +1,6 @@
 import { assert } from '@apogee/base'
 import {
+  apacheRequestOffset,
   HA_CHECK_MAX,
   type HaGreeting,
   type HaRefusal,
@@ -16,6 +17,10 @@ export interface HaTarget {
   /** host:port. */
   readonly address: string
   readonly protocol: HaProtocol
+  /** The recent range of an Apache master's log, which its protocol does not report. */
+  readonly log?: { readonly min: number; readonly end: number }
+  /** Only the replication port is known, so the master could not be asked for that range. */
+  readonly isUnidentified?: true
 }
 
 /** The slave's log when a connection begins. All of it is stored, and nothing else writes to it. */
@@ -119,7 +124,7 @@ export class SlaveCore {
     this.disconnect()
     this.target = target
     this.problem = null
-    this.masterOffset = 0
+    this.masterOffset = target?.log?.end ?? 0
     this.state = target === null ? 'idle' : 'connecting'
     this.connectAtMs = target === null ? Number.POSITIVE_INFINITY : nowMs
   }
@@ -155,8 +160,9 @@ export class SlaveCore {
     this.lastWriteMs = nowMs
     this.paused = false
     this.acked = this.log.end
-    const offset = this.log.isEmpty ? 0 : this.log.end
-    this.actions.push({ kind: 'open', offset })
+    const range = this.options.fromLastFile ? undefined : this.target?.log
+    const start = range === undefined ? 0 : apacheRequestOffset(range.min)
+    this.actions.push({ kind: 'open', offset: this.log.isEmpty ? start : this.log.end })
   }
 
   /** The connection was lost, or could not be made. */
@@ -302,6 +308,10 @@ export class SlaveCore {
     if (offset % this.fileSize !== 0) {
       const message = `no commit log file of the master starts at ${offset}: mappedFileSizeCommitLog differs`
       return { code: 'HA_FILE_SIZE_DIFFERS', message }
+    }
+    if (offset > 0 && this.target?.isUnidentified && !this.options.fromLastFile) {
+      const message = `the master sends its commit log from offset ${offset}, and may have earlier files: use a NameServer with which the master registers, or set syncFromLastFile=true to skip them`
+      return { code: 'HA_LOG_START_UNKNOWN', message }
     }
     this.log = { minOffset: offset, end: offset, isEmpty: false, isBegun: true }
     if (offset > 0) this.actions.push({ kind: 'start-at', offset })
