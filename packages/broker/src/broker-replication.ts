@@ -87,6 +87,7 @@ export async function reconcileTables(
     slaveOffsets.join(isInRaftGroup(raftFolder(config.values.storePathRootDir), env.disk))
     await files.slaveOffsets.saveSoon()
   } else replicaState.started(!isMaster, identity.replicaSetId !== null)
+  if (!isRaft || store.maxPhysicalOffset === 0) replicaState.forgetConversion()
   if (isMaster) identity.found()
   await Promise.all(
     [files.replicaState, files.identity, files.logBreaks].map((one) => one.saveSoon()),
@@ -162,6 +163,7 @@ function joinRaftGroup(
     tables,
     firstTerm,
     storeRole: storeRoleOf(base),
+    converted: base.replicaState.converted,
     trust: base.trust,
     wasStoppedCleanly: !report.crashed,
     tableDamage: tableDamageOf(base, report),
@@ -212,7 +214,7 @@ function tableDamageOf(
 function storeRoleOf({ groups, replicaState, store, topics }: BaseServices): StoreRole {
   const hasTopics = [...topics.all()].some(({ topicName }) => !topics.isSystemTopic(topicName))
   if (store.replication.appended === 0 && !hasTopics && !groups.hasUserGroups) return 'empty'
-  return replicaState.wasSlave ? 'slave' : 'master'
+  return replicaState.wasSlave || replicaState.converted ? 'slave' : 'master'
 }
 
 /** Returns null for a master and for a member of a Raft group. */

@@ -17,6 +17,7 @@ export {
   type TailSource,
 } from './master-slave/tail-fetcher.ts'
 export { PeerTrust } from './peer-trust.ts'
+export { type ConvertedMember, isConvertedMember } from './raft/converted-members.ts'
 export { LogRecords } from './raft/log-records.ts'
 export type { Edits, MemberEdits } from './raft/member-edits.ts'
 export type { PeerStatus } from './raft/peers.ts'

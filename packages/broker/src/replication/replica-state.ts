@@ -1,3 +1,5 @@
+import type { ConvertedMember } from '@apogee/ha'
+
 /** A slave whose log a master is going to copy, or has begun to. */
 export interface PendingTailRecovery {
   readonly brokerId: number
@@ -26,6 +28,8 @@ export class ReplicaState {
   /** Set until the master has the slave's log and tables on its disk, so that a crash in between repeats the rest. */
   tailRecovery: PendingTailRecovery | null = null
   origin: LogOrigin = 'unproven'
+  /** Written by `store convert`, and kept until the store runs outside a Raft group. */
+  converted: ConvertedMember | undefined
   private known: Set<number> | null = null
   private missedAtStart: readonly number[] = []
 
@@ -54,6 +58,12 @@ export class ReplicaState {
     this.wasSlave = isSlave
     if (isSlave) this.tailRecovery = null
     if (isSlave || this.known === null) this.known = new Set()
+    this.onChange()
+  }
+
+  forgetConversion(): void {
+    if (this.converted === undefined) return
+    this.converted = undefined
     this.onChange()
   }
 

@@ -1,6 +1,7 @@
 // The tables that only replication needs, in the form of their files. Apache has none of them.
 
 import { ApogeeError, lazyMap } from '@apogee/base'
+import { isConvertedMember } from '@apogee/ha'
 import {
   ConsumerOffsetSerializeWrapper,
   JsonItems,
@@ -89,17 +90,18 @@ export function replicaStateTable(state: ReplicaState): PersistedTable {
         ['slaves', [...(slaves ?? [])]],
         ['origin', origin],
       ]
+      if (state.converted) fields.push(['converted', new Map(Object.entries(state.converted))])
       if (tailRecovery !== null)
         fields.push(['takeBackFrom', tailRecovery.brokerId], ['isChosen', tailRecovery.isChosen])
       return jsonText(new Map(fields), 'pretty')
     },
     decode: (text) => {
-      const { isChosen, origin, slaves, takeBackFrom, wasSlave } = JSON.parse(text) as Record<
-        string,
-        unknown
-      >
+      const { converted, isChosen, origin, slaves, takeBackFrom, wasSlave } = JSON.parse(
+        text,
+      ) as Record<string, unknown>
       const ids = Array.isArray(slaves) ? slaves.filter((id) => Number.isSafeInteger(id)) : null
       state.load(wasSlave === true, ids as number[] | null)
+      if (isConvertedMember(converted)) state.converted = converted
       if (origin === 'copied' || origin === 'own') state.origin = origin
       if (typeof takeBackFrom === 'number')
         state.tailRecovery = { brokerId: takeBackFrom, isChosen: isChosen === true }

@@ -33,7 +33,7 @@ const CLOCK_SLACK_MS = 24 * 3_600_000
  */
 export class CommitLookup {
   private readonly config: BrokerConfig
-  private readonly store: Pick<MessageStore, 'queryByKey' | 'readRecord'>
+  private readonly store: Pick<MessageStore, 'minPhysicalOffset' | 'queryByKey' | 'readRecord'>
   private readonly clock: Clock
   private readonly topics: TopicConfigManager
   private readonly stats: BrokerStats
@@ -43,7 +43,10 @@ export class CommitLookup {
   constructor(
     config: BrokerConfig,
     deps: {
-      store: Pick<MessageStore, 'maxPhysicalOffset' | 'queryByKey' | 'readRecord'>
+      store: Pick<
+        MessageStore,
+        'maxPhysicalOffset' | 'minPhysicalOffset' | 'queryByKey' | 'readRecord'
+      >
       clock: Clock
       topics: TopicConfigManager
       stats: BrokerStats
@@ -105,7 +108,7 @@ export class CommitLookup {
       const records = await this.withKey(topic, half, message)
       if (records === null) return null
       for (const record of records) {
-        const named = await this.halfNamedBy(record)
+        const named = await this.halfNamedBy(record, message)
         const committed = named && readHalf(named)
         if (named === null || committed === null) continue
         // The committed message can name any copy of the half message, so compare identities, not offsets.
@@ -132,13 +135,21 @@ export class CommitLookup {
   }
 
   /** Returns the half message of a record that a commit has written; null for other records. */
-  private async halfNamedBy(record: Buffer): Promise<MessageExt | null> {
+  private async halfNamedBy(record: Buffer, half: MessageExt): Promise<MessageExt | null> {
     const committed = readMessage(record)
     if (committed === null) return null
     const { preparedTransactionOffset, sysFlag } = committed
     if (transactionValueOf(sysFlag) !== MessageSysFlag.TRANSACTION_COMMIT) return null
+    // In a converted store, the offset is that of the old log. A commit keeps the producer's time and address.
+    if (preparedTransactionOffset < this.store.minPhysicalOffset) {
+      return birthOf(committed) === birthOf(half) ? half : null
+    }
     return readMessage(await this.store.readRecord(preparedTransactionOffset))
   }
+}
+
+function birthOf({ bornHost, bornTimestamp }: MessageExt): string {
+  return `${bornTimestamp} ${bornHost.address} ${bornHost.port}`
 }
 
 /** Returns the topics in which the committed message can be: a time that had passed at the commit made it wait no more. */

@@ -46,7 +46,7 @@ export class Eligibility {
       peers.leadershipObstacle(core.end, () => isApart(logs.summary)) ?? admission.unheardMember
     const deferral = admission.check(nowMs)
     this.isDeferring = deferral !== null
-    const hindrance = obstacle ?? deferral ?? witnesses.obstacle
+    const hindrance = obstacle ?? deferral ?? tables.obstacle ?? witnesses.obstacle
     const isIrreplaceable = isFounder || witnesses.reducedCopies === 1
     this.unfitness = fitness.problem(nowMs, core, isIrreplaceable)
     const problem =

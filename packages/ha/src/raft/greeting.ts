@@ -2,6 +2,7 @@ import { type Decoded, Malformed } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import type { Addresses, Members, NodeId } from '@apogee/raft'
 import type { PeerTrust } from '../peer-trust.ts'
+import { type ConvertedMember, isConvertedMember } from './converted-members.ts'
 import type { LogGreeting } from './log-comparison.ts'
 import type { LogRecord } from './log-records.ts'
 import type { LogPlace, LogSummary } from './log-summary.ts'
@@ -64,6 +65,7 @@ export interface NodeGreeting extends LogGreeting {
   /** Whether this node serves as the leader. */
   readonly isLeading?: boolean
   readonly tables?: TablesAt
+  readonly converted?: ConvertedMember | undefined
   /** Present for a witness. Its log and `clientAddress` are empty, and its `fileSize` means nothing. */
   readonly witness?: WitnessGreeting
 }
@@ -130,7 +132,8 @@ export function decodeGreeting(bytes: Buffer): Decoded<NodeGreeting> {
 function hasValidIdentity(greeting: NodeGreeting): boolean {
   const { cluster = '', name = '', replicaSet, start = 0, startBefore = 0 } = greeting
   const { end, term } = greeting.acknowledged ?? { end: 0, term: 0 }
-  const { tables = { at: 0 } } = greeting
+  const { converted, tables = { at: 0 } } = greeting
+  if (converted !== undefined && !isConvertedMember(converted)) return false
   const isId = typeof replicaSet === 'string' && /^[0-9a-f]{24}$/.test(replicaSet)
   const areTexts = typeof cluster === 'string' && typeof name === 'string'
   const areNumbers =

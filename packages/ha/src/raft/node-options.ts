@@ -5,6 +5,7 @@ import type { DamageReport, RaftLog } from '@apogee/store'
 import type { DiskWatch } from '../disk-watch.ts'
 import type { TrustOptions } from '../peer-trust.ts'
 import type { AdmissionOptions } from './admission.ts'
+import type { ConvertedMember } from './converted-members.ts'
 import type { ReplicaSetIdentity } from './replica-set.ts'
 import type { StoreRole } from './state-files.ts'
 import type { TableDamage } from './table-origin.ts'
@@ -24,6 +25,7 @@ export interface RaftNodeOptions extends AdmissionOptions, TrustOptions {
   /** How many takeovers this store has seen as a master's or a slave's, before the group. Terms begin above that. */
   readonly firstTerm: number
   readonly storeRole: StoreRole
+  readonly converted?: ConvertedMember | undefined
   readonly wasStoppedCleanly?: boolean
   /** Set if a table file was damaged, or recovery has skipped records: see TableOrigin.distrust. */
   readonly tableDamage?: TableDamage | undefined

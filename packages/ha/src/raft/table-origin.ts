@@ -1,5 +1,6 @@
 import type { Logger } from '@apogee/base'
 import type { NodeId, RaftCore, Refusal } from '@apogee/raft'
+import { type ConvertedMember, founderOf } from './converted-members.ts'
 import type { NodeGreeting } from './greeting.ts'
 import { isBehind, isEmpty, keptOf, lastPlaceOf } from './log-summary.ts'
 import type { PersistentState, TablesAt } from './state-files.ts'
@@ -35,7 +36,10 @@ export class TableOrigin {
   wasAccepted = false
   private readonly id: NodeId
   private readonly deps: TableOriginDeps
-  private readonly heard: Set<NodeId>
+  /** The end of each other member's log at its last greeting. */
+  private readonly logEnds = new Map<NodeId, number>()
+  /** The members with converted stores, including this one. */
+  private readonly converted = new Map<NodeId, ConvertedMember>()
   /** The members whose last greeting said that they lack the tables. */
   private readonly lacking = new Set<NodeId>()
   /** The origin that applies again if the skipped records are repaired in time. */
@@ -43,15 +47,17 @@ export class TableOrigin {
   /** The time since which this node leads and no member is known to have complete tables. */
   private stuckSinceMs: number | null = null
 
-  constructor(id: NodeId, deps: TableOriginDeps) {
+  constructor({ converted, id }: Pick<NodeGreeting, 'converted' | 'id'>, deps: TableOriginDeps) {
     this.id = id
     this.deps = deps
-    this.heard = new Set([id])
+    if (converted !== undefined) this.converted.set(id, converted)
   }
 
   get current(): TablesAt {
     const { kept } = this
     const { tables } = this.deps.persistent
+    // The former leader's tables also apply to records that it has to copy from another member.
+    if (this.isConverted) return { ...tables, at: Math.max(tables.at, kept) }
     return tables.at < kept ? { source: 'none', at: kept } : tables
   }
 
@@ -59,7 +65,18 @@ export class TableOrigin {
   get isComplete(): boolean {
     const { source } = this.current
     if (source !== 'slave') return source !== 'none'
-    return this.deps.core.members.voters.every((id) => this.heard.has(id))
+    if (this.unheard.length > 0) return false
+    const { voters } = this.deps.core.members
+    return !this.isConverted || founderOf(this.converted, voters.length) === this.id
+  }
+
+  /** Why a converted store must not begin the first term, which would fork a longer log; otherwise null. */
+  get obstacle(): string | null {
+    const { end, terms } = this.deps.core
+    if (!this.isConverted || terms.length > 0) return null
+    const longer = [...this.logEnds].find(([, other]) => other > end)
+    const id = longer?.[0] ?? this.unheard[0]
+    return id === undefined ? null : `${id} may have messages that this member lacks`
   }
 
   get isFounder(): boolean {
@@ -70,22 +87,30 @@ export class TableOrigin {
   get problem(): Refusal | null {
     const { id } = this
     if (this.isComplete || (this.deps.core.leader ?? id) !== id) return null
+    if (this.isConverted && this.unheard.length > 0) {
+      const message = `${id} has a converted store, and waits for ${this.unheard.join(', ')}, which may have more messages or newer tables. Start all members. If a member has lost its store, start it with an empty one`
+      return { code: 'RAFT_MEMBERS_AWAITED', message }
+    }
     if (this.isDamaged) {
       const message = `${id} cannot verify its topics, groups and offsets after disk damage, and does not serve as the leader. Start all members. If the others are lost, start ${id} once as a single master to accept its tables`
       return { code: 'RAFT_TABLES_MISSING', message }
     }
+    if (this.isConverted && this.deps.core.terms.length === 0) return null
     const message = `${id} lacks the topics, groups and offsets that belong to its commit log, and does not serve as the leader. Start all members, including the one whose store founded the Raft group. If that store is lost, restore a backup, or start ${id} once as a single master to accept its incomplete tables`
     return { code: 'RAFT_TABLES_MISSING', message }
   }
 
   get greeting(): Partial<NodeGreeting> {
-    return { tables: this.current, ...(this.deps.node.isLeading && { isLeading: true }) }
+    const store = { tables: this.current, converted: this.converted.get(this.id) }
+    return { ...store, ...(this.deps.node.isLeading && { isLeading: true }) }
   }
 
   greeted(other: NodeGreeting): void {
     const { core, node } = this.deps
     const { id, tables } = other
-    this.heard.add(id)
+    this.logEnds.set(id, other.log?.end ?? 0)
+    if (other.converted === undefined) this.converted.delete(id)
+    else this.converted.set(id, other.converted)
     if (tables?.source === 'none') this.lacking.add(id)
     else this.lacking.delete(id)
     if (tables === undefined) return
@@ -171,7 +196,17 @@ export class TableOrigin {
     if (source !== 'group') changed()
   }
 
-  private get kept(): number {
+  /** Whether the tables are still those of a DLedger member. */
+  private get isConverted(): boolean {
+    return this.converted.has(this.id) && this.deps.persistent.tables.source === 'slave'
+  }
+
+  private get unheard(): NodeId[] {
+    return this.deps.core.members.voters.filter((id) => id !== this.id && !this.logEnds.has(id))
+  }
+
+  /** See LogSummary.kept. */
+  get kept(): number {
     const { core, node } = this.deps
     return keptOf(core.terms, node.replication.minOffset, core.end)
   }

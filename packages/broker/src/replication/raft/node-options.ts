@@ -1,4 +1,4 @@
-import type { PeerTrust, RaftNode, StoreRole, TableDamage } from '@apogee/ha'
+import type { ConvertedMember, PeerTrust, RaftNode, StoreRole, TableDamage } from '@apogee/ha'
 import type { BrokerConfigValues } from '../../config/config-table.ts'
 import { allowedNetworks } from '../../config/contradictions.ts'
 import {
@@ -21,6 +21,7 @@ interface NodeFacts {
   advertised?: { readonly brokerAddr: string }
   firstTerm?: number
   storeRole?: StoreRole
+  converted?: ConvertedMember | undefined
   wasStoppedCleanly?: boolean
   tableDamage?: TableDamage | undefined
 }
@@ -47,6 +48,7 @@ export function nodeOptions(
     folder: raftFolder(values.storePathRootDir),
     firstTerm,
     storeRole,
+    converted: past.converted,
     wasStoppedCleanly: past.wasStoppedCleanly ?? false,
     tableDamage: past.tableDamage,
     graceMs: () => graceMs(tables?.rowCount ?? 0),

@@ -1,6 +1,7 @@
 import type { ApogeeError, Logger } from '@apogee/base'
 import { type Env, sleep } from '@apogee/env'
 import {
+  type ConvertedMember,
   type DiskWatch,
   type HaPeerStatus,
   type HaSlaveStatus,
@@ -42,6 +43,7 @@ export interface RaftMemberDeps {
   /** Number of takeovers that the store has seen: see RaftNodeOptions.firstTerm. */
   firstTerm: number
   storeRole: StoreRole
+  converted: ConvertedMember | undefined
   wasStoppedCleanly: boolean
   tableDamage: TableDamage | undefined
   keepConfig: ((changes: ReadonlyMap<string, string>) => Promise<string | null>) | undefined

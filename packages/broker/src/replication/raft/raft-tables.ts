@@ -18,6 +18,7 @@ import type { LockOwners } from './lock-owners.ts'
 import type { OffsetHandover } from './offset-handover.ts'
 import type { OffsetQuorum } from './offset-quorum.ts'
 import type { OffsetResets } from './offset-resets.ts'
+import { PreRaftDeletions } from './pre-raft-deletions.ts'
 import { raftBreaks } from './raft-breaks.ts'
 import { RaftLocks } from './raft-locks.ts'
 import { RaftModes } from './raft-modes.ts'
@@ -105,6 +106,7 @@ export class RaftTables {
     ['whole-end', { apply: () => this.snapshotEnded() }],
   ])
   private topics: RaftTopics | null = null
+  private earlier: PreRaftDeletions | null = null
   private snapshots: SnapshotWriter | null = null
   /**
    * Control records found in the log at the start. It is not known yet whether they are committed; null once they are
@@ -162,7 +164,8 @@ export class RaftTables {
     const { handover, refusal, store } = deps
     this.deps = deps
     const log = this.controlLog(store)
-    const topics = new RaftTopics({ ...memory, store }, log)
+    const earlier = new PreRaftDeletions({ ...memory, ...deps, clock, log: this.log }, log)
+    const topics = new RaftTopics({ ...memory, earlier, store }, log)
     const offsets = new RaftOffsets(memory, {
       clock,
       log,
@@ -173,6 +176,7 @@ export class RaftTables {
       raftProgress(deps, log),
       raftBreaks({ ...memory, store }, log),
       topics,
+      earlier,
       new RaftSubscriptions(memory.groups, log),
       new RaftModes(memory.modes, log),
       new RaftLocks(memory, { log, refusal }),
@@ -181,6 +185,7 @@ export class RaftTables {
     ]
     this.tables = tables
     this.topics = topics
+    this.earlier = earlier
     for (const { kinds } of tables) {
       for (const [name, kind] of Object.entries(kinds)) this.kinds.set(name, kind)
     }
@@ -371,6 +376,7 @@ export class RaftTables {
     this.recovery?.return()
     this.finishSweep()
     this.endTerm()
+    this.earlier?.stop()
     this.deps?.handover.stop()
     this.deps?.quorum.stop()
   }

@@ -14,9 +14,11 @@ import {
   writeChanges,
 } from './control-log.ts'
 import type { OffsetResets } from './offset-resets.ts'
+import type { PreRaftDeletions } from './pre-raft-deletions.ts'
 
 interface Owners extends TopicRemoval {
   offsetResets: OffsetResets
+  earlier: Pick<PreRaftDeletions, 'dropped'>
 }
 
 /**
@@ -62,7 +64,10 @@ export class RaftTopics implements ReplicatedTable {
   *snapshotEnded(): Steps {
     const { topics } = this.owners
     for (const { topicName: name } of topics.all()) {
-      if (!this.named!.has(name) && !topics.isSystemTopic(name)) topics.delete([name])
+      if (!this.named!.has(name) && !topics.isSystemTopic(name)) {
+        topics.delete([name])
+        this.owners.earlier.dropped(name)
+      }
       yield
     }
     this.named = null

@@ -1,0 +1,37 @@
+import type { NodeId } from '@apogee/raft'
+
+/** A store that was converted from that of a DLedger member. The logs of such stores differ only in their extent. */
+export interface ConvertedMember {
+  /** The member's id in the DLedger group, its last term there, and its vote in that term. */
+  readonly id: string
+  readonly term: number
+  readonly vote: string
+  /** The end of the converted log. */
+  readonly end: number
+}
+
+export function isConvertedMember(value: unknown): value is ConvertedMember {
+  const { end, id, term, vote } = (value ?? {}) as Record<string, unknown>
+  return [end, term].every(Number.isSafeInteger) && [id, vote].every((it) => typeof it === 'string')
+}
+
+/**
+ * Returns the node whose tables found the group: the last DLedger leader, because followers copy its tables late or never.
+ * No store records that it led, but a majority has recorded its vote. Without one, the longest log decides.
+ */
+export function founderOf(members: ReadonlyMap<NodeId, ConvertedMember>, size: number): NodeId {
+  const all = [...members.values()]
+  const votesFor = ({ id }: ConvertedMember): number => {
+    const terms = all.filter(({ vote }) => vote === id).map(({ term }) => term)
+    return Math.max(0, ...terms.map((term) => terms.filter((other) => other === term).length))
+  }
+  const isElected = (member: ConvertedMember): number => Number(2 * votesFor(member) > size)
+  const ranked = [...members].toSorted(
+    ([idA, a], [idB, b]) =>
+      isElected(b) - isElected(a) ||
+      b.end - a.end ||
+      votesFor(b) - votesFor(a) ||
+      (idA < idB ? -1 : 1),
+  )
+  return ranked[0]![0]
+}
