@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { Prng } from '@apogee/base'
 import { seeds } from '@apogee/base/testing'
 import { powerCut } from '@apogee/env/sim'
-import { type MessageExt, MessageSysFlag, SystemTopic } from '@apogee/protocol'
+import type { MessageExt } from '@apogee/protocol'
 import { prepareFolders, removeTree } from '../folders.ts'
 import { DLedgerStore, dledgerEntry } from '../testing/dledger-store.ts'
 import {
@@ -14,9 +14,15 @@ import {
   testOptions,
   type World,
 } from '../testing/store-fixture.ts'
-import { type Conversion, type Converted, convertStore } from './convert-store.ts'
+import type { Conversion, Converted } from './conversion.ts'
+import { convertStore } from './convert-store.ts'
 
-const source = { root: '/old', logFolders: ['/old/commitlog', '/old/dledger-n0/data'] }
+const source = {
+  root: '/old',
+  logFolders: ['/old/commitlog', '/old/dledger-n0/data'],
+  brokerName: 'broker-a',
+  selfId: 'n0',
+}
 const DAMAGED = { code: 'CONVERT_SOURCE_DAMAGED' }
 const TABLE = '{"offsetTable":{"T@g":{0:3}}}'
 
@@ -119,21 +125,6 @@ test('messages, queue ends and keys carry over from mixed and expired logs, and 
     equal(new TestStore(world).store.open().records, kept.length + 1, 'the log alone is valid')
   }))
 
-test('a committed message refers to the new offset of its half message', async () => {
-  const { old, world } = setUp(1)
-  const halves = [0, 1, 2].map(() =>
-    old.add({ topic: SystemTopic.TRANS_HALF, body: Buffer.alloc(3000) }),
-  )
-  const commit = { topic: 'C', sysFlag: MessageSysFlag.TRANSACTION_COMMIT }
-  old.add({ ...commit, preparedTransactionOffset: halves[1]!.physicalOffset })
-  old.add({ ...commit, preparedTransactionOffset: 48 })
-  world.disk.remove(`/old/${old.fileOf(0)}`)
-  await convert(world)
-  const it = open(world)
-  const links = it.readAll('C').map((message) => message.preparedTransactionOffset)
-  deepEqual(links, [it.readAll(SystemTopic.TRANS_HALF)[1]!.physicalOffset, 48])
-})
-
 test('deleted topics stay deleted, while undispatched entries are kept', async () => {
   const { old, world } = setUp(1, 5)
   const kept = [...old.messages]
@@ -170,7 +161,7 @@ test('files keep their ages', async () => {
   const { old, world } = setUp(1, 5)
   for (let i = 0; i < 3; i++) old.add({ body: Buffer.alloc(5000), storeTimestamp: 2e6 + i * 1000 })
   await convert(world)
-  equal(textOf(world, 'config/fileAges.json'), '{"24576":2000,"32768":1000}')
+  equal(textOf(world, 'config/fileAges.json'), `{"${2 ** 46}":2000,"${2 ** 46 + 8192}":1000}`)
 })
 
 test('a torn tail is dropped, and reported if its message was already visible', () =>

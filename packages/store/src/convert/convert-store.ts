@@ -1,39 +1,42 @@
-import { ApogeeError, silentLogger } from '@apogee/base'
-import { applyNow, asPromise, type Disk, type Env } from '@apogee/env'
-import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
+import { ApogeeError } from '@apogee/base'
+import type { Disk, DiskLock } from '@apogee/env'
 import { prepareFolders, removeTree } from '../folders.ts'
+import { REHEARSAL_MARK, writeRehearsalMark } from '../lifecycle/rehearsal-mark.ts'
 import { markLogSynced, RESTORE_FOLDER } from '../lifecycle/restored-store.ts'
-import { createStoredParts, lockStore, type StoredParts } from '../lifecycle/store-parts.ts'
-import type { MessageStoreOptions } from '../options.ts'
-import { LogWriter } from './log-writer.ts'
-import { RecordMover } from './record-mover.ts'
-import { listLogFiles, readInto } from './source-files.ts'
-import { SourceLog } from './source-log.ts'
+import { lockStore } from '../lifecycle/store-parts.ts'
+import { type Conversion, type Converted, isLive, StartOver } from './conversion.ts'
+import {
+  type ConversionState,
+  loadState,
+  newState,
+  saveState,
+  statePath,
+} from './conversion-state.ts'
+import { copyTables, writeOwnTables } from './copy-tables.ts'
+import { LogCopy } from './log-copy.ts'
+import { PartialStore } from './partial-store.ts'
+import {
+  checkQueues,
+  countMessages,
+  deletionsOf,
+  settleLosses,
+  settleQueues,
+} from './settle-queues.ts'
+import { listLogFiles } from './source-files.ts'
 import { SourceQueues } from './source-queues.ts'
 
 const FOLDERS = ['commitlog', 'consumequeue', 'index', 'config']
-const PARTS = [...FOLDERS, 'apogee.checkpoint']
+const FINAL_FILES = ['apogee.checkpoint', REHEARSAL_MARK]
+const PARTS = [...FOLDERS, ...FINAL_FILES, 'apogee.index', 'apogee.index.tmp']
 const IGNORED = [RESTORE_FOLDER, 'lock', 'lock.owner', 'lost+found']
-/** Queue and index entries that may wait in memory. */
-const PENDING_BYTES = 16 << 20
+/** Attempts in one run. Retention can overtake the first ones, because it also begins with the oldest file. */
+const ATTEMPTS_MAX = 10
 
-export interface Conversion extends Pick<Env, 'clock' | 'disk'> {
-  /** The old store. `logFolders` has its commitlog directory, and then those of DLedger. */
-  readonly source: { root: string; logFolders: string[] }
-  readonly target: MessageStoreOptions
-  readonly signal?: AbortSignal
-  readonly progress?: (doneBytes: number, totalBytes: number) => void
-}
-
-export type Converted = Record<'records' | 'bytes' | 'lostMessages', number> & {
-  skipped: { topic: string; records: number }[]
-}
-
-/** Builds a store from a stopped DLedger store, which it only reads. Until it succeeds, no broker opens the target. */
+/** Builds a store from a DLedger store, which it only reads. No broker opens the target until it is complete. */
 export async function convertStore(work: Conversion): Promise<Converted> {
-  const { disk, source, target } = work
-  const { commitLogFileSize: fileSize, root } = target
-  const log = new SourceLog(disk, listLogFiles(disk, source.logFolders, fileSize), fileSize)
+  const { disk, source } = work
+  const { root } = work.target
+  listLogFiles(work, Infinity)
   const lockedMs = disk.stat(`${source.root}/lock`)?.modifiedMs
   checkEmpty(disk, root)
   prepareFolders(disk, [root])
@@ -41,18 +44,16 @@ export async function convertStore(work: Conversion): Promise<Converted> {
   try {
     checkEmpty(disk, root)
     prepareFolders(disk, [`${root}/${RESTORE_FOLDER}`])
-    for (const name of PARTS) removeTree(disk, `${root}/${name}`)
-    for (const name of FOLDERS) prepareFolders(disk, [`${root}/${name}`])
-    const limits = { queueCacheBytesMax: PENDING_BYTES, indexPendingBytesMax: Infinity }
-    const options = { ...target, ...limits, commitLogFolder: `${root}/commitlog`, replica: false }
-    const parts = createStoredParts(options, { ...work, log: silentLogger }, lock)
-    const result = await copy(log, parts, work)
-    if (disk.stat(`${source.root}/lock`)?.modifiedMs !== lockedMs) {
+    const result = await build(work, lock)
+    if (!result.complete) return result
+    if (!isLive(work) && disk.stat(`${source.root}/lock`)?.modifiedMs !== lockedMs) {
       throw new ApogeeError('CONVERT_SOURCE_RUNNING', `a broker has started on ${source.root}`)
     }
     for (const name of [...FOLDERS, '']) disk.syncDirectory(`${root}/${name}`)
-    removeTree(disk, `${root}/${RESTORE_FOLDER}`)
+    // A removal has several steps, and a kill between them would leave an unfinished target without its state.
+    disk.rename(`${root}/${RESTORE_FOLDER}`, `${root}/converted.tmp`)
     disk.syncDirectory(root)
+    removeTree(disk, `${root}/converted.tmp`)
     return result
   } finally {
     lock.release()
@@ -66,62 +67,84 @@ function checkEmpty(disk: Disk, root: string): void {
   throw new ApogeeError('CONVERT_TARGET_NOT_EMPTY', `${root} must be empty, but contains ${name}`)
 }
 
-/** Builds the queues and the key index in the same pass, because recovery would hold all queues in memory. */
-async function copy(log: SourceLog, parts: StoredParts, work: Conversion): Promise<Converted> {
-  const { disk, source, target } = work
-  const { index, queues } = parts
-  const [first, last] = [log.files[0]!, log.files.at(-1)!]
-  const total = last.start - first.start + disk.stat(last.path)!.allocated
-  const needed = Math.ceil(total * 1.1) + target.indexSlots * 4
-  if (disk.space(target.root).free < needed) {
-    throw new ApogeeError('CONVERT_NO_SPACE', `${target.root} needs ${needed} free bytes`)
-  }
-  // Clients still hold old log offsets, which must not refer to other records.
-  const min = last.start + target.commitLogFileSize
-  const writer = new LogWriter(parts, min)
-  const mover = new RecordMover(new SourceQueues(disk, source.root), queues)
-  const dispatcher = new RecordDispatcher(queues, index, target.delayMs)
-  let records = 0
-  try {
-    while (log.next()) {
-      if (log.view.totalSize > writer.room) {
-        await writer.flush(log.view.totalSize)
-        if (queues.dirtyBytes + index.pendingBytes > PENDING_BYTES) {
-          await asPromise((done) => queues.flush({ sync: false, all: true }, done))
-          await asPromise((done) => index.flushNow(done))
-        }
-        work.progress?.(Math.min(log.offset - first.start, total), total)
-        work.signal?.throwIfAborted()
+async function build(work: Conversion, lock: DiskLock): Promise<Converted> {
+  let saved = loadState(work)
+  const kind = { isResumable: saved !== null || isLive(work), isMemberSpecific: false }
+  for (let attempt = 1; ; attempt++) {
+    let store: PartialStore | undefined
+    try {
+      const files = listLogFiles(work, saved?.cursor.offset ?? 0)
+      if (saved === null) emptyTarget(work)
+      store = new PartialStore(work, saved ?? newState(work, files[0]!.start, kind), lock, files)
+      return await (work.isAhead ? convertAhead(work, store) : finish(work, store))
+    } catch (error) {
+      if (!(error instanceof StartOver)) throw error
+      if (attempt === ATTEMPTS_MAX) {
+        const text = `${error.message}: run the command again, with a higher --rate`
+        throw new ApogeeError('CONVERT_SOURCE_EXPIRED', text)
       }
-      if (!mover.move(log, writer.end)) continue
-      dispatcher.dispatch(log.buffer, log.view, target.indexEnabled)
-      writer.append(log.buffer, log.view)
-      records++
+      work.onStartOver?.(error.message)
+      kind.isMemberSpecific ||= error.isMemberSpecific
+      saved = null
+    } finally {
+      await store?.stop()
     }
-    // The last chunk passes through three stages: write, sync and the check for errors.
-    for (let stage = 0; stage < 3; stage++) await writer.flush(0)
-  } finally {
-    await writer.writing
-    writer.file?.close()
   }
-  const lostMessages = mover.finish(log, writer.end)
-  await asPromise((done) => queues.close(done))
-  await asPromise((done) => index.close(done))
-  copyTables(work, writer)
-  await markLogSynced(target.root, disk, { min: writer.end, end: writer.end })
-  const skipped = [...mover.skipped].map(([topic, count]) => ({ topic, records: count }))
-  return { records, bytes: writer.end - min, lostMessages, skipped }
 }
 
-function copyTables({ clock, disk, source, target }: Conversion, writer: LogWriter): void {
-  const write = (name: string, bytes: Buffer): void =>
-    applyNow(disk, [{ kind: 'replace', path: `${target.root}/config/${name}`, chunks: [bytes] }])
-  for (const name of disk.list(`${source.root}/config`)) {
-    const path = `${source.root}/config/${name}`
-    const { isFolder, size } = disk.stat(path)!
-    if (!isFolder) write(name, readInto(disk, path, 0, Buffer.alloc(size)))
+function emptyTarget(work: Conversion): void {
+  const { disk, target } = work
+  disk.remove(statePath(work))
+  disk.syncDirectory(`${target.root}/${RESTORE_FOLDER}`)
+  for (const name of PARTS) removeTree(disk, `${target.root}/${name}`)
+  for (const name of FOLDERS) prepareFolders(disk, [`${target.root}/${name}`])
+}
+
+async function convertAhead(work: Conversion, store: PartialStore): Promise<Converted> {
+  const { state } = store
+  const copy = new LogCopy(work, store)
+  const caughtUp = await copy.catchUp()
+  checkQueues(store, new SourceQueues(work, state.cursor), state.cursor.offset)
+  const records = countMessages(store)
+  await store.close()
+  if (state.anchor !== null) saveState(work, { ...state, isClean: true })
+  return { records, ...summaryOf(state, copy), complete: false, caughtUp }
+}
+
+async function finish(work: Conversion, store: PartialStore): Promise<Converted> {
+  const { clock, disk, rehearsal, source, target } = work
+  const { state } = store
+  const readQueues = (): SourceQueues => new SourceQueues(work, state.cursor)
+  const copy = new LogCopy(work, store)
+  for (const name of FINAL_FILES) disk.remove(`${target.root}/${name}`)
+  if (rehearsal) await copy.catchUp()
+  const copiedAtMs = Math.floor(clock.wallMs())
+  // The tables come first, so that no consumer offset of a running broker lies beyond the copy.
+  copyTables(work)
+  await copy.run(rehearsal ? { offset: readQueues().dispatched } : {})
+  await store.writer.sync()
+  const old = readQueues()
+  checkQueues(store, old, rehearsal || old.crashed ? state.cursor.offset : Infinity)
+  settleQueues(store, old)
+  const records = countMessages(store)
+  const lostMessages = old.crashed ? settleLosses(store, old) : 0
+  writeOwnTables(work, state, deletionsOf(store))
+  await store.close()
+  await markLogSynced(target.root, disk, { min: state.end, end: state.end })
+  if (rehearsal) {
+    await writeRehearsalMark(disk, target.root, { ...rehearsal, source: source.root, copiedAtMs })
   }
-  const newestMs = Math.min(writer.lastMs, clock.wallMs())
-  const ages = writer.fileTimes.map(([start, lastMs]) => [start, Math.max(0, newestMs - lastMs)])
-  write('fileAges.json', Buffer.from(JSON.stringify(Object.fromEntries(ages))))
+  return { records, ...summaryOf(state, copy), lostMessages }
+}
+
+function summaryOf(state: ConversionState, copy: LogCopy): Omit<Converted, 'records'> {
+  return {
+    bytes: state.end - state.min,
+    lostMessages: 0,
+    skipped: state.skipped.map(({ records, topic }) => ({ topic, records })),
+    complete: true,
+    convertedBytes: copy.bytes,
+    caughtUp: true,
+    memberSpecific: state.isMemberSpecific,
+  }
 }

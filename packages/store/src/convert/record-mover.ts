@@ -1,86 +1,151 @@
-import { InternedText, readInt64, writeInt64 } from '@apogee/base'
+import { InternedText, writeInt64 } from '@apogee/base'
 import {
   bodyCrc,
   RECORD_PHYSICAL_OFFSET,
   RECORD_QUEUE_OFFSET,
-  SystemTopic,
+  type RecordView,
   TRAILER_SIZE,
   trailerHolds,
   writeTrailer,
 } from '@apogee/protocol'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueues } from '../consume-queue/consume-queues.ts'
 import { hasQueue } from '../consume-queue/layout.ts'
-import { damage, readInto } from './source-files.ts'
-import type { SourceLog } from './source-log.ts'
-import type { SourceQueue, SourceQueues } from './source-queues.ts'
+import { bridge } from '../consume-queue/queue-recovery.ts'
+import { type Conversion, StartOver } from './conversion.ts'
+import type { ConversionState, QueueState, SkippedRecords } from './conversion-state.ts'
+import { lackOfMessages } from './source-files.ts'
+import { findUnit } from './source-queues.ts'
 
-/** Rewrites the offsets in each record, and checks that the new consume queues match the old ones. */
+/**
+ * Rewrites the log offset of each record, and prepares its queue. The queues follow the records as a replica's do, because
+ * the old queues differ between members: Apache deletes those of a topic only on the leader.
+ */
 export class RecordMover {
-  /** The number of records that were in no old queue, by topic. */
-  readonly skipped: Map<string, number> = new Map()
-  private readonly old: SourceQueues
+  private readonly work: Conversion
+  private readonly state: ConversionState
   private readonly queues: ConsumeQueues
-  /** Old queues whose last message has kept its queue offset. */
-  private readonly matched = new Set<SourceQueue>()
+  private readonly topics = new Map<string, Map<number, QueueState>>()
   private readonly names = new InternedText()
 
-  constructor(old: SourceQueues, queues: ConsumeQueues) {
-    this.old = old
+  constructor(work: Conversion, state: ConversionState, queues: ConsumeQueues) {
+    this.work = work
+    this.state = state
     this.queues = queues
+    for (const known of state.queues) this.remember(known)
   }
 
-  /** Rewrites the current record for a new log offset. Returns false if it must be skipped. */
-  move(log: SourceLog, offset: number): boolean {
-    const { buffer, view } = log
-    if (hasQueue(view.sysFlag) && !this.place(log)) return false
+  find(topic: string, queueId: number): QueueState | undefined {
+    return this.topics.get(topic)?.get(queueId)
+  }
+
+  /** Rewrites a record for the end of the new log. Returns false if it must not be dispatched. */
+  move(buffer: Buffer, view: RecordView): boolean {
+    const isPlaced = !hasQueue(view.sysFlag) || this.place(buffer, view)
     const start = view.propertiesEnd - view.totalSize
     const isWhole = trailerHolds(buffer, start, view.propertiesEnd)
-    if (view.preparedTransactionOffset > 0) this.linkHalf(log, view.preparedTransactionOffset)
-    view.physicalOffset = offset
-    writeInt64(buffer, start + RECORD_PHYSICAL_OFFSET, offset)
+    view.physicalOffset = this.state.end
+    writeInt64(buffer, start + RECORD_PHYSICAL_OFFSET, view.physicalOffset)
     writeInt64(buffer, start + RECORD_QUEUE_OFFSET, view.queueOffset)
     const trailerAt = view.propertiesEnd - TRAILER_SIZE
     if (isWhole) writeTrailer(buffer, trailerAt, bodyCrc(buffer, start, trailerAt))
+    return isPlaced
+  }
+
+  /** Empties a queue whose messages have expired, or belong to a deleted topic. */
+  discard(known: QueueState): void {
+    const { position, queueId, topic } = known
+    const queue = this.queues.queue(topic, queueId)
+    if (position >= this.state.min) {
+      const skipped = this.skip(topic, queue.end - queue.minOffset(), position)
+      skipped.deletedEnd = Math.max(skipped.deletedEnd, position + 1)
+    }
+    if (queue.end > 0) this.queues.emptyQueue(topic, queueId)
+    known.end = 0
+    known.position = known.lostThrough = -1
+  }
+
+  private place(buffer: Buffer, view: RecordView): boolean {
+    const topic = this.names.at(buffer, view.topicStart, view.topicEnd)
+    const known = this.find(topic, view.queueId) ?? this.add(topic, view.queueId)
+    if (view.queueOffset !== known.end && !this.placeIrregular(known, view)) return false
+    known.end = view.queueOffset + 1
+    known.last = view.physicalOffset
+    known.position = this.state.end
+    known.lastMs = view.storeTimestamp
     return true
   }
 
-  /** Gives every queue its old end. Returns the number of messages that a crash took from the end of the old log. */
-  finish(log: SourceLog, newEnd: number): number {
-    let lost = 0
-    for (const [topic, queues] of this.old.topics) {
-      for (const [queueId, old] of queues) {
-        if (this.old.crashed && old.last >= log.offset) {
-          lost += old.end - this.queues.queue(topic, queueId).end
-        } else if (old.last >= log.files[0]!.start && !this.matched.has(old)) {
-          throw damage(`the log lacks messages that consumequeue/${topic}/${queueId} refers to`)
-        }
-        this.queues.advance(topic, queueId, old.end, newEnd)
-      }
+  /** Handles a record that does not continue its queue. Apache ignores a repeated offset, and closes a gap. */
+  private placeIrregular(known: QueueState, view: RecordView): boolean {
+    const { isMemberSpecific, isResumable, min } = this.state
+    const isFirst = view.queueOffset === 0 || known.position < min
+    if (isFirst && (view.queueOffset === 0 || !isMemberSpecific)) {
+      this.discard(known)
+      return true
     }
-    return lost
-  }
-
-  /** Like an Apache broker, ignores a repeated queue offset and closes a gap, so consumer offsets stay valid. */
-  private place({ buffer, view }: SourceLog): boolean {
-    const topic = this.names.at(buffer, view.topicStart, view.topicEnd)
-    const old = this.old.topics.get(topic)?.get(view.queueId)
-    const { end } = this.queues.queue(topic, view.queueId)
-    if (view.queueOffset < end || this.old.isDeleted(old, view)) {
-      this.skipped.set(topic, (this.skipped.get(topic) ?? 0) + 1)
+    const unit = this.oldUnit(known, view.physicalOffset)
+    const served = unit.logOffset === view.physicalOffset ? unit.queueOffset : -1
+    if (isFirst) {
+      if (served >= 0) view.queueOffset = served
+      this.discard(known)
+      return true
+    }
+    if (view.queueOffset < known.end) {
+      if (served >= 0 || !isResumable) this.requireMemberSpecific(known)
+      this.skip(known.topic, 1, this.state.end)
       return false
     }
-    if (end > 0) view.queueOffset = end
-    if (old?.last === view.physicalOffset && old.end === view.queueOffset + 1) this.matched.add(old)
+    const queue = this.queues.queue(known.topic, known.queueId)
+    const isNear = view.queueOffset - known.end <= queue.context.options.holeUnitsMax
+    if (served === view.queueOffset || (isResumable && isNear && !isMemberSpecific)) {
+      this.keepGap(known, queue, view, isNear)
+    } else {
+      this.requireMemberSpecific(known)
+      view.queueOffset = known.end
+    }
     return true
   }
 
-  /** A committed message has the log offset of its half message, which prevents a second commit. */
-  private linkHalf(log: SourceLog, offset: number): void {
-    const file = log.fileAt(offset)
-    if (file === undefined) return
-    const position = offset - file.start + RECORD_QUEUE_OFFSET
-    const queueOffset = readInt64(readInto(log.disk, file.path, position, Buffer.alloc(8)), 0)
-    if (!this.queues.queue(SystemTopic.TRANS_HALF, 0).unitNow(queueOffset)) return
-    writeInt64(log.buffer, log.view.bodyStart - 12, this.queues.unit.physicalOffset)
+  /** A new leader leaves a gap if it still has the queue of a deleted topic with the same name. */
+  private keepGap(known: QueueState, queue: ConsumeQueue, view: RecordView, isNear: boolean): void {
+    if (this.oldUnit(known, view.physicalOffset - 1).logOffset > known.last) {
+      throw lackOfMessages(known.topic, known.queueId)
+    }
+    if (!isNear) this.discard(known)
+    else if (queue.end === known.end) bridge(queue, view.queueOffset, this.state.end)
+  }
+
+  private requireMemberSpecific({ queueId, topic }: QueueState): void {
+    if (this.state.isMemberSpecific) return
+    throw new StartOver(`consumequeue/${topic}/${queueId} has other offsets than its records`, true)
+  }
+
+  private oldUnit({ queueId, topic }: QueueState, logOffset: number): ReturnType<typeof findUnit> {
+    const { disk, source } = this.work
+    return findUnit(disk, `${source.root}/consumequeue/${topic}/${queueId}`, logOffset)
+  }
+
+  private skip(topic: string, records: number, position: number): SkippedRecords {
+    let skipped = this.state.skipped.findLast((one) => one.topic === topic)
+    if (skipped === undefined) {
+      skipped = { topic, records: 0, end: 0, deletedEnd: 0 }
+      this.state.skipped.push(skipped)
+    }
+    skipped.records += records
+    skipped.end = Math.max(skipped.end, position + 1)
+    return skipped
+  }
+
+  private add(topic: string, queueId: number): QueueState {
+    const known = { topic, queueId, end: 0, last: -1, position: -1, lastMs: 0, lostThrough: -1 }
+    this.state.queues.push(known)
+    this.remember(known)
+    return known
+  }
+
+  private remember(known: QueueState): void {
+    const queues = this.topics.get(known.topic) ?? new Map<number, QueueState>()
+    this.topics.set(known.topic, queues.set(known.queueId, known))
   }
 }

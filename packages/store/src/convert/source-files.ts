@@ -1,6 +1,7 @@
 import { ApogeeError } from '@apogee/base'
-import type { Disk } from '@apogee/env'
+import type { Disk, DiskError, DiskFile } from '@apogee/env'
 import { isFileName } from '../consume-queue/layout.ts'
+import { type Conversion, OVERTAKEN, StartOver } from './conversion.ts'
 
 export type SourceFile = Readonly<{ path: string; start: number; isDLedger: boolean }>
 
@@ -8,23 +9,49 @@ export function damage(text: string): ApogeeError {
   return new ApogeeError('CONVERT_SOURCE_DAMAGED', `${text}: convert another member's store`)
 }
 
-/** Fills `into` from a file that is opened read-only. Bytes beyond the end of the file are zeros. */
-export function readInto(disk: Disk, path: string, position: number, into: Buffer): Buffer {
-  const file = disk.open(path, { readOnly: true })
+export function lackOfMessages(topic: string, queueId: number): ApogeeError {
+  return damage(`the log lacks messages that consumequeue/${topic}/${queueId} refers to`)
+}
+
+/** Opens a file read-only. Returns null if it is missing, because a running broker can delete it at any time. */
+export function withFile<T>(disk: Disk, path: string, read: (file: DiskFile) => T): T | null {
+  let file: DiskFile | undefined
   try {
-    return into.fill(0, file.readNow(into, 0, into.length, position))
+    file = disk.open(path, { readOnly: true })
+    return read(file)
+  } catch (error) {
+    if ((error as DiskError).code === 'ENOENT') return null
+    throw error
   } finally {
-    file.close()
+    file?.close()
   }
 }
 
-/** Lists the used log files in order. The first folder is the commit log from before DLedger was enabled. */
-export function listLogFiles(disk: Disk, folders: string[], fileSize: number): SourceFile[] {
+export function readIfPresent(disk: Disk, path: string): Buffer | null {
+  return withFile(disk, path, (file) => {
+    const bytes = Buffer.alloc(file.size())
+    return bytes.subarray(0, file.readNow(bytes, 0, bytes.length, 0))
+  })
+}
+
+/** Fills `into`. Bytes beyond the end of the file are zeros. */
+export function readInto(disk: Disk, path: string, position: number, into: Buffer): Buffer {
+  const size = withFile(disk, path, (file) => file.readNow(into, 0, into.length, position))
+  if (size === null) throw new StartOver(OVERTAKEN)
+  return into.fill(0, size)
+}
+
+/** Lists the used log files in order. Files that begin below `knownEnd` are known to be used, and are not read. */
+export function listLogFiles({ disk, source, target }: Conversion, knownEnd: number): SourceFile[] {
+  const folders = source.logFolders
+  const fileSize = target.commitLogFileSize
   const all = folders.flatMap((folder, i) => {
     const names = disk.list(folder).filter(isFileName)
     return names.map((it) => ({ path: `${folder}/${it}`, start: Number(it), isDLedger: i > 0 }))
   })
-  const files = all.filter(({ path }) => readInto(disk, path, 0, Buffer.alloc(8192)).some(Boolean))
+  const isUsed = ({ path, start }: SourceFile): boolean =>
+    start < knownEnd || readInto(disk, path, 0, Buffer.alloc(8192)).some(Boolean)
+  const files = all.filter(isUsed)
   if (files.length === 0 || !all.some((file) => file.isDLedger)) {
     const text = `no DLedger messages in ${folders[1]}: check storePathRootDir and dLegerSelfId`
     throw new ApogeeError('CONVERT_SOURCE_NOT_FOUND', text)

@@ -3,10 +3,10 @@ import { writeInt64 } from '@apogee/base'
 import type { Disk } from '@apogee/env'
 import { encodeRecord, type MessageExt, RECORD_MAGIC_BLANK } from '@apogee/protocol'
 import { fileName } from '../consume-queue/layout.ts'
+import type { Source } from '../convert/conversion.ts'
 import { removeTree } from '../folders.ts'
 
 const HOST = { address: '127.0.0.1', port: 1 }
-const FILE_SIZE = 8192
 const QUEUE_UNITS = 50
 const DEFAULTS: MessageExt = {
   version: 1,
@@ -38,7 +38,7 @@ export function dledgerEntry(offset: number, term: number, message?: Partial<Mes
   return entry
 }
 
-/** A store with log files of 8 KiB, of the member n0. */
+/** The store of one member, by default of n0 and with log files of 8 KiB. */
 export class DLedgerStore {
   readonly messages: MessageExt[] = []
   /** The end of each consume queue, by `topic/queueId`. */
@@ -46,12 +46,19 @@ export class DLedgerStore {
   end = 0
   term = 1
   nowMs = 1_000_000
-  private readonly disk: Disk
+  /** The index of the last entry. */
+  index = -1
+  readonly source: Source
+  private readonly fileSize: number
+  disk: Disk
   private readonly root: string
   private readonly plainFiles: number
 
   /** The first `plainFiles` files are an ordinary commit log. */
-  constructor(disk: Disk, root: string, plainFiles = 0) {
+  constructor(disk: Disk, root: string, plainFiles = 0, { fileSize = 8192, selfId = 'n0' } = {}) {
+    const logFolders = [`${root}/commitlog`, `${root}/dledger-${selfId}/data`]
+    this.source = { root, logFolders, brokerName: 'broker-a', selfId }
+    this.fileSize = fileSize
     this.disk = disk
     this.root = root
     this.plainFiles = plainFiles
@@ -65,7 +72,7 @@ export class DLedgerStore {
     this.reserve(size + 48)
     const isPlain = this.isPlain(this.end)
     const message = { ...draft, physicalOffset: this.end + (isPlain ? 0 : 48) }
-    this.append(isPlain ? encodeRecord(message) : dledgerEntry(this.end, this.term, message))
+    this.append(isPlain ? encodeRecord(message) : this.entry(message))
     this.messages.push(message)
     if (!isDispatched) return message
     const unit = Buffer.alloc(20)
@@ -86,7 +93,27 @@ export class DLedgerStore {
 
   elect(): void {
     this.reserve(48)
-    if (!this.isPlain(this.end)) this.append(dledgerEntry(this.end, ++this.term))
+    if (this.isPlain(this.end)) return
+    this.term++
+    this.append(this.entry())
+  }
+
+  /** Saves the committed index, as a running broker does every few seconds. */
+  commit(index: number = this.index): void {
+    this.writeMemberFile('checkpoint', `endIndex=${this.index}\ncommittedIndex=${index}\n`)
+  }
+
+  vote(id: string): void {
+    this.writeMemberFile('currterm', `currTerm=${this.term}\nvoteLeader=${id}\n`)
+  }
+
+  /** Adds a leader's message. The queue ignores an offset that it has already, except for 0. */
+  replicate(message: MessageExt): void {
+    const { queueId, queueOffset, topic } = message
+    this.add(
+      message,
+      queueOffset === 0 || queueOffset >= (this.ends.get(`${topic}/${queueId}`) ?? 0),
+    )
   }
 
   deleteTopic(topic: string): void {
@@ -96,12 +123,12 @@ export class DLedgerStore {
 
   /** Returns the relative path of the log file that contains an offset. */
   fileOf(offset: number): string {
-    const folder = this.isPlain(offset) ? 'commitlog' : 'dledger-n0/data'
-    return `${folder}/${fileName(Math.floor(offset / FILE_SIZE), FILE_SIZE)}`
+    const folder = this.isPlain(offset) ? 'commitlog' : `dledger-${this.source.selfId}/data`
+    return `${folder}/${fileName(Math.floor(offset / this.fileSize), this.fileSize)}`
   }
 
   overwrite(offset: number, bytes: Buffer): void {
-    this.write(this.fileOf(offset), bytes, offset % FILE_SIZE, FILE_SIZE)
+    this.write(this.fileOf(offset), bytes, offset % this.fileSize, this.fileSize)
   }
 
   write(path: string, bytes: Buffer, position = 0, size = 0): void {
@@ -110,8 +137,20 @@ export class DLedgerStore {
     file.close()
   }
 
+  private writeMemberFile(name: string, text: string): void {
+    const path = `dledger-${this.source.selfId}/${name}`
+    this.disk.remove(`${this.root}/${path}`)
+    this.write(path, Buffer.from(text))
+  }
+
+  private entry(message?: MessageExt): Buffer {
+    const entry = dledgerEntry(this.end, this.term, message)
+    writeInt64(entry, 8, ++this.index)
+    return entry
+  }
+
   private isPlain(offset: number): boolean {
-    return offset < this.plainFiles * FILE_SIZE
+    return offset < this.plainFiles * this.fileSize
   }
 
   private append(bytes: Buffer): void {
@@ -120,7 +159,7 @@ export class DLedgerStore {
   }
 
   private reserve(size: number): void {
-    const left = FILE_SIZE - (this.end % FILE_SIZE)
+    const left = this.fileSize - (this.end % this.fileSize)
     if (size + 8 <= left) return
     const padding = Buffer.alloc(left)
     const words = this.isPlain(this.end) ? [left, RECORD_MAGIC_BLANK] : [-1, left]

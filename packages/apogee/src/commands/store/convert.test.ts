@@ -3,6 +3,7 @@ import { readdirSync, renameSync, statSync, symlinkSync, writeFileSync } from 'n
 import { DatabaseSync } from 'node:sqlite'
 import { type TestContext, test } from 'node:test'
 import { NodeDisk } from '@apogee/env/node'
+import { readRehearsalMark } from '@apogee/store'
 import { DLedgerStore } from '@apogee/store/testing'
 import { testFolder } from '../../testing/apogee-process.ts'
 import { runCli } from '../../testing/run-cli.ts'
@@ -13,6 +14,7 @@ function setUp(t: TestContext, setting = ''): string {
   old.add({ topic: 'Gone' })
   old.deleteTopic('Gone')
   old.add()
+  old.commit()
   old.write(old.fileOf(0), Buffer.alloc(1), 65_535)
   old.write('config/users/CURRENT', Buffer.from('RocksDB'))
   const conf = `storePathRootDir=DIR/old
@@ -74,6 +76,24 @@ test('--assume-stopped accepts an abort file, but not a held lock', async (t) =>
   using holder = new DatabaseSync(`${dir}/old/lock`)
   holder.exec('BEGIN EXCLUSIVE')
   equal(await refusal(dir, 'other', '--assume-stopped'), 'CONVERT_SOURCE_RUNNING')
+})
+
+test('--ahead and --rehearsal read a running store, unless they would fill its volume', async (t) => {
+  const dir = setUp(t)
+  const space = { total: 1e12, free: 1.4e11 }
+  t.mock.method(NodeDisk.prototype, 'space', () => space)
+  writeFileSync(`${dir}/old/abort`, '')
+  equal(await refusal(dir, 'new', '--ahead'), 'CONVERT_NO_SPACE')
+  space.free = 5e11
+  match((await convert(dir, 'new', '--ahead', '--rate', '1')).err, /finish with: apogee store/)
+  equal(await refusal(dir, 'new'), 'CONVERT_SOURCE_RUNNING')
+  match((await convert(dir, 'copy', '--rehearsal', '--ahead')).err, /cannot be used with/)
+  match((await convert(dir, 'copy', '--rehearsal')).err, /apogee start --store/)
+  const mark = readRehearsalMark(new NodeDisk(), `${dir}/copy`)
+  equal(mark?.settings['mappedFileSizeCommitLog'], '65536')
+  const { out } = await convert(dir, 'new', '--assume-stopped', '--json')
+  const { complete, convertedBytes, records } = JSON.parse(out) as Record<string, unknown>
+  deepEqual([complete, convertedBytes, records], [true, 0, 1])
 })
 
 test('store convert refuses data that it would leave behind', async (t) => {

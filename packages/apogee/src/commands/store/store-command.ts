@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { examples } from '../../cli/options.ts'
+import { examples, wholeNumber } from '../../cli/options.ts'
 import { addOutputOptions } from '../../cli/output/output-options.ts'
 import type { Session } from '../../cli/session.ts'
 import type { CheckFlags } from './check.ts'
@@ -37,13 +37,29 @@ function addCheck(store: Command, session: Session): void {
 function addConvert(store: Command, session: Session): void {
   const command = store
     .command('convert')
-    .description('copy a stopped DLedger store into a new store, without modifying it')
-    .requiredOption('-c, --config <file>', "the broker.conf of the group's last leader")
-    .requiredOption('--to <dir>', 'a new or empty directory')
-    .option('--assume-stopped', 'accept a store that was not shut down cleanly')
+    .description('copy a DLedger store into a new store, without modifying it')
+    .requiredOption('-c, --config <file>', "this member's Apache broker.conf")
+    .requiredOption('--to <dir>', 'a new or empty directory, or that of an earlier run')
+    .option('--ahead', 'convert committed data while Apache runs; finish later without this flag')
+    .addOption(
+      new Option('--rehearsal', 'make a copy that runs only isolated, while Apache runs').conflicts(
+        'ahead',
+      ),
+    )
+    .option(
+      '--rate <MiB/s>',
+      'maximum read rate; 0 means unlimited (default: 50 with --ahead or --rehearsal, otherwise 0)',
+      wholeNumber(),
+    )
+    .addOption(
+      new Option('--assume-stopped', 'accept a store that was not shut down cleanly').conflicts([
+        'ahead',
+        'rehearsal',
+      ]),
+    )
   addOutputOptions(command)
     .addOption(new Option('--json', 'the same as -o json').implies({ output: 'json' }))
-    .addHelpText('after', examples(CONVERT_EXAMPLE))
+    .addHelpText('after', examples(`${CONVERT_EXAMPLE} --ahead`, CONVERT_EXAMPLE))
     .action((flags: ConvertFlags) =>
       session.perform(async (signal) => {
         const { convert } = await import('./convert.ts')
