@@ -26,8 +26,8 @@ test('the finish and the first start read only the last log files', async () => 
   member.fill(1)
   const paths = new Set<string>()
   member.world.disk.faults.failWhen(
-    ({ operation, path }) => {
-      if (operation.startsWith('read') && /commitlog|n0\/data/.test(path)) paths.add(path)
+    ({ kind, path }) => {
+      if (kind === 'read' && /commitlog|n0\/data/.test(path)) paths.add(path)
       return false
     },
     { code: 'EIO' },
