@@ -311,6 +311,7 @@ test('every schema is used here', () => {
       'doctor',
       'error',
       'message',
+      'migrate',
       'output',
       'send',
     ].map((name) => `${name}.schema.json`),

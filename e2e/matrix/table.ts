@@ -1,4 +1,5 @@
 // The client versions, the guarantees that hold for each, and the exceptions. The manual's table is generated from this.
+import { TESTED_CLIENTS } from '@apogee/admin'
 import type { Client } from '../programs/clients.ts'
 import type { Observations } from '../programs/driver.ts'
 
@@ -11,40 +12,27 @@ export interface Version extends Client {
   readonly lacks?: readonly string[]
 }
 
-export const VERSIONS: readonly Version[] = [
-  {
-    library: 'go',
-    version: '2.1.0',
-    omitsBrokerName: true,
-    lacks: ['requestReply', 'startAtTimestamp'],
-  },
-  { library: 'go', version: '2.1.1', omitsBrokerName: true },
-  { library: 'go', version: '2.1.2', omitsBrokerName: true },
-  {
-    library: 'java',
-    version: '4.3.2',
-    starter: '2.0.1',
-    omitsBrokerName: true,
-    lacks: ['requestReply', 'blockingRequest'],
-  },
-  {
-    library: 'java',
-    version: '4.5.2',
-    starter: '2.0.4',
-    omitsBrokerName: true,
-    lacks: ['requestReply', 'blockingRequest'],
-  },
-  { library: 'java', version: '4.7.1', starter: '2.1.1', omitsBrokerName: true },
-  { library: 'java', version: '4.9.3', starter: '2.2.2', omitsBrokerName: true },
-  { library: 'java', version: '4.9.8' },
-  { library: 'java', version: '5.0.0', starter: '2.2.3', omitsBrokerName: true },
-  { library: 'java', version: '5.1.4' },
-  { library: 'java', version: '5.2.0', starter: '2.3.0' },
-  { library: 'java', version: '5.3.3' },
-  { library: 'java', version: '5.5.1' },
-  { library: 'grpc', version: '5.0.4' },
-  { library: 'grpc', version: '5.2.2' },
-]
+const WITHOUT_REQUESTS = ['requestReply', 'blockingRequest']
+const DETAILS: Readonly<Record<string, Omit<Version, keyof Client>>> = {
+  'go 2.1.0': { omitsBrokerName: true, lacks: ['requestReply', 'startAtTimestamp'] },
+  'go 2.1.1': { omitsBrokerName: true },
+  'go 2.1.2': { omitsBrokerName: true },
+  'java 4.3.2': { starter: '2.0.1', omitsBrokerName: true, lacks: WITHOUT_REQUESTS },
+  'java 4.5.2': { starter: '2.0.4', omitsBrokerName: true, lacks: WITHOUT_REQUESTS },
+  'java 4.7.1': { starter: '2.1.1', omitsBrokerName: true },
+  'java 4.9.3': { starter: '2.2.2', omitsBrokerName: true },
+  'java 5.0.0': { starter: '2.2.3', omitsBrokerName: true },
+  'java 5.2.0': { starter: '2.3.0' },
+}
+
+/** Add a version to TESTED_CLIENTS, with which `apogee migrate check` compares connected clients. */
+export const VERSIONS: readonly Version[] = (['go', 'java', 'grpc'] as const).flatMap((library) =>
+  TESTED_CLIENTS[library].map((version) => ({
+    library,
+    version,
+    ...DETAILS[titleOf({ library, version })],
+  })),
+)
 
 export interface Guarantee {
   /** Markdown, with links relative to docs/reference. */

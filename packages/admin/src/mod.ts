@@ -27,6 +27,13 @@ export { connectAdmin } from './connect-admin.ts'
 export type { Check, CheckStatus } from './diagnosis/doctor/check.ts'
 export { examine } from './diagnosis/doctor/examine.ts'
 export type { Finding } from './diagnosis/finding.ts'
+export {
+  checkMigration,
+  type MigrationReport,
+  type SetReport,
+} from './diagnosis/migration/check-migration.ts'
+export type { SettingProblem } from './diagnosis/migration/facts.ts'
+export { TESTED_CLIENTS } from './diagnosis/migration/tested-clients.ts'
 export { type RightQuestion, viewable } from './operations/access/own-rights.ts'
 export type { AccessRule, AccessUser, UserRule } from './operations/access/wire-forms.ts'
 export { inParallel, type Problem } from './operations/answers.ts'

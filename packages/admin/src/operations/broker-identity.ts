@@ -48,10 +48,14 @@ export function raftRoleOf(runtime: Runtime, memberId: string | null): RaftRole 
   return role === 'follower' ? role : 'candidate'
 }
 
+export function isApogee(runtime: Runtime): boolean {
+  return runtime?.has('apogeeHaVersion') === true
+}
+
 /** Returns what a broker runs: `Apogee 0.2.0 (1a2b3c4d)` or `RocketMQ 5.5.0`. Null when it does not report that. */
 export function softwareOf(runtime: Runtime): string | null {
   if (runtime === null) return null
-  if (runtime.has('apogeeHaVersion')) {
+  if (isApogee(runtime)) {
     // All builds that do not report their version were called 0.1.0.
     const version = runtime.get('apogeeVersion') ?? '0.1.0'
     return `Apogee ${version} (${runtime.get('apogeeCommit') ?? 'unknown'})`

@@ -24,6 +24,9 @@ export interface OfNamesrv<T> {
   readonly value: T
 }
 
+/** The namespace of NameServers for the queues of ordered topics (Java: NamesrvUtil.NAMESPACE_ORDER_TOPIC_CONFIG). */
+export const ORDER_NAMESPACE = 'ORDER_TOPIC_CONFIG'
+
 /**
  * Reads and changes the KV configuration of NameServers, their own configuration, and the write permission of brokers in
  * the routes. NameServers do not talk to one another, so a change goes to each of them.

@@ -17,7 +17,7 @@ import {
   type SubscriptionGroupConfig,
   SubscriptionGroupWrapper,
   type TopicConfig,
-  TopicConfigSerializeWrapper,
+  TopicConfigAndMappingSerializeWrapper,
 } from '@apogee/protocol'
 import type { Response } from '@apogee/remoting'
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
@@ -85,13 +85,32 @@ export function rowsByName<T>(pages: readonly T[][], nameOf: (row: T) => string)
   return byName
 }
 
+export interface Table<T> {
+  readonly rows: Map<string, T>
+  /** The time of the table's last change, by the broker's clock. */
+  readonly changedMs: number
+}
+
+export interface TopicListing extends Table<TopicConfig> {
+  readonly staticTopics: readonly string[]
+}
+
 /** Reads the topics of a broker (GET_ALL_TOPIC_CONFIG). With `names`, other topics may be missing. */
-export function topicTable(
+export async function topicTable(
   transport: AdminTransport,
   address: string,
   names?: readonly string[],
 ): Promise<Map<string, TopicConfig>> {
-  return readTable(address, async (page) => {
+  return (await topicListing(transport, address, names)).rows
+}
+
+export async function topicListing(
+  transport: AdminTransport,
+  address: string,
+  names?: readonly string[],
+): Promise<TopicListing> {
+  const staticTopics = new Set<string>()
+  const table = await readTable(address, async (page) => {
     const request = {
       code: RequestCode.GET_ALL_TOPIC_CONFIG,
       header: GetAllTopicConfigRequestHeader,
@@ -100,18 +119,32 @@ export function topicTable(
         : {},
     }
     const response = await transport.call(address, onlyListed(request, names))
-    const body = await transport.decode(TopicConfigSerializeWrapper, response.body, address)
+    const body = await transport.decode(
+      TopicConfigAndMappingSerializeWrapper,
+      response.body,
+      address,
+    )
+    for (const topic of body.topicQueueMappingDetailMap.keys()) staticTopics.add(topic)
     const total = headerOf(GetAllTopicConfigResponseHeader, response, address).totalTopicNum
     return { rows: body.topicConfigTable, total, version: body.dataVersion }
   })
+  return { ...table, staticTopics: [...staticTopics] }
 }
 
 /** Like `topicTable`, for groups (GET_ALL_SUBSCRIPTIONGROUP_CONFIG). */
-export function groupTable(
+export async function groupTable(
   transport: AdminTransport,
   address: string,
   names?: readonly string[],
 ): Promise<Map<string, SubscriptionGroupConfig>> {
+  return (await groupListing(transport, address, names)).rows
+}
+
+export function groupListing(
+  transport: AdminTransport,
+  address: string,
+  names?: readonly string[],
+): Promise<Table<SubscriptionGroupConfig>> {
   return readTable(address, async (page) => {
     const request = {
       code: RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG,
@@ -141,7 +174,7 @@ type AskPage<T> = (page: { first: number; version: string | null } | null) => Pr
  * Reads a table with Apache's paging. Apache's brokers and earlier versions start again with the first page whenever the
  * table changes. If that keeps happening, they are asked for the whole table.
  */
-async function readTable<T>(address: string, ask: AskPage<T>): Promise<Map<string, T>> {
+async function readTable<T>(address: string, ask: AskPage<T>): Promise<Table<T>> {
   const rows = new Map<string, T>()
   let version: string | null = null
   let first = 0
@@ -157,9 +190,12 @@ async function readTable<T>(address: string, ask: AskPage<T>): Promise<Map<strin
     }
     for (const [name, row] of page.rows) rows.set(name, row)
     first += page.rows.size
-    if (page.total === null || rows.size >= page.total) return rows
-    if (attempts > ATTEMPTS || page.rows.size === 0 || first > rows.size)
-      return (await ask(null)).rows
+    if (page.total === null || rows.size >= page.total)
+      return { rows, changedMs: page.version.timestamp }
+    if (attempts > ATTEMPTS || page.rows.size === 0 || first > rows.size) {
+      const whole = await ask(null)
+      return { rows: whole.rows, changedMs: whole.version.timestamp }
+    }
   }
   throw tooManyPages(address)
 }

@@ -24,6 +24,7 @@ import { GUESSED_COMMANDS } from './guessed-commands.ts'
 import { addConsumeCommand } from './message/consume/consume-command.ts'
 import { addSendCommand } from './message/send/send-command.ts'
 import { addTailCommand } from './message/tail/tail-command.ts'
+import { addMigrateCommand } from './migrate/migrate-command.ts'
 import { addNamesrvCommand } from './namesrv/namesrv-command.ts'
 import { addProxyCommand } from './proxy/proxy-command.ts'
 import { addStartCommand } from './start/start-command.ts'
@@ -104,6 +105,7 @@ export async function createProgram(words: readonly string[], session: Session):
   addDoctorCommand(program, session)
   addBackupCommands(program, session)
   addStoreCommand(program, session)
+  addMigrateCommand(program, session)
   program.commandsGroup('This program:')
   addContextCommand(program, session)
   addCompletionCommand(program, session, createProgram)

@@ -15,10 +15,10 @@ import { UserRequests } from '../../operations/access/user-requests.ts'
 import type { AccessRule, AccessUser } from '../../operations/access/wire-forms.ts'
 import { inParallel, orNull } from '../../operations/answers.ts'
 import { isBuiltInGroup } from '../../operations/group-operations.ts'
+import { ORDER_NAMESPACE } from '../../operations/namesrv-operations.ts'
 import { readPages } from '../../operations/table-pages.ts'
 import { kindOf } from '../../operations/topic/topic-settings.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
-import { ORDER_NAMESPACE } from '../topic/update-order-conf.ts'
 
 export type TopicEntry = Omit<TopicConfig, 'topicName'>
 

@@ -8,11 +8,11 @@ import {
   TOPIC_ATTRIBUTES,
 } from '@apogee/protocol'
 import type { Admin } from '../../admin.ts'
+import { ORDER_NAMESPACE } from '../../operations/namesrv-operations.ts'
 import { changeOf, type TopicSpec } from '../../operations/topic/topic-change.ts'
 import { lossText, mayLose, type TopicLoss } from '../../operations/topic/topic-loss.ts'
 import { retentionWarnings } from '../../operations/topic/topic-retention.ts'
 import { fileError } from '../shared/files.ts'
-import { ORDER_NAMESPACE } from '../topic/update-order-conf.ts'
 import type { BrokerNames } from './broker-names.ts'
 import { groupForm, topicForm } from './file-forms.ts'
 import { type RecordForm, textOf } from './members.ts'

@@ -1,4 +1,5 @@
 import { usageError } from '../../admin-error.ts'
+import { ORDER_NAMESPACE } from '../../operations/namesrv-operations.ts'
 import { type AdminCommand, command } from '../command.ts'
 import { TOPIC, TOPIC_ARGUMENT } from '../shared/options.ts'
 import { done, record } from '../shared/output.ts'
@@ -9,8 +10,6 @@ interface Options {
   readonly method: string
 }
 
-/** The namespace of NameServers for the queues of ordered topics (Java: NamesrvUtil.NAMESPACE_ORDER_TOPIC_CONFIG). */
-export const ORDER_NAMESPACE = 'ORDER_TOPIC_CONFIG'
 /** Java's clients cannot use a topic whose order configuration has another form. */
 export const ORDER_CONF: RegExp = /^[^:;]+:[0-9]+(?:;[^:;]+:[0-9]+)*;?$/
 

@@ -54,6 +54,18 @@ type CheckId =
   | 'acl-files'
   | 'rotation'
   | 'refusals'
+  | 'replica-log'
+  // Only `migrate check` has the following checks.
+  | 'settings'
+  | 'features'
+  | 'order'
+  | 'backlog'
+  | 'clients'
+  | 'copy'
+  | 'copy-topics'
+  | 'copy-queues'
+  | 'copy-offsets'
+  | 'copy-waiting'
 
 /** Returns the target of a check of one broker. Scripts read it in the JSON output. */
 export function brokerTarget(broker: {

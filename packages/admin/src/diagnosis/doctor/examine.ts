@@ -47,6 +47,7 @@ import { checkDamage, checkScrub } from './integrity-checks.ts'
 import { checkAbsent, checkSlaveCounts } from './missing-checks.ts'
 import { checkPeriods } from './period-checks.ts'
 import { clusterBehindProxy, examineBrokerProxies, examineProxy } from './proxy-checks.ts'
+import { examineReplicaLogs } from './replica-log-checks.ts'
 import { checkGroups, checkReplication } from './replication-checks.ts'
 import { checkRetention } from './retention-checks.ts'
 import { checkClock, checkDisk, checkVersions, type RuntimeInfo } from './runtime-checks.ts'
@@ -94,6 +95,7 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
   checks.push(...checkSlaveCounts(views, replicas), ...checkExternalAddresses(addressed))
   const members = addressed.map((broker, i) => ({
     ...broker,
+    runtime: seen[i]!.runtime,
     config: seen[i]!.config ?? new Map(),
   }))
   const reachable = { ...deps, nameservers: infos.map(({ address }) => address) }
@@ -111,6 +113,7 @@ export async function examine(deps: ExamineDeps): Promise<Check[]> {
       members.map(({ config }) => config),
     ),
     ...checkGroups(statuses),
+    ...(await examineReplicaLogs(deps.admin, members, deps.now())),
   )
   checks.push(...checkReplicaSets(statuses), ...(await examineTopics(deps, members)))
   return withNames([...checks, ...access], replicas)

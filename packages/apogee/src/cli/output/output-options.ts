@@ -23,7 +23,7 @@ export function addOutputOptions(command: Command, isShortTaken = false): Comman
 
 /** Whether `words` ask for JSON. For errors that occur before the options are parsed. */
 export function isJsonAsked(words: readonly string[]): boolean {
-  if (words[0] === 'store' && words.includes('--json')) return true
+  if ((words[0] === 'store' || words[0] === 'migrate') && words.includes('--json')) return true
   return words.some((word, place) => {
     if (/^(?:-o=?|--output=)json$/.test(word)) return true
     return (word === '-o' || word === '--output') && words[place + 1] === 'json'

@@ -70,13 +70,21 @@ async function examineCluster(
   const quit = (): void => void admin.close()
   signal.addEventListener('abort', quit)
   try {
-    const cards = Object.values(networkInterfaces()).flatMap((all) => all ?? [])
-    const ownHosts = cards.map(({ address }) => address)
-    return await examine({ admin, nameservers, timeoutMs, ownHosts, now: () => io.now() })
+    return await examine({
+      admin,
+      nameservers,
+      timeoutMs,
+      ownHosts: ownHosts(),
+      now: () => io.now(),
+    })
   } finally {
     signal.removeEventListener('abort', quit)
     await admin.close()
   }
+}
+
+export function ownHosts(): string[] {
+  return Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address))
 }
 
 function addressServerCheck({ nameservers }: Connection, { message }: Error): Check {
@@ -93,13 +101,13 @@ function checkContextFile(io: CliIo): Check[] {
   ]
 }
 
-function resultOf(nameservers: readonly string[], checks: readonly Check[]): DoctorJson {
+export function resultOf(nameservers: readonly string[], checks: readonly Check[]): DoctorJson {
   const counts = { ok: 0, warning: 0, problem: 0, skipped: 0 }
   for (const { status } of checks) counts[status] += 1
   return { ok: counts.problem === 0, nameservers, counts, checks }
 }
 
-function doctorText({ checks, counts }: DoctorJson, io: CliIo, isVerbose: boolean): string {
+export function doctorText({ checks, counts }: DoctorJson, io: CliIo, isVerbose: boolean): string {
   const hidesWell = !isVerbose && counts.ok > OK_LINES_MAX
   const listed = hidesWell ? checks.filter(({ status }) => status !== 'ok') : checks
   const lines = listed.flatMap(({ hint, message, name, status, target }) => {

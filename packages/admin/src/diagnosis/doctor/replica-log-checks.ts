@@ -1,0 +1,180 @@
+// Finds replicas whose log starts after messages that are still needed. Such a replica has no replication lag.
+import { RequestCode, SystemTopic } from '@apogee/protocol'
+import type { Admin } from '../../admin.ts'
+import { problemOf } from '../../admin-error.ts'
+import { inParallel } from '../../operations/answers.ts'
+import { isApogee } from '../../operations/broker-identity.ts'
+import { firstNames } from '../../operations/first-names.ts'
+import { runtimeNumber } from '../../operations/runtime-values.ts'
+import {
+  isInternal,
+  type QueueRange,
+  queueKey,
+  StoreReader,
+} from '../../operations/store-reader.ts'
+import type { BrokerStatus } from '../../operations/where.ts'
+import {
+  type Need,
+  needsOf,
+  poppedMessages,
+  RECORDS_MAX,
+  rollWindowMs,
+  timerCount,
+  timersBelow,
+} from '../needed-messages.ts'
+import {
+  brokerTarget,
+  type Check,
+  type ConfiguredBroker,
+  ok,
+  problem,
+  skipped,
+  warning,
+} from './check.ts'
+
+export type Member = ConfiguredBroker & BrokerStatus
+
+interface Gap {
+  readonly admin: Admin
+  readonly nowMs: number
+  readonly master: Member
+  /** The member whose log starts first. */
+  readonly longest: Member
+  readonly short: Member
+}
+
+const ID = 'replica-log'
+const HOUR_MS = 3_600_000
+const WAITING: Partial<Record<Need['kind'], string>> = {
+  delayed: 'delayed messages or retries',
+  transactions: 'open transactions',
+  pop: 'POP checkpoints',
+}
+
+/** Sends no request for a replica set whose logs all start at the same offset. */
+export async function examineReplicaLogs(
+  admin: Admin,
+  brokers: readonly Member[],
+  nowMs: number,
+): Promise<Check[]> {
+  const withLog = brokers.filter((one) => startOf(one) >= 0)
+  const gaps = [...Map.groupBy(withLog, (one) => one.brokerName).values()].flatMap((set) => {
+    const master = set.find(({ brokerId }) => brokerId === 0)
+    if (master === undefined) return []
+    const longest = set.reduce((a, b) => (startOf(b) < startOf(a) ? b : a), master)
+    const shorter = set.filter((one) => startOf(one) > startOf(longest))
+    return shorter.map((short) => ({ admin, nowMs, master, longest, short }))
+  })
+  return await inParallel(gaps, (gap) =>
+    examineGap(gap).catch((error: unknown) => {
+      const text = `${gapText(gap)}, and the older messages could not be checked`
+      return skipped(ID, brokerTarget(gap.short), `${text}: ${problemOf('', error).message}`)
+    }),
+  )
+}
+
+function startOf({ runtime }: Member): number {
+  return runtimeNumber(runtime, 'commitLogMinOffset') ?? -1
+}
+
+function gapText({ longest, short }: Gap): string {
+  return `its log starts at ${startOf(short)}, but at ${startOf(longest)} on ${longest.address}`
+}
+
+/** Whether everything before the start of a broker's log is older than the retention period in `config`. */
+export function startsAtRetention(
+  { runtime }: BrokerStatus,
+  config: Member['config'],
+  nowMs: number,
+): boolean {
+  const firstMs = runtimeNumber(runtime, 'earliestMessageTimeStamp') ?? 0
+  const hours = runtimeNumber(config, 'fileReservedTime')
+  return firstMs > 0 && hours !== null && firstMs <= nowMs - hours * HOUR_MS
+}
+
+async function examineGap(gap: Gap): Promise<Check> {
+  const { longest, nowMs, short } = gap
+  const { needed, unclaimed, timers } = await readGap(gap)
+  const target = brokerTarget(short)
+  const hint = `keep the store of ${longest.address}; give this broker a copy of it, or restart it as an Apogee replica with an empty store and the same fileReservedTime`
+  if (timers === 'missing') needed.unshift('timer messages')
+  if (needed.length > 0)
+    return problem(ID, target, `${gapText(gap)}, so it lacks ${firstNames(needed, ', ')}`, hint)
+  if (timers === 'unknown') {
+    const text = `${gapText(gap)}, and only ${RECORDS_MAX} of the older timer messages were checked`
+    return skipped(ID, target, text, hint)
+  }
+  if (unclaimed.length > 0 && !startsAtRetention(short, short.config, nowMs)) {
+    const text = `${gapText(gap)}, so it lacks unexpired messages for which no group has an offset`
+    return warning(ID, target, `${text}: ${firstNames(unclaimed, ', ')}`, hint)
+  }
+  return ok(ID, target, `${gapText(gap)}; the older messages are consumed or expired`)
+}
+
+type Timers = 'present' | 'missing' | 'unknown'
+
+async function readGap(
+  gap: Gap,
+): Promise<{ needed: string[]; unclaimed: string[]; timers: Timers }> {
+  const { admin, longest, master, nowMs, short } = gap
+  const store = new StoreReader(admin, longest)
+  // Retention deletes unread messages too, and replicas do not delete a file at the same moment.
+  const isExpired = startsAtRetention(short, master.config, nowMs)
+  const all = await admin.topics.configs(master.address)
+  const topics = all.filter(({ topicName }) => !isExpired || isInternal(topicName, master))
+  const queues = await store.ranges(topics, master.config)
+  const byKey = new Map(queues.map((queue) => [queueKey(queue), queue]))
+  const progress = await new StoreReader(admin, master).progress()
+  const lacks = async (queue: QueueRange | undefined, offset: number): Promise<boolean> =>
+    queue !== undefined &&
+    offset >= queue.min &&
+    offset < queue.max &&
+    (await store.entry(queue, offset)).physicOffset < startOf(short)
+  const [needed, unclaimed] = [new Set<string>(), new Set<string>()]
+  await inParallel(queues, async (queue) => {
+    const { topic } = queue
+    const [need] = needsOf(queue, progress).sort((a, b) => a.from - b.from)
+    if (need !== undefined && (await lacks(queue, need.from)))
+      needed.add(WAITING[need.kind] ?? `unread messages of ${need.group} in ${topic}`)
+    if (need === undefined && !isInternal(topic, master) && (await lacks(queue, queue.min)))
+      unclaimed.add(topic)
+    if (isExpired || (need?.kind !== 'pop' && topic !== SystemTopic.TIMER)) return
+    for (const one of await poppedMessages(store, queue, need?.from ?? queue.min, nowMs)) {
+      if (await lacks(byKey.get(queueKey(one)), one.offset))
+        needed.add(`in-flight POP messages of ${one.group} in ${one.topic}`)
+    }
+  })
+  const timerQueue = queues.find(({ topic }) => topic === SystemTopic.TIMER)!
+  const timers = await readTimers(gap, store, timerQueue, (offset) => lacks(timerQueue, offset))
+  return { needed: [...needed].sort(), unclaimed: [...unclaimed].sort(), timers }
+}
+
+async function readTimers(
+  { admin, master, nowMs }: Gap,
+  store: StoreReader,
+  queue: QueueRange,
+  lacks: (offset: number) => Promise<boolean>,
+): Promise<Timers> {
+  const waiting = timerCount(master.runtime)
+  if (waiting === 0) return 'present'
+  if (isApogee(master.runtime)) {
+    const request = { code: RequestCode.GET_TIMER_CHECK_POINT, header: {}, values: {} }
+    const { fields } = await admin.transport.call(master.address, request)
+    const first = Number(/"from":(\d+)/.exec(fields.get('timerProgress') ?? '')?.[1] ?? 0)
+    return (await lacks(Math.max(first, queue.min))) ? 'missing' : 'present'
+  }
+  // Apache's broker does not report its oldest waiting message, so the missing records are read.
+  let [end, high] = [queue.min, queue.max]
+  while (end < high) {
+    const middle = Math.floor((end + high) / 2)
+    if (await lacks(middle)) end = middle + 1
+    else high = middle
+  }
+  const deliveredMs = nowMs - (runtimeNumber(master.runtime, 'timerReadBehind') ?? 0) * 1000
+  const rolledMs = deliveredMs - rollWindowMs(master.config)
+  if (end === queue.min || (await store.storedMs(queue, end - 1)) < rolledMs) return 'present'
+  const records = await timersBelow(store, queue, end)
+  if (records.some((one) => one.dueMs > deliveredMs && one.storedMs >= rolledMs)) return 'missing'
+  const isAll = end - queue.min <= RECORDS_MAX || records.some((one) => one.storedMs < rolledMs)
+  return isAll ? 'present' : 'unknown'
+}

@@ -1,0 +1,65 @@
+// The data that `migrate check` collects, and from which its checks and steps are computed without further requests.
+import type { SubscriptionGroupConfig } from '@apogee/protocol'
+import type { Progress, QueueRange } from '../../operations/store-reader.ts'
+import type { Table, TopicListing } from '../../operations/table-pages.ts'
+import type { Check } from '../doctor/check.ts'
+import type { Member } from '../doctor/replica-log-checks.ts'
+
+export type { Member }
+export type Topology = 'single' | 'master-slave' | 'dledger' | 'controller' | 'raft'
+
+export interface StoreFacts {
+  readonly broker: Member
+  readonly topics: TopicListing
+  readonly groups: Table<SubscriptionGroupConfig>
+  readonly progress: Progress
+  /** By `queueKey`. */
+  readonly queues: ReadonlyMap<string, QueueRange>
+}
+
+export interface ClientFacts {
+  readonly clients: readonly { clientId: string; language: string; version: number }[]
+  /** The groups that consume in order, with their topics. */
+  readonly orderly: readonly { group: string; topic: string }[]
+  /** The push consumer groups that did not report whether they consume in order. */
+  readonly silentGroups: readonly string[]
+  /** False before RocketMQ 4.9.4, which cannot list them. */
+  readonly hasProducers: boolean
+}
+
+export interface OrderedTopic {
+  readonly topic: string
+  readonly reasons: readonly string[]
+  /** The broker names that receive the keys of this set while it is stopped. */
+  readonly remapsTo: readonly string[]
+  /** Whether a topic that would be remapped has received a message recently. */
+  readonly isActive: boolean
+}
+
+export interface NameserverFacts {
+  readonly address: string
+  readonly isApogee: boolean
+  readonly config: ReadonlyMap<string, string>
+}
+
+export interface SettingProblem {
+  readonly code: string
+  readonly severity: 'error' | 'warning' | 'info'
+  readonly key: string
+  readonly message: string
+}
+
+/** Runs a read. If a server fails it, records a skipped check and returns null. */
+export type Attempt = <T>(
+  id: Check['id'],
+  target: string,
+  read: () => Promise<T>,
+) => Promise<T | null>
+
+export function topologyOf(members: readonly Member[]): Topology {
+  const uses = (key: string): boolean => members.some(({ config }) => config.get(key) === 'true')
+  if (members.some(({ runtime }) => runtime?.has('raftRole'))) return 'raft'
+  if (uses('enableDLegerCommitLog')) return 'dledger'
+  if (uses('enableControllerMode')) return 'controller'
+  return members.length > 1 ? 'master-slave' : 'single'
+}
