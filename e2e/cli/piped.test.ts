@@ -145,6 +145,7 @@ test('measurements and the doctor are JSON by their schemas', async () => {
   const well = await target.run(['doctor', '-o', 'json'])
   equal(well.code, 0, well.stdout)
   valid('doctor', well.stdout)
+  valid('migrate', (await target.run(['migrate', 'check', '--json'])).stdout)
   const ill = await target.run(['doctor', '-o', 'json', '-n', NOBODY])
   equal(ill.code, 1)
   equal((valid('doctor', ill.stdout) as { ok: boolean }).ok, false)

@@ -19,7 +19,7 @@ export {
 export { formatCell, outputToJson } from './commands/format-output.ts'
 export { type Extension, extendToMaster } from './commands/metadata/extend.ts'
 export { asMqadmin } from './commands/mqadmin/as-mqadmin.ts'
-export { confirmationOf } from './commands/partial-output.ts'
+export { confirmationOf, remapWarningOf } from './commands/partial-output.ts'
 export { readOptions } from './commands/read-options.ts'
 export { resolveBrokerNames, splitLabel } from './commands/shared/named-brokers.ts'
 export { type UnsupportedCommand, unsupportedCommands } from './commands/unsupported.ts'

@@ -198,6 +198,11 @@ export interface AdminCommand<O = OptionValues> {
    * `run`; changes nothing.
    */
   loss?(context: CommandContext, options: O): Promise<string | null>
+  /**
+   * For every command that can change a topic's writable queues: returns the topics whose sharding keys it would remap.
+   * The program warns before `run`, also with `--yes` and in a dry run. Changes nothing.
+   */
+  remaps?(context: CommandContext, options: O): Promise<readonly string[]>
   /** Runs the command. Rejects with an AdminError. Commands that watch return an iterable, which ends with the signal. */
   run(context: CommandContext, options: O): Promise<CommandOutput> | AsyncIterable<CommandOutput>
 }

@@ -1,8 +1,10 @@
 // Adds the brokers that a command misses to its output and to its confirmation.
+
 import { dlqTopicOf } from '@apogee/protocol'
 import { Admin } from '../admin.ts'
 import { tryEach } from '../operations/answers.ts'
 import { merged, qualified, reported } from '../operations/partial-results.ts'
+import { remapText } from '../operations/topic/key-remapping.ts'
 import type { Where } from '../operations/where.ts'
 import { PROBE } from '../transport/hang-watch.ts'
 import type { OperationScope } from '../transport/operation-scope.ts'
@@ -49,6 +51,21 @@ async function* reportedStream(
   }
   const { problems } = scope
   if (problems.length > 0) yield { kind: 'table', columns: [], rows: [], problems }
+}
+
+/** Returns the warning about the sharding keys that a command would remap, or null. It never prevents the command. */
+export async function remapWarningOf(
+  command: AdminCommand,
+  context: CommandContext,
+  options: Parameters<AdminCommand['run']>[1],
+): Promise<string | null> {
+  // A failure is reported when the command runs, because it needs the same servers and input.
+  const { results } = await tryEach(
+    [command],
+    String,
+    async (one) => (await one.remaps?.(context, options)) ?? [],
+  )
+  return remapText(results.flat())
 }
 
 /** Returns the text to confirm: what the command would lose, and which brokers it would miss. Null if it loses nothing. */

@@ -312,3 +312,9 @@ test('a broker whose name is in two clusters is listed, asked and counted once',
   equal((await world.rows('clusterList', { clusterName: 'other' })).length, 2)
   equal((await world.rows('topic create', { topic: 'once' })).length, 1)
 })
+
+test('cluster replicas shows that a master with brokerPermission=4 serves only reads', async () => {
+  const world = await AdminWorld.start(1, 1, { brokerPermission: 4 })
+  deepEqual((await world.rows('cluster replicas'))[0]!['serves'], ['read'])
+  deepEqual((await world.settle(world.admin.cluster.replicas())).results[0]!.serves, ['read'])
+})

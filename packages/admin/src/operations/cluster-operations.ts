@@ -21,6 +21,7 @@ import {
 } from './missing-brokers.ts'
 import { missingMembers } from './missing-members.ts'
 import { type ReplicaStatus, replicaStatuses } from './replica-status.ts'
+import { brokerPermissions } from './server-config.ts'
 import type { BrokerStatus, BrokerTarget, Where } from './where.ts'
 
 /** Finds clusters and brokers through the NameServer. */
@@ -130,7 +131,11 @@ export class ClusterOperations {
   /** Returns the replication state of masters and slaves. Rejects like `status`. */
   async replicas(clusterName?: string): Promise<Answers<ReplicaStatus>> {
     const { results, problems } = await this.status(clusterName)
-    return { results: replicaStatuses(results), problems }
+    const up = results.filter(({ runtime }) => runtime !== null)
+    return {
+      results: replicaStatuses(results, await brokerPermissions(this.transport, up)),
+      problems,
+    }
   }
 
   /** Returns the brokers that share a broker name, by id, or null if there are none (GET_BROKER_MEMBER_GROUP). */

@@ -1,3 +1,4 @@
+import { isReadable, isWriteable } from '@apogee/protocol'
 import { type BrokerIdentity, brokerIdentity } from './broker-identity.ts'
 import type { BrokerStatus } from './where.ts'
 
@@ -39,18 +40,24 @@ export interface ReplicaStatus extends BrokerIdentity {
   readonly slaves: number | null
   /** For a master: number of replicas in sync, the master included. */
   readonly inSyncReplicas: number | null
-  /** Masters serve both. A slave serves reads while no master of its name answers. */
+  /** Masters serve both, if brokerPermission allows it. A slave serves reads while no master of its name answers. */
   readonly serves: readonly Served[]
 }
 
-/** Combines what brokers tell about themselves and about each other. */
-export function replicaStatuses(brokers: readonly BrokerStatus[]): ReplicaStatus[] {
+/** Combines what brokers tell about themselves and about each other. `permissions` has brokerPermission by address. */
+export function replicaStatuses(
+  brokers: readonly BrokerStatus[],
+  permissions: ReadonlyMap<string, number> = new Map(),
+): ReplicaStatus[] {
   return brokers.map((broker) => {
     const master = brokers.find(
       ({ brokerId, brokerName, clusterName }) =>
         brokerId === 0 && brokerName === broker.brokerName && clusterName === broker.clusterName,
     )
     const isUp = broker.runtime !== null
+    const permission = permissions.get(broker.address)
+    const isPermitted = (service: Served): boolean =>
+      permission === undefined || (service === 'write' ? isWriteable : isReadable)(permission)
     return {
       clusterName: broker.clusterName,
       brokerName: broker.brokerName,
@@ -62,7 +69,7 @@ export function replicaStatuses(brokers: readonly BrokerStatus[]): ReplicaStatus
       offset: numberOf(broker, 'commitLogMaxOffset'),
       confirmedOffset: numberOf(broker, 'confirmedOffset'),
       ...(broker.brokerId === 0 ? asMaster(broker) : asSlave(broker, master ?? null)),
-      serves: isUp ? servicesOf(broker, master ?? null) : [],
+      serves: isUp ? servicesOf(broker, master ?? null).filter(isPermitted) : [],
     }
   })
 }

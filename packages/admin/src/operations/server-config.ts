@@ -2,7 +2,7 @@ import { isMalformed } from '@apogee/base'
 import { parsePropertiesText, RequestCode, ResponseCode } from '@apogee/protocol'
 import { AdminError, AdminErrorCode } from '../admin-error.ts'
 import { type AdminTransport, invalidAnswer } from '../transport/admin-transport.ts'
-import { orNull } from './answers.ts'
+import { orNull, tryEach } from './answers.ts'
 
 type Settings = ReadonlyMap<string, string>
 
@@ -16,6 +16,18 @@ export async function configAt(
   const entries = parsePropertiesText(body)
   if (isMalformed(entries)) throw invalidAnswer(address, entries.detail)
   return entries
+}
+
+/** Returns the brokerPermission by address. Brokers that do not show their settings are omitted. */
+export async function brokerPermissions(
+  transport: AdminTransport,
+  brokers: readonly { readonly address: string }[],
+): Promise<Map<string, number>> {
+  const { results } = await tryEach(brokers, String, async ({ address }) => {
+    const permission = (await configAt(transport, address)).get('brokerPermission')
+    return permission === undefined ? [] : [[address, Number(permission)] as const]
+  })
+  return new Map(results.flat())
 }
 
 /** Rejects unless the settings read back have the wanted values. Apache servers acknowledge changes that they ignore. */

@@ -478,6 +478,8 @@ export const chinese = {
   '{key} was updated.': '{key} 已修改。',
   'This changes only the broker at {address}. The current value is “{value}”.':
     '仅修改 {address} 上的 Broker。当前值为“{value}”。',
+  'Changing the writable queues of an existing topic remaps its sharding keys, so new messages may overtake old ones.':
+    '更改已有主题的可写队列会重新映射分片键，新消息可能先于旧消息被消费。',
   'This setting controls retention. Messages beyond the new limit are deleted, even if they are unread.':
     '此配置项控制消息保留。按新值不再保留的消息将被删除，即使尚未消费。',
   Producers: '生产者',

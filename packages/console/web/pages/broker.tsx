@@ -7,6 +7,7 @@ import { Change, type DialogProps, Loss, Opener } from '../parts/dialog.tsx'
 import { Card, Input, Page } from '../parts/frame.tsx'
 import { Await, Sentence } from '../parts/notices.tsx'
 import { List } from '../parts/table.tsx'
+import { RemapNote } from './topic-form.tsx'
 
 type Entry = readonly [key: string, value: string]
 
@@ -97,6 +98,7 @@ function KeyDialog({
         value={value}
         onInput={setValue}
       />
+      {key === 'brokerPermission' && <RemapNote />}
       {RETENTION.test(key) && (
         <Loss
           lines={[

@@ -15,6 +15,16 @@ export function permissionText(perm: number): string {
   return t((['No access', 'Write only', 'Read only', 'Read and write'] as const)[(perm & 6) / 2]!)
 }
 
+export function RemapNote() {
+  return (
+    <p>
+      {t(
+        'Changing the writable queues of an existing topic remaps its sharding keys, so new messages may overtake old ones.',
+      )}
+    </p>
+  )
+}
+
 export function TopicDialog({ onClose }: DialogProps) {
   const brokers = useCall('cluster.replicas', {}).data?.results
   const [form, setForm] = useState({
@@ -72,6 +82,7 @@ export function TopicDialog({ onClose }: DialogProps) {
         onInput={(brokerName) => setForm({ ...form, brokerName })}
         options={[['', t('All brokers')], ...names.map((one) => [one, one] as const)]}
       />
+      {form.brokerName !== '' && <RemapNote />}
     </Change>
   )
 }
@@ -134,6 +145,9 @@ export function TopicSettingsDialog({
         onInput={(perm) => setForm({ ...form, perm })}
         options={[6, 4, 2, 0].map((perm) => [String(perm), permissionText(perm)])}
       />
+      {(input.writeQueues !== value.writeQueueNums || (input.perm & 2) !== (value.perm & 2)) && (
+        <RemapNote />
+      )}
       <Await of={preview}>
         {({ loss }) => loss !== null && <Loss lines={[<Sentence key="loss" text={loss} />]} />}
       </Await>

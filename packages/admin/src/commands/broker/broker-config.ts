@@ -1,3 +1,7 @@
+import { isWriteable } from '@apogee/protocol'
+import { inParallel } from '../../operations/answers.ts'
+import { brokerPermissions } from '../../operations/server-config.ts'
+import { remappedByBroker } from '../../operations/topic/key-remapping.ts'
 import { type AdminCommand, command } from '../command.ts'
 import {
   BROKER_ADDR,
@@ -87,6 +91,21 @@ export const updateBrokerConfig: AdminCommand = command<SetOptions>({
   examples: ['broker set-config -c DefaultCluster fileReservedTime 48'],
   damage: ({ key, value, ...where }) =>
     `${key} will be set to ${value} immediately ${placeText(where)}; the old value is not saved.`,
+  async remaps({ admin }, { key, value, ...where }) {
+    if (key !== 'brokerPermission' || !Number.isInteger(Number(value))) return []
+    const brokers = await admin.cluster.targets(where)
+    const before = await brokerPermissions(admin.transport, brokers)
+    const changed = brokers.filter(({ address, brokerId }) => {
+      const old = before.get(address)
+      return (
+        brokerId === 0 && (old === undefined || isWriteable(old) !== isWriteable(Number(value)))
+      )
+    })
+    const topics = await inParallel(changed, (one) =>
+      remappedByBroker(admin, { brokerAddr: one.address }),
+    )
+    return topics.flat()
+  },
   async run({ admin }, { key, value, updateAllBroker = false, ...where }) {
     const entries = new Map([[key, value]])
     const { results, problems } = await withRestartHint(

@@ -1,3 +1,4 @@
+import { remappedByBroker } from '../../operations/topic/key-remapping.ts'
 import { type AdminCommand, type AdminOption, command } from '../command.ts'
 import { done, record } from '../shared/output.ts'
 
@@ -30,6 +31,8 @@ export const retireBroker: AdminCommand = command<Options>({
     const effect = acceptsLoss ? 'abandon its backlog' : 'reject sends and deliver its backlog'
     return [`${brokerName} will ${effect} (${describe(backlog)}).`, ...warnings].join(' ')
   },
+  remaps: async ({ admin }, { brokerName, slaves }) =>
+    slaves ? [] : remappedByBroker(admin, { brokerName }),
   async run({ admin: { retirement }, progress, signal }, options) {
     const { brokerName: broker, cancels, isDry, slaves, wait } = options
     if (cancels) return retirement.cancel(broker).then(() => done(`${broker} is back in service`))

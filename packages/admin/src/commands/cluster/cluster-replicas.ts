@@ -1,6 +1,7 @@
 import { brokerLabel } from '@apogee/base'
 import { raftMembers, witnessStates } from '../../operations/raft-peers.ts'
 import { type ReplicaStatus, replicaStatuses } from '../../operations/replica-status.ts'
+import { brokerPermissions } from '../../operations/server-config.ts'
 import type { BrokerStatus } from '../../operations/where.ts'
 import {
   type AdminCommand,
@@ -37,7 +38,7 @@ const COLUMNS = [
   ),
 ]
 
-/** Shows in one table what mqadmin's haStatus, brokerStatus and clusterList tell. Codes 106, 28. */
+/** Shows in one table what mqadmin's haStatus, brokerStatus and clusterList tell. Codes 106, 28, 26. */
 export const clusterReplicas: AdminCommand = command<Options>({
   name: null,
   path: ['cluster', 'replicas'],
@@ -49,7 +50,8 @@ export const clusterReplicas: AdminCommand = command<Options>({
 
 async function readReplicas(context: CommandContext, options: Options): Promise<CommandOutput> {
   const { results, problems } = await context.admin.cluster.status(options.clusterName)
-  const replicas = replicaStatuses(results)
+  const up = results.filter(({ runtime }) => runtime !== null)
+  const replicas = replicaStatuses(results, await brokerPermissions(context.transport, up))
   const notes = [
     ...replicas.flatMap(({ name, problem }) => (problem === null ? [] : [`${name}: ${problem}`])),
     ...unregisteredMembers(results, replicas),

@@ -72,8 +72,14 @@ export const metadataApply: AdminCommand = command<Options>({
     await context.preview?.(previewOf(plan, {}))
     return [`${countOf(changesOf(plan).length, 'change')} will be made.`, ...plan.losses].join(' ')
   },
+  async remaps(context, options) {
+    const plan = previewed.get(options) ?? (await planOf(context, options))
+    previewed.set(options, plan)
+    return (await plan.remaps?.()) ?? []
+  },
   async run(context, options) {
     const plan = previewed.get(options) ?? (await planOf(context, options))
+    previewed.delete(options)
     // A previewed plan is not read again, but its result must name the brokers that it skips.
     await mastersOf(context, options)
     const { left, losses: warnings, notes } = plan
@@ -124,6 +130,8 @@ async function planOf(context: CommandContext, options: Options): Promise<Planne
     steps: plans.flatMap(({ steps }) => steps),
     left: plans.flatMap(({ left }) => left),
     losses: plans.flatMap(({ losses }) => losses),
+    remaps: async () =>
+      (await inParallel(plans, async (one) => (await one.remaps?.()) ?? [])).flat(),
     notes,
   }
 }

@@ -9,7 +9,9 @@ import {
 } from '@apogee/protocol'
 import type { Admin } from '../../admin.ts'
 import { ORDER_NAMESPACE } from '../../operations/namesrv-operations.ts'
+import { remappedByOrderConf, remappedByTopics } from '../../operations/topic/key-remapping.ts'
 import { changeOf, type TopicSpec } from '../../operations/topic/topic-change.ts'
+import type { ChangedTopic } from '../../operations/topic/topic-changer.ts'
 import { lossText, mayLose, type TopicLoss } from '../../operations/topic/topic-loss.ts'
 import { retentionWarnings } from '../../operations/topic/topic-retention.ts'
 import { fileError } from '../shared/files.ts'
@@ -42,6 +44,7 @@ export async function planTopics(
   const left: Change[] = []
   const losses: TopicLoss[] = []
   const warnings: string[] = []
+  const all: ChangedTopic[] = []
   for (const { broker, systemTopics, topics } of tables) {
     const [at, where] = [nameOf(broker), { brokerAddr: broker.address }]
     const wanted = wantedOn(at)
@@ -61,6 +64,7 @@ export async function planTopics(
       const change = changeLine('topic', name, at, topicForm, before, planned.after)
       if (change !== null) pending.push([change, spec])
       if (change !== null) changed.push(planned.after)
+      all.push({ broker, before, value: planned.after })
       if (mayLose(planned)) doubtful.push(spec)
       left.push(...leftParts('topic', name, at, 'attribute', before?.attributes, entry.attributes))
     }
@@ -72,7 +76,12 @@ export async function planTopics(
   }
   const byTopic = Map.groupBy(losses, ({ topic }) => topic)
   const hidden = [...byTopic.values()].flatMap((same) => lossText(same) ?? [])
-  return { steps, left, losses: [...hidden, ...warnings.map((text) => `${text}.`)] }
+  return {
+    steps,
+    left,
+    losses: [...hidden, ...warnings.map((text) => `${text}.`)],
+    remaps: () => remappedByTopics(admin, all),
+  }
 }
 
 /** Plans the groups of one broker. `hasTopic` tells whether the broker has a topic after the apply. Throws ADMIN_FILE. */
@@ -127,16 +136,13 @@ export function planOrderConf(
   names: BrokerNames,
 ): Plan {
   const steps: Step[] = []
-  const losses: string[] = []
+  const changed = new Map<string, string>()
   for (const [name, { place, value: given }] of orderConf) {
     const value = names.inOrderConf(given, place)
     const olds = present.map((table) => table.get(name))
     if (olds.every((one) => one === value)) continue
     const old = olds.find((one) => one !== undefined && one !== value)
-    if (old !== undefined)
-      losses.push(
-        `Sharding keys of ${name} will map to different queues, so new messages may overtake old ones.`,
-      )
+    changed.set(name, value)
     const [action, details] =
       old === undefined ? (['create', value] as const) : (['change', `${old} -> ${value}`] as const)
     const send = async (): Promise<void> => {
@@ -151,7 +157,7 @@ export function planOrderConf(
   const left = present
     .flatMap((table) => lacking(table, orderConf))
     .map((name): Change => ({ action: 'leave', kind: 'orderConf', name, brokers: [], details: '' }))
-  return { steps, left, losses }
+  return { steps, left, losses: [], remaps: () => remappedByOrderConf(admin, changed) }
 }
 
 /** Returns the changes for a broker. An empty value removes an attribute, unless it is a valid value. */

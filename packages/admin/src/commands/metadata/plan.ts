@@ -28,6 +28,8 @@ export interface Plan {
   readonly left: readonly Change[]
   /** Sentences about the messages that the changes hide, or that retention deletes earlier than they specify. */
   readonly losses: readonly string[]
+  /** Returns the topics whose sharding keys the steps remap. */
+  remaps?(): Promise<string[]>
 }
 
 /** Merges equal changes of several brokers into one line. */

@@ -1,3 +1,5 @@
+import { ORDER_NAMESPACE } from '../../operations/namesrv-operations.ts'
+import { remappedByOrderConf } from '../../operations/topic/key-remapping.ts'
 import { type AdminCommand, command } from '../command.ts'
 import { column, done, record, table } from '../shared/output.ts'
 
@@ -37,6 +39,8 @@ export const updateKvConfig: AdminCommand = command<KeyOptions & { readonly valu
     { key: 'value', name: '<value>', help: 'value', required: true },
   ],
   examples: ['kv put ORDER_TOPIC_CONFIG orders broker-a:4', 'updateKvConfig -s ns -k key -v value'],
+  remaps: async ({ admin }, { namespace, key, value }) =>
+    namespace === ORDER_NAMESPACE ? remappedByOrderConf(admin, new Map([[key, value]])) : [],
   async run({ admin }, { namespace, key, value }) {
     const { problems } = await admin.namesrv.putKv(namespace, key, value)
     return done(`${key} in ${namespace} is ${value}`, { namespace, key, value }, { problems })
@@ -52,6 +56,8 @@ export const deleteKvConfig: AdminCommand = command<KeyOptions>({
   arguments: [NAMESPACE_ARGUMENT, KEY_ARGUMENT],
   examples: ['kv delete ORDER_TOPIC_CONFIG orders'],
   damage: ({ namespace, key }) => `The value of ${key} in ${namespace} will be deleted.`,
+  remaps: async ({ admin }, { namespace, key }) =>
+    namespace === ORDER_NAMESPACE ? remappedByOrderConf(admin, new Map([[key, null]])) : [],
   async run({ admin }, { namespace, key }) {
     const { problems } = await admin.namesrv.deleteKv(namespace, key)
     return done(`${key} in ${namespace} is deleted`, { namespace, key }, { problems })

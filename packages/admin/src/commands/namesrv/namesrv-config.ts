@@ -1,3 +1,5 @@
+import { ORDER_NAMESPACE } from '../../operations/namesrv-operations.ts'
+import { remappedByOrderConf } from '../../operations/topic/key-remapping.ts'
 import { type AdminCommand, command } from '../command.ts'
 import { column, table } from '../shared/output.ts'
 import { withRestartHint } from '../shared/restart-hint.ts'
@@ -51,6 +53,14 @@ export const updateNamesrvConfig: AdminCommand = command<SetOptions>({
   examples: ['namesrv set-config orderMessageEnable true'],
   damage: ({ key, value }) =>
     `${key} will be set to ${value} immediately on every NameServer; the old value is not saved.`,
+  async remaps({ admin }, { key, value }) {
+    if (key !== 'orderMessageEnable') return []
+    const { results } = await admin.namesrv.config()
+    if (results.every((one) => one.value.get(key) === value.toLowerCase())) return []
+    // Either direction switches between the order configuration and the route's own queues.
+    const topics = [...(await admin.namesrv.listKv(ORDER_NAMESPACE)).keys()]
+    return await remappedByOrderConf(admin, new Map(topics.map((topic) => [topic, null])))
+  },
   async run({ admin }, { key, value }) {
     const { results, problems } = await withRestartHint(
       key,

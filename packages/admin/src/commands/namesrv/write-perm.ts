@@ -1,6 +1,7 @@
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { Answers } from '../../operations/answers.ts'
 import type { OfNamesrv } from '../../operations/namesrv-operations.ts'
+import { remappedByBroker } from '../../operations/topic/key-remapping.ts'
 import { type AdminCommand, type CommandContext, type CommandOutput, command } from '../command.ts'
 import { BROKER_NAME } from '../shared/options.ts'
 import { column, numbers, table } from '../shared/output.ts'
@@ -60,6 +61,7 @@ export const wipeWritePerm: AdminCommand = command<Options>({
   examples: ['broker drain broker-a', 'wipeWritePerm -n 10.0.0.1:9876 -b broker-a'],
   damage: ({ brokerName }) =>
     `Producers will stop sending to ${brokerName}. \`broker undrain\` (addWritePerm) reverses this and makes every topic readable and writable.`,
+  remaps: ({ admin }, { brokerName }) => remappedByBroker(admin, { brokerName }),
   async run(context, { brokerName }) {
     const answers = await context.admin.namesrv.wipeWritePerm(brokerName)
     return outcome(brokerName, answers, [await durationOf(context, brokerName)])
@@ -74,6 +76,7 @@ export const addWritePerm: AdminCommand = command<Options>({
   options: [BROKER_NAME],
   arguments: [BROKER_ARGUMENT],
   examples: ['broker undrain broker-a'],
+  remaps: ({ admin }, { brokerName }) => remappedByBroker(admin, { brokerName }),
   run: async ({ admin }, { brokerName }) =>
     outcome(brokerName, await admin.namesrv.addWritePerm(brokerName)),
 })

@@ -59,6 +59,11 @@ export const deleteTopic: AdminCommand = command<Options>({
     const verb = stored === 1 ? 'is' : 'are'
     return stored === 0 ? text : text.replace(' and ', ` (${stored} ${verb} stored now) and `)
   },
+  async remaps({ admin }, { topic, clusterName }) {
+    if (clusterName === undefined) return []
+    const clusters = await admin.topics.clusters(topic)
+    return clusters.length > 1 && clusters.includes(clusterName) ? [topic] : []
+  },
   async run({ admin, ignoreMissing }, { topic, clusterName, dryRun }) {
     const operation = ignoreMissing === true ? 'deleteAnyway' : 'delete'
     const isDry = dryRun === true

@@ -1,5 +1,6 @@
 import { usageError } from '../../admin-error.ts'
 import { ORDER_NAMESPACE } from '../../operations/namesrv-operations.ts'
+import { remappedByOrderConf } from '../../operations/topic/key-remapping.ts'
 import { type AdminCommand, command } from '../command.ts'
 import { TOPIC, TOPIC_ARGUMENT } from '../shared/options.ts'
 import { done, record } from '../shared/output.ts'
@@ -37,6 +38,10 @@ export const updateOrderConf: AdminCommand = command<Options>({
   examples: ['topic order-conf orders -m put -v broker-a:4', 'updateOrderConf -t orders -m get'],
   damage: ({ method, topic }) =>
     method === 'delete' ? `The order configuration of ${topic} will be deleted.` : null,
+  async remaps({ admin }, { topic, orderConf = '', method }) {
+    if (method === 'get' || (method === 'put' && !ORDER_CONF.test(orderConf))) return []
+    return await remappedByOrderConf(admin, new Map([[topic, method === 'put' ? orderConf : null]]))
+  },
   async run({ admin }, { topic, orderConf, method }) {
     if (method === 'get') {
       return record({ topic, orderConf: await admin.namesrv.getKv(ORDER_NAMESPACE, topic) })

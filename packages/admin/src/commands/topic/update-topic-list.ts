@@ -1,4 +1,5 @@
 import { TopicConfig } from '@apogee/protocol'
+import { remappedByTopics } from '../../operations/topic/key-remapping.ts'
 import type { TopicSpec } from '../../operations/topic/topic-change.ts'
 import { lossText } from '../../operations/topic/topic-loss.ts'
 import { retentionWarnings } from '../../operations/topic/topic-retention.ts'
@@ -35,6 +36,12 @@ export const updateTopicList: AdminCommand = command<Options>({
     const targets = await context.admin.cluster.targets(where)
     const { specs } = await readTopicList(context, filename, targets.length)
     return lossText((await context.admin.topics.previewMany(specs, where)).losses)
+  },
+  async remaps(context, { filename, ...where }) {
+    const { admin } = context
+    const targets = await admin.cluster.targets(where)
+    const { specs } = await readTopicList(context, filename, targets.length)
+    return await remappedByTopics(admin, (await admin.topics.previewMany(specs, where)).results)
   },
   async run(context, { filename, ...where }) {
     const targets = await context.admin.cluster.targets(where)

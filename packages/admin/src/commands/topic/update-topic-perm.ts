@@ -1,3 +1,4 @@
+import { remappedByTopics } from '../../operations/topic/key-remapping.ts'
 import { lossText } from '../../operations/topic/topic-loss.ts'
 import { type AdminCommand, command } from '../command.ts'
 import {
@@ -35,6 +36,11 @@ export const updateTopicPerm: AdminCommand = command<Options>({
   examples: ['topic perm orders -p 4', 'updateTopicPerm -c DefaultCluster -t orders -p 6'],
   async loss({ admin }, { topic, perm, ...where }) {
     return lossText((await admin.topics.preview(topic, { perm }, where)).losses)
+  },
+  async remaps({ admin }, { topic, perm, ...where }) {
+    const { results } = await admin.topics.preview(topic, { perm }, where)
+    const hosted = results.filter(({ before }) => before !== null)
+    return await remappedByTopics(admin, hosted)
   },
   async run(context, { topic, perm, ...where }) {
     const answers = await context.admin.topics.setPerm(topic, perm, where)

@@ -1,6 +1,7 @@
 import { formatPerm, type TopicConfig } from '@apogee/protocol'
 import { usageError } from '../../admin-error.ts'
 import type { OfBroker } from '../../operations/broker-operations.ts'
+import { remappedByTopics } from '../../operations/topic/key-remapping.ts'
 import type { ChangedTopic } from '../../operations/topic/topic-changer.ts'
 import { lossText } from '../../operations/topic/topic-loss.ts'
 import { retentionWarnings } from '../../operations/topic/topic-retention.ts'
@@ -113,6 +114,10 @@ export const updateTopic: AdminCommand = command<Options>({
     return lossText(
       (await admin.topics.preview(options.topic, settingsOf(options), options)).losses,
     )
+  },
+  async remaps({ admin }, options) {
+    const { results } = await admin.topics.preview(options.topic, settingsOf(options), options)
+    return await remappedByTopics(admin, results)
   },
   async run(context, options) {
     const { admin } = context

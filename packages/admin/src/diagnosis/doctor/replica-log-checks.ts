@@ -152,18 +152,12 @@ async function readGap(
 async function readTimers(
   { admin, master, nowMs }: Gap,
   store: StoreReader,
-  queue: QueueRange,
+  whole: QueueRange,
   lacks: (offset: number) => Promise<boolean>,
 ): Promise<Timers> {
-  const waiting = timerCount(master.runtime)
-  if (waiting === 0) return 'present'
-  if (isApogee(master.runtime)) {
-    const request = { code: RequestCode.GET_TIMER_CHECK_POINT, header: {}, values: {} }
-    const { fields } = await admin.transport.call(master.address, request)
-    const first = Number(/"from":(\d+)/.exec(fields.get('timerProgress') ?? '')?.[1] ?? 0)
-    return (await lacks(Math.max(first, queue.min))) ? 'missing' : 'present'
-  }
-  // Apache's broker does not report its oldest waiting message, so the missing records are read.
+  if (timerCount(master.runtime) === 0) return 'present'
+  // No broker reports exactly which messages wait, so the missing records are read.
+  const queue = { ...whole, min: Math.max(whole.min, await deliveredBelow(admin, master)) }
   let [end, high] = [queue.min, queue.max]
   while (end < high) {
     const middle = Math.floor((end + high) / 2)
@@ -171,10 +165,18 @@ async function readTimers(
     else high = middle
   }
   const deliveredMs = nowMs - (runtimeNumber(master.runtime, 'timerReadBehind') ?? 0) * 1000
-  const rolledMs = deliveredMs - rollWindowMs(master.config)
+  const rolledMs = isApogee(master.runtime) ? 0 : deliveredMs - rollWindowMs(master.config)
   if (end === queue.min || (await store.storedMs(queue, end - 1)) < rolledMs) return 'present'
   const records = await timersBelow(store, queue, end)
   if (records.some((one) => one.dueMs > deliveredMs && one.storedMs >= rolledMs)) return 'missing'
   const isAll = end - queue.min <= RECORDS_MAX || records.some((one) => one.storedMs < rolledMs)
   return isAll ? 'present' : 'unknown'
+}
+
+/** Returns an offset of the timer queue below which no message waits. */
+async function deliveredBelow({ transport }: Admin, master: Member): Promise<number> {
+  if (!isApogee(master.runtime)) return 0
+  const request = { code: RequestCode.GET_TIMER_CHECK_POINT, header: {}, values: {} }
+  const { fields } = await transport.call(master.address, request)
+  return Number(/"from":(\d+)/.exec(fields.get('timerProgress') ?? '')?.[1] ?? 0)
 }

@@ -110,7 +110,7 @@ async function checkCluster(run: Run): Promise<SetReport[]> {
     readNameservers(run),
     attempt('cluster', 'cluster', () => examine(run)),
   ])
-  const others = new Set(brokers.map((one) => one.brokerName)).difference(new Set(names))
+  const others = new Set(brokers.map((one) => one.brokerName).filter((one) => !names.includes(one)))
   for (const check of findings ?? []) {
     const { id, status, target } = check
     if (status === 'ok' || (status === 'skipped' && OPTIONAL.test(id))) continue

@@ -87,7 +87,7 @@ export async function readClients(admin: Admin, store: StoreFacts): Promise<Clie
     ({ clients, consumeType }) => consumeType === 'CONSUME_PASSIVELY' && clients.length > 0,
   )
   const { problems, results } = await tryEach(
-    pushing,
+    pushing.filter(({ group }) => !groups.rows.get(group)?.consumeMessageOrderly),
     ({ group }) => group,
     async ({ clients, group }) => {
       const { properties } = await admin.clients.runningInfo(group, clients[0]!)

@@ -137,7 +137,8 @@ function offsetDifferences({ copy, cutoffMs, queues, source }: Comparison): Diff
       if (isAhead && !isBuiltInGroup(one.group)) ahead.push(nameOf(one))
     }
   }
-  const unsure = [...new Set(recent).difference(new Set(lost))]
+  const failed = new Set(lost)
+  const unsure = recent.filter((name) => !failed.has(name))
   return [
     [problem, 'lacks consumer offsets', lost],
     [problem, "has offsets ahead of production's, which skip messages", ahead],

@@ -69,7 +69,8 @@ export function checkUsers(
     const text = `Apogee cannot read its ACL 2.0 users from the store: ${firstNames(users, ', ')}`
     return warning('users', name, text, 'export them before you stop it, as the steps show')
   }
-  const missing = [...new Set(users).difference(new Set(imported))]
+  const known = new Set(imported)
+  const missing = users.filter((user) => !known.has(user))
   if (missing.length === 0) return ok('users', name, 'its Apogee replica has all users')
   const hint = `run \`apogee access import --from ${shellWord(master.address)}\``
   return problem(

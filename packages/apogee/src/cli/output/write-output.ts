@@ -39,13 +39,15 @@ export async function writeOutput(
     }
     for (const problem of problems) await io.err.write(problemLine(io, problem))
   }
-  for (const warning of output.warnings ?? []) {
-    await io.err.write(
-      `${io.err.style('yellow', `apogee: ${printableLine(runnable(warning, io))}`)}\n`,
-    )
-  }
+  for (const warning of output.warnings ?? []) await writeWarning(io, warning)
   if (output.isNegative === true) return ExitCode.FAILURE
   return problems.length === 0 ? ExitCode.OK : ExitCode.PARTIAL
+}
+
+export async function writeWarning(io: CliIo, warning: string): Promise<void> {
+  await io.err.write(
+    `${io.err.style('yellow', `apogee: ${printableLine(runnable(warning, io))}`)}\n`,
+  )
 }
 
 function problemLine(io: CliIo, problem: Problem): string {

@@ -9,6 +9,7 @@ import {
   isStream,
   type OptionValues,
   readOptions,
+  remapWarningOf,
   resolveBrokerNames,
 } from '@apogee/admin'
 import { usageError } from '../../cli/cli-error.ts'
@@ -21,7 +22,7 @@ import { withMeantName } from '../../cli/meant-name.ts'
 import type { OutputFlags } from '../../cli/output/output-options.ts'
 import { ProgressLine } from '../../cli/output/progress-line.ts'
 import { writeError } from '../../cli/output/write-error.ts'
-import { type OutputPlace, writeOutput } from '../../cli/output/write-output.ts'
+import { type OutputPlace, writeOutput, writeWarning } from '../../cli/output/write-output.ts'
 import { describeError } from '../../cli/report-error.ts'
 import { sleep } from '../../cli/sleep.ts'
 import { readSpan } from '../../cli/time-expression.ts'
@@ -75,7 +76,7 @@ export async function runAdminCommand(
       clock: admin.transport.clock,
       signal,
       isMqadmin: words === null,
-      files: { read: (path) => readFile(path), write: writeWithFolder },
+      files: { read: readingOnce(), write: writeWithFolder },
       secrets: commandSecrets(io, flags),
       documents,
       preview: (output) => showPreview(io, output),
@@ -88,7 +89,9 @@ export async function runAdminCommand(
     const resolved = await resolveBrokerNames(admin, command, values)
     // Ask the servers what would be lost only when somebody has to confirm it.
     const loss = isYes ? null : await confirmationOf(command, context, resolved)
-    if (loss !== null) await confirmDamage(io, loss)
+    const remap = await remapWarningOf(command, context, resolved)
+    if (loss !== null) await confirmDamage(io, remap === null ? loss : `${loss} ${remap}`)
+    else if (remap !== null) await writeWarning(io, remap)
     return await runOrRepeat(io, command, context, resolved, { flags, watchMs }, show)
   } catch (error) {
     if (signal.aborted) throw signal.reason
@@ -109,6 +112,15 @@ const documents: NonNullable<CommandContext['documents']> = {
 /** A preview goes to standard error, so that standard output has only the result. */
 async function showPreview(io: CliIo, output: CommandOutput): Promise<void> {
   await writeOutput({ ...io, out: io.err }, output, {})
+}
+
+/** A command reads its file for the warnings and again to run, but a pipe can be read only once. */
+function readingOnce(): (path: string) => Promise<Uint8Array> {
+  const contents = new Map<string, Uint8Array>()
+  return async (path) => {
+    if (!contents.has(path)) contents.set(path, await readFile(path))
+    return contents.get(path)!
+  }
 }
 
 /** Writes a file, and makes the folder that it is in: mqadmin's exports do so, too. */

@@ -9,6 +9,8 @@ const ELECTED = ['brokerId', 'brokerRole']
 export function judgeReportedSettings(reported: ReadonlyMap<string, string>): SettingProblem[] {
   const entries = new Map(reported)
   const replaced = [
+    // Apache's broker computes this value at startup.
+    'bitMapLengthConsumeQueueExt',
     ...(reported.get('enableControllerMode') === 'true' ? [...OF_CONTROLLER, ...ELECTED] : []),
     ...(reported.get('enableDLegerCommitLog') === 'true' ? ELECTED : []),
   ]
