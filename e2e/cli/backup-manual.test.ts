@@ -46,11 +46,11 @@ function nextBlock(): string {
     .replaceAll('/etc/apogee', 'cluster')
 }
 
-/** The variables name the live cluster, where a second master would be rejected or would replace the leader. */
+/** The variable names the live cluster, where a second master would be rejected or would replace the leader. */
 async function rehearse(): Promise<void> {
   const rehearsal = new RunningProcess({
     ...shell(nextBlock()),
-    env: { ...env, NAMESRV_ADDR: `127.0.0.1:${port}`, ROCKETMQ_BROKER_ROLE: 'SLAVE' },
+    env: { ...env, NAMESRV_ADDR: `127.0.0.1:${port}` },
     name: 'rehearsal',
     logFile: join(cwd, 'rehearsal.log'),
     hasGroup: true,
@@ -64,6 +64,14 @@ async function rehearse(): Promise<void> {
     mentioned.map(Number).filter((one) => one >= port && one < port + 50),
     [],
   )
+  for (const command of [
+    `apogee broker -n 127.0.0.1:${port}`,
+    `apogee start --namesrv-port 0 --set namesrvAddr=127.0.0.1:${port}`,
+    'ROCKETMQ_BROKER_ROLE=SLAVE apogee start --namesrv-port 0',
+  ]) {
+    const { stderr, stdout } = await runCommand(shell(`${command} --port 0 --store rehearsal`))
+    match(stdout + stderr, /REHEARSAL_NOT_ISOLATED/, command)
+  }
 }
 
 after(async () => {

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ApogeeError, silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
-import type { HaSlaveState, HaSlaveStatus } from '@apogee/ha'
+import type { HaSlaveState, HaSlaveStatus, HaTarget } from '@apogee/ha'
 import { encodeBody, KVTable, RequestCode, ResponseCode } from '@apogee/protocol'
 import type { Response } from '@apogee/remoting'
 import { BrokerConfig } from '../../config/broker-config.ts'
@@ -21,6 +21,7 @@ class Bench {
   /** The lines with which all masters say who they are. */
   identity = 'brokerClusterName=DefaultCluster\nbrokerName=broker-a\nbrokerId=0'
   asked = 0
+  followed: HaTarget | null = null
   known: { masterAddr: string; haServerAddr: string } | null = null
   readonly status: Pick<HaSlaveStatus, 'state' | 'masterOffset' | 'problem'> = {
     state: 'idle',
@@ -45,6 +46,7 @@ class Bench {
           const text = target === null ? 'nobody' : `${target.address} ${target.protocol}`
           if (text !== this.target) this.told.push(text)
           this.target = text
+          this.followed = target
           this.status.state = target === null ? 'idle' : 'connecting'
         },
       },
@@ -76,6 +78,7 @@ class Bench {
   private answer(address: string, code: number): Promise<Response> {
     const kind = this.masters.get(address)
     const table = new Map([['brokerVersion', '479']])
+    table.set('commitLogMinOffset', '4096').set('commitLogMaxOffset', '9000')
     if (kind === 'apogee') table.set('apogeeHaVersion', '1')
     let body = encodeBody(KVTable, { table })
     if (code === RequestCode.GET_BROKER_CONFIG) {
@@ -263,4 +266,15 @@ test('a master that was replaced by one that fits is followed', async () => {
   }
   deepEqual(bench.taken(), ['m:2 apogee'])
   equal(bench.link.problem, null)
+})
+
+test("replication gets the range of an Apache master's log once the master is known", async () => {
+  const bench = new Bench({ haMasterAddress: 'm:2', haPeerProtocol: 'apache' })
+  const target = { address: 'm:2', protocol: 'apache' }
+  bench.link.reconcileTarget()
+  deepEqual(bench.followed, { ...target, isUnidentified: true })
+  bench.masters.set('m:1', 'apache')
+  bench.name('m:1', 'm:2')
+  await bench.pass(100)
+  deepEqual(bench.followed, { ...target, log: { min: 4096, end: 9000 } })
 })
