@@ -167,7 +167,7 @@ test('thousands of topics cost one request each', async () => {
   ok(world.codes.length < 2600, String(world.codes.length))
 })
 
-test('lite topics and light message queues of an Apache master are problems', async () => {
+test('lite topics and light message queues of an Apache master are reported', async () => {
   const world = await MigrationWorld.pair()
   await world.settle(world.admin.topics.create('chats', { type: 'lite' }))
   const store = await world.settle(

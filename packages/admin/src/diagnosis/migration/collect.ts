@@ -40,7 +40,8 @@ export async function hasLightQueues({ transport }: Admin, master: Member): Prom
   if (master.config.get('enableLmq') !== 'true') return false
   const request = { code: RequestCode.GET_ALL_CONSUMER_OFFSET, header: {}, values: {} }
   const { body } = await transport.call(master.address, request)
-  return Buffer.from(body).includes('"%LMQ%')
+  // The queues of lite topics begin with `%LMQ%$`.
+  return /"%LMQ%(?!\$)/.test(Buffer.from(body).toString())
 }
 
 /** Waits until a replica has what its master had earlier, which also works under traffic. Returns what it still lacks. */

@@ -40,13 +40,17 @@ export function checkFeatures({ broker, topics }: StoreFacts, hasLightQueues: bo
     'static topics, which Apogee does not support': topics.staticTopics,
     'compacted topics, which Apogee does not support': having('cleanup.policy', 'COMPACTION'),
     'batch queues, which Apogee does not support': having('queue.type', 'BatchCQ'),
-    'lite topics, which Apogee stores differently': having('message.type', 'LITE'),
   })
   const checks = used
     .filter(([, names]) => names.length > 0)
     .map(([what, names]) =>
       problem('features', name, `has ${what}: ${firstNames(names, ', ')}`, DRAIN),
     )
+  const lite = having('message.type', 'LITE')
+  if (lite.length > 0) {
+    const text = `has lite topics, whose offsets are not checked here: ${firstNames(lite, ', ')}`
+    checks.push(warning('features', name, text, 'run their consumers against the copy'))
+  }
   if (hasLightQueues) {
     const text = 'has consumers of light message queues (%LMQ%), which Apogee does not support'
     checks.push(problem('features', name, text, DRAIN))
@@ -93,7 +97,14 @@ export function checkMembers(master: Member, members: readonly Member[]): Check[
   const expected = isGroup ? raftMembers(peers).size - witnesses.length : replicas
   if (members.length < expected && topology !== 'controller') {
     const text = `has ${members.length} of the ${expected} members that its settings require`
-    return [problem('replication', name, text, 'start the missing members')]
+    return [
+      problem(
+        'replication',
+        name,
+        text,
+        'start the missing members, or correct brokerRole, totalReplicas or dLegerPeers',
+      ),
+    ]
   }
   const sizes = new Set(members.map((one) => one.config.get('mappedFileSizeCommitLog')))
   if (sizes.size > 1 && !members.some(({ runtime }) => isApogee(runtime))) {

@@ -18,5 +18,9 @@ export function judgeReportedSettings(reported: ReadonlyMap<string, string>): Se
   const { config, problems } = BrokerConfig.from(entries)
   const refusals = startRefusals(config)
   const refused = new Set(refusals.map(({ key }) => key))
-  return [...refusals, ...problems.filter(({ key }) => !refused.has(key))]
+  // An unknown setting may be a default of this version. `config check` finds those that are in the file.
+  const others = problems.filter(
+    ({ code, key }) => code !== 'CONFIG_UNKNOWN_KEY' && !refused.has(key),
+  )
+  return [...refusals, ...others]
 }
