@@ -23,4 +23,22 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
     find: 'if (damaged.length === 0 || (!hasReplicas && damaged.some(isRefused))) return []',
     replace: 'return []',
   },
+  {
+    name: 'queue-entries-are-trusted',
+    simulator: 'damage',
+    seed: 5,
+    what: 'a block of a consume queue is not compared with its checksum',
+    file: `${STORE}/consume-queue/block-check.ts`,
+    find: 'return sumOfBlock(expected, bytes) === expected.sum',
+    replace: 'return true',
+  },
+  {
+    name: 'tables-are-trusted',
+    simulator: 'damage',
+    seed: 6,
+    what: 'a table is not compared with its checksum, so any text that parses is used',
+    file: `${STORE}/config-file/file-state.ts`,
+    find: "if (record === undefined) return 'unrecorded'",
+    replace: "return 'unrecorded'",
+  },
 ]
