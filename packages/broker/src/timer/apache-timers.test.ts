@@ -160,3 +160,18 @@ test('a broker that was stopped on a full disk starts again on it, and its waiti
   deepEqual(textsOf(await world.pull(world.client('127.0.0.1'), 'g', 'orders')), ['waits'])
   await world.stop()
 })
+
+test("Apache's broker finds no old wheel snapshot, and a checkpoint at an interval and at the log's start", async () => {
+  const world = new BrokerWorld(SEED, { timerPrecisionMs: 7000 })
+  await world.start()
+  const { disk } = world.env!
+  disk.open('/store/timerwheel.5200', { create: true }).close()
+  await world.send(world.client('10.0.0.2'), 'orders', 'x', {
+    properties: [['TIMER_DELAY_SEC', '3600']],
+  })
+  await world.pass(10_000 - (world.env!.clock.wallMs() % 7000))
+  await world.stop()
+  equal(disk.exists('/store/timerwheel.5200'), false)
+  const checkpoint = read(world, 'config/timercheck')
+  deepEqual([checkpoint.readBigInt64BE(0) % 7000n, checkpoint.readBigInt64BE(8)], [0n, 0n])
+})

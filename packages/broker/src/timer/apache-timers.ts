@@ -8,6 +8,7 @@ import { decodeCheckpoint, type TimerCheckpoint } from './timer-checkpoint.ts'
 //   config/timercheck         see timer-checkpoint.ts
 //   timerlog/<20 digits>      waiting messages, in units of 52 bytes; the units of an interval are a list, the last first
 //   timerwheel                the last unit of each interval; Apache's broker makes it again from the timer log
+//   timerwheel.<offset>       with timerWheelSnapshotFlush, snapshots of the wheel, which take precedence over it
 //
 // A unit (Java: TimerLog):
 //
@@ -32,6 +33,7 @@ const CHECKPOINT_SIZE = 56
  * written the checkpoint.
  */
 const COPY_AT = 64
+const WHEEL_NAME = /^timerwheel(\.\d+(\.tmp)?)?$/
 const CHUNK_UNITS = 16_384
 
 export interface TimerLogOptions {
@@ -83,11 +85,12 @@ export class ApacheTimers {
     const { disk, root } = this
     const folder = `${root}/timerlog`
     const files = disk.list(folder)
+    const wheels = disk.list(root).filter((name) => WHEEL_NAME.test(name))
     // Without a checkpoint, Apache's broker reads the whole queue. There are files without one after a stop that a full
     // disk has ended early, and then this broker must start although the disk takes no new file.
     if (disk.exists(this.checkPath)) this.write(checkpoint)
-    else if (files.length === 0 && !disk.exists(`${root}/timerwheel`)) return
-    disk.remove(`${root}/timerwheel`)
+    else if (files.length === 0 && wheels.length === 0) return
+    for (const name of wheels) disk.remove(`${root}/${name}`)
     for (const name of files) disk.remove(`${folder}/${name}`)
     disk.syncDirectory(root)
   }
@@ -100,7 +103,7 @@ export class ApacheTimers {
     eachWaiting: EachWaiting,
     last: { position: number; size: number },
     options: TimerLogOptions,
-    checkpoint: (logEnd: number) => Uint8Array,
+    checkpoint: Uint8Array,
   ): void {
     const log = new TimerLog(this.disk, `${this.root}/timerlog`, options)
     try {
@@ -111,7 +114,7 @@ export class ApacheTimers {
       log.close()
     }
     this.disk.syncDirectory(`${this.root}/timerlog`)
-    this.write(checkpoint(log.end))
+    this.write(checkpoint)
   }
 
   private write(checkpoint: Uint8Array): void {
@@ -130,7 +133,7 @@ export class ApacheTimers {
 /** Writes the files of a new timer log. */
 class TimerLog {
   /** Place of the next unit. */
-  end = 0
+  private end = 0
   private readonly disk: Disk
   private readonly folder: string
   private readonly fileSize: number

@@ -24,9 +24,11 @@ export interface TimerCheckpoint extends Delivered {
 export function encodeCheckpoint(
   { dueMs, logEnd, queueOffset }: TimerCheckpoint,
   version: DataVersionFields,
+  precisionMs: number = STEP_MS,
 ): Buffer {
+  // Apache's broker advances this time by whole intervals. One inside an interval would later claim undelivered messages.
   const numbers = [
-    Math.floor(dueMs / STEP_MS) * STEP_MS,
+    Math.floor((dueMs - (dueMs % STEP_MS)) / precisionMs) * precisionMs,
     logEnd,
     queueOffset,
     queueOffset,

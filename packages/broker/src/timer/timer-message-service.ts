@@ -250,7 +250,7 @@ export class TimerMessageService {
     // With a time in the future, the next broker would not deliver messages that are stored later and are due before
     // that time.
     const dueMs = Math.min(nowMs, last.dueMs)
-    return encodeCheckpoint({ dueMs, queueOffset: last.queueOffset, logEnd: 0 }, this.dataVersion)
+    return this.encode({ dueMs, queueOffset: last.queueOffset })
   }
 
   /**
@@ -275,8 +275,7 @@ export class TimerMessageService {
   /** Makes the files of Apache's broker invalid, which do not change while this broker runs. Throws a DiskError. */
   forgetApacheFiles(): void {
     const { from: queueOffset } = this.progress
-    const place = { dueMs: this.deps.clock.wallMs(), queueOffset, logEnd: 0 }
-    this.apache.forget(encodeCheckpoint(place, this.dataVersion))
+    this.apache.forget(this.encode({ dueMs: this.deps.clock.wallMs(), queueOffset }))
   }
 
   /** Writes what waits for Apache's broker, in case it gets the store next. Call this after `stop`. Throws a DiskError. */
@@ -288,9 +287,8 @@ export class TimerMessageService {
     const { clock, store } = this.deps
     const nowMs = clock.wallMs()
     const dueMs = Math.min(nowMs, delivery.waiting.nextDue - 1)
-    const checkpoint = (logEnd: number): Buffer =>
-      encodeCheckpoint({ dueMs, queueOffset: readTo, logEnd }, this.dataVersion)
-    if (delivery.waiting.size === 0) return this.apache.forget(checkpoint(0))
+    const checkpoint = this.encode({ dueMs, queueOffset: readTo })
+    if (delivery.waiting.size === 0) return this.apache.forget(checkpoint)
     const position = store.positionOf(SystemTopic.TIMER, 0, readTo - 1)
     const last = await store.readRecord(position, 0, true).catch(() => null)
     if (last === null) return this.forgetApacheFiles()
@@ -330,6 +328,12 @@ export class TimerMessageService {
       const dueMs = dueOfOut(outMs)
       if (dueMs >= waiting.nextDue) each(key.slice(0, key.indexOf('+')), dueMs)
     })
+  }
+
+  /** Apache's broker rebuilds its wheel only from one file before `logEnd`, so 0 makes it read the whole timer log. */
+  private encode(delivered: Delivered): Buffer {
+    const { timerPrecisionMs } = this.config.values
+    return encodeCheckpoint({ ...delivered, logEnd: 0 }, this.dataVersion, timerPrecisionMs)
   }
 
   private reference(end: number): LogReference {
