@@ -17,6 +17,7 @@ import { type BaseServices, baseServices, type OpenedStore, openStore } from './
 import { BrokerUsers } from './broker-users.ts'
 import { ReturningConsumers } from './clients/returning-consumers.ts'
 import { raftFolder } from './config/raft-group.ts'
+import { LmqOffsets } from './handover/lmq-offsets.ts'
 import { ConsumerLag } from './lag/consumer-lag.ts'
 import { Resolutions } from './lag/resolutions.ts'
 import { UnreadMessages } from './lag/unread-messages.ts'
@@ -82,6 +83,9 @@ export async function storeServices(
       leaveRaftGroup(folder, deps.env.disk, opened.report.end)
     }
     base = baseServices(memory, opened, deps)
+    await new LmqOffsets({ ...base, ...opened.tableDeps, disk: deps.env.disk }).start(
+      base.files.offsets,
+    )
     users = new BrokerUsers(base, deps)
     // The users come first, because a tail recovery serves requests and registers this broker.
     await users.start()

@@ -44,6 +44,11 @@ export const popKeys = {
     reloadable: true,
     help: 'Approximate limit on unacknowledged messages per group and queue. Requires enablePopMessageThreshold.',
   },
+  enableLmq: {
+    type: 'bool',
+    default: false,
+    help: 'Also saves consumer offsets in config/lmqConsumerOffset.json, where an Apache broker with this setting keeps them. This is automatic if the store has that file or lite topics. Lite topics do not need this setting.',
+  },
   maxLmqConsumeQueueNum: {
     type: 'int',
     default: 20_000,

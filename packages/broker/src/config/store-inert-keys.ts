@@ -151,6 +151,12 @@ export const storeInertKeys: readonly ConfigKey[] = [
       ['timerRocksDBRollRangeHours', 'int', 2],
       ['timerRocksDBStopScan', 'bool', false],
       ['timerRocksDBTimeExpiredMaxTps', 'double', 200000],
+    ],
+  ),
+  ...inertKeys(
+    'ignored',
+    'Timer wheel snapshots are always deleted at startup, so that an Apache broker rebuilds its wheel.',
+    [
       ['timerWheelSnapshotFlush', 'bool', false],
       ['timerWheelSnapshotIntervalMs', 'int', 10000],
     ],
@@ -171,9 +177,6 @@ export const storeInertKeys: readonly ConfigKey[] = [
       ['bitMapLengthConsumeQueueExt', 'int', 64],
     ],
   ),
-  ...inertKeys('ignored', 'Lite topics are always enabled for topics with message.type=LITE.', [
-    ['enableLmq', 'bool', false],
-  ]),
   ...inertKeys('ignored', 'The number of lite topics is always limited by maxLmqConsumeQueueNum.', [
     ['enableLmqQuota', 'bool', false],
   ]),

@@ -26,6 +26,8 @@ const REST_IF_AWAITED = { factor: 1, maxMs: 1000, fromBytes: 1024 * 1024 }
  * was at some moment of the save.
  */
 export class TableFile {
+  /** Writes the text to a second file once the first has it. A failure counts as a failed save. */
+  saveCopy: (text: ConfigText, done: Saved) => void = (_text, done) => done(null)
   private readonly table: PersistedTable
   private readonly file: Pick<ConfigFile, 'load' | 'save'>
   private readonly delayMs: () => number
@@ -139,8 +141,10 @@ export class TableFile {
    * them.
    */
   private write(text: ConfigText): void {
+    const done: Saved = (error) => this.written(text, error)
     this.ready((isReady) => {
-      if (isReady) this.file.save(text, (error) => this.written(text, error))
+      if (isReady)
+        this.file.save(text, (error) => (error ? done(error) : this.saveCopy(text, done)))
       else {
         const reason =
           'the commit log could not be synced or committed up to the state of this table'

@@ -1,6 +1,7 @@
 import {
   type BodyCodec,
   type BodyEntry,
+  bool,
   entriesOf,
   int,
   intMapOf,
@@ -63,6 +64,21 @@ export const ConsumerOffsetSerializeWrapper: BodyCodec<ConsumerOffsetSerializeWr
   record<ConsumerOffsetSerializeWrapper>({
     offsetTable: mapOf(intMapOf(long())),
     dataVersion: nullable(DataVersion),
+  })
+
+/** The file config/lmqConsumerOffset.json (Java: LmqConsumerOffsetManager). */
+export interface LmqConsumerOffsetWrapper {
+  offsetTable: Map<string, Map<number, number>>
+  /** `topic@group` → offset, for groups whose names start with `%LMQ%`. */
+  lmqOffsetTable: Map<string, number>
+  /** Only Apogee writes this field. */
+  isCopy: boolean
+}
+export const LmqConsumerOffsetWrapper: BodyCodec<LmqConsumerOffsetWrapper> =
+  record<LmqConsumerOffsetWrapper>({
+    offsetTable: mapOf(intMapOf(long())),
+    lmqOffsetTable: mapOf(long()),
+    isCopy: bool(),
   })
 
 /** GET_ALL_DELAY_OFFSET (45), and the file config/delayOffset.json (Java: DelayOffsetSerializeWrapper). */

@@ -1,0 +1,149 @@
+import type { Logger } from '@apogee/base'
+import type { Clock, Disk } from '@apogee/env'
+import { isSystemGroup, LmqConsumerOffsetWrapper, topicOfLiteQueue } from '@apogee/protocol'
+import { ConfigFile, type ConfigText, type MessageStore } from '@apogee/store'
+import type { MemoryServices } from '../broker-memory.ts'
+import type { LoadedOffsets } from '../offset/consumer-offset-manager.ts'
+import type { RepairRole } from '../persist/damage-policy.ts'
+import type { TableFile } from '../persist/table-file.ts'
+import { decodeTable, offsetEntries } from '../persist/tables.ts'
+import { currentOffsets } from './current-offsets.ts'
+
+interface LmqDeps
+  extends Pick<
+    MemoryServices,
+    'config' | 'deleted' | 'deletedGroups' | 'groups' | 'offsets' | 'topics'
+  > {
+  clock: Clock
+  disk: Disk
+  log: Logger
+  role: RepairRole
+  store: Pick<MessageStore, 'liteQueueNames'>
+}
+
+/**
+ * With enableLmq=true, Apache keeps the offsets of all groups in config/lmqConsumerOffset.json. Apogee imports them into
+ * consumerOffset.json, and then saves each version of that file under both names, with two more fields in the copy:
+ *
+ *     "isCopy":true         Apache drops this field, so a file without it has not been imported yet
+ *     "lmqOffsetTable":{}   the offsets of `%LMQ%` groups, as Apache left them
+ *
+ * The copy has no checksum, because its offsets are never loaded and every start rewrites it.
+ */
+export class LmqOffsets {
+  private readonly deps: LmqDeps
+  private readonly folder: string
+  private readonly file: ConfigFile
+  /** A live view. */
+  private readonly liteQueues: ReadonlySet<string>
+  private isKept = false
+
+  constructor(deps: LmqDeps) {
+    const { clock, config, disk } = deps
+    this.deps = deps
+    this.liteQueues = deps.store.liteQueueNames()
+    this.folder = `${config.values.storePathRootDir}/config`
+    const path = `${this.folder}/lmqConsumerOffset.json`
+    this.file = new ConfigFile(path, { clock, disk, onError: (err) => this.logFailure(err) })
+  }
+
+  /**
+   * Imports Apache's offsets, and attaches the copy to the loaded offset table. Rejects with CONFIG_FILE_DAMAGED if the
+   * current offsets cannot be read.
+   */
+  async start(table: TableFile): Promise<void> {
+    const modifiedMs = this.modifiedMs('lmqConsumerOffset')
+    this.isKept = Number.isFinite(modifiedMs)
+    const loaded = this.isKept ? this.load(modifiedMs - this.modifiedMs('consumerOffset')) : null
+    const light = JSON.stringify(Object.fromEntries(loaded?.lmqOffsetTable ?? []))
+    const head = Buffer.from(`{\n\t"isCopy":true,\n\t"lmqOffsetTable":${light},`)
+    table.saveCopy = (text, done) => {
+      if (this.isNeeded()) this.file.save(withHead(head, text), done)
+      else done(null)
+    }
+    if (!this.isNeeded()) return
+    table.changed()
+    await table.saveSoon()
+  }
+
+  /** Apache serves lite topics only with enableLmq=true, whereas Apogee needs no setting for them. */
+  private isNeeded(): boolean {
+    this.isKept ||= this.deps.config.values.enableLmq || this.liteQueues.size > 0
+    return this.isKept
+  }
+
+  private load(laterMs: number): LmqConsumerOffsetWrapper | null {
+    const { config, disk } = this.deps
+    const hasApogeeRun = disk.exists(`${this.folder}/identity.json`)
+    const evidence = { laterMs, hasApogeeRun, enableLmq: config.values.enableLmq }
+    let loaded: LmqConsumerOffsetWrapper | null = null
+    try {
+      loaded = this.file.load((text) => decodeTable(LmqConsumerOffsetWrapper, text))
+    } catch (error) {
+      if (currentOffsets({ ...evidence, lead: 0 }) !== 'plain') throw error
+      this.logFailure(error as Error)
+    }
+    if (loaded === null || loaded.isCopy) return loaded
+    const entries = offsetEntries(loaded.offsetTable)
+    this.import(entries, currentOffsets({ ...evidence, lead: this.leadOf(entries) }))
+    return loaded
+  }
+
+  private import(lmq: LoadedOffsets[], current: ReturnType<typeof currentOffsets>): void {
+    const { log, offsets, role } = this.deps
+    const plain = [...offsets.all()].flatMap(({ group, topic }) => offsets.entryOf(group, topic))
+    if (current !== 'plain') offsets.replaceAll(lmq, null)
+    // The members of a Raft group must keep equal tables.
+    const older = role === 'member' ? [] : { 'lmq-only': [], lmq: plain, plain: lmq }[current]
+    const missing = older.filter((entry) => this.isMissing(entry))
+    offsets.merge(missing)
+    const file = current === 'plain' ? 'consumerOffset.json' : 'lmqConsumerOffset.json'
+    log.info(
+      { event: 'lmq_offsets_found', current: file, addedFromOther: missing.length },
+      'An Apache broker with enableLmq=true has used this store; the broker loads the current offset file, and maintains both',
+    )
+  }
+
+  /** An offset from before a deletion would skip the messages of a recreated topic or group. */
+  private isMissing({ group, topic }: LoadedOffsets): boolean {
+    const { deleted, deletedGroups, groups, offsets, topics } = this.deps
+    return (
+      offsets.queryOffsets(group, topic) === undefined &&
+      topics.select(topicOfLiteQueue(topic)) !== undefined &&
+      (isSystemGroup(group) || groups.select(group) !== undefined) &&
+      deleted.endOf(topic) === undefined &&
+      !deletedGroups.has(group)
+    )
+  }
+
+  private leadOf(entries: readonly LoadedOffsets[]): number {
+    let lead = 0
+    for (const { group, offsets, topic } of entries) {
+      for (const [queueId, offset] of offsets) {
+        const other = this.deps.offsets.queryOffset(group, topic, queueId)
+        if (other !== -1) lead += Math.sign(offset - other)
+      }
+    }
+    return lead
+  }
+
+  /** An interrupted save leaves only the backup. Returns −Infinity without either. */
+  private modifiedMs(name: string): number {
+    const path = `${this.folder}/${name}.json`
+    const { disk } = this.deps
+    return (disk.stat(path) ?? disk.stat(`${path}.bak`))?.modifiedMs ?? -Infinity
+  }
+
+  private logFailure(err: Error): void {
+    this.deps.log.error(
+      { event: 'table_file_failed', table: 'lmqConsumerOffset', err },
+      'A table file in config/ could not be written, or was corrupt and its .bak copy was loaded',
+    )
+  }
+}
+
+/** Replaces the opening brace of a JSON text. */
+function withHead(head: Buffer, text: ConfigText): Buffer[] {
+  const [first, ...rest] = typeof text === 'string' ? [Buffer.from(text)] : text
+  return [head, first!.subarray(1), ...rest]
+}
