@@ -215,6 +215,7 @@ export {
   readHost,
 } from './message/host.ts'
 export * from './message/key-queues.ts'
+export { apacheLiteEntry } from './message/lite-entry.ts'
 export * from './message/lite-queue.ts'
 export { KEY_SEPARATOR, MessageConst, ONS_DELIVER_MS, splitKeys } from './message/message-const.ts'
 export {

@@ -1,9 +1,10 @@
 import { LimitedLog, type Logger, type Steps } from '@apogee/base'
 import { type Clock, runInSlices } from '@apogee/env'
-import { ResponseCode, TOOLS_GROUP } from '@apogee/protocol'
+import { isLiteQueue, ResponseCode, TOOLS_GROUP } from '@apogee/protocol'
 import { type Answer, refuse } from '@apogee/remoting'
 import type { GetQuery, GetResult } from '@apogee/store'
 import type { ReadDone } from '../limits/message-expiry.ts'
+import { setLiteOffsets } from './lite-offsets.ts'
 import { ReadResult } from './read-result.ts'
 import { type AdaptedRecords, RecordAdapter } from './record-adapter.ts'
 import type { RecordReader } from './record-layout.ts'
@@ -65,6 +66,8 @@ export class DecodeGuard {
   before(reader: GuardedReader, done: GuardedReadDone): ReadDone {
     return (stored, refusal, start = reader.query.offset) => {
       const result = this.borrow(stored)
+      const isLite = isLiteQueue(reader.query.topic)
+      if (isLite) setLiteOffsets(result.buffer, result.bytes)
       // Tools show messages as they are stored, and commit no offsets.
       const isExempt = refusal !== undefined || reader.group === TOOLS_GROUP
       if (isExempt || this.adapter.isReadable(result.buffer, result.bytes, reader)) {
@@ -73,6 +76,7 @@ export class DecodeGuard {
         done(result, BUSY, start)
       } else {
         const kept = new ReadResult().copyFrom(stored)
+        if (isLite) setLiteOffsets(kept.buffer, kept.bytes)
         void this.adapt(reader, kept).then((failure) => done(kept, failure, start))
       }
       if (result.buffer.length <= REUSED_BYTES_MAX) this.reusable = result

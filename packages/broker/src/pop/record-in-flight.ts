@@ -1,5 +1,11 @@
 import { ApogeeError } from '@apogee/base'
-import { inspectRecord, RECORD_OK, RecordView } from '@apogee/protocol'
+import {
+  apacheLiteEntry,
+  inspectRecord,
+  isLiteQueue,
+  RECORD_OK,
+  RecordView,
+} from '@apogee/protocol'
 import { type MessageStore, unitAt } from '@apogee/store'
 import type { CheckPoint } from './core/check-point.ts'
 
@@ -25,6 +31,7 @@ export async function recordInFlight(
   const view = new RecordView()
   if (copy === null || inspectRecord(copy, 0, copy.length, view) !== RECORD_OK) return null
   const record = copy.subarray(view.bodyStart, view.bodyEnd)
-  const isRecord = inspectRecord(record, 0, record.length, view) === RECORD_OK
-  return isRecord && view.queueOffset === queueOffset ? record : null
+  if (inspectRecord(record, 0, record.length, view) !== RECORD_OK) return null
+  const entry = isLiteQueue(queue.topic) ? apacheLiteEntry(record, view) : null
+  return (entry ?? view).queueOffset === queueOffset ? record : null
 }

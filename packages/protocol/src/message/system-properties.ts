@@ -126,7 +126,8 @@ const RULES: Record<Key, PropertyRule> = {
   TRACE_SWITCH: OF_THE_BROKER,
   CLUSTER: OF_THE_BROKER,
   INNER_MULTI_DISPATCH: ofDelivery('broker', HISTORY),
-  INNER_MULTI_QUEUE_OFFSET: ofDelivery('broker', HISTORY),
+  // This places a record in a lite queue, so no client may set it.
+  INNER_MULTI_QUEUE_OFFSET: ofDelivery('broker', HISTORY, 'send'),
   // Delays. A send sets the application's again if they apply, and a delivery marks them as used.
   DELAY_TIME_LEVEL: ofDelivery('application', DELAY, 'wait'),
   TIMER_DELAY_SEC: ofDelivery('application', HISTORY, 'wait', 'timer-due'),

@@ -1,6 +1,7 @@
 import { ApogeeError } from '@apogee/base'
 import type { Disk } from '@apogee/env'
 import { isFileName, queueOfName } from './layout.ts'
+import { topicFolders } from './topic-names.ts'
 
 /** Number of topics that are looked at. All queues of a store have files of one size. */
 const TOPICS_MAX = 20
@@ -14,7 +15,7 @@ const PAGE_SIZE = 4096
  */
 export function checkFileSize(disk: Disk, folder: string, fileSize: number): void {
   const sizes = new Set<number>()
-  for (const topic of disk.list(folder).slice(0, TOPICS_MAX)) {
+  for (const topic of topicFolders(disk, folder).slice(0, TOPICS_MAX)) {
     const path = firstFile(disk, `${folder}/${topic}`)
     if (path !== null) sizes.add(disk.stat(path)?.size ?? 0)
   }

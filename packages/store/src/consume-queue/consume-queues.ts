@@ -27,7 +27,7 @@ import { QueueTable } from './queue-table.ts'
 import type { QueueUnit } from './queue-units.ts'
 import { rewindSums } from './rewind-sums.ts'
 import type { SumsTable } from './sums-table.ts'
-import { TopicNames } from './topic-names.ts'
+import { TopicNames, topicFolders } from './topic-names.ts'
 
 /** Queues used within this time are the last to lose the newest units that they hold in memory. */
 const RECENT_MS = 10_000
@@ -112,6 +112,11 @@ export class ConsumeQueues {
   /** Whether a record did not continue what its queue contains. Recovery must then start over with the whole log. */
   get gapFound(): boolean {
     return this.context.gapFound
+  }
+
+  /** Whether a unit may be put beyond the end of its queue. */
+  get bridgesGaps(): boolean {
+    return this.context.recovering || this.context.options.isReplica()
   }
 
   get flushing(): boolean {
@@ -227,7 +232,7 @@ export class ConsumeQueues {
   /** Lists the folder of every topic. A running server uses `topicNames` instead. */
   topics(): string[] {
     const names = new Set([...this.table.topicNames(), ...this.sums.topicNames()])
-    for (const name of this.context.disk.list(this.context.options.folder)) {
+    for (const name of topicFolders(this.context.disk, this.context.options.folder)) {
       if (!names.has(name) && this.queuesOnDisk(name).length > 0) names.add(name)
     }
     return [...names].sort()
@@ -237,7 +242,7 @@ export class ConsumeQueues {
   topicNames(): TopicNames {
     const { context, names } = this
     if (this.isListed) return names
-    for (const topic of context.disk.list(context.options.folder))
+    for (const topic of topicFolders(context.disk, context.options.folder))
       if (!context.isStale(topic)) names.add(topic)
     for (const topic of this.sums.topicNames()) names.add(topic)
     this.isListed = true

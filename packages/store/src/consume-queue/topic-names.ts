@@ -1,5 +1,16 @@
 import { MultiMap } from '@apogee/base'
+import type { Disk } from '@apogee/env'
 import { isLiteQueue, topicOfLiteQueue } from '@apogee/protocol'
+
+/** With rocksdbCQDoubleWriteEnable, Apache keeps files such as CURRENT, MANIFEST-000005 and 000004.log beside the topics. */
+const MAY_BE_FILE = /^[A-Z]+(-\d+)?$|\./
+
+/** Lists the topics in consumequeue/. Throws a DiskError. */
+export function topicFolders(disk: Disk, folder: string): string[] {
+  return disk
+    .list(folder)
+    .filter((name) => !MAY_BE_FILE.test(name) || disk.stat(`${folder}/${name}`)?.isFolder === true)
+}
 
 /** The topics that have a folder or a loaded queue. A topic whose folder is empty is among them. */
 export class TopicNames {

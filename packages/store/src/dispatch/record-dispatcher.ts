@@ -1,5 +1,6 @@
 import { InternedText, javaHash, javaHashAscii } from '@apogee/base'
 import {
+  apacheLiteEntry,
   inspectRecord,
   MessageSysFlag,
   PropertySlot,
@@ -47,6 +48,8 @@ export type ControlListener = (
 export class RecordDispatcher {
   /** Called for each hole record and damaged control record, with the part of the log that it stands for. */
   onHole: (from: number, to: number) => void = () => {}
+  /** False if the queues are known to be complete, so that a missing lite queue has expired. */
+  createsLiteQueues = true
   private readonly queues: ConsumeQueues
   private readonly index: IndexService | null
   /** The delay of level n stands at index n − 1, ms. */
@@ -74,6 +77,7 @@ export class RecordDispatcher {
     if (hasQueue(view.sysFlag)) {
       const queue = this.queueOf(buffer, view)
       if (queue !== null) this.putUnit(queue, buffer, view)
+      if (queue !== null && spans.has(PropertySlot.LITE_TOPIC)) this.putLiteUnit(buffer, view)
     } else if (holeEndOf(buffer, view) >= 0) {
       this.queues.allowGaps(view.queueOffset - view.physicalOffset)
       this.onHole(view.physicalOffset, view.queueOffset)
@@ -145,6 +149,17 @@ export class RecordDispatcher {
     if (queue.waiter === null) return
     const start = view.propertiesEnd - view.totalSize
     queue.waiter.arrived(queue, view.queueOffset, tagsCode, buffer, start, view.totalSize)
+  }
+
+  /** Lists a lite message of an Apache broker in its lite queue too. */
+  private putLiteUnit(buffer: Buffer, view: RecordView): void {
+    const entry = apacheLiteEntry(buffer, view)
+    if (entry === null) return
+    const { queueName, queueOffset } = entry
+    if (!this.createsLiteQueues && this.queues.find(queueName, 0) === null) return
+    const queue = this.queues.queueOfRecord(queueName, 0, view.physicalOffset)
+    if (queue === null || (queueOffset > queue.maxOffset && !this.queues.bridgesGaps)) return
+    queue.put(queueOffset, view.physicalOffset, view.totalSize, tagsCodeOf(buffer, this.spans))
   }
 
   /** Returns the last field of a record's unit, without dispatching the record. */

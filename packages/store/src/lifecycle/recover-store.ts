@@ -112,6 +112,7 @@ export function recoverStore(
   if (plan.whole) lowered.forQueues()
   const holes: LogRange[] = []
   const dispatcher = new RecordDispatcher(queues, null, options.delayMs, deps.control)
+  dispatcher.createsLiteQueues = own !== null || crashed || queues.topicNames().all.size === 0
   dispatcher.onHole = (from, to) => holes.push([from, to])
   const ofFiles = [...lostFiles, ...zeroed].map(({ from, to }): LogRange => [from, to])
   for (const [from, to] of [...(own?.missing ?? []), ...ofFiles]) queues.allowGaps(to - from)
