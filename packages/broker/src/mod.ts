@@ -19,6 +19,8 @@ export {
   type FlushDiskType,
 } from './config/config-table.ts'
 export { isWitness, ownRaftHost, witnessIds } from './config/raft-group.ts'
+export { fileSizeProblems } from './handover/size-problems.ts'
+export { storeProblems } from './handover/store-problems.ts'
 export { replicaDiskProblem } from './replication/replica-disk.ts'
 export { ScheduleMessageService } from './schedule/schedule-message-service.ts'
 export { type StoppedLog, stoppedLog } from './stopped-log.ts'

@@ -2,6 +2,7 @@ export { isBadPlace } from './bad-place.ts'
 export { checkStore, type StoreCheckJob, type StoreCheckResult } from './check/check-store.ts'
 export type { Finding } from './check/findings.ts'
 export { readOnlyDisk } from './check/read-only-disk.ts'
+export { storedFileSizes } from './check/stored-file-sizes.ts'
 export {
   type AckSink,
   isStored,
@@ -58,6 +59,7 @@ export {
 } from './dispatch/timer-code.ts'
 export { prepareFolders, removeTree } from './folders.ts'
 export { findDamagedIndexFiles, type IndexFileDamage } from './index-file/check-closed-index.ts'
+export { fileSizeOf as indexFileSize } from './index-file/layout.ts'
 export type { Pace, ScrubCheck, ScrubStatus } from './integrity/scrub.ts'
 export { closedLogRange } from './lifecycle/closed-log-range.ts'
 export type { RecoveryReport } from './lifecycle/recover-store.ts'

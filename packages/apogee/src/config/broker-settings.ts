@@ -1,8 +1,8 @@
 import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 import { brokerLabel } from '@apogee/base'
-import { BrokerConfig, brokerConfigTable, startRefusals } from '@apogee/broker'
-import { homeFolder } from '@apogee/env/node'
+import { BrokerConfig, brokerConfigTable, startRefusals, storeProblems } from '@apogee/broker'
+import { homeFolder, NodeDisk } from '@apogee/env/node'
 import { accessFileOf, hasAccessFile } from './access-file.ts'
 import { withBrokerAccess } from './access-settings.ts'
 import { type ConfEntry, readConfFile } from './conf-file.ts'
@@ -62,10 +62,12 @@ export function brokerSettings(sources: BrokerSources): BrokerSettings {
   const others = problems.filter(
     ({ code, key }) => code !== 'CONFIG_KEY_LATER' || !refused.has(key),
   )
-  const placed = [...others, ...refusals].map((problem) => ({
-    ...problem,
-    origin: origins.get(problem.key) ?? null,
-  }))
+  const placed = [...others, ...refusals, ...storeProblems(config, new NodeDisk())].map(
+    (problem) => ({
+      ...problem,
+      origin: origins.get(problem.key) ?? null,
+    }),
+  )
   if (file !== null)
     placed.push(...commentProblems(file.path, file.entries, ownHashIn(brokerConfigTable)))
   placed.push(

@@ -1,4 +1,4 @@
-// Finds messages that Apache's broker keeps in formats which Apogee does not read. No key need show that they are there.
+// Finds Apache's DLedger logs, which can be outside the store. `storeProblems` covers everything else.
 import { readdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { BrokerConfigValues } from '@apogee/broker'
@@ -6,7 +6,6 @@ import type { ConfigProblem } from '@apogee/remoting'
 
 export const DLEDGER =
   'an Apache DLedger commit log: run `apogee store convert`; see "From DLedger" in docs/operating/migrating.md'
-const DRAIN = 'drain that broker as described in docs/operating/migrating.md'
 
 /** Returns a refusal for each such folder of a store. `dledgerPath` is the value of storePathDLedgerCommitLog. */
 export function foreignDataProblems(values: BrokerConfigValues, dledgerPath = ''): ConfigProblem[] {
@@ -15,20 +14,17 @@ export function foreignDataProblems(values: BrokerConfigValues, dledgerPath = ''
   const roots = new Set([join(store, '.'), join(values.storePathCommitLog, '..')])
   const paths = [...roots].flatMap((root) => namesIn(root).map((name) => join(root, name)))
   const members = paths.filter((path) => basename(path).startsWith('dledger-'))
-  const folders: (readonly [path: string, content: string])[] = [
-    ...members.map((path) => [join(path, 'data'), DLEDGER] as const),
-    ...(dledgerPath === '' ? [] : [[dledgerPath, DLEDGER] as const]),
-    [join(store, 'compaction', 'compactionLog'), `the messages of compacted topics: ${DRAIN}`],
-    [join(store, 'batchconsumequeue'), `batch queues: ${DRAIN}`],
+  return [
+    ...members.map((path) => join(path, 'data')),
+    ...(dledgerPath === '' ? [] : [dledgerPath]),
   ]
-  return folders
-    .filter(([path]) => namesIn(path).length > 0)
-    .map(([path, content]) => ({
+    .filter((path) => namesIn(path).length > 0)
+    .map((path) => ({
       code: 'BROKER_STORE_UNSUPPORTED',
       severity: 'error',
       key: 'storePathRootDir',
       value: store,
-      message: `Apogee cannot read ${path}, which contains ${content}. To start without these messages, move that directory elsewhere.`,
+      message: `Apogee cannot read ${path}, which contains ${DLEDGER}. To start without these messages, move that directory elsewhere.`,
     }))
 }
 

@@ -1,8 +1,10 @@
 import { resolve } from 'node:path'
 import { type AccessValues, accessDefaults } from '@apogee/access'
+import { homeFolder } from '@apogee/env/node'
 import { type NamesrvConfig, namesrvConfigTable } from '@apogee/namesrv'
 import type { ConfigValue } from '@apogee/remoting'
 import { withServerAccess } from './access-settings.ts'
+import { apacheKvProblems } from './apache-kv-file.ts'
 import { readConfFile } from './conf-file.ts'
 import { repeatedKeyProblems, templateProblems } from './editing-mistakes.ts'
 import { misreadProblems } from './misread-values.ts'
@@ -60,6 +62,7 @@ export function namesrvSettings({ environment, flags, path }: NamesrvSources): N
     ...templateProblems(sourced, namesrvConfigTable, secrets.referring),
     ...secrets.problems,
   )
+  if (!entries.get('kvConfigPath')) problems.push(...apacheKvProblems(homeFolder()))
   const typed = config as NamesrvSettings['config']
   return {
     config: typed,

@@ -50,10 +50,17 @@ export function formatProblem(problem: PlacedProblem): string {
 /** The mode of a file is no part of the configuration, and a server that runs on a misread value must still restart. */
 const NEVER_FATAL = ['CONFIG_SECRET_EXPOSED', 'CONFIG_VALUE_MISREAD']
 
+/** Such a warning fails `config check --strict`, but a stray file must not keep a strict server from restarting. */
+export function isStoreWarning({ code, severity }: PlacedProblem): boolean {
+  return severity === 'warning' && code.startsWith('STORE_')
+}
+
 /** Whether the program must not start: an error always stops it, and most warnings do with `--strict`. */
 export function isFatal(problems: readonly PlacedProblem[], strict: boolean): boolean {
-  return problems.some(
-    ({ code, severity }) =>
-      severity === 'error' || (strict && severity === 'warning' && !NEVER_FATAL.includes(code)),
-  )
+  return problems
+    .filter((problem) => !isStoreWarning(problem))
+    .some(
+      ({ code, severity }) =>
+        severity === 'error' || (strict && severity === 'warning' && !NEVER_FATAL.includes(code)),
+    )
 }

@@ -29,6 +29,11 @@ export interface ConfigProblem {
     | 'BROKER_ROLE_INVALID'
     | 'BROKER_FEATURE_UNSUPPORTED'
     | 'BROKER_STORE_UNSUPPORTED'
+    | 'STORE_CONFIG_MISMATCH'
+    | 'STORE_FILE_UNKNOWN'
+    | 'STORE_NOT_CHECKED'
+    | 'STORE_ROLLBACK_NOTE'
+    | 'STORE_STATE_UNUSED'
   readonly severity: 'error' | 'warning' | 'info'
   readonly key: string
   readonly value: string

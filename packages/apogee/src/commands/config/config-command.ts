@@ -33,7 +33,9 @@ export function addConfigCommand(program: Command): void {
       '<file>',
       'broker.conf, namesrv.conf, rmq-proxy.json, tls.properties or plain_acl.yml',
     )
-    .description('validate a file without starting a server; exits with 3 if it is unusable')
+    .description(
+      'validate a file and its store without starting a server; exits with 3 if they are unusable',
+    )
     .addOption(
       new Option(
         '--role <role>',
@@ -42,7 +44,7 @@ export function addConfigCommand(program: Command): void {
     )
     .option(
       '--strict',
-      'also fail on warnings: unknown or duplicate settings, unexpanded placeholders, unimplemented features',
+      'also fail on warnings: unknown or duplicate settings, unexpanded placeholders, unimplemented features, unused state in the store',
       false,
     )
     .addHelpText(
@@ -75,7 +77,7 @@ export function addConfigCommand(program: Command): void {
 /** Checks a configuration file with the same function that a start uses, so that both report the same problems. */
 async function check(path: string, options: CheckOptions): Promise<void> {
   const { aclFindingsOf } = await import('./acl-findings.ts')
-  const { formatProblem, isFatal } = await import('../../config/placed-problem.ts')
+  const { formatProblem, isFatal, isStoreWarning } = await import('../../config/placed-problem.ts')
   const { roleOfFile } = await import('../../config/file-role.ts')
   const { startProblems } = await import('./start-problems.ts')
   const isAcl = /\.ya?ml$/i.test(path)
@@ -93,7 +95,10 @@ async function check(path: string, options: CheckOptions): Promise<void> {
     process.stdout.write(`${place}: ${severity}: ${text} [${ACL_CODES[kind]}]\n`)
   }
   const isAclFatal = findings.some(({ kind }) => kind === 'error' || options.strict)
-  const fatal = isFatal(problems, options.strict) || isAclFatal
+  const fatal =
+    isFatal(problems, options.strict) ||
+    isAclFatal ||
+    (options.strict && problems.some(isStoreWarning))
   const verdict = `${fatal ? 'cannot be used' : 'can be used'} by ${SERVERS[role]}`
   process.stdout.write(
     `${path}: ${verdict} (${counts.error} errors, ${counts.warning} warnings, ${counts.info} notes)\n`,
