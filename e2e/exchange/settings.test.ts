@@ -229,7 +229,9 @@ test('RocksDB tables are reported although the setting was removed', OPTIONS, as
 
 test('RocksDB queues beside the file queues are reported and skipped', OPTIONS, async () => {
   const site = await Site.create()
-  await site.run('5.x', { rocksdbCQDoubleWriteEnable: true }, () => site.fillOrders())
+  // Apache 5.5.0 does not start with only the first setting.
+  const conf = { rocksdbCQDoubleWriteEnable: true, combineCQUseRocksdbForLmq: true }
+  await site.run('5.x', conf, () => site.fillOrders())
   match(await site.check({}, 3), /warning: .*consume queues in RocksDB/)
   await site.run('apogee', {}, async () => {
     equal(await site.offset('g', 'orders'), 3)

@@ -25,6 +25,7 @@ const BROKER_ROOMS: readonly string[] = [
   'position',
   'name-servers',
   'replication',
+  'handover',
   'limits',
   'delivery',
   'send',

@@ -2,18 +2,16 @@ import type { Logger } from '@apogee/base'
 import type { Clock, Disk } from '@apogee/env'
 import { isSystemGroup, LmqConsumerOffsetWrapper, topicOfLiteQueue } from '@apogee/protocol'
 import { ConfigFile, type ConfigText, type MessageStore } from '@apogee/store'
-import type { MemoryServices } from '../broker-memory.ts'
+import type { BrokerConfig } from '../config/broker-config.ts'
 import type { LoadedOffsets } from '../offset/consumer-offset-manager.ts'
 import type { RepairRole } from '../persist/damage-policy.ts'
 import type { TableFile } from '../persist/table-file.ts'
 import { decodeTable, offsetEntries } from '../persist/tables.ts'
+import type { MetadataOwners } from '../replication/replica-owners.ts'
 import { currentOffsets } from './current-offsets.ts'
 
-interface LmqDeps
-  extends Pick<
-    MemoryServices,
-    'config' | 'deleted' | 'deletedGroups' | 'groups' | 'offsets' | 'topics'
-  > {
+interface LmqDeps extends MetadataOwners {
+  config: BrokerConfig
   clock: Clock
   disk: Disk
   log: Logger

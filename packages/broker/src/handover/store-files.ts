@@ -8,7 +8,7 @@ import { fieldsOf, type StoreView } from './store-view.ts'
 export interface Finding {
   /** `error`: a start would lose data. `warning`: Apogee does not use this state. `info`: Apache would not use it. */
   readonly severity: 'error' | 'warning' | 'info'
-  /** What the path contains, and what to do. */
+  /** The content of the path, and the action to take. */
   readonly text: string
 }
 
@@ -160,7 +160,7 @@ function rocksDbQueues(store: StoreView, path: string): Finding | false {
   const text = 'consume queues in RocksDB'
   return hasFileQueues || isWaived(store, 'storeType') || isWaived(store, 'combineCQLoadingCQTypes')
     ? warning(
-        `${text}, which Apogee neither reads nor updates: an Apache broker must not use them again`,
+        `${text}, which Apogee neither reads nor updates: lite topics that are only there are missing, and an Apache broker must not use them again`,
       )
     : firstStart(store, `${text}: without this directory, they are rebuilt from the commit log`)
 }

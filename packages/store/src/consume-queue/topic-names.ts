@@ -2,7 +2,7 @@ import { MultiMap } from '@apogee/base'
 import type { Disk } from '@apogee/env'
 import { isLiteQueue, topicOfLiteQueue } from '@apogee/protocol'
 
-/** With rocksdbCQDoubleWriteEnable, Apache keeps files such as CURRENT, MANIFEST-000005 and 000004.log beside the topics. */
+/** With rocksdbCQDoubleWriteEnable, Apache keeps files such as CURRENT and 000004.log beside the topics. */
 const MAY_BE_FILE = /^[A-Z]+(-\d+)?$|\./
 
 /** Lists the topics in consumequeue/. Throws a DiskError. */
