@@ -2,10 +2,11 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { javaHash, Prng } from '@apogee/base'
 import { seeds } from '@apogee/base/testing'
-import { SystemTopic } from '@apogee/protocol'
+import { formatProperties, liteQueueOf, SystemTopic } from '@apogee/protocol'
 import { QueueUnits } from '../consume-queue/consume-queue.ts'
 import { removeTree } from '../folders.ts'
 import type { MessageStoreOptions } from '../options.ts'
+import { copyForeign } from '../testing/foreign-records.ts'
 import {
   damageFile,
   dropQueueSums,
@@ -228,6 +229,23 @@ test('a block whose rebuild is postponed does not stop the scrub', async (t) => 
   deepEqual(it.events('scrub_failed'), [])
   postponed.mock.restore()
   equal((await readAwaited(it)).length, 70)
+})
+
+test("a lite queue is rebuilt from Apache's records, which name its parent topic", async () => {
+  const topic = liteQueueOf('T', 'a')
+  const first = openNew(8, { ...OPTIONS, replica: true })
+  for (const body of ['0', '1']) {
+    const properties = formatProperties([
+      ['__LITE_TOPIC', 'a'],
+      ['INNER_MULTI_DISPATCH', topic],
+      ['INNER_MULTI_QUEUE_OFFSET', body],
+    ])
+    copyForeign(first, { body: 'plain' })
+    copyForeign(first, { body, properties })
+  }
+  const it = await restart(first, true, ({ world }) => removeTree(world.disk, `${QUEUES}/${topic}`))
+  await scrubOnce(it)
+  deepEqual(it.bodies(topic), ['0', '1'])
 })
 
 test('stale checksums raise no alarm after an earlier version has recreated a topic', async () => {

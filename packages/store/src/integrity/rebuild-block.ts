@@ -1,5 +1,5 @@
 import { readInt32, readInt64, writeInt32, writeInt64 } from '@apogee/base'
-import { type RecordView, SystemTopic } from '@apogee/protocol'
+import { apacheLiteEntry, isLiteQueue, type RecordView, SystemTopic } from '@apogee/protocol'
 import type { LogRange } from '../checkpoint/apogee-checkpoint.ts'
 import type { BlockPlace } from '../consume-queue/block-cache.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
@@ -130,12 +130,22 @@ export class BlockRebuild {
     if (this.isFound.subarray(from, to).includes(0)) this.damagedLog.push(...damaged)
   }
 
+  /** Returns the offset of a record in this queue, or −1 if it is not in it. */
+  private queueOffsetOf(buffer: Buffer, view: RecordView): number {
+    const { queue, topicBytes } = this
+    const entry = isLiteQueue(queue.topic) ? apacheLiteEntry(buffer, view) : null
+    if (entry?.queueName === queue.topic) return entry.queueOffset
+    const isOwn =
+      view.queueId === queue.queueId &&
+      topicBytes.compare(buffer, view.topicStart, view.topicEnd) === 0
+    return isOwn ? view.queueOffset : -1
+  }
+
   private take(buffer: Buffer, view: RecordView, from: number, to: number): void {
-    const { bytes, old, place, queue, topicBytes } = this
-    const unit = view.queueOffset - place.start
-    if (view.queueId !== queue.queueId || unit < from || unit >= to) return
+    const { bytes, old, place, queue } = this
+    const unit = this.queueOffsetOf(buffer, view) - place.start
+    if (unit < from || unit >= to) return
     if (!hasQueue(view.sysFlag) || view.physicalOffset < queue.recordsFrom) return
-    if (topicBytes.compare(buffer, view.topicStart, view.topicEnd) !== 0) return
     const at = unit * UNIT_SIZE
     writeInt64(bytes, at, view.physicalOffset)
     writeInt32(bytes, at + 8, view.totalSize)
