@@ -1,3 +1,4 @@
+import type { Env } from '@apogee/env'
 import { CLAIMANT_ADDR, encodeClaim, NO_CLAIM, type StoreClaim } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -15,6 +16,7 @@ interface Listing {
 }
 
 export interface RivalSearchDeps {
+  env: Pick<Env, 'clock'>
   client: Pick<RemotingClient, 'expand' | 'invoke'>
   claim: { readonly current: StoreClaim }
   advertised: { readonly brokerAddr: string; hasBeenOwn(address: string): boolean }
@@ -56,6 +58,7 @@ export class RivalSearch {
    */
   async announce(): Promise<Listing> {
     const { advertised, claim, client } = this.deps
+    const { clock } = this.deps.env
     const listing: Listing = { named: new Map(), hasSlaves: false }
     const { named } = listing
     const ask = async (nameServer: string): Promise<void> => {
@@ -64,7 +67,13 @@ export class RivalSearch {
         [CLAIMANT_ADDR, advertised.brokerAddr] as const,
       ]
       // The registration reports a NameServer that is away.
-      const body = await queryMembers(client, nameServer, this.config, TIMEOUT_MS, fields)
+      const body = await queryMembers(
+        { client, clock },
+        nameServer,
+        this.config,
+        TIMEOUT_MS,
+        fields,
+      )
       const group = body?.brokerMemberGroup ?? null
       if (group === null) return
       listing.hasSlaves ||= [...group.brokerAddrs.keys()].some((brokerId) => brokerId !== 0)

@@ -205,13 +205,11 @@ export class RecordCopies {
     return master === undefined ? [] : [master]
   }
 
-  /**
-   * Returns the slaves' addresses from the first NameServer that answers. Those before RocketMQ 5 do not know the request.
-   */
+  /** Returns the slaves' addresses from the first NameServer that answers. */
   private async slaves(): Promise<string[]> {
     const { config, deps } = this
     for (const nameServer of config.nameServers) {
-      const body = await queryMembers(deps.client, nameServer, config, TIMEOUT_MS)
+      const body = await queryMembers(deps, nameServer, config, TIMEOUT_MS)
       if (body === null) continue
       const members = [...(body.brokerMemberGroup?.brokerAddrs ?? [])]
       this.slaveIds = new Map(members.map(([brokerId, address]) => [address, brokerId]))

@@ -1,9 +1,9 @@
 import { type Clock, within } from '@apogee/env'
-import { ClusterInfo, KVTable, RequestCode } from '@apogee/protocol'
+import { KVTable, RequestCode } from '@apogee/protocol'
 import type { RemotingClient } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { askIdentity } from '../peers/peer-identity.ts'
-import { query, queryMembers } from '../peers/queries.ts'
+import { query, queryListedMembers, queryMembers } from '../peers/queries.ts'
 import { APOGEE_HA_VERSION } from './replication-info.ts'
 
 /** How long a registered broker has to describe itself. */
@@ -61,7 +61,7 @@ export async function listReplicas(
   const servers = await client.expand(config.nameServers)
   const lists = await Promise.all(
     servers.map((address) =>
-      within(clock, timeoutMs, membersAt(address, config, client, timeoutMs), null),
+      within(clock, timeoutMs, membersAt(address, config, { client, clock }, timeoutMs), null),
     ),
   )
   const listed = new Map(
@@ -124,13 +124,11 @@ async function storeFactsAt(
 async function membersAt(
   nameServer: string,
   config: BrokerConfig,
-  client: Client,
+  deps: Pick<SurveyDeps, 'client' | 'clock'>,
   timeoutMs: number,
 ): Promise<ReadonlyMap<number, string> | null> {
-  const body = await queryMembers(client, nameServer, config, timeoutMs)
-  if (body !== null) return body.brokerMemberGroup?.brokerAddrs ?? new Map()
-  // NameServers before RocketMQ 5 do not know that request.
-  const all = { code: RequestCode.GET_BROKER_CLUSTER_INFO }
-  const info = await query(client, nameServer, all, ClusterInfo, timeoutMs)
-  return info && (info.brokerAddrTable.get(config.values.brokerName)?.brokerAddrs ?? new Map())
+  const body =
+    (await queryMembers(deps, nameServer, config, timeoutMs)) ??
+    (await queryListedMembers(deps.client, nameServer, config, timeoutMs))
+  return body && (body.brokerMemberGroup?.brokerAddrs ?? new Map())
 }
