@@ -1,4 +1,4 @@
-import { equal, ok } from 'node:assert/strict'
+import { deepEqual, equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLogger } from '@apogee/base'
 import { ManualClock } from '@apogee/env/testing'
@@ -47,4 +47,27 @@ test('while the store refuses decisions, they are tried again after a pause, how
   await clock.advanceAsync(3000)
   equal(written.length, all.length)
   equal(new Set(written).size, all.length)
+})
+
+test('an interval of 0 writes each decision separately, in the format of RocketMQ 4', async () => {
+  const clock = new ManualClock()
+  const draft = new RecordDraft()
+  const bodies: string[] = []
+  const append = (sink: AckSink | null, token: number): AppendStatus => {
+    bodies.push(Buffer.from(draft.body.subarray(draft.bodyStart, draft.bodyEnd)).toString())
+    sink!.stored(token, STORED)
+    return APPEND_OK
+  }
+  const writer = new OpWriter({
+    config: BrokerConfig.of({ transactionOpBatchInterval: 0 }),
+    store: { draft, append },
+    clock,
+    log: silentLogger,
+    host: { address: new Uint8Array(4), port: 0 },
+    written: () => undefined,
+  })
+  writer.add([7, 12])
+  writer.add([13])
+  await clock.advanceAsync(1)
+  deepEqual(bodies, ['7', '12', '13'])
 })

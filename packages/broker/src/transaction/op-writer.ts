@@ -78,12 +78,15 @@ export class OpWriter {
   /** Appends the decisions that wait. */
   flush(): void {
     this.isRefused = false
-    while (this.waiting.length > 0) {
-      const { body, taken } = takeOpBody(
-        this.waiting,
-        this.deps.config.values.transactionOpMsgMaxSize,
-      )
-      this.bytes -= body.length
+    const { transactionOpBatchInterval, transactionOpMsgMaxSize } = this.deps.config.values
+    // RocketMQ 4 reads only a single offset without a separator, and checks back on all other transactions again.
+    const ops =
+      transactionOpBatchInterval === 0
+        ? this.waiting.splice(0).map((offset) => ({ body: String(offset), taken: [offset] }))
+        : []
+    while (this.waiting.length > 0) ops.push(takeOpBody(this.waiting, transactionOpMsgMaxSize))
+    this.bytes = 0
+    for (const { body, taken } of ops) {
       const write = this.write(body, taken)
       this.inFlight.add(write)
       void write.finally(() => this.inFlight.delete(write))
@@ -105,7 +108,7 @@ export class OpWriter {
         'The store rejected the op messages that mark transactions as ended; the broker retries',
       )
     this.isRefused = true
-    this.waiting = offsets.concat(this.waiting)
+    for (const offset of offsets) this.waiting.push(offset)
     this.bytes += body.length
     this.flushAfter(RetryPause.APPEND_FAILED_MS)
   }
