@@ -175,3 +175,34 @@ test("Apache's broker finds no old wheel snapshot, and a checkpoint at an interv
   const checkpoint = read(world, 'config/timercheck')
   deepEqual([checkpoint.readBigInt64BE(0) % 7000n, checkpoint.readBigInt64BE(8)], [0n, 0n])
 })
+
+test("Apache's timer records are loaded in batches, and one by one after a read error", async (t) => {
+  const cluster = new ClusterWorld(SEED + 9)
+  await cluster.startNameServers()
+  const node = cluster.node('10.0.0.1')
+  await node.start({ timerWheelEnable: false })
+  await cluster.createTopic(node, 'orders')
+  const { put } = writerOf(cluster, node)
+  for (let i = 0; i < 300; i++) await put(`${i}`, 3600)
+  await node.stop()
+
+  await node.start({ timerWheelEnable: true })
+  const { store, timers } = node.services
+  // Apache's queue entries do not contain the delivery time.
+  const queue = store.consumeQueue(SystemTopic.TIMER, 0)
+  const readUnits = queue.read.bind(queue)
+  queue.read = (offset, count, units, done) =>
+    readUnits(offset, count, units, (error) => {
+      units.tagsCode.fill(0)
+      done(error)
+    })
+  const single = t.mock.method(store, 'readRecord')
+  for (const readsSingly of [false, true]) {
+    timers.stepDown()
+    timers.start()
+    await cluster.pass(2000)
+    deepEqual([timers.size, single.mock.callCount() > 0], [300, readsSingly])
+    store.readRecords = () => Promise.reject(new Error('EIO'))
+  }
+  await node.stop()
+})

@@ -18,6 +18,7 @@ import type { ClockJumpDetector } from './core/clock-jump-detector.ts'
 import { type Candidate, ReplacedRecords } from './core/replaced-records.ts'
 import type { TimerProgress } from './core/timer-progress.ts'
 import type { WaitingTimers } from './core/waiting-timers.ts'
+import { BATCH_BYTES, BATCH_SIZE } from './due-batch.ts'
 import { queueOffsetOf, storeTimeOf, type TimerMessage } from './timer-message.ts'
 import type { TimerRolls } from './timer-rolls.ts'
 import type { TimerTopics } from './timer-topics.ts'
@@ -30,7 +31,7 @@ const AHEAD_MIN_MS = 100
 const READ_FLAGS = TIMER_RECALLS | TIMER_ROLLED
 
 interface TimerQueueDeps {
-  store: Pick<MessageStore, 'isLogReadable' | 'readRecord' | 'storeTime'>
+  store: Pick<MessageStore, 'isLogReadable' | 'readRecord' | 'readRecords' | 'storeTime'>
   clock: Clock
   log: Logger
   message: TimerMessage
@@ -242,6 +243,7 @@ export class TimerQueue {
   private async loadUnits(): Promise<void> {
     const { progress, waiting } = this.deps
     const { units } = this
+    let batch = new Map<number, Buffer | null>()
     for (let i = 0; i < units.count; i++) {
       const position = units.physicalOffset[i]!
       const size = units.size[i]!
@@ -250,13 +252,34 @@ export class TimerQueue {
         this.readFrom = Math.min(this.readFrom, position)
         let code = units.tagsCode[i]!
         const isKnown = isTimerCode(code) && (timerFlags(code) & READ_FLAGS) === 0
-        if (!isKnown) code = await this.readCode(queueOffset, position, size, code)
+        if (!isTimerCode(code) && !batch.has(position)) batch = await this.readBatch(i)
+        if (!isKnown) code = await this.readCode(queueOffset, position, size, code, batch)
         const dueMs = progress.dueOf(queueOffset, code)
         const isDone = code === 0 || progress.covers(queueOffset, dueMs)
         if (!isDone) waiting.add(queueOffset, dueMs, timerFlags(code), position, size)
       }
       this.next = queueOffset + 1
     }
+  }
+
+  /**
+   * Reads the records of the next entries that Apache's broker has written, by position. No timer is delivered until all
+   * of them are read, and a store can have millions. After an error they are null, and `readCode` handles each by itself.
+   */
+  private async readBatch(first: number): Promise<Map<number, Buffer | null>> {
+    const { units } = this
+    const position: number[] = []
+    const size: number[] = []
+    const end = Math.min(units.count, first + BATCH_SIZE)
+    for (let i = first, bytes = 0; i < end && bytes < BATCH_BYTES; i++) {
+      if (!units.hasRecord(i) || isTimerCode(units.tagsCode[i]!)) continue
+      position.push(units.physicalOffset[i]!)
+      size.push(units.size[i]!)
+      bytes += units.size[i]!
+    }
+    const places = { count: position.length, position, size }
+    const records = await this.deps.store.readRecords(places).catch(() => [])
+    return new Map(position.map((one, i) => [one, records[i] ?? null]))
   }
 
   /**
@@ -269,11 +292,12 @@ export class TimerQueue {
     position: number,
     size: number,
     known: number,
+    batch: ReadonlyMap<number, Buffer | null>,
   ): Promise<number> {
     const { message, progress, store, waiting } = this.deps
     let record: Buffer | null
     try {
-      record = await store.readRecord(position, size)
+      record = batch.get(position) ?? (await store.readRecord(position, size))
       this.unread.wasRead()
     } catch (err) {
       if (!(await this.unread.isLost(position, err))) throw err
