@@ -83,7 +83,7 @@ export function recoverLog(
       result.lastStoreTimestamp = walker.view.storeTimestamp
     }
     if (queues.gapFound) break
-    const to = findDamageEnd(walker, files, options)
+    const to = findDamageEnd(walker, files, options, result.lastStoreTimestamp)
     if (to < 0) {
       result.endDoubtful = isDoubtful(walker, files, options)
       break
@@ -125,7 +125,12 @@ function isDoubtful(walker: LogWalker, files: LogFiles, { onlyKilled }: LogEndin
  * Returns where the log continues behind an invalid record; −1 when the log ends there. Throws a DiskError when the last
  * record cannot be read.
  */
-function findDamageEnd(walker: LogWalker, files: LogFiles, options: RecoverLogOptions): number {
+function findDamageEnd(
+  walker: LogWalker,
+  files: LogFiles,
+  options: RecoverLogOptions,
+  lastStoreTimestamp: number,
+): number {
   const { durableThrough, durableTime, onlyKilled } = options
   if (walker.at < durableThrough) {
     const to = walker.search(walker.at + 1, Math.min(files.endOffset, durableThrough))
@@ -142,6 +147,9 @@ function findDamageEnd(walker: LogWalker, files: LogFiles, options: RecoverLogOp
     return to
   }
   if (durableTime === 0) return -1
-  const to = walker.search(walker.at + 1, files.endOffset)
+  // Once the checkpoint's time is reached, only records of the same millisecond can be missing. The rest of the file, and
+  // the next one that Apache's broker has preallocated, are up to 2 GiB of zeros.
+  const limit = lastStoreTimestamp >= durableTime ? walker.at + SEARCH_BYTES : files.endOffset
+  const to = walker.search(walker.at + 1, Math.min(files.endOffset, limit))
   return to >= 0 && walker.view.storeTimestamp <= durableTime ? to : -1
 }
