@@ -1,4 +1,4 @@
-// Apogee and Apache RocketMQ work together: replication in both directions, the migration of a whole cluster and back,
+// Apogee and Apache RocketMQ work together: replication in both directions, the migration of a whole cluster,
 // and clients of both products while a master dies. Three tests run at the same time, because they mostly wait for
 // Apache's timers.
 import { after, describe, test } from 'node:test'
@@ -17,7 +17,7 @@ describe(`Apogee and Apache in one cluster, seed ${seed}`, { concurrency: 3 }, (
 
   test("our slave follows Apache's master", { timeout }, ourSlave)
 
-  test("a cluster moves from Apache's servers to ours and back", { timeout }, walk)
+  test('an Apache master moves to another machine without failed sends', { timeout }, walk)
 
   test('clients of every vendor lose nothing when a master is killed', { timeout }, failover)
 })

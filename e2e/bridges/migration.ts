@@ -1,9 +1,8 @@
-// Follows docs/operating/migrating.md: Apache's servers are replaced by Apogee's and then the other way round, while
+// Follows method B of docs/operating/migrating.md with NameServers of both products: an Apogee slave takes over, while
 // producers and consumers of both products run. No send fails, and every group receives every acknowledged message.
 import { deepEqual, ok } from 'node:assert/strict'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   caughtUp,
   committedOffset,
@@ -28,7 +27,7 @@ const METADATA_MS = 80_000
 /** When a broker has received no message for this time, its producers have moved to other brokers. */
 const QUIET_MS = 2000
 
-/** Step 1: replaces the NameServers one after the other. Each new one gets the address of the old one. */
+/** Replaces the NameServers one after the other. Each new one gets the address of the old one. */
 class NameServers {
   readonly ports: readonly number[]
   private readonly dir: string
@@ -133,7 +132,7 @@ async function takeWritesAway(node: BrokerNode): Promise<void> {
   })
 }
 
-/** Steps 2 and 3, by method C: a broker of Apogee takes over the name broker-a and its messages. */
+/** A broker of Apogee takes over the name broker-a and its messages. */
 async function there(scene: Scene, step: (text: string) => void): Promise<void> {
   const { namesrvs, first, heir, second, traffic } = scene
   await namesrvs.replace(1, ours)
@@ -196,24 +195,6 @@ async function readFromSlave(
   step(`Apache's master is stopped; ${before.length} of its messages read from the slave`)
 }
 
-/** The way back: Apache's broker opens the store of Apogee's, then the second master is drained and stopped. */
-async function andBack(scene: Scene, step: (text: string) => void): Promise<void> {
-  const { namesrvs, heir, second, traffic } = scene
-  await namesrvs.replace(0, 'apache')
-  await takeWritesAway(heir)
-  await heir.stop()
-  heir.kind = 'apache'
-  await heir.start()
-  await traffic.waitForWrites('broker-a')
-  step("Apache's broker goes on with the store of ours")
-  await takeWritesAway(second)
-  const drained = await traffic.waitUntilDrained(/steady$/, sentTo(scene, second.brokerName))
-  deepEqual(drained.problems, [])
-  await second.stop()
-  step('the second master is drained and gone: everything is Apache’s')
-  await sleep(QUIET_MS)
-}
-
 function sentTo({ traffic }: Scene, name: string): ClientTraffic['sent'] {
   return traffic.sent.filter(({ brokerName }) => brokerName === name)
 }
@@ -243,7 +224,6 @@ export async function walk(t: TestContext): Promise<void> {
     await traffic.waitForWrites('broker-a')
     step("a cluster of Apache's, producers and consumers of both vendors")
     await there(scene, step)
-    await andBack(scene, step)
     await traffic.stopSending()
     const { problems, repeated } = await traffic.waitUntilDrained(/steady$/)
     const counts = `${traffic.sent.length} acknowledged, ${traffic.failed.length} failed`

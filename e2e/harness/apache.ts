@@ -3,12 +3,12 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isFullRun } from '@apogee/base/testing'
 import {
-  broker4Jars,
   cached,
   cacheFolder,
   rocketmqJars,
   rocketmqVersions,
   rootFolder,
+  server4Jars,
 } from './builds.ts'
 import { javaArguments } from './java.ts'
 import { mustRun, RunningProcess, temporaryFolder } from './processes.ts'
@@ -173,12 +173,25 @@ export async function startApacheBroker(
 
 /** Apache's 4.9 broker alone. */
 export async function startApacheBroker4(dir: string, conf: BrokerConf): Promise<RunningProcess> {
-  const jars = await broker4Jars()
-  const args = ['-c', writeConf(dir, 'broker.conf', conf)]
+  return await startJava4('broker', dir, BROKER_MAIN, writeConf(dir, 'broker.conf', conf))
+}
+
+/** Apache's 4.9 NameServer alone. */
+export async function startApacheNamesrv4(dir: string, port: number): Promise<RunningProcess> {
+  return await startJava4('namesrv', dir, NAMESRV_MAIN, writeNamesrvConf(dir, { listenPort: port }))
+}
+
+async function startJava4(
+  role: 'broker' | 'namesrv',
+  dir: string,
+  main: string,
+  confFile: string,
+): Promise<RunningProcess> {
+  const jars = await server4Jars(role)
   // This version does not start without a logging configuration in its home directory.
   mkdirSync(join(dir, 'conf'), { recursive: true })
-  writeFileSync(join(dir, 'conf', 'logback_broker.xml'), '<configuration/>')
-  return await inTurn(() => bootJava('broker', dir, BROKER_MAIN, args, { jars }))
+  writeFileSync(join(dir, 'conf', `logback_${role}.xml`), '<configuration/>')
+  return await inTurn(() => bootJava(role, dir, main, ['-c', confFile], { jars }))
 }
 
 interface ProxyOptions {

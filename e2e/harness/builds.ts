@@ -158,10 +158,10 @@ export async function rocketmqJars(version: ClientVersion): Promise<string> {
   return await cached(folder, [pom], async (target) => await copyJars(pom, target))
 }
 
-/** The jars of a 4.9 broker. */
-export async function broker4Jars(): Promise<string> {
-  const pom = join(e2eFolder, 'java', 'broker-4.9', 'pom.xml')
-  const folder = join(cacheFolder, 'peers', 'broker-4.9')
+/** The jars of a 4.9 server. */
+export async function server4Jars(role: 'broker' | 'namesrv'): Promise<string> {
+  const pom = join(e2eFolder, 'java', `${role}-4.9`, 'pom.xml')
+  const folder = join(cacheFolder, 'peers', `${role}-4.9`)
   return await cached(folder, [pom], async (target) => await copyJars(pom, target))
 }
 

@@ -50,6 +50,7 @@ export const SUITES: readonly Suite[] = [
     isExclusive: true,
     tools: [...PODMAN, NFT, 'containerd', '/usr/lib/cni/ptp=containernetworking-plugins'],
   }),
+  e2e('migration', { concurrency: 1 }),
   e2e('bridges', { concurrency: 1 }),
   e2e('client', { concurrency: 2 }, 'e2e/client/**/*.test.ts'),
   e2e(

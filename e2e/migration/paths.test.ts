@@ -1,0 +1,112 @@
+// Follows the recommended paths of docs/operating/migrating.md: rehearse, check, switch and roll back.
+import { ok } from 'node:assert/strict'
+import { join } from 'node:path'
+import { afterEach, type TestContext, test } from 'node:test'
+import { apogeeCommand } from '../harness/apogee.ts'
+import { endAllProcesses, freePorts } from '../harness/processes.ts'
+import { type BrokerConf, writeConf } from '../harness/target.ts'
+import { isSelected } from '../programs/driver.ts'
+import { Journey } from './journey.ts'
+import { APACHE_VERSIONS, type ApacheVersion, BROKER_NAME, type Member } from './site.ts'
+
+/** Checks the configuration for the member's next start. */
+async function configure(member: Member, version: ApacheVersion, conf: BrokerConf): Promise<void> {
+  member.conf = version === '4.9' ? { ...conf, transactionOpBatchInterval: 0 } : conf
+  await apogeeCommand(['config', 'check', writeConf(member.dir, 'apogee-broker.conf', member.conf)])
+}
+
+async function fromPair(t: TestContext, version: ApacheVersion): Promise<void> {
+  const journey = await Journey.start(t, version, [
+    { brokerRole: version === '4.9' ? 'SYNC_MASTER' : 'ASYNC_MASTER' },
+    { brokerRole: 'SLAVE', brokerId: 1 },
+  ])
+  const { site } = journey
+  const [master, slave] = site.members as [Member, Member]
+
+  await site.command('migrate', 'check')
+  await journey.rehearse(async (store) => {
+    const backup = join(site.dir, 'backup')
+    await site.command('backup', '-b', BROKER_NAME, '--to', backup)
+    await apogeeCommand(['restore', backup, '--store', store])
+  })
+  for (const member of site.members) await configure(member, version, member.conf)
+
+  await site.replace(slave, 'apogee')
+  await site.replicated()
+  await site.command('migrate', 'check')
+  await journey.switchMaster('to Apogee', () => site.replace(master, 'apogee'))
+  await site.replaceNamesrv('apogee')
+  await site.replicated()
+
+  await site.replaceNamesrv('apache')
+  await journey.switchMaster('back to Apache', () => site.replace(master, 'apache'))
+  await site.replace(slave, 'apache')
+  await journey.finish()
+}
+
+async function fromDLedger(t: TestContext, version: ApacheVersion): Promise<void> {
+  const port = await freePorts(3)
+  const peers = [0, 1, 2].map((index) => `n${index}-127.0.0.1:${port + index}`)
+  const group = {
+    enableDLegerCommitLog: true,
+    dLegerGroup: BROKER_NAME,
+    dLegerPeers: peers.join(';'),
+  }
+  const confs = peers.map((_, index) => ({ ...group, dLegerSelfId: `n${index}` }))
+  const journey = await Journey.start(t, version, confs)
+  const { site } = journey
+  const { members } = site
+  const newStore = ({ dir }: Member): string => join(dir, 'converted')
+  const convert = ({ dir }: Member, to: string, ...flags: string[]): Promise<string> =>
+    apogeeCommand(['store', 'convert', '-c', join(dir, 'broker.conf'), '--to', to, ...flags])
+
+  await site.command('migrate', 'check')
+  await journey.rehearse(async (store) => await convert(await site.master(), store, '--rehearsal'))
+  for (const member of members) {
+    const { storePathCommitLog: _, ...kept } = member.conf
+    await configure(member, version, { ...kept, storePathRootDir: newStore(member) })
+    await convert(member, newStore(member), '--ahead')
+  }
+
+  await journey.switchMaster('to Apogee', async () => {
+    const last = await site.master()
+    await Promise.all([...members.filter((one) => one !== last), last].map((one) => site.stop(one)))
+    await Promise.all(
+      members.map(async (member) => {
+        await convert(member, newStore(member))
+        await site.start(member, 'apogee')
+      }),
+    )
+  })
+  await site.replicated()
+  await site.command('migrate', 'check')
+  await site.replaceNamesrv('apogee')
+
+  await site.replaceNamesrv('apache')
+  const leader = await site.master()
+  const followers = members.filter((member) => member !== leader)
+  await site.command('broker', 'set-members', peers[members.indexOf(leader)]!, '--yes')
+  await Promise.all(followers.map((member) => site.stop(member)))
+  leader.conf = { ...leader.conf, enableDLegerCommitLog: false }
+  await journey.switchMaster('back to Apache', () => site.replace(leader, 'apache'))
+  const slave = followers[0]!
+  slave.conf = { ...slave.conf, enableDLegerCommitLog: false, brokerRole: 'SLAVE', brokerId: 1 }
+  await site.start(slave, 'apache')
+  await journey.finish()
+}
+
+const cases = Object.entries({ pair: fromPair, dledger: fromDLedger })
+  .flatMap(([name, run]) =>
+    APACHE_VERSIONS.map((version) => ({ title: `${name} ${version}`, run, version })),
+  )
+  .filter(({ title }) => isSelected(title))
+const isPauseSelected = APACHE_VERSIONS.some((version) => isSelected(`pause ${version}`))
+ok(cases.length > 0 || isPauseSelected, 'APOGEE_CASE must be pair, dledger, pause, 4.9 or 5.5')
+
+afterEach(endAllProcesses)
+
+for (const { run, title, version } of cases) {
+  test(`${title} migrates and rolls back without loss or reordering`, { timeout: 900_000 }, (t) =>
+    run(t, version),
+  )
+}

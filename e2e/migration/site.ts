@@ -1,0 +1,120 @@
+// A NameServer and one replica set, whose servers keep their addresses and files when they change products.
+import { join } from 'node:path'
+import { connectAdmin } from '@apogee/admin'
+import {
+  apache,
+  startApacheBroker,
+  startApacheBroker4,
+  startApacheNamesrv,
+  startApacheNamesrv4,
+} from '../harness/apache.ts'
+import { apogeeCommand, startApogeeBroker, startApogeeProcess } from '../harness/apogee.ts'
+import { logRange } from '../harness/broker-facts.ts'
+import { freePorts, type RunningProcess, temporaryFolder } from '../harness/processes.ts'
+import { waitForRoute } from '../harness/raw-client.ts'
+import { type BrokerConf, commonBrokerConf, type TargetKind } from '../harness/target.ts'
+import { until } from '../harness/until.ts'
+
+export const APACHE_VERSIONS = ['4.9', '5.5'] as const
+export type ApacheVersion = (typeof APACHE_VERSIONS)[number]
+export const BROKER_NAME = 'orders-a'
+export const STEP_MS = 120_000
+
+export interface Member {
+  readonly id: string
+  /** Contains broker.conf, which each start writes from `conf`. */
+  readonly dir: string
+  readonly address: string
+  conf: BrokerConf
+  running?: RunningProcess
+}
+
+export class Site {
+  readonly version: ApacheVersion
+  readonly dir: string = temporaryFolder('migration')
+  readonly namesrvAddr: string
+  readonly members: Member[] = []
+  private readonly namesrvPort: number
+  private namesrv: RunningProcess | undefined
+
+  private constructor(version: ApacheVersion, namesrvPort: number) {
+    this.version = version
+    this.namesrvPort = namesrvPort
+    this.namesrvAddr = `127.0.0.1:${namesrvPort}`
+  }
+
+  /** Starts an Apache NameServer, and reserves a directory and ports for a broker with each configuration. */
+  static async create(version: ApacheVersion, confs: readonly BrokerConf[]): Promise<Site> {
+    const site = new Site(version, await freePorts(1))
+    const shared = { brokerName: BROKER_NAME, namesrvAddr: site.namesrvAddr, grpcServerPort: -1 }
+    for (const [index, own] of confs.entries()) {
+      const id = `n${index}`
+      const dir = join(site.dir, id)
+      const ports = { namesrv: site.namesrvPort, broker: (await freePorts(8)) + 2 }
+      const brokerConf = { ...shared, ...own }
+      const conf = commonBrokerConf({ dir, brokerConf }, ports, join(dir, 'store'))
+      site.members.push({ id, dir, address: `127.0.0.1:${ports.broker}`, conf })
+    }
+    site.namesrv = await site.startNamesrv('apache')
+    return site
+  }
+
+  /** Runs an `apogee` command against the cluster. Rejects unless it exits with 0. */
+  async command(...words: string[]): Promise<string> {
+    return await apogeeCommand([...words, '-n', this.namesrvAddr])
+  }
+
+  async start(member: Member, kind: TargetKind): Promise<void> {
+    const { conf, dir } = member
+    const startApache = this.version === '4.9' ? startApacheBroker4 : startApacheBroker
+    member.running =
+      kind === 'apache'
+        ? await startApache(dir, conf)
+        : (await startApogeeBroker(dir, conf, this.namesrvAddr)).running
+  }
+
+  /** Sends SIGTERM, and waits for the exit. */
+  async stop(member: Member): Promise<void> {
+    await apache.stop(member.running!)
+  }
+
+  async replace(member: Member, kind: TargetKind): Promise<void> {
+    await this.stop(member)
+    await this.start(member, kind)
+  }
+
+  async replaceNamesrv(kind: TargetKind): Promise<void> {
+    await this.namesrv!.stop(STEP_MS)
+    this.namesrv = await this.startNamesrv(kind)
+    await waitForRoute(this.namesrvAddr, BROKER_NAME, STEP_MS)
+  }
+
+  /** Waits until a member is registered with ID 0. */
+  async master(): Promise<Member> {
+    await using admin = await connectAdmin({ nameservers: [this.namesrvAddr] })
+    let master: Member | undefined
+    await until('a master is registered', STEP_MS, async () => {
+      const { address } = await admin.cluster.master(BROKER_NAME)
+      master = this.members.find((member) => member.address === address)
+      return master !== undefined
+    })
+    return master!
+  }
+
+  /** Waits until every running member has the log that the master has now. */
+  async replicated(): Promise<void> {
+    const { max } = await logRange((await this.master()).address)
+    for (const { address, id, running } of this.members) {
+      if (running?.running !== true) continue
+      await until(`${id} catches up`, STEP_MS, async () => (await logRange(address)).max >= max)
+    }
+  }
+
+  private async startNamesrv(kind: TargetKind): Promise<RunningProcess> {
+    const dir = join(this.dir, 'namesrv')
+    if (kind === 'apogee')
+      return (await startApogeeProcess('namesrv', ['-c', join(dir, 'namesrv.conf')], dir)).running
+    const start = this.version === '4.9' ? startApacheNamesrv4 : startApacheNamesrv
+    return await start(dir, this.namesrvPort)
+  }
+}
