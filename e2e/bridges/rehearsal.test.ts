@@ -13,7 +13,6 @@ import {
   committedOffset,
   logRange,
   runtimeInfo,
-  setBrokerConfig,
 } from '../harness/broker-facts.ts'
 import { BrokerNode } from '../harness/broker-node.ts'
 import { apogeeBin } from '../harness/builds.ts'
@@ -36,8 +35,7 @@ const NAME = 'production-a'
 const DELETE_TOPIC = 215
 const TIMER_CHECKPOINT = 60
 const PREPARED = 4
-/** Makes the waiting delayed messages due. */
-const SHORT_LEVELS = '1s 1s'
+const LEVELS = '1s 2h'
 const CONF: BrokerConf = {
   brokerName: NAME,
   brokerRole: 'SYNC_MASTER',
@@ -46,7 +44,7 @@ const CONF: BrokerConf = {
   syncFlushTimeout: 500,
   mappedFileSizeCommitLog: FILE_SIZE,
   maxMessageSize: FILE_SIZE / 2,
-  messageDelayLevel: '1s 2h',
+  messageDelayLevel: LEVELS,
   enableLmq: true,
   splitMetadataSize: 3,
   transactionCheckInterval: 3_600_000,
@@ -72,7 +70,8 @@ class Production {
     this.namesrvAddr = `127.0.0.1:${ports.namesrv}`
     this.address = `127.0.0.1:${ports.broker}`
     await startApogeeNamesrv(join(dir, 'namesrv'), ports.namesrv)
-    const brokerConf = { ...CONF, ...conf, namesrvAddr: this.namesrvAddr }
+    const gap = this.isVersion5 ? { haMaxGapNotInSync: 2 * FILE_SIZE } : {}
+    const brokerConf = { ...CONF, ...gap, ...conf, namesrvAddr: this.namesrvAddr }
     const start = this.isVersion5 ? startApacheBroker : startApacheBroker4
     await start(dir, commonBrokerConf({ dir, brokerConf }, ports, join(dir, 'store')))
     await waitForRoute(this.namesrvAddr, NAME)
@@ -121,6 +120,14 @@ class Production {
   }
 }
 
+/** Returns a launcher of Apogee by whose clock all waiting messages are due. */
+function binInThreeHours(dir: string): string {
+  const path = join(dir, 'later.mjs')
+  const shift = 'const { now } = Date; Date.now = () => now() + 3 * 3_600_000'
+  writeFileSync(path, `${shift}; await import(${JSON.stringify(apogeeBin)})`)
+  return path
+}
+
 async function bodiesOf(address: string, topic: string): Promise<string[]> {
   const client = await RawClient.connect(address)
   const records = await readQueue(client, { group: 'g', topic, queueId: 0 }).finally(() =>
@@ -139,7 +146,7 @@ async function populate(it: Production): Promise<void> {
   const sendWaiting = async (topic: string): Promise<void> => {
     await it.send(topic, 'unread')
     await it.send(topic, 'delayed', { DELAY: 2 })
-    if (it.isVersion5) await it.send(topic, 'timer', { TIMER_DELAY_SEC: 20 })
+    if (it.isVersion5) await it.send(topic, 'timer', { TIMER_DELAY_SEC: 7200 })
     await it.fill(1)
   }
   await it.send('delivered', 'delayed', { DELAY: 1 })
@@ -149,7 +156,6 @@ async function populate(it: Production): Promise<void> {
     await until('the timer checkpoint', WAIT_MS, async () => {
       return (await client.request(TIMER_CHECKPOINT, {})).body.readBigInt64BE() > dueMs
     })
-    await setBrokerConfig(address, 'timerStopDequeue', 'true')
   }
   await sendWaiting('first')
   await sendWaiting('second')
@@ -170,6 +176,10 @@ async function assertDelivers(it: Production, address: string, topic: string): P
     (await bodiesOf(address, topic)).length >= expected.length
   await until(`the waiting messages of ${topic}`, WAIT_MS, hasAll)
   deepEqual(await bodiesOf(address, topic), expected)
+  deepEqual(await bodiesOf(it.address, topic), ['unread'])
+  const client = await RawClient.connect(address)
+  const delivered = await client.maxOffset('delivered', 0).finally(() => client.close())
+  equal(delivered, expected.length - 1, 'delivered messages are not repeated')
 }
 
 /** Sends during a full and an incremental backup must get the same status as without one. */
@@ -188,7 +198,7 @@ async function backUpWithoutSlave(it: Production, t: TestContext): Promise<void>
         inSync.push(...(await haStatus(it.address)).haConnectionInfo.map((one) => one.inSync))
     }
     deepEqual(new Set(await Promise.all(sends)), new Set([expected]))
-    if (it.isVersion5) ok(inSync.includes(false))
+    if (it.isVersion5) deepEqual(new Set(inSync), new Set([false]))
     else match(await backup, /read from the client port/)
     t.diagnostic(
       `${run}: ${sends.length} sends, all with code ${expected}; in sync in ${inSync.filter(Boolean).length} of ${inSync.length} samples`,
@@ -200,22 +210,15 @@ async function checkCopy(it: Production, topic: string): Promise<void> {
   const store = join(it.dir, `copy-${topic}`)
   const { stderr, stdout } = await it.apogee(['restore', 'backup', '--store', store])
   ok((stdout + stderr).includes(`apogee start --store ${store}\n`), stdout + stderr)
-  const args = [
-    '--store',
-    store,
-    '--namesrv-port',
-    '0',
-    '--set',
-    `messageDelayLevel=${SHORT_LEVELS}`,
-  ]
-  const { ports, running } = await startApogeeProcess('start', args, store)
+  const args = ['--store', store, '--namesrv-port', '0']
+  const { ports, running } = await startApogeeProcess('start', args, store, binInThreeHours(it.dir))
   const address = `127.0.0.1:${ports.broker}`
   await assertDelivers(it, address, topic)
   ok(Number((await runtimeInfo(address))['rehearsalCopyTimestamp']) > 0)
   equal(await committedOffset(address, 'g', 'filler', 0), 17)
   deepEqual(await bodiesOf(address, 'recreated'), ['new'])
   const client = await RawClient.connect(address)
-  for (const name of ['delivered', 'deleted', 'RMQ_SYS_TRANS_HALF_TOPIC']) {
+  for (const name of ['deleted', 'RMQ_SYS_TRANS_HALF_TOPIC']) {
     equal(await client.maxOffset(name, 0), await it.client.maxOffset(name, 0), name)
   }
   running.kill()
@@ -232,16 +235,22 @@ async function checkSlave(it: Production, topic: string): Promise<void> {
     conf: {
       mappedFileSizeCommitLog: FILE_SIZE,
       maxMessageSize: FILE_SIZE / 2,
-      messageDelayLevel: SHORT_LEVELS,
+      messageDelayLevel: LEVELS,
     },
   })
   await slave.start()
   await it.fill(1)
   await caughtUp(it.address, slave.address, WAIT_MS)
   deepEqual(await logRange(slave.address), await logRange(it.address))
+  await until(
+    'the tables',
+    WAIT_MS,
+    async () => (await committedOffset(slave.address, 'g', 'filler', 0)) === 17,
+  )
   await it.backUp()
   await slave.stop()
   Object.assign(slave, { role: 'ASYNC_MASTER', brokerId: 0, namesrvAddr: '' })
+  slave.command = [binInThreeHours(it.dir), 'broker']
   await slave.start()
   await assertDelivers(it, slave.address, topic)
   deepEqual(await bodiesOf(slave.address, 'recreated'), ['new'])

@@ -82,6 +82,17 @@ test('a backup acknowledges only offsets whose sends have timed out, and is then
   ok(connections.every(({ isOpen }) => !isOpen))
 })
 
+test('a backup reads from the client port if its first report would be in sync', async () => {
+  const scene = await Scene.withMessages(14)
+  scene.apache.settings['haMaxGapNotInSync'] = 100_000
+  await scene.backUp()
+  equal(scene.apache.connections.length, 2)
+  await scene.send(7)
+  await scene.backUp()
+  equal(scene.apache.connections.length, 2)
+  equal((await scene.cluster.allTexts(await scene.copy(), 'orders')).length, 21)
+})
+
 test('a backup leaves the replication port of a 4.x SYNC_MASTER when its slave stops', async () => {
   const scene = await Scene.withMessages(30)
   const { apache, cluster } = scene

@@ -30,6 +30,9 @@ const ABSENT: Readonly<Record<number, number>> = {
   [RequestCode.GET_ALL_MESSAGE_REQUEST_MODE]: ResponseCode.REQUEST_CODE_NOT_SUPPORTED,
 }
 
+/** The second occurs inside a record, where the broker takes arbitrary bytes for a size. */
+const NO_RECORD_REMARKS = [NO_RECORD, 'java.lang.IllegalArgumentException']
+
 /** Read-only requests to the client port of an Apache broker. Its methods reject with SourceLost. */
 export class ApacheBroker {
   readonly address: string
@@ -43,8 +46,11 @@ export class ApacheBroker {
   async ask(request: ClientRequest): Promise<Response> {
     const response = await this.source.invoke(this.address, request).catch(lost)
     const { code, remark } = response
-    const isAbsent = code === ABSENT[request.code] || remark?.startsWith(NO_RECORD) === true
-    if (code === ResponseCode.SUCCESS || isAbsent) return response
+    const isNoRecord =
+      request.code === RequestCode.VIEW_MESSAGE_BY_ID &&
+      NO_RECORD_REMARKS.some((one) => remark?.startsWith(one))
+    if (code === ResponseCode.SUCCESS || code === ABSENT[request.code] || isNoRecord)
+      return response
     throw refusalOf(this.address, response)
   }
 

@@ -2,9 +2,10 @@
 //
 // - The requested offset acknowledges everything below it. So on a SYNC_MASTER the backup first lets those sends time out.
 // - Another broker would be acknowledged too. So the backup first checks whose port it is, with a request for offset 0.
-// - 5.x judges each connection by its last report; see LogStream.
+// - 5.x counts a connection as in sync if its last report is near the end of the log. So the backup requests no such
+//   offset, and reads records from the client port instead. For the later reports, see LogStream.
 // - A 4.x SYNC_MASTER waits for a slave whenever any connection exists, instead of returning SLAVE_NOT_AVAILABLE at once.
-//   So the backup connects only while a real slave is replicating, and otherwise reads records from the client port.
+//   So the backup connects only while a real slave is replicating, and otherwise uses the client port.
 
 import { readInt64 } from '@apogee/base'
 import { type Clock, sleep, within } from '@apogee/env'
@@ -63,9 +64,12 @@ export class ApacheLog {
     if (offset >= end) return NOTHING.bytes
     this.usesReplicationPort ??= await this.mayConnect()
     if (this.deps.clock.monotonicMs() - this.checked.atMs >= CHECK_MS) await this.check(offset)
-    if (!this.usesReplicationPort) return await this.readRecords(offset)
     const isNear = offset >= this.last.offset && offset - this.lastEnd < SKIP_BYTES_MAX
-    const stream = this.stream !== null && isNear ? this.stream : await this.connect(offset)
+    if (!isNear) this.disconnect()
+    if (!this.usesReplicationPort || (this.stream === null && this.wouldBeInSync(offset))) {
+      return await this.readRecords(offset)
+    }
+    const stream = this.stream ?? (await this.connect(offset))
     while (offset >= this.lastEnd) this.last = await stream.next()
     return this.last.bytes.subarray(offset - this.last.offset, end - this.last.offset)
   }
@@ -83,6 +87,10 @@ export class ApacheLog {
 
   private get lastEnd(): number {
     return this.last.offset + this.last.bytes.length
+  }
+
+  private wouldBeInSync(offset: number): boolean {
+    return this.state.end - offset <= Number(this.deps.settings.get('haMaxGapNotInSync') ?? 0)
   }
 
   private async mayConnect(): Promise<boolean> {
@@ -142,7 +150,6 @@ export class ApacheLog {
   private async connect(offset: number): Promise<LogStream> {
     const { clock, master, settings, signal, source } = this.deps
     const { haAddress, net } = source.apache
-    this.disconnect()
     while (offset > 0 && clock.monotonicMs() < this.settledMs) {
       signal?.throwIfAborted()
       await sleep(clock, CHECK_MS)

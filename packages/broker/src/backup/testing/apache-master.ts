@@ -21,7 +21,10 @@ const HEARTBEAT_MS = 5000
 /** Makes a running broker look like an Apache master to a backup, and records what arrives at its replication port. */
 export class ApacheMaster {
   /** Replaces settings of the broker. */
-  readonly settings: Record<string, string | number | boolean> = { haListenPort: APACHE_HA_PORT }
+  readonly settings: Record<string, string | number | boolean> = {
+    haListenPort: APACHE_HA_PORT,
+    haMaxGapNotInSync: 5000,
+  }
   isVersion5 = true
   slaves: string[] = []
   readonly connections: { atMs: number; reports: number[]; isOpen: boolean }[] = []
@@ -68,9 +71,8 @@ export class ApacheMaster {
       return withBody(text.replace(APOGEE_HA_VERSION, 'unused'))
     if (request.code === RequestCode.GET_BROKER_CONFIG) {
       const own = Object.entries(this.settings).map((entry) => entry.join('='))
-      return withBody(
-        [this.isVersion5 ? text : text.replace('haMaxGapNotInSync', 'unused'), ...own].join('\n'),
-      )
+      const all = [text, ...own].join('\n')
+      return withBody(this.isVersion5 ? all : all.replaceAll('haMaxGapNotInSync', 'unused'))
     }
     if (request.code !== RequestCode.VIEW_MESSAGE_BY_ID) return response
     // Apache's broker also returns the blank end of a file.

@@ -89,7 +89,10 @@ export class SlaveSynchronize {
   stop(): void {
     this.isStopped = true
     this.timer?.cancel()
-    this.sync?.session.end()
+    const { sync } = this
+    sync?.session.end()
+    // A slave that is promoted right after its first copy would otherwise deliver all old delayed messages again.
+    for (const held of [sync?.delays, sync?.timers, sync?.progress]) held?.applyCaughtUp()
     if (this.merging !== null) runSteps(this.merging)
   }
 
