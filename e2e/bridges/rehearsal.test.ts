@@ -241,6 +241,9 @@ async function checkSlave(it: Production, topic: string): Promise<void> {
   await slave.start()
   await it.fill(1)
   await caughtUp(it.address, slave.address, WAIT_MS)
+  const client = await RawClient.connect(slave.address)
+  await until('the oldest queue', WAIT_MS, async () => (await client.maxOffset('delivered', 0)) > 0)
+  client.close()
   deepEqual(await logRange(slave.address), await logRange(it.address))
   await until(
     'the tables',

@@ -6,6 +6,8 @@ export const HA_ADVICE: Readonly<Record<string, string>> = {
     "If you need the truncated messages, their raw records are in the store's `diverged/` directory. `haDivergedTailMax` limits how much a slave truncates automatically.",
   ha_in_sync:
     "Start the missing slaves, or check their logs for replication errors. `apogee broker replication` shows each slave's lag.",
+  ha_log_start_unknown:
+    'Do not promote this slave. Give it a NameServer with which the master registers, and restart it with an empty store.',
   ha_not_following: `Expected while the master restarts. Otherwise look up \`code\` in ${CODES}. For HA_DIVERGED_TOO_FAR, run \`apogee broker resolve-divergence\`.`,
   ha_peer_not_allowed:
     'If `address` belongs to a slave, add it to `haAllowedPeers` on the master. Otherwise find out what connects to `haListenPort`.',

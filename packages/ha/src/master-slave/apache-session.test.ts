@@ -32,7 +32,7 @@ test('an empty slave copies the whole log, wherever it starts', () => {
   }
 })
 
-test('a slave skips earlier files only with syncFromLastFile', () => {
+test('a slave skips earlier files only with syncFromLastFile, or after a wait and an error', () => {
   for (const facts of [{ log: { min: 0, end: 9000 } }, { isUnidentified: true }] as const) {
     const it = withMaster(0)
     follow(it, facts, true)
@@ -43,6 +43,8 @@ test('a slave skips earlier files only with syncFromLastFile', () => {
   const slave = follow(it, { isUnidentified: true })
   ok(it.until(() => slave.status.problem?.code === 'HA_LOG_START_UNKNOWN'))
   equal(it.s.log.received, 0)
+  ok(it.until(() => it.s.log.written === it.m.log.written))
+  equal(it.s.logged('ha_log_start_unknown').length, 1)
 })
 
 test('heartbeats below the end of the log mean that the master has deleted the file', () => {

@@ -172,6 +172,7 @@ export class HaSlave {
         break
       case 'start-at':
         if (this.core.masterStore !== null) this.deps.conflicts?.skipsLog?.(this.core.masterStore)
+        if (this.core.isStartUnknown) this.logUnknownStart(action.offset)
         this.startedAt = action.offset
         this.hasReceived = false
         this.deps.replication.replica.startAt(action.offset)
@@ -274,6 +275,13 @@ export class HaSlave {
     this.session?.end()
     this.session = null
     this.deps.replication.replica.reset()
+  }
+
+  private logUnknownStart(offset: number): void {
+    this.deps.log.error(
+      { event: 'ha_log_start_unknown', code: 'HA_LOG_START_UNKNOWN', offset },
+      "No NameServer lists the master, so this slave may be copying only the master's last commit log file",
+    )
   }
 
   private diverged(at: number, end: number): void {

@@ -12,6 +12,9 @@ import type { HaSlaveState } from '../ha-status.ts'
 import { checkIdentity } from './identity-check.ts'
 import { PrefixSearch } from './prefix-search.ts'
 
+/** An empty slave waits for this many retries to learn where the master's log starts, and then takes what it is sent. */
+const UNKNOWN_STARTS_MAX = 10
+
 /** Address of a master's replication port, and the protocol that the master speaks. */
 export interface HaTarget {
   /** host:port. */
@@ -101,6 +104,7 @@ export class SlaveCore {
   private handshakeSinceMs = 0
   /** The driver reads nothing from the master, since the store is full. */
   private paused = false
+  private unknownStarts = 0
 
   /** `mayReseed`: whether this log may be emptied for that of a master with which it has no overlap. */
   constructor(
@@ -309,13 +313,19 @@ export class SlaveCore {
       const message = `no commit log file of the master starts at ${offset}: mappedFileSizeCommitLog differs`
       return { code: 'HA_FILE_SIZE_DIFFERS', message }
     }
-    if (offset > 0 && this.target?.isUnidentified && !this.options.fromLastFile) {
-      const message = `the master sends its commit log from offset ${offset}, and may have earlier files: use a NameServer with which the master registers, or set syncFromLastFile=true to skip them`
+    if (offset > 0 && this.isStartUnknown && this.unknownStarts++ < UNKNOWN_STARTS_MAX) {
+      const message = `the master sends its commit log from offset ${offset}, and may have earlier files: waiting for a NameServer to identify the master`
       return { code: 'HA_LOG_START_UNKNOWN', message }
     }
     this.log = { minOffset: offset, end: offset, isEmpty: false, isBegun: true }
     if (offset > 0) this.actions.push({ kind: 'start-at', offset })
     return null
+  }
+
+  /** Whether the slave wants the whole log of a master that may send only its last file. */
+  get isStartUnknown(): boolean {
+    const { options, target } = this
+    return target?.protocol === 'apache' && target.isUnidentified === true && !options.fromLastFile
   }
 
   /** Whether the log is empty, so that the first bytes from an Apache master decide where it begins. */
