@@ -55,7 +55,12 @@ export class DLedgerStore {
   private readonly plainFiles: number
 
   /** The first `plainFiles` files are an ordinary commit log. */
-  constructor(disk: Disk, root: string, plainFiles = 0, { fileSize = 8192, selfId = 'n0' } = {}) {
+  constructor(
+    disk: Disk,
+    root: string,
+    plainFiles = 0,
+    { fileSize = 8192, selfId = 'n0' }: { fileSize?: number; selfId?: string } = {},
+  ) {
     const logFolders = [`${root}/commitlog`, `${root}/dledger-${selfId}/data`]
     this.source = { root, logFolders, brokerName: 'broker-a', selfId }
     this.fileSize = fileSize
