@@ -8,6 +8,8 @@ export interface ConvertedMember {
   readonly vote: string
   /** The end of the converted log. */
   readonly end: number
+  /** Whether its last record has this member's address. Delayed copies keep that of an earlier leader. */
+  readonly hasStoredLast?: boolean
 }
 
 export function isConvertedMember(value: unknown): value is ConvertedMember {
@@ -17,7 +19,8 @@ export function isConvertedMember(value: unknown): value is ConvertedMember {
 
 /**
  * Returns the node whose tables found the group: the last DLedger leader, because followers copy its tables late or never.
- * No store records that it led, but a majority has recorded its vote. Without one, the longest log decides.
+ * No store records that it led, but a majority has recorded its vote. If one of these stores is missing, the longest log
+ * decides, and then its last record, because followers often vote for themselves.
  */
 export function founderOf(members: ReadonlyMap<NodeId, ConvertedMember>, size: number): NodeId {
   const all = [...members.values()]
@@ -30,6 +33,7 @@ export function founderOf(members: ReadonlyMap<NodeId, ConvertedMember>, size: n
     ([idA, a], [idB, b]) =>
       isElected(b) - isElected(a) ||
       b.end - a.end ||
+      Number(b.hasStoredLast === true) - Number(a.hasStoredLast === true) ||
       votesFor(b) - votesFor(a) ||
       (idA < idB ? -1 : 1),
   )

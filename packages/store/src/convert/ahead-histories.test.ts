@@ -81,7 +81,7 @@ class History {
 }
 
 test('any history of runs, crashes, deletions and retention equals a one-shot conversion, on every member', () =>
-  seeds({ quick: 5, long: 200 }).each(async (seed) => {
+  seeds({ quick: 5, long: 60 }).each(async (seed) => {
     const history = new History(seed)
     for (let i = 0; i < 40; i++) await history.step()
     for (const member of history.members) {

@@ -10,6 +10,8 @@ export interface Source {
   readonly brokerName: string
   /** dLegerSelfId. */
   readonly selfId: string
+  /** Each ip:port that this member may have written into records as their store host. */
+  readonly addresses?: readonly string[]
 }
 
 export interface Conversion extends Pick<Env, 'clock' | 'disk'> {

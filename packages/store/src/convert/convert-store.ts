@@ -15,13 +15,7 @@ import {
 import { copyTables, writeOwnTables } from './copy-tables.ts'
 import { LogCopy } from './log-copy.ts'
 import { PartialStore } from './partial-store.ts'
-import {
-  checkQueues,
-  countMessages,
-  deletionsOf,
-  settleLosses,
-  settleQueues,
-} from './settle-queues.ts'
+import { checkQueues, countMessages, settleLosses, settleQueues } from './settle-queues.ts'
 import { listLogFiles } from './source-files.ts'
 import { SourceQueues } from './source-queues.ts'
 
@@ -128,7 +122,7 @@ async function finish(work: Conversion, store: PartialStore): Promise<Converted>
   settleQueues(store, old)
   const records = countMessages(store)
   const lostMessages = old.crashed ? settleLosses(store, old) : 0
-  writeOwnTables(work, state, deletionsOf(store))
+  writeOwnTables(work, store)
   await store.close()
   await markLogSynced(target.root, disk, { min: state.end, end: state.end })
   if (rehearsal) {

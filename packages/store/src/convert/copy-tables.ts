@@ -1,7 +1,8 @@
 import { applyNow } from '@apogee/env'
 import { prepareFolders, removeTree } from '../folders.ts'
 import type { Conversion } from './conversion.ts'
-import type { ConversionState } from './conversion-state.ts'
+import type { PartialStore } from './partial-store.ts'
+import { deletionsOf } from './settle-queues.ts'
 import { readIfPresent } from './source-files.ts'
 import { lastVoteOf } from './source-member.ts'
 
@@ -21,18 +22,22 @@ export function copyTables(work: Conversion): void {
 }
 
 /** Adds the tables that only Apogee has. */
-export function writeOwnTables(
-  work: Conversion,
-  { end, fileTimes, lastMs }: ConversionState,
-  deletions: readonly [topic: string, end: number][],
-): void {
+export function writeOwnTables(work: Conversion, store: PartialStore): void {
+  const { end, fileTimes, lastMs } = store.state
   const { clock, disk, source } = work
   const newestMs = Math.min(lastMs, clock.wallMs())
   const ages = fileTimes.map(([start, ms]) => [start, Math.max(0, newestMs - ms)] as const)
   const tables = {
     fileAges: Object.fromEntries(ages),
-    deletedTopics: { deletedTopicTable: Object.fromEntries(deletions) },
-    replicaState: { converted: { id: source.selfId, ...lastVoteOf(disk, source), end } },
+    deletedTopics: { deletedTopicTable: Object.fromEntries(deletionsOf(store)) },
+    replicaState: {
+      converted: {
+        id: source.selfId,
+        ...lastVoteOf(disk, source),
+        end,
+        hasStoredLast: store.hasStoredLast(),
+      },
+    },
   }
   for (const [name, table] of Object.entries(tables)) {
     write(work, `${name}.json`, Buffer.from(JSON.stringify(table)))

@@ -1,6 +1,6 @@
-import { silentLogger } from '@apogee/base'
+import { isMalformed, silentLogger } from '@apogee/base'
 import { asPromise, type DiskLock } from '@apogee/env'
-import { RECORD_MIN_SIZE } from '@apogee/protocol'
+import { decodeRecords, RECORD_MIN_SIZE } from '@apogee/protocol'
 import { RecordDispatcher } from '../dispatch/record-dispatcher.ts'
 import { createStoredParts, type StoredParts } from '../lifecycle/store-parts.ts'
 import { type Conversion, OVERTAKEN, StartOver } from './conversion.ts'
@@ -8,7 +8,7 @@ import { type ConversionState, mismatch, saveState } from './conversion-state.ts
 import { LogWriter } from './log-writer.ts'
 import { RecordMover } from './record-mover.ts'
 import { removeExpiredFiles, rewindTarget } from './rewind-target.ts'
-import { readInto, type SourceFile } from './source-files.ts'
+import { listLogFiles, readInto, type SourceFile } from './source-files.ts'
 import type { SourceLog } from './source-log.ts'
 
 /** Queue and index entries that may wait in memory. */
@@ -35,7 +35,7 @@ export class PartialStore {
     this.last = anchor?.offset ?? -1
     if (anchor !== null) {
       this.followRetention(files)
-      if (this.lastRecordIn(files) !== anchor.bytes) {
+      if (this.readLast(files).toString('hex') !== anchor.bytes) {
         throw mismatch(work, `has a record at offset ${anchor.offset} that the source lacks`)
       }
       saveState(work, { ...state, isClean: false })
@@ -72,7 +72,7 @@ export class PartialStore {
     const { parts, state, work } = this
     if (this.last < 0) return
     this.followRetention(files)
-    state.anchor = { offset: this.last, bytes: this.lastRecordIn(files) }
+    state.anchor = { offset: this.last, bytes: this.readLast(files).toString('hex') }
     await this.writer.sync()
     await this.flushDerived(true)
     state.lastIndexed = this.lastIndexed
@@ -80,6 +80,16 @@ export class PartialStore {
     removeExpiredFiles(work, state)
     parts.queues.deleteExpired(state.min)
     parts.index.deleteExpired(state.min)
+  }
+
+  /** Whether the last converted record names the source's broker as its store host. */
+  hasStoredLast(): boolean {
+    if (this.last < 0) return false
+    const files = listLogFiles(this.work, Infinity)
+    const records = decodeRecords(this.readLast(files, this.readLast(files).readInt32BE(0)))
+    if (isMalformed(records)) return false
+    const { address, port } = records[0]!.storeHost
+    return this.work.source.addresses?.includes(`${address}:${port}`) === true
   }
 
   /** Syncs the queues and the index. Rejects with a DiskError. */
@@ -125,9 +135,9 @@ export class PartialStore {
     state.skipped = state.skipped.filter(({ end }) => end > min)
   }
 
-  private lastRecordIn(files: readonly SourceFile[]): string {
-    const { path, start } = files.findLast((file) => file.start <= this.last)!
-    const head = readInto(this.work.disk, path, this.last - start, Buffer.alloc(RECORD_MIN_SIZE))
-    return head.toString('hex')
+  private readLast(files: readonly SourceFile[], size = RECORD_MIN_SIZE): Buffer {
+    const { path, start } = files.findLast((file) => file.start <= this.last) ?? files[0]!
+    if (start > this.last) throw new StartOver(OVERTAKEN)
+    return readInto(this.work.disk, path, this.last - start, Buffer.alloc(size))
   }
 }

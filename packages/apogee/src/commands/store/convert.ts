@@ -1,4 +1,5 @@
 import { existsSync, realpathSync, statSync } from 'node:fs'
+import { networkInterfaces } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { ApogeeError, shellWord } from '@apogee/base'
 import { rehearsalSettings, ScheduleMessageService, storeOptions } from '@apogee/broker'
@@ -12,6 +13,7 @@ import { DLEDGER } from '../../config/foreign-data.ts'
 import { folderOf, withProgress } from '../backup/backup-actions.ts'
 
 const MIB = 1 << 20
+const APACHE_PORT = 10_911
 const LIVE_RATE_MIB = 50
 /** Above these shares of its volume, DLedger deletes unexpired files, and rejects messages. */
 const DLEDGER_RATIO = { forced: 0.85, full: 0.9 }
@@ -48,7 +50,7 @@ export async function convert(
   const sharesVolume = [root, ...logFolders].some((it) => deviceOf(it) === deviceOf(store))
   const isForced = entries.get('cleanFileForciblyEnable')?.trim() !== 'false'
   const job = {
-    source: { root, logFolders, brokerName, selfId: dLegerSelfId },
+    source: { root, logFolders, brokerName, selfId: dLegerSelfId, addresses: addressesOf(entries) },
     target: {
       ...storeOptions(config, ScheduleMessageService.levelsOf(config), 0, {}),
       root: store,
@@ -109,6 +111,14 @@ function notesOf({ ahead, config, rehearsal }: ConvertFlags, store: string): str
     `In a copy of ${config}, set storePathRootDir=${store}, and remove storePathCommitLog and storePathDLedgerCommitLog.`,
     'Old offset message IDs no longer work, and users are not copied: see docs/reference/store-convert.md.',
   ]
+}
+
+function addressesOf(entries: ReadonlyMap<string, string>): string[] {
+  const configured = entries.get('brokerIP1')?.trim()
+  const local = (): string[] =>
+    Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => it.address))
+  const port = entries.get('listenPort')?.trim() ?? APACHE_PORT
+  return (configured ? [configured] : local()).map((ip) => `${ip}:${port}`)
 }
 
 function deviceOf(path: string): number {

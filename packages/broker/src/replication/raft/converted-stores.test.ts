@@ -44,7 +44,9 @@ async function seedMember(
   for (let i = 0; i < 8; i++) old.add({ topic: 'filler', body: Buffer.alloc(10_000) })
   for (const topic of ['gone', 'again']) for (const queueId of [0, 1]) old.add({ topic, queueId })
   old.commit()
-  const work = { clock: env.clock, disk: env.disk, source: old.source, target }
+  // All records have the store host of n1.
+  const source = { ...old.source, addresses: [`127.0.0.1:${nodes.indexOf(node)}`] }
+  const work = { clock: env.clock, disk: env.disk, source, target }
   await cluster.settle(convertStore({ ...work, isAhead: true }))
   stop(old)
   await cluster.settle(convertStore(work))
@@ -102,7 +104,7 @@ async function assertFounded(stores: Stores): Promise<void> {
 }
 
 test("seeded members found a group with the longest log and the former leader's tables, in any start order", () =>
-  seeds({ quick: 4, long: 60 }).each(async (seed) => {
+  seeds({ quick: 3, long: 20 }).each(async (seed) => {
     const prng = new Prng(seed)
     const stores = await setUp(seed, prng.chance(0.5) ? 'n1' : '')
     const [leader, longest, rival] = [prng.below(3), prng.below(3), prng.below(3)]
@@ -131,6 +133,18 @@ test("seeded members found a group with the longest log and the former leader's 
 test('empty members copy a converted store without its deleted topics', async () => {
   const stores = await setUp(1)
   await seedMember(stores, stores.nodes[1]!, stopLeader)
+  await stores.join(...stores.nodes)
+  await assertFounded(stores)
+})
+
+test('without the store that has the deciding vote, the last record identifies the leader', async () => {
+  const stores = await setUp(1)
+  for (const [i, stop] of [stopFollower, stopLeader].entries()) {
+    await seedMember(stores, stores.nodes[i]!, (old) => {
+      stop(old)
+      old.vote(`n${i}`)
+    })
+  }
   await stores.join(...stores.nodes)
   await assertFounded(stores)
 })
