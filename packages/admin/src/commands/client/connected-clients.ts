@@ -4,6 +4,7 @@ import {
   type ConnectedProducer,
   notOnline,
 } from '../../operations/client-operations.ts'
+import { versionName } from '../../operations/version-name.ts'
 import {
   type AdminCommand,
   type Column,
@@ -20,7 +21,6 @@ import {
   type WhereOptions,
 } from '../shared/options.ts'
 import { column, numbers, table, wide } from '../shared/output.ts'
-import { versionName } from '../shared/version-name.ts'
 
 /** Columns for clients that are connected to brokers. */
 const CLIENT_COLUMNS: readonly Column[] = [

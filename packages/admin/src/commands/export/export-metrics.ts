@@ -7,10 +7,10 @@ import {
   runtimeRate,
 } from '../../operations/runtime-values.ts'
 import { kindOf } from '../../operations/topic/topic-settings.ts'
+import { versionName } from '../../operations/version-name.ts'
 import type { BrokerTarget } from '../../operations/where.ts'
 import { type AdminCommand, type CommandContext, command } from '../command.ts'
 import { CLUSTER_NAME } from '../shared/options.ts'
-import { versionName } from '../shared/version-name.ts'
 import { FILE_PATH, writeExport } from './write-export.ts'
 
 interface Options {

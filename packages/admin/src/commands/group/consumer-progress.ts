@@ -1,5 +1,6 @@
 import { shellWord } from '@apogee/base'
 import type { GroupSummary } from '../../operations/group-operations.ts'
+import { versionName } from '../../operations/version-name.ts'
 import {
   type AdminCommand,
   type CommandContext,
@@ -11,7 +12,6 @@ import { lagNote, partialLagNotes, queueRow } from '../shared/lag-rows.ts'
 import { GROUP_ARGUMENT, GROUP_NAME, LMQ_CLUSTER, optional } from '../shared/options.ts'
 import { column, numbers, table, wide } from '../shared/output.ts'
 import { repeated } from '../shared/repeated.ts'
-import { versionName } from '../shared/version-name.ts'
 
 interface Options {
   readonly group?: string

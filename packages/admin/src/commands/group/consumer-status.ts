@@ -3,6 +3,7 @@ import { diagnosisDefaults } from '../../diagnosis/finding.ts'
 import type { ConnectedClient, GroupConnections } from '../../operations/client-operations.ts'
 import { notOnline } from '../../operations/client-operations.ts'
 import type { RunningInfo } from '../../operations/running-info.ts'
+import { versionName } from '../../operations/version-name.ts'
 import { type AdminCommand, type CommandContext, type CommandOutput, command } from '../command.ts'
 import {
   BROKER_ADDR,
@@ -11,7 +12,6 @@ import {
   type WhereOptions,
 } from '../shared/options.ts'
 import { column, numbers, record, table, wide } from '../shared/output.ts'
-import { versionName } from '../shared/version-name.ts'
 
 interface Options extends WhereOptions {
   readonly group: string

@@ -211,6 +211,8 @@ test('paths are quoted, and NameServers come after the last replica set', () => 
     stepsOf(situation)[5]!.commands[0]!.line,
     "apogee store convert -c broker.conf --to '/data/$(my) store-apogee' --ahead",
   )
+  master.runtime.set('brokerVersionDesc', 'V4_9_7')
+  match(stepsOf(situation)[4]!.text, /transactionOpBatchInterval=0/)
   master.runtime.set('apogeeHaVersion', '1')
   const next = (isClusterMigrated: boolean) =>
     stepsOf({ ...situation, isClusterMigrated }).find(({ isNext }) => isNext)

@@ -1,7 +1,7 @@
 // The steps of docs/operating/migrating.md, with the names and paths of one replica set. Pure.
 import { shellWord } from '@apogee/base'
 import { parseAddress } from '@apogee/remoting'
-import { isApogee } from '../../operations/broker-identity.ts'
+import { isApogee, softwareOf } from '../../operations/broker-identity.ts'
 import { type Member, type NameserverFacts, topologyOf } from './facts.ts'
 import { usesAcl2 } from './set-checks.ts'
 
@@ -129,14 +129,18 @@ function users({ connection, master }: Situation, direction: 'save' | 'restore')
   ]
 }
 
-/** The settings whose default in Apogee would rename the broker or make it unreachable. */
+/** The settings whose default in Apogee would rename the broker, make it unreachable, or prevent a rollback. */
 function requiredSettings({ master, members }: Situation, withPeers: boolean): string {
   const hosts = members.flatMap(({ address, config }) => [
     parseAddress(address)?.host,
     config.get('brokerIP2'),
   ])
   const peers = withPeers ? [`haAllowedPeers=${[...new Set(hosts)].filter(Boolean).join(',')}`] : []
-  return `${[`brokerName=${master.brokerName}`, ...peers].join(', ')} and its own brokerIP1`
+  // RocketMQ 4 cannot read batched transaction outcomes.
+  const old = softwareOf(master.runtime)?.startsWith('RocketMQ 4')
+    ? ['transactionOpBatchInterval=0']
+    : []
+  return `${[`brokerName=${master.brokerName}`, ...peers, ...old].join(', ')} and its own brokerIP1`
 }
 
 function inPlaceSteps(situation: Situation): Draft[] {

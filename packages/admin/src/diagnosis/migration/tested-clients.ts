@@ -1,5 +1,5 @@
-import { versionName } from '../../commands/shared/version-name.ts'
 import { firstNames } from '../../operations/first-names.ts'
+import { versionName } from '../../operations/version-name.ts'
 import { type Check, ok, warning } from '../doctor/check.ts'
 import type { ClientFacts } from './facts.ts'
 
