@@ -42,7 +42,7 @@ class History {
   async step(): Promise<void> {
     const { members, prng } = this
     const member = members[prng.below(2)]!
-    const steps = [
+    const steps: (() => unknown)[] = [
       () => this.send(1 + prng.below(70)),
       () => this.send(1 + prng.below(70)),
       () => member.expire(),

@@ -11,18 +11,20 @@ import { readHalf } from '../../transaction/half-record.ts'
 import type { BrokerNode } from '../slave/testing/cluster-world.ts'
 import { isLeader } from './testing/raft-brokers.ts'
 import { MASTER, problemsOf, Stores } from './testing/stores.ts'
+import { WitnessGroup } from './testing/witness-group.ts'
 
 const FILE_SIZE = 65_536
 const ORDERS = 20
+const SIZES = {
+  mappedFileSizeCommitLog: FILE_SIZE,
+  mappedFileSizeConsumeQueue: 2000,
+  maxMessageSize: 16_384,
+  maxHashSlotNum: 64,
+  maxIndexNum: 1000,
+}
 
 async function setUp(seed: number, preferredLeaderId = ''): Promise<Stores> {
-  const values = { mappedFileSizeCommitLog: FILE_SIZE, maxMessageSize: 16_384, preferredLeaderId }
-  const stores = new Stores(seed, 3, {
-    ...values,
-    maxHashSlotNum: 64,
-    maxIndexNum: 1000,
-    mappedFileSizeConsumeQueue: 2000,
-  })
+  const stores = new Stores(seed, 3, { ...SIZES, preferredLeaderId })
   await stores.cluster.startNameServers()
   return stores
 }
@@ -147,6 +149,18 @@ test('without the store that has the deciding vote, the last record identifies t
   }
   await stores.join(...stores.nodes)
   await assertFounded(stores)
+})
+
+test('a converted store founds a group with a witness, and a seeded or empty member', async () => {
+  for (const isSeeded of [true, false]) {
+    const group = new WitnessGroup(1, SIZES)
+    await group.cluster.startNameServers()
+    if (isSeeded) await seedMember(group, group.nodes[0]!, stopFollower)
+    await seedMember(group, group.nodes[1]!, stopLeader)
+    await group.startWitness()
+    await group.join(...group.nodes)
+    await assertFounded(group)
+  }
 })
 
 test('a member with the uncommitted entries of a deposed leader is refused, and joins with an empty store', async () => {

@@ -5,7 +5,7 @@ import type { DeletedTopics } from '../../topic/deleted-topics.ts'
 import { emptyOldQueues, removeQueues } from '../../topic/topic-recovery.ts'
 import { type ControlLog, type ReplicatedTable, recordsOf } from './control-log.ts'
 
-/** The pause before another attempt to empty a queue that was being written. The next start tries it, too. */
+/** The pause before another attempt to empty a queue that was being written. Each failure is logged, and a restart retries. */
 const RETRY_MS = 200
 const ATTEMPTS_MAX = 50
 
@@ -102,7 +102,13 @@ export class PreRaftDeletions implements ReplicatedTable {
   }
 
   private async emptyQueues(topic: string, end: number, attempt = 1): Promise<void> {
-    const isDone = await emptyOldQueues(this.deps, topic, end).catch(() => false)
+    const isDone = await emptyOldQueues(this.deps, topic, end).catch((err: unknown) => {
+      this.deps.log.warn(
+        { event: 'deleted_topic_cleanup_failed', topic, err },
+        'The remaining queues of a deleted topic could not be removed',
+      )
+      return false
+    })
     if (isDone || this.isStopped || attempt === ATTEMPTS_MAX) return
     const timer = this.deps.clock.after(RETRY_MS, () => {
       this.timers.delete(timer)
