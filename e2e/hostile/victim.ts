@@ -18,7 +18,7 @@ const EXPECTED_PATHS = new RegExp(
     /^namesrv\/(logs|namesrv-ports\.json|namesrv\.conf|kvConfig\.checksums|kvConfig(\.brokers)?\.json(\.bak)?|namesrv\.properties(\.bak)?)$/,
     /^(namesrv\/kvConfig\.events\.log|store\/audit(\/events(-refused)?\.log)?)$/,
     /^store\/(commitlog|consumequeue|index|config)$/,
-    /^store\/(abort|lock|lock\.owner|checkpoint|apogee\.(checkpoint|tables))$/,
+    /^store\/(abort|lock|lock\.owner|checkpoint|apogee\.(checked|checkpoint|index|queues|tables))$/,
     /^store\/commitlog\/\d{20}$/,
     /^store\/index\/\d{17}$/,
     /^store\/config\/[A-Za-z]+\.json(\.bak)?$/,
