@@ -91,6 +91,6 @@ for (const step of STEPS) {
     const { stderr, stdout } = await promisify(execFile)(process.execPath, words)
     notEqual(stdout.trim(), '')
     equal(fieldsOf(stdout, step), fieldsOf(output, step))
-    if (target.kind === 'apogee') equal(stderr, '')
+    if (target.kind === 'apogee') equal(stderr.replace(/^apogee: Sharding keys of .*\n/, ''), '')
   })
 }
