@@ -4,7 +4,7 @@ import type { Disk } from '@apogee/env'
 import { encodeRecord, type MessageExt, RECORD_MAGIC_BLANK } from '@apogee/protocol'
 import { fileName } from '../consume-queue/layout.ts'
 import type { Source } from '../convert/conversion.ts'
-import { removeTree } from '../folders.ts'
+import { folderOf, removalOf } from '../folders.ts'
 
 const HOST = { address: '127.0.0.1', port: 1 }
 const QUEUE_UNITS = 50
@@ -122,7 +122,13 @@ export class DLedgerStore {
   }
 
   deleteTopic(topic: string): void {
-    removeTree(this.disk, `${this.root}/consumequeue/${topic}`)
+    const { disk } = this
+    const folder = `${this.root}/consumequeue/${topic}`
+    // Synced, so that a simulated power failure does not apply them to a later topic of this name.
+    for (const { path } of disk.exists(folder) ? removalOf(disk, folder) : []) {
+      disk.remove(path)
+      disk.syncDirectory(folderOf(path))
+    }
     for (const queue of this.ends.keys()) if (queue.startsWith(`${topic}/`)) this.ends.delete(queue)
   }
 
