@@ -93,7 +93,7 @@ Options:
   --ceilings          also measure Apogee without some required work (see bench/README.md)
   --pin               server on core 0, load on core 1 (needs taskset)
   --minutes M         length of the memory scenario (10)
-  --sizes LIST        sizes of the restart and convert scenarios in GB; catch-up and integrity use the first (2,10)
+  --sizes LIST        sizes of the restart and convert scenarios in GB; catch-up and integrity use the first (2,10; convert: 0.5,5)
   --rate N            messages per second of the Java application, or of integrity; skips the peak (half of the peak)
   --topics N          topics of 100 queues in the queues scenario (100)
   --baseline COMMIT   what the integrity scenario compares with (${RELEASES['0.7.0']})
@@ -123,7 +123,7 @@ const { values, positionals } = parseArgs({
     ceilings: { type: 'boolean', default: false },
     pin: { type: 'boolean', default: false },
     minutes: { type: 'string', default: '10' },
-    sizes: { type: 'string', default: '2,10' },
+    sizes: { type: 'string' },
     rate: { type: 'string' },
     topics: { type: 'string', default: '100' },
     baseline: { type: 'string', default: RELEASES['0.7.0'] },
@@ -162,7 +162,7 @@ function benchOptions(): BenchOptions {
     profileFolder: values.profile ? join(values.folder, `profiles-${process.pid}`) : null,
     folder: values.folder,
     minutes: positive(values.minutes, 'minutes'),
-    sizesGb: values.sizes.split(',').map((size) => positive(size, 'sizes')),
+    sizesGb: (values.sizes ?? '2,10').split(',').map((size) => positive(size, 'sizes')),
     rate: values.rate === undefined ? null : positive(values.rate, 'rate'),
     topics: positive(values.topics, 'topics'),
     baseline: values.baseline,
@@ -221,6 +221,7 @@ else {
   for (const name of names) {
     const scenario = scenarios.find((one) => one.name === name)
     if (scenario === undefined) throw new Error(`no scenario ${name}\n\n${HELP}`)
-    await runScenario(scenario, options)
+    const ownSizes = values.sizes === undefined ? scenario.sizesGb : undefined
+    await runScenario(scenario, { ...options, sizesGb: ownSizes ?? options.sizesGb })
   }
 }

@@ -1,4 +1,4 @@
-// Measures the conversion of a synthetic DLedger store against `cp`, and the first start of a broker on the result.
+// Measures the conversion of a synthetic DLedger store against `cp`, the first start on the result, and the downtime.
 import { spawnSync } from 'node:child_process'
 import { appendFileSync, mkdirSync, rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,6 +12,7 @@ import { writeConf } from '../../e2e/harness/target.ts'
 import { primePageCache } from '../measure/page-cache.ts'
 import { processUsage } from '../measure/process-usage.ts'
 import { rowOf, type Samples } from '../report/result.ts'
+import { measurePause } from './convert-pause.ts'
 import type { BenchOptions, Outcome, Scenario } from './scenario.ts'
 
 const FILE_SIZE = 2 ** 30
@@ -21,8 +22,8 @@ const HEADER = 48
 const PRINT_PEAK =
   'data:text/javascript,process.on("exit",()=>console.log(process.resourceUsage().maxRSS))'
 
-/** Writes messages of 1 KiB, each with a unique key. */
-function writeLog(folder: string, bytes: number): void {
+/** Writes messages of 1 KiB, each with a unique key. Returns their number. */
+function writeLog(folder: string, bytes: number): number {
   mkdirSync(folder, { recursive: true })
   const properties = new Map([['UNIQ_KEY', '0'.repeat(32)]])
   const entry = dledgerEntry(0, 1, {
@@ -31,11 +32,13 @@ function writeLog(folder: string, bytes: number): void {
     storeTimestamp: Date.now(),
   })
   const batch = Buffer.alloc(BATCH * entry.length, entry)
-  for (let start = 0, n = 0; start < bytes; start += FILE_SIZE) {
+  let n = 0
+  for (let start = 0; start < bytes; start += FILE_SIZE) {
     const path = join(folder, String(start).padStart(20, '0'))
     let used = 0
     for (; start + used < bytes && used + batch.length + 8 <= FILE_SIZE; used += batch.length) {
       for (let at = 0; at < batch.length; at += entry.length, n++) {
+        writeInt64(batch, at + 8, n)
         writeInt64(batch, at + 24, start + used + at)
         batch.writeInt32BE(n % QUEUES, at + HEADER + RECORD_QUEUE_ID)
         writeInt64(batch, at + HEADER + RECORD_QUEUE_OFFSET, Math.floor(n / QUEUES))
@@ -49,6 +52,7 @@ function writeLog(folder: string, bytes: number): void {
     appendFileSync(path, padding)
     truncateSync(path, FILE_SIZE)
   }
+  return n
 }
 
 async function timed(
@@ -96,6 +100,7 @@ async function measure(folder: string): Promise<Record<string, number>> {
   const startSeconds = (performance.now() - startedMs) / 1000
   const startMiB = processUsage(running.pid).rssMiB
   await running.stop(60_000)
+  rmSync(target, { recursive: true })
   return { seconds, cpSeconds, cpSyncSeconds, peakMiB, startSeconds, startMiB }
 }
 
@@ -105,9 +110,12 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
     const shape = `${sizeGb} GB`
     const folder = join(options.folder, `convert-${sizeGb}-${Date.now()}`)
     try {
-      writeLog(join(folder, 'old', 'dledger-n0', 'data'), sizeGb * 1e9)
+      const old = join(folder, 'old')
+      const entries = writeLog(join(old, 'dledger-n0', 'data'), sizeGb * 1e9)
       for (let round = 0; round < options.rounds; round++) {
-        samples.add('apogee', shape, round, await measure(folder))
+        const whole = await measure(folder)
+        const pause = await measurePause(join(folder, 'group'), old, entries)
+        samples.add('apogee', shape, round, { ...whole, ...pause })
       }
     } finally {
       rmSync(folder, { recursive: true, force: true })
@@ -120,7 +128,29 @@ async function run(options: BenchOptions, samples: Samples): Promise<Outcome> {
       rowOf({ ...memory, better: 'lower' }, median('peakMiB'), 'limit'),
     )
   }
-  return { rows, notes: [] }
+  return { rows: [...rows, ...pauseRows(options.sizesGb, samples)], notes: [] }
 }
 
-export const convert: Scenario = { name: 'convert', summary: 'convert a DLedger store', run }
+function pauseRows(sizesGb: readonly number[], samples: Samples): Outcome['rows'] {
+  const pauseAt = (size: number): number | null =>
+    samples.median('apogee', `${size} GB`, 'pauseSeconds')
+  const goal = { unit: 's', better: 'lower' } as const
+  const rows = sizesGb.map((size) => {
+    const measure = `convert ${size} GB ahead, write pause`
+    return rowOf({ ...goal, measure, atLeast: 15, aim: 10 }, pauseAt(size), 'limit')
+  })
+  const [small, large] = [Math.min(...sizesGb), Math.max(...sizesGb)]
+  if (small === large) return rows
+  const measure = `write pause with ${large} GB, against ${small} GB`
+  return [
+    ...rows,
+    rowOf({ ...goal, measure, atLeast: 1.5, aim: 1.2 }, pauseAt(large), pauseAt(small)),
+  ]
+}
+
+export const convert: Scenario = {
+  name: 'convert',
+  summary: 'convert a DLedger store',
+  sizesGb: [0.5, 5],
+  run,
+}

@@ -60,6 +60,8 @@ export const ONLY_APOGEE: Outcome = { rows: [], notes: ['only Apogee is measured
 export interface Scenario {
   name: string
   summary: string
+  /** Replaces the default of --sizes. */
+  sizesGb?: readonly number[]
   run(options: BenchOptions, samples: Samples): Promise<Outcome>
 }
 
