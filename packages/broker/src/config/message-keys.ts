@@ -287,7 +287,7 @@ export const transactionKeys = {
     default: 3000,
     unit: 'ms',
     reloadable: true,
-    help: 'Maximum time that a commit or rollback record waits to be batched with others.',
+    help: 'Maximum time that a commit or rollback record waits to be batched with others. With 0, each is written separately, in the format that RocketMQ 4 reads.',
   },
   transactionsPendingMax: {
     type: 'int',

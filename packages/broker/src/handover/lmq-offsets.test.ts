@@ -29,6 +29,11 @@ function write(world: BrokerWorld, path: string, text: string): void {
   applyNow(world.env!.disk, [{ kind: 'replace', path, chunks: [Buffer.from(text)] }])
 }
 
+function saveAsApache(world: BrokerWorld, text: string): void {
+  if (world.env!.disk.exists(LMQ)) write(world, `${LMQ}.bak`, read(world, LMQ))
+  write(world, LMQ, text)
+}
+
 function read(world: BrokerWorld, path: string): string {
   return readWhole(world.env!.disk, path, {})!.toString()
 }
@@ -50,7 +55,7 @@ async function offsetsAfterStart(world: BrokerWorld): Promise<number[]> {
 for (const enableLmq of [true, false]) {
   test(`a newer LMQ file is imported and kept current, with enableLmq=${enableLmq}`, async () => {
     const world = await stopped(enableLmq)
-    write(world, LMQ, apacheText({ a: 2, b: 8 }))
+    saveAsApache(world, apacheText({ a: 2, b: 8 }))
     deepEqual(await offsetsAfterStart(world), [2, 8, -1])
     world.broker!.services!.offsets.commitOffset('a', 'orders', 0, 9)
     await world.pass(10_000)
@@ -67,7 +72,7 @@ for (const enableLmq of [true, false]) {
 
 test('a stale LMQ file supplies only the missing offsets of existing groups', async () => {
   const world = await stopped(true)
-  write(world, LMQ, apacheText({ a: 9, b: 3, gone: 4 }))
+  saveAsApache(world, apacheText({ a: 9, b: 3, gone: 4 }))
   await world.pass(10_000)
   write(world, PLAIN, read(world, PLAIN))
   deepEqual(await offsetsAfterStart(world), [5, 3, -1])
@@ -81,10 +86,38 @@ test('an offset that Apache deleted stays deleted, also if its last save left on
   deepEqual(await offsetsAfterStart(world), [-1, 3, -1])
 })
 
-test("Apogee's own copy is never imported, whatever its modification time", async () => {
+test('a damaged or reverted copy is rewritten, and never imported', async () => {
   const world = await stopped(true)
-  write(world, LMQ, read(world, LMQ).replace('0:5', '0:7'))
-  deepEqual(await offsetsAfterStart(world), [5, -1, -1])
+  saveAsApache(world, apacheText({ a: 2 }))
+  const { offsets } = (await world.start()).services!
+  offsets.commitOffset('a', 'orders', 0, 5)
+  await world.stop()
+  const unmarked = read(world, LMQ).replace('0:5', '0:7').replace('isCopy', 'isCxpy')
+  for (const text of [unmarked, apacheText({ a: 2 }), '{"off', '']) {
+    await world.pass(3000)
+    write(world, LMQ, text)
+    deepEqual(await offsetsAfterStart(world), [5, -1, -1])
+    await world.stop()
+    equal(copyOf(world).lmqOffsetTable.size, 1)
+    equal(
+      checkConfigFiles(world.env!.disk, '/store').find(({ file }) => file === LMQ)?.result,
+      'intact',
+    )
+  }
+})
+
+test('Apache may save the same content as before the import, once or repeatedly', async () => {
+  const world = await stopped(true)
+  for (const saves of [2, 2, 1]) {
+    for (let i = 0; i < saves; i++) saveAsApache(world, apacheText({ a: 2 }))
+    equal(
+      checkConfigFiles(world.env!.disk, '/store').find(({ file }) => file === LMQ)?.result,
+      'unchecked',
+    )
+    deepEqual(await offsetsAfterStart(world), [2, -1, -1])
+    await world.stop()
+    await world.pass(3000)
+  }
 })
 
 test('an unreadable LMQ file prevents the start only if it is the current one', async () => {

@@ -1,7 +1,7 @@
 import type { Logger } from '@apogee/base'
 import type { Clock, Disk } from '@apogee/env'
 import { isSystemGroup, LmqConsumerOffsetWrapper, topicOfLiteQueue } from '@apogee/protocol'
-import { ConfigFile, type ConfigText, type MessageStore } from '@apogee/store'
+import { ConfigFile, type ConfigText, isDamaged, type MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { LoadedOffsets } from '../offset/consumer-offset-manager.ts'
 import type { RepairRole } from '../persist/damage-policy.ts'
@@ -16,7 +16,7 @@ interface LmqDeps extends MetadataOwners {
   disk: Disk
   log: Logger
   role: RepairRole
-  store: Pick<MessageStore, 'liteQueueNames'>
+  store: Pick<MessageStore, 'configChecksums' | 'configFile' | 'liteQueueNames'>
 }
 
 /**
@@ -26,7 +26,7 @@ interface LmqDeps extends MetadataOwners {
  *     "isCopy":true         Apache drops this field, so a file without it has not been imported yet
  *     "lmqOffsetTable":{}   the offsets of `%LMQ%` groups, as Apache left them
  *
- * The copy has no checksum, because its offsets are never loaded and every start rewrites it.
+ * The copy's checksum distinguishes a save by Apache from damage. A damaged copy is rewritten, not imported.
  */
 export class LmqOffsets {
   private readonly deps: LmqDeps
@@ -35,14 +35,16 @@ export class LmqOffsets {
   /** A live view. */
   private readonly liteQueues: ReadonlySet<string>
   private isKept = false
+  private hasImported = false
 
   constructor(deps: LmqDeps) {
-    const { clock, config, disk } = deps
+    const { config, store } = deps
     this.deps = deps
-    this.liteQueues = deps.store.liteQueueNames()
+    this.liteQueues = store.liteQueueNames()
     this.folder = `${config.values.storePathRootDir}/config`
-    const path = `${this.folder}/lmqConsumerOffset.json`
-    this.file = new ConfigFile(path, { clock, disk, onError: (err) => this.logFailure(err) })
+    // The offset table takes the place of the replica that repairs the file.
+    const policy = { edits: 'none', repair: 'replica-only' } as const
+    this.file = store.configFile('lmqConsumerOffset', (err) => this.logFailure(err), policy)
   }
 
   /**
@@ -51,17 +53,36 @@ export class LmqOffsets {
    */
   async start(table: TableFile): Promise<void> {
     const modifiedMs = this.modifiedMs('lmqConsumerOffset')
-    this.isKept = Number.isFinite(modifiedMs)
-    const loaded = this.isKept ? this.load(modifiedMs - this.modifiedMs('consumerOffset')) : null
+    this.isKept =
+      Number.isFinite(modifiedMs) ||
+      this.deps.store.configChecksums.recordOf(this.file.path) !== undefined
+    const loaded = this.load(modifiedMs - this.modifiedMs('consumerOffset'))
     const light = JSON.stringify(Object.fromEntries(loaded?.lmqOffsetTable ?? []))
     const head = Buffer.from(`{\n\t"isCopy":true,\n\t"lmqOffsetTable":${light},`)
     table.saveCopy = (text, done) => {
-      if (this.isNeeded()) this.file.save(withHead(head, text), done)
-      else done(null)
+      if (!this.isNeeded()) return done(null)
+      this.file.save(withHead(head, text), (error) => {
+        if (error === null) this.file.endRepair(true)
+        done(error)
+      })
     }
-    if (!this.isNeeded()) return
-    table.changed()
-    await table.saveSoon()
+    this.file.rewrite = () => {
+      table.changed()
+      return table.saveSoon()
+    }
+    const isSaved = this.isNeeded() && (await this.file.rewrite()) === null
+    if (isSaved && this.hasImported) this.forgetApacheVersions()
+  }
+
+  /** If no offset moves, Apache 4.9 later writes the same bytes again, which must not count as a reverted file. */
+  private forgetApacheVersions(): void {
+    const { path } = this.file
+    const checksums = this.deps.store.configChecksums
+    const record = checksums.recordOf(path)
+    if (record === undefined) return
+    this.deps.disk.remove(`${path}.bak`)
+    checksums.record(path, { ...record, versions: record.versions.slice(0, 1), backup: null })
+    checksums.save()
   }
 
   /** Apache serves lite topics only with enableLmq=true, whereas Apogee needs no setting for them. */
@@ -71,17 +92,22 @@ export class LmqOffsets {
   }
 
   private load(laterMs: number): LmqConsumerOffsetWrapper | null {
-    const { config, disk } = this.deps
+    const { clock, config, disk, store } = this.deps
+    const { path } = this.file
+    const isUsable = laterMs === Infinity || !isDamaged(store.configChecksums.stateOf(path))
+    const decode = (text: string): LmqConsumerOffsetWrapper =>
+      decodeTable(LmqConsumerOffsetWrapper, text)
+    const unverified = new ConfigFile(path, { clock, disk, onError: (err) => this.logFailure(err) })
     const hasApogeeRun = disk.exists(`${this.folder}/identity.json`)
     const evidence = { laterMs, hasApogeeRun, enableLmq: config.values.enableLmq }
     let loaded: LmqConsumerOffsetWrapper | null = null
     try {
-      loaded = this.file.load((text) => decodeTable(LmqConsumerOffsetWrapper, text))
+      loaded = this.file.load(decode) ?? unverified.load(decode)
     } catch (error) {
-      if (currentOffsets({ ...evidence, lead: 0 }) !== 'plain') throw error
+      if (isUsable && currentOffsets({ ...evidence, lead: 0 }) !== 'plain') throw error
       this.logFailure(error as Error)
     }
-    if (loaded === null || loaded.isCopy) return loaded
+    if (loaded === null || loaded.isCopy || !isUsable) return loaded
     const entries = offsetEntries(loaded.offsetTable)
     this.import(entries, currentOffsets({ ...evidence, lead: this.leadOf(entries) }))
     return loaded
@@ -95,6 +121,7 @@ export class LmqOffsets {
     const older = role === 'member' ? [] : { 'lmq-only': [], lmq: plain, plain: lmq }[current]
     const missing = older.filter((entry) => this.isMissing(entry))
     offsets.merge(missing)
+    this.hasImported = true
     const file = current === 'plain' ? 'consumerOffset.json' : 'lmqConsumerOffset.json'
     log.info(
       { event: 'lmq_offsets_found', current: file, addedFromOther: missing.length },
