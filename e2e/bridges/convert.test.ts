@@ -1,10 +1,10 @@
 // Converts the stores of real Apache DLedger groups. CONVERT_STORES=DIR keeps these stores for further runs.
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { connectAdmin } from '@apogee/admin'
-import { apogeeCommand, startApogeeNamesrv } from '../harness/apogee.ts'
+import { startApogeeNamesrv } from '../harness/apogee.ts'
 import { BrokerNode } from '../harness/broker-node.ts'
 import { type ClientVersion, rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram } from '../harness/client-program.ts'
@@ -16,6 +16,7 @@ import { until } from '../harness/until.ts'
 import {
   BROKER_NAME,
   CONSUMER,
+  convertMember,
   pop,
   runDLedgerGroup,
   SHARED_CONF,
@@ -60,7 +61,11 @@ async function placeBrokers(
 }
 
 /** Returns the address of the master. A Raft group loses its founder first, so the others must have everything. */
-async function startBrokers(nodes: BrokerNode[], namesrvAddr: string): Promise<string> {
+async function startBrokers(
+  nodes: BrokerNode[],
+  founder: BrokerNode,
+  namesrvAddr: string,
+): Promise<string> {
   await Promise.all(nodes.map((node) => node.start()))
   await using admin = await connectAdmin({ nameservers: [namesrvAddr] })
   if (nodes.length > 1) {
@@ -69,7 +74,7 @@ async function startBrokers(nodes: BrokerNode[], namesrvAddr: string): Promise<s
       const { results } = await admin.cluster.replicas()
       return results.filter((one) => one.inSync && one.lagBytes === 0).length === 2
     })
-    await nodes[0]!.stop()
+    await founder.stop()
   }
   let address = ''
   await until('there is a master', STEP_MS, async () => {
@@ -130,19 +135,24 @@ async function convertAndRun(
   version: ClientVersion,
   old: StoppedGroup,
   count: number,
+  isSeeded = false,
 ): Promise<void> {
   const dir = temporaryFolder('convert')
   const port = await freePorts(1)
   const namesrvAddr = `127.0.0.1:${port}`
   const namesrv = await startApogeeNamesrv(join(dir, 'namesrv'), port)
   const nodes = await placeBrokers(count, dir, namesrvAddr)
-  const first = nodes[0]!
+  const first = nodes[isSeeded ? old.memberDirs.indexOf(old.leaderDir) : 0]!
+  const sources = isSeeded ? old.memberDirs : [old.leaderDir]
+  if (isSeeded) {
+    for (const [i, source] of sources.entries())
+      cpSync(join(source, 'ahead'), nodes[i]!.storeDir, { recursive: true })
+  }
   // A broker that is started on an unfinished conversion must not prevent the next one.
   mkdirSync(join(first.storeDir, 'restoring'), { recursive: true })
   await rejects(first.start(), /STORE_RESTORE_INCOMPLETE/)
-  const conf = join(old.leaderDir, 'broker.conf')
-  await apogeeCommand(['store', 'convert', '-c', conf, '--to', first.storeDir])
-  const address = await startBrokers(nodes, namesrvAddr)
+  for (const [i, source] of sources.entries()) await convertMember(source, nodes[i]!.storeDir)
+  const address = await startBrokers(nodes, first, namesrvAddr)
   const java = await startJavaClient({ version, namesrvAddr, dir })
   const is5 = version === rocketmqVersions.current
   await checkConsumer(java, old, is5)
@@ -163,5 +173,8 @@ for (const version of Object.values(rocketmqVersions)) {
     })
     test('starts as a master', { timeout }, () => convertAndRun(version, old, 1))
     test('founds a Raft group', { timeout }, () => convertAndRun(version, old, 3))
+    test('founds a Raft group with seeded members', { timeout }, () =>
+      convertAndRun(version, old, 3, true),
+    )
   })
 }

@@ -4,7 +4,7 @@ import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { connectAdmin } from '@apogee/admin'
 import { startApacheBroker, startApacheBroker4 } from '../harness/apache.ts'
-import { startApogeeNamesrv } from '../harness/apogee.ts'
+import { apogeeCommand, startApogeeNamesrv } from '../harness/apogee.ts'
 import { type ClientVersion, rocketmqVersions } from '../harness/builds.ts'
 import type { ClientProgram, SentMessage } from '../harness/client-program.ts'
 import { startJavaClient } from '../harness/java-client.ts'
@@ -47,6 +47,8 @@ export const TRANSACTIONS = { topic: 'Orders', producerGroup: 'Shop' } as const
 export interface StoppedGroup {
   /** Directory with the broker.conf and the store of the last leader. */
   leaderDir: string
+  /** The directories of all members. Each has an unfinished conversion in `ahead`. */
+  memberDirs: string[]
   stoppedMs: number
   /** Messages in Orders that the consumer has not received. */
   unread: SentMessage[]
@@ -68,11 +70,15 @@ export async function runDLedgerGroup(version: ClientVersion, dir: string): Prom
   await createTopics(address, ['Expired', 'Filler', 'Deleted', 'Popped', 'Orders'], 2)
   await createGroup(address, 'Poppers')
   await waitForRoute(namesrvAddr, 'Orders', STEP_MS)
-  const client = await RawClient.connect(address)
+  let client = await RawClient.connect(address)
   for (let i = 0; i < 5; i++) await send(client, 'Expired', `expired-${i}`)
   for (let i = 0; i < 12; i++) await send(client, 'Filler', `${i}`.padEnd(200_000))
   await send(client, 'Deleted', 'deleted')
   await consumeSome(java, client, is5)
+  // Apache closes idle connections.
+  client.close()
+  await Promise.all(members.map((one) => convertMember(one.dir, join(one.dir, 'ahead'), '--ahead')))
+  client = await RawClient.connect(address)
   equal((await client.request(CODES.deleteTopic, { topic: 'Deleted' })).code, 0)
   const unread = await leavePending(java, client, is5)
   client.close()
@@ -85,7 +91,12 @@ export async function runDLedgerGroup(version: ClientVersion, dir: string): Prom
   await namesrv.running.stop(STEP_MS)
   // Stands for retention, which would take hours.
   if (is5) rmSync(join(leader.dir, 'store', `dledger-${leader.id}`, 'data', '0'.repeat(20)))
-  return { leaderDir: leader.dir, stoppedMs: Date.now(), unread }
+  const memberDirs = members.map((member) => member.dir)
+  return { leaderDir: leader.dir, memberDirs, stoppedMs: Date.now(), unread }
+}
+
+export async function convertMember(dir: string, to: string, ...flags: string[]): Promise<void> {
+  await apogeeCommand(['store', 'convert', '-c', join(dir, 'broker.conf'), '--to', to, ...flags])
 }
 
 interface Member {
