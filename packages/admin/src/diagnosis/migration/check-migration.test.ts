@@ -26,6 +26,7 @@ test('the next step follows the members that run Apogee, and only reads are sent
   const { failed, sets } = await world.check()
   const { backlog, nextStep, steps } = sets[0]!
   deepEqual([failed, nextStep, steps.length], ['', 2, 10])
+  match(steps[8]!.text, /stopping-rocketmq-5-quickly/)
   deepEqual([backlog?.unread, backlog?.delayed, backlog?.timers], [3, 1, 1])
   equal(
     steps[1]!.commands[0]!.line,

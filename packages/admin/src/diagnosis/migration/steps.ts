@@ -177,7 +177,7 @@ function inPlaceSteps(situation: Situation): Draft[] {
     ...(slaves.length > 0 ? slaveSteps : []),
     [
       'replace-master',
-      `Stop the master with SIGTERM, wait for it to exit, and start Apogee on its store (${storesText([master])}).`,
+      `Stop the master with SIGTERM, wait for it to exit, and start Apogee on its store (${storesText([master])}).${slowStopText(master)}`,
       start(master),
       ...users(situation, 'restore'),
     ],
@@ -249,11 +249,16 @@ function configureStep(situation: Situation, changes: string): Draft {
   return ['configure', text, ...checks, ...users(situation, 'save')]
 }
 
+function slowStopText({ runtime }: Member): string {
+  if (!softwareOf(runtime)?.startsWith('RocketMQ 5')) return ''
+  return ' RocketMQ 5 can take a minute to exit, so first see docs/operating/migrating.md#stopping-rocketmq-5-quickly.'
+}
+
 function stopStep({ master, members }: Situation): Draft {
   const order = [...members.filter((one) => one !== master), master].map(({ address }) => address)
   return [
     'stop',
-    `Send SIGTERM in this order, without a pause, and wait for all to exit: ${order.join(', ')}.`,
+    `Send SIGTERM in this order, without a pause, and wait for all to exit: ${order.join(', ')}.${slowStopText(master)}`,
   ]
 }
 
