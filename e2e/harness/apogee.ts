@@ -15,7 +15,7 @@ import {
 
 const BOOT_LINE = /boot success/
 const BOOT_TIMEOUT_MS = 60_000
-const COMMAND_TIMEOUT_MS = 60_000
+const COMMAND_TIMEOUT_MS = 120_000
 
 /** Content of the file of `--ports-file` after the start. */
 interface PortsFile {

@@ -221,7 +221,11 @@ export async function runCommand(options: CommandOptions): Promise<CommandResult
     const err: string[] = []
     const timer = setTimeout(() => {
       child.kill('SIGKILL')
-      reject(new Error(`${options.command}: not done in ${options.timeoutMs} ms`))
+      reject(
+        new Error(
+          `${options.command} ${options.args.join(' ')}: not done in ${options.timeoutMs} ms`,
+        ),
+      )
     }, options.timeoutMs)
     child.stdout.on('data', (chunk: Buffer) => out.push(chunk.toString()))
     child.stderr.on('data', (chunk: Buffer) => err.push(chunk.toString()))

@@ -85,7 +85,7 @@ export class Journey {
       ['--store', store, '--namesrv-port', '0'],
       dir,
     )
-    await this.site.command('migrate', 'check', '--against', `127.0.0.1:${ports.namesrv}`)
+    await this.site.check('--against', `127.0.0.1:${ports.namesrv}`)
     await assertStored(`127.0.0.1:${ports.broker}`, before)
     await assertOffsetKept(`127.0.0.1:${ports.broker}`)
     await running.stop()

@@ -23,7 +23,7 @@ async function fromPair(t: TestContext, version: ApacheVersion): Promise<void> {
   const { site } = journey
   const [master, slave] = site.members as [Member, Member]
 
-  await site.command('migrate', 'check')
+  await site.check()
   await journey.rehearse(async (store) => {
     const backup = join(site.dir, 'backup')
     await site.command('backup', '-b', BROKER_NAME, '--to', backup)
@@ -33,7 +33,8 @@ async function fromPair(t: TestContext, version: ApacheVersion): Promise<void> {
 
   await site.replace(slave, 'apogee')
   await site.replicated()
-  await site.command('migrate', 'check')
+  await site.check()
+  await site.prepareStop()
   await journey.switchMaster('to Apogee', () => site.replace(master, 'apogee'))
   await site.replaceNamesrv('apogee')
   await site.replicated()
@@ -60,7 +61,7 @@ async function fromDLedger(t: TestContext, version: ApacheVersion): Promise<void
   const convert = ({ dir }: Member, to: string, ...flags: string[]): Promise<string> =>
     apogeeCommand(['store', 'convert', '-c', join(dir, 'broker.conf'), '--to', to, ...flags])
 
-  await site.command('migrate', 'check')
+  await site.check()
   await journey.rehearse(async (store) => await convert(await site.master(), store, '--rehearsal'))
   for (const member of members) {
     const { storePathCommitLog: _, ...kept } = member.conf
@@ -68,6 +69,7 @@ async function fromDLedger(t: TestContext, version: ApacheVersion): Promise<void
     await convert(member, newStore(member), '--ahead')
   }
 
+  await site.prepareStop()
   await journey.switchMaster('to Apogee', async () => {
     const last = await site.master()
     await Promise.all([...members.filter((one) => one !== last), last].map((one) => site.stop(one)))
@@ -79,7 +81,7 @@ async function fromDLedger(t: TestContext, version: ApacheVersion): Promise<void
     )
   })
   await site.replicated()
-  await site.command('migrate', 'check')
+  await site.check()
   await site.replaceNamesrv('apogee')
 
   await site.replaceNamesrv('apache')

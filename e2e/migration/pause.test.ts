@@ -14,7 +14,6 @@ const GROWTH_MAX = 1.5
 /** The harness changes these settings to make Apache start and stop faster. */
 const APACHE_DEFAULTS = {
   mappedFileSizeCommitLog: 1 << 30,
-  reviveQueueNum: 8,
   timerFlushIntervalMs: 1000,
   transactionMetricFlushInterval: 10_000,
 }
@@ -39,6 +38,7 @@ async function measure(t: TestContext, version: ApacheVersion, gigabytes: number
     await fill(master.address, gigabytes * 1e9)
     await site.replicated()
     const before = await logRange(master.address)
+    await site.prepareStop()
     let stopMs = 0
     const pauseMs = await writePause(site, async () => {
       const signalMs = performance.now()

@@ -1,5 +1,7 @@
 // A NameServer and one replica set, whose servers keep their addresses and files when they change products.
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { connectAdmin } from '@apogee/admin'
 import {
   apache,
@@ -46,7 +48,13 @@ export class Site {
   /** Starts an Apache NameServer, and reserves a directory and ports for a broker with each configuration. */
   static async create(version: ApacheVersion, confs: readonly BrokerConf[]): Promise<Site> {
     const site = new Site(version, await freePorts(1))
-    const shared = { brokerName: BROKER_NAME, namesrvAddr: site.namesrvAddr, grpcServerPort: -1 }
+    const shared = {
+      brokerName: BROKER_NAME,
+      namesrvAddr: site.namesrvAddr,
+      grpcServerPort: -1,
+      // Apache's default, on which the duration of its shutdown depends.
+      reviveQueueNum: 8,
+    }
     for (const [index, own] of confs.entries()) {
       const id = `n${index}`
       const dir = join(site.dir, id)
@@ -64,6 +72,11 @@ export class Site {
     return await apogeeCommand([...words, '-n', this.namesrvAddr])
   }
 
+  /** Runs `apogee migrate check`, with a timeout that suits a busy machine. */
+  async check(...flags: string[]): Promise<void> {
+    await this.command('migrate', 'check', '--timeout', '10s', ...flags)
+  }
+
   async start(member: Member, kind: TargetKind): Promise<void> {
     const { conf, dir } = member
     const startApache = this.version === '4.9' ? startApacheBroker4 : startApacheBroker
@@ -71,6 +84,18 @@ export class Site {
       kind === 'apache'
         ? await startApache(dir, conf)
         : (await startApogeeBroker(dir, conf, this.namesrvAddr)).running
+  }
+
+  /** Follows "Stopping RocketMQ 5 quickly" in the manual. Stop the master next. */
+  async prepareStop(): Promise<void> {
+    if (this.version === '4.9') return
+    const { address, dir } = await this.master()
+    const file = join(dir, 'broker.conf')
+    const saved = readFileSync(file)
+    await this.command('broker', 'set-config', 'reviveInterval', '20000', '-b', address, '--yes')
+    await sleep(30_000)
+    await this.command('broker', 'set-config', 'reviveInterval', '1000', '-b', address, '--yes')
+    writeFileSync(file, saved)
   }
 
   /** Sends SIGTERM, and waits for the exit. */
