@@ -78,7 +78,9 @@ export class Application {
     })
     const application = new Application(java, is5)
     // These keep waiting in the first log file, behind the progress of all later messages.
-    await application.send('distant:0', { delayLevel: 2 })
+    await until('the client has a route', STEP_MS, () =>
+      application.send('distant:0', { delayLevel: 2 }).then(() => true),
+    )
     if (is5) await application.send('distant:1', { delaySeconds: 7200 })
     for (const topic of TOPICS) {
       const consumer = topic === 'Steps' ? 'ordered' : 'push'
