@@ -17,7 +17,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 
 type Client = Pick<RemotingClient, 'invoke'>
 
-/** NameServers before RocketMQ 5 never respond to GET_BROKER_MEMBER_GROUP, so after this time another request is tried too. */
+/** NameServers before RocketMQ 5 never answer GET_BROKER_MEMBER_GROUP, so a fallback request follows after this time. */
 const MEMBERS_FALLBACK_MS = 200
 
 /** Returns the decoded body of a response; null when the request has failed or the body is malformed. */

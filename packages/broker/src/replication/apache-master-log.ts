@@ -7,7 +7,7 @@ const TIMEOUT_MS = 3000
 /** The start of the remark with which Apache's broker says that no record begins at an offset. */
 export const NO_RECORD = 'can not find message'
 
-/** Returns the range of a broker's log according to its runtime info. An Apache broker without files reports −1 as the start. */
+/** Returns a broker's log range from its runtime info. An Apache broker without files reports −1 as the start. */
 export function logRangeOf(
   runtime: ReadonlyMap<string, string>,
 ): { min: number; end: number } | undefined {

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, throws } from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkRole, startRefusals } from '../broker-role.ts'
 import { BrokerConfig } from '../config/broker-config.ts'
+import { checkRole, startRefusals } from '../config/start-refusals.ts'
 import { haMasterOptions, haSlaveOptions } from './ha-options.ts'
 
 // The files that Apache ships in conf/2m-noslave, 2m-2s-async and 2m-2s-sync, which differ in these three lines.

@@ -7,7 +7,7 @@ import { folderSync } from '../folders.ts'
 export const REHEARSAL_MARK = 'apogee.rehearsal'
 
 export interface RehearsalMark {
-  /** What was copied, for display: a broker or a directory. */
+  /** The source of the copy, for display: a broker or a directory. */
   readonly source: string
   /** The copy has everything that the source had stored at this time. */
   readonly copiedAtMs: number

@@ -14,7 +14,7 @@ import { APOGEE_HA_VERSION } from '../../replication/replication-info.ts'
 import { BackupError } from '../backup-error.ts'
 import { type BackupSource, interrupted, lost, refusalOf } from '../remote-snapshot.ts'
 
-/** What a backup needs of a broker's runtime info. */
+/** The fields of a broker's runtime info that a backup needs. */
 export interface BrokerState {
   readonly isApache: boolean
   readonly bootTimestamp: string

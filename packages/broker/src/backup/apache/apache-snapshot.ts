@@ -1,7 +1,7 @@
 import { ApogeeError } from '@apogee/base'
 import type { BackupOrigin } from '@apogee/protocol'
-import { startRefusals } from '../../broker-role.ts'
 import { BrokerConfig } from '../../config/broker-config.ts'
+import { startRefusals } from '../../config/start-refusals.ts'
 import { BackupError } from '../backup-error.ts'
 import { rehearsalSettings } from '../rehearsal-settings.ts'
 import { interrupted, lost, SourceLost, type SourceSnapshot } from '../remote-snapshot.ts'

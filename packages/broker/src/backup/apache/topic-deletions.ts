@@ -3,7 +3,7 @@ import { inspectRecord, isSystemTopic, RECORD_OK, RecordView } from '@apogee/pro
 import { hasQueue } from '@apogee/store'
 import type { QueueRow } from '../snapshot.ts'
 
-/** Where the last record of a queue ends, and the last one that the master had dispatched before the snapshot. */
+/** The end offsets of a queue's last record, and of the last one that the master had dispatched before the snapshot. */
 interface QueueEnds {
   last: number
   dispatched: number

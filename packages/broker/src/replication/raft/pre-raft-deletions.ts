@@ -5,7 +5,7 @@ import type { DeletedTopics } from '../../topic/deleted-topics.ts'
 import { emptyOldQueues, removeQueues } from '../../topic/topic-recovery.ts'
 import { type ControlLog, type ReplicatedTable, recordsOf } from './control-log.ts'
 
-/** The pause before another attempt to empty a queue that was being written. Each failure is logged, and a restart retries. */
+/** The retry delay for emptying a queue that was being written. Each failure is logged, and a restart retries. */
 const RETRY_MS = 200
 const ATTEMPTS_MAX = 50
 

@@ -1,9 +1,9 @@
 import { ApogeeError } from '@apogee/base'
 import { asksForFeature, type ConfigProblem } from '@apogee/remoting'
-import type { BrokerConfig } from './config/broker-config.ts'
-import { brokerConfigTable } from './config/config-table.ts'
-import { isWitness } from './config/raft-group.ts'
-import { keysToStartWithout } from './config/refused-keys.ts'
+import type { BrokerConfig } from './broker-config.ts'
+import { brokerConfigTable } from './config-table.ts'
+import { isWitness } from './raft-group.ts'
+import { keysToStartWithout } from './refused-keys.ts'
 
 /**
  * Lists everything that keeps a broker with this configuration from starting:
