@@ -14,13 +14,12 @@ import {
 } from '@apogee/protocol'
 import { type Caller, type Connection, type FrameHandler, UNCHECKED_CALLER } from '@apogee/remoting'
 import {
-  APPEND_BUSY,
+  type AckSink,
   APPEND_DISK_FULL,
   APPEND_OK,
   APPEND_PROPERTIES_TOO_LARGE,
   APPEND_TOO_LARGE,
   type AppendStatus,
-  type MessageStore,
   type RecordDraft,
 } from '@apogee/store'
 import type { RecentProducers } from '../clients/recent-producers.ts'
@@ -30,11 +29,11 @@ import { TO_SEND } from '../rights/request-needs.ts'
 import { EventTime } from '../stats/event-time.ts'
 import type { RequestMetrics } from '../stats/request-metrics.ts'
 import type { TopicConfig } from '../topic/topic-config.ts'
-import { Deduplicator, type ProducerAddress, type SendPath } from './dedup/deduplicator.ts'
-import type { DuplicateChecksDeps } from './dedup/duplicate-checks.ts'
+import { type CurrentSend, Deduplicator } from './dedup/deduplicator.ts'
+import type { DuplicateChecksDeps, HeldSend } from './dedup/duplicate-checks.ts'
 import { MessageRules, type MessageRulesDeps } from './message-rules.ts'
 import { PendingSends } from './pending-sends.ts'
-import { admitSend } from './send-limit.ts'
+import { type Admission, SendAdmission } from './send-admission.ts'
 import { SendRequest, type SendServices } from './send-request.ts'
 import { PROPERTIES_SOURCE_SIZE_MAX } from './stored-properties.ts'
 
@@ -71,23 +70,29 @@ export function sendHandlers(deps: SendDeps): FrameHandler[] {
   }))
 }
 
-type Appender = Pick<MessageStore, 'append'>
+/** The address that a request came from. On a shared connection, it differs between requests. */
+type ProducerAddress = Pick<Connection, 'remoteHost' | 'remotePort'>
 
-class Sender implements SendPath {
+/** Processes a send in three steps: validate and draft, admit, append. */
+class Sender implements CurrentSend {
   private readonly deps: SendDeps
   readonly request: SendRequest
   readonly rules: MessageRules
   readonly pending: PendingSends
   readonly time: EventTime
   private readonly dedup: Deduplicator
-  /** The sender of the request in `handle`; null while a held send is repeated. */
-  private caller: Caller | null = null
+  private readonly admission: SendAdmission
+  /** The number of messages in the drafted send. */
+  private messages = 0
+  /** The log space that the drafted batch needs at most; 0 for a single message. */
+  private batchBytes = 0
 
   constructor(deps: SendDeps) {
     const { brokerName, regionId, traceOn } = deps.config.values
     this.deps = deps
     this.time = new EventTime(deps.clock)
     this.dedup = new Deduplicator(deps, this)
+    this.admission = new SendAdmission(deps.store, this, this.dedup)
     this.request = new SendRequest(deps)
     this.rules = new MessageRules(deps, this.request)
     this.pending = new PendingSends(
@@ -100,29 +105,53 @@ class Sender implements SendPath {
   }
 
   handle(frame: Frame, connection: Connection, caller: Caller): void {
-    this.caller = caller
-    const isAccepted = this.accept(frame, connection, connection)
-    this.caller = null
-    if (isAccepted && this.deps.store.isNearlyBusy()) connection.waitForAnswers()
+    const isValid = this.validate(frame, connection, connection)
+    if (isValid && this.batchBytes === 0) this.noteProducer(connection, caller)
+    const admission = isValid ? this.store(frame, connection, null) : 'refuse'
+    if (admission === 'hold') this.hold(frame.copy(), connection)
+    this.request.fields.buffer = EMPTY
+    if (admission === 'refuse') return this.refuse(frame, connection)
+    if (this.deps.store.isNearlyBusy()) connection.waitForAnswers()
     // Other sends are counted when they are acknowledged.
-    if (isAccepted && frame.isOneway) this.count(frame, connection, ResponseCode.SUCCESS)
+    if (frame.isOneway) this.count(frame, connection, ResponseCode.SUCCESS)
   }
 
-  /** Appends or holds a send. Returns false if it has refused it. */
-  accept(frame: Frame, connection: Connection, from: ProducerAddress): boolean {
+  /** A released send is validated again, because its topic may have changed while it was held. */
+  private hold(frame: Frame, connection: Connection): void {
+    const from = { remoteHost: connection.remoteHost, remotePort: connection.remotePort }
+    this.dedup.hold(frame, connection, this.batchBytes > 0, (held, refusal) => {
+      const isValid =
+        refusal === null
+          ? this.validate(frame, connection, from)
+          : this.request.refuse(ResponseCode.SERVICE_NOT_AVAILABLE, refusal)
+      const admission = isValid ? this.store(frame, connection, held) : 'refuse'
+      this.request.fields.buffer = EMPTY
+      if (admission === 'refuse') this.refuse(frame, connection)
+    })
+  }
+
+  /** Decodes, checks and drafts a send. Returns false if it must be refused. */
+  private validate(frame: Frame, connection: Connection, from: ProducerAddress): boolean {
     const { request } = this
     const problem = decodeSend(frame, request.fields)
-    const ok =
-      problem === null
-        ? request.check(frame.version, connection.remoteAddress) && this.fits(frame)
-        : request.refuse(ResponseCode.SYSTEM_ERROR, `${problem.code}: ${problem.detail}`)
-    const batch = request.fields.batch || frame.code === RequestCode.SEND_BATCH_MESSAGE
-    const stored =
-      ok &&
-      (batch ? this.storeBatch(frame, connection, from) : this.storeOne(frame, connection, from))
-    request.fields.buffer = EMPTY
-    if (!stored) this.refuse(frame, connection)
-    return stored
+    if (problem !== null)
+      return request.refuse(ResponseCode.SYSTEM_ERROR, `${problem.code}: ${problem.detail}`)
+    if (!request.check(frame.version, connection.remoteAddress) || !this.fits(frame)) return false
+    const isBatch = request.fields.batch || frame.code === RequestCode.SEND_BATCH_MESSAGE
+    return isBatch ? this.draftBatch(frame, from) : this.draftSingle(frame, from)
+  }
+
+  /** Appends the drafted send if it is admitted. */
+  private store(frame: Frame, connection: Connection, held: HeldSend | null): Admission {
+    const admission = this.admission.decide(this.messages, this.batchBytes, held)
+    if (admission !== 'proceed') return admission
+    const status =
+      this.batchBytes > 0
+        ? this.appendBatch(frame, connection, held)
+        : this.appendSingle(frame, connection, held)
+    if (status === APPEND_OK) return 'proceed'
+    this.rules.refuseAppend(status)
+    return 'refuse'
   }
 
   private count(frame: Frame, connection: Connection, code: number): void {
@@ -151,30 +180,24 @@ class Sender implements SendPath {
     return this.rules.refuseAppend(APPEND_TOO_LARGE)
   }
 
-  private storeOne(frame: Frame, connection: Connection, from: ProducerAddress): boolean {
-    const { request } = this
-    const topic = request.topic!
+  private draftSingle(frame: Frame, from: ProducerAddress): boolean {
     const draft = this.draft(from)
-    draft.flag = request.fields.flag
+    draft.flag = this.request.fields.flag
     draft.body = frame.buffer
     draft.bodyStart = frame.bodyStart
     draft.bodyEnd = frame.end
-    if (!this.rules.draftSingle(draft)) return false
-    const { options, properties } = this.rules
-    if (options.isHalf || properties.spans.has(PropertySlot.REPLY_TO_CLIENT))
-      this.noteProducer(connection)
-    if (!topic.hasSendRules) return this.append(frame, connection, topic, this.deps.store)
-    if (topic.dedup !== null && this.dedup.holdIfNeeded(frame, connection, false)) return true
-    if (!admitSend(request, 1, this.time)) return false
-    return this.append(frame, connection, topic, topic.dedup ? this.dedup : this.deps.store)
+    this.messages = 1
+    this.batchBytes = 0
+    return this.rules.draftSingle(draft)
   }
 
-  /** The broker will address this producer, whose heartbeat may be up to 30 s away after a reconnect. */
-  private noteProducer(connection: Connection): void {
-    const { caller, request } = this
+  /** Records a producer that the broker will address, because its heartbeat may be up to 30 s away after a reconnect. */
+  private noteProducer(connection: Connection, caller: Caller): void {
+    const { request } = this
     const { recentProducers } = this.deps
     const { options, properties } = this.rules
-    if (caller === null || !recentProducers.awaitsHeartbeat(connection)) return
+    if (!options.isHalf && !properties.spans.has(PropertySlot.REPLY_TO_CLIENT)) return
+    if (!recentProducers.awaitsHeartbeat(connection)) return
     if (options.isHalf && connection.isIndirect)
       recentProducers.addGroup(connection, caller, request.producerGroup)
     const clientId = properties.textOf(PropertySlot.REPLY_TO_CLIENT)
@@ -193,19 +216,29 @@ class Sender implements SendPath {
     return draft
   }
 
-  private append(frame: Frame, connection: Connection, topic: TopicConfig, log: Appender): boolean {
+  private appendDraft(
+    sink: AckSink | null,
+    token: number,
+    held: HeldSend | null,
+    index: number,
+  ): AppendStatus {
+    if (this.request.topic!.dedup === null) return this.deps.store.append(sink, token)
+    return this.dedup.append(sink, token, held, index)
+  }
+
+  private appendSingle(frame: Frame, connection: Connection, held: HeldSend | null): AppendStatus {
     const { deps, pending, request } = this
     const { options, properties } = this.rules
     const { outMs } = options
     const { draft } = deps.store
+    const topic = request.topic!
     if (frame.isOneway) {
-      const status = log.append(null, 0)
-      if (status !== APPEND_OK) return this.rules.refuseAppend(status)
-      this.countMessage(topic, draft)
-      return true
+      const status = this.appendDraft(null, 0, held, 0)
+      if (status === APPEND_OK) this.countMessage(topic, draft)
+      return status
     }
     const token = pending.open(connection, frame)
-    let status = log.append(pending, token)
+    let status = this.appendDraft(pending, token, held, 0)
     // Consumers send a failed message to their retry topic themselves when they consume in order.
     const isRetried = status === APPEND_DISK_FULL && (request.dead || isRetryTopic(topic.topicName))
     if (isRetried || (status === APPEND_TOO_LARGE && request.isSendBack)) {
@@ -213,7 +246,7 @@ class Sender implements SendPath {
     }
     if (status !== APPEND_OK) {
       pending.drop(token)
-      return this.rules.refuseAppend(status)
+      return status
     }
     pending.setPlace(token, request.queueId, draft.queueOffset, draft.physicalOffset)
     pending.setUniqKey(
@@ -227,7 +260,7 @@ class Sender implements SendPath {
       pending.setWaiting(token, topic.topicName, outMs)
     }
     this.countMessage(topic, draft)
-    return true
+    return APPEND_OK
   }
 
   private countMessage(topic: TopicConfig, draft: RecordDraft): void {
@@ -238,8 +271,7 @@ class Sender implements SendPath {
     if (this.request.dead) stats.sentToDlq++
   }
 
-  /** Stores each message of a batch as a record of its own. The acknowledgement follows the last one. */
-  private storeBatch(frame: Frame, connection: Connection, from: ProducerAddress): boolean {
+  private draftBatch(frame: Frame, from: ProducerAddress): boolean {
     const { request, rules } = this
     const { properties } = rules
     const topic = request.topic!
@@ -261,40 +293,26 @@ class Sender implements SendPath {
       return request.refuse(ResponseCode.MESSAGE_ILLEGAL, `${count.code}: ${count.detail}`)
     }
     if (!rules.checkEntries(draft, frame, count)) return false
-    if (topic.dedup !== null) {
-      rules.draftEntry(draft, frame, frame.bodyStart)
-      if (this.dedup.holdIfNeeded(frame, connection, true)) return true
-    }
+    if (topic.dedup !== null) rules.draftEntry(draft, frame, frame.bodyStart)
     const overhead = RECORD_HEAD_SIZE_MAX + topic.topicBytes.length + properties.addedSizeMax
-    const sizeMax = frame.bodySize + count * (overhead + rules.batchProperties.size)
-    if (this.deps.store.isBusy(sizeMax)) return this.rules.refuseAppend(APPEND_BUSY)
-    if (!admitSend(request, count, this.time)) return false
-    const token = this.pending.open(connection, frame)
-    const status = this.appendBatch(frame, draft, topic, token, count)
-    if (status === APPEND_OK) {
-      if (frame.isOneway) this.pending.drop(token)
-      return true
-    }
-    this.pending.drop(token)
-    return this.rules.refuseAppend(status)
+    this.messages = count
+    this.batchBytes = frame.bodySize + count * (overhead + rules.batchProperties.size)
+    return true
   }
 
-  private appendBatch(
-    frame: Frame,
-    draft: RecordDraft,
-    topic: TopicConfig,
-    token: number,
-    count: number,
-  ): AppendStatus {
-    const { pending, request, rules, deps } = this
-    const log: Appender = topic.dedup ? this.dedup : deps.store
+  /** Stores each message of a batch as a record of its own. The acknowledgement follows the last one. */
+  private appendBatch(frame: Frame, connection: Connection, held: HeldSend | null): AppendStatus {
+    const { pending, request, rules, deps, messages: count } = this
+    const { draft } = deps.store
+    const topic = request.topic!
+    const token = pending.open(connection, frame)
     const offsets: number[] = []
     let bytes = 0
     let status: AppendStatus = APPEND_OK
     for (let at = frame.bodyStart; at < frame.end; ) {
       at = rules.draftEntry(draft, frame, at)
       const last = offsets.length === count - 1 && !frame.isOneway
-      status = log.append(last ? pending : null, token)
+      status = this.appendDraft(last ? pending : null, token, held, offsets.length)
       if (status !== APPEND_OK) break
       if (offsets.length === 0) pending.setPlace(token, request.queueId, draft.queueOffset, 0)
       offsets.push(draft.physicalOffset)
@@ -303,13 +321,16 @@ class Sender implements SendPath {
     }
     deps.stats.batchPut(topic, offsets.length, bytes)
     if (request.dead) deps.stats.sentToDlq += offsets.length
-    if (status !== APPEND_OK) return status
+    if (status !== APPEND_OK || frame.isOneway) {
+      pending.drop(token)
+      return status
+    }
     pending.setBatch(token, offsets)
     pending.setUniqKey(token, EMPTY, -1, -1)
     return APPEND_OK
   }
 
-  refuse(frame: Frame, connection: Connection): void {
+  private refuse(frame: Frame, connection: Connection): void {
     this.count(frame, connection, this.request.code)
     const refusal = { code: this.request.code, remark: this.request.remark }
     this.deps.requests.refused(frame, connection.remoteAddress, refusal)

@@ -3,7 +3,6 @@ import {
   OUTCOME_UNKNOWN,
   PropertySlot,
   parseProperties,
-  ResponseCode,
   rangeCrc,
 } from '@apogee/protocol'
 import type { Connection } from '@apogee/remoting'
@@ -18,103 +17,81 @@ import { hashOf, identityOf } from './message-identity.ts'
 /** The memory of a held send, besides two copies of its bytes. */
 const HELD_OVERHEAD = 5000
 
-/** The address that a request came from. On a shared connection, it differs between requests. */
-export type ProducerAddress = Pick<Connection, 'remoteHost' | 'remotePort'>
-
-/** The send handler, whose fields describe the current request. */
-export interface SendPath {
+/** The state of the send handler, which describes the request that it is processing. */
+export interface CurrentSend {
   readonly request: SendRequest
   readonly rules: MessageRules
   readonly pending: PendingSends
   readonly time: EventTime
-  accept(frame: Frame, connection: Connection, producer: ProducerAddress): boolean
-  refuse(frame: Frame, connection: Connection): void
 }
+
+/** Receives a held send that is no duplicate. It must be stored, or refused if there is a `refusal` remark. */
+export type Release = (send: HeldSend, refusal: string | null) => void
 
 /** Appends the messages of topics with `dedup.window`. A possible duplicate is held, and then answered or released. */
 export class Deduplicator {
   private readonly deps: DuplicateChecksDeps
-  private readonly path: SendPath
+  private readonly current: CurrentSend
   private readonly checks: DuplicateChecks
-  /** The held send that is being stored. */
-  private released: HeldSend | null = null
-  /** The index of the drafted message in its send, and its body checksum and hash. */
-  private index = 0
+  /** The body checksum and hash of the drafted message. */
   private crc = 0
   private hash = 0
 
-  constructor(deps: DuplicateChecksDeps, path: SendPath) {
+  constructor(deps: DuplicateChecksDeps, current: CurrentSend) {
     this.deps = deps
-    this.path = path
+    this.current = current
     this.checks = new DuplicateChecks(deps)
   }
 
   /**
-   * Holds the current send and returns true if it may be a duplicate, or must wait behind a send that may be one. Its
-   * first message must be in the draft.
+   * Whether the current send may be a duplicate, or must wait behind a send that may be one. Its first message must be in
+   * the draft.
    */
-  holdIfNeeded(frame: Frame, connection: Connection, isBatch: boolean): boolean {
-    const { dedup, topicName } = this.path.request.topic!
+  mustHold(): boolean {
+    const { dedup, topicName } = this.current.request.topic!
     const { loads, table } = this.deps.recentSends
-    this.index = 0
-    this.hashDraft()
-    if (this.released !== null) return false
-    const mustHold =
+    this.hashDraft(null, 0)
+    return (
       loads > 0 ||
       this.checks.last.has(topicName) ||
-      table.find(this.hash, this.path.time.nowMs() - dedup!.windowMs) !== null
-    if (mustHold) this.hold(frame.copy(), connection, isBatch)
-    return mustHold
+      table.find(this.hash, this.current.time.nowMs() - dedup!.windowMs) !== null
+    )
   }
 
-  /** Like the store's `append`. Call it for each message, in order, of a send that `holdIfNeeded` has let pass. */
-  append(sink: AckSink | null, token: number): AppendStatus {
+  /** Like the store's `append`. `index` is the position of the drafted message in its send. */
+  append(sink: AckSink | null, token: number, held: HeldSend | null, index: number): AppendStatus {
     const { recentSends, store } = this.deps
-    if (this.index > 0) this.hashDraft()
-    this.index++
-    const firstAttempt = this.released?.firstAttempt ?? -1
-    if (firstAttempt >= 0) this.path.rules.linkAttempt(store.draft, firstAttempt)
+    // `mustHold` has just hashed the first message of a send that was not held.
+    if (index > 0 || held !== null) this.hashDraft(held, index)
+    const firstAttempt = held?.firstAttempt ?? -1
+    if (firstAttempt >= 0) this.current.rules.linkAttempt(store.draft, firstAttempt)
     const status = store.commitLog.append(sink, token, undefined, this.crc)
     // The window counts from the first attempt.
     if (status !== APPEND_OK || firstAttempt >= 0) return status
-    recentSends.add(this.hash, store.draft.physicalOffset, this.path.time.nowMs())
+    recentSends.add(this.hash, store.draft.physicalOffset, this.current.time.nowMs())
     return status
   }
 
-  private hashDraft(): void {
-    const { request, rules } = this.path
-    const { properties } = rules
-    const { isHalf } = rules.options
-    const { body, bodyEnd, bodyStart } = this.deps.store.draft
-    const { key, seed } = request.topic!.dedup!
-    // `dedup.key` may have changed while the send was held.
-    const known = this.released?.topic === request.topic ? this.released.messages[this.index] : null
-    this.crc = known?.crc ?? rangeCrc(body, bodyStart, bodyEnd, 0) >>> 0
-    this.hash =
-      known?.hash ??
-      hashOf(properties.bytes, 0, properties.contentEnd, this.crc, isHalf ? null : key, seed)
-  }
-
-  private hold(frame: Frame, connection: Connection, isBatch: boolean): void {
+  /** Holds the current send after `mustHold`, and acknowledges it if it is a duplicate. `frame` must be a copy. */
+  hold(frame: Frame, connection: Connection, isBatch: boolean, release: Release): void {
     const { clock, stats, store } = this.deps
-    const { pending } = this.path
-    const { remoteHost, remotePort } = connection
+    const { pending } = this.current
     const send = this.describe(frame, isBatch)
     const { topic } = send
+    const refuse = (reason: string): void =>
+      release(send, `${reason}: whether an earlier attempt was stored ${OUTCOME_UNKNOWN}`)
     connection.requestParked()
     this.checks.hold(send, 2 * frame.size + HELD_OVERHEAD, (originals) => {
       connection.requestFinished()
       const { appended, ended, gate } = store.commitLog
-      if (ended) return this.refuse(frame, connection, 'the store is closed or has failed')
-      if (store.options.replica)
-        return this.refuse(frame, connection, 'this broker is no longer the master')
+      if (ended) return refuse('the store is closed or has failed')
+      if (store.options.replica) return refuse('this broker is no longer the master')
       // Nobody would retry a oneway send, so it is stored unchecked.
       if (originals === null && !frame.isOneway)
-        return this.refuse(frame, connection, 'the duplicate check is overloaded or has timed out')
+        return refuse('the duplicate check is overloaded or has timed out')
       // Each attempt of a transaction is decided separately, so it is stored, and its commit is deduplicated.
       if (send.isHalf) send.firstAttempt = originals?.[0]?.queueOffset ?? -1
-      if (originals === null || originals.length === 0 || send.isHalf)
-        return this.release(send, frame, connection, { remoteHost, remotePort })
+      if (originals === null || originals.length === 0 || send.isHalf) return release(send, null)
       for (const { physicalOffset } of originals) stats.duplicateDropped(topic, physicalOffset)
       if (frame.isOneway) return
       const token = pending.open(connection, frame)
@@ -123,24 +100,22 @@ export class Deduplicator {
     })
   }
 
-  private release(send: HeldSend, frame: Frame, connection: Connection, from: ProducerAddress) {
-    this.released = send
-    try {
-      this.path.accept(frame, connection, from)
-    } finally {
-      // No other send may be stored with these checksums.
-      this.released = null
-    }
-  }
-
-  private refuse(frame: Frame, connection: Connection, reason: string): void {
-    const remark = `${reason}: whether an earlier attempt was stored ${OUTCOME_UNKNOWN}`
-    this.path.request.refuse(ResponseCode.SERVICE_NOT_AVAILABLE, remark)
-    this.path.refuse(frame, connection)
+  private hashDraft(held: HeldSend | null, index: number): void {
+    const { request, rules } = this.current
+    const { properties } = rules
+    const { isHalf } = rules.options
+    const { body, bodyEnd, bodyStart } = this.deps.store.draft
+    const { key, seed } = request.topic!.dedup!
+    // `dedup.key` may have changed while the send was held.
+    const known = held?.topic === request.topic ? held.messages[index] : null
+    this.crc = known?.crc ?? rangeCrc(body, bodyStart, bodyEnd, 0) >>> 0
+    this.hash =
+      known?.hash ??
+      hashOf(properties.bytes, 0, properties.contentEnd, this.crc, isHalf ? null : key, seed)
   }
 
   private describe(frame: Frame, isBatch: boolean): HeldSend {
-    const { request, rules } = this.path
+    const { request, rules } = this.current
     const { properties } = rules
     const { isHalf } = rules.options
     const { spans } = properties
@@ -152,7 +127,7 @@ export class Deduplicator {
       at = isBatch ? rules.draftEntry(draft, frame, at) : frame.end
       // A message that was consumed is published again on purpose.
       send.isExempt ||= properties.isReceived || spans.has(PropertySlot.TIMER_DEL_UNIQKEY)
-      if (send.messages.length > 0) this.hashDraft()
+      if (send.messages.length > 0) this.hashDraft(null, 0)
       const body = draft.body.subarray(draft.bodyStart, draft.bodyEnd)
       const parsed = parseProperties(properties.bytes.toString('utf8', 0, properties.end))
       const identity = identityOf({ body, flag: draft.flag, properties: parsed }, key)
