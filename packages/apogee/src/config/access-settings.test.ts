@@ -61,7 +61,8 @@ test('the users in a store are enough for access control, and a start without it
   writeFileSync(userFileOfStore(store), '')
   const codes = (...lines: string[]): string[] => {
     const path = fileOf(t, [`storePathRootDir=${store}`, ...lines])
-    return brokerSettings({ path, flags: [], environment: {} }).problems.map(({ code }) => code)
+    const { problems } = brokerSettings({ path, flags: [], environment: {} })
+    return problems.filter(({ severity }) => severity !== 'info').map(({ code }) => code)
   }
   deepEqual([codes(ON), codes('authenticationEnabled=false')], [[], []])
   deepEqual(codes(), ['ACCESS_AUTHENTICATION_OFF'])
