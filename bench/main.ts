@@ -18,6 +18,7 @@ import { catchUp } from './scenarios/catch-up.ts'
 import { compressedBacklog } from './scenarios/compressed-backlog.ts'
 import { convert } from './scenarios/convert.ts'
 import { dedup } from './scenarios/dedup.ts'
+import { everydayScenarios } from './scenarios/everyday.ts'
 import { fixedRateScenarios } from './scenarios/fixed-rate.ts'
 import { grpcIdle } from './scenarios/grpc-idle.ts'
 import { grpcTransport } from './scenarios/grpc-transport.ts'
@@ -55,6 +56,7 @@ const scenarios: readonly Scenario[] = [
   grpcIdle,
   grpcTransport,
   ...fixedRateScenarios,
+  ...everydayScenarios,
   catchUp,
   pop,
   compressedBacklog,
@@ -96,7 +98,7 @@ Options:
   --sizes LIST        sizes of the restart and convert scenarios in GB; catch-up and integrity use the first (2,10; convert: 0.5,5)
   --rate N            messages per second of the Java application, or of integrity; skips the peak (half of the peak)
   --topics N          topics of 100 queues in the queues scenario (100)
-  --baseline COMMIT   what the integrity scenario compares with (${RELEASES['0.7.0']})
+  --baseline COMMIT   what the integrity and everyday scenarios compare with (${RELEASES['0.7.0']})
   --start-topics N    topics with messages in the second start of the integrity scenario (10000)
   --folder DIR        where the stores go (.cache/bench)
   --profile           profile Apogee and list its hottest functions (implies --no-write)

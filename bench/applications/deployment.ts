@@ -17,6 +17,8 @@ export interface Setup {
   raft?: boolean
   /** Applies the settings of retention.ts. */
   shortRetention?: boolean
+  /** The program of another build of Apogee. */
+  bin?: string
 }
 
 export interface Deployment {

@@ -7,6 +7,7 @@ import { NATS_STREAM } from '../load/nats-socket.ts'
 import { primePageCache } from '../measure/page-cache.ts'
 import { jvmCompilerSeconds, processUsage } from '../measure/process-usage.ts'
 import { sum } from '../measure/statistics.ts'
+import { type ThreadUsage, watchThreads } from '../measure/thread-usage.ts'
 import { type Row, rowOf, type Samples } from '../report/result.ts'
 import type { BenchOptions } from '../scenarios/scenario.ts'
 import { WARM_COMPILER_CORES } from '../turns/turns.ts'
@@ -20,12 +21,13 @@ const SYNC_TIMEOUT_MS = 60_000
 /** An upper estimate of the disk space for one message and its index entries. */
 const GIB_PER_MESSAGE = 2048 / 2 ** 30
 
-type Figures = SendFigures & {
-  serverMicrosPerMessage: number
-  clientMicrosPerMessage: number
-  /** The share of a core that the compilers of the busiest JVM used. */
-  compilerCores: number
-}
+type Figures = SendFigures &
+  ThreadUsage & {
+    serverMicrosPerMessage: number
+    clientMicrosPerMessage: number
+    /** The share of a core that the compilers of the busiest JVM used. */
+    compilerCores: number
+  }
 
 export class Trial {
   readonly name: ProductName
@@ -48,14 +50,14 @@ export class Trial {
   }
 
   /** Sends until all JVMs have compiled their code, or until the time limit. Returns the rate of the fastest step. */
-  async warmUp(rate: Rate, samples: Samples): Promise<number> {
+  async warmUp(rate: Rate, samples: Samples, candidate: string = this.name): Promise<number> {
     const { jvmWarmupSeconds, turnWarmupSeconds: stepSeconds } = this.options
     const hasJvmServer = this.name === 'apache' || this.name === 'kafka'
     const jvms = 1 + (hasJvmServer ? this.deployment.brokers.length : 0)
     let fastest = 0
     for (let step = 0; step * stepSeconds < jvms * jvmWarmupSeconds; step++) {
       const { perSecond, compilerCores, failed, missing } = await this.measure(rate, stepSeconds)
-      samples.add(this.name, WARM_UP, step, { perSecond, compilerCores, failed, missing })
+      samples.add(candidate, WARM_UP, step, { perSecond, compilerCores, failed, missing })
       fastest = Math.max(fastest, perSecond)
       if (compilerCores < WARM_COMPILER_CORES) break
     }
@@ -71,7 +73,8 @@ export class Trial {
     if (rate !== 'peak')
       spawnSync('sync', ['-f', this.options.folder], { timeout: SYNC_TIMEOUT_MS })
     const watches = pids.map(watchCpu)
-    const figures = await this.load.send(rate, seconds)
+    const serverUsage = watchThreads(pids.slice(1))
+    const figures = { ...(await this.load.send(rate, seconds)), ...serverUsage() }
     const used = watches.map((watch) => watch())
     if (figures.delivered === 0) throw new Error(`nothing arrived: ${JSON.stringify(figures)}`)
     this.lastRate = figures.perSecond
@@ -111,7 +114,12 @@ export async function withTrial(
   const options = { ...parent, folder: join(parent.folder, name) }
   await using cleanup = new AsyncDisposableStack()
   cleanup.defer(() => rmSync(options.folder, { recursive: true, force: true }))
-  const deployment = await deploy(name, setup, { ...options, flush: 'async' }, cleanup)
+  const deployment = await deploy(
+    name,
+    setup,
+    { ...options, flush: 'async', bin: setup.bin },
+    cleanup,
+  )
   const load = cleanup.use(await JavaLoad.start(deployment.driver, deployment.address, options))
   const trial = new Trial(name, deployment, load, options)
   await trial.open(ONE_TOPIC)

@@ -19,7 +19,7 @@ export interface CandidateOptions {
   /** Further settings for broker.conf, Kafka's server.properties or the NATS stream. */
   conf?: BrokerConf
   /** The program of another build of Apogee. */
-  bin?: string
+  bin?: string | undefined
 }
 
 /** Name of the broker of each candidate. */

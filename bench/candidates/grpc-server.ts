@@ -3,9 +3,9 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { startApacheNamesrv, startApacheProxy } from '../../e2e/harness/apache.ts'
-import { startApogeeBroker, startApogeeNamesrv } from '../../e2e/harness/apogee.ts'
+import { startApogeeNamesrv, startApogeeProcess } from '../../e2e/harness/apogee.ts'
 import { freePorts, type RunningProcess } from '../../e2e/harness/processes.ts'
-import { CLUSTER_NAME } from '../../e2e/harness/target.ts'
+import { CLUSTER_NAME, writeConf } from '../../e2e/harness/target.ts'
 import { Candidate, type CandidateOptions } from './candidate.ts'
 import type { PairName } from './pair.ts'
 import { APACHE_HEAP, brokerConf, withProfile } from './start-candidate.ts'
@@ -74,7 +74,8 @@ export async function startGrpcServer(
         })
       : await withProfile(profileFolder, async () => {
           const all = { ...conf, grpcServerPort: grpcPort }
-          return (await startApogeeBroker(folder, all, namesrvAddr)).running
+          const args = ['-c', writeConf(folder, 'broker.conf', all)]
+          return (await startApogeeProcess('broker', args, folder, options.bin)).running
         })
   const broker = { running, readyMs: performance.now() - startedMs }
   const addresses = { brokerAddr: `127.0.0.1:${port}`, grpcPort, namesrvAddr }

@@ -38,6 +38,8 @@ export interface GroupOptions {
   memberConfs?: readonly BrokerConf[]
   /** Gives a Raft group access control, and TLS between its servers. */
   secure?: boolean
+  /** The program of another build of Apogee. */
+  bin?: string | undefined
 }
 
 const LEADER_MS = 60_000
@@ -115,6 +117,8 @@ export class ReplicaSet {
         masters.push(await place(name, options, address, brokerName, false))
         if (options.slaves) slaves.push(await place(name, options, address, brokerName, true))
       }
+      if (options.bin !== undefined)
+        for (const node of [...masters, ...slaves]) node.command = [options.bin, 'broker']
       for (const node of options.slavesWait === true ? masters : [...masters, ...slaves]) {
         await node.start()
       }
