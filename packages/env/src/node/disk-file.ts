@@ -13,6 +13,7 @@ import {
 } from 'node:fs'
 import { DiskFailure, diskFailure } from '../failures.ts'
 import type { DiskError, DiskFile, Done } from '../ports.ts'
+import { WritePolling } from './write-polling.ts'
 
 /**
  * Zeros that are written ahead of the end of a file with synced appends. To sync a block that was never written, the file
@@ -22,14 +23,6 @@ import type { DiskError, DiskFile, Done } from '../ports.ts'
 const ZEROS = Buffer.alloc(256 * 1024)
 /** Zeros double the bytes that the device writes. Above this mean write size, that costs more than the allocations. */
 const ZEROED_SIZE_MAX = 56 * 1024
-
-/**
- * The event loop polls for the end of a write up to this size, for at most POLL_TURNS_MAX short turns. Such a
- * write reaches the page cache in less time than it takes to wake a loop that sleeps. Under load the writes are larger, and
- * polling would take the core from other threads.
- */
-const POLLED_SIZE_MAX = 4096
-const POLL_TURNS_MAX = 64
 
 type ReadDone = (error: DiskError | null, bytesRead: number) => void
 
@@ -48,8 +41,7 @@ export class NodeDiskFile implements DiskFile {
   /** Everything before this position has been written, with data or with zeros. */
   private zeroedTo = 0
   private meanWriteSize = 0
-  private pollTurnsLeft = 0
-  private isPolling = false
+  private readonly polling = new WritePolling()
 
   constructor(path: string, fd: number, zerosMax = 0) {
     this.path = path
@@ -104,9 +96,7 @@ export class NodeDiskFile implements DiskFile {
       this.writeRest([...chunks, ZEROS.subarray(0, zeros)], total, position, done)
     } else if (chunks.length === 1 && first !== undefined) this.writeOne(first, 0, position, done)
     else this.writeRest(chunks, total, position, done)
-    if (total > POLLED_SIZE_MAX) return
-    this.pollTurnsLeft = POLL_TURNS_MAX
-    if (!this.isPolling) this.poll()
+    this.polling.started(total, performance.now())
   }
 
   writeNow(bytes: Uint8Array, position: number): void {
@@ -127,6 +117,7 @@ export class NodeDiskFile implements DiskFile {
     }
     this.inFlight++
     fdatasync(this.fd, (error) => {
+      if (this.zerosMax > 0) this.polling.ended(performance.now())
       this.returned()
       done(error === null ? null : diskFailure(error, 'fdatasync', this.path))
     })
@@ -194,14 +185,8 @@ export class NodeDiskFile implements DiskFile {
     })
   }
 
-  /** The loop does not sleep while an immediate is pending, and serves sockets and timers in each turn as always. */
-  private readonly poll = (): void => {
-    this.isPolling = this.pollTurnsLeft-- > 0
-    if (this.isPolling) setImmediate(this.poll)
-  }
-
   private written(error: NodeJS.ErrnoException | null, count: number, done: Done): void {
-    this.pollTurnsLeft = 0
+    this.polling.ended(performance.now())
     this.returned()
     if (error !== null) done(diskFailure(error, 'write', this.path))
     else if (count === 0) done(new DiskFailure('EIO', 'write', this.path))

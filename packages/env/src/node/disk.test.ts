@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { DiskFile } from '../ports.ts'
 import { NodeDisk, readBootId, spaceOf } from './disk.ts'
+import { PROMPT_WRITES_MIN } from './write-polling.ts'
 
 test('the boot is named by the kernel, or not known', () => {
   equal(readBootId('/none/boot_id'), null)
@@ -27,15 +28,33 @@ test('reserved blocks count as neither used nor free, as in df', () => {
   deepEqual(spaceOf({ blocks: 1000, bfree: 880, bavail: 480, bsize: 1 }), { total: 600, free: 480 })
 })
 
-test('the event loop polls for a small write, and sleeps again when the disk hangs', async (t) => {
+const isPolling = (): boolean => process.getActiveResourcesInfo().includes('Immediate')
+
+test('the event loop does not poll for writes at 1,000 a second', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'apogee-disk-'))
   t.after(() => rmSync(folder, { recursive: true, force: true }))
   const file = new NodeDisk().open(join(folder, 'log'), { create: true })
   t.after(() => file.close())
+  while (isPolling()) await sleep(1)
+  let nowMs = 0
+  t.mock.method(performance, 'now', () => nowMs)
+  for (; nowMs < 4 * PROMPT_WRITES_MIN; nowMs++) {
+    const write = written(file, [Buffer.alloc(1024)], 0)
+    equal(isPolling(), false)
+    await write
+  }
+})
+
+test('the event loop polls for consecutive small writes, and sleeps again when the disk hangs', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'apogee-disk-'))
+  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const file = new NodeDisk().open(join(folder, 'log'), { create: true })
+  t.after(() => file.close())
+  t.mock.method(performance, 'now', () => 0)
+  for (let i = 0; i < PROMPT_WRITES_MIN; i++) await written(file, [Buffer.alloc(1024)], 0)
   const { write } = fs
   const hanging = t.mock.method(fs, 'write', () => {})
   syncBuiltinESMExports()
-  const isPolling = (): boolean => process.getActiveResourcesInfo().includes('Immediate')
   while (isPolling()) await sleep(1)
   const large = written(file, [Buffer.alloc(64 * 1024)], 0)
   const pollsForLarge = isPolling()
