@@ -13,11 +13,12 @@ interface Endpoint {
 const HIGH_WATER_MARK = 1024 * 1024
 /** Time the peer has to close its side after `end`. */
 const LINGER_MS = 10_000
+/** Every so many deliveries, one waits for a turn of the event loop. An endless exchange would otherwise block it. */
+export const DELIVERIES_PER_TURN = 32
 
 /**
- * One end of a connection within the process. What is written waits here until the peer takes it in a later turn: at once
- * with a `lent` handler, else as a copy, because the writer may use the memory again. Everything that waits at the
- * beginning of a turn is delivered in it.
+ * One end of a connection within the process. What is written waits here until the peer takes it, after the current event:
+ * directly with a `lent` handler, else as a copy, because the writer may use the memory again.
  */
 export class LocalSocket implements Socket {
   events: SocketEvents = NO_EVENTS
@@ -40,6 +41,7 @@ export class LocalSocket implements Socket {
   private finSeen = false
   private paused = false
   private delivering = false
+  private deliveriesLeft = DELIVERIES_PER_TURN
   private linger: Timer | null = null
   private readonly deliverTurn: () => void
 
@@ -65,7 +67,7 @@ export class LocalSocket implements Socket {
     this.waiting.push(bytes)
     this.waitingSent.push(sent)
     this.pendingBytes += bytes.length
-    this.peer?.schedule()
+    this.peer?.scheduleData()
     if (this.pendingBytes < HIGH_WATER_MARK) return true
     this.blocked = true
     return false
@@ -109,6 +111,17 @@ export class LocalSocket implements Socket {
   /** Ends a connection that nobody accepts. */
   refuse(): void {
     this.finish(new NetFailure('ECONNREFUSED', `connect ${this.remoteAddress}:${this.remotePort}`))
+  }
+
+  private scheduleData(): void {
+    if (this.delivering || this.closed) return
+    if (--this.deliveriesLeft > 0) {
+      this.delivering = true
+      this.clock.endOfEvent(this.deliverTurn)
+    } else {
+      this.deliveriesLeft = DELIVERIES_PER_TURN
+      this.schedule()
+    }
   }
 
   private schedule(): void {

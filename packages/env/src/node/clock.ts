@@ -1,8 +1,11 @@
 import type { Clock, Timer } from '../ports.ts'
 import { afterAccepts, hasBacklog } from './accepts.ts'
+import { atEndOfEvent } from './end-of-event.ts'
 
 /** The longest delay setTimeout accepts; with a longer one it fires at once. */
 const TIMEOUT_MAX_MS = 0x7fff_ffff
+/** A delay of at least this length is extended by a millisecond, because an early timer costs a second wake-up. */
+const PADDED_MIN_MS = 20
 
 /** The clock of this machine. Timers never keep the process alive. */
 export class NodeClock implements Clock {
@@ -23,7 +26,7 @@ export class NodeClock implements Clock {
   }
 
   endOfEvent(task: () => void): void {
-    queueMicrotask(task)
+    atEndOfEvent(task)
   }
 
   isAccepting(): boolean {
@@ -49,7 +52,7 @@ class NodeTimer implements Timer {
   private arm(): NodeJS.Timeout {
     // The due time can have passed already. Node prints a warning for a negative delay.
     const leftMs = Math.max(0, Math.ceil(this.dueMs - performance.now()))
-    const delayMs = Math.min(leftMs, TIMEOUT_MAX_MS)
+    const delayMs = Math.min(leftMs < PADDED_MIN_MS ? leftMs : leftMs + 1, TIMEOUT_MAX_MS)
     return setTimeout(fire, delayMs, this).unref()
   }
 

@@ -3,6 +3,7 @@ import { NO_EVENTS } from '../discard-socket.ts'
 import { deliverLent } from '../lent-bytes.ts'
 import type { Socket, SocketEvents } from '../ports.ts'
 import { writeDirectly } from './direct-write.ts'
+import { atEndOfEvent } from './end-of-event.ts'
 import type { LentReads } from './lent-reads.ts'
 import { paceEnd } from './paced-ends.ts'
 import type { ProxyHeader } from './proxy-header.ts'
@@ -74,7 +75,7 @@ export class NodeSocket implements Socket {
     } else {
       const taken = this.isPlain ? writeDirectly(this.stream, bytes) : 0
       if (taken < bytes.length) this.stream.write(taken === 0 ? bytes : bytes.subarray(taken), sent)
-      else if (sent !== undefined) process.nextTick(sent)
+      else if (sent !== undefined) atEndOfEvent(sent)
     }
     if (this.pendingBytes < this.options.highWaterMark) return true
     // Node emits 'drain' only after its own high-water mark was exceeded. Below it, returning false would make the caller
