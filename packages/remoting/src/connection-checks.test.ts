@@ -24,3 +24,16 @@ test('a server releases closed connections, below and above the number that it c
   for (const count of [16, 200, 1000, 200, 16]) connectAndClose(served, count)
   equal(Math.max(0, liveConnections() - before), served.server.connections.size)
 })
+
+test('a request times out on time although the timer was skipping ticks', () => {
+  const { clock, net, server } = serve([hotHandler(ROUTE, 'route', 0)])
+  net.open().deliver(frameOf({ code: ROUTE, opaque: 1 }))
+  clock.advance(200)
+  const [connection] = server.connections
+  let code: string | undefined
+  connection!.request(ROUTE, null, null, 100, (error) => {
+    code = error?.code
+  })
+  clock.advance(160)
+  equal(code, 'REMOTING_TIMEOUT')
+})

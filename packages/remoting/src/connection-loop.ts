@@ -22,6 +22,9 @@ const INPUT_PAUSE_MIN = 64 * 1024
 /** Interval at which the pool looks for unused memory. Such memory goes back to the system after one to two intervals. */
 const TRIM_MS = 1000
 
+/** The longest pause of the timer while all connections are quiet. */
+const SLEEP_MAX_MS = 1000
+
 /** So many connections can all open or close in one turn without a noticeable stall. */
 const FEW_CONNECTIONS = 256
 const CLOSES_PER_TURN = 32
@@ -91,6 +94,8 @@ export class ConnectionLoop implements ConnectionHost {
   private readonly flushTurn: () => void
   private readonly timerTurn: () => void
   private timer: Timer | null = null
+  /** Whether `timer` skips ticks, because all connections were quiet. */
+  private isSleeping = false
   private nextId = 1
   private trimmedMs = 0
 
@@ -116,10 +121,13 @@ export class ConnectionLoop implements ConnectionHost {
     this.dispatcher = new Dispatcher(this, deps)
     this.flushTurn = () => this.flushAll()
     this.timerTurn = () => {
+      this.isSleeping = false
       this.tick()
+      // A late timer runs after the reads, which may have armed another one.
+      this.timer?.cancel()
       this.timer = null
       const isTrimming = this.trimPool()
-      if (this.connections.size > 0 || isTrimming) this.armTimer()
+      if (this.connections.size > 0 || isTrimming) this.armTimer(isTrimming ? 0 : this.quietMs())
     }
     this.inbound = new Inbound(this, this.dispatcher, this.log, this.flushTurn)
   }
@@ -129,13 +137,14 @@ export class ConnectionLoop implements ConnectionHost {
     const connection = new Connection(this.nextId++, socket, established, serializeType, this)
     this.connections.add(connection)
     this.watch(connection)
-    if (this.timer === null) this.armTimer()
+    if (this.timer === null || this.isSleeping) this.armTimer()
     return connection
   }
 
   /** To be called after a change of `limits`. */
   limitsChanged(): void {
     this.inbound.limitsChanged()
+    if (this.isSleeping) this.armTimer()
   }
 
   get inputPauseBytes(): number {
@@ -158,6 +167,7 @@ export class ConnectionLoop implements ConnectionHost {
       this.inbound.receive(connection, bytes, lent)
     } finally {
       this.flushAll()
+      this.tickIfActive(connection)
     }
   }
 
@@ -216,7 +226,10 @@ export class ConnectionLoop implements ConnectionHost {
     if (this.flushing) return
     this.flushing = true
     const list = this.flushList
-    for (let i = 0; i < list.length; i++) list[i]!.flush()
+    for (let i = 0; i < list.length; i++) {
+      list[i]!.flush()
+      this.tickIfActive(list[i]!)
+    }
     list.length = 0
     this.flushing = false
   }
@@ -242,8 +255,30 @@ export class ConnectionLoop implements ConnectionHost {
     if (!connection.isWatched) this.checks.watch(connection, this.clock.monotonicMs())
   }
 
-  private armTimer(): void {
-    this.timer = afterReads(this.clock, this.limits.tickMs, this.timerTurn)
+  private tickIfActive(connection: Connection): void {
+    if (this.isSleeping && !connection.isQuiet) this.armTimer()
+  }
+
+  private armTimer(quietMs = 0): void {
+    const { tickMs } = this.limits
+    this.timer?.cancel()
+    this.isSleeping = quietMs > tickMs
+    this.timer = afterReads(this.clock, Math.max(tickMs, quietMs), this.timerTurn)
+  }
+
+  /** Returns the time for which no connection needs a check, unless it gets input or output. */
+  private quietMs(): number {
+    if (this.connections.size > FEW_CONNECTIONS) return 0
+    const nowMs = this.clock.monotonicMs()
+    let dueMs = nowMs + SLEEP_MAX_MS
+    for (const connection of this.connections) {
+      const { input, isQuiet, openedMs, receivedMs, sentMs } = connection
+      if (!isQuiet) return 0
+      dueMs = Math.min(dueMs, Math.max(receivedMs, sentMs) + this.limits.idleMs)
+      if (input.frames === 0) dueMs = Math.min(dueMs, openedMs + this.options.firstFrameMs)
+      if (this.liveness !== undefined) dueMs = Math.min(dueMs, this.liveness.pingDueMs(connection))
+    }
+    return dueMs - nowMs
   }
 
   /** Trims the pool, at most once in TRIM_MS. Returns whether it has to be called again later. */

@@ -42,6 +42,10 @@ export class Liveness {
     this.log = log
   }
 
+  pingDueMs(connection: Connection): number {
+    return connection.receivedMs + this.options.idleMs
+  }
+
   /** Pings a connection that is quiet, and aborts one that has not reacted. Call it after the sockets were read. */
   check(connection: Connection, nowMs: number): void {
     if (!connection.open || !connection.established) return
