@@ -62,7 +62,7 @@ export interface MessageStoreOptions {
    * later.
    */
   checkpointIntervalMs: number
-  /** Whether that interval grows with the number of queues that a checkpoint syncs. */
+  /** Whether that interval grows for the derived data: with many queues, and at a low message rate. */
   scalesCheckpointInterval: boolean
   /** cleanResourceInterval, ms. */
   cleanIntervalMs: number

@@ -49,7 +49,7 @@ export const storeKeys = {
     min: 1,
     unit: 'ms',
     reloadable: true,
-    help: 'Interval at which consume queues are flushed to disk. If it is not set, it grows to 3 ms for each flushed queue, up to 30 s. It is always at least twice the duration of the last flush. After a crash, later entries are rebuilt from the commit log.',
+    help: 'Interval at which consume queues are flushed to disk. If it is not set, it grows to 10 s while messages keep arriving at a low rate, and to 3 ms for each flushed queue, up to 30 s. It is always at least twice the duration of the last flush. After a crash, later entries are rebuilt from the commit log.',
   },
   mappedFileSizeCommitLog: {
     type: 'int',

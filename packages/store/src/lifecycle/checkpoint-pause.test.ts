@@ -1,6 +1,8 @@
 import { equal, ok } from 'node:assert/strict'
 import { test } from 'node:test'
 import type { DiskCall } from '@apogee/env/sim'
+import { ApogeeCheckpoint } from '../checkpoint/apogee-checkpoint.ts'
+import { Checkpoint } from '../checkpoint/checkpoint.ts'
 import { openNew } from '../testing/store-fixture.ts'
 
 const SECONDS = 3
@@ -28,12 +30,35 @@ async function syncsWith(queues: number, scalesCheckpointInterval = true): Promi
 }
 
 test('checkpoints become less frequent as more queues are written', async () => {
-  const [few, many] = [await syncsWith(1), await syncsWith(300)]
-  ok(few >= 5 * SECONDS, `${few} syncs of one queue`)
+  const many = await syncsWith(300)
   ok(many >= 2 * 300 && many <= 4 * 300, `${many} syncs of 300 queues`)
 })
 
 test('a fixed checkpoint interval also applies to many queues', async () => {
   const syncs = await syncsWith(300, false)
   ok(syncs > 4 * 300, `${syncs} syncs of 300 queues`)
+})
+
+test('at a low rate, every tenth checkpoint syncs the queues, unless the interval is fixed', async () => {
+  equal(await syncsWith(1), SECONDS)
+  ok((await syncsWith(1, false)) >= 5 * SECONDS)
+})
+
+test('every checkpoint syncs the log, and the queues follow when the traffic pauses', async () => {
+  const it = openNew(1, { commitLogFileSize: 1 << 20 })
+  const saved = () => {
+    const { root } = it.store.options
+    const checkpoint = new Checkpoint(`${root}/checkpoint`, it.world.disk)
+    checkpoint.load()
+    return new ApogeeCheckpoint(`${root}/apogee.checkpoint`, it.world.disk).load(checkpoint)!
+  }
+  await it.runFor(500)
+  for (let second = 0; second < 5; second++) {
+    it.send({})
+    await it.runFor(1000)
+    equal(saved().flushedThrough, it.store.maxPhysicalOffset)
+  }
+  ok(saved().dispatchedThrough < it.store.maxPhysicalOffset)
+  await it.runFor(1000)
+  equal(saved().dispatchedThrough, it.store.maxPhysicalOffset)
 })

@@ -6,6 +6,9 @@ import type { TailDispatcher } from '../dispatch/tail-dispatcher.ts'
 import type { SkippedRanges } from '../recovery/skipped-ranges.ts'
 import type { StoredParts } from './store-parts.ts'
 
+/** The limits within which a checkpoint skips the derived data. After a crash, recovery rebuilds it from the log. */
+const DEFERRED_MAX = { checkpoints: 9, logBytes: 64 * 1024 * 1024, queues: 256 }
+
 /**
  * Syncs the derived data, then writes the two checkpoints. In this order a checkpoint never claims more than is on disk.
  */
@@ -23,6 +26,9 @@ export class Checkpointing {
   private running: Promise<boolean> | null = null
   /** The start of the log that both slots of apogee.checkpoint are known to have. */
   private savedStart = -1
+  private lastDispatched = -1
+  /** The number of checkpoints that may still skip the derived data. It is 0 after a failure. */
+  private deferralsLeft = 0
 
   constructor(
     stored: StoredParts,
@@ -87,18 +93,10 @@ export class Checkpointing {
 
   /** Writes both checkpoints. `logEnd` is the end of a closed log, or `null` while the log still grows. */
   async save(logEnd: number | null): Promise<void> {
-    const { log, tailDispatcher } = this
-    const { checkpoint, index, sidecar, sumsFile } = this.stored
+    const { tailDispatcher } = this
+    const { checkpoint, index, sidecar } = this.stored
     if (logEnd !== null) this.missing = this.skippedRanges.missing
-    const values: ApogeeCheckpointValues = {
-      dispatchedThrough: this.dispatchedThrough(),
-      flushedThrough: logEnd === null ? this.flushedThrough() : log.flushed,
-      indexedThrough: index.syncedThrough,
-      logEnd,
-      missing: this.missing,
-      ...(sumsFile.sequence > 0 ? { queueSums: sumsFile.sequence } : {}),
-      files: { start: this.logStart(), size: this.stored.files.fileSize },
-    }
+    const values = this.valuesAt(logEnd)
     if (logEnd !== null) {
       checkpoint.physicMsgTimestamp = tailDispatcher.lastStoreTimestamp
       checkpoint.logicsMsgTimestamp = tailDispatcher.lastStoreTimestamp
@@ -125,7 +123,22 @@ export class Checkpointing {
     }
   }
 
+  private valuesAt(logEnd: number | null): ApogeeCheckpointValues {
+    const { log } = this
+    const { index, sumsFile } = this.stored
+    return {
+      dispatchedThrough: this.dispatchedThrough(),
+      flushedThrough: logEnd === null ? this.flushedThrough() : log.flushed,
+      indexedThrough: index.syncedThrough,
+      logEnd,
+      missing: this.missing,
+      ...(sumsFile.sequence > 0 ? { queueSums: sumsFile.sequence } : {}),
+      files: { start: this.logStart(), size: this.stored.files.fileSize },
+    }
+  }
+
   private logFailure(err: unknown): void {
+    this.deferralsLeft = 0
     this.stored.deps.log.warn(
       { event: 'checkpoint_failed', err },
       'The checkpoint could not be written; recovery after a crash takes longer until one succeeds',
@@ -144,15 +157,38 @@ export class Checkpointing {
       Math.min(queues.syncedThrough, sumsFile.savedThrough) === dispatched && sumsFile.isSaved
     if (areQueuesSaved && !indexBehind && !isRepaired && this.isSaved()) return
     await new Promise<void>((resolve) => log.flush(resolve))
+    const isGrowing = dispatched !== this.lastDispatched
+    this.lastDispatched = dispatched
+    if (isGrowing && !isRepaired && this.mayDefer()) return await this.saveLogProgress()
+    this.deferralsLeft = DEFERRED_MAX.checkpoints
     const isWhole = await this.saveQueues((done) => queues.flush({ sync: true, all: true }, done))
     // Only now are the units of repaired records on disk.
     if (isWhole) this.missing = missing
+    else this.deferralsLeft = 0
     if (indexBehind) await asPromise((finished) => index.flush(finished))
     if (index.stalled && index.resume()) catchUp.start()
     if (log.flushed >= dispatched) checkpoint.physicMsgTimestamp = lastStoreTimestamp
     checkpoint.logicsMsgTimestamp = lastStoreTimestamp
     // The index is not synced at every checkpoint, so it may be that nothing has moved.
     if (!this.isSaved()) await this.save(null)
+  }
+
+  /** At a low rate, syncing every queue each second would cost more than the messages do. */
+  private mayDefer(): boolean {
+    const { index, options, queues } = this.stored
+    if (!options.scalesCheckpointInterval || this.deferralsLeft === 0 || index.stalled) return false
+    const logBytes = this.lastDispatched - queues.syncedThrough
+    return logBytes < DEFERRED_MAX.logBytes && queues.dirtyQueues <= DEFERRED_MAX.queues
+  }
+
+  /** Records how far the log is synced, which lets recovery tell damage from an interrupted write. */
+  private async saveLogProgress(): Promise<void> {
+    const { checkpoint, sidecar } = this.stored
+    const values = this.valuesAt(null)
+    this.deferralsLeft--
+    await asPromise((finished) => sidecar.save(values, checkpoint, finished))
+    // Apache's checkpoint is still to be written.
+    this.saved = null
   }
 
   /** Returns the log offset below which queues, and the tables that control records fill, are on disk. */
