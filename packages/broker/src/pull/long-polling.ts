@@ -18,7 +18,7 @@ const RESUMED_PER_TURN = 256
 /** Is told of new messages in a queue, for consumers that do not wait for a single queue. See `LongPolling.watch`. */
 export interface QueueWatcher {
   /** Called for each new message, and when the queue was deleted. Must be quick. */
-  changed(): void
+  changed(isArrival?: boolean): void
 }
 
 /**
@@ -158,7 +158,7 @@ export class LongPolling {
         filter === null ||
         (filter.matchesTags(tagsCode) &&
           (!filter.needsRecord || filter.matchesRecord(buffer, at, size)))
-      if (isWanted) this.wake(pull)
+      if (isWanted) this.wake(pull, true)
       else if (!pull.passedOver) {
         pull.passedOver = true
         this.passedOver.push(pull)
@@ -173,15 +173,16 @@ export class LongPolling {
 
   /**
    * Has the pull resumed after dispatch, together with the others woken in this turn: a burst of messages goes out in one
-   * answer.
+   * answer. Only a new message resumes it within the event: other causes can recur without I/O, and could block the loop.
    */
-  private wake(pull: ParkedPull): void {
+  private wake(pull: ParkedPull, isArrival = false): void {
     if (pull.waking) return
     pull.waking = true
     this.waking.push(pull)
     if (this.wakeScheduled) return
     this.wakeScheduled = true
-    this.clock.soon(this.resumeAll)
+    if (isArrival) this.clock.endOfEvent(this.resumeAll)
+    else this.clock.soon(this.resumeAll)
   }
 
   private readonly resumeAll = (): void => {
@@ -333,7 +334,7 @@ class ParkedQueue implements QueueWaiter {
     size: number,
   ): void {
     this.owner.arrived(this.list, queueOffset, tagsCode, buffer, at, size)
-    for (let i = 0; i < this.watchers.length; i++) this.watchers[i]!.changed()
+    for (let i = 0; i < this.watchers.length; i++) this.watchers[i]!.changed(true)
     this.before?.arrived(queue, queueOffset, tagsCode, buffer, at, size)
   }
 

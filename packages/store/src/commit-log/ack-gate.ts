@@ -51,6 +51,8 @@ export class AckGate {
    * these become visible too. At most one mark is added for each call of `expire`.
    */
   private marks: Mark[] = []
+  /** Called when records or senders begin to wait, so that `expire` need not run while the log is idle. */
+  onPending: () => void = () => {}
 
   constructor(sync: boolean) {
     this.sync = sync
@@ -74,6 +76,7 @@ export class AckGate {
   /** Adds a sender without a record. It is answered like one whose record ends at `end`, possibly before this returns. */
   pushBarrier(sink: AckSink, token: number, end: number, nowMs: number): void {
     this.waiting.push(sink, token, end, nowMs)
+    this.onPending()
     this.advance()
   }
 

@@ -213,6 +213,7 @@ export class LogPipeline {
     this.nowMs = this.deps.clock.wallMs()
     this.eventMs = this.deps.clock.monotonicMs()
     this.deps.clock.endOfEvent(this.eventEnded)
+    this.gate.onPending()
   }
 
   /** Notes that the current event appends messages of producers, not only records that the broker writes for readers. */

@@ -31,13 +31,13 @@ export class DispatchLoop {
   }
 
   /**
-   * Schedules the dispatch of confirmed records after the current turn. The acknowledgements leave for the network at the
-   * end of this turn, and the records become visible right after, while the clients still read the answers.
+   * Schedules the dispatch of confirmed records for the end of the current event. The acknowledgements were scheduled
+   * earlier, so the records become visible while the clients read them.
    */
   readonly schedule = (): void => {
     if (this.isScheduled) return
     this.isScheduled = true
-    this.deps.clock.soon(this.run)
+    this.deps.clock.endOfEvent(this.run)
   }
 
   /** Dispatches all confirmed records now. */

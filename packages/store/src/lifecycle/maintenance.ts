@@ -74,6 +74,7 @@ export class Maintenance {
   /** An operator has requested a deletion that had to wait for a referenced file. */
   private isAsked = false
   private isRetrying = false
+  private isWatchingLog = false
   /** The messages of the last deletion are still being counted; see RetentionWatch.onDeleted. */
   private isCounting = false
   readonly removals: Removals
@@ -93,13 +94,9 @@ export class Maintenance {
   start(): void {
     const { options } = this.deps
     this.loadAges()
-    this.deps.commitLog.tick()
+    this.deps.commitLog.gate.onPending = this.watchLog
+    this.watchLog()
     this.every(SAVE_AGES_MS, () => this.saveAges())
-    this.every(ACK_TICK_MS, () => {
-      this.deps.commitLog.tick()
-      this.deps.commitLog.expireAcks(options.syncFlushTimeoutMs)
-      this.room.checkIfGrown()
-    })
     this.every(options.flushIntervalMs, () => this.flush())
     this.every(EVICT_MS, () => this.deps.queues.evictIdle(EVICT_MS))
     this.room.check()
@@ -331,6 +328,21 @@ export class Maintenance {
         'The ages of the commit log files could not be read; expired files stay until the next retention pass',
       )
     }
+  }
+
+  /** Checks timeouts and disk space at each ACK_TICK_MS, from an append until everything is confirmed. */
+  private readonly watchLog = (): void => {
+    if (this.isWatchingLog) return
+    const { commitLog, options } = this.deps
+    this.isWatchingLog = true
+    commitLog.tick()
+    this.later(ACK_TICK_MS, () => {
+      commitLog.tick()
+      commitLog.expireAcks(options.syncFlushTimeoutMs)
+      this.room.checkIfGrown()
+      this.isWatchingLog = false
+      if (commitLog.confirmed < commitLog.appended || commitLog.gate.inFlight > 0) this.watchLog()
+    })
   }
 
   /** Syncs the log when enough bytes are unsynced, or the last sync is long ago (FlushRealTimeService). */

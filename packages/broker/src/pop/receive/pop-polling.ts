@@ -52,14 +52,14 @@ class Waiters implements QueueWatcher {
   retryTopic: TopicConfig | undefined
   idleSinceMs = 0
   isWaking = false
-  private readonly wake: (waiters: Waiters) => void
+  private readonly wake: (waiters: Waiters, isArrival: boolean) => void
 
-  constructor(wake: (waiters: Waiters) => void) {
+  constructor(wake: (waiters: Waiters, isArrival: boolean) => void) {
     this.wake = wake
   }
 
-  changed(): void {
-    if (this.waiting.size > 0) this.wake(this)
+  changed(isArrival = false): void {
+    if (this.waiting.size > 0) this.wake(this, isArrival)
   }
 }
 
@@ -189,13 +189,16 @@ export class PopPolling {
     return this.table.get(topic, group) ?? this.table.set(topic, group, new Waiters(this.wakeSoon))
   }
 
-  private readonly wakeSoon = (waiters: Waiters): void => {
+  /** As in LongPolling, only a new message resumes a request within the current event. */
+  private readonly wakeSoon = (waiters: Waiters, isArrival = false): void => {
     if (waiters.isWaking) return
     waiters.isWaking = true
-    this.deps.clock.soon(() => {
+    const wake = (): void => {
       waiters.isWaking = false
       this.wake(waiters)
-    })
+    }
+    if (isArrival) this.deps.clock.endOfEvent(wake)
+    else this.deps.clock.soon(wake)
   }
 
   private wake(waiters: Waiters): void {
