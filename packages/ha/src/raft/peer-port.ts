@@ -21,6 +21,8 @@ const CONNECTIONS_MAX = 64
 const GREETING_TIMEOUT_MS = 5000
 /** Messages of another node are answered with a heartbeat at most this often, which shows that node that they arrive. */
 const HEARTBEAT_MS = 200
+/** The time after which a heartbeat is sent by a timer, if no further message has triggered it. */
+const HEARTBEAT_LATEST_MS = 350
 
 const REFUSED = 'A connection to the Raft port was refused and closed'
 
@@ -178,16 +180,14 @@ class PeerSession {
    * misses the sign of its last message takes this one for dead when it has something to say again, in an election perhaps.
    */
   private sendHeartbeat(): void {
-    if (this.heartbeatTimer !== null) return
     const { clock } = this.host.env
-    const waitMs = this.heartbeatSentMs + HEARTBEAT_MS - clock.monotonicMs()
-    if (waitMs > 0) {
-      this.heartbeatTimer = clock.after(waitMs, () => {
-        this.heartbeatTimer = null
-        this.sendHeartbeat()
-      })
+    const agoMs = clock.monotonicMs() - this.heartbeatSentMs
+    if (agoMs < HEARTBEAT_MS) {
+      this.heartbeatTimer ??= clock.after(HEARTBEAT_LATEST_MS - agoMs, () => this.sendHeartbeat())
       return
     }
+    this.heartbeatTimer?.cancel()
+    this.heartbeatTimer = null
     this.heartbeatSentMs = clock.monotonicMs()
     this.socket.write(encodeHaFrame(HaFrameType.HEARTBEAT, 0))
   }

@@ -7,8 +7,11 @@ import { PersistentState, StateFiles, type StoreRole, type WitnessState } from '
 /** A follower that has heard no leader for one to two times this long stands for election. */
 const ELECTION_MS = 600
 const HEARTBEAT_MS = 120
-/** Consumers at a follower see a message so much later than the master, if no other message comes. */
-const NOTICE_MS = 5
+/**
+ * A commit notice waits this long for an append to carry it. Consumers at a follower see a message that much later than
+ * those at the leader, unless another message follows.
+ */
+const NOTICE_MS = 40
 /** Most that the clocks of two nodes may drift apart within ELECTION_MS. */
 const DRIFT_MS = 30
 const FRAME_BYTES = 256 * 1024

@@ -132,6 +132,8 @@ export class RaftOffsets implements ReplicatedTable {
     const { commits, gone, offsets, pending } = this
     offsets.isForwardOnly = false
     offsets.onCommit = (group, topic, queueId, offset, before) => {
+      // Idle consumers repeat their offsets, and each record makes all members sync their log and save the table.
+      if (offset === before) return
       const key = `${topic}@${group}`
       putOffset(commits, key, queueId, offset)
       if (offset < before) this.movedBack(key, queueId, offset)
