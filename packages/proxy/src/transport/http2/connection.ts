@@ -17,6 +17,7 @@ import { type HeaderList, TABLE_BYTES_MAX } from './header-decoder.ts'
 import type { Http2Limits } from './limits.ts'
 import { Liveness } from './liveness.ts'
 import type { PeerSettings } from './peer-settings.ts'
+import { PingAnswers } from './ping-answers.ts'
 import { CONNECTION_WINDOW, type RequestHost, Requests, STREAM_WINDOW } from './requests.ts'
 import type { Http2Stream } from './stream.ts'
 import type { StreamHost, StreamOutput } from './stream-output.ts'
@@ -70,6 +71,7 @@ export class Http2Connection implements StreamHost, ReaderHost, RequestHost {
   private readonly reader: FrameReader
   private readonly requests: Requests
   private readonly liveness: Liveness
+  private readonly pings: PingAnswers
   private prefaceAt = 0
   /** The streams that have output and a window of their own for it, in the order of their turns. */
   private readonly ready = new Set<StreamOutput>()
@@ -92,6 +94,10 @@ export class Http2Connection implements StreamHost, ReaderHost, RequestHost {
     this.output = new FrameOutput(socket, host.memory)
     this.budget = new FrameBudget(limits.controlFramesMax)
     this.liveness = new Liveness(limits, nowMs)
+    this.pings = new PingAnswers(host.clock, (payload) => {
+      this.output.frame(FrameType.PING, FrameFlag.ACK, NO_STREAM, payload)
+      this.outputWaits()
+    })
     this.requests = new Requests(this, limits)
     this.streams = this.requests.streams
     this.reader = new FrameReader(this, this.requests, limits.headerBytesMax)
@@ -255,8 +261,7 @@ export class Http2Connection implements StreamHost, ReaderHost, RequestHost {
   }
 
   answerPing(payload: Buffer): void {
-    this.output.frame(FrameType.PING, FrameFlag.ACK, NO_STREAM, payload)
-    this.outputWaits()
+    this.pings.received(payload)
   }
 
   widen(bytes: number): void {
@@ -328,6 +333,7 @@ export class Http2Connection implements StreamHost, ReaderHost, RequestHost {
     if (!this.reads) return
     this.reads = false
     this.closeReason = reason
+    this.pings.cancel()
     this.input.clear()
     this.reader.blocks.clear()
     this.requests.abortAll()

@@ -17,6 +17,7 @@ import {
   uint32,
 } from '../testing/raw-peer.ts'
 import { ErrorCode, FrameFlag, FrameType, Setting } from './frame-format.ts'
+import { PING_INTERVAL_MS } from './ping-answers.ts'
 
 const { DATA, GOAWAY, HEADERS, PING, PRIORITY, RST_STREAM, SETTINGS, WINDOW_UPDATE } = FrameType
 const { ACK, END_HEADERS, END_STREAM } = FrameFlag
@@ -165,6 +166,17 @@ describe('busy clients that are honest', () => {
     )
     peer.settle()
     deepEqual([countOf(peer, DATA), countOf(peer, PING), countOf(peer, GOAWAY)], [500, 500, 0])
+  })
+
+  test('get paced acknowledgments of frequent pings, each with its payload', () => {
+    const peer = connectPeer()
+    const answered = (): number[] =>
+      peer.received().flatMap(({ type, payload }) => (type === PING ? [payload[0]!] : []))
+    peer.send(frame(PING, 0, 0, Buffer.alloc(8, 1)), frame(PING, 0, 0, Buffer.alloc(8, 2)))
+    peer.settle(PING_INTERVAL_MS / 2)
+    deepEqual(answered(), [1])
+    peer.settle(PING_INTERVAL_MS)
+    deepEqual(answered(), [1, 2])
   })
 
   test('get a new budget in each interval', () => {
