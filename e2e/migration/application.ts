@@ -13,6 +13,8 @@ export const TOPICS = ['Events', 'Steps'] as const
 export const QUEUES = 4
 const SEND_INTERVAL_MS = 400
 const DELAY_SECONDS = 10
+/** Apache counts a client with two connections as two members, and serves half of its queues until one expires. */
+const DUPLICATE_MEMBER_MS = 130_000
 
 /** Level 1 delays messages, level 2 outlasts the test, and the others delay retries. */
 export const APPLICATION_CONF: BrokerConf = {
@@ -126,7 +128,10 @@ export class Application {
     const missing = (): string[] => missingFrom(new Set(this.consumed.map(({ id }) => id)))
     const state = (): string =>
       `missing: ${missing().join(' ')}; last client error: ${this.lastError}`
-    await until(what, STEP_MS, () => missing().length === 0, { pollMs: 250, state })
+    await until(what, STEP_MS + DUPLICATE_MEMBER_MS, () => missing().length === 0, {
+      pollMs: 250,
+      state,
+    })
   }
 
   private async send(id: string, options: CommandArguments): Promise<void> {
