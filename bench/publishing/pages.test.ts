@@ -2,6 +2,7 @@ import { doesNotMatch, equal, match } from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Sample, ScenarioResult } from '../report/result.ts'
+import { everyday } from './everyday.ts'
 import { latencyChart } from './latency-chart.ts'
 import { outdatedPages } from './pages.ts'
 import { provenance } from './provenance.ts'
@@ -48,9 +49,9 @@ test('the latency chart has a point for each rate, and marks those with losses',
   equal(chart.match(/<circle.*class="page"/g)?.length, 1)
 })
 
-test('the method groups the scenarios by commit and machine', () => {
+test('the method groups the scenarios by machine', () => {
   const text = provenance([latency, stored[0]!, { ...latency, scenario: 'grpc' }])
-  match(text, /\| `latency`, `grpc` \| [\d-]+ \| `abc` \| 64 cores/)
+  match(text, /\| `latency`, `grpc` \| [\d-]+ \| 64 cores/)
 })
 
 test('the method names a run whose JVM was still compiling after the warm-up', () => {
@@ -58,4 +59,14 @@ test('the method names a run whose JVM was still compiling after the warm-up', (
     provenance([{ ...latency, samples: [sample(shape, { compilerCores: 0.3 })] }])
   match(text('fixed'), /still compiling.*`latency` \(apogee\)/)
   doesNotMatch(text('warm-up'), /still compiling/)
+})
+
+test('the sizing table lists the rates in ascending order, and no latency when idle', () => {
+  const samples = [
+    sample('warm-up'),
+    sample('100/s', { cores: 0.5 }),
+    sample('idle', { cores: 0.1 }),
+  ]
+  const text = everyday([{ ...latency, scenario: 'everyday', samples }])
+  match(text, /idle \| 0.1 \| +\| +\|\n.* 100\/s \| 0.5 \| 1 \| 2 \|$/)
 })

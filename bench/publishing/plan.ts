@@ -1,13 +1,18 @@
-// The published scenarios, with their options for `npm run bench`. Together they take about 100 minutes on two cores.
+// The published scenarios, with their options for `npm run bench`. Together they take about two hours on two cores.
 
 const COMMON = '--rounds 5 --seconds 4'
 /** A round includes one retention check and two writes of the offset table. */
 const JAVA = '--rounds 3 --seconds 10 --warmup 10 --jvm-warmup 30'
+/** Each round starts the servers, and V8 compiles for about 30 s at these rates. */
+const EVERYDAY = `${JAVA} --warmup 30`
 
 const PLAN: Readonly<Record<string, string>> = {
   latency: `${JAVA} --jvm-warmup 40`,
   // At DLedger's rate, a log file takes longer to fill.
   'raft-latency': `${JAVA} --seconds 15 --jvm-warmup 40`,
+  everyday: EVERYDAY,
+  'everyday-raft': EVERYDAY,
+  'everyday-grpc': EVERYDAY,
   'peer-latency': JAVA,
   grpc: `${JAVA} --jvm-warmup 40`,
   transactions: JAVA,

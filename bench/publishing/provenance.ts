@@ -1,4 +1,4 @@
-// Says when, on which commit and on which machine each scenario was measured.
+// Says when and on which machine each scenario was measured. The commits are in the raw results.
 import { median } from '../measure/statistics.ts'
 import type { ScenarioResult } from '../report/result.ts'
 import { table } from './markdown.ts'
@@ -6,14 +6,10 @@ import { table } from './markdown.ts'
 const STEAL_PERCENT_MAX = 5
 const COMPILER_CORES_MAX = 0.1
 
-function originOf({ startedAt, machine }: ScenarioResult): string[] {
-  const { commit, cores, cpuModel, memoryGiB, disk, kernel, node, java } = machine
+function machineOf({ machine }: ScenarioResult): string {
+  const { cores, cpuModel, memoryGiB, disk, kernel, node, java } = machine
   const hardware = `${cores} cores (${cpuModel}), ${memoryGiB} GiB of memory, ${disk}`
-  return [
-    startedAt.slice(0, 10),
-    `\`${commit}\``,
-    `${hardware}, ${kernel}, Node.js ${node}, ${java}`,
-  ]
+  return `${hardware}, ${kernel}, Node.js ${node}, ${java}`
 }
 
 /** Names the scenarios that other guests of the host slowed down. */
@@ -46,11 +42,11 @@ function unfinishedWarmUps(results: readonly ScenarioResult[]): string[] {
 }
 
 export function provenance(results: readonly ScenarioResult[]): string {
-  const runs = Map.groupBy(results, (result) => originOf(result).join())
-  const rows = [...runs.values()].map((run) => [
+  const rows = [...Map.groupBy(results, machineOf)].map(([machine, run]) => [
     run.map(({ scenario }) => `\`${scenario}\``).join(', '),
-    ...originOf(run[0]!),
+    [...new Set(run.map(({ startedAt }) => startedAt.slice(0, 10)))].sort().join(', '),
+    machine,
   ])
-  const origins = table(['Scenarios', 'Date', 'Commit', 'Machine'], rows)
+  const origins = table(['Scenarios', 'Dates', 'Machine'], rows)
   return [origins, ...disturbances(results), ...unfinishedWarmUps(results)].join('\n\n')
 }

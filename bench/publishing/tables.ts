@@ -1,6 +1,7 @@
 // The generated blocks of the performance page, the goals page and the READMEs.
 import type { ScenarioResult } from '../report/result.ts'
 import { ceilings } from './ceilings.ts'
+import { everyday } from './everyday.ts'
 import { latencyChart } from './latency-chart.ts'
 import { rounded, table, withSpread } from './markdown.ts'
 import { provenance } from './provenance.ts'
@@ -26,6 +27,12 @@ const MEMORY: Workload = {
   zh: '单节点满载时的常驻内存（MiB）',
   source: ['send-async', '16x4', 'rssMiB'],
   candidates: SINGLE,
+}
+const EVERYDAY: Workload = {
+  en: 'End-to-end p99 at 1,000 messages per second, default Java clients, ms',
+  zh: '每秒 1,000 条消息时的端到端 p99，默认配置的 Java 客户端（ms）',
+  source: ['everyday', '1000/s', 'p99Ms'],
+  candidates: { apogee: 'apogee', apache: 'apache' },
 }
 const COSTS: readonly Workload[] = [
   {
@@ -73,7 +80,6 @@ const STARTUP: readonly Line[] = [
   ['`apogee start` until ready, s', 'apogee', 'start', 'apogee start', 'readySeconds'],
   ['`npm start` in a clone until ready, s', 'apogee', 'start', 'npm start', 'readySeconds'],
   ['Resident memory, idle, MiB', 'apogee', 'memory', 'idle', 'rssMiB'],
-  ['Resident memory at full load, MiB', 'apogee', 'memory', 'loaded', 'rssMiB'],
 ]
 const FEATURES: readonly Line[] = [
   ['Two data members and a witness, 1x64, messages/s', 'witness', 'witness', '1x64', 'perSecond'],
@@ -182,6 +188,7 @@ export function performanceBlocks(results: Results): Record<string, string> {
     'latency-chart': latencyChart(results) === '' ? '' : '![Latency by send rate](latency.svg)',
     machine: provenance(results),
     applications: sections(results, APPLICATIONS),
+    everyday: everyday(results),
     proxy: sections(results, [PROXY]),
     throughput: comparison(results, 'Messages per second', WORKLOADS),
     costs: comparison(results, 'Lower is better', COSTS),
@@ -195,7 +202,7 @@ export function performanceBlocks(results: Results): Record<string, string> {
 export function readmeBlocks(results: Results, language: 'en' | 'zh'): Record<string, string> {
   const cores = [...new Set(results.map(({ machine }) => machine.cores))].join('/')
   const title = { en: `Workload, on ${cores} cores`, zh: `负载（${cores} 核）` }[language]
-  const rows = measured(results, [...HEADLINES, ...OUTAGES, MEMORY]).map((one) => [
+  const rows = measured(results, [...HEADLINES, EVERYDAY, ...OUTAGES, MEMORY]).map((one) => [
     one[language] ?? one.en,
     ...cells(results, one, ({ median }) => rounded(median)),
   ])

@@ -30,7 +30,7 @@ interface Comparison extends Setup {
   targets: readonly Target[]
 }
 
-export const shapeAt = (rate: number): string => (rate === 0 ? 'idle' : `${rate}/s`)
+const shapeAt = (rate: number): string => (rate === 0 ? 'idle' : `${rate}/s`)
 
 async function measureIdle({ deployment, options }: Trial): Promise<Record<string, number>> {
   const wait = (seconds: number) => new Promise((resolve) => setTimeout(resolve, seconds * 1000))
