@@ -90,6 +90,11 @@ test('clocks are compared by when a broker started and how long it runs', () => 
   equal(checkClock('b', new Map(), NOW_MS).status, 'skipped')
 })
 
+test('a slow response is not reported as clock skew', () => {
+  equal(checkClock('b', runtime(-7_000), NOW_MS, 7_000).status, 'ok')
+  equal(checkClock('b', runtime(-90_000), NOW_MS, 7_000).status, 'problem')
+})
+
 test('disks that fill up are told before they stop the broker', () => {
   const disk = (...values: string[]): string =>
     checkDisk('b', new Map(values.map((value, place) => [`commitLogDiskRatio_${place}`, value])))

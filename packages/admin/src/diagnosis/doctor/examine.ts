@@ -287,7 +287,7 @@ async function examineBroker(deps: ExamineDeps, broker: AddressedBroker): Promis
   const endedMs = deps.now()
   if (address === broker.address) checks.push(await examineFastPort(deps, broker, runtime))
   const config = await configOf(deps, address)
-  checks.push(checkClock(target, runtime, (beganMs + endedMs) / 2))
+  checks.push(checkClock(target, runtime, (beganMs + endedMs) / 2, (endedMs - beganMs) / 2))
   checks.push(checkDisk(target, runtime, config), ...(await examineRetention(deps, broker)))
   checks.push(...checkDamage(target, runtime), ...checkScrub(broker, runtime))
   checks.push(...checkClientIds(target, runtime))

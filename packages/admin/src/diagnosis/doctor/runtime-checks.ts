@@ -40,10 +40,18 @@ export function clockDifferenceMs(runtime: RuntimeInfo, nowMs: number): number |
   return startedMs + ranMs + 500 - nowMs
 }
 
-export function checkClock(target: string, runtime: RuntimeInfo, nowMs: number): Check {
+/** The broker has read its clock within `marginMs` of `nowMs`. Only a difference beyond that margin counts. */
+export function checkClock(
+  target: string,
+  runtime: RuntimeInfo,
+  nowMs: number,
+  marginMs = 0,
+): Check {
   const difference = clockDifferenceMs(runtime, nowMs)
   if (difference === null) return skipped('clock', target, 'does not report when it started')
   const size = Math.abs(difference)
+  if (size > CLOCK_GRAIN_MS && size <= marginMs + CLOCK_GRAIN_MS)
+    return ok('clock', target, "clock matches this machine's within the broker's response time")
   if (size <= CLOCK_GRAIN_MS)
     return ok('clock', target, "clock is within about a second of this machine's")
   const text = `clock is ${(size / 1_000).toFixed(1)} s ${difference > 0 ? 'ahead of' : 'behind'} this machine's`
