@@ -49,8 +49,9 @@ export const FAILOVER_BUGS: readonly PlantedBug[] = [
     simulator: 'failover',
     seed: 237,
     file: 'packages/broker/src/broker-services.ts',
-    find: 'hasReplicas: () => Boolean(',
-    replace: 'hasReplicas: () => false && Boolean(',
+    find: 'new PositionGuard({ ...parts,',
+    replace:
+      'new PositionGuard({ ...parts, role: Object.create(parts.role, { hasReplicas: { value: false } }),',
   },
   {
     name: 'slow-election',

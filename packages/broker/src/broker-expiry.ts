@@ -6,10 +6,12 @@ import { type Clock, runInSlices } from '@apogee/env'
 import type { FenceLog } from './admin/fence/fence-log.ts'
 import { dropOrphans, type OrphanDeps } from './broker-orphans.ts'
 import type { BaseServices } from './broker-store.ts'
+import type { Role } from './config/role.ts'
 import type { OffsetLookups } from './position/offset-lookups.ts'
 import type { PositionGuard } from './position/position-guard.ts'
 
 interface ExpiryDeps extends BaseServices, OrphanDeps {
+  role: Role
   fenceLog: FenceLog
   lookups: OffsetLookups
   positions: PositionGuard
@@ -43,8 +45,8 @@ function* expireAll(deps: ExpiryDeps, logStart: number): Steps {
 }
 
 function* expireDeletions(deps: ExpiryDeps, logStart: number): Steps {
-  const { config, deleted, deletedGroups, fences, store, topics } = deps
-  const isSlave = config.values.brokerRole === 'SLAVE' && !config.values.enableDLegerCommitLog
+  const { deleted, deletedGroups, fences, role, store, topics } = deps
+  const isSlave = !role.isMaster && !role.isElected
   // A slave removes the queues some time after it records the deletion.
   const hasLeftovers = (topic: string): boolean =>
     isSlave && topics.select(topic) === undefined && store.topicNames().has(topic)

@@ -36,9 +36,9 @@ export class Recorder {
   }
 
   start(): void {
-    const { config, crashed, events, ha } = this.deps
+    const { config, crashed, events, role } = this.deps
     const { brokerId, brokerName, dLegerSelfId } = config.values
-    const name = brokerLabel(brokerName, brokerId, ha.raft === null ? null : dLegerSelfId)
+    const name = brokerLabel(brokerName, brokerId, role.isElected ? dLegerSelfId : null)
     events.open(name, `${config.values.storePathRootDir}/audit/events`, crashed)
     this.schedule()
   }

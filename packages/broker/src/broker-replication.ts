@@ -9,6 +9,7 @@ import type { StartDeps } from './broker-deps.ts'
 import type { BaseServices, OpenedStore } from './broker-store.ts'
 import { flushTables } from './broker-tables.ts'
 import { raftFolder } from './config/raft-group.ts'
+import type { Role } from './config/role.ts'
 import { boundOffsets } from './offset/bound-offsets.ts'
 import { anyReplica } from './peers/addressee.ts'
 import { lacksEndOf } from './replication/apache-master-log.ts'
@@ -20,12 +21,14 @@ import { OffsetQuorum } from './replication/raft/offset-quorum.ts'
 import { RaftMember } from './replication/raft/raft-member.ts'
 import type { RaftTables } from './replication/raft/raft-tables.ts'
 import { RecordCopies } from './replication/record-copies.ts'
+import { roleOf } from './replication/roles.ts'
 import { SlaveService } from './replication/slave/slave-service.ts'
 import { TailRecovery, type TailRecoveryResult } from './replication/tail-recovery.ts'
 import { recoverTopics } from './topic/topic-recovery.ts'
 
 export interface ReplicationServices {
   ha: HaServices
+  role: Role
   masterWatch: MasterWatch
   diskWatch: DiskWatch
   copies: RecordCopies
@@ -131,7 +134,7 @@ export function replicationServices(
   const masterWatch = new MasterWatch(ha)
   const copies = recordCopies(base, env, raft)
   copies.serve(store)
-  return { ha, masterWatch, diskWatch, copies }
+  return { ha, role: roleOf(ha, base), masterWatch, diskWatch, copies }
 }
 
 function recordCopies(base: BaseServices, { clock }: Env, raft: RaftMember | null): RecordCopies {

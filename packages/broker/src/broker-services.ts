@@ -208,19 +208,11 @@ function positionServices(
   groupStarts: GroupStarts,
   { env: { clock }, log }: StartDeps,
 ): Pick<BrokerServices, 'firstPulls' | 'lookups' | 'positions' | 'returning'> {
-  const { copies, ha, replicaState } = parts
   const lookups = new OffsetLookups(() => parts.store.maxPhysicalOffset)
   const firstPulls = new FirstPulls({ ...parts, groupStarts, lookups })
   const replication = {
     replicas: replicasOf(parts),
-    replicaAddresses: () => copies.holders(),
-    leaderAddress: () => {
-      if (ha.raft !== null)
-        return ha.raft.node.role === 'follower' ? ha.raft.node.leaderAddress : null
-      const isFollowing = ha.slave?.status.state === 'following'
-      return isFollowing ? (parts.outer.master.addresses?.masterAddr ?? null) : null
-    },
-    hasReplicas: () => Boolean(ha.raft || replicaState.slaves?.length || ha.master?.peers.length),
+    replicaAddresses: () => parts.copies.holders(),
   }
   return {
     firstPulls,

@@ -87,8 +87,11 @@ export function openStore(memory: MemoryServices, deps: StartDeps): OpenedStore 
   const committed: { ready: Ready } = { ready: (done) => done(true) }
   const ready: Ready = (done) => committed.ready(done)
   const common = { config, clock, log, store, committed: ready, repairs: new TableRepairs() }
-  const replicaState = loadTable('replicaState', memory.replicaState, { ...common, role: 'single' })
-  const tableDeps = { ...common, role: repairRole(memory, disk) }
+  const replicaState = loadTable('replicaState', memory.replicaState, {
+    ...common,
+    repairRole: 'single',
+  })
+  const tableDeps = { ...common, repairRole: repairRole(memory, disk) }
   // Load deleted topics before the store opens: its recovery must not take their records for those of new topics.
   const earlyFiles = { replicaState, deleted: loadTable('deleted', memory.deleted, tableDeps) }
   checkFileSizes(store, log)

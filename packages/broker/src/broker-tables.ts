@@ -125,7 +125,7 @@ export interface TableDeps {
   store: MessageStore
   /** Calls back when the Raft group has committed what the tables say; outside of a group, at once. */
   committed: Ready
-  role: RepairRole
+  repairRole: RepairRole
   repairs: TableRepairs
 }
 
@@ -133,7 +133,7 @@ export interface TableDeps {
 export function loadTable<Name extends keyof AllOwners>(
   name: Name,
   owner: AllOwners[Name],
-  { clock, committed, config, log, repairs, role, store }: TableDeps,
+  { clock, committed, config, log, repairRole, repairs, store }: TableDeps,
 ): TableFile {
   const { after, delayMs, format, scope, watch } = TABLES[name]
   const table = format(owner)
@@ -143,7 +143,7 @@ export function loadTable<Name extends keyof AllOwners>(
       'A table file in config/ could not be written, or was corrupt and its .bak copy was loaded',
     )
   }
-  const file = store.configFile(table.name, onError, damagePolicy(scope, role))
+  const file = store.configFile(table.name, onError, damagePolicy(scope, repairRole))
   const durable: Ready = (done) => store.whenDurable(done)
   const ready = after && { ready: { committed, durable }[after] }
   const currentDelayMs = (): number => delayMs?.(config, owner) ?? 0

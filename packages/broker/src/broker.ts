@@ -149,7 +149,7 @@ export class Broker {
       const port = early || asked
       this.advertised.listensOn(port)
       const services = await this.openServices(asked)
-      const { ha, store } = services
+      const { ha, role, store } = services
       if (services.startTruncation !== null) {
         this.diverged(services.startTruncation)
         return { port, fastPort: 0, haPort: 0 }
@@ -159,7 +159,7 @@ export class Broker {
       const handlerDeps = { env, log, machine, fastPort: () => this.openFastPort, keepConfig }
       enforceRevocations(services, env.clock)
       const handlers = allHandlers(services, handlerDeps)
-      const proxying = { config: this.config, env, server: () => this.servers[0]! }
+      const proxying = { config: this.config, env, role, server: () => this.servers[0]! }
       handlers.push(this.events.handler, this.recorder!.handler, proxyConnectionHandler(proxying))
       const isMaster = ha.raft === null && this.config.values.brokerRole !== 'SLAVE'
       const first = isMaster

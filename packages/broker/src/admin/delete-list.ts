@@ -1,7 +1,7 @@
 import { type Clock, TimeSlices } from '@apogee/env'
 import { ResponseCode } from '@apogee/protocol'
 import { type Answer, refuse, success } from '@apogee/remoting'
-import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 
 const NAMES_MAX = 10_000
 /** Concurrent deletions share their table writes and their NameServer registration. */
@@ -14,7 +14,7 @@ export const MASTER_CHANGED: Answer = refuse(
 
 /** Deletes topics or groups in batches, and stops at the first failure. Repeating the request completes it. */
 export async function deleteList(
-  { clock, config }: { clock: Clock; config: BrokerConfig },
+  { clock, role }: { clock: Clock; role: Role },
   names: readonly string[],
   remove: (name: string) => Answer | Promise<Answer>,
 ): Promise<Answer> {
@@ -27,7 +27,7 @@ export async function deleteList(
     for (const name of left.splice(0, BATCH_MAX)) {
       // A deletion looks for related entries in several tables.
       if (slices.isOver(DELETION_STEPS)) await slices.next()
-      const answer = config.values.brokerRole === 'SLAVE' ? MASTER_CHANGED : remove(name)
+      const answer = role.isMaster ? remove(name) : MASTER_CHANGED
       // An error is reported below, after the rest of the batch has started.
       if (answer instanceof Promise) answer.catch(() => {})
       started.push(answer)

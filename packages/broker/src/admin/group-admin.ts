@@ -28,6 +28,7 @@ import {
   success,
 } from '@apogee/remoting'
 import { AT_MASTER } from '../config/at-master.ts'
+import type { Role } from '../config/role.ts'
 import { TO_CREATE_GROUP, TO_CREATE_GROUPS, TO_DELETE_GROUPS } from '../rights/request-needs.ts'
 import type { Fences } from '../subscription/fences.ts'
 import { subscriptionGroup } from '../subscription/subscription-group-config.ts'
@@ -41,6 +42,7 @@ import { type DeleteGroupDeps, deleteGroup } from './fence/delete-group.ts'
 import { type PageRequest, type TableFormat, TableSnapshots } from './table-snapshots.ts'
 
 export interface GroupAdminDeps extends DeleteGroupDeps {
+  role: Role
   clock: Clock
   groups: SubscriptionGroupManager
   fences: Fences

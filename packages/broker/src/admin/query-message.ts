@@ -24,6 +24,7 @@ import {
 } from '@apogee/remoting'
 import type { KeyQueryResult } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 import { listWaiting } from '../lag/waiting-list.ts'
 import {
   findWaiting,
@@ -37,6 +38,7 @@ import { firstDenied, refusalOfStored } from '../rights/stored-rights.ts'
 
 export interface QueryMessageDeps extends WaitingMessagesDeps {
   config: BrokerConfig
+  role: Role
   stats: { readonly duplicates: ReadonlyMap<number, number> }
 }
 
@@ -82,7 +84,7 @@ async function waitingMessages(
   topic: string,
   belowOffset: number | null,
 ): Promise<Answer> {
-  if (deps.config.values.brokerRole === 'SLAVE') {
+  if (!deps.role.isMaster) {
     return refuse(
       ResponseCode.SERVICE_NOT_AVAILABLE,
       'pending messages can be queried only on a master',

@@ -43,6 +43,7 @@ import type { MessageStore } from '@apogee/store'
 import type { RebalanceLockManager } from '../clients/rebalance-lock-manager.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { TableFile } from '../persist/table-file.ts'
@@ -67,6 +68,7 @@ import { type TableFormat, TableSnapshots } from './table-snapshots.ts'
 export interface TopicAdminDeps {
   clock: Clock
   config: BrokerConfig
+  role: Role
   topics: TopicConfigManager
   retryOwners: RetryOwners
   offsets: ConsumerOffsetManager
@@ -209,7 +211,7 @@ async function cleanUnused(deps: TopicAdminDeps): Promise<Answer> {
   for (const topic of deps.store.topicNames()) {
     if (slices.isOver()) {
       await slices.next()
-      if (deps.config.values.brokerRole === 'SLAVE') return MASTER_CHANGED
+      if (!deps.role.isMaster) return MASTER_CHANGED
     }
     const isKnown = deps.topics.select(topicOfLiteQueue(topic)) !== undefined
     if (isKnown || deps.topics.isSystemTopic(topic)) continue

@@ -28,6 +28,7 @@ import {
   success,
 } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 import { TO_REGISTER } from '../rights/request-needs.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
@@ -46,6 +47,7 @@ const ADDRESS_LENGTH_MAX = 64
 
 export interface RegistrationDeps {
   config: BrokerConfig
+  role: Role
   topics: TopicConfigManager
   retryOwners: RetryOwners
   groups: SubscriptionGroupManager
@@ -217,7 +219,7 @@ function registerConsumer(
   if (group === undefined) return true
   const { consumeType, messageModel, consumeFromWhere, subscriptionDataSet } = consumer
   // A slave gets the retry topic from its master.
-  if (deps.config.values.brokerRole !== 'SLAVE') makeRetryTopic(deps, group, consumer, withoutSub)
+  if (deps.role.isMaster) makeRetryTopic(deps, group, consumer, withoutSub)
   if (messageModel !== 'BROADCASTING') {
     for (const { topic } of subscriptionDataSet) deps.groupStarts.subscribed(group.groupName, topic)
   }

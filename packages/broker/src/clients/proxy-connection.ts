@@ -4,10 +4,12 @@ import { PeerFilter } from '@apogee/ha/peer-filter'
 import { ApogeeRequestCode, RAFT_MEMBER, ResponseCode } from '@apogee/protocol'
 import { type Handler, handler, parseAddress, type RemotingServer, refuse } from '@apogee/remoting'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 
 interface ProxyConnectionDeps {
   env: Pick<Env, 'clock' | 'net'>
   config: BrokerConfig
+  role: Role
   /** The server of the main port. */
   server: () => Pick<RemotingServer, 'attribute'>
 }
@@ -16,10 +18,15 @@ interface ProxyConnectionDeps {
  * PROXY_CONNECTION: a proxy dedicates a connection to one remoting client. Only a trusted proxy may name the client's
  * address. Without access control, any other proxy is served under its own.
  */
-export function proxyConnectionHandler({ config, env, server }: ProxyConnectionDeps): Handler {
-  const { enableDLegerCommitLog, proxyProtocolAllowedPeers } = config.values
+export function proxyConnectionHandler({
+  config,
+  env,
+  role,
+  server,
+}: ProxyConnectionDeps): Handler {
+  const { proxyProtocolAllowedPeers } = config.values
   const trusted = new PeerFilter(proxyProtocolAllowedPeers.split(/[,;]/), env)
-  const fields = new Map(enableDLegerCommitLog ? [[RAFT_MEMBER, 'true']] : [])
+  const fields = new Map(role.isElected ? [[RAFT_MEMBER, 'true']] : [])
   return handler({
     code: ApogeeRequestCode.PROXY_CONNECTION,
     lane: 'heartbeat',

@@ -21,11 +21,10 @@ import {
 import { bodyOf } from '../admin/admin-common.ts'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import type { HaServices } from '../replication/ha-services.ts'
-import { replicaShortage } from '../replication/replica-shortage.ts'
+import type { Role } from '../config/role.ts'
 import { Resolver, type ResolverDeps } from './resolver.ts'
 
-type DeadLetterDeps = ResolverDeps & { config: BrokerConfig; ha: HaServices }
+type DeadLetterDeps = ResolverDeps & { config: BrokerConfig; role: Role }
 
 /** GET_RESOLVED_DEAD_LETTERS and RESOLVE_DEAD_LETTERS, which Apache's broker does not have. */
 export function deadLetterHandlers(deps: DeadLetterDeps): Handler[] {
@@ -79,7 +78,7 @@ function unknownQueue({ topics }: DeadLetterDeps, group: string, queueId: number
 }
 
 function refusalOf(
-  { config, ha }: DeadLetterDeps,
+  { config, role }: DeadLetterDeps,
   { action, letters }: ResolveDeadLetters,
 ): Answer | null {
   if (action === 'UNKNOWN' || letters.length === 0 || letters.length > RESOLVE_BATCH_MAX) {
@@ -94,5 +93,5 @@ function refusalOf(
       `the broker[${brokerIP1}] sending message is forbidden`,
     )
   }
-  return replicaShortage(config, ha)
+  return role.writeRefusal()
 }

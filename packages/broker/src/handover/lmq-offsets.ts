@@ -15,7 +15,7 @@ interface LmqDeps extends MetadataOwners {
   clock: Clock
   disk: Disk
   log: Logger
-  role: RepairRole
+  repairRole: RepairRole
   store: Pick<MessageStore, 'configChecksums' | 'configFile' | 'liteQueueNames'>
 }
 
@@ -114,11 +114,11 @@ export class LmqOffsets {
   }
 
   private import(lmq: LoadedOffsets[], current: ReturnType<typeof currentOffsets>): void {
-    const { log, offsets, role } = this.deps
+    const { log, offsets, repairRole } = this.deps
     const plain = [...offsets.all()].flatMap(({ group, topic }) => offsets.entryOf(group, topic))
     if (current !== 'plain') offsets.replaceAll(lmq, null)
     // The members of a Raft group must keep equal tables.
-    const older = role === 'member' ? [] : { 'lmq-only': [], lmq: plain, plain: lmq }[current]
+    const older = repairRole === 'member' ? [] : { 'lmq-only': [], lmq: plain, plain: lmq }[current]
     const missing = older.filter((entry) => this.isMissing(entry))
     offsets.merge(missing)
     this.hasImported = true

@@ -2,6 +2,7 @@ import type { Clock } from '@apogee/env'
 import { isWriteable } from '@apogee/protocol'
 import type { MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 import type { ConsumerLag } from '../lag/consumer-lag.ts'
 import type { BrokerOuterApi } from '../name-servers/broker-outer-api.ts'
 import type { LastBackup } from '../persist/last-backup.ts'
@@ -10,6 +11,7 @@ import { sendStop } from '../send/send-request.ts'
 
 export interface HealthDeps {
   config: BrokerConfig
+  role: Role
   clock: Clock
   store: MessageStore
   ha: HaServices

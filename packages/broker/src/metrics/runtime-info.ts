@@ -1,6 +1,7 @@
 import type { Clock, Disk } from '@apogee/env'
 import { CURRENT_VERSION, Version } from '@apogee/protocol'
 import type { RehearsalMark } from '@apogee/store'
+import type { Role } from '../config/role.ts'
 import { smallVolume, spaceOf } from '../config/volume-size.ts'
 import { type ReplicationInfoDeps, replicationInfo } from '../replication/replication-info.ts'
 import type { ScheduleMessageService } from '../schedule/schedule-message-service.ts'
@@ -11,6 +12,7 @@ import type { TimerMessageService } from '../timer/timer-message-service.ts'
 import { scrubInfo } from './scrub-health.ts'
 
 export interface RuntimeInfoDeps extends ReplicationInfoDeps {
+  role: Role
   clock: Clock
   disk: Disk
   /** The version and commit of the program, if it has given them. */
@@ -39,7 +41,7 @@ export async function runtimeInfo(deps: RuntimeInfoDeps): Promise<Map<string, st
     ...schedule.runtimeInfo(),
     ...dayTotals(deps.stats),
     // A slave is not active: it neither delivers delayed messages nor checks transactions.
-    ['brokerActive', String(config.values.brokerRole !== 'SLAVE')],
+    ['brokerActive', String(deps.role.isMaster)],
     // Apache's brokers have not sent this key since 5.4, but RocketMQ's Prometheus exporter fails without it.
     ['brokerVersion', String(CURRENT_VERSION)],
     ['brokerVersionDesc', versionDesc(CURRENT_VERSION)],

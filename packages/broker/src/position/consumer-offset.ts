@@ -19,6 +19,7 @@ import {
 } from '@apogee/remoting'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 import type { ConsumerOffsetManager, LoadedOffsets } from '../offset/consumer-offset-manager.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import { illegalTopic } from '../topic/illegal-topic.ts'
@@ -31,6 +32,7 @@ import type { TimestampInquiries } from './timestamp-inquiries.ts'
 
 export interface ConsumerOffsetDeps {
   config: BrokerConfig
+  role: Role
   topics: TopicConfigManager
   groups: SubscriptionGroupManager
   offsets: ConsumerOffsetManager
@@ -197,7 +199,7 @@ function updateOffset(
     return refuse(ResponseCode.SUBSCRIPTION_GROUP_NOT_EXIST, `Group ${group} not exist!`)
   }
   // A slave may not know the newest topics of its master yet, for example a retry topic.
-  const isSlave = deps.config.values.brokerRole === 'SLAVE'
+  const isSlave = !deps.role.isMaster
   if (!isSlave && deps.topics.select(topic) === undefined) {
     return refuse(ResponseCode.TOPIC_NOT_EXIST, `Topic ${topic} not exist!`)
   }

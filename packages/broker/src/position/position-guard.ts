@@ -14,6 +14,7 @@ import type { RemotingClient } from '@apogee/remoting'
 import type { MessageStore } from '@apogee/store'
 import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { DeletedTopics } from '../topic/deleted-topics.ts'
 import type { FirstPulls } from './first-pulls.ts'
@@ -42,9 +43,7 @@ export interface PositionGuardDeps {
   lookups: OffsetLookups
   firstPulls: FirstPulls
   replicas: Pick<RemotingClient, 'invoke'>
-  /** The address of the leader or master that this broker follows; otherwise null. */
-  leaderAddress: () => string | null
-  hasReplicas: () => boolean
+  role: Role
   replicaAddresses: () => Promise<string[]>
 }
 
@@ -148,8 +147,8 @@ export class PositionGuard {
   }
 
   private isInLog(group: string, topic: string, queueId: number, offset: number): boolean {
-    const { config, logBreaks } = this.deps
-    if (config.values.brokerRole === 'SLAVE' && !config.values.enableDLegerCommitLog) return true
+    const { logBreaks, role } = this.deps
+    if (!role.isMaster && !role.isElected) return true
     if (this.isNewInRecreated(group, topic, queueId, offset)) return false
     const last = logBreaks.all.at(-1)
     if (last === undefined) return true
@@ -187,7 +186,7 @@ export class PositionGuard {
 
   private checkBreaks(position: Position, mayAskLeader = true): number | Promise<number> {
     const { client, finished, group, offset, queueId, request, topic } = position
-    const { hasReplicas, logBreaks, offsets } = this.deps
+    const { logBreaks, offsets, role } = this.deps
     const shared = this.readerOf(group, topic, queueId)
     if (shared === null) return -1
     const host = client.slice(0, client.lastIndexOf(':'))
@@ -208,10 +207,10 @@ export class PositionGuard {
       if (reader !== shared) logBreaks.pass(topic, `${group}@${host}`, queueId)
       return -1
     }
-    if (offset <= known || !hasReplicas()) return decide(offset <= known)
+    if (offset <= known || !role.hasReplicas) return decide(offset <= known)
     // A follower may have served the group before it learned of the break.
     if (reader === shared && shared.from <= known && offset <= shared.to) return decide(true)
-    if (mayAskLeader && this.deps.leaderAddress() !== null)
+    if (mayAskLeader && role.leaderAddress !== null)
       return this.askLeader({ ...position, finished: unfinished })
     return this.askReplicas(position, shared).then((runs) =>
       decide(runs.some(([from, to]) => from! <= known && offset <= to!)),
@@ -226,22 +225,22 @@ export class PositionGuard {
     offset: number,
     finished: number,
   ): boolean {
-    const { config, consumers, leaderAddress } = this.deps
-    if (config.values.brokerRole !== 'SLAVE' || offset === 0) return false
+    const { consumers, role } = this.deps
+    if (role.isMaster || offset === 0) return false
     if (offset <= (this.readerOf(group, topic, queueId)?.to ?? offset)) return false
     const isPush = finished > 0 || consumers.get(group)?.mode.consumeType === 'CONSUME_PASSIVELY'
-    return isPush && leaderAddress() !== null
+    return isPush && role.leaderAddress !== null
   }
 
   /** Resolves to the leader's `check`. Without an answer, this follower decides by the breaks that it knows. */
   async askLeader(position: Position): Promise<number> {
     const { finished, group, offset, queueId, topic } = position
-    const { clock, leaderAddress, logBreaks, replicas } = this.deps
+    const { clock, logBreaks, replicas, role } = this.deps
     const header = { consumerGroup: group, topic, queueId, setZeroIfNotFound: false }
     const fields = encodeHeader(QueryConsumerOffsetRequestHeader, header)
     fields.set(POSITION_FIELD, `${offset},${finished}`)
     const request = { code: RequestCode.QUERY_CONSUMER_OFFSET, fields }
-    const asked = replicas.invoke(leaderAddress()!, request, SLAVE_WAIT_MS).catch(() => null)
+    const asked = replicas.invoke(role.leaderAddress!, request, SLAVE_WAIT_MS).catch(() => null)
     const response = await within(clock, SLAVE_WAIT_MS, asked, null)
     if (response?.code !== ResponseCode.SUCCESS) {
       if (this.isInLog(group, topic, queueId, offset)) return -1
@@ -277,7 +276,7 @@ export class PositionGuard {
 
   /** Returns the end of the queue at the oldest break that the position may be older than, else its offset. */
   private validEnd(position: Position, reader: QueueReader, committed: number): number {
-    const { hasReplicas, logBreaks, lookups, store } = this.deps
+    const { logBreaks, lookups, role, store } = this.deps
     const { client, offset, queueId, topic } = position
     const isPush = this.isPush(position)
     const highest = lookups.highest(client, topic, queueId)
@@ -289,7 +288,7 @@ export class PositionGuard {
     for (const one of logBreaks.all) {
       const isCurrent = one === logBreaks.current
       // Another member of the group can still return with an old position, but it may also have read at a replica.
-      const mayBeOld = isPush && !hasReplicas()
+      const mayBeOld = isPush && !role.hasReplicas
       // A slave may have accepted a commit while its master was down, and hands it over at any time.
       const isDoubtful = isCurrent && (mayBeOld || position.request === 'handover')
       if (reader.passed >= one.id && !isDoubtful) continue
@@ -302,10 +301,10 @@ export class PositionGuard {
   }
 
   private applies(one: LogBreak, position: Position, committed: number): boolean {
-    const { consumers, hasReplicas, store } = this.deps
+    const { consumers, role, store } = this.deps
     const { group, request } = position
     // Tail recovery has compared the log with those of the slaves.
-    if (one.kind !== 'loss' && hasReplicas()) return false
+    if (one.kind !== 'loss' && role.hasReplicas) return false
     if (this.isPush(position)) {
       if (one.kind === 'loss' || one.position > 0 || position.finished >= 0) return true
       // On a new store, a consumer that commits nothing may have been given its offsets, unless it is older than the store.

@@ -13,6 +13,7 @@ import type { ConsumerManager } from '../clients/consumer-manager.ts'
 import { ForbiddenType, type PullSubscriptions } from '../clients/pull-subscriptions.ts'
 import type { Subscription } from '../clients/subscription.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 import { refuseOtherName } from '../peers/addressee.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
@@ -24,6 +25,7 @@ import type { PendingPull } from './pending-pull.ts'
 
 export interface PullServices {
   config: BrokerConfig
+  role: Role
   topics: TopicConfigManager
   retryOwners: RetryOwners
   groups: SubscriptionGroupManager
@@ -163,7 +165,7 @@ export class PullChecks {
   private checkBroker(requestCode: number): boolean {
     const { values } = this.services.config
     const { brokerIP1, brokerPermission, litePullMessageEnable } = values
-    if (values.brokerRole === 'SLAVE' && !values.slaveReadEnable) {
+    if (!this.services.role.isMaster && !values.slaveReadEnable) {
       return this.refuse(ResponseCode.SYSTEM_BUSY, SLAVE_NOT_READ)
     }
     if (!isReadable(brokerPermission)) {

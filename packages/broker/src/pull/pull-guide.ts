@@ -1,5 +1,6 @@
 import type { GetQuery, MessageStore } from '@apogee/store'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 import type { ReadResult } from '../delivery/read-result.ts'
 import type { ConsumerOffsetManager } from '../offset/consumer-offset-manager.ts'
 import type { HaServices } from '../replication/ha-services.ts'
@@ -12,6 +13,7 @@ import { ReturnToMaster } from './return-to-master.ts'
 
 export interface PullGuideDeps {
   config: BrokerConfig
+  role: Role
   store: MessageStore
   offsets: ConsumerOffsetManager
   topics: TopicConfigManager
@@ -46,14 +48,14 @@ export class PullGuide {
     situation.status = result.status
     situation.offset = query.offset
     situation.nextBeginOffset = result.nextBeginOffset
-    situation.brokerId = deps.ha.slave === null ? 0 : values.brokerId
+    situation.brokerId = deps.role.isReplica ? values.brokerId : 0
     situation.memoryBytes = (deps.memoryBytes * values.accessMessageInMemoryMaxRatio) / 100
     situation.slavesAreRead = values.slaveReadEnable
     situation.checksOffset = values.offsetCheckInSlave
     situation.groupBrokerId = group.brokerId
     situation.groupSlowBrokerId = group.whichBrokerWhenConsumeSlowly
-    if (deps.ha.slave === null) this.assessSlaves(result.endPhysicalOffset)
-    else this.assessMaster(result.endPhysicalOffset, query, group.groupName)
+    if (deps.role.isReplica) this.assessMaster(result.endPhysicalOffset, query, group.groupName)
+    else this.assessSlaves(result.endPhysicalOffset)
     advise(advice, situation)
     return advice
   }

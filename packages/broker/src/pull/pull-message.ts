@@ -196,7 +196,7 @@ class Puller implements PullResumer {
     const { query } = pull
     const hasMessages = query.offset < this.deps.store.maxOffset(query.topic, query.queueId)
     // An error makes the consumer look for another member. It would otherwise wait here until its route expires.
-    if (!hasMessages && pull.suspendMs > 0 && this.deps.ha.raft?.node.isStranded) {
+    if (!hasMessages && pull.suspendMs > 0 && this.deps.role.isStranded) {
       this.drop(pull, 'the disk of this member hangs or is full, so it has no new messages')
       return
     }

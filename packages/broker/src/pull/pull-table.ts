@@ -2,9 +2,9 @@ import type { IsRevoked } from '@apogee/access'
 import { assert, type Steps } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import type { MessageStore } from '@apogee/store'
+import type { Role } from '../config/role.ts'
 import type { DecodeGuard } from '../delivery/decode-guard.ts'
 import type { DeliveryMode } from '../delivery/delivery-rules.ts'
-import type { HaServices } from '../replication/ha-services.ts'
 import type { PullWait } from './core/pull-advice.ts'
 import type { LongPolling } from './long-polling.ts'
 import type { ParkOutcome, PullResumer } from './parked-pull.ts'
@@ -23,7 +23,7 @@ const NO_OFFSET = Number.MAX_SAFE_INTEGER
 export interface PullTableDeps {
   clock: Clock
   decodeGuard: DecodeGuard
-  ha: HaServices
+  role: Role
   longPolling: LongPolling
   store: MessageStore
 }
@@ -64,10 +64,10 @@ export class PullTable implements DeliveryMode<PendingPull> {
   /** Returns null for a pull that must not wait. Unless the result is `parked`, the caller must answer the pull. */
   park(pull: PendingPull, wait: PullWait): ParkOutcome | null {
     if (wait === 'no' || pull.suspendMs === 0) return null
-    const { clock, ha, longPolling, store } = this.deps
+    const { clock, longPolling, role, store } = this.deps
     const { filter, offset, queueId, topic } = pull.query
     const isForTime = wait === 'time'
-    const waitMaxMs = ha.slave === null ? UNREAD_WAIT_MAX_MS : MASTER_WAIT_MAX_MS
+    const waitMaxMs = role.isReplica ? MASTER_WAIT_MAX_MS : UNREAD_WAIT_MAX_MS
     const waitMs = isForTime ? Math.min(pull.suspendMs, waitMaxMs) : pull.suspendMs
     const outcome = longPolling.park(
       store.consumeQueue(topic, queueId),

@@ -22,10 +22,9 @@ import {
 import { type MessageStore, ROOM_RESERVE } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 import { draftNew, toTimerTopic } from '../redelivery/message-drafts.ts'
 import { appendDraft } from '../redelivery/stored-appends.ts'
-import type { HaServices } from '../replication/ha-services.ts'
-import { replicaShortage } from '../replication/replica-shortage.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { parseRecallHandle, RECALL_TAG, type RecallHandle } from '../timer/recall-handle.ts'
 import type { TimerMessageService } from '../timer/timer-message-service.ts'
@@ -38,7 +37,7 @@ export interface RecallDeps {
   topics: TopicConfigManager
   store: MessageStore
   stats: BrokerStats
-  ha: HaServices
+  role: Role
   timers: Pick<TimerMessageService, 'detectClockJump' | 'refusal'>
 }
 
@@ -91,14 +90,14 @@ async function recall(
 /** Returns why the broker recalls nothing at the moment, or not of this topic; null when it does. */
 function refusalOf(
   { topic }: RecallMessageRequestHeader,
-  { clock, config, ha, timers, topics }: RecallDeps,
+  { clock, config, role, timers, topics }: RecallDeps,
 ): Answer | null {
   const { values } = config
   if (!values.recallMessageEnable) {
     return refuse(NO_PERMISSION, 'recall failed, operation is forbidden')
   }
   if (!values.timerWheelEnable) return refuse(SYSTEM_ERROR, TIMER_DISABLED)
-  const shortage = replicaShortage(config, ha)
+  const shortage = role.writeRefusal()
   if (shortage !== null) return shortage
   const isWritable = isWriteable(values.brokerPermission)
   const isEarly = clock.wallMs() < values.startAcceptSendRequestTimeStamp

@@ -27,13 +27,12 @@ import {
 import { APPEND_OK, type MessageStore } from '@apogee/store'
 import { AT_MASTER } from '../config/at-master.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
+import type { Role } from '../config/role.ts'
 import { noteOrigin } from '../redelivery/copy-origin.ts'
 import { failedProperties, placeCopy } from '../redelivery/failed-copy.ts'
 import { draftContent } from '../redelivery/message-drafts.ts'
 import { readMessage } from '../redelivery/read-message.ts'
 import { appendUntilKnown } from '../redelivery/stored-appends.ts'
-import type { HaServices } from '../replication/ha-services.ts'
-import { replicaShortage } from '../replication/replica-shortage.ts'
 import { refusalOfStored } from '../rights/stored-rights.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
@@ -51,7 +50,7 @@ export interface SendBackDeps extends LateSendBackDeps {
   store: MessageStore
   clock: Clock
   stats: BrokerStats
-  ha: HaServices
+  role: Role
   /** Highest delay level. */
   delayLevelMax: number
 }
@@ -132,9 +131,9 @@ class SendBack {
       const remark = `subscription group not exist, ${name}`
       return refuse(ResponseCode.SUBSCRIPTION_GROUP_NOT_EXIST, remark)
     }
-    const { config, ha } = this.deps
+    const { config, role } = this.deps
     const { brokerPermission, brokerIP1 } = config.values
-    const shortage = replicaShortage(config, ha)
+    const shortage = role.writeRefusal()
     if (shortage !== null) return shortage
     // A broker that is closed only to producers still delivers messages, so it must store their retries.
     if ((brokerPermission & READ_WRITE) !== 0) return null

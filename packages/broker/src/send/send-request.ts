@@ -20,8 +20,7 @@ import {
 } from '@apogee/protocol'
 import type { RebalanceLockManager } from '../clients/rebalance-lock-manager.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import type { HaServices } from '../replication/ha-services.ts'
-import { type ReplicaShortage, replicaShortage } from '../replication/replica-shortage.ts'
+import type { Role, WriteRefusal } from '../config/role.ts'
 import type { SubscriptionGroupConfig } from '../subscription/subscription-group-config.ts'
 import type { SubscriptionGroupManager } from '../subscription/subscription-group-manager.ts'
 import { type TopicConfig, TopicSysFlag } from '../topic/topic-config.ts'
@@ -36,16 +35,16 @@ export interface SendServices {
   topics: TopicConfigManager
   groups: SubscriptionGroupManager
   locks: RebalanceLockManager
-  ha: HaServices
+  role: Role
 }
 
 /** Returns why a master refuses all sends at the moment, whatever their topics; null when it does not. */
 export function sendStop({
   clock,
   config,
-  ha,
-}: Pick<SendServices, 'clock' | 'config' | 'ha'>): ReplicaShortage | null {
-  const shortage = replicaShortage(config, ha, true)
+  role,
+}: Pick<SendServices, 'clock' | 'config' | 'role'>): WriteRefusal | null {
+  const shortage = role.writeRefusal(true)
   if (shortage !== null) return shortage
   const untilMs = config.values.startAcceptSendRequestTimeStamp
   if (untilMs === 0 || clock.wallMs() >= untilMs) return null

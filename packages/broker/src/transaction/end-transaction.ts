@@ -8,9 +8,7 @@ import {
 } from '@apogee/protocol'
 import { Action, type Handler, handler, needs, refuse } from '@apogee/remoting'
 import { AT_MASTER } from '../config/at-master.ts'
-import type { BrokerConfig } from '../config/broker-config.ts'
-import type { HaServices } from '../replication/ha-services.ts'
-import { replicaShortage } from '../replication/replica-shortage.ts'
+import type { Role } from '../config/role.ts'
 import type { TransactionalMessageService } from './transactional-message-service.ts'
 
 /**
@@ -19,12 +17,10 @@ import type { TransactionalMessageService } from './transactional-message-servic
  * broker asks the producer about the transaction later.
  */
 export function endTransactionHandlers({
-  config,
-  ha,
+  role,
   transactions,
 }: {
-  config: BrokerConfig
-  ha: HaServices
+  role: Role
   transactions: TransactionalMessageService
 }): Handler[] {
   return [
@@ -35,8 +31,7 @@ export function endTransactionHandlers({
       masterOnly: AT_MASTER.transaction,
       forwarded: true,
       header: EndTransactionRequestHeader,
-      handle: ({ caller, header }) =>
-        replicaShortage(config, ha) ?? transactions.end(header, caller),
+      handle: ({ caller, header }) => role.writeRefusal() ?? transactions.end(header, caller),
     }),
     handler({
       code: RequestCode.RESUME_CHECK_HALF_MESSAGE,
