@@ -81,7 +81,6 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...endTransactionHandlers(services),
     ...sendReplyHandlers({
       ...services,
-      producers: services.recentProducers,
       clock,
       storeHost: services.advertised.storeHost,
     }),

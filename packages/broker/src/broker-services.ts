@@ -185,7 +185,7 @@ function transactionService(
   const { storeHost } = advertised
   const delayLevelMax = ScheduleMessageService.levelsOf(config).maxLevel
   const deps = { ...base, clock: env.clock, log, delayLevelMax, address, storeHost }
-  return new TransactionalMessageService(config, { ...deps, producers: base.recentProducers })
+  return new TransactionalMessageService(config, deps)
 }
 
 /** Reads the fences, which every service needs before it delivers a retry. */

@@ -43,7 +43,7 @@ export interface ReplyRouterDeps {
   clock: Clock
   client: Pick<RemotingClient, 'invoke'>
   peers: Pick<PeerClient, 'invoke'>
-  producers: ProducerChannels
+  recentProducers: ProducerChannels
 }
 
 /**
@@ -63,7 +63,7 @@ export class ReplyRouter {
 
   /** Resolves to null when the requester has the reply, and otherwise to the remark for the responder. */
   async push(clientId: string, fields: ExtFields, body: Buffer): Promise<string | null> {
-    const channel = this.deps.producers.findChannel(clientId)
+    const channel = this.deps.recentProducers.findChannel(clientId)
     if (channel !== undefined) return (await pushTo(channel, fields, body)).remark ?? null
     const master = await this.findMaster(clientId)
     if (master === null) return notFound(clientId)
@@ -80,7 +80,7 @@ export class ReplyRouter {
       access: 'super',
       header: RelayReplyHeader,
       handle: ({ body, header: { clientId, pushed } }) => {
-        const channel = this.deps.producers.findChannel(clientId)
+        const channel = this.deps.recentProducers.findChannel(clientId)
         if (channel === undefined) return refuse(ResponseCode.QUERY_NOT_FOUND, notFound(clientId))
         if (pushed === null) return success()
         const fields = decodeBody(KVTable, Buffer.from(pushed))

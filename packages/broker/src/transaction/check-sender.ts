@@ -18,7 +18,7 @@ import type { TransactionCounters } from './transaction-counters.ts'
 
 export interface CheckSenderDeps {
   config: BrokerConfig
-  producers: ProducerChannels
+  recentProducers: ProducerChannels
   counters: TransactionCounters
   log: Logger
   /** This broker's address, as message ids contain it. */
@@ -39,8 +39,8 @@ export class CheckSender {
 
   /** `message` is the half message as it was read; `copy` describes its newest copy, stored at `storeTimestamp`. */
   send(message: MessageExt, copy: Half, storeTimestamp: number): void {
-    const { config, counters, log, producers, storeHost } = this.deps
-    const channel = producers.availableChannel(copy.group, copy.topic)
+    const { config, counters, log, recentProducers, storeHost } = this.deps
+    const channel = recentProducers.availableChannel(copy.group, copy.topic)
     if (channel === undefined) {
       log.warn(
         { event: 'transaction_producer_gone', group: copy.group, topic: copy.topic },

@@ -38,7 +38,7 @@ const ENDED_MAX = 1 << 16
 export interface TransactionChecksDeps extends RedeliveryDeps {
   config: BrokerConfig
   store: RedeliveryStore<'consumeQueue' | 'expiringBelow'>
-  producers: ProducerChannels
+  recentProducers: ProducerChannels
   offsets: ConsumerOffsetManager
   turns: IdentityTurns
   counters: TransactionCounters
@@ -292,7 +292,7 @@ export class TransactionChecks implements QueueWaiter {
   }
 
   private policy(isCaughtUp: boolean): HalfPolicy {
-    const { clock, config, producers, store } = this.deps
+    const { clock, config, recentProducers, store } = this.deps
     const { fileReservedTime, transactionCheckMax, transactionTimeOut } = config.values
     return {
       nowMs: clock.wallMs(),
@@ -301,7 +301,7 @@ export class TransactionChecks implements QueueWaiter {
       timeOutMs: transactionTimeOut,
       checkMax: transactionCheckMax,
       reservedMs: fileReservedTime * HOUR_MS,
-      hasProducer: (group, topic) => isCaughtUp && producers.hasChannel(group, topic),
+      hasProducer: (group, topic) => isCaughtUp && recentProducers.hasChannel(group, topic),
     }
   }
 

@@ -44,7 +44,7 @@ export interface TransactionDeps extends RedeliveryDeps {
     | 'positionOf'
     | 'queryByKey'
   >
-  producers: ProducerChannels
+  recentProducers: ProducerChannels
   offsets: ConsumerOffsetManager
   timers: Pick<TimerMessageService, 'nowMs'>
   delayLevelMax: number
