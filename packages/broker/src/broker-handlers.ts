@@ -52,38 +52,17 @@ export interface HandlerDeps {
 
 /** The handlers of all requests that a master serves; `forRole` makes those of a slave from them. */
 export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
-  const { env, log } = deps
-  const { clock } = env
+  const { clock } = deps.env
+  const { config, role, stats, store, timers, topics } = services
   return [
-    ...sendHandlers({
-      ...services,
-      ...sendFacts(services, deps),
-      log,
-      clock,
-      delayLevels: services.schedule.levels,
-      liteTopics: services.pop.lite.topics,
-    }),
-    ...pullHandlers({
-      ...services,
-      clock,
-      memoryBytes: deps.machine.memoryBytes ?? Number.POSITIVE_INFINITY,
-    }),
-    ...recallHandlers({ ...services, clock }),
-    ...popHandlers({ ...services, clock }),
-    ...liteHandlers({ ...services, clock }),
-    ...assignmentHandlers({
-      ...services,
-      log,
-      topicQueues: new TopicQueues(services.config, { ...services, clock }),
-    }),
-    ...sendBackHandlers({ ...services, clock, delayLevelMax: services.schedule.levels.maxLevel }),
+    ...sendPath(services, deps),
+    ...pullPath(services, deps),
+    ...recallHandlers({ clock, config, role, stats, store, timers, topics }),
+    ...popPath(services, deps),
+    ...sendBackPath(services, deps),
     ...deadLetterHandlers({ ...services, clock, liteTopics: services.pop.lite.topics }),
     ...endTransactionHandlers(services),
-    ...sendReplyHandlers({
-      ...services,
-      clock,
-      storeHost: services.advertised.storeHost,
-    }),
+    ...replyPath(services, deps),
     ...clientManageHandlers(services),
     ...consumerOffsetHandlers({
       ...services,
@@ -94,6 +73,112 @@ export function allHandlers(services: BrokerServices, deps: HandlerDeps): Handle
     ...lockQueueHandlers(services),
     ...adminHandlers(services, deps),
   ]
+}
+
+function sendPath(services: BrokerServices, deps: HandlerDeps): Handler[] {
+  const { env, log } = deps
+  const { config, deleted, groups, locks, pop, recentProducers, recentSends } = services
+  const { requests, role, schedule, stats, store, timers, topics } = services
+  const { storeHost, uniqKeys } = sendFacts(services, deps)
+  return sendHandlers({
+    clock: env.clock,
+    config,
+    delayLevels: schedule.levels,
+    deleted,
+    groups,
+    liteTopics: pop.lite.topics,
+    locks,
+    log,
+    recentProducers,
+    recentSends,
+    requests,
+    role,
+    stats,
+    store,
+    storeHost,
+    timers,
+    topics,
+    uniqKeys,
+  })
+}
+
+function pullPath(services: BrokerServices, { env, machine }: HandlerDeps): Handler[] {
+  const { access, config, consumers, decodeGuard, expiry, groups, ha, longPolling } = services
+  const { masterWatch, offsets, positions, receiveLimits, requests, retryOwners } = services
+  const { returning, role, stats, store, subscriptions, topics } = services
+  return pullHandlers({
+    access,
+    clock: env.clock,
+    config,
+    consumers,
+    decodeGuard,
+    expiry,
+    groups,
+    ha,
+    longPolling,
+    masterWatch,
+    memoryBytes: machine.memoryBytes ?? Number.POSITIVE_INFINITY,
+    offsets,
+    positions,
+    receiveLimits,
+    requests,
+    retryOwners,
+    returning,
+    role,
+    stats,
+    store,
+    subscriptions,
+    topics,
+  })
+}
+
+function popPath(services: BrokerServices, { env: { clock }, log }: HandlerDeps): Handler[] {
+  const { client, config, consumers, groups, modes, offsets } = services
+  const { pop, requests, returning, store, topics } = services
+  const topicQueues = new TopicQueues(config, { client, clock, topics })
+  return [
+    ...popHandlers({ clock, pop, requests }),
+    ...liteHandlers({ clock, groups, offsets, pop, store, topics }),
+    ...assignmentHandlers({ config, consumers, log, modes, returning, topicQueues }),
+  ]
+}
+
+function sendBackPath(services: BrokerServices, { env }: HandlerDeps): Handler[] {
+  const { config, deleted, fences, groups, offsets, retryOwners } = services
+  const { role, schedule, stats, store, topics } = services
+  return sendBackHandlers({
+    clock: env.clock,
+    config,
+    delayLevelMax: schedule.levels.maxLevel,
+    deleted,
+    fences,
+    groups,
+    offsets,
+    retryOwners,
+    role,
+    stats,
+    store,
+    topics,
+  })
+}
+
+function replyPath(services: BrokerServices, { env }: HandlerDeps): Handler[] {
+  const { advertised, client, config, groups, locks, peers } = services
+  const { recentProducers, role, stats, store, topics } = services
+  return sendReplyHandlers({
+    client,
+    clock: env.clock,
+    config,
+    groups,
+    locks,
+    peers,
+    recentProducers,
+    role,
+    stats,
+    store,
+    storeHost: advertised.storeHost,
+    topics,
+  })
 }
 
 function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {

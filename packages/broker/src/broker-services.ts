@@ -118,7 +118,7 @@ async function servicesOf(
 ): Promise<BrokerServices> {
   const { env, log } = deps
   const { clock } = env
-  const { client, config, outer, peers, schedule, timers, topics } = base
+  const { client, config, outer, peers, schedule, store, timers, topics } = base
   const tailRecovery = await reconcileTables(base, opened.report, deps)
   const transactions = transactionService(base, deps)
   const groupStarts = new GroupStarts({ ...base, clock, log })
@@ -157,7 +157,7 @@ async function servicesOf(
     ...replication,
     ...retention,
     ...changes,
-    recentSends: new RecentSends({ ...base, clock, log }),
+    recentSends: new RecentSends({ clock, config, log, store, topics }),
     transactions,
     pop,
     lag,
@@ -227,6 +227,27 @@ function popService(
   groupStarts: GroupStarts,
   { env, log }: StartDeps,
 ): PopService {
-  const host = base.advertised.bornHost
-  return new PopService(base.config, { ...base, groupStarts, clock: env.clock, log, host })
+  const { advertised, config, decodeGuard, deleted, expiry, fences, groups, longPolling } = base
+  const { offsets, receiveLimits, requests, retryOwners, stats, store, subscriptions, topics } =
+    base
+  return new PopService(config, {
+    clock: env.clock,
+    decodeGuard,
+    deleted,
+    expiry,
+    fences,
+    groups,
+    groupStarts,
+    host: advertised.bornHost,
+    log,
+    longPolling,
+    offsets,
+    receiveLimits,
+    requests,
+    retryOwners,
+    stats,
+    store,
+    subscriptions,
+    topics,
+  })
 }
