@@ -90,6 +90,28 @@ test('a package is entered through its declared exports', () => {
   deepEqual(said({ 'e2e/a.ts': "import { one } from '@apogee/base'\nexport { one }\n" }), [])
 })
 
+test('only the listed files of the broker may inspect the topology', () => {
+  const checks = [
+    'void deps.ha.raft',
+    'void store.options.replica',
+    'void config.values.brokerId',
+    'const { brokerRole, other } = values',
+  ]
+  const others = ['void role.isMaster // brokerRole', "void settings.get('brokerRole')"]
+  const text = `${[...checks, ...others].join('\n')}\n`
+  const files = ['send/a.ts', 'replication/a.ts', 'admin/ha-status.ts']
+  const findings = said({
+    'packages/broker/package.json': packageJson([]),
+    'packages/broker/src/mod.ts': files.map((file) => `import './${file}'\n`).join(''),
+    'packages/broker/src/send/a.test.ts': text,
+    ...Object.fromEntries(files.map((file) => [`packages/broker/src/${file}`, text])),
+  })
+  deepEqual(
+    findings.filter((line) => line.startsWith('broker-topology')),
+    checks.map((_, index) => `broker-topology packages/broker/src/send/a.ts:${index + 1}`),
+  )
+})
+
 test('a room of the broker imports only lower rooms; wiring and tests import all', () => {
   const broker = (files: Files): string[] =>
     said({

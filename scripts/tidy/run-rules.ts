@@ -1,4 +1,5 @@
 import { checkBrokerRooms } from './broker-rooms.ts'
+import { checkBrokerTopology } from './broker-topology.ts'
 import type { Checkout } from './checkout.ts'
 import type { Finding } from './finding.ts'
 import { checkCycles, checkDeadFiles, checkFolderCycles, checkLayers } from './layer-rules.ts'
@@ -20,6 +21,7 @@ export function runRules(checkout: Checkout): Finding[] {
   const findings = [
     ...checkLayers(checkout, reach),
     ...checkBrokerRooms(checkout, reach),
+    ...checkBrokerTopology(checkout, reach),
     ...checkCycles(checkout),
     ...checkFolderCycles(checkout, reach),
     ...checkDeadFiles(checkout, reach),
