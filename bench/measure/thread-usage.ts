@@ -9,7 +9,7 @@ export type ThreadUsage = {
 
 type Counters = Map<string, { nanos: number; runs: number }>
 
-/** Returns a function that reports the usage since this call. It excludes a JVM's compilers, and threads that have exited. */
+/** Returns a function that reports the usage since this call. It excludes JVM compilers and exited threads. */
 export function watchThreads(pids: readonly number[]): () => ThreadUsage {
   const before = countersOf(pids)
   const startMs = performance.now()
