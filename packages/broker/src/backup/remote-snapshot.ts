@@ -143,7 +143,9 @@ export function refusalOf(address: string, { code, remark }: Response): SourceLo
   const reason = remark?.includes('AclException') ? ResponseCode.NO_PERMISSION : code
   const text = `${address} rejected the backup: ${remark ?? `response code ${code}`}`
   const cause = new BackupError(CODES[reason] ?? 'BACKUP_SOURCE_REFUSED', text)
-  return new SourceLost(cause, code === ResponseCode.SYSTEM_BUSY)
+  // Apache 4 cannot report its runtime info until it has sampled its statistics, a second after its start.
+  const isStarting = remark?.startsWith('java.util.NoSuchElementException') === true
+  return new SourceLost(cause, isStarting || code === ResponseCode.SYSTEM_BUSY)
 }
 
 export function interrupted(text: string): SourceLost {

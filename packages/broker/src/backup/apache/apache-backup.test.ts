@@ -245,3 +245,20 @@ test('a copy cannot join a cluster, unless it was restored for production', asyn
   await cluster.settle(restoreBackup(FOLDER, '/store', { ...machine.env, isRehearsal: false }))
   equal(readRehearsalMark(machine.env.disk, '/store'), null)
 })
+
+test('a backup retries while a starting Apache 4 broker cannot report its runtime info', async () => {
+  const scene = await Scene.withMessages(2)
+  const source = scene.apache.sourceFor(scene.machine)
+  let failures = 2
+  const invoke: typeof source.invoke = async (address, request) => {
+    const response = await source.invoke(address, request)
+    if (request.code !== RequestCode.GET_BROKER_RUNTIME_INFO || failures-- <= 0) return response
+    return {
+      ...response,
+      code: ResponseCode.SYSTEM_ERROR,
+      remark: 'java.util.NoSuchElementException',
+    }
+  }
+  const { copiedBytes } = await scene.backUp(scene.machine.start({ source: { ...source, invoke } }))
+  ok(copiedBytes > 0)
+})
