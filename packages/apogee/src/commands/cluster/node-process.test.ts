@@ -24,3 +24,16 @@ test('a node is recognised although its command line was still empty when it was
     equal(node.pid, null)
   }
 })
+
+test('without /proc, the identity of a process does not depend on the time zone or locale', (t) => {
+  const folder = testFolder(t)
+  writeFileSync(join(folder, 'ps'), '#!/bin/sh\necho "S $TZ $LC_ALL node"\n', { mode: 0o755 })
+  const { platform, env } = process
+  t.after(() => {
+    Object.defineProperty(process, 'platform', { value: platform })
+    process.env = env
+  })
+  Object.defineProperty(process, 'platform', { value: 'darwin' })
+  process.env = { PATH: folder, TZ: 'Asia/Shanghai', LC_ALL: 'zh_CN.UTF-8' }
+  equal(runningProcess(process.pid)?.identity, 'UTC C node')
+})

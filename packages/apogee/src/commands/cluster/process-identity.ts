@@ -50,7 +50,9 @@ function fromProc(pid: number): RunningProcess | null {
 function fromPs(pid: number): RunningProcess | null {
   try {
     const args = ['-p', String(pid), '-o', 'state=', '-o', 'lstart=', '-o', 'command=']
-    const text = execFileSync('ps', args, { encoding: 'utf8', timeout: PS_LIMIT_MS }).trim()
+    // The start time is compared as text, so it must not depend on the caller's time zone or locale.
+    const env = { ...process.env, TZ: 'UTC', LC_ALL: 'C' }
+    const text = execFileSync('ps', args, { env, encoding: 'utf8', timeout: PS_LIMIT_MS }).trim()
     const [state = '', ...rest] = text.split(/\s+/)
     if (text === '' || isGone(state)) return null
     return { identity: rest.join(' '), isPaused: isStopped(state) }
