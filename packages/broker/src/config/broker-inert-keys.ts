@@ -182,7 +182,7 @@ export const brokerInertKeys: readonly ConfigKey[] = [
     'Half messages are counted from their queue, so no metrics file is written.',
     [['transactionMetricFlushInterval', 'long', 10000]],
   ),
-  ...inertKeys('later', 'Slave-acting-master mode and the controller are not supported yet.', [
+  ...inertKeys('later', 'Slave-acting-master mode and the controller are not supported.', [
     ['sendHeartbeatTimeoutMillis', 'int', 1000],
     ['syncBrokerMemberGroupPeriod', 'int', 1000],
     ['forwardTimeout', 'long', 3000],
@@ -195,7 +195,7 @@ export const brokerInertKeys: readonly ConfigKey[] = [
     ['controllerHeartBeatTimeoutMills', 'long', 10000],
     ['brokerElectionPriority', 'int', 2147483647],
   ]),
-  ...inertKeys('later', 'Flow control for cold reads is not supported yet.', [
+  ...inertKeys('later', 'Flow control for cold reads is not supported.', [
     ['coldCtrStrategyEnable', 'bool', false],
     ['usePIDColdCtrStrategy', 'bool', true],
     ['cgColdReadThreshold', 'long', 3145728],
@@ -214,12 +214,12 @@ export const brokerInertKeys: readonly ConfigKey[] = [
       ['updateNameServerAddrPeriod', 'int', 120000],
     ],
   ),
-  ...inertKeys('later', 'Throttling by network load or consumer lag is not supported yet.', [
+  ...inertKeys('later', 'Throttling by network load or consumer lag is not supported.', [
     ['disableConsumeIfConsumerReadSlowly', 'bool', false],
     ['consumerFallbehindThreshold', 'long', 17179869184],
     ['enableNetWorkFlowControl', 'bool', false],
   ]),
-  ...inertKeys('later', 'Storing subscriptions in the group configuration is not supported yet.', [
+  ...inertKeys('later', 'Storing subscriptions in the group configuration is not supported.', [
     ['flushConsumerOffsetHistoryInterval', 'int', 60000],
     ['useStaticSubscription', 'bool', false],
   ]),
@@ -241,7 +241,7 @@ export const brokerInertKeys: readonly ConfigKey[] = [
   ]),
   ...inertKeys(
     'later',
-    'Multiple brokers in one process are not supported yet: start one process per configuration file.',
+    'Multiple brokers in one process are not supported: start one process per configuration file.',
     [['brokerConfigPaths', 'string', '']],
   ),
   ...inertKeys('ignored', "Apache's broker does not use this setting either.", [

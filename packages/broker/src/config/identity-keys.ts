@@ -16,17 +16,6 @@ export const consentKeys = {
   },
 } as const
 
-/**
- * The keys of the advertised addresses. They are not `reloadable`, but UPDATE_BROKER_CONFIG changes them until the process
- * ends, for callers with more than the usual right.
- */
-export const ADDRESS_KEYS: readonly string[] = [
-  'brokerIP1',
-  'advertisedPort',
-  'externalAddress',
-  'remotingAccessAddr',
-]
-
 /** Keys about the broker's name, its role, and its addresses. */
 export const identityKeys = {
   brokerName: {
@@ -73,6 +62,7 @@ export const identityKeys = {
     max: 65_535,
     own: true,
     why: 'A container or NAT can map a different port to listenPort.',
+    overridable: true,
     help: 'Port advertised with brokerIP1 to clients and other servers, and embedded in message ids. 0 means listenPort. A change made with updateBrokerConfig lasts until the process exits.',
   },
   externalAddress: {
@@ -81,6 +71,7 @@ export const identityKeys = {
     default: '',
     own: true,
     why: 'Clients inside and outside a container network reach a broker at different addresses.',
+    overridable: true,
     help: 'The host:port returned instead of the advertised address to clients that query a NameServer on its externalListenPort. If empty, they get the advertised address. A change made with updateBrokerConfig lasts until the process exits.',
   },
   grpcServerPort: {
@@ -107,6 +98,7 @@ export const identityKeys = {
     default: '',
     own: true,
     why: "Apache configures this in the proxy's rmq-proxy.json; an Apogee broker can be a proxy itself.",
+    overridable: true,
     help: 'The host or host:port at which clients reach remotingListenPort. Its routes give this address for every broker. If empty, they give the address at which the connection arrived, which is wrong behind a port mapping or load balancer. A change made with updateBrokerConfig lasts until the process exits.',
   },
   remotingUnorderedTopics: {
@@ -146,6 +138,7 @@ export const identityKeys = {
     default: '',
     apache: 'the first address of the machine',
     why: 'The broker advertises an address that it actually listens on.',
+    overridable: true,
     help: "Address or host name advertised to clients. Its IPv4 address is embedded in message ids. If empty, bindAddress is used, or the machine's first address when the broker listens on all interfaces. A change made with updateBrokerConfig lasts until the process exits.",
   },
   brokerIP2: {
@@ -166,3 +159,11 @@ export const identityKeys = {
     help: 'Allows clients to write message traces.',
   },
 } as const
+
+/**
+ * The keys of the advertised addresses. They are not `reloadable`, but UPDATE_BROKER_CONFIG changes them until the process
+ * ends, for callers with more than the usual right.
+ */
+export const ADDRESS_KEYS: readonly string[] = Object.entries(identityKeys)
+  .filter(([, row]) => 'overridable' in row)
+  .map(([key]) => key)

@@ -45,7 +45,7 @@ export const networkInertKeys: readonly ConfigKey[] = [
       ['shutdownWaitTimeSeconds', 'int', 30],
     ],
   ),
-  ...inertKeys('later', 'Connecting to NameServers through a SOCKS proxy is not supported yet.', [
+  ...inertKeys('later', 'Connecting to NameServers through a SOCKS proxy is not supported.', [
     ['socksProxyConfig', 'string', '{}', 'secret'],
   ]),
   ...providerKeys,

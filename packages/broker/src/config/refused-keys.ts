@@ -30,18 +30,18 @@ function typesIn(text: string): string[] {
 /** Keys whose feature is missing, where a start without the feature would hide data or drop a promise. */
 export const brokerRefusedKeys: readonly ConfigKey[] = [
   ...refusedKeys(
-    'Slave-acting-master mode is not supported yet: master-only operations wait until the master is back. If true, the broker starts only with startWithoutActingMaster=true. For automatic failover with two copies, see "From a master and its slave" in docs/operating/witness.md.',
+    'Slave-acting-master mode is not supported: master-only operations wait until the master is back. If true, the broker starts only with startWithoutActingMaster=true. For automatic failover with two copies, see "From a master and its slave" in docs/operating/witness.md.',
     'startWithoutActingMaster',
     ['enableSlaveActingMaster'],
   ),
   ...refusedKeys(
-    'The controller is not supported yet. If true, the broker does not start. For automatic failover with two copies, use a Raft group with a witness: see "From a controller cluster" in docs/operating/witness.md.',
+    'The controller is not supported. If true, the broker does not start. For automatic failover with two copies, use a Raft group with a witness: see "From a controller cluster" in docs/operating/witness.md.',
     null,
     ['enableControllerMode'],
   ),
   ...unlessNamed(
     ['messageStorePlugIn', 'string', ''],
-    `Tiered storage and other store plugins are not supported yet, so messages stored only by a plugin cannot be read. ${DRAIN}`,
+    `Tiered storage and other store plugins are not supported, so messages stored only by a plugin cannot be read. ${DRAIN}`,
   ),
   ...unlessNamed(
     ['storeType', 'string', 'default'],
@@ -80,11 +80,11 @@ export const brokerRefusedKeys: readonly ConfigKey[] = [
   ),
   ...unlessNamed(
     ['readOnlyCommitLogStorePaths', 'string', ''],
-    'Multiple commit log directories are not supported yet, so the messages in these directories would be missing. Move all commit log files into storePathCommitLog, and remove this setting.',
+    'Multiple commit log directories are not supported, so the messages in these directories would be missing. Move all commit log files into storePathCommitLog, and remove this setting.',
   ),
   ...unlessNamed(
     ['duplicationEnable', 'bool', false],
-    'External replication is not supported yet, so consumers would receive unconfirmed messages. Use slaves or a Raft group.',
+    'External replication is not supported, so consumers would receive unconfirmed messages. Use slaves or a Raft group.',
   ),
   ...unlessNamed(
     ['lockInStrictMode', 'bool', false],

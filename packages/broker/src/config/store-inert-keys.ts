@@ -161,26 +161,22 @@ export const storeInertKeys: readonly ConfigKey[] = [
       ['timerWheelSnapshotIntervalMs', 'int', 10000],
     ],
   ),
-  ...inertKeys(
-    'later',
-    'Batch queues, queue extensions and compacted topics are not supported yet.',
-    [
-      ['compactionMappedFileSize', 'int', 104857600],
-      ['compactionCqMappedFileSize', 'int', 10485760],
-      ['compactionScheduleInternal', 'int', 900000],
-      ['maxOffsetMapSize', 'int', 104857600],
-      ['compactionThreadNum', 'int', 6],
-      ['enableCompaction', 'bool', true],
-      ['enableConsumeQueueExt', 'bool', false],
-      ['mappedFileSizeConsumeQueueExt', 'int', 50331648],
-      ['mapperFileSizeBatchConsumeQueue', 'int', 13800000],
-      ['bitMapLengthConsumeQueueExt', 'int', 64],
-    ],
-  ),
+  ...inertKeys('later', 'Batch queues, queue extensions and compacted topics are not supported.', [
+    ['compactionMappedFileSize', 'int', 104857600],
+    ['compactionCqMappedFileSize', 'int', 10485760],
+    ['compactionScheduleInternal', 'int', 900000],
+    ['maxOffsetMapSize', 'int', 104857600],
+    ['compactionThreadNum', 'int', 6],
+    ['enableCompaction', 'bool', true],
+    ['enableConsumeQueueExt', 'bool', false],
+    ['mappedFileSizeConsumeQueueExt', 'int', 50331648],
+    ['mapperFileSizeBatchConsumeQueue', 'int', 13800000],
+    ['bitMapLengthConsumeQueueExt', 'int', 64],
+  ]),
   ...inertKeys('ignored', 'The number of lite topics is always limited by maxLmqConsumeQueueNum.', [
     ['enableLmqQuota', 'bool', false],
   ]),
-  ...inertKeys('later', 'The controller is not supported yet.', [
+  ...inertKeys('later', 'The controller is not supported.', [
     ['storePathEpochFile', 'string', ''],
     ['storePathBrokerIdentity', 'string', ''],
     ['totalReplicas', 'int', 1],
@@ -221,7 +217,7 @@ export const storeInertKeys: readonly ConfigKey[] = [
       ['scheduleAsyncDeliverMaxResendNum2Blocked', 'int', 3],
     ],
   ),
-  ...inertKeys('later', 'Flow control for cold reads is not supported yet.', [
+  ...inertKeys('later', 'Flow control for cold reads is not supported.', [
     ['coldDataFlowControlEnable', 'bool', false],
     ['coldDataScanEnable', 'bool', false],
   ]),

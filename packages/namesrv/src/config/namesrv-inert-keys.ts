@@ -62,7 +62,7 @@ export const namesrvInertKeys: readonly ConfigKey[] = [
   ...inertKeys('ignored', 'The NameServer does not read files from a home directory.', [
     ['rocketmqHome', 'string', ''],
   ]),
-  ...inertKeys('later', 'The controller is not supported yet.', [
+  ...inertKeys('later', 'The controller is not supported.', [
     ['controllerDLegerGroup', 'string', ''],
     ['controllerDLegerPeers', 'string', ''],
     ['controllerDLegerSelfId', 'string', ''],
@@ -85,7 +85,7 @@ export const namesrvInertKeys: readonly ConfigKey[] = [
     ['jRaftServerId', 'string', 'localhost:9880'],
     ['jRaftSnapshotIntervalSecs', 'int', 3600],
   ]),
-  ...inertKeys('ignored', 'Only the controller uses this, and it is not supported yet.', [
+  ...inertKeys('ignored', 'Only the controller uses this, and it is not supported.', [
     ['jraftConfig', 'string', ''],
   ]),
   ...inertKeys(
@@ -108,7 +108,7 @@ export const namesrvInertKeys: readonly ConfigKey[] = [
     ['clusterTest', 'bool', false],
     ['productEnvName', 'string', 'center'],
   ]),
-  ...inertKeys('later', 'Connecting to brokers through a SOCKS proxy is not supported yet.', [
+  ...inertKeys('later', 'Connecting to brokers through a SOCKS proxy is not supported.', [
     ['socksProxyConfig', 'string', '{}', 'secret'],
   ]),
   ...inertKeys(

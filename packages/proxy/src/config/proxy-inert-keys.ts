@@ -104,7 +104,7 @@ export const proxyInertKeys: readonly ConfigKey[] = [
       ['metricsInDelta', 'bool', false],
     ],
   ),
-  ...inertKeys('later', 'Proxies do not share client information yet.', [
+  ...inertKeys('later', 'Proxies do not share client information.', [
     ['heartbeatSyncerTopicClusterName', 'string', ''],
     ['heartbeatSyncerTopicName', 'string', 'DefaultHeartBeatSyncerTopic'],
   ]),

@@ -36,6 +36,8 @@ export interface ConfigRow {
   readonly max?: number
   /** The value may change while the server runs. An allow-list: no key for a path, program, address or port is on it. */
   readonly reloadable?: true
+  /** Not `reloadable`, but a privileged request can change the value until the process exits. */
+  readonly overridable?: true
   /** The value is shown to nobody: dumps, problems and logs contain SECRET_SHOWN instead. */
   readonly secret?: true
   /** With `true` the key protects the server, so a misspelt name of it is an error. */

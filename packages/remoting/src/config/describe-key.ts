@@ -27,7 +27,7 @@ export function describeKey(row: ConfigKey): KeyDescription {
     apache: row.apache === undefined ? null : String(row.apache),
     why: row.why ?? null,
     values: valuesOf(row),
-    changesAtRuntime: row.reloadable === true,
+    changesAtRuntime: row.reloadable === true || row.overridable === true,
   }
 }
 

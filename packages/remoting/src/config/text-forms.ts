@@ -72,7 +72,7 @@ const FORMS: Readonly<Record<TextForm, FormRule>> = {
     kind: 'a path',
     accepts: (text) => isPath(text) && !text.includes(','),
     expected:
-      'a single directory, such as /var/lib/apogee/commitlog; ~ and variables are not expanded, and multiple commit log directories are not supported yet',
+      'a single directory, such as /var/lib/apogee/commitlog; ~ and variables are not expanded, and multiple commit log directories are not supported',
   },
   hours: {
     kind: 'hours from 00 to 23',

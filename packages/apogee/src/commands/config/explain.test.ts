@@ -37,3 +37,9 @@ test('programs get the same as data', () => {
     changesAtRuntime: true,
   })
 })
+
+test('advertised addresses are reported as changeable at runtime', () => {
+  for (const key of ['brokerIP1', 'advertisedPort', 'externalAddress', 'remotingAccessAddr']) {
+    match(explainText(findKeys(key)[0]!, 80), /can be changed while the server runs/)
+  }
+})

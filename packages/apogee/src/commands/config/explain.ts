@@ -81,6 +81,6 @@ export function explainJson({ file, row }: ExplainedKey): object {
     ...(choices === undefined ? {} : { choices }),
     ...(min === undefined || !isUsed ? {} : { min }),
     ...(max === undefined || !isUsed ? {} : { max }),
-    changesAtRuntime: row.reloadable === true,
+    changesAtRuntime: describeKey(row).changesAtRuntime,
   }
 }
