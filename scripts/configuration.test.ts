@@ -1,6 +1,7 @@
 import { doesNotMatch, equal, match, throws } from 'node:assert/strict'
 import { test } from 'node:test'
 import { ConfigTable, inertKeys, usedKeys } from '@apogee/remoting'
+import { escapeText } from './configuration/entry.ts'
 import { configurationPage, differingDefaults, replaceGenerated } from './configuration/page.ts'
 
 const keys = {
@@ -22,14 +23,19 @@ const table = new ConfigTable([
 ])
 const files = [{ name: 'a.conf', server: 'broker', table }]
 
-test('the page has each key under its subject, and those without effect under the reason', () => {
-  const page = configurationPage(files)
+test('each setting has a heading, including those with no effect', () => {
+  const page = configurationPage([...files, { name: 'b.conf', server: 'proxy', table }])
   match(
     page,
-    /### Ports\n\n\| Setting .*\n.*\n\| `port` \| Clients connect to it\. \| `1` \| 0 to 9 \| after a restart \|/,
+    /### Ports\n\n#### port\n\nClients connect to it\.\n\n- Default: `1`\n- Values: 0 to 9\n.* restart\n/,
   )
-  match(page, /\| `waitMs` \| It waits\. \| `5` ms \(Apache: `7` ms\) \| .* \| immediately \|/)
-  match(page, /\| There are no threads\. \| `threads` \|/)
+  match(page, /- Default: `5` ms \(Apache: `7` ms\)\n.*\n- Takes effect: immediately\n/)
+  match(page, /#### threads\n\nNo effect\. There are no threads\./)
+  match(page, /#### port \(proxy\)\n/)
+})
+
+test('help text is not interpreted as Markdown or as a template', () => {
+  equal(escapeText('<a> * `<b>` {{c}}'), '\\<a> \\* `<b>` `{{c}}`')
 })
 
 test('defaults that differ go between the two comments of their page', () => {

@@ -1,10 +1,13 @@
-// Writes docs/reference/configuration.md, and the table of different defaults in docs/operating/migrating.md, from the
-// key tables of the servers. With --check it only reports whether a page is stale, and exits with 1 when one is.
+// Writes the reference pages for settings, attributes and commands, and the table of different defaults in
+// docs/operating/migrating.md. With --check it only reports whether a page is stale, and exits with 1 when one is.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { brokerConfigTable } from '@apogee/broker'
 import { namesrvConfigTable } from '@apogee/namesrv'
 import { proxyConfigTable } from '@apogee/proxy/config'
+import { allCommands } from 'apogee/testing'
+import { attributesPage } from './configuration/attributes-page.ts'
+import { commandsPage, mqadminPage } from './configuration/command-pages.ts'
 import {
   type ConfigFile,
   configurationPage,
@@ -19,8 +22,12 @@ const files: readonly ConfigFile[] = [
 ]
 const docs = join(import.meta.dirname, '..', 'docs')
 const migrating = readFileSync(join(docs, 'operating/migrating.md'), 'utf8')
+const commands = await allCommands()
 const pages = new Map([
   ['reference/configuration.md', configurationPage(files)],
+  ['reference/attributes.md', attributesPage()],
+  ['reference/commands.md', commandsPage(commands)],
+  ['reference/mqadmin.md', mqadminPage(commands)],
   [
     'operating/migrating.md',
     replaceGenerated(migrating, 'differing defaults', differingDefaults(files)),

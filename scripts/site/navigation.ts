@@ -51,5 +51,5 @@ function urlOf(path: string): string {
 
 /** Leaves names such as gRPC and systemd unchanged. */
 function capitalize(label: string): string {
-  return label.replace(/^(?!systemd)[a-z](?=[a-z])/, (letter) => letter.toUpperCase())
+  return label.replace(/^(?!systemd|mqadmin)[a-z](?=[a-z])/, (letter) => letter.toUpperCase())
 }

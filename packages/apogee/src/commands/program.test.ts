@@ -2,35 +2,16 @@ import { deepEqual, equal, match, ok } from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { adminCommands, unsupportedCommands } from '@apogee/admin'
-import type { Command } from 'commander'
 import { NOUNS } from '../cli/nouns.ts'
 import type { Session } from '../cli/session.ts'
+import { allCommands } from '../testing/all-commands.ts'
 import { runCli } from '../testing/run-cli.ts'
 import { FORMAT_HELP } from './message/message-options.ts'
 import { TEMPLATE_FIELDS } from './message/template.ts'
 import { createProgram } from './program.ts'
 
-/** Every command that help can show, as words. */
-async function allCommands(): Promise<string[][]> {
-  const session = { io: { environment: {} } } as unknown as Session
-  const found: string[][] = [[]]
-  const visit = (command: Command, path: string[]): void => {
-    for (const one of command.createHelp().visibleCommands(command)) {
-      if (one.name() === 'help') continue
-      found.push([...path, one.name()])
-      visit(one, [...path, one.name()])
-    }
-  }
-  visit(await createProgram([], session), [])
-  for (const word of ['admin', ...Object.keys(NOUNS)]) {
-    const program = await createProgram([word, 'x'], session)
-    visit(program.commands.find((one) => one.name() === word)!, [word])
-  }
-  return found
-}
-
 test('every help fits 80 columns, ends with 0, and has an example that begins with its words', async () => {
-  const commands = await allCommands()
+  const commands = [[], ...(await allCommands()).map(({ words }) => words)]
   ok(commands.length > 140, `${commands.length} commands`)
   const tooWide: string[] = []
   for (const words of commands) {

@@ -6,30 +6,39 @@ import { RETRY_OWNERS_ATTRIBUTE } from './retry-owner.ts'
  * An attribute of a topic or a group. `missing` explains why some of Apache's values are refused: this broker could store
  * them, but lacks the feature that they ask for.
  */
-export interface Attribute {
+export interface Attribute extends ValidValues {
   readonly changeable: boolean
-  readonly accepts: (value: string) => boolean
+  /** The description in the reference, including the behavior when the attribute is not set. */
+  readonly help: string
   /** Describes the valid values in an error. */
   readonly expected?: string
   readonly missing?: Readonly<Record<string, string>>
 }
 
-export const oneOf =
-  (...values: string[]): ((value: string) => boolean) =>
-  (value) =>
-    values.includes(value)
+interface ValidValues {
+  readonly accepts: (value: string) => boolean
+  /** Describes the accepted values in the reference. */
+  readonly values: string
+}
+
+export const oneOf = (...choices: string[]): ValidValues => ({
+  accepts: (value) => choices.includes(value),
+  values: choices.join(', '),
+})
+
+const LONG_MAX = 2 ** 63
 
 /** Accepts whole numbers in a range, written as for Java's Long.parseLong. */
-export const between =
-  (min: number, max: number = 2 ** 63): ((value: string) => boolean) =>
-  (value) =>
-    /^[+-]?\d+$/.test(value) && Number(value) >= min && Number(value) <= max
+export const between = (min: number, max: number = LONG_MAX): ValidValues => ({
+  accepts: (value) => /^[+-]?\d+$/.test(value) && Number(value) >= min && Number(value) <= max,
+  values: max === LONG_MAX ? `${min} or more` : `${min} to ${max}`,
+})
 
 const DAY_MINUTES = 24 * 60
 
-export const LIMIT: Attribute = {
+export const LIMIT: Omit<Attribute, 'help'> = {
   changeable: true,
-  accepts: between(1, 2 ** 31 - 1),
+  ...between(1, 2 ** 31 - 1),
   expected: 'an integer from 1 to 2147483647; remove the attribute to turn it off',
 }
 
@@ -44,13 +53,14 @@ export const isDedupKey = (name: string): boolean =>
   ['KEYS', 'UNIQ_KEY'].includes(name) ||
   (/^[\w.:-]{1,128}$/.test(name) && !Object.values<string>(MessageConst).includes(name))
 
-/** Attributes that a topic may have (Java: TopicAttributes). `reserve.time` is only stored, as by Apache's brokers. */
+/** Attributes that a topic may have (Java: TopicAttributes). */
 export const TOPIC_ATTRIBUTES: ReadonlyMap<string, Attribute> = new Map([
   [
     'queue.type',
     {
       changeable: false,
-      accepts: oneOf('SimpleCQ'),
+      ...oneOf('SimpleCQ'),
+      help: 'Format of the consume queues. Only the default, SimpleCQ, is supported.',
       missing: { BatchCQ: 'this broker has no batch queues' },
     },
   ],
@@ -58,7 +68,8 @@ export const TOPIC_ATTRIBUTES: ReadonlyMap<string, Attribute> = new Map([
     'cleanup.policy',
     {
       changeable: false,
-      accepts: oneOf('DELETE'),
+      ...oneOf('DELETE'),
+      help: 'How old messages are removed. Only the default, deletion by retention, is supported.',
       missing: { COMPACTION: 'this broker does not compact topics' },
     },
   ],
@@ -66,7 +77,7 @@ export const TOPIC_ATTRIBUTES: ReadonlyMap<string, Attribute> = new Map([
     'message.type',
     {
       changeable: true,
-      accepts: oneOf(
+      ...oneOf(
         'UNSPECIFIED',
         'NORMAL',
         'FIFO',
@@ -76,16 +87,65 @@ export const TOPIC_ATTRIBUTES: ReadonlyMap<string, Attribute> = new Map([
         'MIXED',
         'LITE',
       ),
+      help: 'Message type that the topic accepts from gRPC clients. If unset, it accepts normal messages. MIXED requires enableMixedMessageType.',
     },
   ],
-  ['max.send.tps', LIMIT],
-  ['message.ttl', LIMIT],
-  ['dedup.window', LIMIT],
-  ['dedup.key', { changeable: true, accepts: isDedupKey, expected: 'a user property or KEYS' }],
-  ['reserve.time', { changeable: true, accepts: between(-1) }],
-  ['lite.topic.expiration', { changeable: true, accepts: between(-1, 30 * DAY_MINUTES) }],
-  // The broker sets this attribute itself. Tools send it back when they copy a retry topic to another broker.
-  [RETRY_OWNERS_ATTRIBUTE, { changeable: true, accepts: (value) => /^[\w%|+;-]+$/.test(value) }],
+  [
+    'max.send.tps',
+    {
+      ...LIMIT,
+      help: 'Messages per second that each broker accepts for the topic. Further sends are refused. Unlimited if unset.',
+    },
+  ],
+  [
+    'message.ttl',
+    {
+      ...LIMIT,
+      help: 'Age in seconds after which a message is no longer delivered. It does not change retention. If unset, messages are delivered at any age.',
+    },
+  ],
+  [
+    'dedup.window',
+    {
+      ...LIMIT,
+      help: 'Seconds after a send during which a duplicate is acknowledged but not stored. If unset, deduplication is off.',
+    },
+  ],
+  [
+    'dedup.key',
+    {
+      changeable: true,
+      accepts: isDedupKey,
+      expected: 'a user property or KEYS',
+      values: 'a user property, KEYS or UNIQ_KEY',
+      help: 'Property whose value alone identifies a duplicate within dedup.window. If unset, the message ID, body, flag and all properties must be equal.',
+    },
+  ],
+  [
+    'reserve.time',
+    {
+      changeable: true,
+      ...between(-1),
+      help: 'Requested retention in hours. As in Apache RocketMQ, it is stored, but only fileReservedTime sets the retention period.',
+    },
+  ],
+  [
+    'lite.topic.expiration',
+    {
+      changeable: true,
+      ...between(-1, 30 * DAY_MINUTES),
+      help: 'Minutes after which an idle lite topic is deleted. If unset, 0 or -1, lite topics do not expire.',
+    },
+  ],
+  [
+    RETRY_OWNERS_ATTRIBUTE,
+    {
+      changeable: true,
+      accepts: (value) => /^[\w%|+;-]+$/.test(value),
+      values: 'GROUP or GROUP+TOPIC, separated by semicolons',
+      help: 'Groups that own a retry topic. The broker sets it, and tools preserve it when they copy the topic to another broker.',
+    },
+  ],
 ])
 
 /** Reads `+key=value,-key`: a change of attributes as request code 17 carries it. Error: ATTRIBUTES_ILLEGAL. */
