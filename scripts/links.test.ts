@@ -54,3 +54,22 @@ test('the Chinese README has the same code as the English one', () => {
       .map((block) => block.replaceAll(/ # .*/g, ''))
   deepEqual(codeOf('README.zh-CN.md'), codeOf('README.md'))
 })
+
+test('pages run our programs with npx only where they are installed', () => {
+  // Elsewhere, npx would download an unrelated package. The Chinese README has the same code as the English one.
+  const checked = [...pages, ...globSync('{scripts,deploy}/**/*.md', { cwd: root })].filter(
+    (page) => page !== 'README.zh-CN.md',
+  )
+  const places = checked.flatMap((page) =>
+    readFileSync(join(root, page), 'utf8')
+      .split(/^## /m)
+      .filter((section) => /\bnpx\s+(?:-\S+\s+)*(?:apogee|mq[a-z]+)\b/.test(section))
+      .map((section) => `${page}: ${section.split('\n')[0]}`),
+  )
+  deepEqual(places.sort(), [
+    'README.md: Install',
+    'README.md: Kill a leader under traffic',
+    'README.md: Node.js client and CLI',
+    'docs/guide/install.md: From a git URL',
+  ])
+})

@@ -11,7 +11,7 @@ import { mustRun, RunningProcess, temporaryFolder } from '../harness/processes.t
 const BUILD_LIMIT_MS = 600_000
 /** The Java client can take 50 s to discover the retry topic of a new group. */
 export const OUTPUT_LIMIT_MS = 120_000
-const CLI = 'npx apogee '
+const CLI = 'apogee '
 const FREE_PORTS = '--port 0 --namesrv-port 0 --http-port 0 --set grpcServerPort=0'.split(' ')
 
 /** The text between a heading and the next heading. */

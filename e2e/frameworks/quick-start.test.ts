@@ -85,9 +85,9 @@ test('the idempotent consumer applies a duplicate once, and retries a failed upd
   const consumer = await project.launch(section.block('sh'))
 
   // The balance cannot be negative, so this refund would succeed only if the payment of 100 had been credited twice.
-  await project.run('npx apogee send payments --key refund-1 -- -150')
+  await project.run('apogee send payments --key refund-1 -- -150')
   await consumer.waitForLine(/^will retry: Check constraint/, OUTPUT_LIMIT_MS)
   // If the refund's key had survived the rollback, its redelivery would be skipped as a duplicate.
-  await project.run('npx apogee send payments 50 --key payment-18')
+  await project.run('apogee send payments 50 --key payment-18')
   await consumer.waitForLine(/^credited refund-1$/, OUTPUT_LIMIT_MS)
 })

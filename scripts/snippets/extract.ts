@@ -3,7 +3,7 @@
 //   ```js      a whole program, as a plain ES module: run unchanged
 //   ```ts      a whole program that shows types: compiled, then run
 //   ```java    with a `main` method, a whole program: run from source, in place of the Node.js programs of the page
-//   ```sh      commands: `npx apogee …` is run; for commands that start servers only the options are checked
+//   ```sh      commands: `apogee …` is run; for commands that start servers only the options are checked
 //
 // `// → text` in a program and `# → text` among commands show what is printed. The output must contain these texts in
 // this order; `…` stands for anything. Blocks in other languages are not run, and only the languages in OTHERS are

@@ -10,7 +10,7 @@ const SHOWN_NAMESERVER = /127\.0\.0\.1:9876/g
  * Commands that are not run, because they start servers or need the reader's own broker.conf. Only their options are
  * checked.
  */
-const NOT_RUN = /^npx apogee (?:start|namesrv|broker -|cluster start|bench)\b| broker\.conf\b/
+const NOT_RUN = /^(?:npx )?apogee (?:start|namesrv|broker -|cluster start|bench)\b| broker\.conf\b/
 const CONSUMES = /\.run(?:Batch|Ordered)?\(|\.registerMessageListener\(/
 const CLOSES = /^await \w+\.close\(\)/m
 const ON_SIGNAL = /^process\.(?:once|on)\('(SIG\w+)'/m
@@ -99,12 +99,9 @@ async function runCommand(reader: Reader, { text, prints }: Command): Promise<st
   return problemOf(result, prints, { endedBy: 'SIGINT', mayWarn: true })
 }
 
-/**
- * Returns a shell command in which `npx apogee` runs the program of this checkout, or the one that `reader` has
- * installed.
- */
+/** Returns a shell command in which `apogee` and `npx apogee` run the reader's program. */
 function shellCommand({ node, apogee }: Reader, text: string): [string, ...string[]] {
-  return ['sh', '-c', `npx() { shift; "${node}" "${apogee}" "$@"; }\n${text}`]
+  return ['sh', '-c', `npx() { "$@"; }\napogee() { "${node}" "${apogee}" "$@"; }\n${text}`]
 }
 
 /**
@@ -112,7 +109,7 @@ function shellCommand({ node, apogee }: Reader, text: string): [string, ...strin
  */
 async function optionProblem(reader: Reader, text: string): Promise<string | null> {
   const [command = '', ...rest] = text.replace(/^npx /, '').split(/\s+(?=-)/)
-  const help = `npx ${command} --help`
+  const help = `${command} --help`
   const result = await runProgram({ ...placeOf(reader), command: shellCommand(reader, help) })
   const problem = problemOf(result, [])
   if (problem !== null) return problem
