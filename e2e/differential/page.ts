@@ -21,7 +21,7 @@ function differsFromApache({ observed }: Difference): boolean {
 }
 
 export function differencesPage(): string {
-  const releases = Object.entries(RELEASES).map(([name, commit]) => `${name} (build ${commit})`)
+  const releases = Object.keys(RELEASES)
   const fromReleases = DIFFERENCES.filter((one) => !differsFromApache(one))
   return `# Differences from Apache RocketMQ
 
