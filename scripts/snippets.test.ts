@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok, throws } from 'node:assert/strict'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { type Program, readPage } from './snippets/extract.ts'
+import { type Client, type Program, readPage } from './snippets/extract.ts'
 import { mutantsOf } from './snippets/mutants.ts'
 import { type Reader, runStep } from './snippets/page.ts'
 import { programFolder, typeErrors } from './snippets/place.ts'
@@ -61,12 +61,12 @@ test('a page is the programs and commands that readers see, in their order', () 
 
 test('each client gets its own programs and the shared commands, without Java fragments', () => {
   const java = '```java\nclass A { static void main() {} }\n```\n```java\nsend();\n```\n'
-  const kindsFor = (client: 'node' | 'java'): string[] => {
+  const kindsFor = (client: Client): string[] => {
     const steps = readPage('page.md', java + PAGE, client)
     return steps.map((step) => (step.kind === 'program' ? step.extension : step.kind))
   }
-  deepEqual(kindsFor('java'), ['java', 'commands'])
-  deepEqual(kindsFor('node'), ['mjs', 'commands'])
+  deepEqual(kindsFor('Java'), ['java', 'commands'])
+  deepEqual(kindsFor('Node.js'), ['mjs', 'commands'])
 })
 
 test('the README is accepted with its generated table', () => {

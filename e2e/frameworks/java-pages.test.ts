@@ -39,7 +39,7 @@ function javaReader(nameserver: string): Reader {
 
 for (const page of MESSAGE_PAGES) {
   test(`the Java programs of ${page} print the documented output`, async (t) => {
-    const steps = readPage(page, readFileSync(join(rootFolder, page), 'utf8'), 'java')
+    const steps = readPage(page, readFileSync(join(rootFolder, page), 'utf8'), 'Java')
     const hasProgram = steps.some(({ kind }) => kind === 'program')
     ok(hasProgram, `${page} has no Java program`)
 

@@ -81,11 +81,23 @@ export class PageProject {
    * order is not checked, because they come from different threads.
    */
   async launch(block: string, env: Readonly<Record<string, string>> = {}): Promise<RunningProcess> {
-    const commands = commandsOf(block)
-    const { text, prints } = commands.pop()!
+    const { text, prints } = commandsOf(block).at(-1)!
     ok(prints.length > 0, `the page shows no output for ${text}`)
+    const application = await this.buildAndStart(block, env)
+    for (const line of prints)
+      await application.waitForLine(new RegExp(`^${line}$`), OUTPUT_LIMIT_MS)
+    return application
+  }
+
+  /** Like `launch`, but does not wait for output. */
+  async buildAndStart(
+    block: string,
+    env: Readonly<Record<string, string>> = {},
+  ): Promise<RunningProcess> {
+    const commands = commandsOf(block)
+    const { text } = commands.pop()!
     for (const command of commands) await this.run(command.text)
-    const application = new RunningProcess({
+    return new RunningProcess({
       name: text,
       command: 'sh',
       args: ['-c', `exec ${text}`],
@@ -94,8 +106,5 @@ export class PageProject {
       env: { ...env, HOME: this.folder, JAVA_TOOL_OPTIONS: `-Duser.home=${this.folder}` },
       logFile: join(this.folder, 'output.log'),
     })
-    for (const line of prints)
-      await application.waitForLine(new RegExp(`^${line}$`), OUTPUT_LIMIT_MS)
-    return application
   }
 }

@@ -1,9 +1,11 @@
 // Reads and converts the Markdown of a page.
+import { clientOf } from '../snippets/extract.ts'
 
 /** Code is matched first, so that text in it is not taken for a link. */
 const CODE_OR_LINK = /^```[\s\S]*?^```|(`+).+?\1|\]\((?!\w+:)([^)#\s]+)/gm
-const JAVA_THEN_NODE = /^```java\n((?:(?!```).*\n)*)```\n\n```js\n((?:(?!```).*\n)*)```$/gm
-const TABS = '::: code-group\n\n```java [Java]\n$1```\n\n```js [Node.js]\n$2```\n\n:::'
+const ADJACENT_PROGRAMS =
+  /^```java\n(?:(?!```).*\n)*```(?:\n\n```(?:java|go|js)\n(?:(?!```).*\n)*```)+$/gm
+const CODE_BLOCK = /^```(\w+)(\n[\s\S]*?^```)/gm
 
 /** Replaces the path of every relative link and image, and keeps its anchor. */
 export function mapLinks(text: string, map: (path: string) => string): string {
@@ -13,7 +15,12 @@ export function mapLinks(text: string, map: (path: string) => string): string {
 }
 
 export function withLanguageTabs(text: string): string {
-  return text.replaceAll(JAVA_THEN_NODE, TABS)
+  return text.replaceAll(ADJACENT_PROGRAMS, (blocks) => {
+    const tabs = blocks.replaceAll(CODE_BLOCK, (_, language: string, rest: string) => {
+      return `\`\`\`${language} [${clientOf(language, rest)}]${rest}`
+    })
+    return `::: code-group\n\n${tabs}\n\n:::`
+  })
 }
 
 /** Keeps a heading such as `[Symbol.asyncDispose]()` from being parsed as an empty link. */

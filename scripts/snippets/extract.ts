@@ -2,13 +2,15 @@
 //
 //   ```js      a whole program, as a plain ES module: run unchanged
 //   ```ts      a whole program that shows types: compiled, then run
-//   ```java    with a `main` method, a whole program: run from source, in place of the Node.js programs of the page
+//   ```java    with a `main` method, a whole program for Java or Spring Boot: run in place of the Node.js programs
+//   ```go      a whole program: likewise
 //   ```sh      commands: `apogee …` is run; for commands that start servers only the options are checked
 //
 // `// → text` in a program and `# → text` among commands show what is printed. The output must contain these texts in
 // this order; `…` stands for anything. Blocks in other languages are not run, and only the languages in OTHERS are
 // allowed. A block after `<!-- file: NAME -->` is a part of that file in e2e/recipes and is tested there.
 
+export type Client = 'Java' | 'Spring Boot' | 'Go' | 'Node.js'
 export type Step = Program | Commands
 
 export interface Program {
@@ -16,7 +18,7 @@ export interface Program {
   readonly page: string
   /** Line number of the first line in the block. */
   readonly line: number
-  readonly extension: 'mjs' | 'ts' | 'java'
+  readonly extension: 'mjs' | 'ts' | 'java' | 'go'
   readonly code: string
 }
 
@@ -37,11 +39,16 @@ const OTHERS: ReadonlySet<string> = new Set(['text', 'json', 'java', 'ini', 'mer
 const GENERATED_TABLE = /^<!-- (?:bench:[\w-]+|\/bench) -->$/
 
 /** Returns the steps for a user of one client. Throws when the page has a block or a comment of another kind. */
-export function readPage(page: string, text: string, client: 'node' | 'java' = 'node'): Step[] {
+export function readPage(page: string, text: string, client: Client = 'Node.js'): Step[] {
   return allSteps(page, text).filter((step) => {
     if (step.kind === 'commands') return true
-    return client === (step.extension === 'java' ? 'java' : 'node')
+    return client === clientOf(step.extension, step.code)
   })
+}
+
+export function clientOf(language: string, code: string): Client {
+  if (language === 'java') return code.includes('@SpringBootApplication') ? 'Spring Boot' : 'Java'
+  return language === 'go' ? 'Go' : 'Node.js'
 }
 
 function allSteps(page: string, text: string): Step[] {
@@ -70,7 +77,8 @@ function allSteps(page: string, text: string): Step[] {
 function stepsOf(language: string, block: { page: string; line: number; code: string }): Step[] {
   const { page, line, code } = block
   if (language === 'js') return [{ kind: 'program', extension: 'mjs', ...block }]
-  if (language === 'ts') return [{ kind: 'program', extension: 'ts', ...block }]
+  if (language === 'ts' || language === 'go')
+    return [{ kind: 'program', extension: language, ...block }]
   if (language === 'java' && code.includes('static void main(')) {
     return [{ kind: 'program', extension: 'java', ...block }]
   }

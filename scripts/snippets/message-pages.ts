@@ -1,4 +1,4 @@
-/** The pages that show each program in Java and in Node.js. */
+/** The pages that show their programs for Java, Spring Boot, Go and Node.js. */
 export const MESSAGE_PAGES: readonly string[] = [
   'docs/guide/ordered.md',
   'docs/guide/transactions.md',
