@@ -59,7 +59,11 @@ for (const client of ['Spring Boot', 'Go'] as const) {
       }
       for (const step of steps) {
         if (step.kind === 'program') await runInProject(client, step.code, nameserver)
-        else equal(await runStep(reader, step), null)
+        else if (step.commands.some(({ text }) => text.includes('%DLQ%'))) {
+          // The dead-letter topic exists only after the last retry.
+          const succeeds = async (): Promise<boolean> => (await runStep(reader, step)) === null
+          await until(`${page}:${step.line} prints the dead letter`, OUTPUT_LIMIT_MS, succeeds)
+        } else equal(await runStep(reader, step), null)
       }
     })
   }
