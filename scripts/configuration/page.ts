@@ -1,5 +1,6 @@
 // Formats the key tables as Markdown.
 import { type ConfigKey, type ConfigTable, describeKey } from '@apogee/remoting'
+import { type TlsKey, tlsKeys } from 'apogee/testing'
 import { entry, escapeText, GENERATED } from './entry.ts'
 
 /** A configuration file with the keys that it can have. */
@@ -43,6 +44,9 @@ export function configurationPage(files: readonly ConfigFile[]): string {
     }
   }
   parts.push(
+    '## tls.properties\n',
+    'See [TLS](../operating/tls.md#options) for the corresponding flags.\n',
+    ...tlsKeys.map(tlsEntry),
     '## Settings with no effect\n',
     'Apogee accepts these Apache settings so that both products can share a file. Where noted, enabling an unsupported feature prevents startup, because ignoring it would be unsafe.\n',
   )
@@ -69,6 +73,11 @@ function usedEntry(row: ConfigKey, server: string): string {
     `Takes effect: ${changesAtRuntime ? 'immediately' : 'after a restart'}${condition}`,
     ...(row.own === true ? ['Specific to Apogee'] : []),
   ])
+}
+
+function tlsEntry({ choices, help, key, type }: TlsKey): string {
+  const values = type === 'bool' ? ['true', 'false'] : choices
+  return entry(`### ${key}`, help, values === undefined ? [] : [`Values: ${values.join(', ')}`])
 }
 
 function inertEntry(row: ConfigKey, server: string): string {

@@ -1,10 +1,11 @@
-// For the tests in e2e/. These names are not part of the public API.
+// For the tests in e2e/ and the generators in scripts/. These names are not part of the public API.
 
 export type { NodeStatus } from '../commands/cluster/cluster-status.ts'
 export { readNodes } from '../commands/cluster/node-folders.ts'
 export { NodeProcess } from '../commands/cluster/node-process.ts'
 export { startGrpcPort } from '../process/grpc-port.ts'
 export { selfSignedIdentity } from '../tls/self-signed.ts'
+export { type TlsKey, tlsKeys } from '../tls/tls-keys.ts'
 export { startAddressServer } from './address-server.ts'
 export { allCommands, type ListedCommand } from './all-commands.ts'
 export { ApogeeProcess, type LogLine, runToEnd, testFolder } from './apogee-process.ts'
