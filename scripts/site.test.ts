@@ -53,14 +53,14 @@ test('staging rejects a link to a missing file', (t) => {
 
 test('the sidebar follows the sections and groups of the index', (t) => {
   const root = repositoryWith(t, {
-    'index.md': '# Manual\n\n## Guide\n\n- Start: [concepts](./a.md),\n  [gRPC](./b.md)\n',
+    'index.md': '# Manual\n\n### Guide\n\n- Start: [concepts](./a.md),\n  [gRPC](./b.md)\n',
   })
   const items = [
     { text: 'Concepts', link: '/a' },
     { text: 'gRPC', link: '/b' },
   ]
   const group = { text: 'Start', items }
-  deepEqual(navigationOf(root), [{ text: 'Guide', collapsed: false, items: [group] }])
+  deepEqual(navigationOf(root)['/guide/'], [{ text: 'Guide', collapsed: false, items: [group] }])
 })
 
 test('deadLinks reports missing files, missing anchors and links outside the base', (t) => {

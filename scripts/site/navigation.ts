@@ -1,5 +1,5 @@
-// Derives the sidebar from the index of the staged pages. A heading is a section, and a list item such as
-// "- Send: LINK, LINK" a group.
+// Derives the sidebar from the index of the staged pages. A third-level heading is a section, and a list item
+// such as "- Send: LINK, LINK" a group.
 import { readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { titleOf } from './markdown.ts'
@@ -14,13 +14,26 @@ export interface NavigationItem {
 const PAGE_LINK = /\[([^\]]+)\]\(\.\/([^)#]+\.md)[^)]*\)/g
 const FOLDER_INDEX = /^(?!repository\/).*\/(?:index|contents)\.md$/
 
-export function navigationOf(pages: string): NavigationItem[] {
+/** Returns a sidebar for each section's directory, in which only that section is expanded. */
+export function navigationOf(pages: string): Record<string, NavigationItem[]> {
+  const sections = sectionsOf(pages)
+  const sidebars: Record<string, NavigationItem[]> = { '/': sections }
+  for (const [position, section] of sections.entries()) {
+    sidebars[`/${section.text.toLowerCase()}/`] = sections.with(position, {
+      ...section,
+      collapsed: false,
+    })
+  }
+  return sidebars
+}
+
+function sectionsOf(pages: string): NavigationItem[] {
   const index = readFileSync(join(pages, 'index.md'), 'utf8')
-  const [, ...sections] = index.split(/^## /m)
-  return sections.map((section, position) => {
+  const [, ...sections] = index.split(/^### /m)
+  return sections.map((section) => {
     const [heading = '', ...entries] = section.split(/^- /m)
     const items = entries.flatMap((entry) => itemsOf(pages, entry))
-    return { text: heading.trim(), collapsed: position > 0, items }
+    return { text: heading.trim(), collapsed: true, items }
   })
 }
 

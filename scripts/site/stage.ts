@@ -43,10 +43,20 @@ function convertPage(repository: Repository, path: string, linkTo: LinkTo): stri
     const target = posix.join(posix.dirname(path), link)
     return linkTo(target.replace(/\/$/, ''))
   })
-  const body = withLanguageTabs(escapeSymbolHeadings(linked))
+  const titled = path === 'docs/README.md' ? withVersion(repository, linked) : linked
+  const body = withLanguageTabs(escapeSymbolHeadings(titled))
   // Contributors' pages would crowd the manual out of the search results.
   const isSearchable = path.startsWith('docs/')
   return `---\nsearch: ${isSearchable}\n---\n\n${body}`
+}
+
+function withVersion(repository: Repository, home: string): string {
+  return home.replace(/^# .*/, (title) => {
+    const { version } = JSON.parse(repository.read('package.json').toString()) as {
+      version: string
+    }
+    return `${title} ${version}`
+  })
 }
 
 function contentsPage(repository: Repository, folder: string, linkTo: LinkTo): string {
