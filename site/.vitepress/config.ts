@@ -4,6 +4,7 @@ import { defineConfig } from 'vitepress'
 import { anchorOf } from '../../scripts/site/markdown.ts'
 import { navigationOf } from '../../scripts/site/navigation.ts'
 import { addMarkdownRules } from './markdown-rules.ts'
+import { miniSearch } from './search.ts'
 
 export default defineConfig({
   title: 'Apogee',
@@ -24,10 +25,10 @@ export default defineConfig({
     nav: [
       { text: 'Guide', link: '/guide/quick-start', activeMatch: '^/guide/' },
       { text: 'Operating', link: '/operating/clusters', activeMatch: '^/operating/' },
-      { text: 'Reference', link: '/reference/cli', activeMatch: '^/reference/' },
+      { text: 'Reference', link: '/reference/configuration', activeMatch: '^/reference/' },
     ],
     sidebar: navigationOf(fileURLToPath(new URL('../pages', import.meta.url))),
     outline: [2, 3],
-    search: { provider: 'local' },
+    search: { provider: 'local', options: { miniSearch } },
   },
 })

@@ -1,0 +1,30 @@
+// Ranks a reference entry first when the query is its name. A whole heading or query becomes an additional term that
+// starts with "=". The functions are sent to the browser as text, so they cannot refer to anything outside themselves.
+import type { DefaultTheme } from 'vitepress'
+
+export const miniSearch: DefaultTheme.LocalSearchOptions['miniSearch'] = {
+  options: {
+    // A query has no field.
+    tokenize: (text, field = 'title') => {
+      const words = text.split(/[\s\p{P}]+/u)
+      if (field !== 'title') return words
+      const whole = text.trim()
+      const name = whole.replace(/^(?:apogee admin|apogee|mqadmin) | \(\w+\)$/, '')
+      return [...words, ...new Set([`=${whole}`, `=${name}`])]
+    },
+  },
+  searchOptions: {
+    prefix: (term) => !term.startsWith('='),
+    fuzzy: (term) => (term.startsWith('=') ? false : 0.2),
+    boostDocument: (id: string, term, stored) => {
+      const { title, titles } = stored as { title: string; titles: string[] }
+      // On these pages, only the headings of entries start in lowercase.
+      const isEntry =
+        /\/reference\/(?:configuration|attributes|commands|mqadmin)\./.test(id) &&
+        /^[a-z]/.test(title)
+      if (!isEntry) return 1
+      const weight = titles.includes('Settings with no effect') ? 0.2 : 0.7
+      return term.startsWith('=') ? weight * 1000 : weight
+    },
+  },
+}
