@@ -1,5 +1,6 @@
 // Adapts the generator's Markdown renderer to pages that are written for the repository.
 import type { MarkdownRenderer } from 'vitepress'
+import { addTableLayout } from './table-layout.ts'
 
 const SOURCE_LINK = /^[./]*source\//
 const ALLOWED_HTML = /^<(?:br>|!--)/
@@ -8,6 +9,7 @@ export function addMarkdownRules(markdown: MarkdownRenderer): void {
   const { rules } = markdown.renderer
   const { escapeHtml } = markdown.utils
   const { fence, link_open: linkOpen } = rules
+  addTableLayout(markdown)
 
   rules.fence = (tokens, index, ...rest) => {
     const { info, content } = tokens[index]

@@ -14,6 +14,7 @@ export const miniSearch: DefaultTheme.LocalSearchOptions['miniSearch'] = {
     },
   },
   searchOptions: {
+    boost: { title: 4, text: 2, titles: 1 },
     prefix: (term) => !term.startsWith('='),
     fuzzy: (term) => (term.startsWith('=') ? false : 0.2),
     boostDocument: (id: string, term, stored) => {
