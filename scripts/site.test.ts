@@ -60,7 +60,7 @@ test('the sidebar follows the sections and groups of the index', (t) => {
     { text: 'gRPC', link: '/b' },
   ]
   const group = { text: 'Start', items }
-  deepEqual(navigationOf(root)['/guide/'], [{ text: 'Guide', collapsed: false, items: [group] }])
+  deepEqual(navigationOf(root)['/'], [{ text: 'Guide', collapsed: false, items: [group] }])
 })
 
 test('deadLinks reports missing files, missing anchors and links outside the base', (t) => {

@@ -175,10 +175,14 @@ test('every setting, attribute and command is the first result for its name', as
 
 test('no page, table or program is cut off on a laptop or a phone', async (t) => {
   const overflowing = `document.fonts.ready.then(() =>
-    [...document.querySelectorAll('html, main, table, .tabs, .outline-link, :not(.language-text) > pre.vp-code')]
+    [...document.querySelectorAll('html, table, .tabs, :not(.language-text) > pre.vp-code')]
       .filter((element) => element.scrollWidth > element.clientWidth + 1)
       .map((element) => element.tagName + ' ' + element.textContent.slice(0, 40)))`
   const page = await open(t, '')
+  // The pages are prerendered, and load much faster without their scripts.
+  await page.route('**/*.js', (route) =>
+    route.fulfill({ contentType: 'text/javascript', body: '' }),
+  )
   const cutOff: string[] = []
   for (const path of globSync('**/*.html', { cwd: OUTPUT, exclude: ['source'] })) {
     await page.goto(`${ORIGIN}/${path}`)

@@ -14,17 +14,14 @@ export interface NavigationItem {
 const PAGE_LINK = /\[([^\]]+)\]\(\.\/([^)#]+\.md)[^)]*\)/g
 const FOLDER_INDEX = /^(?!repository\/).*\/(?:index|contents)\.md$/
 
-/** Returns a sidebar for each section's directory, in which only that section is expanded. */
+/** Returns a sidebar for each section's directory, in which only that section is expanded. The first is the default. */
 export function navigationOf(pages: string): Record<string, NavigationItem[]> {
   const sections = sectionsOf(pages)
-  const sidebars: Record<string, NavigationItem[]> = { '/': sections }
-  for (const [position, section] of sections.entries()) {
-    sidebars[`/${section.text.toLowerCase()}/`] = sections.with(position, {
-      ...section,
-      collapsed: false,
-    })
-  }
-  return sidebars
+  const sidebars = sections.map((section, position) => {
+    const path = position === 0 ? '/' : `/${section.text.toLowerCase()}/`
+    return [path, sections.with(position, { ...section, collapsed: false })] as const
+  })
+  return Object.fromEntries(sidebars)
 }
 
 function sectionsOf(pages: string): NavigationItem[] {

@@ -4,7 +4,8 @@ import type { MarkdownRenderer } from 'vitepress'
 type Token = ReturnType<MarkdownRenderer['parse']>[number]
 
 const CHARACTER_PX = 7.5
-const CELL_PADDING_PX = 21
+/** Includes the padding of inline code. */
+const CELL_PADDING_PX = 33
 /** Sentences are hard to read in a narrower column. */
 const PROSE_COLUMN_CHARACTERS = 14
 const PROSE_LENGTH_MIN = 50
