@@ -47,7 +47,9 @@ function convertPage(repository: Repository, path: string, linkTo: LinkTo): stri
   const body = withLanguageTabs(escapeSymbolHeadings(titled))
   // Contributors' pages would crowd the manual out of the search results.
   const isSearchable = path.startsWith('docs/')
-  return `---\nsearch: ${isSearchable}\n---\n\n${body}`
+  // Figures are compared by column, so their tables get the outline's space.
+  const hasOutline = path !== 'docs/operating/performance.md'
+  return `---\nsearch: ${isSearchable}\naside: ${hasOutline}\n---\n\n${body}`
 }
 
 function withVersion(repository: Repository, home: string): string {
