@@ -26,7 +26,7 @@ async function runInProject(
   project.save(section.files().set(MAIN_FILES[client], code))
   const application = await project.buildAndStart(section.block('sh'))
 
-  const prints = printsOf(code).map((text) => RegExp.escape(text))
+  const prints = printsOf(code).map((text) => text.replaceAll(/\W/g, '\\$&'))
   ok(prints.length > 0, 'the page shows no output')
   const lines: string[] = []
   application.onLine((line) => lines.push(line))

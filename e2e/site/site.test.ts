@@ -167,7 +167,9 @@ test('every setting, attribute and command is the first result for its name', as
   const index = builtSearch()
   const wrong = [...names].flatMap((name) => {
     const { id = '', title = '' } = index.search(name)[0] ?? {}
-    const heading = new RegExp(`^(?:apogee |mqadmin )?${RegExp.escape(name)}(?: \\(\\w+\\))?$`)
+    const heading = new RegExp(
+      `^(?:apogee |mqadmin )?${name.replaceAll('.', '[.]')}(?: \\(\\w+\\))?$`,
+    )
     return /^\/reference\/\w+\.html#/.test(id) && heading.test(title) ? [] : [`${name}: ${id}`]
   })
   deepEqual(wrong, [])
