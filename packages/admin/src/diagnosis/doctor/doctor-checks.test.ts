@@ -176,6 +176,10 @@ test('a broker without a master, and two at one address, are problems', () => {
   )
   match(checkMasters([at('a', 1, 'x:1')])[0]!.message, /has no master/)
   match(
+    checkMasters([at('broker-a', 0, 'x:1'), at('brokr-a', 1, 'x:2')])[0]!.hint!,
+    /same brokerName as its master; the registered masters are broker-a$/,
+  )
+  match(
     checkMasters([at('a', 0, 'x:1'), at('b', 0, 'x:1')])[0]!.message,
     /advertised by a\/0 and b\/0/,
   )

@@ -55,6 +55,8 @@ import { examineStableAddresses } from './stable-address-checks.ts'
 
 const START_NAMESERVER =
   'start one with `apogee start` or `apogee namesrv`, or specify another with -n'
+const HUNG_NAMESERVER =
+  'if its process is running, check whether it is suspended or overloaded, and restart it; otherwise check the address and firewalls'
 
 export type ExamineDeps = AddressDeps & {
   /** Replaces `admin.topics.list`, for a caller that reads the list anyway. */
@@ -151,7 +153,9 @@ async function askNameserver(deps: ExamineDeps, address: string): Promise<Namese
       return { address, info: null, check: await examineProxy(deps, address, error.proxyAddress) }
     }
     const hint = error instanceof AdminError ? error.hint : null
-    const check = problem('nameserver', address, reasonOf(error), hint ?? START_NAMESERVER)
+    const reason = reasonOf(error)
+    const advice = /timed out|not respond/.test(reason) ? HUNG_NAMESERVER : START_NAMESERVER
+    const check = problem('nameserver', address, reason, hint ?? advice)
     return { address, info: null, check }
   }
 }
@@ -191,6 +195,13 @@ export function checkMasters(
 ): Check[] {
   const checks = [...absent]
   const names = [...new Set(brokers.map(({ brokerName }) => brokerName))]
+  const masterNames = brokers
+    .filter(({ brokerId }) => brokerId === 0)
+    .map(({ brokerName }) => brokerName)
+  const compareNames =
+    masterNames.length === 0
+      ? ''
+      : `. A slave must have the same brokerName as its master; the registered masters are ${firstNames(masterNames, ', ')}`
   for (const name of names) {
     if (brokers.some(({ brokerId, brokerName }) => brokerName === name && brokerId === 0)) continue
     const isRaft = brokers.some(({ brokerName, raftRole }) => brokerName === name && raftRole)
@@ -201,7 +212,7 @@ export function checkMasters(
         ]
       : [
           'has no master',
-          'start its master, or a quorum of its Raft group; if it is running, its log shows why it is not registered',
+          `start its master, or a quorum of its Raft group; if it is running, its log shows why it is not registered${compareNames}`,
         ]
     checks.push(problem('master', name, text, `it serves reads, but rejects sends: ${remedy}`))
   }

@@ -1,4 +1,6 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
 import { test } from 'node:test'
 import type { BrokerNode } from '../../embedded/nodes/broker-node.ts'
 import { startCluster } from '../../embedded/start-cluster.ts'
@@ -50,6 +52,14 @@ test('nobody at all ends with 1, and a line for people says so', async () => {
   equal(code, 1)
   match(out, /^problem {2}127\.0\.0\.1:1: .*\n {9}start one with/)
   match(out, /\n1 problem, 0 warnings, 0 ok\n$/)
+})
+
+test('a hung NameServer gets the advice to check its process', async (t) => {
+  const server = createServer((socket) => socket.resume().on('error', () => socket.destroy()))
+  t.after(() => server.close())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { result } = await doctor([`127.0.0.1:${(server.address() as AddressInfo).port}`])
+  match(result.checks[0]!.hint!, /suspended or overloaded/)
 })
 
 test('a stopped master fails the check until it is retired', async () => {
