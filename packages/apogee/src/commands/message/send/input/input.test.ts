@@ -231,3 +231,16 @@ test('ranges of lines are joined, and written as they are read', () => {
   equal(ranges.remaining(null, [5, 6, 9]).toString(), '5-6,9')
   deepEqual([ranges.endsBefore(99), LineRanges.parse('x', '1-3').endsBefore(4)], [false, true])
 })
+
+test('a null body causes a warning with its line, up to a limit', () => {
+  const warnings: string[] = []
+  const messages = new JsonMessages((text) => warnings.push(text))
+  messages.message('line 1', '{"body":"null"}', SHARED)
+  messages.message('line 2', '{"body":null,"bodyBase64":"aGk="}', SHARED)
+  for (let line = 3; line < 30; line++)
+    equal(String(messages.message(`line ${line}`, '{"body":null}', SHARED).body), 'null')
+  equal(warnings[0], 'line 3: body is null, and is sent as the text "null"')
+  deepEqual(warnings.slice(19), [
+    'line 22: body is null, and is sent as the text "null"; further null bodies are not reported',
+  ])
+})

@@ -44,13 +44,16 @@ const RIVALS = [
 
 /** Number of unknown members that are reported by name. */
 const NAMED_MAX = 20
+/** Number of null bodies that are reported by line. */
+const NULL_BODIES_MAX = 20
 
 /** Makes messages from JSON objects. Numbers in bodies and properties stay as they are written. */
 export class JsonMessages {
   private readonly warn: (text: string) => void
   private readonly reported = new Set<string>()
+  private nullBodies = 0
 
-  /** `warn` is called once for each name of a member that is not sent. */
+  /** `warn` is called once for each name of a member that is not sent, and for null bodies. */
   constructor(warn: (text: string) => void) {
     this.warn = warn
   }
@@ -61,6 +64,7 @@ export class JsonMessages {
     const nodes = distinctMembers(objectOf(text, label), label, 'field')
     const isStored = nodes.has('messageId') && nodes.has('storedAt')
     for (const [name, node] of nodes) {
+      if (isStored && name === 'decoded') continue
       const isKnown = OF_THE_ORIGINAL.has(name) || (isStored && ['flag', 'encoding'].includes(name))
       if (isKnown || MESSAGE_MEMBERS.includes(name))
         members[name] = memberValue(name, node, text, label)
@@ -71,7 +75,15 @@ export class JsonMessages {
       if (first === null || second === null || first === second) continue
       throw inputError(label, `${one} and ${other} set the same field; use only one`)
     }
-    return (isStored ? storedMessageOf : messageOf)(members, label, shared)
+    const message = (isStored ? storedMessageOf : messageOf)(members, label, shared)
+    if (members['body'] === null && typeof members['bodyBase64'] !== 'string') this.nullBody(label)
+    return message
+  }
+
+  private nullBody(label: string): void {
+    if (++this.nullBodies > NULL_BODIES_MAX) return
+    const rest = this.nullBodies === NULL_BODIES_MAX ? '; further null bodies are not reported' : ''
+    this.warn(`${label}: body is null, and is sent as the text "null"${rest}`)
   }
 
   private unknown(name: string, label: string): void {
