@@ -12,14 +12,19 @@ const PURE_MODULES = new Set(['node:zlib'])
  * Further modules for packages that are not pure cores. Diagnostics channels are allowed, because they only call
  * functions in the same process.
  */
-const CALCULATING_MODULES = new Set(['node:path', 'node:crypto', 'node:diagnostics_channel'])
+const CALCULATING_MODULES = new Set([
+  'node:buffer',
+  'node:path',
+  'node:crypto',
+  'node:diagnostics_channel',
+])
 /** Exports of node:crypto that create random numbers or work in the background. */
 const RANDOM_CRYPTO = /^(?:random|generateKey|webcrypto|getRandomValues|scrypt$|pbkdf2$|\*$)/
 /** Exports of node:crypto that only compute. */
 const PURE_CRYPTO = new Set(['createHash', 'hash'])
 const PURE_PACKAGES = new Set(['base', 'protocol'])
-/** See docs/internals/adr/0015-console.md. */
-const CONSOLE_DEPENDENCY = '@cfworker/json-schema'
+/** See docs/internals/adr/0015-console.md and 0023-body-decoding.md. */
+const CONSOLE_DEPENDENCY = /^(?:@cfworker\/json-schema|@bufbuild\/protobuf(?:\/\w+)?)$/
 
 /** Lets promises continue between the events of a simulation, and needs `nextTick` for that. */
 const DRAIN = 'packages/env/src/sim/drain-promises.ts'
@@ -59,7 +64,7 @@ function moduleProblem(path: string, fact: ImportFact): string | null {
   const { specifier } = fact
   if (specifier.startsWith('.') || specifier.startsWith('@apogee/')) return null
   if (PURE_MODULES.has(specifier)) return null
-  if (packageOf(path) === 'console' && specifier === CONSOLE_DEPENDENCY) return null
+  if (packageOf(path) === 'console' && CONSOLE_DEPENDENCY.test(specifier)) return null
   if (!specifier.startsWith('node:')) {
     return `${specifier}: packages below apogee have no dependency at run time`
   }
