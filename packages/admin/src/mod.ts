@@ -58,6 +58,7 @@ export { diskUsed, runtimeNumber, runtimeRate } from './operations/runtime-value
 export type { LogPosition } from './operations/search/message-search.ts'
 export type { NewestQuery } from './operations/search/newest-messages.ts'
 export type { MessageFilter, QueuePosition } from './operations/search/queue-ends.ts'
+export { compileCondition } from './operations/search/sql-condition.ts'
 export { lossText } from './operations/topic/topic-loss.ts'
 export { type RetainedTopic, withRetention } from './operations/topic/topic-retention.ts'
 export type { TopicSettings } from './operations/topic/topic-settings.ts'

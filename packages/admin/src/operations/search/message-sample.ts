@@ -2,8 +2,8 @@
 import { type Answers, inParallel } from '../answers.ts'
 import type { FoundMessage } from '../message/found-message.ts'
 import {
-  isMatch,
   type MessageFilter,
+  matcherOf,
   newestFirst,
   Positions,
   type QueueEndsDeps,
@@ -38,7 +38,8 @@ export async function messageSample(
   topic: string,
   query: SampleQuery,
 ): Promise<MessageSample> {
-  const { cursor, max = 50, tag, text } = query
+  const { cursor, max = 50, sql, tag, text } = query
+  const isMatch = matcherOf(query)
   const { problems, results: queues } = await queueEnds(deps, topic, query)
   const positions = new Positions(cursor)
   const grown = queues
@@ -52,16 +53,13 @@ export async function messageSample(
     .filter(({ count }) => count > 0)
     .sort((a, b) => b.queue.lastUpdateMs - a.queue.lastUpdateMs)
   const arrived = grown.reduce((sum, { count }) => sum + count, 0)
-  const share = Math.min(
-    1,
-    (tag === undefined && text === undefined ? max : FILTERED_MAX) / arrived,
-  )
+  const share = Math.min(1, ((tag ?? text ?? sql) === undefined ? max : FILTERED_MAX) / arrived)
   let read = 0
   const matches = await inParallel(grown.slice(0, QUEUES_MAX), async ({ count, queue }) => {
     const range = [queue.maxOffset - Math.ceil(count * share), queue.maxOffset] as const
     const { messages } = await readRange(deps.transport, queue, range, QUEUE_BYTES_MAX)
     read += messages.length
-    return messages.filter((message) => isMatch(message, query))
+    return messages.filter(isMatch)
   })
   const found = matches.flat().sort(newestFirst)
   const skipped = arrived - read + Math.max(0, found.length - max)

@@ -3,8 +3,8 @@ import { usageError } from '../../admin-error.ts'
 import { type Answers, inParallel } from '../answers.ts'
 import type { FoundMessage } from '../message/found-message.ts'
 import {
-  isMatch,
   type MessageFilter,
+  matcherOf,
   Positions,
   type QueueEnd,
   type QueueEndsDeps,
@@ -63,6 +63,7 @@ export async function newestMessages(
   query: NewestQuery,
 ): Promise<MessagePage> {
   const { beginMs = 0, endMs = Number.POSITIVE_INFINITY, max = 50 } = query
+  const isMatch = matcherOf(query)
   const { clock } = deps.transport
   const untilMs = clock.monotonicMs() + TIME_MAX_MS
   const { problems, results: queues } = await queueEnds(deps, topic, query)
@@ -87,7 +88,7 @@ export async function newestMessages(
     scan.newestMs = scan.ahead.at(-1)?.storeMs ?? message.storeMs
     scanned++
     reachedMs = message.storeMs
-    if (message.storeMs < endMs && isMatch(message, query)) results.push(message)
+    if (message.storeMs < endMs && isMatch(message)) results.push(message)
   }
   return { results, problems, scanned, reachedMs, next: null }
 }
@@ -99,6 +100,7 @@ export async function messagesFrom(
   query: NewestQuery,
 ): Promise<MessagePage> {
   const { beginMs = 0, endMs = Number.POSITIVE_INFINITY, fromOffset = 0, max = 50 } = query
+  const isMatch = matcherOf(query)
   const { problems, results: queues } = await queueEnds(deps, topic, query)
   const [queue, other] = queues
   if (other !== undefined) throw usageError('an offset requires a broker and a queue')
@@ -112,7 +114,7 @@ export async function messagesFrom(
   const offset = (messages.at(-1)?.queueOffset ?? to - 1) + 1
   const next = offset < maxOffset ? [{ brokerName, queueId, offset }] : null
   const page = { problems, scanned: messages.length, reachedMs: null, expired: from - asked, next }
-  return { ...page, results: inTime.filter((message) => isMatch(message, query)) }
+  return { ...page, results: inTime.filter(isMatch) }
 }
 
 async function scanOf(

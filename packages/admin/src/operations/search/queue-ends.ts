@@ -2,7 +2,7 @@
 
 import { shellWord } from '@apogee/base'
 import { matchesSubscription } from '@apogee/protocol'
-import { AdminError, AdminErrorCode } from '../../admin-error.ts'
+import { AdminError, AdminErrorCode, usageError } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import type { Answers } from '../answers.ts'
 import { queueKey } from '../group-lag.ts'
@@ -10,6 +10,7 @@ import type { FoundMessage } from '../message/found-message.ts'
 import { QueueReader } from '../message/queue-reader.ts'
 import type { OffsetOperations, QueueAt } from '../offset-operations.ts'
 import type { QueueStats, TopicOperations } from '../topic/topic-operations.ts'
+import { compileCondition } from './sql-condition.ts'
 
 export interface QueueEndsDeps {
   readonly transport: AdminTransport
@@ -30,6 +31,8 @@ export interface MessageFilter {
   readonly tag?: string | undefined
   /** Text in the body or in the value of a property, literal or JSON-escaped. Case-sensitive. */
   readonly text?: string | undefined
+  /** An SQL92 condition on the properties. @maxLength 2048 */
+  readonly sql?: string | undefined
   readonly brokerName?: string | undefined
   readonly queueId?: number | undefined
 }
@@ -60,7 +63,18 @@ export async function queueEnds(
   return { results, problems: stats.problems }
 }
 
-export function isMatch(message: FoundMessage, { tag, text }: MessageFilter): boolean {
+/** Compiles a filter for one search. Throws ADMIN_USAGE for an invalid condition. */
+export function matcherOf(filter: MessageFilter): (message: FoundMessage) => boolean {
+  const condition = filter.sql === undefined ? null : compileCondition(filter.sql)
+  if (condition?.ignored)
+    throw usageError(`invalid SQL92 condition: expected AND or OR before ${condition.ignored}`)
+  return (message) => (condition?.matches(message.properties) ?? true) && isMatch(message, filter)
+}
+
+export function isMatch(
+  message: FoundMessage,
+  { tag, text }: Pick<MessageFilter, 'tag' | 'text'>,
+): boolean {
   const tags = { expressionType: 'TAG', subString: tag?.trim() ?? '*' }
   const isSelected = tag !== '' && matchesSubscription(tags, message.properties)
   if (!isSelected && message.tags !== tag) return false
