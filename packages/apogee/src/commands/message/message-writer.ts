@@ -1,3 +1,4 @@
+import type { BodyDecoder, DecodedBody } from '@apogee/console/decoding'
 import type { CliIo } from '../../cli/io.ts'
 import { grouped, MessageProgress } from '../../cli/output/message-progress.ts'
 import { printableLine, printableText } from '../../cli/output/printable.ts'
@@ -15,7 +16,7 @@ export class MessageWriter {
   /** Progress line; null when the messages go to a terminal, where they show the progress themselves. */
   private readonly progress: MessageProgress | null
 
-  constructor(io: CliIo, flags: MessageOutputFlags) {
+  constructor(io: CliIo, flags: MessageOutputFlags, decoder: BodyDecoder | null = null) {
     this.io = io
     const { format, output } = flags
     this.isJson =
@@ -26,8 +27,9 @@ export class MessageWriter {
         const text = template(message)
         return io.out.isTerminal ? printableText(text) : text
       }
-    } else if (this.isJson) this.toText = (message) => JSON.stringify(messageJson(message))
-    else this.toText = (message) => this.line(message)
+    } else if (this.isJson)
+      this.toText = (message) => jsonLine(message, decoder?.decode(message.rawBody))
+    else this.toText = (message) => this.line(message, decoder?.decode(message.rawBody))
     this.progress = io.out.isTerminal
       ? null
       : new MessageProgress(io, (count, perSecond) => {
@@ -46,7 +48,7 @@ export class MessageWriter {
     this.progress?.stop()
   }
 
-  private line(message: ShownMessage): string {
+  private line(message: ShownMessage, decoded: DecodedBody | undefined): string {
     const { out } = this.io
     const { queue, queueOffset, tag, keys, storeTimestamp } = message
     const place = `${queue.brokerName}/${queue.queueId}:${queueOffset}`
@@ -55,8 +57,24 @@ export class MessageWriter {
       out.style('cyan', printableLine(place)),
       tag === null ? '' : out.style('green', `#${printableLine(tag)}`),
       keys.length === 0 ? '' : out.style('yellow', printableLine(keys.join(','))),
-      bodyLine(message.rawBody),
+      decoded === undefined ? bodyLine(message.rawBody) : decodedLine(message.rawBody, decoded),
     ]
     return parts.filter((part) => part !== '').join(' ')
   }
+}
+
+function jsonLine(message: ShownMessage, body: DecodedBody | undefined): string {
+  if (body === undefined) return JSON.stringify(messageJson(message))
+  const decoded = { ...body, fields: Object.fromEntries(body.fields) }
+  return JSON.stringify({ ...messageJson(message), decoded })
+}
+
+function decodedLine(body: Buffer, { error, fields, protobuf }: DecodedBody): string {
+  if (error !== undefined)
+    return `${bodyLine(body)} (${printableLine(error.message)} [${error.code}])`
+  if (fields.length > 0)
+    return printableLine(
+      fields.map(([path, value]) => `${path}=${JSON.stringify(value) ?? ''}`).join(' '),
+    )
+  return protobuf === undefined ? bodyLine(body) : printableLine(JSON.stringify(protobuf))
 }

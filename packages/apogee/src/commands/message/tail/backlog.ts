@@ -26,7 +26,7 @@ export async function* mergedBacklog(
   let heads: Head[] = sources.map((source) => ({ source, buffer: [], place: 0 }))
   while (!signal.aborted) {
     const fillOrTell = (head: Head): Promise<void> =>
-      fill(head).catch((error: unknown) => trouble(head.source.tail.queue, error))
+      fill(head, signal).catch((error: unknown) => trouble(head.source.tail.queue, error))
     await Promise.all(heads.map(fillOrTell))
     heads = heads.filter(({ buffer, place }) => place < buffer.length)
     if (heads.length === 0) return
@@ -41,9 +41,9 @@ export async function* mergedBacklog(
 }
 
 /** Reads until the buffer has a message, or the queue has no more. */
-async function fill(head: Head): Promise<void> {
+async function fill(head: Head, signal: AbortSignal): Promise<void> {
   const { tail, endOffset } = head.source
-  while (head.place >= head.buffer.length && tail.nextOffset < endOffset) {
+  while (head.place >= head.buffer.length && tail.nextOffset < endOffset && !signal.aborted) {
     const before = tail.nextOffset
     const messages = await tail.read(false)
     head.buffer = messages.filter(({ queueOffset }) => queueOffset < endOffset)

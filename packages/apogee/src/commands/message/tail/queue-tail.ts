@@ -2,17 +2,20 @@ import {
   AdminError,
   AdminErrorCode,
   type AdminTransport,
+  compileCondition,
   type FoundMessage,
   type PullFilter,
   type QueueAt,
   QueueReader,
 } from '@apogee/admin'
-import { MessageConst } from '@apogee/protocol'
+import { MessageConst, type SqlFilter } from '@apogee/protocol'
 import { CliError, CliErrorCode } from '../../../cli/cli-error.ts'
 import type { ShownMessage } from '../message-view.ts'
 
 /** How long the broker may keep a pull for which there are no messages. */
 const SUSPEND_MS = 15_000
+/** The remark of Apogee and Apache brokers without enablePropertyFilter. */
+const SQL_DISABLED = 'does not support consumer to filter message by SQL92'
 
 /** Follows one queue without a consumer, so that there are no heartbeats and no committed offsets. */
 export class QueueTail {
@@ -22,6 +25,8 @@ export class QueueTail {
   nextOffset: number
   private readonly transport: AdminTransport
   private readonly filter: PullFilter
+  /** Set once the broker has declined to evaluate the condition. */
+  private localCondition: SqlFilter | null = null
 
   constructor(transport: AdminTransport, queue: QueueAt, nextOffset: number, filter: PullFilter) {
     this.transport = transport
@@ -37,10 +42,15 @@ export class QueueTail {
   async read(mayWait: boolean): Promise<ShownMessage[]> {
     const { address, brokerId } = this.queue
     const before = this.nextOffset
-    const reader = new QueueReader(this.transport, this.queue, this.filter)
+    const { filter, localCondition } = this
+    const reader = new QueueReader(this.transport, this.queue, localCondition ? undefined : filter)
     try {
       const page = await reader.poll(before, mayWait ? SUSPEND_MS : 0)
       if ('refusal' in page) {
+        if (localCondition === null && page.refusal.includes(SQL_DISABLED)) {
+          this.localCondition = compileCondition(filter.expression)
+          return await this.read(mayWait)
+        }
         throw new CliError(
           CliErrorCode.READ_REFUSED,
           `${address} rejected the pull: ${page.refusal}`,
@@ -53,6 +63,7 @@ export class QueueTail {
       return page
         .decode()
         .filter(({ queueOffset }) => queueOffset >= before)
+        .filter(({ properties }) => localCondition?.matches(properties) ?? true)
         .map(shownMessage)
     } catch (error) {
       const isInvalid = error instanceof AdminError && error.code === AdminErrorCode.ANSWER_INVALID

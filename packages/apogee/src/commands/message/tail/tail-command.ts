@@ -5,6 +5,16 @@ import type { Session } from '../../../cli/session.ts'
 import { addMessageOutputOptions, FORMAT_HELP } from '../message-options.ts'
 import type { TailFlags } from './tail.ts'
 
+const DECODE_OPTIONS = [
+  ['--fields <paths>', 'show these fields of JSON or Protobuf bodies, such as "id,items[0].sku"'],
+  ['--protobuf', 'decode Protobuf bodies by field number'],
+  [
+    '--descriptor-set <file>',
+    'decode Protobuf bodies by field name, using this output of protoc --include_imports --descriptor_set_out',
+  ],
+  ['--message-type <name>', 'the full name of a message type in --descriptor-set'],
+] as const
+
 /** Adds `apogee tail TOPIC`, which reads without a consumer group, so that no consumer gets fewer messages. */
 export function addTailCommand(program: Command, session: Session): void {
   const tail = program
@@ -32,6 +42,8 @@ export function addTailCommand(program: Command, session: Session): void {
     .option('--until <time>', 'stop at the first message stored at or after this time')
     .option('--no-follow', 'stop after the currently stored messages')
   addMessageOutputOptions(tail)
+  for (const [flags, help] of DECODE_OPTIONS)
+    tail.addOption(new Option(flags, help).conflicts('format'))
   addConnectionOptions(tail)
     .option('--timeout <span>', 'request timeout (default: 5s)')
     .option('--verbose', 'show the stack trace of an error')
@@ -40,6 +52,8 @@ export function addTailCommand(program: Command, session: Session): void {
       `${examples(
         'apogee tail orders',
         'apogee tail orders --from 10m --tag paid',
+        'apogee tail orders --sql "amount > 100" --fields order.id,order.total',
+        'apogee tail orders --descriptor-set shop.binpb --message-type shop.Order',
         'apogee tail orders --from first --no-follow | jq -r .body',
         "apogee tail orders --format '{{time}} {{queue}}:{{offset}} {{key}} {{body}}'",
       )}${FORMAT_HELP}`,

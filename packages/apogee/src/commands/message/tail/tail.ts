@@ -1,4 +1,11 @@
-import { type Admin, type Problem, type PullFilter, type QueueAt, splitLabel } from '@apogee/admin'
+import {
+  type Admin,
+  compileCondition,
+  type Problem,
+  type PullFilter,
+  type QueueAt,
+  splitLabel,
+} from '@apogee/admin'
 import type { Timer } from '@apogee/env'
 import { CliError, CliErrorCode, usageError } from '../../../cli/cli-error.ts'
 import { type ConnectionFlags, resolveConnection } from '../../../cli/context/connection.ts'
@@ -14,10 +21,11 @@ import type { ShownMessage } from '../message-view.ts'
 import { MessageWriter } from '../message-writer.ts'
 import { type BacklogQueue, mergedBacklog } from './backlog.ts'
 import { LiveTail, type TailTrouble } from './live-tail.ts'
+import { type DecodeFlags, openDecoder } from './open-decoder.ts'
 import { RouteWatcher } from './route-watcher.ts'
 import { StartedQueue } from './started-queue.ts'
 
-export interface TailFlags extends ConnectionFlags, MessageOutputFlags {
+export interface TailFlags extends ConnectionFlags, MessageOutputFlags, DecodeFlags {
   readonly from: string
   readonly key: string[]
   readonly tag?: string
@@ -47,8 +55,8 @@ export async function tail(
   const start = readStartPoint('--from', flags.from, io.now())
   const untilMs =
     flags.until === undefined ? null : readPointInTime('--until', flags.until, io.now())
-  const writer = new MessageWriter(io, flags)
   const filter = filterOf(flags)
+  const writer = new MessageWriter(io, flags, await openDecoder(flags))
   const admin = await openAdmin(flags, io.environment)
   const { namespace } = resolveConnection(flags, io.environment)
   const end = new AbortController()
@@ -91,7 +99,7 @@ export async function tail(
 }
 
 function filterOf({ tag, sql }: TailFlags): PullFilter {
-  if (sql !== undefined) return { type: 'SQL92', expression: sql }
+  if (sql !== undefined) return { type: 'SQL92', expression: compileCondition(sql).expression }
   return { type: 'TAG', expression: tag ?? '*' }
 }
 
