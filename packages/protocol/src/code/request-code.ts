@@ -239,6 +239,12 @@ export const ApogeeRequestCode = {
   SET_RETIREMENT: 0x41a0,
   /** A NameServer stops expecting a broker name, or only its missing slaves. */
   FORGET_BROKER: 0x41a1,
+  /** A standalone proxy reports its ProxyAddresses to a NameServer. */
+  REGISTER_PROXY: 0x41a2,
+  /** Returns the ProxyList of a NameServer. */
+  GET_PROXIES: 0x41a3,
+  /** A NameServer removes one broker name from the route of a topic. */
+  DELETE_BROKER_FROM_ROUTE: 0x41a4,
   /** Takes a SilentFailuresHeader, and returns SilentFailureSummaries. */
   GET_SILENT_FAILURES: 0x4221,
   /** Returns the latest ServerEvents. */

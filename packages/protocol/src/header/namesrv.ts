@@ -152,6 +152,9 @@ export const DeleteTopicFromNamesrvRequestHeader = {
   clusterName: 'string?',
 } as const
 
+/** DELETE_BROKER_FROM_ROUTE. Other NameServers would ignore a new field in code 216, and delete the whole route. */
+export const DeleteBrokerFromRouteHeader = { topic: 'string', brokerName: 'string' } as const
+
 /** GET_BROKER_MEMBER_GROUP (901). */
 export const GetBrokerMemberGroupRequestHeader = {
   clusterName: 'string',

@@ -75,6 +75,8 @@ export const ConsumerSendMsgBackRequestHeader = {
   originTopic: 'string?',
   unitMode: 'boolean=false',
   maxReconsumeTimes: 'int?',
+  /** Apogee only: the error of the last attempt. Other brokers ignore it. */
+  deadLetterReason: 'string?',
 } as const
 export type ConsumerSendMsgBackRequestHeader = HeaderOf<typeof ConsumerSendMsgBackRequestHeader>
 
