@@ -91,6 +91,11 @@ export class KeyQueues {
     }
   }
 
+  deleteTopicOfBroker(topic: string, brokerName: string): void {
+    const counts = this.byBroker.get(brokerName)?.counts
+    if (counts?.has(topic)) counts.set(topic, 0)
+  }
+
   private isMasterUp(brokerName: string): boolean {
     const replicaSet = this.brokers.replicaSet(brokerName)
     return replicaSet !== null && hasMaster(replicaSet)

@@ -146,6 +146,13 @@ export class RouteTable {
     })
   }
 
+  deleteTopicOfBroker(topic: string, brokerName: string): void {
+    this.work.after(() => {
+      this.keyQueues.deleteTopicOfBroker(topic, brokerName)
+      this.topics.remove(topic, brokerName)
+    })
+  }
+
   /**
    * Removes members, and with them what depends on them: empty replica sets, their topics, and the write permission of a
    * replica set without a master. Decides which notices to send.

@@ -1,6 +1,8 @@
 import { isMalformed, type Steps } from '@apogee/base'
 import { inSlices } from '@apogee/env'
 import {
+  ApogeeRequestCode,
+  DeleteBrokerFromRouteHeader,
   DeleteTopicFromNamesrvRequestHeader,
   decodeBody,
   encodeBody,
@@ -70,6 +72,17 @@ export function topicHandlers(services: NamesrvServices): Handler[] {
       access: CLUSTER_UPDATE,
       header: RegisterTopicRequestHeader,
       handle: (request) => registerTopic(services, request),
+    }),
+    handler({
+      code: ApogeeRequestCode.DELETE_BROKER_FROM_ROUTE,
+      lane: 'admin',
+      access: [needs.topic(Action.Delete, 'topic')],
+      header: DeleteBrokerFromRouteHeader,
+      async handle({ header: { topic, brokerName } }) {
+        routes.change((table) => table.deleteTopicOfBroker(topic, brokerName))
+        await routes.applied()
+        return success()
+      },
     }),
     handler({
       code: RequestCode.DELETE_TOPIC_IN_NAMESRV,
