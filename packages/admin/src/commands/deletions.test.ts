@@ -1,9 +1,11 @@
-import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
+import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Broker } from '@apogee/broker'
 import { pullRequest } from '@apogee/broker/testing'
-import { BROKER_2 } from '../testing/admin-world.ts'
+import { ApogeeRequestCode } from '@apogee/protocol'
+import { BROKER_2, commandOf } from '../testing/admin-world.ts'
 import { DeadLetterWorld } from '../testing/dead-letter-world.ts'
+import { resolveBrokerNames } from './shared/named-brokers.ts'
 
 /** Returns the metrics that have a label with `name`, or with a topic that is derived from it. */
 async function seriesOf(world: DeadLetterWorld, broker: Broker, name: string): Promise<string[]> {
@@ -63,4 +65,40 @@ test('a deleted topic leaves all metrics, also those of timers and transactions'
   await world.pass(15_000)
   for (const broker of [master, slave]) deepEqual(await seriesOf(world, broker, 'orders'), [])
   equal(counters.topics.size, 0)
+})
+
+test('topic delete --brokerName removes the topic and its route from only that broker', async () => {
+  const world = await DeadLetterWorld.withBrokers(1, 2)
+  const { topics } = world.admin
+  await world.rows('topic delete', { topic: 'orders', brokerName: 'broker-2' })
+  for (const waitMs of [0, 60_000]) {
+    await world.pass(waitMs)
+    const { queueDatas } = await world.settle(topics.route('orders'))
+    deepEqual(
+      queueDatas.map(({ brokerName }) => brokerName),
+      ['broker-1'],
+    )
+  }
+  await rejects(world.settle(topics.config(BROKER_2, 'orders')), { code: 'ADMIN_TOPIC_NOT_FOUND' })
+  const replica = resolveBrokerNames(world.admin, commandOf('topic delete'), {
+    brokerName: 'broker-1/1',
+  })
+  await rejects(world.settle(replica), { code: 'ADMIN_USAGE' })
+})
+
+test('a NameServer that cannot remove one broker keeps the route and is reported', async (t) => {
+  const world = await DeadLetterWorld.withBrokers(1, 2)
+  const { topics, transport } = world.admin
+  const invoke = transport.invoke.bind(transport)
+  t.mock.method(
+    transport,
+    'invoke',
+    (...[address, request, timeoutMs]: Parameters<typeof invoke>) => {
+      const isNew = request.code === ApogeeRequestCode.DELETE_BROKER_FROM_ROUTE
+      return invoke(address, isNew ? { ...request, code: 9999 } : request, timeoutMs)
+    },
+  )
+  const { problems } = await world.settle(topics.delete('orders', { brokerName: 'broker-2' }))
+  match(problems[0]!.message, /still lists broker-2, restart this NameServer/)
+  equal((await world.settle(topics.route('orders'))).queueDatas.length, 2)
 })

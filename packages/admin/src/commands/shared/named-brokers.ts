@@ -78,6 +78,10 @@ export async function resolveBrokerNames(
       `${brokerName} cannot be drained individually: specify ${shared} to drain all its brokers`,
     )
   }
+  if (command.name === 'deleteTopic')
+    throw usageError(
+      `a topic cannot be deleted from ${brokerName} alone: specify ${shared} to delete it from all replicas`,
+    )
   return { ...values, brokerName: shared }
 }
 

@@ -1,7 +1,6 @@
 import { compareText, forEachSteps, insert, mapSteps, type Steps, sortSteps } from '@apogee/base'
 import { inSlices } from '@apogee/env'
 import {
-  DeleteTopicFromNamesrvRequestHeader,
   DeleteTopicRequestHeader,
   GetRouteInfoRequestHeader,
   GetTopicConfigRequestHeader,
@@ -21,12 +20,13 @@ import {
 import { AdminError, AdminErrorCode } from '../../admin-error.ts'
 import type { AdminTransport } from '../../transport/admin-transport.ts'
 import { permittedAt } from '../access/own-rights.ts'
-import { type Answers, askEach, askServers, problemsOf } from '../answers.ts'
+import { type Answers, askServers, problemsOf } from '../answers.ts'
 import type { OfBroker } from '../broker-operations.ts'
 import type { ClusterOperations } from '../cluster-operations.ts'
 import { expecting, reportStandIns } from '../missing-brokers.ts'
 import { readPages, topicTable } from '../table-pages.ts'
 import type { BrokerTarget, Where } from '../where.ts'
+import { deleteRoute } from './delete-route.ts'
 import { specOf, type TopicSpec } from './topic-change.ts'
 import { type ChangedTopic, TopicChanger, type TopicPreview } from './topic-changer.ts'
 import { summaryOf, type TopicSettings, type TopicSummary } from './topic-settings.ts'
@@ -286,17 +286,7 @@ export class TopicOperations {
       })
       return null
     })
-    const { clusterName } = where
-    const atNamesrvs = await askEach(
-      where.brokerAddr === undefined ? await this.transport.allNamesrvs() : [],
-      (address) => address,
-      (address) =>
-        this.transport.call(address, {
-          code: RequestCode.DELETE_TOPIC_IN_NAMESRV,
-          header: DeleteTopicFromNamesrvRequestHeader,
-          values: { topic, clusterName: clusterName ?? null },
-        }),
-    )
+    const atNamesrvs = await deleteRoute(this.transport, topic, where)
     return { results: atBrokers.results, problems: problemsOf(atBrokers, atNamesrvs) }
   }
 
