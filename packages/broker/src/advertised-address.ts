@@ -1,4 +1,5 @@
 import type { Net } from '@apogee/env'
+import type { ProxyAddresses } from '@apogee/protocol'
 import { addressBytes, formatAddress, type Host } from '@apogee/protocol'
 import { hostAndPort, isLoopbackHost } from '@apogee/remoting'
 import { type BrokerMachine, storeAddress } from './broker-options.ts'
@@ -18,6 +19,8 @@ export class AdvertisedAddress {
   listenPort = 0
   /** host:port for clients and other servers. */
   brokerAddr = ''
+  /** The addresses of the proxy that runs in this broker's process. */
+  proxy: ProxyAddresses = { grpcAddress: null, remotingAddress: null }
   /** Address and port as records and message ids contain them: 8 or 20 bytes. A change overwrites these bytes. */
   readonly storeHostBytes: Uint8Array
   /** The same as text. A change updates this object. */

@@ -201,6 +201,9 @@ function adminHandlers(services: BrokerServices, deps: HandlerDeps): Handler[] {
           info.set('openTransactions', String(await services.transactions.countOpen()))
           info.set('retirementStage', String(services.topics.retirementStage))
         }
+        const { grpcAddress, remotingAddress } = services.advertised.proxy
+        if (grpcAddress !== null) info.set('proxyGrpcAddress', grpcAddress)
+        if (remotingAddress !== null) info.set('proxyRemotingAddress', remotingAddress)
         const port = deps.fastPort()
         return port === null ? info : info.set('fastListenPort', String(port))
       },
