@@ -163,7 +163,7 @@ export class RetryLater extends Error {
   }
 }
 
-/** Thrown by a handler to skip retries and move the message directly to the group's dead-letter queue. */
+/** Thrown by a handler to skip retries and dead-letter the message. The console shows its text as the reason. */
 export class Unrecoverable extends Error {
   /** Name of the error class. */
   override readonly name: string = 'Unrecoverable'

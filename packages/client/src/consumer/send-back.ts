@@ -16,6 +16,7 @@ import type { MessageQueue } from '../api/message.ts'
 import { MASTER_ID } from '../core/pull-source.ts'
 import type { PulledMessage } from '../core/pulled-message.ts'
 import {
+  deadLetterReasonOf,
   isLastFailure,
   maxReconsumeTimes,
   type RetryDelay,
@@ -50,29 +51,35 @@ export class SendBack<T> {
   /**
    * Sends a message back. It asks the master that stores the message to do so (CONSUMER_SEND_MSG_BACK, 36). If that
    * fails, it sends a copy to the retry topic of the group, as an ordinary message to any broker. Resolves once a
-   * broker has confirmed. Rejects when none did: the caller must then keep the message.
+   * broker has confirmed. Rejects when none did: the caller must then keep the message. `failure` is the handler's error.
    */
-  send(message: PulledMessage<T>, delay: RetryDelay): Promise<void> {
+  send(message: PulledMessage<T>, delay: RetryDelay, failure?: unknown): Promise<void> {
     const { channels, group } = this.context
-    if (!channels.ack.hasSubscribers) return this.sendUntraced(message, delay)
+    if (!channels.ack.hasSubscribers) return this.sendUntraced(message, delay, failure)
     const { queue, queueOffset } = message
     const { delayLevel } = delay
     const context: SendBackContext = { group, queue, queueOffset, delayLevel }
-    return channels.ack.tracePromise(() => this.sendUntraced(message, delay), context)
+    return channels.ack.tracePromise(() => this.sendUntraced(message, delay, failure), context)
   }
 
-  protected async sendUntraced(message: PulledMessage<T>, delay: RetryDelay): Promise<void> {
+  protected async sendUntraced(
+    message: PulledMessage<T>,
+    delay: RetryDelay,
+    failure?: unknown,
+  ): Promise<void> {
     const { settings } = this.context
     const { delayLevel } = delay
     const maxTimes = maxReconsumeTimes(settings.maxRetries, settings.isOrdered)
+    const isLast = isLastFailure(delay, message.reconsumeTimes, maxTimes)
+    const reason = isLast ? deadLetterReasonOf(failure) : null
     // The broker finds a message by its physical offset, where it would find the whole batch of an entry.
     const isSentBack =
-      !message.isBatchEntry && (await this.trySendBack(message, delayLevel, maxTimes))
+      !message.isBatchEntry && (await this.trySendBack(message, delayLevel, maxTimes, reason))
     if (!isSentBack) {
       const fields = retryMessageFields(message.reconsumeTimes, maxTimes, delayLevel)
       await this.sendToRetryTopic(message, fields)
     }
-    if (isLastFailure(delay, message.reconsumeTimes, maxTimes)) this.report(message)
+    if (isLast) this.report(message)
   }
 
   private report(message: PulledMessage<T>): void {
@@ -88,10 +95,11 @@ export class SendBack<T> {
     message: PulledMessage<T>,
     delayLevel: number,
     maxTimes: number,
+    reason: string | null,
   ): Promise<boolean> {
     const { client, group } = this.context
     try {
-      await this.sendBack(message, delayLevel, maxTimes)
+      await this.sendBack(message, delayLevel, maxTimes, reason)
       return true
     } catch (error) {
       const { messageId, queue } = message
@@ -104,6 +112,7 @@ export class SendBack<T> {
     message: PulledMessage<T>,
     delayLevel: number,
     maxTimes: number,
+    reason: string | null,
   ): Promise<void> {
     const { client, group } = this.context
     const { brokerName } = message.queue
@@ -117,6 +126,7 @@ export class SendBack<T> {
       originTopic: withNamespace(client.namespace, message.topic),
       unitMode: client.unitName !== null,
       maxReconsumeTimes: maxTimes,
+      deadLetterReason: reason,
     }
     await this.requests.sendBack(address, brokerName, header, SEND_BACK_TIMEOUT_MS)
   }

@@ -1,4 +1,5 @@
 // Decides what happens to a message after its handler has failed or has run out of time.
+import { truncateReason } from '@apogee/protocol'
 import { RetryLater, Unrecoverable } from '../api/errors.ts'
 import { delayOfLevel, levelOfDelay } from './delay-level.ts'
 
@@ -90,6 +91,12 @@ export function decideFailed(
 export function decideExpired(model: 'clustering' | 'broadcasting'): ConcurrentDecision {
   if (model === 'broadcasting') return DROP
   return { action: 'sendBack', delayLevel: DELAY_LEVEL_EXPIRED, delayMs: null }
+}
+
+/** Returns the text that explains a dead letter to operators, or null if the handler gave none. */
+export function deadLetterReasonOf(error: unknown): string | null {
+  const text = error instanceof RetryLater ? null : ((error as Error | null)?.message ?? error)
+  return typeof text === 'string' && text !== '' ? truncateReason(text) : null
 }
 
 function delayAfter(error: unknown): RetryDelay {

@@ -187,7 +187,7 @@ export class ConcurrentMode<T> extends HandlerMode<T> {
     // The queue has a new owner, which gets the message again.
     if (reader.isFinal) return
     const decision = decideFailed(error, settings.model)
-    await Promise.all(messages.map((message) => this.handBack(reader, message, decision)))
+    await Promise.all(messages.map((message) => this.handBack(reader, message, decision, error)))
   }
 
   /**
@@ -198,10 +198,11 @@ export class ConcurrentMode<T> extends HandlerMode<T> {
     reader: ReadQueue<T>,
     message: PulledMessage<T>,
     decision: ConcurrentDecision,
+    failure?: unknown,
   ): Promise<void> {
     const { clock } = this.context.client.env
     try {
-      if (decision.action === 'sendBack') await this.sendBack.send(message, decision)
+      if (decision.action === 'sendBack') await this.sendBack.send(message, decision, failure)
       reader.done(message, clock.monotonicMs())
     } catch (error) {
       this.logKept(message, error)

@@ -133,7 +133,7 @@ export class OrderedMode<T> extends HandlerMode<T> {
     }
     const decision = this.decide(message, error)
     const suspendMs = decision.action === 'suspend' ? decision.suspendMs : null
-    if (suspendMs === null && (await this.sendToDeadLetters(message))) {
+    if (suspendMs === null && (await this.sendToDeadLetters(message, error))) {
       this.consumed(run)
       return false
     }
@@ -158,10 +158,10 @@ export class OrderedMode<T> extends HandlerMode<T> {
    * Sends the message to the dead letters. Returns false when no broker has taken it. In broadcasting, which has no
    * dead letters, the message is only skipped.
    */
-  private async sendToDeadLetters(message: PulledMessage<T>): Promise<boolean> {
+  private async sendToDeadLetters(message: PulledMessage<T>, failure: unknown): Promise<boolean> {
     if (this.context.settings.model === 'broadcasting') return true
     try {
-      await this.sendBack.send(message, TO_DEAD_LETTERS)
+      await this.sendBack.send(message, TO_DEAD_LETTERS, failure)
       return true
     } catch (error) {
       this.logKept(message, error)

@@ -30,13 +30,14 @@ export class PopSendBack<T> extends SendBack<T> {
   protected override async sendUntraced(
     message: PulledMessage<T>,
     delay: RetryDelay,
+    failure?: unknown,
   ): Promise<void> {
     const { client, group, settings } = this.context
     const popped = message as HeldMessage<T>
     const { messageId, queue, reconsumeTimes } = popped
     const maxTimes = maxReconsumeTimes(settings.maxRetries, settings.isOrdered)
     if (isLastFailure(delay, reconsumeTimes, maxTimes)) {
-      await super.sendUntraced(popped, TO_DEAD_LETTERS)
+      await super.sendUntraced(popped, TO_DEAD_LETTERS, failure)
       return
     }
     // Hiding an entry would redeliver its whole batch. It is retried as a copy, and the caller acknowledges it.
