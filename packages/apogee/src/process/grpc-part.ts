@@ -8,7 +8,7 @@ import type {
 import { hostAndPort } from '@apogee/remoting'
 import type { BrokerSettings } from '../config/broker-settings.ts'
 import type { BrokerPart } from './broker-part.ts'
-import { type RemotingPort, startGrpcPort } from './grpc-port.ts'
+import { proxyAddressesOf, type RemotingPort, startGrpcPort } from './grpc-port.ts'
 import type { Part, PartDeps } from './server-process.ts'
 
 /** Settings of the port that are no keys of a broker. `apogee proxy` has them when it runs a broker, too. */
@@ -47,7 +47,7 @@ export async function startBrokerGrpc(
   const advertisedHost = host === bindAddress ? brokerIP1 : host
   const balancers = config.values.proxyProtocolAllowedPeers
   const listening = { host, port, remoting, isPortAsked, advertisedHost, balancers }
-  return await startGrpcPort(listening, deps, async () => {
+  const part = await startGrpcPort(listening, deps, async () => {
     const { serveGrpc } = await import('@apogee/proxy')
     const options = {
       proxy: proxyOptions(broker, settings),
@@ -56,6 +56,8 @@ export async function startBrokerGrpc(
     const env = { ...deps.env, net: deps.localNet }
     return serveGrpc(options, { ...deps, env, access: accessOf(broker) })
   })
+  if (part !== null) broker.advertised.proxy = proxyAddressesOf(part)
+  return part
 }
 
 function remotingPort(

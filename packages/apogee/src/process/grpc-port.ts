@@ -1,6 +1,7 @@
 import { ApogeeError, type Logger } from '@apogee/base'
 import type { Listener, ProxyHeaderOptions, Socket } from '@apogee/env'
 import { proxyHeaderOptions } from '@apogee/ha/peer-filter'
+import type { ProxyAddresses } from '@apogee/protocol'
 import type { ServedGrpc } from '@apogee/proxy'
 import { hostAndPort, parseAddress } from '@apogee/remoting'
 import { defaultIdentity } from '../tls/self-signed.ts'
@@ -76,6 +77,13 @@ export async function startGrpcPort(
     leave: () => servers.grpc.served?.leave(),
     stop: (graceMs) => servers.stop(graceMs),
   }
+}
+
+/** Returns the addresses of a part that `startGrpcPort` has started. */
+export function proxyAddressesOf({ addresses }: Part): ProxyAddresses {
+  const find = (kind: string): string | null =>
+    addresses.find(({ what }) => what === kind)?.address ?? null
+  return { grpcAddress: find('grpc'), remotingAddress: find('proxy') }
 }
 
 class ProxyPorts {

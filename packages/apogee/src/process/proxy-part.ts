@@ -4,7 +4,8 @@ import type { FetchedAccess, ServedGrpc } from '@apogee/proxy'
 import { proxyLimitsOf } from '@apogee/proxy/config'
 import { type NameServerSource, openNameServers } from '../address-server/name-server-source.ts'
 import type { ProxySettings } from '../config/proxy-settings.ts'
-import { type RemotingPort, startGrpcPort } from './grpc-port.ts'
+import { proxyAddressesOf, type RemotingPort, startGrpcPort } from './grpc-port.ts'
+import { registerProxy } from './proxy-registration.ts'
 import type { Part, PartDeps } from './server-process.ts'
 
 /** Starts a proxy without a broker. Rejects with GRPC_BIND_FAILED or PROXY_BIND_FAILED. */
@@ -40,11 +41,22 @@ export async function startProxy({ config }: ProxySettings, deps: PartDeps): Pro
   }
   const listening = { host, port, remoting, isPortAsked: true, balancers }
   const part = await startGrpcPort(listening, deps, load)
-  return proxyPart(part!, source, access)
+  return proxyPart(part!, source, access, deps)
 }
 
-function proxyPart(port: Part, source: NameServerSource, access: FetchedAccess | undefined): Part {
+function proxyPart(
+  port: Part,
+  source: NameServerSource,
+  access: FetchedAccess | undefined,
+  deps: PartDeps,
+): Part {
   const control = access?.copy ?? null
+  const unregister = registerProxy(
+    proxyAddressesOf(port),
+    () => source.addresses,
+    deps,
+    control?.signer ?? null,
+  )
   return {
     ...port,
     access: control,
@@ -55,7 +67,7 @@ function proxyPart(port: Part, source: NameServerSource, access: FetchedAccess |
     metrics: () => [...port.metrics(), ...accessMetrics(control)],
     async stop(graceMs) {
       source.stop()
-      await port.stop(graceMs)
+      await Promise.all([port.stop(graceMs), unregister()])
       await access?.stop()
     },
   }
