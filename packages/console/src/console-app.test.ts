@@ -6,6 +6,7 @@ import { testSeed } from '@apogee/base/testing'
 import { credentialsFor } from '@apogee/broker/testing'
 import { changes } from './api/changes.ts'
 import { CALL_NAMES, ConsoleWorld } from './testing/console-world.ts'
+import { SHOP_DESCRIPTOR_SET } from './testing/shop-proto.ts'
 
 const SEED = testSeed(26)
 const [topic, group, user, address] = ['orders', 'billing', 'shop', '10.0.0.1:10911']
@@ -38,6 +39,7 @@ function inputs(offsetMsgId: string): Record<string, object> {
     'search.waiting': { topic },
     'search.at': stored,
     'search.timeline': stored,
+    'protobuf.types': { descriptorSet: SHOP_DESCRIPTOR_SET.toString('base64') },
     'deadLetters.count': { groups: [group, 'missing'] },
     'deadLetters.newest': { group },
     'brokers.setConfig': { address, key: 'fileReservedTime', value: '100' },
@@ -127,6 +129,7 @@ test('without a login no call is served, and a user without rights gets nothing 
       'topics.waiting',
       'topics.figures',
       'search.byId',
+      'protobuf.types',
       'deadLetters.count',
     ],
   })
@@ -241,6 +244,7 @@ const COMPLETE = [
   'brokers.setConfig',
   'groups.skipMessage',
   'brokers.settings',
+  'protobuf.types',
   'raft.lead',
   'search.at',
   'search.byId',

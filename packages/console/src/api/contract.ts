@@ -4,6 +4,7 @@ import type {
   AccessRule,
   AccessUser,
   Admin,
+  ClusterServers,
   DeadLetterFilter,
   Finding,
   LogPosition,
@@ -18,6 +19,7 @@ import type {
   ClusterHistory,
   DeadLetterCount,
   DeadLetterView,
+  DecodeInput,
   DoctorCheck,
   GroupHistory,
   MessageView,
@@ -54,6 +56,7 @@ type Paged = {
   readonly cursor?: readonly QueuePosition[]
 }
 type Times = { readonly beginMs?: number; readonly endMs?: number }
+type Decoding = { readonly decode?: DecodeInput }
 type Stored = { readonly brokerName: string; readonly offsetMsgId: string }
 type Reset = Omit<Parameters<Admin['offsets']['reset']>[0], 'isForce'>
 type DeadLetters = Group & Pick<DeadLetterFilter, 'includesResolved' | 'text' | 'asOf'>
@@ -109,6 +112,8 @@ export interface Queries {
   'history.events': Call<Nothing, ResultOf<Admin['history']['events']>>
   /** Returns every broker with its role and the state of its replication. */
   'cluster.replicas': Call<Nothing, Listed<ReplicaView>>
+  /** Returns the NameServers and the running proxies. */
+  'cluster.servers': Call<Nothing, ClusterServers>
   /** Returns the configuration of a registered broker, without its secrets. */
   'brokers.config': Call<{ readonly address: string }, ReadonlyMap<string, string>>
   /** Describes the settings of a registered broker. It is empty for Apache brokers. */
@@ -158,44 +163,53 @@ export interface Queries {
   'offsets.preview': Call<Reset, ResultOf<Admin['offsets']['preview']>>
   /** Returns the newest messages of a topic that match. */
   'search.newest': Call<
-    Topic & MessageFilter & Times & Paged & Pick<NewestQuery, 'fromOffset'>,
+    Topic & MessageFilter & Times & Paged & Decoding & Pick<NewestQuery, 'fromOffset'>,
     WithViews<ResultOf<Admin['search']['newest']>>
   >
   /** Returns the messages that have arrived since the previous call, or a sample of them. */
   'search.sample': Call<
-    Topic & MessageFilter & Paged,
+    Topic & MessageFilter & Paged & Decoding,
     WithViews<ResultOf<Admin['search']['sample']>>
   >
   /** Finds messages by an id of any kind. */
   'search.byId': Call<
-    Partial<Topic> & { readonly id: string },
+    Partial<Topic> & Decoding & { readonly id: string },
     WithViews<ResultOf<Admin['search']['byId']>>
   >
   /** Finds the newest 500 messages with a key. */
   'search.byKey': Call<
-    Topic & Times & { readonly key: string },
+    Topic & Times & Decoding & { readonly key: string },
     WithViews<ResultOf<Admin['messages']['byKey']>>
   >
   /** Lists the messages of a topic that wait for their time or for their transaction. */
   'search.waiting': Call<
-    Topic & { readonly cursor?: readonly LogPosition[] },
+    Topic & Decoding & { readonly cursor?: readonly LogPosition[] },
     WithViews<ResultOf<Admin['search']['waiting']>>
   >
   /** Returns one message. */
   'search.at': Call<
-    Stored & {
-      /** The body is truncated to so many bytes. Default 262,144. @maximum 67108864 */
-      readonly bodyMax?: number
-    },
+    Stored &
+      Decoding & {
+        /** The body is truncated to so many bytes. Default 262,144. @maximum 67108864 */
+        readonly bodyMax?: number
+      },
     MessageView
   >
   /** Returns what has happened to a message. */
   'search.timeline': Call<Stored, ResultOf<Admin['search']['timeline']>>
+  /** Validates a Protobuf descriptor set, and returns the names of its message types. */
+  'protobuf.types': Call<
+    {
+      /** @contentEncoding base64 @maxLength 2000000 */
+      readonly descriptorSet: string
+    },
+    readonly string[]
+  >
   /** Counts the open dead letters of these groups. */
   'deadLetters.count': Call<Groups, readonly DeadLetterCount[]>
   /** Returns the newest dead letters of a group. `total` counts all that match. */
   'deadLetters.newest': Call<
-    DeadLetters & Paged,
+    DeadLetters & Paged & Decoding,
     Listed<DeadLetterView> & {
       readonly total: number
       readonly asOf: NonNullable<DeadLetters['asOf']>

@@ -3,19 +3,22 @@ import {
   type Admin,
   AdminError,
   AdminErrorCode,
+  clusterServers,
   countWaiting,
+  deadLetterReasons,
   examine,
-  type FoundMessage,
   inParallel,
   lossText,
   viewable,
   withRetention,
 } from '@apogee/admin'
 import { AUDIT_ENTRIES_MAX, dlqTopicOf } from '@apogee/protocol'
-import { brokerAt, replicaViews } from './brokers.ts'
+import { messageTypes } from '../decoding/descriptor-set.ts'
+import { brokerAt, brokerStatuses, replicaViews } from './brokers.ts'
 import type { Queries } from './contract.ts'
 import type { Handlers } from './handler.ts'
-import { type DeadLetterCount, type MessageView, messageView, type TopicFigures } from './views.ts'
+import { MessageViewer } from './message-viewer.ts'
+import type { DeadLetterCount, DecodeInput, TopicFigures } from './views.ts'
 
 const BODY_BYTES = 256 * 1024
 const DOCTOR_TIMEOUT_MS = 3000
@@ -53,6 +56,8 @@ export const queries: Handlers<Queries> = {
   'history.events': ({ admin }) => admin.history.events(),
 
   'cluster.replicas': ({ admin }) => replicaViews(admin),
+  'cluster.servers': async ({ admin }) =>
+    clusterServers(admin.transport, (await brokerStatuses(admin)).results),
   'brokers.config': async ({ admin }, { address }) => {
     const { results } = await admin.brokers.config(await brokerAt(admin, address))
     const isSecret = (key: string, value: string): boolean => value !== '' && SECRET_KEY.test(key)
@@ -104,12 +109,15 @@ export const queries: Handlers<Queries> = {
   },
   'offsets.preview': ({ admin }, request) => admin.offsets.preview(request),
 
-  'search.newest': ({ admin }, { topic, ...query }) => views(admin.search.newest(topic, query)),
-  'search.sample': ({ admin }, { topic, ...query }) => views(admin.search.sample(topic, query)),
-  'search.byId': ({ admin }, { id, topic }) => views(admin.search.byId(id, topic)),
-  'search.byKey': async ({ admin }, { key, topic, ...times }) => {
+  'search.newest': ({ admin }, { decode, topic, ...query }) =>
+    viewer(admin, decode).page(admin.search.newest(topic, query)),
+  'search.sample': ({ admin }, { decode, topic, ...query }) =>
+    viewer(admin, decode).page(admin.search.sample(topic, query)),
+  'search.byId': ({ admin }, { decode, id, topic }) =>
+    viewer(admin, decode).page(admin.search.byId(id, topic)),
+  'search.byKey': async ({ admin }, { decode, key, topic, ...times }) => {
     try {
-      const found = await views(
+      const found = await viewer(admin, decode).page(
         admin.messages.byKey(topic, key, { ...times, max: KEY_MATCHES_MAX }),
       )
       return { ...found, results: found.results.toReversed() }
@@ -118,21 +126,40 @@ export const queries: Handlers<Queries> = {
       return { results: [], problems: [] }
     }
   },
-  'search.waiting': ({ admin }, { cursor, topic }) => views(admin.search.waiting(topic, cursor)),
-  'search.at': async ({ admin }, { bodyMax = BODY_BYTES, brokerName, offsetMsgId }) =>
-    messageView(await admin.search.at(brokerName, offsetMsgId), bodyMax),
+  'search.waiting': ({ admin }, { cursor, decode, topic }) =>
+    viewer(admin, decode).page(admin.search.waiting(topic, cursor)),
+  'search.at': async ({ admin }, { bodyMax = BODY_BYTES, brokerName, decode, offsetMsgId }) => {
+    const message = await admin.search.at(brokerName, offsetMsgId)
+    const reasons = await deadLetterReasons(admin, [message])
+    return {
+      ...viewer(admin, decode).view(message, bodyMax),
+      deadLetterReason: reasons.get(message),
+    }
+  },
   'search.timeline': async ({ admin }, { brokerName, offsetMsgId }) =>
     await admin.search.timeline(await admin.search.at(brokerName, offsetMsgId)),
+  'protobuf.types': async (_, { descriptorSet }) => [
+    ...messageTypes(Buffer.from(descriptorSet, 'base64')).keys(),
+  ],
 
   'deadLetters.count': async ({ admin }, { groups }) => {
     const visible = await viewable(admin.transport, 'Topic', groups.map(dlqTopicOf))
     return await inParallel(groups, (one) => countOf(admin, one, visible.includes(dlqTopicOf(one))))
   },
-  'deadLetters.newest': async ({ admin, signal }, { cursor, group, max = PAGE, ...filter }) => {
+  'deadLetters.newest': async (
+    { admin, signal },
+    { cursor, decode, group, max = PAGE, ...filter },
+  ) => {
+    const views = viewer(admin, decode)
     const selection = await admin.deadLetters.select(group, { ...filter, signal })
     const { letters, next } = await admin.deadLetters.newest(selection, max, cursor)
     const { asOf, problems, total } = selection
-    return { results: letters.map((letter) => messageView(letter)), problems, total, asOf, next }
+    const reasons = await deadLetterReasons(admin, letters)
+    const results = letters.map((one) => ({
+      ...views.view(one),
+      deadLetterReason: reasons.get(one),
+    }))
+    return { results, problems, total, asOf, next }
   },
 
   'users.list': async ({ admin }) =>
@@ -140,11 +167,8 @@ export const queries: Handlers<Queries> = {
   'users.rules': ({ admin }) => admin.users.rules(),
 }
 
-async function views<Page extends { readonly results: readonly FoundMessage[] }>(
-  page: Promise<Page>,
-): Promise<Omit<Page, 'results'> & { results: MessageView[] }> {
-  const { results, ...rest } = await page
-  return { ...rest, results: results.map((message) => messageView(message)) }
+function viewer(admin: Admin, decode: DecodeInput | undefined): MessageViewer {
+  return new MessageViewer(admin.transport.clock, decode)
 }
 
 async function figuresOf(admin: Admin, topic: string, mayView: boolean): Promise<TopicFigures> {

@@ -93,6 +93,29 @@ export interface MessageView extends Omit<FoundMessage, 'body'> {
   readonly bodyBytes: number
   /** The names of the properties that the application has set, and not its client or a broker. */
   readonly userProperties: readonly string[]
+  /** Present if the call has `decode`. */
+  readonly decoded?: DecodedView
+  /** The error that a consumer reported for a dead letter. Only `search.at` and `deadLetters.newest` return it. */
+  readonly deadLetterReason?: string | undefined
+}
+
+export interface DecodeInput {
+  /** Comma-separated paths in JSON or Protobuf bodies, such as `order.id,items[0].sku`. @maxLength 2048 */
+  readonly fields?: string | undefined
+  /** A FileDescriptorSet. Without it, Protobuf fields are numbered. @contentEncoding base64 @maxLength 2000000 */
+  readonly descriptorSet?: string | undefined
+  /** The full name of a message type in `descriptorSet`. */
+  readonly messageType?: string | undefined
+}
+
+/** Values are text, so that clients do not round numbers. Long ones are truncated like the body, and end with `…`. */
+export interface DecodedView {
+  /** A Protobuf body as JSON; null for other bodies. */
+  readonly protobuf: string | null
+  /** `text` is null if the body lacks the field. */
+  readonly fields: readonly { readonly path: string; readonly text: string | null }[]
+  /** BODY_INVALID, BODY_TOO_LARGE, BODY_TOO_DEEP or BODY_TIME_LIMIT. */
+  readonly error: { readonly code: string; readonly message: string } | null
 }
 
 export interface DeadLetterView extends MessageView {
@@ -101,7 +124,7 @@ export interface DeadLetterView extends MessageView {
 }
 
 /** Bytes of each body in a list. */
-const PREVIEW_BYTES = 512
+export const PREVIEW_BYTES = 512
 const SYSTEM_PROPERTIES: ReadonlySet<string> = new Set(Object.values(MessageConst))
 
 export function messageView<M extends FoundMessage>(
