@@ -1,6 +1,6 @@
 // The console of a NameServer, before a Raft group with access control. The walk uses only the keyboard.
 
-import { equal } from 'node:assert/strict'
+import { equal, ok } from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type { Browser } from 'playwright-core'
 import { ADMIN } from '../access/conf.ts'
@@ -24,6 +24,24 @@ after(async () => {
 
 describe('by keyboard', () =>
   testWalk(() => ({ scene, browser }), { prefix: 'keys', isApache: false, usesKeyboard: true }))
+
+async function checkOutageNotices(member: string): Promise<void> {
+  await scene.topic('invoices', 1)
+  const phone = await Visitor.arrive(browser, scene.url, { viewport: { width: 390, height: 844 } })
+  await phone.logIn(ADMIN)
+  await phone.sees(/^Replication: /)
+  await phone.sees('The results are incomplete')
+  await phone.check()
+  ok(
+    (await phone.page.locator('.tiles').boundingBox())!.y < 844 / 2,
+    'the figures begin in the upper half of the screen',
+  )
+  await scene.idleGroup('archive', 'invoices')
+  await phone.open('groups/archive')
+  await phone.page.getByText('The results are incomplete: Charts', { exact: true }).click()
+  await phone.sees(`${member} is not registered`)
+  await phone.page.context().close()
+}
 
 test('the picture follows a transfer of the leadership, and a failover', async () => {
   const visitor = await Visitor.arrive(browser, `${scene.url}#/cluster`, { usesKeyboard: true })
@@ -51,6 +69,7 @@ test('the picture follows a transfer of the leadership, and a failover', async (
   await visitor.check()
   await visitor.follow('Overview')
   await visitor.sees(/^Its leader cannot reach .* members are running\.$/)
+  await checkOutageNotices(`broker-a/${second.name}`)
   await visitor.follow('Cluster')
   await second.start()
   await nodeOf(second, 'Follower')

@@ -179,6 +179,14 @@ export class Visitor {
     )
   }
 
+  /** Runs `check` at the widths of a phone and of a laptop. */
+  async checkWidths(): Promise<void> {
+    for (const width of [390, 1280]) {
+      await this.page.setViewportSize({ width, height: 844 })
+      await this.check()
+    }
+  }
+
   private async activate(control: Locator, key: string): Promise<void> {
     if (!this.usesKeyboard) return await control.click()
     await control.waitFor()

@@ -76,12 +76,15 @@ export function callError(error: unknown): CallError {
   return new CallError({ code: 'CONSOLE_UNREACHABLE', message: (error as Error).message })
 }
 
-function notePartial(signal: AbortSignal, header: string | null): void {
+function notePartial(name: Name, signal: AbortSignal, header: string | null): void {
   if (!state.partial.has(signal)) {
     if (header === null) return
     signal.addEventListener('abort', () => state.partial.delete(signal) && update())
   }
-  state.partial.set(signal, header === null ? [] : decodeURI(header).split('\n'))
+  state.partial.set(signal, {
+    call: name,
+    messages: header === null ? [] : decodeURI(header).split('\n'),
+  })
   update()
 }
 
@@ -97,7 +100,7 @@ async function post(
     body: JSON.stringify(input),
     signal,
   })
-  if (signal?.aborted === false) notePartial(signal, response.headers.get('apogee-partial'))
+  if (signal?.aborted === false) notePartial(name, signal, response.headers.get('apogee-partial'))
   if (response.ok) return response
   const isOurs = response.headers.get('content-type')?.startsWith('application/json') === true
   if (!isOurs) throw new Error(`HTTP ${response.status}`)

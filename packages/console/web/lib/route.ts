@@ -50,5 +50,5 @@ export function messageHref({
   brokerName: string
   offsetMsgId: string
 }): string {
-  return href(['messages', brokerName, offsetMsgId])
+  return href(['messages', brokerName, offsetMsgId], { type: param('type') })
 }

@@ -5,6 +5,7 @@ export interface Preferences {
   language: 'en' | 'zh'
   theme: 'system' | 'light' | 'dark'
   zone: 'local' | 'utc'
+  descriptorSet?: { name: string; base64: string; types: readonly string[] }
 }
 
 const STORAGE_KEY = 'apogee-console'
@@ -17,7 +18,7 @@ export const state = {
   /** The outcome of the last change. */
   toast: '',
   /** Why the answers on display are incomplete, by the signal of the component that shows each. */
-  partial: new Map<AbortSignal, readonly string[]>(),
+  partial: new Map<AbortSignal, { call: string; messages: readonly string[] }>(),
   preferences: storedPreferences(),
 }
 

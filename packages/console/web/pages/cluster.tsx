@@ -9,6 +9,7 @@ import { Badge, Card, Facts, Page, Tabs } from '../parts/frame.tsx'
 import { DamageNotices, scrubFacts } from '../parts/integrity.tsx'
 import { Await, Sentence } from '../parts/notices.tsx'
 import { Disk, Figure, Time } from '../parts/values.tsx'
+import { Servers } from './servers.tsx'
 
 type Replica = Row<'cluster.replicas'>
 
@@ -54,6 +55,7 @@ export function ClusterPage() {
           ))
         }}
       </Await>
+      {replicas.data && <Servers />}
     </Page>
   )
 }

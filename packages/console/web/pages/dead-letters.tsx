@@ -1,9 +1,11 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import type { Row } from '../lib/api.ts'
+import { decodeInput } from '../lib/decoding.ts'
 import { useCall, useMay, usePages } from '../lib/hooks.ts'
 import { t } from '../lib/i18n.ts'
 import { href, param, setParams } from '../lib/route.ts'
 import { state } from '../lib/state.ts'
+import { DecodingForm } from '../parts/decoding.tsx'
 import { Opener } from '../parts/dialog.tsx'
 import { Badge, Card, Check, Input, Page } from '../parts/frame.tsx'
 import { MessagesFoot, MessageTable, messageKey } from '../parts/messages.tsx'
@@ -77,7 +79,8 @@ export function DeadLettersPage({ group }: { group: string }) {
   const [keys, setKeys] = useState<ReadonlySet<string>>(new Set())
   // A refresh could push selected rows off the page, and a filter reads every dead letter.
   const everyMs = keys.size === 0 && text === undefined ? 5000 : undefined
-  const list = usePages('deadLetters.newest', { group, includesResolved, text }, 0, everyMs)
+  const query = { group, includesResolved, text, decode: decodeInput() }
+  const list = usePages('deadLetters.newest', query, 0, everyMs)
   const { data, error, isLoading, more, pages, rows } = list
   const asOf = pages[0]?.asOf
   const onlyOpen = includesResolved && asOf ? { group, text, asOf, max: 1 } : null
@@ -120,6 +123,7 @@ export function DeadLettersPage({ group }: { group: string }) {
             onInput={(is) => setParams({ all: is ? 1 : null })}
           />
         </div>
+        <DecodingForm hasColumns />
         <Failure error={error} />
         <Problems problems={data?.problems} />
         {data === undefined && isLoading && <Loading />}
@@ -131,7 +135,7 @@ export function DeadLettersPage({ group }: { group: string }) {
                 text ? 'Nothing matches the search.' : 'The group has no open dead letters.',
               )}
               first={mayResolve && selection(rows, keys, setKeys)}
-              middle={letterColumns()}
+              middle={letterColumns(rows)}
             />
             <MessagesFoot
               rows={rows}
@@ -150,7 +154,7 @@ export function DeadLettersPage({ group }: { group: string }) {
   )
 }
 
-function letterColumns(): Column<Letter>[] {
+function letterColumns(rows: readonly Letter[]): (Column<Letter> | false)[] {
   return [
     {
       title: t('State'),
@@ -159,6 +163,15 @@ function letterColumns(): Column<Letter>[] {
     {
       title: t('Topic'),
       cell: ({ originTopic }) => originTopic !== null && <TopicLink topic={originTopic} />,
+    },
+    rows.some(({ deadLetterReason }) => deadLetterReason !== undefined) && {
+      title: t('Reason'),
+      cell: ({ deadLetterReason: reason }) =>
+        reason && (
+          <span class="clip" title={reason}>
+            {reason}
+          </span>
+        ),
     },
     { title: t('Attempts'), kind: 'number', cell: ({ reconsumeTimes }) => reconsumeTimes },
   ]

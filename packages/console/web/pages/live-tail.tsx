@@ -63,7 +63,7 @@ export function LiveTail({ query }: { query: Query }) {
       // All messages of a topic that is created meanwhile are new.
       if (error.code === 'ADMIN_TOPIC_NOT_FOUND') last.current = { cursor: [], atMs }
       setTail((old) => ({ ...old, error }))
-      return error.code !== 'ADMIN_NO_PERMISSION'
+      return !/NO_PERMISSION|USAGE|INPUT_INVALID/.test(error.code)
     }
     return true
   }

@@ -1,11 +1,13 @@
 import { useMemo, useState } from 'preact/hooks'
-import { type CallError, callError, type Message } from '../lib/api.ts'
+import { CallError, callError, type Message } from '../lib/api.ts'
 import { bytesOf, hexDump, jsonTokens, textOf } from '../lib/body.ts'
+import { decodeInput } from '../lib/decoding.ts'
 import { download, wholeBody } from '../lib/export.ts'
 import { formatBytes } from '../lib/format.ts'
 import { useCall } from '../lib/hooks.ts'
 import { t } from '../lib/i18n.ts'
 import { href, hrefWith, param } from '../lib/route.ts'
+import { DecodingForm } from '../parts/decoding.tsx'
 import { Badge, Button, Card, Facts, Page, Tabs } from '../parts/frame.tsx'
 import { Await, Failure, Notice } from '../parts/notices.tsx'
 import { EditButton } from '../parts/send.tsx'
@@ -16,12 +18,12 @@ import { Timeline } from './timeline.tsx'
 const COLOURED_MAX = 10_000
 
 export function MessagePage(place: { brokerName: string; offsetMsgId: string }) {
-  const loaded = useCall('search.at', place)
+  const loaded = useCall('search.at', { ...place, decode: decodeInput() })
   const message = loaded.data
   return (
     <Page
       title={message?.msgId ?? place.offsetMsgId}
-      parent={[t('Messages'), href(['messages'], { topic: message?.topic })]}
+      parent={[t('Messages'), href(['messages'], { topic: message?.topic, type: param('type') })]}
       actions={message && <EditButton message={message} />}
     >
       <Await of={loaded}>
@@ -43,19 +45,22 @@ export function MessagePage(place: { brokerName: string; offsetMsgId: string }) 
 
 function Body({ message }: { message: Message }) {
   const { body, bodyBytes, msgId } = message
+  const protobuf = message.decoded?.protobuf ?? null
   const [error, setError] = useState<CallError>()
   const { bytes, text, tokens } = useMemo(() => {
     const shown = bytesOf(body)
     const decoded = textOf(shown, shown.length < bodyBytes)
-    return { bytes: shown, text: decoded, tokens: decoded === null ? null : jsonTokens(decoded) }
-  }, [body])
-  const forms = [...(tokens === null ? [] : ['json']), 'text', 'hex']
-  const form = forms.find((one) => one === param('body')) ?? (text === null ? 'hex' : forms[0]!)
+    return { bytes: shown, text: decoded, tokens: jsonTokens(protobuf ?? decoded ?? '') }
+  }, [body, protobuf])
+  const forms = [...(protobuf ? ['protobuf'] : tokens ? ['json'] : []), 'text', 'hex']
+  const form =
+    forms.find((one) => one === param('body')) ?? ((protobuf ?? text) === null ? 'hex' : forms[0]!)
   const content = () => {
     if (form === 'hex') return hexDump(bytes)
     if (form === 'text') return text ?? new TextDecoder().decode(bytes)
-    if (tokens!.length > COLOURED_MAX) return tokens!.map((token) => token.text).join('')
-    return tokens!.map((token, at) => (
+    if (tokens === null) return protobuf
+    if (tokens.length > COLOURED_MAX) return tokens.map((token) => token.text).join('')
+    return tokens.map((token, at) => (
       <span key={at} class={token.kind}>
         {token.text}
       </span>
@@ -67,7 +72,12 @@ function Body({ message }: { message: Message }) {
       (cause: unknown) => setError(callError(cause)),
     )
   }
-  const titles: Record<string, string> = { json: 'JSON', text: t('Text'), hex: t('Hex') }
+  const titles: Record<string, string> = {
+    json: 'JSON',
+    protobuf: 'Protobuf',
+    text: t('Text'),
+    hex: t('Hex'),
+  }
   const sizes = { shown: formatBytes(bytes.length), size: formatBytes(bodyBytes) }
   return (
     <Card
@@ -96,6 +106,8 @@ function Body({ message }: { message: Message }) {
       <pre class={`body ${form}`} tabIndex={0}>
         {content()}
       </pre>
+      {message.decoded?.error && <Failure error={new CallError(message.decoded.error)} />}
+      {!forms.includes('json') && <DecodingForm />}
     </Card>
   )
 }
@@ -103,11 +115,13 @@ function Body({ message }: { message: Message }) {
 function Details({ message }: { message: Message }) {
   const {
     brokerName,
+    deadLetterReason,
     keys,
     offsetMsgId,
     properties,
     queueId,
     queueOffset,
+    sentTo,
     tags,
     topic,
     userProperties,
@@ -121,6 +135,10 @@ function Details({ message }: { message: Message }) {
         <Facts
           facts={[
             [t('Topic'), <TopicLink key="topic" topic={topic} />],
+            ...(sentTo === topic
+              ? []
+              : [[t('Original topic'), <TopicLink key="origin" topic={sentTo} />] as const]),
+            ...(deadLetterReason === undefined ? [] : [[t('Reason'), deadLetterReason] as const]),
             [t('Tag'), tags === '' ? '–' : <Badge>{tags}</Badge>],
             [
               t('Keys'),

@@ -1,8 +1,10 @@
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
+import { decodeInput } from '../lib/decoding.ts'
 import { formatTime, parseTime, wallTime, zoneAt } from '../lib/format.ts'
 import { useCall, usePages } from '../lib/hooks.ts'
 import { t } from '../lib/i18n.ts'
 import { currentRoute, hrefWith, messageHref, numberParam, param } from '../lib/route.ts'
+import { DecodingForm } from '../parts/decoding.tsx'
 import { Card, Input, Page, Tabs } from '../parts/frame.tsx'
 import { MessagesFoot, MessageTable } from '../parts/messages.tsx'
 import { Await, Failure, Loading, Notice, Problems } from '../parts/notices.tsx'
@@ -18,6 +20,8 @@ export function MessagesPage() {
   const filter = {
     tag: param('tag'),
     text: param('text'),
+    sql: param('sql'),
+    decode: decodeInput(),
     brokerName: param('broker'),
     queueId: numberParam('queue'),
   }
@@ -60,7 +64,10 @@ export function MessagesPage() {
         <SearchForm view={view} onSearch={() => setRound(round + 1)} />
         <p class="muted">{t('Searches are case-sensitive. Tags accept a || b and *.')}</p>
       </Card>
-      <Card>{results()}</Card>
+      <Card>
+        <DecodingForm hasColumns />
+        {results()}
+      </Card>
     </Page>
   )
 }
@@ -74,6 +81,7 @@ function formValues() {
     key: text('key'),
     tag: text('tag'),
     text: text('text'),
+    sql: text('sql'),
     offset: text('offset'),
     from: time('from'),
     until: time('until'),
@@ -94,7 +102,7 @@ function SearchForm({ onSearch, view }: { view: string | undefined; onSearch: ()
   const submit = (event: Event): void => {
     event.preventDefault()
     const queue = values.topic === param('topic') ? {} : { broker: null, queue: null, offset: null }
-    const names = { topic: values.topic.trim(), key: values.key.trim() }
+    const names = { topic: values.topic.trim(), key: values.key.trim(), sql: values.sql.trim() }
     const address = hrefWith({
       ...values,
       ...names,
@@ -117,6 +125,14 @@ function SearchForm({ onSearch, view }: { view: string | undefined; onSearch: ()
       {view !== 'waiting' && <Input label={t('Tag')} {...field('tag')} disabled={isByKey} />}
       {view !== 'waiting' && (
         <Input label={t('Text in the body or a property')} {...field('text')} disabled={isByKey} />
+      )}
+      {view !== 'waiting' && (
+        <Input
+          label={t('SQL92 condition on properties')}
+          placeholder="region = 'eu' AND amount > 100"
+          {...field('sql')}
+          disabled={isByKey}
+        />
       )}
       {view === undefined && (
         <Input label={t('From ({zone})', zone)} type="datetime-local" {...field('from')} />
@@ -155,7 +171,12 @@ function Newest({
   const expired = pages.reduce((sum, page) => sum + (page.expired ?? 0), 0)
   const summary =
     data.next === null || data.reachedMs === null
-      ? t(isForward ? '{n} found, oldest first.' : '{n} found among all {scanned}.', counts)
+      ? t(
+          isForward
+            ? '{n} found, oldest first. {scanned} searched.'
+            : '{n} found among all {scanned}.',
+          counts,
+        )
       : t('{n} found among the newest {scanned}, back to {time}.', {
           ...counts,
           time: formatTime(data.reachedMs),
@@ -188,9 +209,10 @@ function ByKey({
   topic: string | undefined
   times: { beginMs: number | undefined; endMs: number | undefined }
 }) {
-  const byId = useCall('search.byId', ID.test(text) ? { id: text, topic } : null)
+  const decode = decodeInput()
+  const byId = useCall('search.byId', ID.test(text) ? { id: text, topic, decode } : null)
   const isKey = topic !== undefined && (!ID.test(text) || byId.data?.results.length === 0)
-  const byKey = useCall('search.byKey', isKey ? { topic, key: text, ...times } : null)
+  const byKey = useCall('search.byKey', isKey ? { topic, key: text, ...times, decode } : null)
   const [only, second] = byId.data?.results ?? []
   useEffect(() => {
     if (only !== undefined && second === undefined) location.replace(messageHref(only))
@@ -225,7 +247,11 @@ function ByKey({
 }
 
 function Waiting({ round, topic }: { topic: string; round: number }) {
-  const { data, error, isLoading, more, pages, rows } = usePages('search.waiting', { topic }, round)
+  const { data, error, isLoading, more, pages, rows } = usePages(
+    'search.waiting',
+    { topic, decode: decodeInput() },
+    round,
+  )
   if (error?.code === 'ADMIN_NOT_SUPPORTED') {
     return (
       <Notice

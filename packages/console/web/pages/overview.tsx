@@ -7,7 +7,7 @@ import { state } from '../lib/state.ts'
 import { Chart } from '../parts/chart.tsx'
 import { Card, Facts, Page } from '../parts/frame.tsx'
 import { History, type Series } from '../parts/history.tsx'
-import { Await, Notice, Sentence } from '../parts/notices.tsx'
+import { Await, CollapsibleNotice, Notice, Sentence } from '../parts/notices.tsx'
 import { SendButton } from '../parts/send.tsx'
 import { Table } from '../parts/table.tsx'
 import { Figure } from '../parts/values.tsx'
@@ -95,14 +95,14 @@ function GroupAlerts({ groups }: { groups: readonly Row<'groups.overview'>[] }) 
     const found = groups.filter((row) => row[count]).sort((a, b) => b[count]! - a[count]!)
     if (found.length === 0) return null
     return (
-      <Notice tone={count === 'stuckQueues' ? 'bad' : 'warning'} title={t(title)}>
+      <CollapsibleNotice tone={count === 'stuckQueues' ? 'bad' : 'warning'} title={t(title)}>
         <p class="words">
           {found.slice(0, ALERTS_SHOWN).map((row) => (
             <a key={row.group} href={href([page, row.group])}>{`${row.group} (${row[count]})`}</a>
           ))}
           {found.length > ALERTS_SHOWN && t('and {n} more', { n: found.length - ALERTS_SHOWN })}
         </p>
-      </Notice>
+      </CollapsibleNotice>
     )
   }
   return (
@@ -121,14 +121,14 @@ function Checks(props: { checks: readonly Row<'doctor.examine'>[]; areGroupsWell
   const having = (wanted: string) => checks.filter(({ status }) => status === wanted)
   const notices = (wanted: string, tone: 'bad' | 'warning' | 'plain') =>
     having(wanted).map(({ hint, id, message, name, target }) => (
-      <Notice
+      <CollapsibleNotice
         key={`${id} ${target} ${message}`}
         tone={tone}
         title={`${t(CHECK_TITLES[id] ?? 'Access control')}: ${name ?? target}`}
       >
         <Sentence text={checkSentence(name ?? target, message)} />
         <Sentence text={hint && asSentence(hint)} />
-      </Notice>
+      </CollapsibleNotice>
     ))
   const skipped = having('skipped').length
   return (

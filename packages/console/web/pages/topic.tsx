@@ -72,12 +72,10 @@ export function TopicPage({ topic }: { topic: string }) {
                 ],
               ]}
             />
-            <div class="halves">
-              <Card title={t('Groups')}>
-                <Await of={groups}>{() => <Readers readers={readers!} />}</Await>
-              </Card>
-              <Settings topic={topic} />
-            </div>
+            <Card title={t('Groups')}>
+              <Await of={groups}>{() => <Readers readers={readers!} />}</Await>
+            </Card>
+            <Settings topic={topic} />
             <Queues stats={data} />
           </>
         )}

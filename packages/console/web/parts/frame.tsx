@@ -145,6 +145,7 @@ export interface InputProps {
   required?: boolean
   disabled?: boolean
   autocomplete?: string
+  placeholder?: string
   /** Values that the browser offers while the user types. */
   suggestions?: readonly string[] | undefined
 }

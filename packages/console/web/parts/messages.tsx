@@ -6,7 +6,7 @@ import { bytesOf, hexOf, textOf } from '../lib/body.ts'
 import { download, exportOf } from '../lib/export.ts'
 import { formatBytes } from '../lib/format.ts'
 import { t } from '../lib/i18n.ts'
-import { messageHref } from '../lib/route.ts'
+import { messageHref, param } from '../lib/route.ts'
 import { Badge, Button } from './frame.tsx'
 import { Failure } from './notices.tsx'
 import { type Column, Table } from './table.tsx'
@@ -16,10 +16,43 @@ export function messageKey({ brokerName, offsetMsgId }: Message): string {
   return `${brokerName} ${offsetMsgId}`
 }
 
-function previewOf({ body, bodyBytes }: Message): string {
+function previewOf({ body, bodyBytes, decoded }: Message): string {
+  if (decoded?.protobuf) return decoded.protobuf
   const bytes = bytesOf(body)
   const isTruncated = bytes.length < bodyBytes
   return (textOf(bytes, isTruncated) ?? hexOf(bytes)) + (isTruncated ? '…' : '')
+}
+
+function Preview({ message }: { message: Message }) {
+  const error = (param('fields') ?? param('type')) && message.decoded?.error
+  return (
+    <>
+      <code class="preview">{previewOf(message)}</code>
+      {error && <small class="muted" lang="en">{`${error.message} [${error.code}]`}</small>}
+    </>
+  )
+}
+
+function hasFields({ decoded }: Message): boolean {
+  return decoded?.fields.some(({ text }) => text !== null) ?? false
+}
+
+function fieldColumns(rows: readonly Message[]): Column<Message>[] {
+  return (rows[0]?.decoded?.fields ?? []).map(({ path }, at) => ({
+    // The title is the column's key, and a path can equal the title of another column.
+    title: `.${path}`,
+    head: <code>{path}</code>,
+    cell: ({ decoded }) => {
+      const text = decoded?.fields[at]?.text ?? null
+      return (
+        text !== null && (
+          <code class="clip body-field" data-path={path} title={text}>
+            {text}
+          </code>
+        )
+      )
+    },
+  }))
 }
 
 function Waits({ message: { dueMs, waitsFor } }: { message: Message }) {
@@ -73,13 +106,14 @@ export function MessageTable<Row extends Message>({
             ),
           },
           hasWaiting && { title: t('Waits until'), cell: (row) => <Waits message={row} /> },
+          ...fieldColumns(rows),
           ...(middle ?? [queue]),
           { title: t('Tag'), cell: ({ tags }) => tags !== '' && <Badge>{tags}</Badge> },
           { title: t('Keys'), cell: ({ keys }) => <span class="clip">{keys.join(' ')}</span> },
-          {
+          !rows.every(hasFields) && {
             title: t('Body'),
             kind: 'wide',
-            cell: (row) => <code class="preview">{previewOf(row)}</code>,
+            cell: (row) => <Preview message={row} />,
           },
           { title: t('Size'), kind: 'number', cell: ({ bodyBytes }) => formatBytes(bodyBytes) },
         ]}

@@ -18,6 +18,9 @@ const ERROR_TITLES: Readonly<Record<string, Text>> = {
   ADMIN_MESSAGE_NOT_FOUND: 'Message not found',
   ADMIN_BROKER_NOT_FOUND: 'The broker is not registered',
   ADMIN_USAGE: 'Invalid input',
+  BODY_INVALID: 'The body was not decoded',
+  BODY_TOO_DEEP: 'The body was not decoded',
+  BODY_TOO_LARGE: 'The body was not decoded',
   CONSOLE_INPUT_INVALID: 'Invalid input',
   CONSOLE_LOGIN_FAILED: 'Incorrect username or password',
   CONSOLE_UNREACHABLE: 'The console is not responding',
@@ -29,6 +32,23 @@ const REMARK_TITLES: readonly (readonly [RegExp, Text])[] = [
 ]
 const PROBLEMS_MAX = 5
 const INCOMPLETE = 'The results are incomplete because some nodes did not respond'
+/** The data that an API call provides, by its name or the prefix of its name. */
+const SUBJECTS: Readonly<Record<string, Text>> = {
+  'access.audit': 'Audit log',
+  'history.events': 'Events',
+  'groups.lag': 'Lag',
+  'groups.why': 'Diagnosis',
+  access: 'Users and rules',
+  clients: 'Connections',
+  deadLetters: 'Dead letters',
+  doctor: 'Diagnosis',
+  groups: 'Groups',
+  history: 'Charts',
+  offsets: 'Lag',
+  search: 'Messages',
+  topics: 'Topics',
+  users: 'Users and rules',
+}
 
 export function Notice({
   children,
@@ -44,6 +64,19 @@ export function Notice({
       <strong>{title}</strong>
       {children}
     </div>
+  )
+}
+
+/** A notice that shows only its title on a phone until it is expanded. */
+export function CollapsibleNotice(props: Parameters<typeof Notice>[0]) {
+  if (!matchMedia('(max-width: 40rem)').matches) return <Notice {...props} />
+  return (
+    <details class={`notice ${props.tone}`}>
+      <summary>
+        <strong>{props.title}</strong>
+      </summary>
+      {props.children}
+    </details>
   )
 }
 
@@ -71,11 +104,19 @@ export function Failure({ error }: { error: CallError | undefined }) {
   )
 }
 
-const partialMessages = (): string[] => [...new Set([...state.partial.values()].flat())]
+const partialMessages = (): string[] => [
+  ...new Set([...state.partial.values()].flatMap(({ messages }) => messages)),
+]
 
-/** Names the servers that are missing from any answer on display. */
+/** Names the incomplete data on display, and the servers that are missing from it. */
 export function PartialNotice() {
-  return <Reasons messages={partialMessages()} title={INCOMPLETE} />
+  const subjects = [...state.partial.values()]
+    .filter(({ messages }) => messages.length > 0)
+    .map(({ call }) => t(SUBJECTS[call] ?? SUBJECTS[call.split('.')[0]!] ?? 'Brokers'))
+  const title = t('The results are incomplete: {subjects}', {
+    subjects: [...new Set(subjects)].sort().join(', '),
+  })
+  return <Reasons messages={partialMessages()} title={title} Frame={CollapsibleNotice} />
 }
 
 /** Without a title, it omits the problems that `PartialNotice` shows. */
@@ -83,20 +124,21 @@ export function Problems(props: { problems: readonly Problem[] | undefined; titl
   const { problems = [], title = INCOMPLETE } = props
   const shown = title === INCOMPLETE ? partialMessages() : []
   const messages = [...new Set(problems.map(({ message }) => message))]
-  return <Reasons messages={messages.filter((one) => !shown.includes(one))} title={title} />
+  return <Reasons messages={messages.filter((one) => !shown.includes(one))} title={t(title)} />
 }
 
-function Reasons({ messages, title }: { messages: readonly string[]; title: Text }) {
+function Reasons(props: { messages: readonly string[]; title: string; Frame?: typeof Notice }) {
+  const { Frame = Notice, messages, title } = props
   if (messages.length === 0) return null
   return (
-    <Notice tone="warning" title={t(title)}>
+    <Frame tone="warning" title={title}>
       {messages.slice(0, PROBLEMS_MAX).map((message) => (
         <Sentence key={message} text={problemSentence(message)} />
       ))}
       {messages.length > PROBLEMS_MAX && (
         <p>{t('and {n} more', { n: messages.length - PROBLEMS_MAX })}</p>
       )}
-    </Notice>
+    </Frame>
   )
 }
 
