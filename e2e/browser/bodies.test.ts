@@ -80,7 +80,7 @@ test('Protobuf is shown by field number, and by name with a descriptor set', asy
 for (const [group, mode, run, error] of [
   ['billing', 'pull', 'run', new Unrecoverable(`card declined ${MARKUP}`)],
   ['ledger', 'pull', 'runOrdered', new Unrecoverable('余额不足')],
-  ['mailer', 'pop', 'run', new Error('timed out')],
+  ['mailer', 'pop', 'run', new Unrecoverable('timed out')],
 ] as const) {
   test(`a dead letter shows its reason and original topic: ${mode}, ${run}`, async () => {
     const consumer = await scene

@@ -45,7 +45,6 @@ export {
 } from './operations/broker-identity.ts'
 export { type ClusterServers, clusterServers } from './operations/cluster-servers.ts'
 export type { DeadLetterFilter } from './operations/dead-letters/dead-letter-operations.ts'
-export { deadLetterReasons } from './operations/dead-letters/dead-letter-reasons.ts'
 export type { QueueLag } from './operations/group-lag.ts'
 export type { GroupOverview } from './operations/group-sums.ts'
 export { damageOf, type ScrubState, scrubOf } from './operations/integrity-status.ts'

@@ -12,6 +12,7 @@ import {
   retryLimitOf,
   retryTopicOf,
   SystemTopic,
+  truncateReason,
   VersionGate,
 } from '@apogee/protocol'
 import {
@@ -191,6 +192,8 @@ class SendBack {
     }
     const originTopic = noteOrigin(properties, message, group)
     if (to.isDead) properties.set(MessageConst.DELAY_TIME_LEVEL, '0')
+    if (to.isDead && header.deadLetterReason)
+      properties.set(MessageConst.DEAD_LETTER_REASON, truncateReason(header.deadLetterReason))
     const { draft } = this.deps.store
     draftContent(draft, message)
     placeCopy(draft, properties, to, Math.min(to.delayLevel, this.deps.delayLevelMax))

@@ -4,6 +4,7 @@ import { fc } from '@apogee/base/testing/fast-check'
 import { RetryLater, Unrecoverable } from '../api/errors.ts'
 import {
   deadLetterFields,
+  deadLetterReasonOf,
   decideExpired,
   decideFailed,
   decideOrderedFailed,
@@ -88,4 +89,9 @@ test('an ordered handler: its queue rests between 10 ms and 30 s, until the retr
   deepEqual(decide(new Error('any'), { reconsumeTimes: 3 }), { action: 'dead' })
   deepEqual(decide(new RetryLater(), { reconsumeTimes: 3 }), { action: 'dead' })
   deepEqual(decide(new Unrecoverable('never')), { action: 'dead' })
+})
+
+test('only an Unrecoverable error is reported as the reason for a dead letter', () => {
+  const errors = [new Unrecoverable('card declined'), new Error('password=1'), 'text']
+  deepEqual(errors.map(deadLetterReasonOf), ['card declined', null, null])
 })

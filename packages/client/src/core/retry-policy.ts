@@ -93,10 +93,11 @@ export function decideExpired(model: 'clustering' | 'broadcasting'): ConcurrentD
   return { action: 'sendBack', delayLevel: DELAY_LEVEL_EXPIRED, delayMs: null }
 }
 
-/** Returns the text that explains a dead letter to operators, or null if the handler gave none. */
+/** Returns the text that is stored with a dead letter. Other errors are not meant for that, and may contain secrets. */
 export function deadLetterReasonOf(error: unknown): string | null {
-  const text = error instanceof RetryLater ? null : ((error as Error | null)?.message ?? error)
-  return typeof text === 'string' && text !== '' ? truncateReason(text) : null
+  return error instanceof Unrecoverable && error.message !== ''
+    ? truncateReason(error.message)
+    : null
 }
 
 function delayAfter(error: unknown): RetryDelay {

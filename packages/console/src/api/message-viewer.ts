@@ -1,5 +1,6 @@
 import type { FoundMessage } from '@apogee/admin'
 import type { Clock } from '@apogee/env'
+import { MessageConst } from '@apogee/protocol'
 import { BodyDecoder } from '../decoding/body-decoder.ts'
 import {
   type DecodedView,
@@ -29,8 +30,9 @@ export class MessageViewer {
   view<M extends FoundMessage>(
     message: M,
     bodyMax: number = PREVIEW_BYTES,
-  ): ReturnType<typeof messageView<M>> & Pick<MessageView, 'decoded'> {
-    const view = messageView(message, bodyMax)
+  ): ReturnType<typeof messageView<M>> & Pick<MessageView, 'deadLetterReason' | 'decoded'> {
+    const deadLetterReason = message.properties.get(MessageConst.DEAD_LETTER_REASON)
+    const view = { ...messageView(message, bodyMax), deadLetterReason }
     return this.decoder ? { ...view, decoded: this.decode(this.decoder, message, bodyMax) } : view
   }
 

@@ -5,7 +5,6 @@ import {
   AdminErrorCode,
   clusterServers,
   countWaiting,
-  deadLetterReasons,
   examine,
   inParallel,
   lossText,
@@ -130,11 +129,7 @@ export const queries: Handlers<Queries> = {
     viewer(admin, decode).page(admin.search.waiting(topic, cursor)),
   'search.at': async ({ admin }, { bodyMax = BODY_BYTES, brokerName, decode, offsetMsgId }) => {
     const message = await admin.search.at(brokerName, offsetMsgId)
-    const reasons = await deadLetterReasons(admin, [message])
-    return {
-      ...viewer(admin, decode).view(message, bodyMax),
-      deadLetterReason: reasons.get(message),
-    }
+    return viewer(admin, decode).view(message, bodyMax)
   },
   'search.timeline': async ({ admin }, { brokerName, offsetMsgId }) =>
     await admin.search.timeline(await admin.search.at(brokerName, offsetMsgId)),
@@ -154,11 +149,7 @@ export const queries: Handlers<Queries> = {
     const selection = await admin.deadLetters.select(group, { ...filter, signal })
     const { letters, next } = await admin.deadLetters.newest(selection, max, cursor)
     const { asOf, problems, total } = selection
-    const reasons = await deadLetterReasons(admin, letters)
-    const results = letters.map((one) => ({
-      ...views.view(one),
-      deadLetterReason: reasons.get(one),
-    }))
+    const results = letters.map((one) => views.view(one))
     return { results, problems, total, asOf, next }
   },
 

@@ -95,7 +95,7 @@ export interface MessageView extends Omit<FoundMessage, 'body'> {
   readonly userProperties: readonly string[]
   /** Present if the call has `decode`. */
   readonly decoded?: DecodedView
-  /** The error that a consumer reported for a dead letter. Only `search.at` and `deadLetters.newest` return it. */
+  /** The reason that a consumer reported for a dead letter. */
   readonly deadLetterReason?: string | undefined
 }
 

@@ -20,6 +20,8 @@ export const MessageConst = {
   SOURCE_TOPICS: '__SOURCE_TOPICS',
   /** Apogee's own, in the copies of a failed dead letter: the dead-letter topic from which the group received it. */
   RECEIVED_FROM: '__DLQ',
+  /** Apogee's own, in a dead letter: the reason that its consumer reported. */
+  DEAD_LETTER_REASON: '__DLQ_REASON',
   TRANSFER_FLAG: 'TRANSFER_FLAG',
   CORRECTION_FLAG: 'CORRECTION_FLAG',
   MQ2_FLAG: 'MQ2_FLAG',

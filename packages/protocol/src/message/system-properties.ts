@@ -160,6 +160,7 @@ const RULES: Record<Key, PropertyRule> = {
   // Retries and dead letters. An application that parks a dead letter in another topic reads its origin there.
   RETRY_TOPIC: rule('broker', ORIGIN, 'resend', 'first-failure'),
   RECEIVED_FROM: ofDelivery('broker', ORIGIN, 'first-failure'),
+  DEAD_LETTER_REASON: ofDelivery('broker', NOTES, 'send-back', 'first-failure', 'later-failure'),
   DLQ_ORIGIN_TOPIC: ofDelivery('broker', SOURCES, 'first-failure'),
   SOURCE_TOPICS: rule('broker', SOURCES, 'send'),
   ORIGIN_GROUP: ofDelivery('broker', SOURCES, 'first-failure'),

@@ -1,10 +1,8 @@
-import { deepEqual, equal } from 'node:assert/strict'
+import { deepEqual } from 'node:assert/strict'
 import { test } from 'node:test'
 import { credentialsFor, SECURED } from '@apogee/broker/testing'
 import { ConsumerSendMsgBackRequestHeader, RequestCode } from '@apogee/protocol'
-import { Admin } from '../../admin.ts'
 import { DeadLetterWorld } from '../../testing/dead-letter-world.ts'
-import { deadLetterReasons } from './dead-letter-reasons.ts'
 
 /** Dead-letters the same message once for each reason. */
 async function withReasons(reasons: readonly (string | null)[]) {
@@ -31,32 +29,13 @@ async function withReasons(reasons: readonly (string | null)[]) {
     )
   }
   await world.pass(1000)
-  return {
-    world,
-    letters: (await world.settle(search.newest('%DLQ%billing', { fromOffset: 0 }))).results,
-  }
+  return (await world.settle(search.newest('%DLQ%billing', { fromOffset: 0 }))).results
 }
 
-test('each dead letter has its own reason, which consumers do not receive', async () => {
-  const { letters, world } = await withReasons([null, 'card declined', null, '卡'.repeat(600)])
-  const reasons = await world.settle(deadLetterReasons(world.admin, letters))
+test('each dead letter has its own reason, which is bounded and cannot add properties', async () => {
+  const letters = await withReasons([null, 'card declined', 'a\u0002TAGS\u0001b', '卡'.repeat(600)])
   deepEqual(
-    letters.map((one) => reasons.get(one)),
-    [undefined, 'card declined', undefined, '卡'.repeat(512)],
+    letters.map(({ properties }) => properties.get('__DLQ_REASON')),
+    [undefined, 'card declined', 'a TAGS b', `${'卡'.repeat(511)}…`],
   )
-  const pulled = await world.pull('%DLQ%billing')
-  equal(pulled.length, 4)
-  deepEqual(pulled[1]!.properties, pulled[0]!.properties)
-})
-
-test('a Deny on the original topic hides the reason', async () => {
-  const { letters, world } = await withReasons(['secret'])
-  const keys = credentialsFor('auditor')
-  const user = keys.accessKey
-  await world.run('createUser', { user, password: keys.secretKey })
-  await world.run('access grant', { user, administers: true })
-  const auditor = new Admin(world.admin.transport.signingWith(keys))
-  equal((await world.settle(deadLetterReasons(auditor, letters))).size, 1)
-  await world.run('acl set', { user, resources: 'Topic:orders', actions: 'All', decision: 'Deny' })
-  equal((await world.settle(deadLetterReasons(auditor, letters))).size, 0)
 })

@@ -58,7 +58,7 @@ test('tail decodes Protobuf by number and by name, and escapes control character
 
 test('tail rejects invalid conditions and decoding options', async () => {
   for (const [words, exitCode, error] of [
-    [['--sql', 'n >'], 2, /invalid SQL92 condition.*ADMIN_USAGE/],
+    [['--sql', 'n >'], 5, /CLI_READ_REFUSED/],
     [['--fields', 'a..b'], 2, /invalid field path.*ADMIN_USAGE/],
     [['--message-type', 'shop.Order'], 2, /must be used together/],
     [['--protobuf', '--format', '{{body}}'], 2, /cannot be used with/],

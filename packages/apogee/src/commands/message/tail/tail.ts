@@ -1,11 +1,4 @@
-import {
-  type Admin,
-  compileCondition,
-  type Problem,
-  type PullFilter,
-  type QueueAt,
-  splitLabel,
-} from '@apogee/admin'
+import { type Admin, type Problem, type PullFilter, type QueueAt, splitLabel } from '@apogee/admin'
 import type { Timer } from '@apogee/env'
 import { CliError, CliErrorCode, usageError } from '../../../cli/cli-error.ts'
 import { type ConnectionFlags, resolveConnection } from '../../../cli/context/connection.ts'
@@ -99,7 +92,7 @@ export async function tail(
 }
 
 function filterOf({ tag, sql }: TailFlags): PullFilter {
-  if (sql !== undefined) return { type: 'SQL92', expression: compileCondition(sql).expression }
+  if (sql !== undefined) return { type: 'SQL92', expression: sql }
   return { type: 'TAG', expression: tag ?? '*' }
 }
 
