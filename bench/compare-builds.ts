@@ -1,5 +1,5 @@
-// Compares the throughput of two builds with 64 requests in flight, for differences that the scenarios cannot resolve.
-//   node bench/compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS] [OTHER_TOPIC_ATTRIBUTES] [--load send|batch|pull]
+// Compares the throughput of two builds, for differences that the scenarios cannot resolve.
+//   node bench/compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS] [OTHER_TOPIC_ATTRIBUTES] [--load send|1x1|batch|pull]
 // Short alternating turns cancel changes in the machine's speed. Fresh pairs of processes average out the JIT compiler.
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -15,10 +15,9 @@ import { isStored, SendConnection } from './load/send-connection.ts'
 import { sendBody, sendTemplates } from './load/send-templates.ts'
 import { median } from './measure/statistics.ts'
 
-const IN_FLIGHT = 64
 const TURNS = 200
 /** Requests in each turn. The warmup has as many as all turns together. */
-const TURN_REQUESTS = { send: 1000, batch: 128, pull: 512 }
+const TURN_REQUESTS = { send: 1000, '1x1': 100, batch: 128, pull: 512 }
 const BATCH = { messages: 16, bodySize: 128 }
 const PULL_MESSAGES = 4
 const BOOT_TIMEOUT_MS = 30_000
@@ -75,7 +74,7 @@ async function startSends(bin: string, port: number, cleanup: AsyncDisposableSta
   const frames = { templates, templateStart: 0, templateStep: 1, body }
   let turn = Promise.withResolvers<void>()
   const connection = new SendConnection(
-    { host: '127.0.0.1', port, tls: false, form: LOAD.form, inFlightMax: IN_FLIGHT, ...frames },
+    { host: '127.0.0.1', port, tls: false, form: LOAD.form, inFlightMax: inFlight, ...frames },
     {
       answered: (_stampMs, _nowMs, code) => {
         if (!isStored(code)) turn.reject(new Error(`${bin} refused a send with code ${code}`))
@@ -95,7 +94,7 @@ async function startSends(bin: string, port: number, cleanup: AsyncDisposableSta
       connection.send(more, 0)
       if (connection.inFlight === 0) turn.resolve()
     }
-    connection.onAnswers(IN_FLIGHT)
+    connection.onAnswers(inFlight)
     await turn.promise
     return performance.now() - startedMs
   }
@@ -104,12 +103,12 @@ async function startSends(bin: string, port: number, cleanup: AsyncDisposableSta
 /** Pulls the same messages repeatedly, a few at a time, so that the cost of the request dominates. */
 async function pull(port: number, count: number): Promise<number> {
   const done = Promise.withResolvers<void>()
-  const queues = Array.from({ length: IN_FLIGHT }, (_, i) => ({
+  const queues = Array.from({ length: inFlight }, (_, i) => ({
     queueId: i % LOAD.queues,
     offset: 0,
   }))
-  const end = Math.min(count / IN_FLIGHT, TURN_REQUESTS.pull) * PULL_MESSAGES
-  let reading = IN_FLIGHT
+  const end = Math.min(count / inFlight, TURN_REQUESTS.pull) * PULL_MESSAGES
+  let reading = inFlight
   const wantsMore = (_queueId: number, nextOffset: number): boolean => {
     if (nextOffset < end) return true
     if (--reading === 0) done.resolve()
@@ -153,9 +152,10 @@ if (
   !isLoad(values.load)
 )
   throw new Error(
-    'usage: compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS, at least 2] [ATTRIBUTES] [--load send|batch|pull]',
+    'usage: compare-builds.ts BASELINE_BIN OTHER_BIN [PAIRS, at least 2] [ATTRIBUTES] [--load send|1x1|batch|pull]',
   )
 const load: Load = values.load
+const inFlight = load === '1x1' ? 1 : 64
 const baseline = { bin: baselineBin }
 const other = { bin: otherBin, attributes }
 const results: number[] = []
