@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { testFolder } from '../../testing/apogee-process.ts'
 import type { NodeFolder } from './node-folders.ts'
 import { NodeProcess } from './node-process.ts'
-import { runningProcess } from './process-identity.ts'
+import { recordedProcess, runningProcess } from './process-identity.ts'
 
 test('a node is recognised although its command line was still empty when it was started', (t) => {
   const folder = testFolder(t)
@@ -36,4 +36,6 @@ test('without /proc, the identity of a process does not depend on the time zone 
   Object.defineProperty(process, 'platform', { value: 'darwin' })
   process.env = { PATH: folder, TZ: 'Asia/Shanghai', LC_ALL: 'zh_CN.UTF-8' }
   equal(runningProcess(process.pid)?.identity, 'UTC C node')
+  equal(recordedProcess(process.pid, 'Asia/Shanghai zh_CN.UTF-8 node')?.isPaused, false)
+  equal(recordedProcess(process.pid, 'UTC C other'), null)
 })

@@ -10,7 +10,7 @@ import { ClusterError } from './cluster-error.ts'
 import { readOptions, rotationOf, tlsArguments } from './cluster-options.ts'
 import { environmentOf } from './node-environment.ts'
 import { type NodeFolder, nodeLabel } from './node-folders.ts'
-import { isSameProcess, runningProcess } from './process-identity.ts'
+import { recordedProcess, runningProcess } from './process-identity.ts'
 
 /**
  * State of a node. `killed` means that its process ended without being stopped: by a signal, or because of a failure
@@ -213,8 +213,8 @@ const LAST_LINES = 200
 const ERROR_LINE = /^\{"level":(?:"error"|50|60),|^apogee: /
 
 function stateOf({ pid, identity }: PidFile): NodeState {
-  const found = runningProcess(pid)
-  if (found === null || !isSameProcess(found.identity, identity)) return 'killed'
+  const found = recordedProcess(pid, identity)
+  if (found === null) return 'killed'
   return found.isPaused ? 'paused' : 'running'
 }
 

@@ -10,6 +10,8 @@ export interface RunningProcess {
 }
 
 const PS_LIMIT_MS = 5000
+/** The start time is compared as text, so it must not depend on the caller's time zone or locale. */
+const FIXED_LOCALE = { TZ: 'UTC', LC_ALL: 'C' }
 /**
  * Positions in /proc/PID/stat, counted behind the closing parenthesis of the command. The state is the 3rd field of the
  * whole line, the start time the 22nd.
@@ -20,14 +22,22 @@ const START_AT = 19
 /** Looks up a process. Returns null when no process has this pid, or when it has ended and only its exit code is left. */
 export function runningProcess(pid: number): RunningProcess | null {
   if (!Number.isInteger(pid) || pid <= 0) return null
-  return process.platform === 'linux' ? fromProc(pid) : fromPs(pid)
+  return process.platform === 'linux' ? fromProc(pid) : fromPs(pid, FIXED_LOCALE)
+}
+
+/** Returns the process with this pid if it is the one that had `identity`. */
+export function recordedProcess(pid: number, identity: string): RunningProcess | null {
+  const found = runningProcess(pid)
+  if (found === null || isSameProcess(found.identity, identity)) return found
+  // Up to 0.7.0, the recorded start time was in the local time zone and locale.
+  return process.platform !== 'linux' && fromPs(pid, {})?.identity === identity ? found : null
 }
 
 /**
  * Whether two identities of one pid belong to the same process. Linux shows an empty command line while a program is being
  * loaded, which can last beyond the return of `spawn`, and while it exits. The start time alone decides then.
  */
-export function isSameProcess(one: string, other: string): boolean {
+function isSameProcess(one: string, other: string): boolean {
   const [shorter, longer] = one.length < other.length ? [one, other] : [other, one]
   return shorter === longer || (shorter.endsWith(' ') && longer.startsWith(shorter))
 }
@@ -47,11 +57,10 @@ function fromProc(pid: number): RunningProcess | null {
 }
 
 /** Reads the same from `ps`, on macOS and other systems without /proc. */
-function fromPs(pid: number): RunningProcess | null {
+function fromPs(pid: number, locale: NodeJS.ProcessEnv): RunningProcess | null {
   try {
     const args = ['-p', String(pid), '-o', 'state=', '-o', 'lstart=', '-o', 'command=']
-    // The start time is compared as text, so it must not depend on the caller's time zone or locale.
-    const env = { ...process.env, TZ: 'UTC', LC_ALL: 'C' }
+    const env = { ...process.env, ...locale }
     const text = execFileSync('ps', args, { env, encoding: 'utf8', timeout: PS_LIMIT_MS }).trim()
     const [state = '', ...rest] = text.split(/\s+/)
     if (text === '' || isGone(state)) return null
