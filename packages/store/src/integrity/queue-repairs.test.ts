@@ -85,8 +85,11 @@ class History {
     await it.runFor(prng.below(1500))
     const action = pick(prng, ['none', 'stop', 'kill', 'expire', 'recreate'])
     if (action === 'stop' || action === 'kill') await this.restart(action === 'stop')
-    else if (action === 'expire') it.store.deleteExpiredNow()
-    else if (action === 'recreate') {
+    else if (action === 'expire') {
+      it.store.deleteExpiredNow()
+      // Files are removed in the background, and return after a kill before that.
+      await it.runFor(200)
+    } else if (action === 'recreate') {
       this.deleted.set('Rare', it.store.deleteTopic('Rare'))
       this.sent.set('Rare', [])
       this.send(10)
@@ -163,6 +166,18 @@ test('damage to a queue file or its checksums costs no message and reuses no off
     await history.check(about)
     deepEqual(history.it.store.damageReport.foundByKind, NO_DAMAGE, about)
   }))
+
+test('a crash right after retention reuses no offset of a queue whose records were deleted', async () => {
+  const { it: first } = new History(1)
+  sendMany(first, 3, 'Rare')
+  sendMany(first, 200)
+  await first.runFor(10)
+  first.store.deleteExpiredNow()
+  await first.runFor(200)
+  const it = await restart(first, false)
+  equal(it.sendAndWait({ topic: 'Rare' }).queueOffset, 3)
+  equal(it.store.minOffset('Rare', 0), 3)
+})
 
 test('a damaged last entry does not shorten a queue of several blocks', async () => {
   const first = openNew(1, {

@@ -66,6 +66,13 @@ export class Checkpointing {
   readonly saveLogStart = (done: () => void): void => {
     const start = this.logStart()
     if (start === this.savedStart) return done()
+    // Recovery cannot rebuild queue entries from deleted files, and would assign their offsets again.
+    if (this.stored.sumsFile.savedThrough < start) {
+      void this.enqueue(() => {
+        this.deferralsLeft = 0
+        return this.runOnce()
+      })
+    }
     void this.saveSoon().then((isSaved) => {
       if (isSaved) this.savedStart = start
       done()
