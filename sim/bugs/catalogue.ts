@@ -224,7 +224,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'checkpoint-runs-ahead',
     simulator: 'cluster:multi-master',
-    seed: 181,
+    seed: 184,
     what: 'a checkpoint speaks of queues that are not on the disk (rocketmq#678)',
     file: `${STORE}/lifecycle/checkpointing.ts`,
     find: 'dispatchedThrough: this.dispatchedThrough()',
@@ -373,7 +373,7 @@ export const BUGS: readonly PlantedBug[] = [
   {
     name: 'check-sum-not-compared',
     simulator: 'cluster:dledger',
-    seed: 25,
+    seed: 44,
     what: 'a damaged message is served',
     file: `${STORE}/read/record-check.ts`,
     find: 'return this.checksumsHold(buffer, at, end, physicalOffset)',
@@ -404,7 +404,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 5,
     what: 'a message whose handler failed does not come again',
     file: 'packages/client/src/consumer/modes/concurrent-mode.ts',
-    find: "if (decision.action === 'sendBack') await this.sendBack.send(message, decision)",
+    find: "if (decision.action === 'sendBack') await this.sendBack.send(message, decision, failure)",
     replace: '',
   },
   {

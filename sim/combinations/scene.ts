@@ -134,6 +134,8 @@ export class Scene implements Servers {
     const filler = sendRequest({ topic: SCRATCH_TOPIC }, Buffer.alloc(this.plan.messageMax))
     for (let bytes = 0; bytes < this.fileSize; bytes += this.plan.messageMax)
       await this.administer(filler)
+    // A leader keeps the files that it has not yet seen its followers store.
+    await this.sleep(SPREAD_MS)
     const deleting = this.cluster.brokers.map(async ({ broker }) => {
       const { store } = broker!.services!
       const { retention } = store.options

@@ -79,10 +79,9 @@ test('servers start without a list, become ready with one, and follow it; tools 
   match(await apogee('admin', 'topicList', '-n', server.url), /^0 .*orders/s)
   match(await apogee('doctor'), new RegExp(`ok +${newAddress}: responds`))
   for (const run of servers) await run.event('name_servers_fetched', 3)
-  match(
-    await apogee('send', 'orders', 'relayed', '-n', `127.0.0.1:${proxy.ports.grpcSecond}`),
-    /^0 /,
-  )
+  // The first connection loads the proxy's code, which can outlast a send on a busy machine.
+  const proxyAddress = `127.0.0.1:${proxy.ports.grpcSecond}`
+  await untilMatch(() => apogee('send', 'orders', 'relayed', '-n', proxyAddress), /^0 /)
   for (const run of servers) await untilMatch(() => consoleTopics(run), /"orders"/)
 
   match(

@@ -122,7 +122,10 @@ for (const isInterrupted of [false, true]) {
 
     if (isInterrupted) {
       const isInPart = (): boolean => lost.every((node) => votersOf(node) === 'n0,n2')
-      await stores.cluster.until(isInPart, 10_000, 1)
+      // The members change when the record arrives, but only a stored one survives the restart.
+      const hasFiller = (node: BrokerNode): boolean =>
+        node.services.store.commitLog.stored > 1_000_000
+      await stores.cluster.until(() => isInPart() && lost.every(hasFiller), 10_000, 1)
       survivor.kill()
       for (const node of lost) await node.stop()
       await stores.join(...lost)
