@@ -3,8 +3,8 @@
 const COMMON = '--rounds 5 --seconds 4'
 /** A round includes one retention check and two writes of the offset table. */
 const JAVA = '--rounds 3 --seconds 10 --warmup 10 --jvm-warmup 30'
-/** Each round starts the servers, and V8 compiles for about 30 s at these rates. */
-const EVERYDAY = `${JAVA} --warmup 30`
+/** Each round starts and warms up the servers. */
+const EVERYDAY = `${JAVA} --rounds 2 --warmup 25 --jvm-warmup 25`
 
 const PLAN: Readonly<Record<string, string>> = {
   latency: `${JAVA} --jvm-warmup 40`,
