@@ -1,7 +1,7 @@
 import type { Connection } from './connection/connection.ts'
 
-/** Up to this number of connections, every tick checks all of them. */
-const FEW_CONNECTIONS = 256
+/** So many connections can all be checked, opened or closed in one turn without a noticeable stall. */
+export const FEW_CONNECTIONS = 256
 /** At the default tick, a round over 16,000 quiet connections takes 12.5 s. */
 const QUIET_PER_TICK = 64
 

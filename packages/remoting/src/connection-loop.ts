@@ -5,7 +5,7 @@ import { afterReads } from './after-reads.ts'
 import { Connection, type ConnectionHost, Pause } from './connection/connection.ts'
 import { OutputPool } from './connection/output-pool.ts'
 import { PeerMemory } from './connection/peer-memory.ts'
-import { ConnectionChecks } from './connection-checks.ts'
+import { ConnectionChecks, FEW_CONNECTIONS } from './connection-checks.ts'
 import type { Liveness } from './liveness.ts'
 import type { ConnectionLimits } from './options.ts'
 import { Dispatcher, type RequestObserver } from './requests/dispatcher.ts'
@@ -25,8 +25,6 @@ const TRIM_MS = 1000
 /** The longest pause of the timer while all connections are quiet. */
 const SLEEP_MAX_MS = 1000
 
-/** So many connections can all open or close in one turn without a noticeable stall. */
-const FEW_CONNECTIONS = 256
 const CLOSES_PER_TURN = 32
 /** The first request is usually a heartbeat, which joins groups and may create retry topics. */
 const FIRST_REQUESTS_PER_TURN = 16
