@@ -13,15 +13,17 @@ const SERVERS = {
   hasNames: false,
 } as const
 
-/** `gapMs`: the time to notice the fault, an election, and the second that a witness waits for a follower. */
+/** `gapMs`: the time to notice the fault and to change the leader. A full disk must not cost an election timeout. */
 const FAULTS = {
-  fills: { gapMs: 3500, begin: (disk: SimDisk) => disk.setCapacity(disk.used) },
+  fills: { gapMs: 600, begin: (disk: SimDisk) => disk.setCapacity(disk.used) },
   hangs: {
-    gapMs: 8500,
+    gapMs: 7500,
     begin: (disk: SimDisk) =>
       disk.faults.failWhen(({ kind }) => kind !== 'read', { stallMs: 60_000 }),
   },
 }
+/** How long a new leader waits for a follower before it commits with the witness. */
+const WITNESS_WAIT_MS = 1000
 
 for (const [name, { begin, gapMs }] of Object.entries(FAULTS)) {
   for (const hasWitness of [false, true]) {
@@ -54,7 +56,8 @@ for (const [name, { begin, gapMs }] of Object.entries(FAULTS)) {
       const gaps = receivedMs.map((atMs, i) => (receivedMs[i + 1] ?? endMs) - atMs)
       const longestMs = Math.round(Math.max(...gaps))
       t.diagnostic(`longest pause: ${longestMs} ms`)
-      ok(receivedMs.length > 20 && longestMs < gapMs, `no message for ${longestMs} ms`)
+      const limitMs = gapMs + (hasWitness ? WITNESS_WAIT_MS : 0)
+      ok(receivedMs.length > 20 && longestMs < limitMs, `no message for ${longestMs} ms`)
     })
   }
 }

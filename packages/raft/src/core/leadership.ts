@@ -268,6 +268,19 @@ export class Leadership {
     return this.preferredTransferee(nowMs) ?? this.transferee(nowMs)
   }
 
+  /**
+   * Returns the voter that is most likely to win if this leader steps down at once. Unlike the target of a transfer, it
+   * may lack the end of the log; the votes decide whether its log suffices.
+   */
+  bestSuccessor(nowMs: number): NodeId | null {
+    // A second candidate would split the vote.
+    if (this.transfer?.isAsked === true) return null
+    const { voters } = this.state.members.current
+    const eligible = voters.filter((id) => this.isFit(id) && this.couldLead(id, nowMs))
+    eligible.sort((a, b) => this.peers.get(b)!.match - this.peers.get(a)!.match)
+    return eligible[0] ?? null
+  }
+
   /** Returns the first preferred leader that could lead, unless this node comes before it. */
   private preferredTransferee(nowMs: number): NodeId | null {
     const { options, preferredLeaders } = this.state

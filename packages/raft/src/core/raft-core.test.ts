@@ -123,6 +123,43 @@ describe('a planned change of the leader', () => {
   })
 })
 
+describe('a leader that becomes unfit', () => {
+  /** Follower c has more of the log than b. */
+  function leader(): RaftCore {
+    const core = node('1')
+    elect(core, 100)
+    core.appended(3, 100)
+    core.receive('b', stored(core, 2, 100), 101)
+    core.receive('c', stored(core, 3, 100), 101)
+    return core
+  }
+
+  function successors(core: RaftCore, nowMs: number): string[] {
+    core.takeActions()
+    core.setFit(false, nowMs, 'its disk is full')
+    equal(core.role, 'follower')
+    return sent(core).flatMap(([to, { kind }]) => (kind === 'take-over' ? [to] : []))
+  }
+
+  test('asks the follower with the longest log to start an election', () => {
+    deepEqual(successors(leader(), 102), ['c'])
+  })
+
+  test('skips witnesses and unresponsive followers', () => {
+    const core = leader()
+    core.setWitness('c', true)
+    deepEqual(successors(core, 102), ['b'])
+    deepEqual(successors(leader(), 190), [])
+  })
+
+  test('names no second candidate during a transfer', () => {
+    const core = leader()
+    core.stored(3, 101)
+    core.transferTo('c', 101)
+    deepEqual(successors(core, 102), [])
+  })
+})
+
 describe('preferred leaders', () => {
   test('the first preferred leader that has everything takes over, unless the leader comes before it', () => {
     const takesOver = (preferredLeaders: string[], able: string[]): string[] => {

@@ -307,8 +307,11 @@ export class RaftCore {
   setFit(isFit: boolean, nowMs: number, reason: string): void {
     if (isFit === this.state.isFit) return
     this.state.isFit = isFit
-    if (!isFit && this.role !== 'follower')
-      this.becomeFollower(this.state.term, null, nowMs, reason)
+    if (isFit || this.role === 'follower') return
+    const successor = this.leadership?.bestSuccessor(nowMs) ?? null
+    this.becomeFollower(this.state.term, null, nowMs, reason)
+    // The lease has ended, so the group need not wait for an election timeout.
+    if (successor !== null) this.state.send(successor, { kind: 'take-over', term: this.state.term })
   }
 
   /**

@@ -89,7 +89,9 @@ function retain({ node, prng }: Where): boolean {
 }
 
 function transfer({ other, world }: Where): boolean {
-  return world.serving?.transferTo(other.id) === true
+  if (world.serving !== other) return world.serving?.transferTo(other.id) === true
+  other.resign()
+  return true
 }
 
 function changeMembers({ prng, world }: Where): boolean {

@@ -314,6 +314,14 @@ export class SimRaftNode {
     return true
   }
 
+  /** Makes the node unfit for a moment, as a full disk does. */
+  resign(): void {
+    this.host.note(this, 'resigns')
+    this.core!.setFit(false, this.nowMs, 'its disk is full')
+    this.core!.setFit(true, this.nowMs, '')
+    this.act(NO_ENTRIES)
+  }
+
   /** Returns whether the node begins to change the members. */
   reconfigure(goal: Addresses): boolean {
     if (this.core?.reconfigure(goal, this.nowMs) !== null) return false
