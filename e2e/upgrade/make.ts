@@ -10,6 +10,8 @@ import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts, mustRun, RunningProcess, temporaryFolder } from '../harness/processes.ts'
+import { until } from '../harness/until.ts'
+import { writeConversion } from './conversion.ts'
 import {
   type Fact,
   factOf,
@@ -28,6 +30,7 @@ import {
   KEEP,
   type Manifest,
   OVERLAPPING,
+  offlineCommand,
   START,
   serve,
 } from './stores.ts'
@@ -37,7 +40,9 @@ const [given = '', commit = '', only] = process.argv.slice(2)
 const project = resolve(given)
 const target = join(fixtures, commit)
 const work = temporaryFolder('upgrade-make')
-const library = (await import(join(project, 'packages/client/src/mod.ts'))) as Library
+const library = (await import(join(project, 'packages/client/src/mod.ts'))) as Library & {
+  Unrecoverable: new (reason: string) => Error
+}
 const { startCluster } = (await import(join(project, 'packages/apogee/src/mod.ts'))) as {
   startCluster: (options: object) => Promise<{
     nameservers: string[]
@@ -80,10 +85,13 @@ async function openShop(nameservers: string): Promise<Shop> {
 }
 
 /** Starts a broker whose folder `save` can pack, and a producer. */
-async function startBroker(name: string): Promise<Shop & { running: RunningProcess }> {
+async function startBroker(
+  name: string,
+  conf: Record<string, string> = {},
+): Promise<Shop & { running: RunningProcess }> {
   const dir = join(work, name)
   mkdirSync(dir)
-  writeFileSync(join(dir, 'broker.conf'), confText({ brokerName: 'broker-a', ...KEEP }))
+  writeFileSync(join(dir, 'broker.conf'), confText({ brokerName: 'broker-a', ...KEEP, ...conf }))
   const { ports, running } = await serve(project, START, dir)
   return { running, ...(await openShop(`127.0.0.1:${ports.namesrv}`)) }
 }
@@ -302,7 +310,36 @@ async function incident(): Promise<void> {
   await save('incident', { messages: [], unread: ['after the skip'] })
 }
 
+/** Writes the store of a broker with `enableLmq` and a dead letter with a reason, and its `copy` for a rehearsal. */
+async function rehearsal(): Promise<void> {
+  const dir = join(work, 'rehearsal')
+  const shop = await startBroker('rehearsal', { enableLmq: 'true' })
+  const run = (words: string): Promise<string> => command(project, shop.nameservers, words)
+  await shop.producer.send({ topic: 'jobs', body: 'poison' })
+  const options = { group: 'doomed', subscriptions: { jobs: '*' }, from: 'first', mode: 'pull' }
+  const consumer = await shop.mq.consumer(options)
+  void consumer.run(() => {
+    throw new library.Unrecoverable('card declined')
+  })
+  await until('a dead letter', 60_000, async () =>
+    (await run('dlq list doomed -o json')).includes('card declined'),
+  )
+  const manifest = await fillOrders(shop)
+  await run(`backup -b broker-a --to ${join(dir, 'backup')}`)
+  await shop.running.stop()
+  await offlineCommand(project, dir, 'restore backup --store copy --rehearsal')
+  rmSync(join(dir, 'backup'), { recursive: true })
+  await save('rehearsal', manifest)
+}
+
+async function conversion(): Promise<void> {
+  const unread = await writeConversion(project, join(work, 'conversion'))
+  await save('conversion', { messages: [], unread })
+}
+
 for (const make of [
+  rehearsal,
+  conversion,
   incident,
   backup,
   secured,

@@ -35,6 +35,17 @@ export const FIXTURES: Readonly<Record<string, readonly string[]>> = {
   '685d4bf': ['group'],
   '7ef1592': ['group', 'waiting'],
   '9d76c82': ['cluster', 'embedded', 'killed', 'single'],
+  '21e1877': [
+    'backup',
+    'cluster',
+    'conversion',
+    'embedded',
+    'group',
+    'killed',
+    'rehearsal',
+    'single',
+    'witness',
+  ],
   d43db7f: ['backup', 'cluster', 'embedded', 'group', 'killed', 'single'],
   b948894: ['group'],
   e4b3534: ['backup'],
@@ -106,6 +117,12 @@ export function command(project: string, nameservers: string, words: string): Pr
   const bin = programOf(project)
   const args = [bin, ...words.split(' '), '-n', nameservers]
   return mustRun({ command: process.execPath, args, timeoutMs: 60_000 })
+}
+
+/** Runs a command that needs no server in `dir`, and returns its output. */
+export function offlineCommand(project: string, dir: string, words: string): Promise<string> {
+  const args = [programOf(project), ...words.split(' ')]
+  return mustRun({ command: process.execPath, args, cwd: dir, timeoutMs: 60_000 })
 }
 
 interface Ports {

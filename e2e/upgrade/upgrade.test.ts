@@ -1,6 +1,6 @@
 // Opens the folders that earlier versions have written, and runs the programs that were written for them.
 
-import { deepEqual, equal } from 'node:assert/strict'
+import { deepEqual, equal, match, ok, rejects } from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
@@ -19,6 +19,7 @@ import {
 } from '../harness/processes.ts'
 import { createTopic } from '../harness/raw-client.ts'
 import { until } from '../harness/until.ts'
+import { serveConverted } from './conversion.ts'
 import { type Library, popTopic, readOn, readTopic } from './facts.ts'
 import { startGroup, stopGroup } from './raft-group.ts'
 import {
@@ -28,6 +29,7 @@ import {
   KEEP,
   type Manifest,
   OVERLAPPING,
+  offlineCommand,
   START,
   serve,
   settle,
@@ -324,6 +326,60 @@ for (const commit of writersOf('incident')) {
       await admin.retirement.retire('broker-b', { acceptsLoss: true })
       deepEqual(await readUnread(nameservers, 1), manifest.unread)
       equal((await running.stop()).code, 0)
+    })
+  })
+}
+
+for (const commit of writersOf('rehearsal')) {
+  describe(`the store with enableLmq and its rehearsal copy, written by ${commit}`, () => {
+    after(endAllProcesses)
+
+    for (const store of ['store', 'copy']) {
+      test(`the ${store} keeps messages, offsets and a dead letter's reason`, {
+        timeout,
+      }, async () => {
+        const [dir, manifest] = await unpackFixture(commit, 'rehearsal')
+        const { ports, running } = await serve(
+          rootFolder,
+          START.with(START.indexOf('store'), store),
+          dir,
+        )
+        const nameservers = `127.0.0.1:${ports.namesrv}`
+        await assertHolds(nameservers, 'orders', manifest)
+        deepEqual(await readUnread(nameservers, manifest.unread!.length), manifest.unread)
+        match(await command(rootFolder, nameservers, 'dlq list doomed -o json'), /card declined/)
+        equal((await running.stop()).code, 0)
+      })
+    }
+
+    test('the copy cannot join a cluster', { timeout }, async () => {
+      const [dir] = await unpackFixture(commit, 'rehearsal')
+      const started = offlineCommand(rootFolder, dir, 'broker -c broker.conf --store copy --port 0')
+      await rejects(started, /REHEARSAL_NOT_ISOLATED/)
+    })
+  })
+}
+
+for (const commit of writersOf('conversion')) {
+  describe(`the DLedger conversions written by ${commit}`, () => {
+    after(endAllProcesses)
+
+    test('an unfinished one resumes, and a finished one opens', { timeout }, async () => {
+      const [dir, manifest] = await unpackFixture(commit, 'conversion')
+      const convertedBytes = async (to: string): Promise<number> => {
+        const json = await offlineCommand(
+          rootFolder,
+          dir,
+          `store convert -c broker.conf --to ${to} --json`,
+        )
+        return (JSON.parse(json) as { convertedBytes: number }).convertedBytes
+      }
+      ok((await convertedBytes('begun')) < (await convertedBytes('fresh')), 'the progress was lost')
+      for (const store of ['begun', 'store']) {
+        const { ports, running } = await serveConverted(rootFolder, dir, store)
+        deepEqual(await readUnread(`127.0.0.1:${ports.namesrv}`, 2), manifest.unread)
+        equal((await running.stop()).code, 0)
+      }
     })
   })
 }
