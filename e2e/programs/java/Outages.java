@@ -15,6 +15,8 @@ public final class Outages {
         // The sends must meet the stale route, however slow the machine is.
         producer.setPollNameServerInterval(3_600_000);
         app.start(producer);
+        // After a lookup that times out, a send would take the route of the default topic, and keep it for that hour.
+        app.await("the route", () -> instanceOf(producer).updateTopicRouteInfoFromNameServer(topic));
         Callable<?> sync = () -> producer.send(message(topic, "sync"));
         app.observe("before", outcome(sync));
         app.operator("kill");
