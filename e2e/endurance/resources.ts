@@ -17,12 +17,14 @@ export async function createResources(
     { resource: `Group:${name}`, actions: ['Sub'] },
   ] as const
   const password = keysOf(name).secretKey
-  await activities.retry('create user', () => admin.access.grant(name, { rules }, { password }))
+  await activities.retry('create user', () =>
+    admin.access.grant(name, { rules }, { password }).then(requireComplete),
+  )
   await activities.retry('create topic', () =>
-    admin.topics.create(name, { queues: 2, type: topicType }),
+    admin.topics.create(name, { queues: 2, type: topicType }).then(requireComplete),
   )
   await activities.retry('create group', async () => {
-    await admin.groups.create(name, {
+    const created = await admin.groups.create(name, {
       consumeMessageOrderly: consumer === 'ordered',
       retryMaxTimes: RETRIES_MAX,
       groupRetryPolicy: {
@@ -32,13 +34,15 @@ export async function createResources(
       },
       attributes: new Map(consumer === 'lite' ? [['+lite.bind.topic', name]] : []),
     })
+    requireComplete(created)
     if (consumer !== 'pop') return
-    await admin.groups.setRequestMode({
+    const changed = await admin.groups.setRequestMode({
       topic: name,
       consumerGroup: name,
       mode: 'POP',
       popShareQueueNum: 0,
     })
+    requireComplete(changed)
   })
 }
 
@@ -59,7 +63,7 @@ export function ignoreNotFound(error: AdminError): null {
   return null
 }
 
-/** The remains of a partial deletion would look like a leak. */
+/** A partial creation would stall its application, and the remains of a partial deletion would look like a leak. */
 function requireComplete({ problems }: { readonly problems: readonly unknown[] }): void {
   if (problems.length > 0) throw new Error(JSON.stringify(problems))
 }
