@@ -100,7 +100,7 @@ export class AccessOperations {
   /**
    * Grants permissions to a user. A missing user is created with `password`; an existing user's password is unchanged.
    * Rejects with ADMIN_USAGE for an invalid name, or with ADMIN_USER_NOT_FOUND if the user is missing and no password is
-   * given.
+   * given. If the result has `problems`, the user may exist without the permissions; repeat the call.
    */
   async grant(
     name: string,
