@@ -42,6 +42,7 @@ export class Journey {
   readonly site: Site
   private readonly t: TestContext
   private readonly application: Application
+  private readonly pausesMs = new Map<string, number>()
 
   private constructor(t: TestContext, site: Site, application: Application) {
     this.t = t
@@ -109,7 +110,7 @@ export class Journey {
         `deliveries for ${gap(consumed, 'plain')} (ordered ${gap(consumed, 'ordered-a')}); ` +
         `duplicates: ${countByStream(repeats)}`,
     )
-    assertBound(pauseMs <= PAUSE_MAX_MS, `${name}: writes paused for ${seconds(pauseMs)}`)
+    this.pausesMs.set(name, pauseMs)
     const { address } = await site.master()
     await assertOffsetKept(address)
     await fill(address, LOG_FILE_BYTES)
@@ -137,6 +138,9 @@ export class Journey {
     }
     await assertStored((await site.master()).address, firsts)
     await site.replicated()
+    // Checked last, so that a slow switch cannot hide a lost message.
+    for (const [name, pauseMs] of this.pausesMs)
+      assertBound(pauseMs <= PAUSE_MAX_MS, `${name}: writes paused for ${seconds(pauseMs)}`)
   }
 }
 

@@ -6,6 +6,7 @@ import { apogeeCommand } from '../harness/apogee.ts'
 import { endAllProcesses, freePorts } from '../harness/processes.ts'
 import { type BrokerConf, writeConf } from '../harness/target.ts'
 import { isSelected } from '../programs/driver.ts'
+import { seconds } from './direct-writes.ts'
 import { Journey } from './journey.ts'
 import { APACHE_VERSIONS, type ApacheVersion, BROKER_NAME, type Member } from './site.ts'
 
@@ -72,7 +73,9 @@ async function fromDLedger(t: TestContext, version: ApacheVersion): Promise<void
   await site.prepareStop()
   await journey.switchMaster('to Apogee', async () => {
     const last = await site.master()
+    const stopMs = performance.now()
     await Promise.all([...members.filter((one) => one !== last), last].map((one) => site.stop(one)))
+    t.diagnostic(`Apache's shutdown took ${seconds(performance.now() - stopMs)}`)
     await Promise.all(
       members.map(async (member) => {
         await convert(member, newStore(member))
