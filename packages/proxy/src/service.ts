@@ -67,7 +67,7 @@ function routeMethods(deps: ServiceDeps): Record<string, GrpcMethod> {
       decode: proto.decodeQueryAssignmentRequest,
       encode: proto.encodeQueryAssignmentResponse,
       refused: (status) => ({ status, assignments: [] }),
-      answer: (request, _client, call) => queryAssignment(deps, request, call),
+      answer: (request, client, call) => queryAssignment(deps, request, client, call),
     }),
   }
 }

@@ -44,6 +44,8 @@ export interface Client {
   consumer: ConsumerData | null
   /** Ends what the client has elsewhere. Called when it terminates; a silent client may go on at another proxy. */
   terminated: (() => void) | null
+  /** Whether its startup waits for a SyncLiteSubscription call. */
+  isStarting: boolean
 }
 
 interface ClientTableOptions {
@@ -97,6 +99,10 @@ export class ClientTable {
     return untilMs !== undefined && untilMs > this.clock.monotonicMs()
   }
 
+  isStarting(id: string): boolean {
+    return this.clients.get(id)?.isStarting === true
+  }
+
   /** Removes a client that has told that it terminates. */
   end(id: string): void {
     const nowMs = this.clock.monotonicMs()
@@ -132,6 +138,7 @@ export class ClientTable {
         topics: [],
         consumer: null,
         terminated: null,
+        isStarting: false,
       }
       this.clients.set(id, client)
       this.arm()

@@ -1,6 +1,7 @@
 import type { Logger } from '@apogee/base'
 import {
   encodeBody,
+  LanguageCode,
   type LiteOffsetOption,
   type LiteSubscription,
   LiteSubscriptionCtlRequestBody,
@@ -10,6 +11,7 @@ import {
 import { type Handler, handler, success } from '@apogee/remoting'
 import { checkLiteTopic, type Names } from '../calls/names.ts'
 import { CallError, OK } from '../calls/status.ts'
+import { originOfCall } from '../clients/client-origin.ts'
 import type { ClientTable } from '../clients/client-table.ts'
 import type { GrpcCall, Sender } from '../grpc-call.ts'
 import {
@@ -61,8 +63,20 @@ export async function syncLiteSubscription(
   }
   const client = deps.clients.seen(clientId, call.remoteAddress)
   if (client !== null) client.terminated = () => void endSubscriptions(deps, subscription)
-  await sendToBrokers(deps, subscription, call.sender)
+  const starting = blocksStartup(subscription, call) ? client : null
+  if (starting !== null) starting.isStarting = true
+  try {
+    await sendToBrokers(deps, subscription, call.sender)
+  } finally {
+    if (starting !== null) starting.isStarting = false
+  }
   return { status: OK }
+}
+
+/** The Java SDK sends its empty set of subscriptions as the last step of its startup. */
+function blocksStartup({ action, liteTopicSet }: LiteSubscription, call: GrpcCall): boolean {
+  if (action !== 'COMPLETE_ADD' || liteTopicSet.length > 0) return false
+  return originOfCall(call).language === LanguageCode.JAVA
 }
 
 /** Ends all subscriptions of a client that has terminated. */

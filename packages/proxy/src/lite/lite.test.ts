@@ -7,9 +7,11 @@ import {
   ClientType,
   Code,
   decodeChangeInvisibleDurationResponse,
+  decodeQueryAssignmentResponse,
   decodeSyncLiteSubscriptionResponse,
   encodeChangeInvisibleDurationRequest,
   encodeNotifyClientTerminationRequest,
+  encodeQueryAssignmentRequest,
   encodeSyncLiteSubscriptionRequest,
   LiteSubscriptionAction,
   type OffsetOption,
@@ -54,6 +56,33 @@ test('a client gets the messages of the lite topics that it wants, each in order
   equal((await world.receive('orders', 'g', {}, 'a')).status.code, Code.MESSAGE_NOT_FOUND)
   await world.ack('orders', 'g', ...first.messages)
 })
+
+for (const [language, liteTopicSet, expected] of [
+  ['JAVA', [], 0],
+  ['JAVA', ['x'], 1],
+  ['GO', [], 1],
+] as const) {
+  test(`a ${language} consumer gets ${expected} assignments during a slow sync of ${liteTopicSet.length} lite topics`, async () => {
+    const world = await start(3)
+    world.headers = { 'x-mq-language': language }
+    const assignments = async (): Promise<number> => {
+      const call = await world.ended(
+        world.call('QueryAssignment', encodeQueryAssignmentRequest({ topic, group })),
+      )
+      return call.read(decodeQueryAssignmentResponse)[0]!.assignments.length
+    }
+    equal(await assignments(), 1)
+    const host = world.world.host(brokerHost(1))
+    host.pause()
+    const request = { topic, group, action: COMPLETE_ADD, liteTopicSet: [...liteTopicSet] }
+    const sync = world.call('SyncLiteSubscription', encodeSyncLiteSubscriptionRequest(request))
+    await world.pass(1000)
+    equal(await assignments(), expected)
+    host.resume()
+    await world.ended(sync)
+    equal(await assignments(), 1)
+  })
+}
 
 test('the lag of lite topics is added up under their topic', async () => {
   const world = await start(52)

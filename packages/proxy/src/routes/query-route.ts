@@ -2,6 +2,7 @@ import { isReadable } from '@apogee/protocol'
 import { parseAddress } from '@apogee/remoting'
 import type { Names } from '../calls/names.ts'
 import { CallError, OK } from '../calls/status.ts'
+import type { ClientTable } from '../clients/client-table.ts'
 import type { GrpcCall } from '../grpc-call.ts'
 import {
   AddressScheme,
@@ -19,6 +20,7 @@ import { acceptedTypes, permissionOf, queuePermissions } from './topic-route.ts'
 import type { Topics } from './topics.ts'
 
 interface RouteDeps {
+  readonly clients: ClientTable
   readonly names: Names
   readonly topics: Topics
   readonly groups: Groups
@@ -65,12 +67,15 @@ export async function queryRoute(
  * by queues. Consumers of ordered groups get each queue, so that they read several at the same time.
  */
 export async function queryAssignment(
-  { groups, names, topics }: RouteDeps,
+  { clients, groups, names, topics }: RouteDeps,
   request: QueryAssignmentRequest,
+  clientId: string,
   call: GrpcCall,
 ): Promise<QueryAssignmentResponse> {
   const topic = names.topic(request.topic, call)
   const group = names.group(request.group, call)
+  // The Java SDK never reads a queue that is assigned during its startup. After an empty result, it retries in 5 s.
+  if (clients.isStarting(clientId)) return { status: OK, assignments: [] }
   const route = await topics.get(topic)
   const { consumeMessageOrderly } = await groups.get(group, topic)
   const endpoints = endpointsFor(request.endpoints, call)
