@@ -38,6 +38,7 @@ export { readWhole } from './config-file/read-config.ts'
 export { ConsumeQueue, type QueueWaiter } from './consume-queue/consume-queue.ts'
 export { hasQueue } from './consume-queue/layout.ts'
 export { QueueUnits } from './consume-queue/queue-units.ts'
+export { SUMS_FILE } from './consume-queue/sums-file.ts'
 export type { Conversion, Converted } from './convert/conversion.ts'
 export { convertStore } from './convert/convert-store.ts'
 export {

@@ -11,6 +11,7 @@ import {
   RESTORE_FOLDER,
   type RehearsalMark,
   removeTree,
+  SUMS_FILE,
   writeRehearsalMark,
 } from '@apogee/store'
 import { BrokerConfig } from '../config/broker-config.ts'
@@ -93,7 +94,7 @@ function pointAt(newest: Manifest, atMs: number): Manifest {
 
 /** Removes what an unfinished restore has made. */
 function discard(disk: Disk, root: string): void {
-  for (const name of [...RESTORED, REHEARSAL_MARK]) removeTree(disk, `${root}/${name}`)
+  for (const name of [...RESTORED, SUMS_FILE, REHEARSAL_MARK]) removeTree(disk, `${root}/${name}`)
   disk.syncDirectory(root)
   removeTree(disk, `${root}/${RESTORE_FOLDER}`)
 }
@@ -141,7 +142,9 @@ async function build(
   for (const name of [CONFIG_CHECKSUMS, RAFT_STATE_MIRROR, REHEARSAL_MARK])
     disk.remove(`${root}/${name}`)
   if (isRehearsal) await writeRehearsalMark(disk, root, rehearsalMarkOf(manifest))
-  for (const name of RESTORED) disk.rename(`${staging}/${name}`, `${root}/${name}`)
+  // A store without messages has no queue checksums.
+  const sums = disk.exists(`${staging}/${SUMS_FILE}`) ? [SUMS_FILE] : []
+  for (const name of [...RESTORED, ...sums]) disk.rename(`${staging}/${name}`, `${root}/${name}`)
   disk.syncDirectory(staging)
   disk.syncDirectory(root)
   removeTree(disk, staging)

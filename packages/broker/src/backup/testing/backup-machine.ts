@@ -1,7 +1,9 @@
+import { deepEqual } from 'node:assert/strict'
 import { silentLogger } from '@apogee/base'
 import type { Env } from '@apogee/env'
 import type { SimDisk, SimHost } from '@apogee/env/sim'
 import { RemotingClient, ServerSigner, type SigningCredentials } from '@apogee/remoting'
+import { checkStoppedStore } from '../../check-stopped-store.ts'
 import type { BrokerNode, ServerWorld } from '../../testing/server-world.ts'
 import type { Manifest } from '../manifest.ts'
 import { restoreBackup } from '../restore-backup.ts'
@@ -68,6 +70,12 @@ export class BackupMachine {
   ): Promise<Manifest> {
     node.simHost.restore(disk)
     const restored = restoreBackup(FOLDER, '/store', node.simHost.boot(), atMs)
-    return await this.servers.settle(restored).finally(() => node.simHost.cutPower())
+    const manifest = await this.servers.settle(restored).finally(() => node.simHost.cutPower())
+    const checked = checkStoppedStore({ ...node.simHost.boot(), root: '/store' })
+    const { damage } = await this.servers.settle(checked).finally(() => node.simHost.cutPower())
+    // Only damaged records can come from the backup.
+    const added = damage.filter(({ kind }) => kind !== 'record')
+    deepEqual(added, [], 'the restore has left damage')
+    return manifest
   }
 }
