@@ -1,7 +1,7 @@
 // The stores of earlier versions are intact, so a check must find no damage in them.
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { globSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { checkStoppedStore } from '@apogee/broker'
 import { nodeEnv } from '@apogee/env/node'
@@ -13,7 +13,10 @@ for (const [commit, names] of Object.entries(FIXTURES)) {
     test(`store check finds no damage in ${name} of ${commit}`, async () => {
       const folder = temporaryFolder('store-check')
       await unpack(join(fixtures, commit, `${name}.tar.gz`), folder)
-      const roots = globSync(`${folder}/**/commitlog`).map(dirname)
+      // The check refuses an unfinished conversion.
+      const roots = globSync(`${folder}/**/commitlog`)
+        .map(dirname)
+        .filter((root) => basename(root) !== 'begun')
       ok(roots.length > 0)
       for (const root of roots) {
         const { crashed, damage, entries, records } = await checkStoppedStore({
