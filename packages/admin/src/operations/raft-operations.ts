@@ -179,6 +179,10 @@ export class RaftOperations {
     if (!members.has(id)) throw noMember(brokerName, id, members)
     if (witnessStates(said).has(id)) throw usageError(`${id} is a witness, which cannot lead`)
     if (said.get('raftLeader') === id) return
+    if (said.get('raftLeader') === '') {
+      const message = `${brokerName} is electing a leader: retry the command`
+      throw new AdminError(AdminErrorCode.BUSY, message, { retriable: true })
+    }
     await this.checkDisk(brokerName, id, said)
     const { results: configs } = await this.brokers.config({ brokerName })
     const configOf = (self: string | undefined): ReadonlyMap<string, string> | undefined =>
@@ -190,8 +194,9 @@ export class RaftOperations {
     if (first !== undefined && first !== id) throw takesOverAgain(brokerName, id, first, preferred)
     const where = { brokerAddr: target.address }
     const before = configOf(said.get('raftLeader'))?.get(PREFERRED) ?? ''
-    await this.brokers.setConfig(where, new Map([[PREFERRED, id]]))
     try {
+      // A request that times out can still take effect.
+      await this.brokers.setConfig(where, new Map([[PREFERRED, id]]))
       await this.untilLed(target, id)
     } finally {
       await this.brokers.setConfig(where, new Map([[PREFERRED, before]]), true)
