@@ -1,6 +1,7 @@
 import { ApogeeError } from '@apogee/base'
 import type { Clock } from '@apogee/env'
 import { inspectRecord, RECORD_BLANK, RECORD_OK, RecordView } from '@apogee/protocol'
+import type { CheckedRanges } from '../commit-log/checked-ranges.ts'
 import type { LogFiles } from '../commit-log/log-files.ts'
 import { hasPlace } from '../commit-log/plausible-record.ts'
 import { HEAD_SIZE, headsIn } from '../commit-log/record-heads.ts'
@@ -34,6 +35,7 @@ export class IndexCatchUp {
   private failures = 0
   private readonly deps: {
     files: LogFiles
+    checked: CheckedRanges
     reader: LogReader
     dispatcher: RecordDispatcher
     index: IndexService
@@ -128,8 +130,9 @@ export class IndexCatchUp {
     while (at < bytes.length) {
       const status = inspectRecord(bytes, at, bytes.length, view)
       if (status !== RECORD_OK && status !== RECORD_BLANK) break
-      // The coordinates of a damaged record cannot be trusted: do not index its keys.
-      const hasKeys = status === RECORD_OK && hasPlace(bytes, view)
+      // A damaged record is indexed after its repair. An entry for a wrong key would prevent that.
+      const hasKeys =
+        status === RECORD_OK && hasPlace(bytes, view) && this.deps.checked.holds(view, bytes)
       if (hasKeys) this.deps.dispatcher.dispatchKeys(bytes, view)
       at += view.totalSize
     }
