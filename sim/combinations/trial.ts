@@ -17,6 +17,8 @@ import { ORDERED_RETRY_MS, PopConsumer, PullingConsumer } from './remoting-consu
 import { RemotingProducer } from './remoting-producer.ts'
 import { CHECK_BACK_MS, RETRY_MS, SCRATCH_TOPIC, type Scene } from './scene.ts'
 
+/** The original expires before its retry is due, but a retry that the client has published outlasts an election. */
+const FALLBACK_TTL_MS = RETRY_MS - 1000
 /** A case sends this long before the interruption, which so meets its messages at different steps. */
 export const LEADS_MS = [200, 3000, 8000, 13_000] as const
 /** The time within which a wrong redelivery would arrive. */
@@ -245,7 +247,8 @@ export class Trial implements Owner {
       // The proxy creates a dead letter only when the last retry is due.
       await scene.sleep(QUIET_MS)
     }
-    const ttl = { 'message.ttl': String(SHORT_TTL_MS / 1000) }
+    const agesAnew = shortTtlAfter === 'first-delivery' && this.groups[0]!.usesFallback === true
+    const ttl = { 'message.ttl': String((agesAnew ? FALLBACK_TTL_MS : SHORT_TTL_MS) / 1000) }
     await scene.setTopic(this.topics[0]!, { ...attributes, ...ttl })
     this.shortTtlMs = scene.nowMs
     this.note('the TTL is set')
