@@ -128,7 +128,13 @@ export class Site {
 
   /** Waits until every running member has the log that the master has now. */
   async replicated(): Promise<void> {
-    const { max } = await logRange((await this.master()).address)
+    const master = await this.master()
+    let max = 0
+    // Apache 4.9 fails this request until it has taken its first sample of statistics.
+    await until('the master reports its log', STEP_MS, async () => {
+      max = (await logRange(master.address)).max
+      return true
+    })
     for (const { address, id, running } of this.members) {
       if (running?.running !== true) continue
       await until(`${id} catches up`, STEP_MS, async () => (await logRange(address)).max >= max)
