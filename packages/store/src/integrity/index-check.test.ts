@@ -149,3 +149,26 @@ test('keys behind a damaged record are indexed, and its own after its repair', a
   await it.runFor(12_000)
   deepEqual(await keysNotFound(it), [])
 })
+
+for (const restarts of [false, true]) {
+  test(`a damaged key is indexed after its repair${restarts ? ' and an immediate restart' : ''}`, async () => {
+    const before = await filled()
+    const offset = before.store.positionOf('T', 0, 5)
+    const record = await before.resolve(before.store.readRecord(offset, 0, true))
+    const keyOffset = offset + Buffer.from(record!).lastIndexOf(KEYS[5]!)
+    await before.close()
+    let it = reopened(before, (disk) => {
+      disk.remove(pathOf(disk, 0))
+      write(disk, `${ROOT}/commitlog/${'0'.repeat(20)}`, keyOffset, Buffer.from('x'))
+    })
+    await it.runFor(12_000)
+    it.store.repairFrom((at) => Promise.resolve(at === offset ? record : null))
+    await it.runFor(1500)
+    if (restarts) {
+      await it.close()
+      it = reopened(it)
+    }
+    await it.runFor(12_000)
+    deepEqual(await keysNotFound(it), [])
+  })
+}

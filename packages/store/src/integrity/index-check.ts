@@ -68,14 +68,7 @@ export class IndexCheck {
         if (flaw === null && !file.isDirty) this.checkedMs.set(file, modifiedMs)
         if (flaw !== null) return await this.rebuild(file, flaw)
       }
-      const { unindexed } = this
-      if (unindexed === Infinity || skippedRanges.isPending(0, Infinity)) return
-      const isDone = await this.discard(() => {
-        const file = index.list.find(({ header }) => header.endPhysicalOffset >= this.unindexed)
-        this.unindexed = Number.POSITIVE_INFINITY
-        return file ?? null
-      })
-      if (!isDone) this.unindexed = Math.min(this.unindexed, unindexed)
+      if (!skippedRanges.isPending(0, Infinity)) await this.indexRepaired()
     })
   }
 
@@ -86,6 +79,8 @@ export class IndexCheck {
   }
 
   async stop(): Promise<void> {
+    // The next start would not know which records were repaired.
+    this.run(() => this.indexRepaired())
     this.isStopped = true
     await Promise.all(this.running)
   }
@@ -101,6 +96,20 @@ export class IndexCheck {
       )
       .finally(() => this.running.delete(running))
     this.running.add(running)
+  }
+
+  /** Discards the index from the first repaired record that it lacks. */
+  private async indexRepaired(): Promise<void> {
+    const { unindexed } = this
+    if (unindexed === Infinity) return
+    const isDone = await this.discard(() => {
+      const file = this.deps.index.list.find(
+        ({ header }) => header.endPhysicalOffset >= this.unindexed,
+      )
+      this.unindexed = Number.POSITIVE_INFINITY
+      return file ?? null
+    })
+    if (!isDone) this.unindexed = Math.min(this.unindexed, unindexed)
   }
 
   private suspect(file: IndexFile): void {
