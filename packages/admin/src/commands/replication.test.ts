@@ -1,5 +1,7 @@
 import { deepEqual, equal, match, notEqual, ok, rejects } from 'node:assert/strict'
 import { test } from 'node:test'
+import { BrokerOperations } from '../operations/broker-operations.ts'
+import { RaftOperations } from '../operations/raft-operations.ts'
 import { AdminWorld, BROKER_1, BROKER_2, CLUSTER } from '../testing/admin-world.ts'
 
 /** broker-1 with a slave on the machine of broker-2, which follows it when this returns. */
@@ -261,6 +263,43 @@ test('broker lead changes nothing when a preferred master that runs would take o
   await world.pass(5_000)
   equal(await leader(), 'n1')
   await rejects(world.run('broker lead', { brokerName: 'raft', id: 'n2' }), /n1 would take over/)
+})
+
+test('broker lead restores preferredLeaderId after a lost response, and reports an election', async (t) => {
+  const world = new AdminWorld(9)
+  await world.startNameServer()
+  const dLegerPeers = 'n0-10.0.0.1:40911;n1-10.0.0.2:40911;n2-10.0.0.3:40911'
+  const raft = { brokerName: 'raft', enableDLegerCommitLog: true, dLegerPeers }
+  for (const i of [0, 1, 2]) await world.startBroker(i + 1, { ...raft, dLegerSelfId: `n${i}` })
+  await world.pass(3_000)
+  const { cluster, transport } = world.admin
+  const brokers = new BrokerOperations(transport, cluster)
+  const admin = { brokers, raft: new RaftOperations(transport, cluster, brokers) }
+  const members = await world.settle(admin.raft.members('raft'))
+  const { id } = members.find(({ role }) => role === 'follower')!
+  const setConfig = admin.brokers.setConfig.bind(admin.brokers)
+  t.mock.method(admin.brokers, 'setConfig').mock.mockImplementationOnce(async (where, entries) => {
+    await setConfig(where, entries)
+    throw new Error('the response was lost')
+  })
+  await rejects(world.settle(admin.raft.lead('raft', id)), /the response was lost/)
+  await world.pass(3_000)
+  const { results } = await world.settle(admin.brokers.config({ brokerName: 'raft' }))
+  deepEqual(
+    results.map(({ value }) => value.get('preferredLeaderId')),
+    ['', '', ''],
+  )
+
+  const status = admin.brokers.status.bind(admin.brokers)
+  t.mock.method(admin.brokers, 'status').mock.mockImplementationOnce(async (where) => {
+    const answers = await status(where)
+    const leaderless = answers.results.map((one) => ({
+      ...one,
+      value: new Map(one.value).set('raftLeader', ''),
+    }))
+    return { ...answers, results: leaderless }
+  })
+  await rejects(world.settle(admin.raft.lead('raft', id)), { code: 'ADMIN_BUSY', retriable: true })
 })
 
 test('a change of the configuration of a cluster tells that slaves keep theirs', async () => {
